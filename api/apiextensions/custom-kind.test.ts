@@ -1,5 +1,6 @@
 import t from 'tap'
 import type { KubeObject } from '../kind.ts'
+import { decodeValue } from '../meta/codec.ts'
 import { trusted } from '../meta/json.ts'
 import type { CustomResourceDefinition } from '../types.ts'
 import { customKind } from './custom-kind.ts'
@@ -27,7 +28,7 @@ function thing(spec: unknown): KubeObject {
 }
 
 function settled(schema: Schema, spec: unknown): unknown {
-  return kindOf(schema).setDefaults(thing(spec))['spec']
+  return decodeValue(thing(spec), kindOf(schema)).object['spec']
 }
 
 function problemsOf(schema: Schema, spec: unknown): readonly string[] {

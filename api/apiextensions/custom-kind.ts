@@ -92,7 +92,9 @@ export function customKind(
       updatesUnconditionally: false,
       ...(scale === undefined ? {} : { scale: scalePaths(scale) }),
       ...deprecationOf(definition, version),
-      setDefaults: (object) => trusted<KubeObject>(pruneAndDefault(object, schema, true)),
+      hasStrictFinalizers: false,
+      setDefaults: (object) =>
+        trusted<KubeObject>(pruneAndDefault(object, schema, true, { keepsNulls: true })),
       prepareForCreate: hasStatus ? withoutStatus : (object) => object,
       validate: (object, onCost) => resourceProblems(object, { ...problems, onCost }),
       judgesChanges: true,

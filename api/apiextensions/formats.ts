@@ -40,9 +40,9 @@ function isEmail(text: string): boolean {
 
 /** An absolute URI or an absolute path: what a request line may hold. */
 function isRequestUri(text: string): boolean {
-  const isText = !/[\s\p{Cc}]/u.test(text)
+  const isText = !/\p{Cc}|^[^/]*\/\/[^/?]* /u.test(text)
   const hasEscapes = !/%(?![0-9a-f]{2})/i.test(text)
-  return isText && hasEscapes && (text.startsWith('/') || /^[a-z][a-z0-9+.-]*:./i.test(text))
+  return isText && hasEscapes && (text.startsWith('/') || /^[a-z][a-z0-9+.-]*:/i.test(text))
 }
 
 function isDate(text: string): boolean {

@@ -16,6 +16,10 @@ export interface PruneOptions {
   readonly unknownFields?: string[]
   /** Defaults are left out, for values that are defaults themselves. */
   readonly withoutDefaults?: boolean
+  /** Leaves disallowed nulls, which an apply can produce, for validation to refuse. */
+  readonly keepsNulls?: boolean
+  /** Skips everything below a preserving schema, where an apply may state unknown fields. */
+  readonly skipsPreserved?: boolean
 }
 
 interface Location {
@@ -41,6 +45,7 @@ function settleValue(
   place: Location,
   options: PruneOptions,
 ): unknown {
+  if (options.skipsPreserved && preserves(schema)) return value
   if (isArray(value)) return settleList(value, schema, place, options)
   if (!isObject(value)) return value
   const isResource = place.isResource || schema?.['x-kubernetes-embedded-resource'] === true
@@ -58,7 +63,12 @@ function settleList(
   let isChanged = false
   const next = list.map((item, index) => {
     const path = `${place.path}[${index}]`
-    const settled = settleValue(item, schema?.items, { keepsUnknown, isResource: false, path }, options)
+    const settled = settleValue(
+      orDefault(item, schema?.items, options),
+      schema?.items,
+      { keepsUnknown, isResource: false, path },
+      options,
+    )
     if (settled !== item) isChanged = true
     return settled
   })
@@ -86,19 +96,25 @@ function settleObject(
       continue
     }
     const own = fieldSchema(schema, name)
-    if (value === null && own !== undefined && own.nullable !== true) {
+    const given = orDefault(value, own, options)
+    if (given === null && own !== undefined && own.nullable !== true && !options.keepsNulls) {
       isChanged = true
       continue
     }
     const settled =
       own === undefined && place.keepsUnknown
         ? value
-        : settleValue(value, own, { keepsUnknown: false, isResource: false, path }, options)
+        : settleValue(given, own, { keepsUnknown: false, isResource: false, path }, options)
     if (settled !== value) isChanged = true
     setField(result, name, settled)
   }
   const hasDefaults = options.withoutDefaults !== true && fillDefaults(result, schema, place, options)
   return isChanged || hasDefaults ? result : object
+}
+
+function orDefault(value: unknown, schema: Schema | undefined, options: PruneOptions): unknown {
+  if (value !== null || schema?.nullable === true || options.withoutDefaults) return value
+  return deepClone(schema?.default ?? null)
 }
 
 function isKnown(schema: Schema | undefined, name: string): boolean {

@@ -30,7 +30,8 @@ function setStrategyDefaults(strategy: DaemonSetUpdateStrategy | undefined): Dae
 function setDefaults(daemonSet: DaemonSet): DaemonSet {
   const given = daemonSet.spec ?? { selector: {}, template: {} }
   const spec = withDefaults<DaemonSetSpec>(given, { revisionHistoryLimit: 10 })
-  return withFields(daemonSet, {
+  const isCounted = daemonSet.metadata.annotations?.[templateGeneration] !== undefined
+  return withFields(isCounted ? daemonSet : withTemplateGeneration(daemonSet, 0), {
     spec: withFields(spec, {
       updateStrategy: setStrategyDefaults(spec.updateStrategy),
       template: setPodTemplateDefaults(spec.template),

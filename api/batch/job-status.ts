@@ -32,6 +32,15 @@ export function validateJobStatus(job: Job, previous: Job): Problems {
     checkEach('status.uncountedTerminatedPods.failed', failed, uidProblems),
     spec && indexProblems(spec, status),
     endProblems(job),
+    // Scaling an Indexed Job down discards the successes of the removed indexes.
+    (spec?.completionMode === 'Indexed' && spec.completions === spec.parallelism
+      ? (['failed'] as const)
+      : (['failed', 'succeeded'] as const)
+    )
+      .filter((counter) => (status[counter] ?? 0) < (previous.status?.[counter] ?? 0))
+      .map((counter) =>
+        invalidValue(`status.${counter}`, status[counter] ?? 0, `cannot decrease the ${counter} counter`),
+      ),
     lost.map((type) =>
       invalidValue('status.conditions', type, `cannot disable the terminal ${type}=True condition`),
     ),

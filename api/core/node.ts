@@ -141,6 +141,11 @@ function validate(node: Node): Problems {
   )
 }
 
+/** Dynamic kubelet configuration was removed in Kubernetes 1.24. */
+function withoutConfigSource(node: Node): Node {
+  return withFields(node, { spec: node.spec && withFields(node.spec, { configSource: undefined }) })
+}
+
 function validateStatus({ status }: Node): Problems {
   return collect(
     validateAmounts('status.capacity', status?.capacity),
@@ -180,7 +185,8 @@ export const nodes = defineKind<Node>({
   ],
   setDefaults,
   // A kubelet registers its node together with the status.
-  prepareForCreate: (node) => node,
+  prepareForCreate: withoutConfigSource,
+  prepareForUpdate: (next, previous) => (previous.spec?.configSource ? next : withoutConfigSource(next)),
   validate,
   validateStatusUpdate: validateStatus,
   warnings,

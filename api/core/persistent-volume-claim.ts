@@ -6,7 +6,7 @@
 import { immutableProblems } from '../apps/workload-validation.ts'
 import type { Column } from '../kind.ts'
 import { ageColumn, column, nameColumn, unset } from '../meta/columns.ts'
-import { checkEnum, collect, type Problems } from '../meta/field-checks.ts'
+import { checkEnum, checkText, collect, type Problems } from '../meta/field-checks.ts'
 import { type FieldError, forbiddenField } from '../meta/field-error.ts'
 import { deepEqual, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
@@ -100,10 +100,17 @@ const columns: readonly Column<PersistentVolumeClaim>[] = [
   column('VolumeMode', 'Filesystem or Block.', ({ spec }) => spec?.volumeMode || unset, { wide: true }),
 ]
 
+function resourceKeyProblems(name: string): readonly string[] {
+  return name === 'storage' || name.includes('/') ? [] : ['must be "storage" or a qualified name']
+}
+
 function validateStatusUpdate({ status = {} }: PersistentVolumeClaim): Problems {
   return collect(
     validateAmounts('status.capacity', status.capacity),
-    validateAmounts('status.allocatedResources', status.allocatedResources),
+    validateAmounts('status.allocatedResources', status.allocatedResources, resourceKeyProblems),
+    Object.keys(status.allocatedResourceStatuses ?? {}).flatMap((name) =>
+      checkText('status.allocatedResourceStatuses', name, resourceKeyProblems),
+    ),
     Object.entries(status.allocatedResourceStatuses ?? {}).flatMap(([name, state]) =>
       checkEnum(`status.allocatedResourceStatuses[${name}]`, state, resizeStates),
     ),

@@ -12,7 +12,7 @@ import type { KubeObject } from '../kind.ts'
 import { findDuplicateFields, isNestedDeeper, hasDuplicateFields } from './duplicate-fields.ts'
 import { decodeFields, decodePart, FieldTypeError, FloatLiteral } from './field-decoding.ts'
 import { mayContainFloat, parseJsonText, parseWith, readNumber, stringifyJson } from './json-text.ts'
-import { fieldOf, isObject, trusted } from './json.ts'
+import { deepClone, fieldOf, isObject, trusted } from './json.ts'
 import { parseApiVersion } from './owner.ts'
 import {
   ProtobufError,
@@ -228,11 +228,7 @@ function settleCustom(body: Record<string, unknown>, schema: Schema, unknownOfMe
   return { object, unknownFields: [...unknownOfMetadata, ...unknownFields.sort()] }
 }
 
-function decodeObject(
-  value: unknown,
-  expected: ExpectedKind,
-  options: { readonly isIntent?: boolean } = {},
-): FieldsResult {
+function decodeObject(value: unknown, expected: ExpectedKind): FieldsResult {
   if (!isObject(value)) {
     throw unrecognized(expected, "couldn't get version/kind; json parse error: the body is not an object")
   }
@@ -244,7 +240,7 @@ function decodeObject(
     const unknownFields =
       definition === undefined
         ? decodeUntyped(body)
-        : decodeFields(body, definition, { ...options, previous: expected.previous })
+        : decodeFields(body, definition, { previous: expected.previous })
     if (definition !== undefined) withMetadata(body, definition)
     body['apiVersion'] = apiVersionText(actual)
     body['kind'] = actual.kind
@@ -318,7 +314,7 @@ export function decode(
 }
 
 /**
- * Reads the intent of a server-side apply. It must name its type, gets no defaults, and is refused for a
+ * Reads the intent of a server-side apply. It must name its type, stays as written, and is refused for a
  * field that its schema does not know, whatever `fieldValidation` says. @throws ApiError 400
  */
 export function decodeIntent(
@@ -331,10 +327,17 @@ export function decodeIntent(
     throw badRequest(
       `an apply patch must name its type: add apiVersion: ${apiVersionText(expected)} and kind: ${expected.kind}`,
     )
-  const { object, unknownFields: found } = decodeObject(value, expected, { isIntent: true })
+  const { object, unknownFields: found } = decodeObject(deepClone(value), expected)
   const unknownFields = [...found]
-  if (schema) pruneAndDefault(object, schema, true, { unknownFields, withoutDefaults: true })
-  if (unknownFields.length === 0) return judged(object, expected, duplicates, fieldValidation)
+  if (schema)
+    pruneAndDefault(object, schema, true, { unknownFields, withoutDefaults: true, skipsPreserved: true })
+  if (unknownFields.length === 0)
+    return judged(
+      trusted({ ...trusted<object>(value), metadata: fieldOf(value, 'metadata') ?? {} }),
+      expected,
+      duplicates,
+      fieldValidation,
+    )
   const { apiVersion, kind, metadata } = object
   const subject = `${metadata.namespace ?? ''}/${metadata.name ?? ''}; ${apiVersion}, Kind=${kind}`
   const problems = unknownFields.sort().map((path) => `.${path}: field not declared in schema`)

@@ -26,7 +26,6 @@ export class FieldTypeError extends Error {
 type MutableObject = Record<string, unknown>
 
 export interface DecodeOptions {
-  readonly isIntent?: boolean
   /**
    * The object that is being updated. Releases before 0.3.0 stored impossible dates and integers outside the
    * int64 range; such a value is accepted if this object already contains it.
@@ -280,15 +279,6 @@ function isAbsent(value: unknown, field: FieldSchema): boolean {
   return true
 }
 
-/**
- * In a server-side apply `paused: false` and `tolerations: []` overwrite what is there. An empty list or map
- * that is merged says nothing, and neither does the zero of a list's key that has a default.
- */
-function zeroOverwrites(field: FieldSchema): boolean {
-  if (field.type.kind === 'list') return field.listType === 'atomic'
-  return field.type.kind === 'map' ? field.isAtomicMap : !field.default
-}
-
 function decodeStruct(
   object: MutableObject,
   definition: Definition,
@@ -311,7 +301,7 @@ function decodeStruct(
     }
     const goPath = place.goPath === '' ? name : `${place.goPath}.${name}`
     const decoded = decodeValue(value, field.type, { path, goPath, struct }, context)
-    if (isAbsent(decoded, field) && !(context.isIntent && zeroOverwrites(field))) delete object[name]
+    if (isAbsent(decoded, field)) delete object[name]
     else if (decoded !== value) object[name] = decoded
   }
 }

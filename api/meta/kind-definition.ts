@@ -57,7 +57,10 @@ export function defineKind<T>({
     hasGeneration: false,
     subresources: [],
     updatesUnconditionally: true,
-    hasStrictFinalizers: ['', 'apps', 'batch'].includes(given.group),
+    hasStrictFinalizers:
+      !/^(admissionregistration|apiextensions|apiregistration|coordination|events|node|policy)\b/.test(
+        given.group,
+      ),
     prepareForCreate: given.hasStatus === true ? withoutStatus : same,
     prepareForUpdate: same,
     validate: noProblems,

@@ -56,15 +56,16 @@ const unmanaged = setOfPaths([
     'generation',
     'managedFields',
     'resourceVersion',
-    'deletionTimestamp',
-    'deletionGracePeriodSeconds',
   ].map((field) => ['f:metadata', `f:${field}`]),
 ])
+const signingRequest = 'io.k8s.api.certificates.v1.CertificateSigningRequest'
+const unmanagedInSigningRequest = unionSets(unmanaged, setOfPaths([['f:spec']]))
 const metadataItself = setOfPaths([['f:metadata']])
 
 /** The set without the fields that nobody manages. */
-export function withoutUnmanaged(set: FieldSet): FieldSet {
-  return subtractSets(subtractTrees(set, unmanaged), metadataItself)
+export function withoutUnmanaged(set: FieldSet, definition?: string): FieldSet {
+  const ignored = definition === signingRequest ? unmanagedInSigningRequest : unmanaged
+  return subtractSets(subtractTrees(set, ignored), metadataItself)
 }
 
 /** The managers that an object names. Entries that are malformed are left out. */
@@ -193,9 +194,11 @@ export function updateManagedFields({
 }: UpdateOptions): KubeObject {
   if (asksForReset(next)) return withManagers(next, [])
   const managers = startingManagers(live, next)
+  // An existing object without managers is not tracked until somebody applies to it.
+  if (live !== undefined && managers.length === 0) return withManagers(next, [])
   const empty = { apiVersion: next.apiVersion, kind: next.kind, metadata: {} }
-  const comparison = compareValues(live ?? empty, next, typedRoot(definition, schema))
-  const touched = withoutUnmanaged(unionSets(comparison.added, comparison.modified))
+  const comparison = compareValues(live ?? empty, next, typedRoot(definition, schema), true)
+  const touched = withoutUnmanaged(unionSets(comparison.added, comparison.modified), definition)
   const removed = withoutUnmanaged(comparison.removed)
   const self = { ...writer, operation: 'Update' as const }
   const updated: Manager[] = []

@@ -23,6 +23,7 @@ import { type FieldSchema, findDefinition, type TypeSchema } from './schema.ts'
 const plainZeros: ReadonlyMap<string, string> = new Map([
   ['io.k8s.api.core.v1.EnvVar.value', ''],
   ['io.k8s.api.core.v1.EndpointPort.name', ''],
+  ['io.k8s.api.core.v1.PersistentVolumeSpec.storageClassName', ''],
   ['io.k8s.api.core.v1.ResourceFieldSelector.divisor', '0'],
 ])
 

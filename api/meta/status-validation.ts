@@ -20,7 +20,7 @@ import {
 import { type FieldError, forbiddenField, invalidValue } from './field-error.ts'
 import { parseIpAddress } from './ip-address.ts'
 import { ipAddressProblems } from './ip-validation.ts'
-import { fieldOf } from './json.ts'
+import { fieldOf, valueAt } from './json.ts'
 import { dns1123SubdomainProblems, qualifiedNameProblems } from './names.ts'
 
 interface CountRules {
@@ -33,8 +33,8 @@ interface CountRules {
 export function validateCounts({
   counts,
   parts = {},
-}: CountRules): (object: object) => readonly FieldError[] {
-  return (object) => {
+}: CountRules): (object: object, previous?: object) => readonly FieldError[] {
+  return (object, previous) => {
     const status = fieldOf(object, 'status')
     const numberOf = (field: string) => Number(fieldOf(status, field) ?? 0)
     const negative = counts
@@ -47,7 +47,13 @@ export function validateCounts({
           invalidValue(`status.${field}`, numberOf(field), `cannot be greater than status.${whole}`),
         ),
     )
-    return [...negative, ...excessive]
+    const collisions = numberOf('collisionCount')
+    const isDecremented = collisions < Number(valueAt(previous, ['status', 'collisionCount']) ?? collisions)
+    return collect(
+      negative,
+      excessive,
+      isDecremented && invalidValue('status.collisionCount', collisions, 'cannot be decremented'),
+    )
   }
 }
 

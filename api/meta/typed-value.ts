@@ -7,11 +7,12 @@
  * no schema describes is granular in its maps and atomic in its lists.
  * Source: sigs.k8s.io/structured-merge-diff typed (tofieldset.go, compare.go, merge.go, remove.go).
  */
-import { fieldSchema, metaFields, type Schema } from '../apiextensions/json-schema.ts'
+import { fieldSchema, metaFields, ownProperty, type Schema } from '../apiextensions/json-schema.ts'
 import type { FieldSet } from './field-set.ts'
-import { emptySet, formatPath, leafSet } from './field-set.ts'
+import { emptySet, formatPath, isEmptySet, leafSet } from './field-set.ts'
+import { withGoZeros } from './go-form.ts'
 import type { JsonObject } from './json.ts'
-import { canonicalJson, deepEqual, isArray, isObject, setField } from './json.ts'
+import { canonicalJson, deepEqual, isArray, isObject, setField, trusted } from './json.ts'
 import type { FieldSchema, TypeSchema } from './schema.ts'
 import { findDefinition, objectMetaName } from './schema.ts'
 
@@ -115,29 +116,38 @@ interface Child {
   readonly typed: Typed
 }
 
-/** Null is a value only where a custom schema allows it. */
-function isGiven(value: unknown, { custom }: Typed): boolean {
-  return value !== undefined && (value !== null || custom?.nullable === true)
-}
+/** The type of list items that share a key. Together they count as one atomic value. */
+const duplicated: Typed = { type: { kind: 'any' }, field: undefined }
+const setItem: Typed = { type: { kind: 'any' }, field: undefined }
 
-/** The parts of a granular value, by path element; a list's duplicates only once. */
+/** The parts of a granular value, by path element. */
 function childrenOf(value: unknown, typed: Typed, shape: Shape): ReadonlyMap<string, Child> {
   const children = new Map<string, Child>()
-  const add = (element: string, child: unknown, childTyped: Typed) => {
-    if (!children.has(element)) children.set(element, { element, value: child, typed: childTyped })
-  }
   if (shape.kind === 'map' && isObject(value)) {
     for (const name of Object.keys(value)) {
-      const child = childType(typed, name)
-      if (isGiven(value[name], child)) add(`f:${name}`, value[name], child)
+      const element = `f:${name}`
+      if (value[name] !== undefined)
+        children.set(element, { element, value: value[name], typed: childType(typed, name) })
     }
-  } else if (shape.kind === 'list' && isArray(value)) {
-    for (const item of value) add(itemElement(item, shape.keys, shape.item), item, shape.item)
-  } else if (shape.kind === 'set' && isArray(value)) {
-    for (const item of value)
-      add(`v:${canonicalJson(item)}`, item, { type: { kind: 'any' }, field: undefined })
+  } else if (shape.kind !== 'atomic' && isArray(value)) {
+    for (const item of value) {
+      const element = elementOf(item, shape)
+      const known = children.get(element)
+      if (!known)
+        children.set(element, { element, value: item, typed: shape.kind === 'list' ? shape.item : setItem })
+      else if (known.typed === duplicated) trusted<unknown[]>(known.value).push(item)
+      else children.set(element, { element, value: [known.value, item], typed: duplicated })
+    }
   }
   return children
+}
+
+/** True for a field that the schema declares, as opposed to a map key or a list item. */
+function isDeclared({ type, custom, isResource }: Typed, element: string): boolean {
+  if (!element.startsWith('f:')) return false
+  const name = element.slice(2)
+  if (isResource === true && metaFields.has(name)) return true
+  return custom === undefined ? type?.kind === 'struct' : ownProperty(custom, name) !== undefined
 }
 
 /** The key that an item leaves out although nothing stands in for it. */
@@ -182,30 +192,17 @@ export function atomicParts(value: unknown, typed: Typed, path: readonly string[
   )
 }
 
-/** The fields that a value sets: leaves, empty containers, and the items of associative lists. */
+/** The fields that a value sets: leaves, empty maps, map keys, and the items of associative lists. */
 export function fieldsOf(value: unknown, typed: Typed): FieldSet {
   const shape = shapeOf(value, typed)
   if (shape.kind === 'atomic') return leafSet
   const children = childrenOf(value, typed, shape)
-  if (children.size === 0) return leafSet
   const sets = new Map<string, FieldSet>()
   for (const [element, child] of children) {
     const set = fieldsOf(child.value, child.typed)
-    sets.set(element, shape.kind === 'list' && isObject(child.value) ? { ...set, isMember: true } : set)
+    collect(sets, element, set.isMember || isDeclared(typed, element) ? set : { ...set, isMember: true })
   }
-  return { isMember: false, children: sets }
-}
-
-/** Every node of a value, containers included: what appears when the value does. */
-function allNodes(value: unknown, typed: Typed): FieldSet {
-  const children = new Map<string, FieldSet>()
-  const shape = shapeOf(value, typed)
-  if (shape.kind !== 'atomic') {
-    for (const [element, child] of childrenOf(value, typed, shape)) {
-      children.set(element, allNodes(child.value, child.typed))
-    }
-  }
-  return { isMember: true, children }
+  return { isMember: shape.kind === 'map' && children.size === 0, children: sets }
 }
 
 /** How one object differs from another. */
@@ -220,63 +217,55 @@ export interface Comparison {
 
 const noDifference: Comparison = { added: emptySet, modified: emptySet, removed: emptySet }
 
-/**
- * What Go would have in place of an absent field whose holder is there: a struct that is no pointer is never
- * absent, nor is a list that must be written.
- */
-function implied(typed: Typed, other: unknown): unknown {
-  const field = typed.field
-  if (field === undefined) return undefined
-  if (field.type.kind === 'struct' && isObject(field.default)) return {}
-  if (field.isRequired && (isArray(other) || field.type.kind === 'map')) return isArray(other) ? [] : {}
-  return undefined
-}
-
 function collect(target: Map<string, FieldSet>, element: string, set: FieldSet): void {
   if (set.isMember || set.children.size > 0) target.set(element, set)
 }
 
-/** Compares by schema; both values stand where `typed` says. */
-export function compareValues(before: unknown, after: unknown, typed: Typed): Comparison {
+/**
+ * Compares by schema; undefined is absent, null is a value. With `addsZeros`, both values are read as Go
+ * would serialize them.
+ */
+export function compareValues(before: unknown, after: unknown, typed: Typed, addsZeros = false): Comparison {
   if (before === after) return noDifference
-  if (before === undefined || before === null) return { ...noDifference, added: allNodes(after, typed) }
-  if (after === undefined || after === null) return { ...noDifference, removed: allNodes(before, typed) }
-  const shape = shapeOf(after, typed)
-  const shapeBefore = shapeOf(before, typed)
-  if (shape.kind === 'atomic' || shapeBefore.kind !== shape.kind) {
+  const [oldShape, newShape] = [shapeOf(before, typed), shapeOf(after, typed)]
+  if (oldShape === atomic && newShape === atomic) {
+    if (before === undefined) return { ...noDifference, added: leafSet }
+    if (after === undefined) return { ...noDifference, removed: leafSet }
     return deepEqual(before, after) ? noDifference : { ...noDifference, modified: leafSet }
   }
+  const olds = childrenOf(addsZeros ? withGoZeros(before, typed.type) : before, typed, oldShape)
+  const news = childrenOf(addsZeros ? withGoZeros(after, typed.type) : after, typed, newShape)
   const added = new Map<string, FieldSet>()
   const modified = new Map<string, FieldSet>()
   const removed = new Map<string, FieldSet>()
-  const olds = childrenOf(before, typed, shape)
-  const news = childrenOf(after, typed, shape)
-  for (const element of new Set([...olds.keys(), ...news.keys()])) {
-    const child = news.get(element) ?? olds.get(element)
-    if (child === undefined) continue
-    const old = olds.get(element)?.value ?? implied(child.typed, child.value)
-    const next = news.get(element)?.value ?? implied(child.typed, child.value)
-    const difference = compareValues(old, next, child.typed)
+  const record = ({ element, typed: childTyped }: Child, old: unknown, next: unknown) => {
+    const difference = compareValues(old, next, childTyped, addsZeros)
     collect(added, element, difference.added)
     collect(modified, element, difference.modified)
     collect(removed, element, difference.removed)
   }
+  const isPair = (a: Child, b: Child | undefined) =>
+    b && (a.typed === duplicated) === (b.typed === duplicated)
+  for (const [element, old] of olds) if (!isPair(old, news.get(element))) record(old, old.value, undefined)
+  for (const [element, next] of news) {
+    const old = olds.get(element)
+    record(next, isPair(next, old) ? old?.value : undefined, next.value)
+  }
+  const isRetyped = before !== undefined && after !== undefined && oldShape.kind !== newShape.kind
+  const isNullWithParts = (before === null || after === null) && olds.size + news.size > 0
   return {
-    added: { isMember: false, children: added },
-    modified: { isMember: false, children: modified },
-    removed: { isMember: false, children: removed },
+    added: { isMember: before === undefined, children: added },
+    modified: { isMember: isRetyped && !isNullWithParts, children: modified },
+    removed: { isMember: after === undefined, children: removed },
   }
 }
 
-/**
- * `over` laid over `base`: what `over` sets wins, what only `base` has stays. List order: as `over` has it.
- */
+/** `over` merged into `base`: what `over` sets wins, and what only `base` has stays. */
 export function mergeValues(base: unknown, over: unknown, typed: Typed): unknown {
-  if (!isGiven(over, typed)) return base
-  if (base === undefined || base === null) return over
-  const shape = shapeOf(over, typed)
-  if (shape.kind === 'atomic' || shapeOf(base, typed).kind !== shape.kind) return over
-  if (shape.kind === 'map' && isObject(base) && isObject(over)) return mergeMaps(base, over, typed)
+  const shape = shapeOf(base, typed)
+  if (shape.kind === 'atomic') return over
+  if (over === null) return childrenOf(base, typed, shape).size > 0 ? base : null
+  if (isObject(base) && isObject(over)) return mergeMaps(base, over, typed)
   if (isArray(base) && isArray(over)) return mergeLists(base, over, typed, shape)
   return over
 }
@@ -295,7 +284,7 @@ function elementOf(item: unknown, shape: Shape): string {
   return shape.kind === 'list' ? itemElement(item, shape.keys, shape.item) : `v:${canonicalJson(item)}`
 }
 
-/** Items that both have come in the new order; those that only the base has keep their place among them. */
+/** The items of `over` keep their order. Before each come the items of `base` up to the next shared one. */
 function mergeLists(
   base: readonly unknown[],
   over: readonly unknown[],
@@ -304,78 +293,57 @@ function mergeLists(
 ): unknown[] {
   const bases = childrenOf(base, typed, shape)
   const overs = childrenOf(over, typed, shape)
-  const pending = base.map((item) => ({ item, element: elementOf(item, shape) }))
+  const shared = [...overs.keys()].filter((element) => bases.has(element)).reverse()
   const result: unknown[] = []
-  const done = new Set<string>()
-  for (const [element, child] of overs) {
-    const known = bases.get(element)
-    while (pending[0] !== undefined && !overs.has(pending[0].element)) {
-      result.push(pending.shift()?.item)
+  let position = 0
+  const copyBaseUpTo = (stop: string | undefined) => {
+    for (; position < base.length; position += 1) {
+      const element = elementOf(base[position], shape)
+      if (element === stop) return
+      if (!overs.has(element)) result.push(base[position])
     }
-    result.push(known === undefined ? child.value : mergeValues(known.value, child.value, child.typed))
-    done.add(element)
-    while (pending[0] !== undefined && done.has(pending[0].element)) pending.shift()
   }
-  for (const { item, element } of pending) if (!overs.has(element)) result.push(item)
+  for (const [element, child] of overs) {
+    copyBaseUpTo(shared.at(-1))
+    const known = bases.get(element)
+    if (known) shared.pop()
+    result.push(known ? mergeValues(known.value, child.value, known.typed) : child.value)
+  }
+  copyBaseUpTo(undefined)
   return result
 }
 
 /**
- * The value without the fields of `remove`, except those that `keep` holds or that hold something kept.
- * A container that becomes empty goes too; undefined when nothing is left.
+ * The value without what an applier `released` and nobody has `kept`. A declared field goes when nothing in
+ * it is kept, and with it the defaults inside. A map key or list item goes unless it is kept itself.
+ * A container that loses its last part becomes null.
  */
 export function removeFields(
   value: unknown,
-  remove: FieldSet,
-  keep: FieldSet | undefined,
+  released: FieldSet,
+  kept: FieldSet | undefined,
   typed: Typed,
 ): unknown {
-  if (remove.isMember && keep === undefined) return undefined
-  if (remove.children.size === 0) return value
   const shape = shapeOf(value, typed)
-  if (shape.kind === 'atomic') return value
-  if (shape.kind === 'map' && isObject(value)) return removeFromMap(value, remove, keep, typed)
-  if (isArray(value)) return removeFromList(value, remove, keep, shape)
-  return value
-}
-
-function removeFromMap(
-  value: JsonObject,
-  remove: FieldSet,
-  keep: FieldSet | undefined,
-  typed: Typed,
-): unknown {
-  const result: Record<string, unknown> = {}
-  let size = 0
-  let wasTouched = false
-  for (const name of Object.keys(value)) {
-    const inner = remove.children.get(`f:${name}`)
-    const child =
-      inner === undefined
-        ? value[name]
-        : removeFields(value[name], inner, keep?.children.get(`f:${name}`), childType(typed, name))
-    if (child !== value[name]) wasTouched = true
-    if (child === undefined) continue
-    setField(result, name, child)
-    size += 1
+  if (released.children.size === 0 || shape.kind === 'atomic') return value
+  const rest = (element: string, part: unknown, partType: Typed): unknown => {
+    const [own, held] = [released.children.get(element), kept?.children.get(element)]
+    if (!own) return part
+    const isGone = isDeclared(typed, element) ? !held : own.isMember && !held?.isMember
+    return isGone && !isEmptySet(fieldsOf(part, partType))
+      ? undefined
+      : removeFields(part, own, held, partType)
   }
-  if (!wasTouched) return value
-  return size === 0 && keep?.isMember !== true ? undefined : result
-}
-
-function removeFromList(
-  value: readonly unknown[],
-  remove: FieldSet,
-  keep: FieldSet | undefined,
-  shape: Shape,
-): unknown {
-  const typed = shape.kind === 'list' ? shape.item : untyped
-  const result: unknown[] = []
-  for (const item of value) {
-    const element = elementOf(item, shape)
-    const inner = remove.children.get(element)
-    const rest = inner === undefined ? item : removeFields(item, inner, keep?.children.get(element), typed)
-    if (rest !== undefined) result.push(rest)
+  if (isArray(value)) {
+    const itemType = shape.kind === 'list' ? shape.item : setItem
+    const items = value
+      .map((item) => rest(elementOf(item, shape), item, itemType))
+      .filter((item) => item !== undefined)
+    return items.length === 0 && value.length > 0 ? null : items
   }
-  return result.length === 0 && keep?.isMember !== true ? undefined : result
+  const fields = Object.entries(trusted<JsonObject>(value))
+  const left = fields
+    .map(([name, field]) => [name, rest(`f:${name}`, field, childType(typed, name))] as const)
+    .filter(([, field]) => field !== undefined)
+  return left.length === 0 && fields.length > 0 ? null : Object.fromEntries(left)
 }

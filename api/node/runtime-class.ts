@@ -16,6 +16,7 @@ export const runtimeClasses = defineKind<RuntimeClass>({
   kind: 'RuntimeClass',
   resource: 'runtimeclasses',
   namespaced: false,
+  createsOnUpdate: true,
   definition: 'io.k8s.api.node.v1.RuntimeClass',
   updatesUnconditionally: false,
   validate: ({ handler, overhead, scheduling }) =>

@@ -4,7 +4,7 @@ import { tokenLifeProblems } from '../core/volume-validation.ts'
 import type { Column } from '../kind.ts'
 import { ageColumn, column, nameColumn, unset } from '../meta/columns.ts'
 import { checkEach, checkEnum, checkUnique, collect, type Problems } from '../meta/field-checks.ts'
-import { withDefaults, withFields } from '../meta/json.ts'
+import { withDefaults, withFields, withValueAt } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import type { CSIDriver, CSIDriverSpec } from '../types.ts'
 
@@ -71,9 +71,12 @@ export const csiDrivers = defineKind<CSIDriver>({
   kind: 'CSIDriver',
   resource: 'csidrivers',
   namespaced: false,
+  deletionReturnsObject: true,
   definition: 'io.k8s.api.storage.v1.CSIDriver',
   hasGeneration: true,
   updatesUnconditionally: false,
+  // Kubernetes counts a driver's generation from 0.
+  prepareForCreate: (driver) => withValueAt(driver, ['metadata', 'generation'], undefined),
   validate,
   validateUpdate: ({ spec: next }, { spec: previous }) => [
     ...immutableProblems(next?.attachRequired, previous?.attachRequired, 'spec.attachedRequired'),

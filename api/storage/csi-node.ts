@@ -49,6 +49,7 @@ export const csiNodes = defineKind<CSINode>({
   kind: 'CSINode',
   resource: 'csinodes',
   namespaced: false,
+  deletionReturnsObject: true,
   definition: 'io.k8s.api.storage.v1.CSINode',
   updatesUnconditionally: false,
   validate,

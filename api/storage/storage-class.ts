@@ -103,6 +103,7 @@ export const storageClasses = defineKind<StorageClass>({
   kind: 'StorageClass',
   resource: 'storageclasses',
   namespaced: false,
+  deletionReturnsObject: true,
   definition: 'io.k8s.api.storage.v1.StorageClass',
   shortNames: ['sc'],
   setDefaults: (object) => withDefaults(object, { reclaimPolicy: 'Delete', volumeBindingMode: 'Immediate' }),

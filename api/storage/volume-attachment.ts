@@ -36,6 +36,7 @@ export const volumeAttachments = defineKind<VolumeAttachment>({
   kind: 'VolumeAttachment',
   resource: 'volumeattachments',
   namespaced: false,
+  deletionReturnsObject: true,
   definition: 'io.k8s.api.storage.v1.VolumeAttachment',
   statusKeeps: allMetadata,
   hasStatus: true,

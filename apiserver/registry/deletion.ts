@@ -139,6 +139,8 @@ function plannedFinalizers(
   asked: Propagation | undefined,
 ): readonly string[] {
   const present = object.metadata.finalizers ?? []
+  // The garbage collector ignores Events, so it would never remove its finalizers from one.
+  if (kind.ttlSeconds !== undefined) return present
   const others = present.filter((name) => name !== orphanFinalizer && name !== foregroundFinalizer)
   const isOpen = others.length === present.length && object.metadata.deletionTimestamp === undefined
   const policy = asked ?? (isOpen && kind.orphansByDefault ? 'Orphan' : undefined)

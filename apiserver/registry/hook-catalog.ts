@@ -6,6 +6,8 @@ import type { ResourceHook, ResourceHooks } from './hooks.ts'
 import { definitionHook } from '../custom-resources/definition-hook.ts'
 import { certificateSigningRequestHook } from './csr-hook.ts'
 import { namespaceHook } from './namespace-hook.ts'
+import { persistentVolumeHook } from './persistent-volume-hook.ts'
+import { podHook } from './pod-hook.ts'
 import { serviceHook } from './service-hook.ts'
 
 export interface HookParts {
@@ -22,6 +24,8 @@ export function createHooks(parts: HookParts): ResourceHooks {
     ['certificatesigningrequests.certificates.k8s.io', certificateSigningRequestHook(parts)],
     ['customresourcedefinitions.apiextensions.k8s.io', definitionHook(parts.clock)],
     ['namespaces', namespaceHook()],
+    ['persistentvolumes', persistentVolumeHook(parts.clock)],
+    ['pods', podHook(parts.clock)],
     ['services', serviceHook(parts)],
   ])
 }

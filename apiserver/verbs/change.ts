@@ -6,6 +6,7 @@ import type { KubeObject } from '../../api/kind.ts'
 import { decodeValue, mediaTypeOf, parseJson } from '../../api/meta/codec.ts'
 import { FieldTypeError } from '../../api/meta/field-decoding.ts'
 import { invalidValue } from '../../api/meta/field-error.ts'
+import { inGoForm } from '../../api/meta/go-form.ts'
 import { deepClone } from '../../api/meta/json.ts'
 import { applyJsonPatch } from '../../api/meta/patch/json-patch.ts'
 import { applyMergePatch } from '../../api/meta/patch/merge-patch.ts'
@@ -55,7 +56,13 @@ function replacement(request: ResourceExchange, call: WriteCall, bytes: Uint8Arr
   }
   try {
     const object = read()
-    return { apply: () => object, ...(request.kind.createsOnUpdate ? { create: () => object } : {}) }
+    // With a uid, the attempt to create fails with 409, as in Kubernetes. Not for a Node: kubelets before
+    // 0.3.0 register again only after a 404.
+    const isStale = object.metadata.uid !== undefined && object.kind !== 'Node'
+    return {
+      apply: () => object,
+      ...(request.kind.createsOnUpdate || isStale ? { create: () => object } : {}),
+    }
   } catch (error) {
     // The invalid value may come from the stored object, which is not known yet.
     if (error instanceof ApiError && error.cause instanceof FieldTypeError)
@@ -67,7 +74,7 @@ function replacement(request: ResourceExchange, call: WriteCall, bytes: Uint8Arr
 function patcherOf({ kind, http }: ResourceExchange, patch: unknown): (current: KubeObject) => unknown {
   switch (mediaTypeOf(http.headers['content-type'] ?? '')) {
     case jsonPatchType:
-      return (current) => applyJsonPatch(current, patch)
+      return (current) => applyJsonPatch(inGoForm(current, { kind: 'struct', name: kind.definition }), patch)
     case mergePatchType:
       return (current) => applyMergePatch(current, patch)
     case strategicPatchType: {

@@ -1,6 +1,6 @@
 /** PUT and PATCH of an object or its `/status`. */
 import type { KubeObject } from '../../api/kind.ts'
-import { conflict } from '../../api/meta/status.ts'
+import { conflict, notFound } from '../../api/meta/status.ts'
 import type { HttpResponse } from '../../platform/network.ts'
 import type { Parts } from '../parts.ts'
 import { withMetadata } from '../registry/metadata.ts'
@@ -18,13 +18,12 @@ export async function updateVerb(
   encodeContext(parts, request)
   const call = writeCall(request, subresource)
   const { apply, create } = await readChange(parts, request, call)
-  const createIfMissing =
-    create && subresource === ''
-      ? async (): Promise<KubeObject> => {
-          await demandCreate(parts, request)
-          return asNew(request, create())
-        }
-      : undefined
+  const createIfMissing = async (): Promise<KubeObject> => {
+    const object = create && asNew(request, create())
+    if (!object || subresource !== '') throw notFound(request.kind, name)
+    await demandCreate(parts, request)
+    return object
+  }
   return writeResponse(
     parts,
     request,

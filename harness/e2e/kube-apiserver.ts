@@ -8,6 +8,7 @@ import type { IncomingMessage } from 'node:http'
 import { type ClientHttp2Session, connect } from 'node:http2'
 import { request } from 'node:https'
 import { text } from 'node:stream/consumers'
+import { parseJsonText, stringifyJson } from '../../api/meta/json-text.ts'
 import { sleep } from '../../platform/clock.ts'
 import { createCa, createTokenKey, issueCertificate } from '../../platform/node/certificates.ts'
 import type { Platform } from '../../platform/platform.ts'
@@ -164,7 +165,7 @@ export class KubeApiserver {
     body?: unknown,
     more: Readonly<Record<string, string>> = {},
   ): Promise<Answer> {
-    const payload = JSON.stringify(body) ?? ''
+    const payload = stringifyJson(body) ?? ''
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
       const headers = {
         'content-type': 'application/json',
@@ -182,7 +183,11 @@ export class KubeApiserver {
     const warnings = (response.headersDistinct['warning'] ?? []).map((header) =>
       String(JSON.parse(header.slice(header.indexOf('"')))),
     )
-    return { status: response.statusCode ?? 0, warnings, body: isJson ? JSON.parse(answer) : answer }
+    return {
+      status: response.statusCode ?? 0,
+      warnings,
+      body: isJson && !path.includes('watch=') ? parseJsonText(answer) : answer,
+    }
   }
 
   /** What kubectl prints. @throws when it does not exit with 0 */

@@ -13,7 +13,7 @@ interface Step {
   readonly show?: readonly string[]
 }
 
-const patchTypes: Readonly<Record<string, string>> = {
+export const patchTypes: Readonly<Record<string, string>> = {
   apply: 'application/apply-patch+yaml',
   json: 'application/json-patch+json',
   merge: 'application/merge-patch+json',

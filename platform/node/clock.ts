@@ -2,6 +2,9 @@
 import { performance } from 'node:perf_hooks'
 import type { Clock } from '../clock.ts'
 
+/** 24.8 days. `setTimeout` fires at once when it is given more. */
+const timeoutMaxMs = 2 ** 31 - 1
+
 export function createNodeClock(): Clock {
   return {
     wallMs: () => Date.now(),
@@ -13,7 +16,11 @@ export function createNodeClock(): Clock {
         const immediate = setImmediate(callback)
         return { cancel: () => clearImmediate(immediate) }
       }
-      const handle = setTimeout(callback, Math.ceil(delayMs))
+      const start = (leftMs: number): NodeJS.Timeout =>
+        leftMs > timeoutMaxMs
+          ? setTimeout(() => (handle = start(leftMs - timeoutMaxMs)), timeoutMaxMs)
+          : setTimeout(callback, Math.ceil(leftMs))
+      let handle = start(delayMs)
       return { cancel: () => clearTimeout(handle) }
     },
   }

@@ -18,7 +18,8 @@ type Extras = Record<string, unknown>
 const plainScalars = new Set(
   `*.minReadySeconds *.observedGeneration *.readOnly ObjectMeta.generation DeploymentSpec.paused
   ContainerPort.hostPort Probe.initialDelaySeconds Probe.timeoutSeconds Probe.periodSeconds
-  Probe.successThreshold Probe.failureThreshold ServicePort.nodePort ServiceSpec.publishNotReadyAddresses
+  Probe.successThreshold Probe.failureThreshold ServicePort.nodePort
+  ServiceBackendPort.number ContainerImage.sizeBytes ServiceSpec.publishNotReadyAddresses
   ServiceSpec.healthCheckNodePort PodSpec.hostNetwork PodSpec.hostPID PodSpec.hostIPC Container.stdin
   Container.stdinOnce Container.tty EphemeralContainer.stdin EphemeralContainer.stdinOnce
   EphemeralContainer.tty NodeSpec.unschedulable Event.count Event.deprecatedCount EventSeries.count
@@ -54,6 +55,8 @@ const emptyTexts = new Set(
   `*.storageClassName *.volumeAttributesClassName *.holderIdentity TypedLocalObjectReference.apiGroup TypedObjectReference.apiGroup *.ingressClassName
   HostPathVolumeSource.type GRPCAction.service discovery.v1.EndpointPort.protocol EndpointPort.name
   Preconditions.uid Preconditions.resourceVersion EnvVar.value
+  *.runtimeClassName *.localhostProfile IngressClassParametersReference.namespace
+  AzureFilePersistentVolumeSource.secretNamespace *.endpointsNamespace
   *.preemptionPolicy RuleWithOperations.scope NamedRuleWithOperations.scope *.failurePolicy *.matchPolicy
   WebhookClientConfig.url MutatingWebhook.reinvocationPolicy Validation.reason ValidationRule.reason
   *.parameterNotFoundAction *.deprecationWarning *.x-kubernetes-map-type *.appProtocol *.internalTrafficPolicy

@@ -317,7 +317,7 @@ void t.test('once its only applier applies nothing, nothing of it is left', (t) 
       const live = apply(deepClone(applied))
       const emptied = apply(deployment({}), { live })
       const left = managersOf(emptied).filter(({ fields }) => !isEmptySet(intersectSets(fields, fields)))
-      return deepEqual(emptied['spec'], {}) && emptied.metadata.labels === undefined && left.length <= 1
+      return deepEqual(emptied['spec'] ?? {}, {}) && emptied.metadata.labels === undefined && left.length <= 1
     }),
     { numRuns: runs(100) },
   )

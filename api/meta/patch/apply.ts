@@ -16,9 +16,11 @@ import {
   intersectSets,
   isEmptySet,
   pathsOf,
+  setOfPaths,
   subtractSets,
   unionSets,
 } from '../field-set.ts'
+import { inGoForm } from '../go-form.ts'
 import { parseJsonText, stringifyJson } from '../json-text.ts'
 import { deepClone, deepEqual, trusted, withFields } from '../json.ts'
 import { annotationsMaxBytes } from '../labels.ts'
@@ -30,7 +32,7 @@ import {
   withManagers,
   withoutUnmanaged,
 } from '../managed-fields.ts'
-import { findDefinition } from '../schema.ts'
+import { definitionOf, findDefinition, objectMetaName } from '../schema.ts'
 import { applyConflict, badRequest } from '../status.ts'
 import { formatTime } from '../time.ts'
 import type { Typed } from '../typed-value.ts'
@@ -64,6 +66,8 @@ function withoutIgnored(applied: KubeObject, ignored: readonly string[]): KubeOb
   }
   return trusted<KubeObject>(result)
 }
+
+const identity = setOfPaths([['f:metadata', 'f:name']])
 
 interface Conflict {
   readonly manager: Manager
@@ -106,18 +110,12 @@ function conflictText(conflicts: readonly Conflict[]): string {
   return `${count}: ${groups.join('\n')}`
 }
 
-/** Takes out what the applier owned before and leaves out now, unless another manager owns it. */
-function prune(merged: unknown, lost: FieldSet, kept: FieldSet, typed: Typed): KubeObject {
-  if (isEmptySet(lost)) return trusted<KubeObject>(merged)
-  return trusted<KubeObject>(removeFields(merged, lost, kept, typed) ?? merged)
-}
-
-/** The zeros of an intent are owned, but not stored. */
-function withoutZeros(object: KubeObject, name: string | undefined): KubeObject {
+/** An intent is merged and owned as it was written, and only the result is decoded. */
+function canonical(merged: unknown, name: string | undefined): KubeObject {
   const definition = findDefinition(name ?? '')
-  if (definition === undefined) return object
-  const copy = deepClone(object)
-  decodeFields(copy, definition, { previous: object })
+  const copy = trusted<KubeObject>(deepClone(merged))
+  if (definition) decodeFields(copy, definition, { previous: merged })
+  else decodeFields(trusted(copy.metadata), definitionOf(objectMetaName))
   return copy
 }
 
@@ -205,14 +203,15 @@ export function applyServerSide(options: ApplyOptions): KubeObject {
   const managers = live === undefined ? [] : managersBefore(options, live)
   const previous = managers.find((known) => isSameManager(known, self))
   const others = managers.filter((known) => !isSameManager(known, self))
-  const fields = withoutUnmanaged(fieldsOf(applied, typed))
-  const merged = mergeValues(live, applied, typed)
-  const lost = subtractSets(previous?.fields ?? emptySet, fields)
-  const kept = others.reduce((set, other) => unionSets(set, other.fields), fields)
-  const pruned = withoutZeros(prune(merged, lost, kept, typed), definition)
-  const comparison = compareValues(live ?? {}, pruned, typed)
-  const zeroed = intersectSets(comparison.removed, fields)
-  const changed = withoutUnmanaged(unionSets(unionSets(comparison.added, comparison.modified), zeroed))
+  const stated = fieldsOf(applied, typed)
+  const fields = withoutUnmanaged(stated, definition)
+  // Conflicts are judged on the object as Go serializes it. The stored result has none of those zeros.
+  const base = inGoForm(live, typed.type)
+  const kept = others.reduce((set, other) => unionSets(set, other.fields), unionSets(stated, identity))
+  const applyTo = (object: unknown) =>
+    removeFields(mergeValues(object, applied, typed), previous?.fields ?? emptySet, kept, typed)
+  const comparison = compareValues(base, applyTo(base), typed)
+  const changed = withoutUnmanaged(unionSets(comparison.added, comparison.modified))
   const disputed = subtractSets(changed, lastAppliedFields(manager, live, typed))
   const conflicts = live === undefined ? [] : findConflicts(others, disputed)
   if (conflicts.length > 0 && !force) throw applyConflict(causesOf(conflicts), conflictText(conflicts))
@@ -220,9 +219,9 @@ export function applyServerSide(options: ApplyOptions): KubeObject {
     ...other,
     fields: subtractSets(subtractSets(other.fields, changed), withoutUnmanaged(comparison.removed)),
   }))
-  const next = withLastApplied(options, pruned)
+  const next = withLastApplied(options, canonical(applyTo(live), definition))
   const isSameSet = previous !== undefined && equalSets(previous.fields, fields)
-  if (live !== undefined && isSameSet && deepEqual(live, next)) return live
+  if (live !== undefined && isSameSet && conflicts.length === 0 && deepEqual(live, next)) return live
   const time = isSameSet && isEmptySet(changed) ? previous?.time : formatTime(nowMs)
   return withManagers(next, [...remaining, { ...self, time, fields }])
 }

@@ -1,8 +1,10 @@
 /** JSON Merge Patch (RFC 7386): null removes, objects merge, everything else replaces. */
 import type { JsonObject } from '../json.ts'
-import { deepEqual, isObject, setField, trusted } from '../json.ts'
+import { deepEqual, isArray, isObject, setField, trusted } from '../json.ts'
 
 function merge(target: unknown, patch: unknown): unknown {
+  // Kubernetes also removes the nulls of objects inside a list, which the RFC keeps.
+  if (isArray(patch) && !isObject(target)) return patch.map((item) => merge(undefined, item))
   if (!isObject(patch)) return patch
   const base: JsonObject = isObject(target) ? target : {}
   const result: Record<string, unknown> = { ...base }

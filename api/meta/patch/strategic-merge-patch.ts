@@ -7,7 +7,7 @@
  * Source: k8s.io/apimachinery pkg/util/strategicpatch/patch.go.
  */
 import type { JsonObject } from '../json.ts'
-import { deepEqual, isArray, isObject, setField, trusted } from '../json.ts'
+import { deepEqual, fieldOf, isArray, isObject, setField, trusted } from '../json.ts'
 import type { Definition, FieldSchema, TypeSchema } from '../schema.ts'
 import { findDefinition } from '../schema.ts'
 import { badRequest } from '../status.ts'
@@ -58,7 +58,8 @@ function withoutDirective(patch: JsonObject, key: string): JsonObject {
 function settled(patch: unknown, rules: Rules): unknown {
   if (isObject(patch)) return mergeObject({}, patch, rules.type)
   if (!isArray(patch)) return patch
-  return mergesList(rules) ? mergeList([], patch, rules, undefined) : patch
+  const item = { type: rules.type?.kind === 'list' ? rules.type.item : undefined, field: undefined }
+  return patch.filter((one) => fieldOf(one, patchDirective) === undefined).map((one) => settled(one, item))
 }
 
 function retainKeys(original: JsonObject, patch: JsonObject): JsonObject {

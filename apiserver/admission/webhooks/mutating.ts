@@ -66,7 +66,7 @@ async function mutateByOne(
   if (answer === undefined || answer.patch.length === 0 || invocation.object === undefined) return object
   const { name } = invocation.hook.webhook
   try {
-    const patched = normalized(applyJsonPatch(invocation.object, answer.patch), invocation.object)
+    const patched = normalized(applyJsonPatch(invocation.object, answer.patch), invocation)
     if (deepEqual(patched, invocation.object)) return object
     const back = await parts.equivalents.convert(patched, invocation.kind, attributes.kind)
     return isWhole(attributes) ? attributes.kind.setDefaults(back) : back
@@ -83,9 +83,10 @@ function isWhole({ kind, object }: Attributes): boolean {
 /**
  * The patched object read as if it had been sent: types checked, nothing there that its kind does not know.
  */
-function normalized(patched: KubeObject, previous: unknown): KubeObject {
+function normalized(patched: KubeObject, { kind, object: previous }: Invocation): KubeObject {
   const [group = '', version = ''] = patched.apiVersion.includes('/')
     ? patched.apiVersion.split('/', 2)
     : ['', patched.apiVersion]
-  return decodeValue(deepClone(patched), { group, version, kind: patched.kind, previous }).object
+  const schema = patched.kind === kind.kind ? kind.schema : undefined
+  return decodeValue(deepClone(patched), { group, version, kind: patched.kind, schema, previous }).object
 }

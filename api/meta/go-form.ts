@@ -1,0 +1,64 @@
+/**
+ * The fields that Go serializes even when they are empty: structs that are not pointers, and fields without
+ * `omitempty`. Skedia does not store them, but patches and field ownership must behave as if they were there.
+ */
+import { isArray, isObject, type JsonObject, mapList, withDefaults, withFields } from './json.ts'
+import { type Definition, type FieldSchema, findDefinition, type TypeSchema } from './schema.ts'
+
+/** What the published schema does not reveal, by `Type.field`; undefined: omitted when empty. */
+const exceptions = new Map<string, unknown>([
+  ...`ClusterRole.rules ContainerImage.names CSINodeDriver.topologyKeys EndpointSlice.ports GRPCAction.service
+  HorizontalPodAutoscalerStatus.currentMetrics ProjectedVolumeSource.sources ResourcePolicyRule.namespaces
+  Role.rules TypedLocalObjectReference.apiGroup TypedObjectReference.apiGroup HTTPIngressPath.pathType
+  IngressClassParametersReference.scope AzureFilePersistentVolumeSource.secretNamespace ControllerRevision.data
+  ObjectMeta.creationTimestamp Event.eventTime`
+    .split(/\s+/)
+    .map((name) => [name, null] as const),
+  ['ResourceFieldSelector.divisor', '0'],
+  ['ServicePort.targetPort', 0],
+  ['StatefulSetSpec.serviceName', ''],
+  ['Event.reportingComponent', ''],
+  ['NodeRuntimeHandler.name', ''],
+])
+const plainTimes = /(Condition|ContainerState\w+|Event|VolumeError)$/
+
+function zeroOf(owner: string, field: FieldSchema): unknown {
+  const name = `${owner}.${field.name}`
+  if (exceptions.has(name)) return exceptions.get(name)
+  if (field.type.kind === 'struct' && isObject(field.default)) return {}
+  if (field.type.kind === 'time' && plainTimes.test(owner)) return null
+  if (!field.isRequired) return undefined
+  return field.type.kind === 'intOrString' ? 0 : (field.default ?? null)
+}
+
+/** Derived from constant data. */
+const zeros = new WeakMap<Definition, JsonObject>()
+
+function zerosOf(definition: Definition): JsonObject {
+  const known = zeros.get(definition)
+  if (known) return known
+  const owner = definition.name.slice(definition.name.lastIndexOf('.') + 1)
+  const entries = [...definition.fields.values()].map((field) => [field.name, zeroOf(owner, field)] as const)
+  const found = Object.fromEntries(entries.filter(([, zero]) => zero !== undefined))
+  zeros.set(definition, found)
+  return found
+}
+
+/** One struct with its always-serialized fields filled in; any other value as it is. */
+export function withGoZeros(value: unknown, type: TypeSchema | undefined): unknown {
+  const definition = type?.kind === 'struct' ? findDefinition(type.name) : undefined
+  return definition && isObject(value) ? withDefaults(value, zerosOf(definition)) : value
+}
+
+/** `withGoZeros` at every depth. The result shares parts with its input and with other results. */
+export function inGoForm(value: unknown, type: TypeSchema | undefined): unknown {
+  if (type?.kind === 'list' && isArray(value)) return mapList(value, (item) => inGoForm(item, type.item))
+  const filled = withGoZeros(value, type)
+  if (type?.kind !== 'struct' || !isObject(filled)) return value
+  const fields = findDefinition(type.name)?.fields
+  const entries = Object.entries(filled).map(([name, field]) => [
+    name,
+    inGoForm(field, fields?.get(name)?.type),
+  ])
+  return withFields(filled, Object.fromEntries(entries))
+}

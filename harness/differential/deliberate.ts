@@ -1,0 +1,47 @@
+/** The differences from kube-apiserver 1.33 that Skedia keeps on purpose. */
+import type { Step } from './sequence.ts'
+
+/** One path at which the outcomes of a step differ. */
+export interface Mismatch {
+  readonly kind: string
+  readonly step: Step
+  readonly path: string
+  /** Status code and message of each server: `422 Pod "a" is invalid: …`. */
+  readonly upstream: string
+  readonly skedia: string
+  readonly upstreamHasManagers: boolean
+}
+
+/** By what Skedia does. */
+export const deliberate: Readonly<Record<string, (mismatch: Mismatch) => boolean>> = {
+  'refuses with 4xx where upstream fails with 500 or drops the connection': ({ upstream, skedia }) =>
+    /^(0|500)/.test(upstream) && skedia.startsWith('4'),
+  'reports an undecodable apply before a conflict or a validation error': ({ step, upstream, skedia }) =>
+    step.verb === 'apply' && upstream.startsWith('4') && skedia.startsWith('400'),
+  'refuses an integer overflow in a patch, which upstream wraps around': ({ step, skedia }) =>
+    /apply|strategic/.test(step.verb) && /cannot unmarshal number \d{10}/.test(skedia),
+  'keeps large integers exact in the paths of managed fields': ({ path }) =>
+    /managedFields.*=\d{16}/.test(path),
+  'keeps the field managers of an object whose list item lacks its key': ({ path, upstreamHasManagers }) =>
+    path.includes('managedFields') && !upstreamHasManagers,
+  'records no managers for updates of Events, to keep them cheap': ({ kind, path, upstream, skedia }) =>
+    kind === 'Event' && /managedFields|Apply failed/.test(path + upstream + skedia),
+  "validates a StatefulSet's pod template": ({ kind, skedia }) =>
+    kind === 'StatefulSet' && /^422.*spec\.template\.spec/.test(skedia),
+  'answers 404 to an update of a deleted Node': ({ kind, upstream, skedia }) =>
+    kind === 'Node' && upstream.startsWith('409') && skedia.startsWith('404'),
+  'accepts an integer as a multiple of a fraction': ({ upstream }) => upstream.includes('factor MultipleOf'),
+  'refuses a list in a string field that has a format': ({ skedia }) =>
+    skedia.includes('must be of type string: "array"'),
+  "does not count an empty list as a NetworkPolicy's next generation": ({ kind, path }) =>
+    kind === 'NetworkPolicy' && path.endsWith('.generation'),
+  "does not repeat an autoscaling/v1 HPA's CPU utilization in an annotation": ({ kind, path, step }) =>
+    kind === 'HorizontalPodAutoscaler' &&
+    path.includes('.annotations') &&
+    step.suffix?.startsWith('/status') === true,
+  'sets no legacy AppArmor annotations': ({ path, upstream }) =>
+    (path + upstream).includes('container.apparmor.'),
+  "rounds a RuntimeClass's overhead like a pod's": ({ path }) => /^\S*\.podFixed\./.test(path),
+  'deletes an unscheduled pod in one write': ({ kind, step, path }) =>
+    kind === 'Pod' && step.verb === 'watch' && /^\d+\.(MODIFIED|DELETED)/.test(path),
+}

@@ -1,0 +1,60 @@
+/** What is compared of a response: its status code, and every value and owner in the returned objects. */
+import { formatPath, parseFieldSet, pathsOf } from '../../api/meta/field-set.ts'
+import { parseJsonText } from '../../api/meta/json-text.ts'
+import { canonicalJson, fieldOf, isArray, isObject } from '../../api/meta/json.ts'
+import { findDefinition, type TypeSchema } from '../../api/meta/schema.ts'
+import type { Reply } from '../upstream/trials.ts'
+
+/** Values by path. `code` is the status code. */
+export type Observation = Readonly<Record<string, string>>
+type Entries = Generator<readonly [string, string]>
+
+/** Values that the server draws or reads from its clock. Only their presence is compared. */
+const volatile =
+  /(metadata\.(uid|resourceVersion|\w+Timestamp)|last\w+Time|clusterIPs?(\.0)?|[nN]odePort|controller-uid)$/
+/** The requester of a CertificateSigningRequest: the two servers have different administrators. */
+const requester = /spec\.(username|groups|extra)$/
+
+export function observe({ status, body }: Reply, type: TypeSchema | undefined): Observation {
+  const code = String(status)
+  if (status === 0 || status >= 300 || fieldOf(body, 'kind') === 'Status') return { code }
+  return { code, ...Object.fromEntries(bodyEntries(body, type)) }
+}
+
+function* bodyEntries(body: unknown, type: TypeSchema | undefined): Entries {
+  const items = fieldOf(body, 'items')
+  if (typeof body === 'string') {
+    for (const [index, event] of body.split('\n').filter(Boolean).map(parseJsonText).entries())
+      yield* entries(fieldOf(event, 'object'), type, `${index}.${String(fieldOf(event, 'type'))}`)
+  } else if (isArray(items)) {
+    for (const [index, item] of items.filter(isObject).entries())
+      yield* entries({ ...item, apiVersion: undefined, kind: undefined }, type, `${index}`)
+  } else yield* entries(body, type, '')
+}
+
+/** In a built-in kind, an empty value is left out wherever Skedia's schema says that it means "absent". */
+function* entries(value: unknown, type: TypeSchema | undefined, path: string): Entries {
+  if (value === undefined || (type && value === null) || requester.test(path)) return
+  if (path.endsWith('.managedFields') && isArray(value)) yield* owners(value, path)
+  else if (!isObject(value) && !isArray(value))
+    yield [path, volatile.test(path) ? '*' : canonicalJson(value).replace(/generated-\d+/, 'NAME')]
+  else if (!type && Object.keys(value).length === 0) yield [path, canonicalJson(value)]
+  else
+    for (const [key, child] of Object.entries(value)) {
+      const field = type?.kind === 'struct' ? findDefinition(type.name)?.fields.get(key) : undefined
+      const isZero =
+        child === '' ||
+        (key === 'divisor' && child === '0') ||
+        (!child && (field?.zeroIsAbsent || field?.isRequired))
+      const childType = type?.kind === 'list' ? type.item : type?.kind === 'map' ? type.value : field?.type
+      if (!field || !isZero) yield* entries(child, childType, `${path}.${key}`)
+    }
+}
+
+function* owners(managers: readonly unknown[], path: string): Entries {
+  for (const entry of managers) {
+    const owner = ['manager', 'operation', 'subresource'].map((field) => fieldOf(entry, field)).join('/')
+    for (const field of pathsOf(parseFieldSet(fieldOf(entry, 'fieldsV1'))))
+      yield [`${path} ${owner} ${formatPath(field)}`, 'owned']
+  }
+}

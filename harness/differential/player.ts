@@ -1,0 +1,111 @@
+/** Sends sequences to one server. Each gets an object with a new name, which is deleted afterwards. */
+import { fieldOf, valueAt, withValueAt } from '../../api/meta/json.ts'
+import { patchTypes } from '../upstream/requests.ts'
+import type { Server } from '../upstream/servers.ts'
+import type { Reply } from '../upstream/trials.ts'
+import { type Observation, observe } from './observation.ts'
+import { edited, jsonPatchOf, patchOf, type Sequence, type Step } from './sequence.ts'
+import { type Target, targetOf } from './targets.ts'
+
+export interface Outcome {
+  readonly observation: Observation
+  /** Why a request was refused. Shown in reports, not compared. */
+  readonly message: unknown
+}
+
+interface Run extends Target {
+  readonly name: string
+  /** The last state that a write returned. */
+  current: unknown
+  firstVersion: unknown
+}
+
+const servedPollsMax = 600
+
+export class Player {
+  readonly #server: Server
+  readonly #prerequisites = new Map<string, Reply>()
+  #count = 0
+
+  constructor(server: Server) {
+    this.#server = server
+  }
+
+  /** Creates the subject's namespace or definition, once. */
+  async prepare(subject: Sequence['subject']): Promise<Reply> {
+    const { collection, prerequisite } = targetOf(subject)
+    const { send, wait } = this.#server
+    const known = this.#prerequisites.get(collection)
+    if (known) return known
+    const reply = await send('POST', prerequisite.collection, prerequisite.object)
+    for (let poll = 0; reply.status === 201 && (await send('GET', collection)).status !== 200; poll += 1) {
+      if (poll === servedPollsMax) throw new Error(`timed out waiting for ${collection} to be served`)
+      await wait(50)
+    }
+    this.#prerequisites.set(collection, reply)
+    return reply
+  }
+
+  /** The outcome of each step, or only that of the definition if it was refused. */
+  async play({ subject, steps }: Sequence): Promise<readonly Outcome[]> {
+    const target = targetOf(subject)
+    const outcomeOf = (reply: Reply) => ({
+      observation: observe(reply, target.type),
+      message: fieldOf(reply.body, 'message'),
+    })
+    const prepared = await this.prepare(subject)
+    if (prepared.status !== 201) return [outcomeOf(prepared)]
+    this.#count += 1
+    const name = `generated-${this.#count}`
+    const object = withValueAt(target.object, ['metadata', 'name'], name)
+    const run: Run = {
+      ...target,
+      name,
+      object,
+      current: { ...object, status: undefined },
+      firstVersion: undefined,
+    }
+    const outcomes: Outcome[] = []
+    for (const step of steps) {
+      const reply = await this.#send(run, step)
+      if (fieldOf(reply.body, 'kind') === object.kind && step.verb !== 'delete') run.current = reply.body
+      run.firstVersion ??= valueAt(run.current, ['metadata', 'resourceVersion'])
+      outcomes.push(outcomeOf(reply))
+    }
+    if (valueAt(run.current, ['metadata', 'finalizers']) || steps.some(({ verb }) => verb === 'delete'))
+      await this.#send(run, { verb: 'merge', edits: [{ path: ['metadata', 'finalizers'] }] })
+    await this.#send(run, { verb: 'delete', suffix: '?gracePeriodSeconds=0&propagationPolicy=Background' })
+    return outcomes
+  }
+
+  #send({ collection, name, object: whole, current, firstVersion }: Run, step: Step): Promise<Reply> {
+    const { verb, edits = [], suffix = '' } = step
+    const { send } = this.#server
+    const url = `${collection}/${name}${suffix}`
+    const identity = { apiVersion: whole.apiVersion, kind: whole.kind, metadata: { name } }
+    const status = suffix.startsWith('/status') ? whole['status'] : undefined
+    const object = status ? { ...identity, status } : { ...whole, status }
+    const patch = (body: unknown) => send('PATCH', url, body, { 'content-type': patchTypes[verb] ?? '' })
+    switch (verb) {
+      case 'create':
+        return send('POST', `${collection}${suffix}`, edited(object, edits))
+      case 'update':
+        return send('PUT', url, edited(status ? withValueAt(current, ['status'], status) : current, edits))
+      case 'merge':
+      case 'strategic':
+        return patch(patchOf(object, edits))
+      case 'json':
+        return patch(jsonPatchOf(step))
+      case 'apply':
+        if (!step.isPartial) return patch(edited(object, edits))
+        return patch(withValueAt({ ...identity, ...patchOf(object, edits) }, ['metadata', 'name'], name))
+      case 'delete':
+        return send('DELETE', url)
+      case 'list':
+      case 'watch': {
+        const query = typeof firstVersion === 'string' ? suffix.replace('FIRST', firstVersion) : '?'
+        return send('GET', `${collection}${query}&fieldSelector=metadata.name=${name}`)
+      }
+    }
+  }
+}

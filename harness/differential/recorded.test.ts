@@ -1,0 +1,21 @@
+/** Replays the shrunk sequences on which Skedia once differed from kube-apiserver 1.33.4. */
+import { readFileSync } from 'node:fs'
+import t from 'tap'
+import { parseJsonText } from '../../api/meta/json-text.ts'
+import { trusted } from '../../api/meta/json.ts'
+import { startSkedia } from '../upstream/servers.ts'
+import { Player } from './player.ts'
+import { type Difference, valuesAt } from './search.ts'
+
+const lines = readFileSync('harness/differential/recorded.jsonl', 'utf8').trimEnd().split('\n')
+
+void t.test('each recorded sequence ends as it does on kube-apiserver', async (t) => {
+  await using server = await startSkedia()
+  const player = new Player(server)
+  for (const [index, line] of lines.entries()) {
+    const recorded = trusted<Difference>(parseJsonText(line))
+    const last = (await player.play(recorded)).at(-1)
+    t.strictSame(valuesAt(last, Object.keys(recorded.upstream)), recorded.upstream, `line ${index + 1}`)
+    if (!('code' in recorded.upstream)) t.match(last?.observation['code'], /^2/, `line ${index + 1} succeeds`)
+  }
+})

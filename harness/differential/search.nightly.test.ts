@@ -1,0 +1,23 @@
+import { randomInt } from 'node:crypto'
+import t from 'tap'
+import { stringifyJson } from '../../api/meta/json-text.ts'
+import { skip } from '../../platform/testing/skip.ts'
+import { findKubeApiserver } from '../e2e/kube-apiserver.ts'
+import { findDifferences } from './search.ts'
+
+const sequences = 1_000
+/** Rare differences remain, so this bounds their rate. Lower it as they are fixed. */
+const differencesMax = 20
+const timeout = 900_000
+
+t.setTimeout(timeout)
+void t.test('few generated sequences end differently than on kube-apiserver', { timeout }, async (t) => {
+  if (findKubeApiserver() === undefined) return skip(t, 'needs kube-apiserver')
+  const seed = randomInt(2 ** 31)
+  let found = 0
+  for await (const difference of findDifferences(seed, sequences)) {
+    found += 1
+    t.comment(stringifyJson(difference))
+  }
+  t.ok(found <= differencesMax, `${found} of ${sequences} sequences differ with seed ${seed}`)
+})

@@ -1,0 +1,113 @@
+/** Sends generated sequences to both servers, and shrinks each one on which they differ. */
+import fc from 'fast-check'
+import { startSkedia, startUpstream } from '../upstream/servers.ts'
+import { customSubject } from './custom-subjects.ts'
+import { deliberate } from './deliberate.ts'
+import type { Observation } from './observation.ts'
+import { type Outcome, Player } from './player.ts'
+import type { Sequence } from './sequence.ts'
+import { sequencesOf } from './sequences.ts'
+import { builtInTargets, targetOf } from './targets.ts'
+
+/** A sequence whose last step differs. The values are those at the differing paths; null: absent. */
+export interface Difference extends Sequence {
+  readonly upstream: Readonly<Record<string, string | null>>
+  readonly skedia: Readonly<Record<string, string | null>>
+  readonly messages: readonly unknown[]
+}
+
+const pathsShownMax = 4
+/** A definition is expensive to install, so sequences share them. */
+const sequencesPerSchema = 40
+
+/** A third of the sequences use custom resources. The rest are spread evenly over built-in kinds. */
+export async function* findDifferences(
+  seed: number,
+  count: number,
+  onDeliberate: (name: string) => void = () => {},
+): AsyncGenerator<Difference> {
+  await using upstream = await startUpstream()
+  await using skedia = await startSkedia()
+  const players = [new Player(upstream), new Player(skedia)] as const
+  const customs = fc.sample(customSubject, {
+    seed,
+    numRuns: Math.ceil(count / sequencesPerSchema),
+    unbiased: true,
+  })
+  // kube-apiserver delays creates for the first seconds of a definition, so all are installed at the start.
+  for (const subject of customs) await players[0].prepare(subject)
+  const targets = [...builtInTargets]
+  const builtIn = fc
+    .constantFrom(...new Set(targets.map(([, { object }]) => object.kind)))
+    .chain((kind) =>
+      fc.constantFrom(...targets.filter(([, { object }]) => object.kind === kind).map(([name]) => name)),
+    )
+  const draws = fc.tuple(fc.oneof(builtIn, builtIn, fc.constantFrom(...customs)), fc.integer())
+  for (const [subject, ownSeed] of fc.sample(draws, { seed, numRuns: count, unbiased: true })) {
+    let smallest: Difference | undefined
+    const excuses = new Set<string>()
+    const property = fc.asyncProperty(sequencesOf(subject), async (sequence) => {
+      const found = compare(
+        sequence,
+        smallest ? new Set() : excuses,
+        ...(await Promise.all([players[0].play(sequence), players[1].play(sequence)])),
+      )
+      smallest = found ?? smallest
+      return found === undefined
+    })
+    const result = await fc.check(property, { seed: ownSeed, numRuns: 1, unbiased: true })
+    for (const name of excuses) onDeliberate(name)
+    if (smallest) yield smallest
+    else if (result.failed) throw result.errorInstance
+  }
+}
+
+/** The first difference that is not deliberate. The deliberate ones are added to `excuses`. */
+function compare(
+  { subject, steps }: Sequence,
+  excuses: Set<string>,
+  upstream: readonly Outcome[],
+  skedia: readonly Outcome[],
+): Difference | undefined {
+  const { kind } = targetOf(subject).object
+  for (const [index, step] of steps.entries()) {
+    const [wanted, found] = [upstream[index], skedia[index]]
+    if (!wanted || !found) break
+    const all = differingPaths(wanted.observation, found.observation)
+    const upstreamHasManagers = Object.keys(wanted.observation).some((path) => path.includes('managedFields'))
+    const facts = { kind, step, upstream: summaryOf(wanted), skedia: summaryOf(found), upstreamHasManagers }
+    const paths = all
+      .filter((path) => {
+        const [name] = Object.entries(deliberate).find(([, applies]) => applies({ ...facts, path })) ?? []
+        if (name) excuses.add(name)
+        return !name
+      })
+      .slice(0, pathsShownMax)
+    if (paths.length > 0) {
+      const values = { upstream: valuesAt(wanted, paths), skedia: valuesAt(found, paths) }
+      return {
+        subject,
+        steps: steps.slice(0, index + 1),
+        ...values,
+        messages: [wanted.message, found.message],
+      }
+    }
+    // Once the stored objects differ, later steps cannot be compared.
+    if (all.length > 0 && [facts.upstream, facts.skedia].some((text) => text.startsWith('2'))) break
+  }
+  return undefined
+}
+
+function differingPaths(a: Observation, b: Observation): readonly string[] {
+  return a['code'] === b['code']
+    ? Object.keys({ ...a, ...b }).filter((path) => a[path] !== b[path])
+    : ['code']
+}
+
+function summaryOf({ observation, message }: Outcome): string {
+  return `${observation['code']} ${String(message)}`
+}
+
+export function valuesAt(outcome: Outcome | undefined, paths: readonly string[]): Difference['upstream'] {
+  return Object.fromEntries(paths.map((path) => [path, outcome?.observation[path] ?? null]))
+}

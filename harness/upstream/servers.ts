@@ -1,0 +1,76 @@
+/** The two servers that are compared: Skedia's apiserver in virtual time, and a real kube-apiserver. */
+import { tmpdir } from 'node:os'
+import { ServerWorld } from '../../apiserver/server.fixture.ts'
+import { sleep } from '../../platform/clock.ts'
+import { createNodePlatform } from '../../platform/node/platform.ts'
+import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
+import { findKubeApiserver, KubeApiserver } from '../e2e/kube-apiserver.ts'
+import { StoreCluster } from '../processes/store-cluster.ts'
+import { hasEtcd } from '../processes/store-member.ts'
+import type { Send } from './trials.ts'
+
+export interface Server extends AsyncDisposable {
+  /** The body of a watch is its whole text. */
+  readonly send: Send
+  readonly wait: (ms: number) => Promise<void>
+}
+
+export async function startSkedia(...disabledPlugins: string[]): Promise<Server> {
+  const world = new ServerWorld({ world: new SimWorld(1n), identity: simIdentity, tokenKey: simTokenKey })
+  await world.start('a1', {
+    admission: { hasMutatingPolicies: true, disabled: ['ServiceAccount', ...disabledPlugins] },
+  })
+  return {
+    async send(method, path, body, sent = {}) {
+      const { status, json, text, headers } = await world.call(method, path, body, { headers: sent })
+      const quoted = headers['warning']?.match(/"(?:\\.|[^"\\])*"/g) ?? []
+      return {
+        status,
+        body: path.includes('watch=') ? text : json,
+        warnings: quoted.map((one) => String(JSON.parse(one))),
+      }
+    },
+    wait: (ms) => world.world.run(ms),
+    [Symbol.asyncDispose]: () => world.close(),
+  }
+}
+
+/** @throws if etcd or kube-apiserver is missing */
+export async function startUpstream(): Promise<Server> {
+  const binary = findKubeApiserver()
+  if (!binary || !hasEtcd())
+    throw new Error('this needs etcd, and a kube-apiserver on the PATH or in SKEDIA_KUBE_APISERVER')
+  const platform = createNodePlatform({ component: 'upstream', logLevel: 'silent' })
+  const dir = `${tmpdir()}/skedia-upstream`
+  const etcd = new StoreCluster({ program: 'etcd', dir: `${dir}-etcd`, basePort: 11_010 })
+  const flags = [
+    '--allow-privileged',
+    '--feature-gates=MutatingAdmissionPolicy=true',
+    '--runtime-config=admissionregistration.k8s.io/v1alpha1=true',
+  ]
+  const server = new KubeApiserver(platform, {
+    binary,
+    dir,
+    port: 11_020,
+    etcdUrls: [etcd.clientUrl(0)],
+    flags,
+  })
+  const close = async () => {
+    await server.close()
+    await etcd.close()
+  }
+  try {
+    await etcd.start(1)
+    await server.start()
+  } catch (error) {
+    await close()
+    throw error
+  }
+  return {
+    // On a few invalid objects kube-apiserver drops the connection, which is reported as status 0.
+    send: (...request) =>
+      server.request(...request).catch(() => ({ status: 0, body: undefined, warnings: [] })),
+    wait: (ms) => sleep(platform.clock, ms),
+    [Symbol.asyncDispose]: close,
+  }
+}
