@@ -99,7 +99,7 @@ export type ReadIndexResult =
 /** Callbacks from a running node to its owner. */
 export interface RaftHandlers {
   /** Handles a peer request. Must respond exactly once, and may do so asynchronously. */
-  readonly onQuestion: (from: MemberId, data: Uint8Array, respond: (data: Uint8Array) => void) => void
+  readonly onPeerRequest: (from: MemberId, data: Uint8Array, respond: (data: Uint8Array) => void) => void
   /**
    * Called on the leader before it appends a command that was forwarded, or queued before its election.
    * Returns the data to append, so that the owner can stamp it with the leader's time.

@@ -78,7 +78,7 @@ export class SimMember {
             this.forwardedCount += 1
             return data
           },
-          onQuestion: (_from, _data, respond) => respond(new Uint8Array(0)),
+          onPeerRequest: (_from, _data, respond) => respond(new Uint8Array(0)),
           onRemoved: () => {},
         })
         if (process === this.process) this.node = node

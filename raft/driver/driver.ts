@@ -125,7 +125,7 @@ export class Driver implements RaftNode {
       route: () => this.#forwardRoute(),
       propose: (data) => this.#append(this.#owner.onForwarded(data)),
       onAppendedFor: (id, index) => core.expedite(id, index),
-      onQuestion: (from, data, response) => this.#owner.onQuestion(from, data, response),
+      onPeerRequest: (from, data, response) => this.#owner.onPeerRequest(from, data, response),
       onDirty: () => this.#schedulePump(),
     })
     this.#membership = new MembershipWatch({

@@ -47,7 +47,7 @@ export interface RaftNodeOptions {
   /** Forces a new single-member cluster; see `new-cluster.ts`. */
   readonly newCluster?: NewClusterOptions
   /** Builds the response to a joining member's discovery request; see `transport/discovery.ts`. */
-  readonly introduction?: () => Uint8Array
+  readonly discovery?: () => Uint8Array
   /** The protocol level to announce to peers; defaults to this release's. */
   readonly level?: number
 }
@@ -179,7 +179,7 @@ function transportSettings(options: RaftNodeOptions, tuning: RaftTuning): Driver
     // A follower hears from its leader at least once per heartbeat.
     silenceMs: Math.max(silenceMsMin, 2 * tuning.heartbeatMs),
     lingerMs: 4 * tuning.electionTimeoutMs,
-    introduction: options.introduction ?? (() => new Uint8Array(0)),
+    discovery: options.discovery ?? (() => new Uint8Array(0)),
   }
 }
 

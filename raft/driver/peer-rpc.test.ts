@@ -19,7 +19,7 @@ void t.test('a response that could not be sent is retried a bounded number of ti
     route: () => ({ to: 'wait' }),
     propose: () => ({ accepted: false, reason: 'not-leader', leaderId: undefined }),
     onAppendedFor: () => {},
-    onQuestion: (_from, data, respond) => respond(data),
+    onPeerRequest: (_from, data, respond) => respond(data),
     onDirty: () => {},
   })
   const data = new TextEncoder().encode('who?')

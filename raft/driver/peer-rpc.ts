@@ -25,7 +25,7 @@ export interface PeerRpcOptions {
   /** Called when a command forwarded by `id` is appended at `index`. */
   readonly onAppendedFor: (id: MemberId, index: LogIndex) => void
   /** Handles a peer request. Must respond exactly once, and may do so asynchronously. */
-  readonly onQuestion: (from: MemberId, data: Uint8Array, respond: (data: Uint8Array) => void) => void
+  readonly onPeerRequest: (from: MemberId, data: Uint8Array, respond: (data: Uint8Array) => void) => void
   /** Called when there are messages to flush. */
   readonly onDirty: () => void
 }
@@ -106,8 +106,8 @@ export class PeerRpc {
   }
 
   #handleRequest({ from: to, requestId, data }: PeerRequest): void {
-    const { self, term, onQuestion, onDirty } = this.#options
-    onQuestion(to, data, (response) => {
+    const { self, term, onPeerRequest, onDirty } = this.#options
+    onPeerRequest(to, data, (response) => {
       this.#outgoing.push({ type: 'answer', from: self, to, term: term(), requestId, data: response })
       onDirty()
     })

@@ -32,7 +32,7 @@ export interface TransportOptions extends Omit<LinkOptions, 'peer' | 'onLost'> {
   /** How long to keep the link to a removed member, so that it receives its final messages. */
   readonly lingerMs: number
   /** Builds the response to a joining member's discovery request. */
-  readonly introduction: () => Uint8Array
+  readonly discovery: () => Uint8Array
   /** Called with all messages of one frame. */
   readonly onMessages: (messages: readonly WireMessage[]) => void
   /** Called when a peer opens a snapshot connection. Must set the connection's handlers synchronously. */
@@ -200,9 +200,9 @@ export class Transport {
   }
 
   #handleHello(connection: FrameConnection, frame: Uint8Array): void {
-    const { rules, introduction } = this.#options
+    const { rules, discovery } = this.#options
     if (isDiscoveryRequest(frame)) {
-      connection.send(sendDiscoveryResponse(introduction()))
+      connection.send(sendDiscoveryResponse(discovery()))
       connection.onFrame = () => {}
       return
     }

@@ -100,16 +100,13 @@ export async function joinCluster(
 }
 
 /** Returns undefined if this member is not listed. @throws JoinError if the cluster id differs */
-function findSelf(
-  introduction: DiscoveryResponse,
-  { name, clusterId, self }: JoinOptions,
-): Joined | undefined {
-  if (introduction.clusterId !== clusterId) {
+function findSelf(discovery: DiscoveryResponse, { name, clusterId, self }: JoinOptions): Joined | undefined {
+  if (discovery.clusterId !== clusterId) {
     throw new JoinError(
-      `${name} cannot join cluster ${introduction.clusterId}: its --initial-cluster-token belongs to cluster ${clusterId}`,
+      `${name} cannot join cluster ${discovery.clusterId}: its --initial-cluster-token belongs to cluster ${clusterId}`,
     )
   }
-  const mine = introduction.members.filter(({ peerUrls }) => peerUrls.some((url) => isAt(url, self)))
+  const mine = discovery.members.filter(({ peerUrls }) => peerUrls.some((url) => isAt(url, self)))
   const [own] = mine
   if (!own) return undefined
   if (own.name !== '') {
@@ -118,8 +115,8 @@ function findSelf(
         'data directory. Ids cannot be reused, so remove it from the cluster and add it again.',
     )
   }
-  const members = introduction.members.filter(({ id }) => id !== own.id)
-  return { id: own.id, members, voters: introduction.voters.filter((id) => id !== own.id) }
+  const members = discovery.members.filter(({ id }) => id !== own.id)
+  return { id: own.id, members, voters: discovery.voters.filter((id) => id !== own.id) }
 }
 
 function isAt(url: string, { host, port }: Address): boolean {

@@ -30,7 +30,7 @@ export interface CorruptionOptions {
   readonly clock: Clock
   readonly log: Log
   readonly hashes: Pick<HashOperations, 'hashKv'>
-  readonly questions: Pick<PeerRequests, 'requestPeer' | 'handle'>
+  readonly peerRequests: Pick<PeerRequests, 'requestPeer' | 'handle'>
 }
 
 export type ComparedHash = { readonly id: string } & Pick<KeySpaceHash, 'hash' | 'compactRevision'>
@@ -68,7 +68,7 @@ export class CorruptionCheck {
     this.#replica = replica
     this.#options = options
     this.#dueMs = options.clock.monotonicMs() + checkEveryMs
-    options.questions.handle('hash-kv', (cells, respond) => this.#asked(cells, respond))
+    options.peerRequests.handle('hash-kv', (cells, respond) => this.#asked(cells, respond))
   }
 
   /** Call a few times a second. */
@@ -146,7 +146,7 @@ export class CorruptionCheck {
 
   #requestPeerHash(id: MemberId, revision: number, done: (hash: ComparedHash | undefined) => void): void {
     const request = { to: id, name: 'hash-kv', cells: [revision], timeoutMs: responseTimeoutMs }
-    this.#options.questions.requestPeer(request, (cells) => done(cells && parseHash(id, cells)))
+    this.#options.peerRequests.requestPeer(request, (cells) => done(cells && parseHash(id, cells)))
   }
 
   #asked(cells: PeerCells, respond: (cells: PeerCells) => void, polls = 0): void {

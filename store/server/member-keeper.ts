@@ -15,7 +15,7 @@ import type { Replica } from './replica.ts'
 const tickMs = 250
 
 export interface MemberKeeperOptions {
-  readonly verbs: MemberOperations
+  readonly operations: MemberOperations
   readonly replica: Replica
   /** The members from the startup configuration. */
   readonly initial: readonly MemberRecord[]
@@ -63,7 +63,7 @@ export class MemberKeeper {
     if (this.#isPublished()) this.#options.onPublished()
     const { isLeader, hasLeader } = this.#options.replica
     if (this.#isBusy || !hasLeader) return
-    const unpublished = this.#options.verbs.unpublished()
+    const unpublished = this.#options.operations.unpublished()
     if (unpublished.length > 0) {
       if (isLeader) this.#publishInitial(unpublished)
       return
@@ -105,12 +105,12 @@ export class MemberKeeper {
   }
 
   #swapIfReady(): void {
-    const { replica, verbs } = this.#options
+    const { replica, operations } = this.#options
     const { replacement } = replica.machine.state.members
     if (!replacement || this.#isBusy) return
     const { add, remove } = replacement
     const record = replica.machine.state.members.get(add)
-    if (record?.name === '' || promotionBlocker(verbs.progressOf(add)) !== undefined) return
+    if (record?.name === '' || promotionBlocker(operations.progressOf(add)) !== undefined) return
     const changes = [
       { type: 'add-voter' as const, id: toMemberId(add) },
       { type: 'remove' as const, id: toMemberId(remove) },

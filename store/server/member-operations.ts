@@ -44,7 +44,7 @@ const retryMs = 50
 const peerRequestName = 'members'
 
 export interface MemberOptions {
-  readonly questions: PeerRequests
+  readonly peerRequests: PeerRequests
   readonly isStrict: boolean
   readonly learnersMax: number
   /** The members from the startup configuration, used until they are published in the log. */
@@ -68,7 +68,7 @@ export class MemberOperations {
     this.#random = platform.random.fork('member-ids')
     this.#replica = replica
     this.#options = options
-    options.questions.handle(peerRequestName, ([cell], respond) => {
+    options.peerRequests.handle(peerRequestName, ([cell], respond) => {
       const request = parsed(() => decodeRequest(parseBytes(cell, 'membership request')))
       if (request instanceof StoreError) respond([encodeResponse(request)])
       else this.#handleOnLeader(request, (result) => respond([encodeResponse(result)]))
@@ -161,7 +161,7 @@ export class MemberOperations {
 
   #attempt(request: MembershipRequest, deadlineMs: number, respond: Responder<MembershipChange>): void {
     const { raft } = this.#replica
-    const { questions } = this.#options
+    const { peerRequests } = this.#options
     const { role, leaderId } = raft.status()
     const timeoutMs = deadlineMs - this.#clock.monotonicMs()
     const done = (result: MembershipResponse) => {
@@ -172,7 +172,7 @@ export class MemberOperations {
     else if (leaderId === undefined || timeoutMs <= 0) this.#later(request, deadlineMs, respond)
     else {
       const cells = [encodeRequest(request)]
-      questions.requestPeer({ to: leaderId, name: peerRequestName, cells, timeoutMs }, (answered) => {
+      peerRequests.requestPeer({ to: leaderId, name: peerRequestName, cells, timeoutMs }, (answered) => {
         done(
           answered ? parsed(() => decodeResponse(parseBytes(answered[0], 'answer'))) : unanswered(leaderId),
         )

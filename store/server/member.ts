@@ -1,7 +1,7 @@
 /**
- * One store member, from data directory to client port: the store's front door on the server's side.
+ * Starts and stops one store member. The startup order is:
  *
- *   lock → identity → state back to its checkpoint → Raft replays its WAL → clients
+ *   lock → identity → roll back to the checkpoint → Raft replays its WAL → open client ports
  */
 import { deferred } from '../../platform/deferred.ts'
 import type { GrpcHandler } from '../../platform/grpc.ts'
@@ -26,7 +26,13 @@ import { createGrpcMetrics } from './http/grpc-metrics.ts'
 import { createHttpApi } from './http/index.ts'
 import { type Identity, lockDirectory } from './identity.ts'
 import { MemberKeeper } from './member-keeper.ts'
-import { initialRecords, introduce, peerAddressOf, raftMembers, resolveIdentity } from './membership-start.ts'
+import {
+  initialRecords,
+  discoveryResponse,
+  peerAddressOf,
+  raftMembers,
+  resolveIdentity,
+} from './membership-start.ts'
 import { createCommitMetric } from './metrics.ts'
 import { createNativeServer, type NativeServer } from './native/native-server.ts'
 import { newClusterOptions } from './new-cluster.ts'
@@ -39,36 +45,36 @@ export interface StoreMember extends Component {
   /** Where clients connect. */
   readonly address: Address
   status(): MemberStatus
-  /** etcd's API, for whatever listens for it. */
+  /** The gRPC handler for etcd's API. */
   readonly etcd: GrpcHandler
-  /** Raft, state machine and verbs, for the harness's checkers and for tests. */
+  /** Internals exposed for tests and the harness's checkers. */
   readonly inspect: {
     readonly raft: RaftNode
     readonly machine: StoreMachine
     readonly service: StoreService
   }
-  /** Resolves, and the member closes, when it was removed from the cluster. */
+  /** Resolves if the member is removed from the cluster, after which it closes itself. */
   readonly removed: Promise<MemberRemoved>
-  /** Hands leadership to another member; resolves when one leads. */
+  /** Resolves once another member has become the leader. */
   transferLeadership(to?: string): Promise<void>
 }
 
-/** The member was removed from the cluster: it serves no more, and its id is never used again. */
+/** The member was removed from the cluster. It stops serving, and its id is never reused. */
 export class MemberRemoved extends Error {
   readonly code = 'E_MEMBER_REMOVED'
   constructor(options: { readonly name: string; readonly id: string; readonly how: string }) {
     const { name, id, how } = options
     super(
-      `${name} was removed from the cluster (${how}). Its id ${id} is never used again: to let this machine take part ` +
-        'anew, empty its data directory, add it as a new member and start it with --initial-cluster-state existing',
+      `${name} was removed from the cluster (${how}). Its id ${id} cannot be reused: to rejoin, ` +
+        'empty its data directory, add it as a new member and start it with --initial-cluster-state existing',
     )
     this.name = 'MemberRemoved'
   }
 }
 
 /**
- * Starts a member; resolves when clients are served (a leader may still be missing).
- * @throws DataDirectoryError, BackendError, NetworkError, or Raft's own: each says what to do
+ * Starts a member and resolves once it accepts clients, possibly before there is a leader.
+ * @throws DataDirectoryError, BackendError, NetworkError or a Raft error, each with recovery advice
  */
 export async function startStoreMember(platform: Platform, config: StoreMemberConfig): Promise<StoreMember> {
   const undo: Undo = []
@@ -82,14 +88,14 @@ export async function startStoreMember(platform: Platform, config: StoreMemberCo
   }
 }
 
-/** Closes what a start that fails has opened. */
+/** Cleanup steps to run if startup fails. */
 type Undo = (() => Promise<void> | void)[]
 
 interface Recovered extends ServiceParts {
   readonly identity: Identity
 }
 
-/** Opens what the data directory holds. Nothing runs yet. */
+/** Opens the data directory without starting anything. */
 async function recover(platform: Platform, config: StoreMemberConfig, undo: Undo): Promise<Recovered> {
   const { dataDir, name } = config
   const identity = await resolveIdentity(platform, config)
@@ -104,7 +110,7 @@ async function recover(platform: Platform, config: StoreMemberConfig, undo: Undo
     ...raftMembers(identity, initial),
     listenPeer: config.listenPeer,
     advertisePeer: peerAddressOf(config),
-    introduction: () => introduce({ machine, identity, initial }),
+    discovery: () => discoveryResponse({ machine, identity, initial }),
     tls: config.peerTls,
     stateMachine: machine,
     tuning: tuningOf(config),
@@ -116,7 +122,7 @@ async function recover(platform: Platform, config: StoreMemberConfig, undo: Undo
   return { identity, initial, machine, raft }
 }
 
-/** Builds the verbs and their protocols, starts Raft, and then opens the clients' ports. */
+/** Builds the service and its protocols, starts Raft, then opens the client ports. */
 async function serve(
   platform: Platform,
   config: StoreMemberConfig,
@@ -135,20 +141,20 @@ async function serve(
   await raft.start(raftHandlers(service, removal.resolve))
   const gate = new StartupGate()
   const ports = await openPorts({ platform, config, service, server, etcd, gate })
-  const chores = startPeriodicTasks(platform, service)
+  const periodicTasks = startPeriodicTasks(platform, service)
   const self = selfOf(config, { identity, client: ports.address })
   const keeper = new MemberKeeper(platform, {
     replica: service.replica,
-    verbs: service.members,
+    operations: service.members,
     initial,
     self,
     onPublished: () => gate.open(),
   })
   keeper.start()
 
-  // Raft goes before the ports, so that the clients still hear who has taken over.
+  // Close Raft before the ports, so that clients are notified of the new leader.
   const closeAll = async (): Promise<void> => {
-    chores.cancel()
+    periodicTasks.cancel()
     keeper.close()
     etcd.close()
     await raft.close()
@@ -179,11 +185,14 @@ async function serve(
   }
 }
 
-function raftHandlers({ replica, questions }: StoreService, onRemoved: (how: string) => void): RaftHandlers {
+function raftHandlers(
+  { replica, peerRequests }: StoreService,
+  onRemoved: (how: string) => void,
+): RaftHandlers {
   return {
     onLeadershipChange: () => replica.leadershipChanged(),
-    onQuestion: (_from, data, answer) => questions.asked(data, answer),
-    // A follower's lease clock stands still between entries: a lease granted by it could be over at once.
+    onPeerRequest: (_from, data, answer) => peerRequests.dispatch(data, answer),
+    // A follower's lease clock only advances with entries, so a lease stamped by it could expire immediately.
     onForwarded: (data) => withLeaseClock(data, replica.leaseClock.nowMs()),
     onRemoved,
   }
@@ -224,7 +233,7 @@ function openPorts(parts: {
   })
 }
 
-/** As it tells of itself in the log. */
+/** Returns the record that this member publishes about itself. */
 function selfOf(
   config: StoreMemberConfig,
   at: { readonly identity: Identity; readonly client: Address },

@@ -82,7 +82,7 @@ export function raftMembers(
 }
 
 /** Builds the discovery response for a joining member from the locally applied state. */
-export function introduce(parts: {
+export function discoveryResponse(parts: {
   readonly machine: Pick<StoreMachine, 'state'>
   readonly identity: Identity
   readonly initial: readonly MemberRecord[]

@@ -201,10 +201,7 @@ void t.test('a removed member reports it, exits and cannot rejoin, even with a w
   await world.change((service, respond) => service.members.remove(id, respond))
   world.cluster.world.network.links.healAll()
   const error = await world.cluster.settle(defined(removed.member, 'removed member').removed)
-  t.match(
-    error.message,
-    /was removed from the cluster.*is never used again.*--initial-cluster-state existing/,
-  )
+  t.match(error.message, /was removed from the cluster.*cannot be reused.*--initial-cluster-state existing/)
   removed.process = world.cluster.world.startProcess({ name: removed.name, machine: removed.process.machine })
   await world.cluster.startMember(removed)
   const again = await world.cluster.settle(defined(removed.member, 'removed member').removed)

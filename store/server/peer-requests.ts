@@ -44,7 +44,7 @@ export class PeerRequests {
   }
 
   /** Dispatches a request from another member. */
-  asked(data: Uint8Array, send: (data: Uint8Array) => void): void {
+  dispatch(data: Uint8Array, send: (data: Uint8Array) => void): void {
     const respond = (cells: PeerCells): void => send(packCells(cells))
     const [name, ...cells] = unpacked(data) ?? []
     const handler = typeof name === 'string' ? this.#handlers.get(name) : undefined

@@ -41,7 +41,7 @@ export interface StoreService {
   readonly snapshots: SnapshotFiles
   readonly corruption: CorruptionCheck
   /** Requests between members that bypass the log. */
-  readonly questions: PeerRequests
+  readonly peerRequests: PeerRequests
   /**
    * Returns the operations with a caller's permissions. Call it per request: auth can be enabled at any time.
    */
@@ -67,14 +67,14 @@ export function createService(
   const { clock, log, random } = platform
   const limits = limitsOf(config)
   const replica = new Replica(platform, { machine, raft, limits })
-  const questions = new PeerRequests(raft)
+  const peerRequests = new PeerRequests(raft)
   const space = new Space(machine, limits, config.name)
   const alarms = new AlarmOperations(replica, space)
   const hashes = new HashOperations(replica, clock)
   const service: StoreService = {
     replica,
     limits,
-    questions,
+    peerRequests,
     alarms,
     hashes,
     kv: new KeyValueOperations(replica, { space, alarms, limits }),
@@ -92,7 +92,7 @@ export function createService(
       bcryptCost: config.bcryptCost,
     }),
     members: new MemberOperations(platform, replica, {
-      questions,
+      peerRequests,
       initial,
       isStrict: config.strictReconfigCheck ?? true,
       learnersMax: config.maxLearners ?? defaultLearnersMax,
@@ -102,7 +102,7 @@ export function createService(
       directory: `${config.dataDir}/snapshot-files`,
       source: () => machine.snapshotSource(),
     }),
-    corruption: new CorruptionCheck(replica, { clock, log, hashes, questions }),
+    corruption: new CorruptionCheck(replica, { clock, log, hashes, peerRequests }),
     operationsFor: (caller) =>
       service.auth.isEnabled ? authorizedOperations(service, replica, caller) : service,
     status: () => memberStatus({ machine, raft, name: config.name, quotaBytes: limits.quotaBytes }),
