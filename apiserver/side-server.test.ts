@@ -76,9 +76,9 @@ void t.test('offloads small but expensive bodies: copies, YAML, aliases', async 
     ['POST', '', `metadata: {name: d}\ndata: {x: ${'x'.repeat(20_000)}}`, 'yaml', 1],
     ['POST', '', `metadata: {name: e}\ndata: {x: &x ${'x'.repeat(2_000)}, z: *x}`, 'yaml', 1],
   ] as const
-  for (const [method, name, body, type, aside] of rows) {
+  for (const [method, name, body, type, offloaded] of rows) {
     t.ok((await world.call(method, configMaps + name, body, as(type))).status < 300)
-    t.equal(asked.splice(0).length, aside)
+    t.equal(asked.splice(0).length, offloaded)
   }
   await close()
 })
@@ -112,14 +112,14 @@ void t.test('offloads a resource after its CEL rule or policy ran long', async (
   await world.world.run(500)
   for (const field of Object.keys(properties)) {
     await world.world.run(601_000) // Earlier expensive requests are forgotten.
-    for (const [length, aside] of [
+    for (const [length, offloaded] of [
       [10, 0],
       [200, 0],
       [200, 1],
     ] as const) {
       const widget = { metadata: { generateName: 'w' }, spec: { [field]: Array.from({ length }, () => 1) } }
       const { status } = await world.call('POST', '/apis/example.test/v1/namespaces/default/widgets', widget)
-      t.same([status, asked.splice(0).length], [201, aside], `${field}, ${length} items`)
+      t.same([status, asked.splice(0).length], [201, offloaded], `${field}, ${length} items`)
     }
   }
   await close()

@@ -47,7 +47,7 @@ async function serve(
 ): Promise<SideResponse | undefined> {
   const { method, url, headers, user } = request
   const info = parseRequestInfo(method, url)
-  // Nothing follows the definitions here: schemas may have changed since the last request.
+  // The side server does not watch CRDs, and schemas may have changed since the last request.
   if (info.isResource) await parts.customResources.catchUp(signal)
   if (info.isResource && !isInstalled(parts, info)) return undefined
   const warnings: string[] = []

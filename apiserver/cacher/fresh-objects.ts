@@ -23,7 +23,7 @@ export interface ReadSources {
  * The kind's cache at `revision` or later; without a revision, with every write acknowledged before this
  * call.
  * @returns undefined when the store has to be read instead
- * @throws ApiError 504 for a revision that lies in the future; StoreError; the signal's reason
+ * @throws ApiError 504 for a future revision; StoreError; the signal's reason
  */
 export async function freshObjects(
   sources: Pick<ReadSources, 'cachers' | 'revisions'>,
