@@ -13,6 +13,12 @@ export const catalog: readonly SubcommandEntry[] = [
     load: async () => (await import('./commands/up.ts')).up,
   },
   {
+    name: 'join',
+    group: 'Cluster',
+    summary: 'add this machine to a cluster on other machines',
+    load: async () => (await import('./commands/join.ts')).join,
+  },
+  {
     name: 'down',
     group: 'Cluster',
     summary: 'stop a cluster; --purge removes all that it left',
@@ -101,6 +107,24 @@ export const catalog: readonly SubcommandEntry[] = [
     group: 'Operate',
     summary: 'add or remove a node',
     load: async () => (await import('./commands/node.ts')).node,
+  },
+  {
+    name: 'machine',
+    group: 'Operate',
+    summary: 'list or remove the machines of a cluster',
+    load: async () => (await import('./commands/machine.ts')).machine,
+  },
+  {
+    name: 'token',
+    group: 'Operate',
+    summary: 'print a join command with a new token',
+    load: async () => (await import('./commands/token.ts')).token,
+  },
+  {
+    name: 'service',
+    group: 'Operate',
+    summary: 'write a systemd unit that starts the cluster at boot',
+    load: async () => (await import('./commands/service.ts')).service,
   },
   {
     name: 'backup',

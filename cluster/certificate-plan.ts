@@ -5,8 +5,9 @@
  * among themselves.
  * Source: Kubernetes "PKI certificates and requirements".
  */
-import type { ClusterFile } from './cluster-file.ts'
-import { processesOfKind } from './cluster-file.ts'
+import { type ClusterFile, isWorker, processesOfKind } from './cluster-file.ts'
+import { bridgeAddressOf } from './cluster-plan.ts'
+import { controlPlaneOf } from './machines/registry.ts'
 
 export type CaName = 'ca' | 'front-proxy-ca' | 'store-ca' | 'peer-ca'
 
@@ -32,6 +33,7 @@ export interface CertificateSpec {
 
 /** Every leaf, in a fixed order. */
 export function planCertificates(cluster: ClusterFile): readonly CertificateSpec[] {
+  if (isWorker(cluster)) return nodeCertificates(cluster)
   return [...storeCertificates(cluster), ...controlPlaneCertificates(cluster), ...nodeCertificates(cluster)]
 }
 
@@ -42,7 +44,19 @@ function leaf(
 }
 
 function storeCertificates(cluster: ClusterFile): readonly CertificateSpec[] {
-  const local = { dnsNames: ['localhost'], ipAddresses: ['127.0.0.1', '::1'] }
+  const advertised = cluster.machine ? [cluster.machine.address] : []
+  const local = { dnsNames: ['localhost'], ipAddresses: ['127.0.0.1', '::1', ...advertised] }
+  const extra = splitSans(cluster)
+  const machineApi = advertised.map((address) =>
+    leaf({
+      name: 'machine-api',
+      authority: 'store-ca',
+      commonName: 'skedia-machine-api',
+      usages: ['server'],
+      dnsNames: extra.dnsNames,
+      ipAddresses: [address, ...extra.ipAddresses],
+    }),
+  )
   const members = processesOfKind(cluster, 'store').flatMap(({ name }) => [
     leaf({
       name: `${name}-server`,
@@ -61,11 +75,16 @@ function storeCertificates(cluster: ClusterFile): readonly CertificateSpec[] {
   ])
   const client = (name: string, commonName: string) =>
     leaf({ name, authority: 'store-ca', commonName, usages: ['client'] })
-  return [...members, client('apiserver-store', 'skedia-apiserver'), client('admin-store', 'skedia-admin')]
+  return [
+    ...members,
+    ...machineApi,
+    client('apiserver-store', 'skedia-apiserver'),
+    client('admin-store', 'skedia-admin'),
+  ]
 }
 
 function controlPlaneCertificates(cluster: ClusterFile): readonly CertificateSpec[] {
-  const bridge = cluster.network ? [cluster.network.bridgeAddress] : []
+  const extra = splitSans(cluster)
   const serviceAddress = cluster.serviceCidr.replace(/\.\d+\/\d+$/, '.1')
   const client = (name: string, commonName: string, organizations: readonly string[] = []) =>
     leaf({ name, commonName, organizations, usages: ['client'] })
@@ -78,8 +97,9 @@ function controlPlaneCertificates(cluster: ClusterFile): readonly CertificateSpe
         'localhost',
         'kubernetes',
         ...['', '.svc', '.svc.cluster.local'].map((end) => `kubernetes.default${end}`),
+        ...extra.dnsNames,
       ],
-      ipAddresses: ['127.0.0.1', '::1', serviceAddress, ...bridge],
+      ipAddresses: ['127.0.0.1', '::1', serviceAddress, ...endpointAddresses(cluster), ...extra.ipAddresses],
     }),
     // Kubelets let this name in. It is in no group, for whoever answers in place of a kubelet may be an API
     // server.
@@ -95,6 +115,22 @@ function controlPlaneCertificates(cluster: ClusterFile): readonly CertificateSpe
     client('admin', 'kubernetes-admin', ['system:masters']),
     client('front', 'skedia-front', ['system:monitoring']),
   ]
+}
+
+/** Any machine's load balancer can choose any apiserver, so each certificate has the addresses of all. */
+function endpointAddresses(cluster: ClusterFile): readonly string[] {
+  const { network, registry } = cluster
+  if (network === undefined) return []
+  if (registry === undefined) return [network.bridgeAddress]
+  return [
+    ...registry.machines.map(({ number }) => bridgeAddressOf(network.index, number)),
+    ...controlPlaneOf(cluster).map(({ address }) => address),
+  ]
+}
+
+function splitSans({ tlsSans = [] }: ClusterFile): Pick<CertificateSpec, 'dnsNames' | 'ipAddresses'> {
+  const isIp = (name: string) => /^[\d.]+$|:/.test(name)
+  return { dnsNames: tlsSans.filter((name) => !isIp(name)), ipAddresses: tlsSans.filter(isIp) }
 }
 
 function nodeCertificates(cluster: ClusterFile): readonly CertificateSpec[] {
@@ -128,8 +164,9 @@ function kubeletCertificates(node: string, host: string): readonly CertificateSp
       commonName: `system:node:${node}`,
       organizations: ['system:nodes'],
       usages: ['server'],
-      dnsNames: [node, 'localhost'],
-      ipAddresses: [...new Set([host, '127.0.0.1'])],
+      // No other names, or a node could pose as an apiserver behind the load balancer on loopback.
+      dnsNames: [node],
+      ipAddresses: [host],
     }),
   ]
 }

@@ -13,7 +13,7 @@ import {
 import type { IssuedCertificate } from '../platform/node/certificates.ts'
 import { type CaName, caNames, type CertificateSpec, planCertificates } from './certificate-plan.ts'
 import { CliError } from './cli-error.ts'
-import { type ClusterFile, clusterPaths } from './cluster-file.ts'
+import { type ClusterFile, clusterPaths, isWorker } from './cluster-file.ts'
 import { quoted } from './hints.ts'
 
 export interface CertificateFault {
@@ -22,6 +22,11 @@ export interface CertificateFault {
   readonly reason: 'missing or corrupt' | 'expired' | 'not yet valid' | 'expiring' | 'outdated'
 }
 
+/** File contents by their names in `pki/`. */
+export type PkiFiles = Readonly<Record<string, string>>
+
+type Download = (cluster: ClusterFile) => Promise<PkiFiles>
+
 const dayMs = 86_400_000
 const renewBeforeMs = 90 * dayMs
 const loadIssuer = () => import('../platform/node/certificates.ts')
@@ -29,23 +34,30 @@ const loadIssuer = () => import('../platform/node/certificates.ts')
 export class CertificateStore {
   readonly #files: Files
   readonly #pki: string
+  readonly #download: Download | undefined
   /** By name. Verifying a signature costs much more than reading its file. */
   readonly #inspected = new Map<
     string,
     { readonly text: string; readonly facts: CertificateFacts | undefined }
   >()
 
-  constructor(files: Files, dir: string) {
+  /** `download` obtains the certificates of a worker, which has no CA keys. */
+  constructor(files: Files, dir: string, download?: Download) {
+    this.#download = download
     this.#files = files
     this.#pki = clusterPaths(dir).pki
   }
 
   /** The certificates that need to be reissued, CAs first. */
-  faults(specs: readonly CertificateSpec[], nowMs: number): readonly CertificateFault[] {
+  faults(cluster: ClusterFile, nowMs: number): readonly CertificateFault[] {
+    const specs = planCertificates(cluster)
     const issued = this.#readIssued()
     const isCurrent = (spec: CertificateSpec) => valueAt(issued, [spec.name, 'for']) === JSON.stringify(spec)
     return [
-      ...caNames.map((name) => ({ name, reason: this.#faultOf(name, undefined, nowMs) })),
+      ...(isWorker(cluster) ? [] : caNames).map((name) => ({
+        name,
+        reason: this.#faultOf(name, undefined, nowMs),
+      })),
       ...specs.map((spec) => ({
         name: spec.name,
         reason:
@@ -59,12 +71,11 @@ export class CertificateStore {
   async ensure(cluster: ClusterFile, nowMs: number): Promise<readonly string[]> {
     this.#files.makeDirectory(this.#pki, { mode: 0o700 })
     const specs = planCertificates(cluster)
-    const due = this.faults(specs, nowMs).map(({ name }) => name)
-    for (const name of caNames) if (due.includes(name)) await this.#issueCa(name, cluster)
-    await this.#ensureServiceAccountKey()
-    const leaves = specs.filter(({ name }) => due.includes(name))
-    await Promise.all(leaves.map(async (spec) => this.#writePair(spec.name, await this.issue(spec))))
-    if (leaves.length > 0) {
+    const due = this.faults(cluster, nowMs).map(({ name }) => name)
+    if (!isWorker(cluster)) await this.#reissue(cluster, due)
+    else if (due.length > 0 && this.#download)
+      writePkiFiles(this.#files, this.#pki, await this.#download(cluster))
+    if (due.length > 0) {
       const issued = Object.fromEntries(specs.map((spec) => [spec.name, { for: JSON.stringify(spec) }]))
       this.#files.write(`${this.#pki}/issued.json`, `${JSON.stringify(issued, undefined, 1)}\n`)
     }
@@ -74,6 +85,13 @@ export class CertificateStore {
   /** Signs a new leaf certificate without storing it. */
   async issue(spec: CertificateSpec): Promise<IssuedCertificate> {
     return (await loadIssuer()).issueCertificate(this.#readPair(spec.authority), spec)
+  }
+
+  async #reissue(cluster: ClusterFile, due: readonly string[]): Promise<void> {
+    for (const name of caNames) if (due.includes(name)) await this.#issueCa(name, cluster)
+    await this.#ensureServiceAccountKey()
+    const leaves = planCertificates(cluster).filter(({ name }) => due.includes(name))
+    await Promise.all(leaves.map(async (spec) => this.#writePair(spec.name, await this.issue(spec))))
   }
 
   #faultOf(
@@ -150,5 +168,12 @@ export class CertificateStore {
     } catch {
       return {}
     }
+  }
+}
+
+export function writePkiFiles(files: Files, pki: string, contents: PkiFiles): void {
+  for (const [name, text] of Object.entries(contents)) {
+    if (!/^[\w-]+\.\w+$/.test(name)) throw new Error(`unexpected file name ${name}`)
+    files.write(`${pki}/${name}`, text, { mode: 0o600 })
   }
 }

@@ -56,6 +56,7 @@ export const errorCodes = {
   E_OPERATION: exitCodes.failed,
   E_BACKUP: exitCodes.failed,
   E_UPGRADE: exitCodes.failed,
+  E_JOIN: exitCodes.failed,
 } as const
 
 /** The name of an error in `docs/errors.md`. */

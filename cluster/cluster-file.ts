@@ -106,6 +106,27 @@ export interface BackupSchedule {
   readonly hook?: string | undefined
 }
 
+export type MachineRole = 'control-plane' | 'worker'
+
+/** One machine of a cluster that spans several. */
+export interface MachineRecord {
+  /** Also the number of its processes and its node. */
+  readonly number: number
+  readonly role: MachineRole
+  readonly address: string
+  /** SHA-256 of the secret with which it authenticates to the others. */
+  readonly secretDigest: string
+  /** The registry version that added it. */
+  readonly sinceVersion: number
+}
+
+export interface Registry {
+  /** Increases with every change. */
+  readonly version: number
+  readonly lastNumber: number
+  readonly machines: readonly MachineRecord[]
+}
+
 export interface ClusterFile {
   readonly version: number
   readonly name: string
@@ -132,6 +153,11 @@ export interface ClusterFile {
   readonly nodeSettings?: NodeSettings | undefined
   readonly membership?: Membership | undefined
   readonly backups?: BackupSchedule | undefined
+  /** Additional names and addresses in the apiservers' certificate. */
+  readonly tlsSans?: readonly string[] | undefined
+  /** Set if the cluster spans several machines. `shape` and `processes` then describe only this one. */
+  readonly machine?: MachineRecord | undefined
+  readonly registry?: Registry | undefined
   readonly processes: readonly ProcessSpec[]
 }
 
@@ -161,6 +187,8 @@ export function clusterPaths(dir: string) {
     /** Only in a client copy: holds the path of root's directory. */
     origin: `${dir}/run/origin`,
     children: `${dir}/run/processes.json`,
+    /** Exists only while systemd runs the cluster. */
+    pidFile: `${dir}/run/supervisor.pid`,
   }
 }
 
@@ -217,6 +245,10 @@ export function processNamed(cluster: ClusterFile, name: string): ProcessSpec {
 /** All processes of a kind, in the order of their numbers. */
 export function processesOfKind(cluster: ClusterFile, kind: ProcessKind): readonly ProcessSpec[] {
   return cluster.processes.filter((spec) => spec.kind === kind)
+}
+
+export function isWorker(cluster: Pick<ClusterFile, 'machine'>): boolean {
+  return cluster.machine?.role === 'worker'
 }
 
 /** 3 for `m3`. */

@@ -12,6 +12,7 @@ import {
   type ClusterNetwork,
   type ClusterShape,
   type EtcdEngine,
+  isWorker,
   type Membership,
   type NodeNetworkSpec,
   numbersOfKind,
@@ -36,7 +37,7 @@ const proxyHealthPort = 10256
 const loopback = '127.0.0.1'
 const serviceCidr = '10.96.0.0/16'
 
-export interface PlanOptions {
+export interface PlanOptions extends Pick<ClusterFile, 'tlsSans' | 'machine' | 'registry'> {
   readonly name: string
   readonly id: string
   readonly token: string
@@ -90,6 +91,9 @@ export function planCluster(options: PlanOptions): ClusterFile {
     ...(options.nodeSettings ? { nodeSettings: options.nodeSettings } : {}),
     membership: options.membership,
     backups: options.backups,
+    tlsSans: options.tlsSans,
+    machine: options.machine,
+    registry: options.registry,
     processes: planProcesses(options, network),
   }
 }
@@ -108,6 +112,15 @@ export function replan(cluster: ClusterFile, changes: Partial<PlanOptions>): Clu
 
 export function memberPorts(basePort: number, number: number): { client: number; peer: number } {
   return { client: basePort + 10 + number, peer: basePort + 20 + number }
+}
+
+export function machineApiPort(basePort: number): number {
+  return basePort + 10
+}
+
+/** The bridges of all machines share one subnet. */
+export function bridgeAddressOf(index: number, machineNumber = 1): string {
+  return `10.${64 + index}.${machineNumber === 1 ? 0 : 1}.${machineNumber}`
 }
 
 export function firstUnused(used: readonly number[], from = 1): number {
@@ -148,7 +161,7 @@ function planNetwork(options: PlanOptions, index: number): ClusterNetwork {
   return {
     index,
     bridge: `sk${options.id}br`,
-    bridgeAddress: `${subnet}.0.1`,
+    bridgeAddress: bridgeAddressOf(index, options.machine?.number),
     nodeCidr: `${subnet}.0.0/16`,
     podCidr: `${pods}.0.0/16`,
     dnsAddress: serviceCidr.replace(/\.\d+\/\d+$/, '.10'),
@@ -163,7 +176,7 @@ function planNetwork(options: PlanOptions, index: number): ClusterNetwork {
 }
 
 function planProcesses(options: PlanOptions, network: ClusterNetwork | undefined): readonly ProcessSpec[] {
-  const { shape, basePort } = options
+  const { shape, basePort, machine } = options
   const take = portAllocator(options)
   const spec = (name: string, kind: ProcessKind, ports: Record<string, number>): ProcessSpec => ({
     name,
@@ -171,13 +184,18 @@ function planProcesses(options: PlanOptions, network: ClusterNetwork | undefined
     host: loopback,
     ports: { ...ports, health: take(name) },
   })
-  const members = memberNumbersOf(options).map((i) => spec(`m${i}`, 'store', memberPorts(basePort, i)))
-  const apiservers = numbers(shape.apiservers).map((i) =>
-    spec(`a${i}`, 'apiserver', { secure: basePort + i }),
+  const members = memberNumbersOf(options).map((i) =>
+    spec(`m${i}`, 'store', memberPorts(basePort, machine ? 1 : i)),
   )
-  const pair = (letter: string, kind: ProcessKind) => [1, 2].map((i) => spec(`${letter}${i}`, kind, {}))
-  const managers = [...pair('c', 'controller-manager'), ...pair('s', 'scheduler')]
-  const front = spec('f1', 'front', { secure: basePort })
+  const apiservers = numbers(shape.apiservers).map((i) =>
+    spec(`a${machine?.number ?? i}`, 'apiserver', { secure: basePort + i }),
+  )
+  const replicas = isWorker(options) ? [] : machine ? [machine.number] : [1, 2]
+  const managers = [
+    ...replicas.map((i) => spec(`c${i}`, 'controller-manager', {})),
+    ...replicas.map((i) => spec(`s${i}`, 'scheduler', {})),
+  ]
+  const front = spec(`f${machine?.number ?? 1}`, 'front', { secure: basePort })
   const nodes = nodeNumbersOf(options).flatMap((i, at) => planNode(`${i}`, network?.nodes[at], take))
   const fake: ProcessSpec[] =
     shape.fakeNodes > 0
@@ -216,14 +234,16 @@ function portAllocator({ previous, basePort }: PlanOptions): PortAllocator {
   }
 }
 
-function memberNumbersOf({ memberNumbers, shape, previous }: PlanOptions): readonly number[] {
+function memberNumbersOf({ memberNumbers, shape, previous, machine }: PlanOptions): readonly number[] {
+  if (machine) return numbers(shape.members, [machine.number])
   return numbers(
     memberNumbers?.length ?? shape.members,
     memberNumbers ?? (previous && numbersOfKind(previous, 'store')),
   )
 }
 
-function nodeNumbersOf({ nodeNumbers, shape, previous }: PlanOptions): readonly number[] {
+function nodeNumbersOf({ nodeNumbers, shape, previous, machine }: PlanOptions): readonly number[] {
+  if (machine) return [machine.number]
   return numbers(
     nodeNumbers?.length ?? shape.nodes,
     nodeNumbers ?? (previous && numbersOfKind(previous, 'proxy')),

@@ -3,13 +3,12 @@
  * token.
  */
 import type { Files } from '../platform/files.ts'
-import { type ClusterFile, clusterPaths, portOf, processesOfKind, processNamed } from './cluster-file.ts'
+import { type ClusterFile, clusterPaths, isWorker, processesOfKind } from './cluster-file.ts'
 import { kubeconfigText } from './kubeconfig-file.ts'
 
 /** kubectl's address: the front. */
 export function endpointOf(cluster: ClusterFile): string {
-  const front = processNamed(cluster, 'f1')
-  return `https://${front.host}:${portOf(front, 'secure')}`
+  return `https://127.0.0.1:${cluster.basePort}`
 }
 
 /** The cluster's name in a kubeconfig. */
@@ -26,8 +25,7 @@ export function writeConfiguration(
   const paths = clusterPaths(dir)
   const server = endpointOf(cluster)
   const identities = [
-    'controller-manager',
-    'scheduler',
+    ...(isWorker(cluster) ? [] : ['controller-manager', 'scheduler']),
     ...processesOfKind(cluster, 'proxy').map((spec) => spec.name),
     ...processesOfKind(cluster, 'kubelet').flatMap((spec) => spec.node ?? []),
     ...Array.from({ length: cluster.shape.fakeNodes }, (_, i) => `fake-${i + 1}`),
@@ -47,17 +45,20 @@ export function writeConfiguration(
   }
   for (const { node } of processesOfKind(cluster, 'kubelet'))
     if (node !== undefined) files.makeDirectory(`${paths.manifests}/${node}`, { mode: 0o700 })
-  writeIfChanged(files, paths.kubeconfig, adminKubeconfig(files, dir, cluster))
+  if (!isWorker(cluster)) writeIfChanged(files, paths.kubeconfig, adminKubeconfig(files, dir, cluster))
   writeIfChanged(files, paths.cloudConfig, `${JSON.stringify(cloudConfigOf(cluster))}\n`)
 }
 
 /**
  * What the machine is as a cloud. Where pods only pretend to run, load balancers get addresses of RFC 5737.
  */
-function cloudConfigOf({ id, network, runtime }: ClusterFile) {
+function cloudConfigOf({ machine, id, network, runtime }: ClusterFile) {
   if (network === undefined) return { balancerRange: '192.0.2.0/24' }
   // Only root can add routes to the host. Pods still reach a load balancer's address.
   if (runtime.rootless) return { balancerRange: network.balancerCidr }
+  // The provider deletes Nodes whose namespace it cannot find, so it must not look for those of other
+  // machines.
+  if (machine) return { balancerRange: network.balancerCidr, bridge: network.bridge }
   return { balancerRange: network.balancerCidr, bridge: network.bridge, namespacePrefix: `sk-${id}-` }
 }
 

@@ -3,7 +3,7 @@ import type { Files } from '../platform/files.ts'
 import type { TlsIdentity } from '../platform/network.ts'
 import type { Platform } from '../platform/platform.ts'
 import type { CaName } from './certificate-plan.ts'
-import { clusterPaths } from './cluster-file.ts'
+import { type ClusterFile, clusterPaths, isWorker } from './cluster-file.ts'
 import { liveIdentity } from './live-identity.ts'
 
 export function readIdentity(
@@ -45,4 +45,9 @@ export function renewingIdentity(
     certificate: `${pki}/${name}.crt`,
     key: `${pki}/${name}.key`,
   })
+}
+
+/** The identity with which the supervisor reads the API. A worker has only those of its node. */
+export function supervisorIdentityName(cluster: ClusterFile): string {
+  return isWorker(cluster) ? `p${cluster.machine?.number}` : 'admin'
 }

@@ -18,7 +18,7 @@ import { componentV8Flags } from './memory-settings.ts'
 import { cgroupOf } from './network/node-cleanup.ts'
 import { nodeSettingsFlags } from './node-settings.ts'
 import { nodeTunnelOf } from './rootless/node-tunnel.ts'
-import { membershipFlags, membersOf } from './store-members.ts'
+import { memberAddressOf, membershipFlags, membersOf } from './store-members.ts'
 
 /** A command to spawn. */
 export interface CommandLine {
@@ -95,11 +95,12 @@ function flagsOf(input: ArgumentsInput, spec: ProcessSpec): readonly string[] {
 
 function storeFlags({ cluster, paths }: ArgumentsInput, spec: ProcessSpec): readonly string[] {
   const { pki } = paths
+  const { client, peerUrl } = memberAddressOf(cluster, spec.name)
   return [
     `--name=${spec.name}`,
     `--data-dir=${paths.data}/${spec.name}`,
-    `--listen-client-urls=https://${spec.host}:${portOf(spec, 'client')}`,
-    `--listen-peer-urls=https://${spec.host}:${portOf(spec, 'peer')}`,
+    `--listen-client-urls=https://${formatAddress(client)}`,
+    `--listen-peer-urls=${peerUrl}`,
     ...membershipFlags(cluster, spec.name),
     `--cert-file=${pki}/${spec.name}-server.crt`,
     `--key-file=${pki}/${spec.name}-server.key`,
@@ -116,7 +117,7 @@ function apiserverFlags({ cluster, paths }: ArgumentsInput, spec: ProcessSpec): 
   const bridge = cluster.network?.bridgeAddress
   return [
     `--name=${spec.name}`,
-    `--bind-address=${bridge === undefined || cluster.runtime.rootless ? spec.host : `${spec.host},${bridge}`}`,
+    `--bind-address=${[spec.host, !cluster.runtime.rootless && bridge, cluster.machine?.address].filter(Boolean).join(',')}`,
     `--secure-port=${portOf(spec, 'secure')}`,
     `--advertise-address=${bridge ?? spec.host}`,
     ...etcdFlags(cluster.etcd ?? ownStore(cluster, pki)),
@@ -268,6 +269,8 @@ function hostSeenFrom(cluster: ClusterFile): string {
 
 /** All apiservers, comma-separated: each client turns to the next when one does not answer. */
 function apiserverUrls(cluster: ClusterFile, host: string): string {
+  // Machines come and go, and the supervisor's load balancer follows them.
+  if (cluster.machine) return `https://${host}:${cluster.basePort}`
   return processesOfKind(cluster, 'apiserver')
     .map((spec) => `https://${host}:${portOf(spec, 'secure')}`)
     .join(',')

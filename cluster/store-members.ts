@@ -1,7 +1,10 @@
-/** The store members of a cluster: their addresses, and the flags that tell a member which cluster it is in. */
+/**
+ * The store members of a cluster: their addresses, and the flags that tell a member which cluster it is in.
+ */
 import type { Address } from '../platform/network.ts'
 import { type ClusterFile, type Membership, numberOf, processesOfKind } from './cluster-file.ts'
 import { memberPorts } from './cluster-plan.ts'
+import { controlPlaneOf } from './machines/registry.ts'
 
 export interface MemberAddress {
   readonly name: string
@@ -10,12 +13,15 @@ export interface MemberAddress {
 }
 
 export function membersOf(cluster: ClusterFile): readonly MemberAddress[] {
+  if (cluster.machine)
+    return controlPlaneOf(cluster).map(({ number }) => memberAddressOf(cluster, `m${number}`))
   return processesOfKind(cluster, 'store').map(({ name }) => memberAddressOf(cluster, name))
 }
 
 export function memberAddressOf(cluster: ClusterFile, name: string): MemberAddress {
-  const host = '127.0.0.1'
-  const { client, peer } = memberPorts(cluster.basePort, numberOf(name))
+  const machine = controlPlaneOf(cluster).find(({ number }) => number === numberOf(name))
+  const host = machine?.address ?? '127.0.0.1'
+  const { client, peer } = memberPorts(cluster.basePort, machine ? 1 : numberOf(name))
   return { name, client: { host, port: client }, peerUrl: `https://${host}:${peer}` }
 }
 

@@ -4,9 +4,17 @@ import { formatTime, sleep } from '../platform/clock.ts'
 import { toHex } from '../platform/hex.ts'
 import type { Platform } from '../platform/platform.ts'
 import { CliError } from './cli-error.ts'
-import type { BackupSchedule, ClusterFile, ClusterShape, EtcdEngine, RuntimeChoice } from './cluster-file.ts'
+import {
+  type BackupSchedule,
+  type ClusterFile,
+  type ClusterShape,
+  type EtcdEngine,
+  isWorker,
+  type RuntimeChoice,
+} from './cluster-file.ts'
 import { hostPorts, planCluster, type PlanOptions } from './cluster-plan.ts'
 import { absolute, allClusters, type FoundCluster } from './location.ts'
+import { resolveMachine } from './machines/machine-options.ts'
 import { chooseNetworkIndex } from './network/node-network.ts'
 import { type NodeSettings, settleNodeSettings } from './node-settings.ts'
 import { busyPorts, chooseBasePort, holderOf, type NamedPort, type PortHolder } from './ports.ts'
@@ -35,6 +43,8 @@ export interface UpOptions extends NodeSettings {
   readonly backupKeep?: number
   readonly backupDir?: string
   readonly backupHook?: string
+  readonly advertiseAddress?: string
+  readonly tlsSan?: readonly string[] | undefined
 }
 
 /** How long the ports of an earlier run may take to become free. */
@@ -63,6 +73,12 @@ export async function resolveCluster(
     before: existing?.nodeSettings,
     cwd: shell.cwd,
   })
+  const machine = await resolveMachine(platform, options)
+  if (existing && isWorker(existing) && (requested.backupEvery || requested.etcd))
+    throw new CliError({
+      code: 'E_USAGE',
+      message: 'backup and etcd flags apply only to control-plane machines',
+    })
   const others = allClusters(shell, platform.files).filter((found) => found.dir !== options.dir)
   const networkIndex =
     runtime.kind === 'fake'
@@ -79,6 +95,8 @@ export async function resolveCluster(
     createdAt: existing?.createdAt ?? formatTime(platform.clock.wallMs()),
     skediaVersion: version,
     shape: settleShape(requested, existing),
+    ...machine,
+    tlsSans: requested.tlsSan ?? existing?.tlsSans,
     basePort,
     runtime,
     networkIndex,
@@ -123,10 +141,10 @@ async function settlePorts(
     conflict = { ...busy, holder: await holderOf(platform.processes, busy.port) }
   }
   // A member that joined later finds its peers only at the addresses that the store has recorded.
-  if (existing?.membership?.joined.length)
+  if (existing?.membership?.joined.length || existing?.machine)
     throw new CliError({
       code: 'E_PORT_IN_USE',
-      message: `cluster ${existing.name} cannot move to other ports, because its members have changed`,
+      message: `cluster ${existing.name} cannot move to other ports, because other members know its current ones`,
       found: conflict && `port ${conflict.port} is held by ${conflict.holder}`,
       fixes: [
         { command: 'skedia up', why: 'when its ports are free' },

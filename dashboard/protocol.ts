@@ -32,6 +32,15 @@ export interface Frame {
     readonly message: string
     readonly fixes: readonly { readonly command: string }[]
   }[]
+  /** Only if the cluster spans several. */
+  readonly machines?:
+    | readonly {
+        readonly address: string
+        readonly role: string
+        readonly node: string
+        readonly state: string
+      }[]
+    | undefined
   readonly members: readonly Member[]
   /** Raft messages sent since the previous frame. */
   readonly messages: readonly Messages[]

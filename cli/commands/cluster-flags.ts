@@ -3,10 +3,14 @@
  * them.
  */
 import { type Command, InvalidArgumentError } from 'commander'
-import { type FoundCluster, findCluster } from '../../cluster/location.ts'
+import { CliError } from '../../cluster/cli-error.ts'
+import { isWorker } from '../../cluster/cluster-file.ts'
+import { findCluster, type FoundCluster } from '../../cluster/location.ts'
 import type { Shell } from '../../cluster/shell.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import type { Platform } from '../../platform/platform.ts'
+
+const workerCommands = new Set('down image kill logs pause resume service start status upgrade'.split(' '))
 
 export interface ClusterFlags {
   readonly name?: string
@@ -26,7 +30,15 @@ export function openCluster(
   flags: ClusterFlags,
 ): { readonly platform: Platform; readonly found: FoundCluster } {
   const platform = createNodePlatform({ component: 'cli', logLevel: 'silent' })
-  return { platform, found: findCluster(shell, platform.files, flags) }
+  const found = findCluster(shell, platform.files, flags)
+  const [command = ''] = shell.args
+  if (isWorker(found.cluster) && !workerCommands.has(command))
+    throw new CliError({
+      code: 'E_PERMISSION',
+      message: `skedia ${command} needs a control-plane machine`,
+      found: 'this one is a worker, which has no administrator credentials',
+    })
+  return { platform, found }
 }
 
 /** A parser for a flag's value. */

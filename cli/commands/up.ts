@@ -7,6 +7,7 @@
  */
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import type { Backup } from '../../cluster/backup/backup-file.ts'
+import { parseIpAddress } from '../../api/meta/ip-address.ts'
 import { CliError, exitCodes } from '../../cluster/cli-error.ts'
 import { clusterPaths, type EtcdEngine } from '../../cluster/cluster-file.ts'
 import { apiserversMax, fakeNodesMax, nodesMax } from '../../cluster/cluster-plan.ts'
@@ -56,6 +57,7 @@ interface UpFlags extends NodeSettings {
   readonly ephemeral?: boolean
   readonly detach?: boolean
   readonly restore?: string
+  readonly advertiseAddress?: string
   readonly takeOver?: boolean
   readonly json?: boolean
   readonly plain?: boolean
@@ -131,8 +133,23 @@ export const up: Subcommand = {
 
 function addOperationsFlags(command: Command): void {
   addBackupFlags(command)
+    .option('--advertise-address <ip>', "this machine's IPv4 address in a cluster of several machines")
+    .option(
+      '--tls-san <name,…>',
+      "additional names or addresses for the API's certificate (repeatable)",
+      collectSans,
+    )
     .option('--restore <file>', 'start from a file made by skedia backup; existing data is moved aside')
     .addOption(new Option('--take-over', 'used by skedia upgrade').hideHelp())
+}
+
+function collectSans(text: string, before: readonly string[] = []): readonly string[] {
+  if (text === '') return []
+  const names = text.split(',')
+  const isValid = (name: string) =>
+    parseIpAddress(name) !== undefined || /^(\*\.)?([a-z0-9-]+\.)*[a-z][a-z0-9-]*$/i.test(name)
+  if (!names.every(isValid)) throw new InvalidArgumentError('expected DNS names or IP addresses.')
+  return [...before, ...names]
 }
 
 async function backupOf(shell: Shell, { restore }: UpFlags): Promise<Backup | undefined> {

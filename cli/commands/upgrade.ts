@@ -1,9 +1,11 @@
 /** `skedia upgrade`: takes a backup, then starts a supervisor of this release that takes over the cluster. */
 import { takeBackup } from '../../cluster/backup/backup.ts'
 import { fileTimestamp } from '../../cluster/backup/schedule.ts'
-import { clusterPaths } from '../../cluster/cluster-file.ts'
+import { CliError } from '../../cluster/cli-error.ts'
+import { clusterPaths, isWorker } from '../../cluster/cluster-file.ts'
 import { checkUpgrade } from '../../cluster/operations/takeover.ts'
 import type { Shell } from '../../cluster/shell.ts'
+import { systemctlOf, unitNameOf } from '../../cluster/systemd-unit.ts'
 import { version } from '../../cluster/version.ts'
 import { outputForm, renderNote } from '../output/steps.ts'
 import type { Subcommand } from '../subcommand.ts'
@@ -24,11 +26,25 @@ async function runUpgrade(shell: Shell, flags: OperationFlags): Promise<number> 
   const { cluster, dir } = found
   const form = outputForm(shell, flags)
   checkUpgrade(await withControl(shell, flags, (control) => control.status()), cluster)
-  const { backups } = clusterPaths(dir)
-  const path = `${backups}/before-${version}-${fileTimestamp(platform.clock.wallMs())}.tar`
-  platform.files.makeDirectory(backups, { mode: 0o700 })
-  await takeBackup(platform, found, path)
-  shell.stdout.write(renderNote(form, `saved a backup of release ${cluster.skediaVersion} as ${path}`))
+  // The new supervisor must start inside the service, or systemd would take the old one's end for a crash.
+  if (platform.files.exists(clusterPaths(dir).pidFile) && !shell.env['SKEDIA_SERVICE'])
+    throw new CliError({
+      code: 'E_UPGRADE',
+      message: 'systemd runs this cluster',
+      fixes: [
+        {
+          command: `${systemctlOf(shell)} reload ${unitNameOf(cluster)}`,
+          why: 'runs the upgrade inside the service',
+        },
+      ],
+    })
+  if (!isWorker(cluster)) {
+    const { backups } = clusterPaths(dir)
+    const path = `${backups}/before-${version}-${fileTimestamp(platform.clock.wallMs())}.tar`
+    platform.files.makeDirectory(backups, { mode: 0o700 })
+    await takeBackup(platform, found, path)
+    shell.stdout.write(renderNote(form, `saved a backup of release ${cluster.skediaVersion} as ${path}`))
+  }
   return spawnSupervisor(shell, platform, { dir, form, name: cluster.name, isQuiet: false }, [
     'up',
     '--take-over',

@@ -58,7 +58,10 @@ export async function collectReport(
   ])
   return [...stored, ...live].map(({ name, text }) => ({
     name,
-    text: text.replaceAll(found.cluster.token, 'REDACTED').replace(/#token=\w+/g, '#token=REDACTED'),
+    text: text
+      .replaceAll(found.cluster.token, 'REDACTED')
+      .replace(/#token=\w+/g, '#token=REDACTED')
+      .replace(/--token [\w.-]+/g, '--token REDACTED'),
   }))
 }
 

@@ -53,6 +53,8 @@ function runningCluster(shell: Shell, platform: Platform, flags: TargetFlags): C
       command: 'skedia check --target skedia',
     })
   const found = findCluster(shell, platform.files, flags)
+  if (found.cluster.machine)
+    refuse('this cluster spans several machines', { command: 'skedia check --target skedia' })
   if (found.cluster.etcd)
     refuse("this cluster's store is an etcd that Skedia does not run, and so does not break", {
       command: 'skedia check --target etcd',

@@ -2,12 +2,15 @@
 import {
   type ClusterFile,
   clusterPaths,
+  type MachineRole,
   processesOfKind,
   type RuntimeChoice,
 } from '../../cluster/cluster-file.ts'
 import { endpointOf } from '../../cluster/configuration.ts'
 import { clusterFlag, quoted } from '../../cluster/hints.ts'
 import type { Problem } from '../../cluster/problem.ts'
+import { membersOf } from '../../cluster/store-members.ts'
+import type { RunningCluster } from '../../cluster/supervisor/bring-up.ts'
 import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
 import { renderProblems } from './status-text.ts'
 import { type OutputForm, paint } from './steps.ts'
@@ -38,6 +41,9 @@ export interface ReadyEvent {
   readonly reasons: Readonly<Record<string, string>>
   readonly timedOut: boolean
   readonly readyMs: number
+  /** Only if the cluster spans several machines. */
+  readonly role?: MachineRole | undefined
+  readonly join?: RunningCluster['join']
 }
 
 /** Puts the event together. */
@@ -47,6 +53,7 @@ export function readyEvent(running: {
   readonly dashboard: string
   readonly limitations: readonly string[]
   readonly status: Pick<ClusterStatus, 'toleratesLosing' | 'problems'>
+  readonly join?: RunningCluster['join']
   readonly readiness: { readonly missing: readonly string[]; readonly timedOut: boolean }
   readonly readyMs: number
   readonly reasons: Readonly<Record<string, string>>
@@ -62,7 +69,9 @@ export function readyEvent(running: {
     dir,
     runtime: cluster.runtime,
     limitations: running.limitations,
-    members: cluster.shape.members,
+    members: cluster.etcd ? 0 : membersOf(cluster).length,
+    role: cluster.machine?.role,
+    join: running.join,
     toleratesLosing: running.status.toleratesLosing,
     problems: running.status.problems,
     ...(cluster.etcd ? { etcdServers: cluster.etcd.servers } : {}),
@@ -88,6 +97,8 @@ function bannerText(form: OutputForm, event: ReadyEvent): string {
       `${name}: ${event.reasons[name] ?? `skedia logs${isProcessName(name) ? ` ${name}` : ''}${flag}`}`,
     ),
   )
+  if (event.role === 'worker')
+    return ['', row('Worker', event.type), ...missing, renderProblems(event.problems)].join('\n')
   const lines = [
     '',
     row('Kubernetes', `${event.endpoint}  → ${event.apiservers.join(' ')}`),
@@ -119,6 +130,9 @@ function bannerText(form: OutputForm, event: ReadyEvent): string {
     `   ${strong(`export KUBECONFIG=${quoted(event.kubeconfig)}`)}`,
     `   kubectl get nodes · skedia status${flag} · skedia kill ${event.etcdServers ? 'a1' : 'leader'}${flag} · skedia down${flag}`,
     '',
+    ...Object.entries(event.join ?? {}).map(
+      ([role, command]) => `   To add a ${role} machine within 24 hours, run there as root:\n   ${command}\n`,
+    ),
   ]
   return `${lines.join('\n')}\n`
 }

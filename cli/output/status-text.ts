@@ -5,12 +5,14 @@
 import { actorsOf, type Impairment } from '../../cluster/faults/impairment.ts'
 import type { Problem } from '../../cluster/problem.ts'
 import type { ClusterStatus, MemberRow, ProcessRow } from '../../cluster/supervisor/cluster-status.ts'
+import type { MachineRow } from '../../cluster/supervisor/remote-machines.ts'
 import { formatAge, renderTable } from './table.ts'
 
 /** The whole page, ending with a line break. `nameFlag` makes the commands fit the cluster. */
 export function renderStatus(status: ClusterStatus, nameFlag: string): string {
   return [
     headline(status),
+    machinesTable(status.machines ?? []),
     membersTable(status.members),
     processesTable(status.processes),
     status.impairments.map((one) => ` ! ${impairmentText(one)}\n`).join(''),
@@ -41,6 +43,13 @@ export function renderProblems(problems: readonly Problem[]): string {
       ...fixes.map(({ command, why }) => `   fix     ${command}${why ? `   ${why}` : ''}\n`),
     ])
     .join('')
+}
+
+export function machinesTable(machines: readonly MachineRow[]): string {
+  const rows = machines.map((row) => [row.address, row.role, row.node, row.state, row.version ?? '–'])
+  return rows.length === 0
+    ? ''
+    : renderTable([['machine', 'role', 'node', 'state', 'version'], ...rows], '   ')
 }
 
 export function membersTable(members: readonly MemberRow[]): string {

@@ -3,9 +3,10 @@ import { nodes } from '../../api/core/node.ts'
 import { messageOf } from '../../platform/assert.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { CliError } from '../cli-error.ts'
-import { type ClusterFile, type EtcdEngine, numberOf, numbersOfKind } from '../cluster-file.ts'
+import { type ClusterFile, type EtcdEngine, isWorker, numberOf, numbersOfKind } from '../cluster-file.ts'
 import { planNodeNetwork } from '../cluster-plan.ts'
 import { openEtcdEngine } from '../etcd-engine.ts'
+import { registryAfterReset } from '../machines/registry.ts'
 import { withApi } from '../operations/admin-clients.ts'
 import { ManagedCluster } from '../operations/managed-cluster.ts'
 import { installSnapshot, makeAsideDirectory } from '../operations/member-data.ts'
@@ -32,15 +33,19 @@ export async function restoreCluster(
   resolve: Resolve,
 ): Promise<ClusterFile> {
   const { platform, requested } = options
+  if (existing && isWorker(existing))
+    throw new CliError({ code: 'E_BACKUP', message: 'cannot restore a backup on a worker machine' })
+  const spansMachines = (requested.advertiseAddress ?? existing?.machine) !== undefined
   const members = requested.etcd
     ? 0
-    : (requested.members ?? ((existing ?? backup.cluster).shape.members || 3))
+    : (requested.members ?? (spansMachines ? 1 : (existing ?? backup.cluster).shape.members || 3))
   // A new token means a new cluster id, which locks out members of the old store.
   const cluster = await (existing
     ? resolve(requested, {
         ...existing,
         token: newToken(platform),
         membership: undefined,
+        registry: registryAfterReset(existing),
         etcd: requested.etcd,
         shape: { ...existing.shape, members },
       })
@@ -92,7 +97,8 @@ export async function readdressNodes(managed: ManagedCluster): Promise<void> {
 function withSettingsOf(cluster: ClusterFile, requested: UpOptions): UpOptions {
   return {
     ...cluster.nodeSettings,
-    ...cluster.shape,
+    ...(requested.advertiseAddress ? {} : cluster.shape),
+    tlsSan: cluster.tlsSans,
     nodeNumbers: requested.nodes === undefined ? numbersOfKind(cluster, 'proxy') : undefined,
     ipFamily: cluster.network?.ipv6 ? 'dual' : 'ipv4',
     ...requested,

@@ -53,6 +53,10 @@ export function scheduleBackups(managed: ManagedCluster): void {
     files.makeDirectory(directory, { mode: 0o700 })
     if ((existing().at(-1) ?? '') <= pathAt(clock.wallMs() - schedule.everyMs)) {
       const path = pathAt(clock.wallMs())
+      // A backup that was killed leaves its temporary files.
+      for (const name of files.list(directory))
+        if (`${directory}/${name}`.startsWith(prefix) && /\.tar\.\d+\.part(\.db)?$/.test(name))
+          files.remove(`${directory}/${name}`)
       // In a child process, because the supervisor's event loop carries API traffic.
       await run('skedia backup', shell.nodePath, [shell.entry, 'backup', path, '--dir', dir])
       for (const old of existing().slice(0, -schedule.keep)) files.remove(old)

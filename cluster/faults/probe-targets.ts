@@ -3,12 +3,12 @@
  */
 import type { Platform } from '../../platform/platform.ts'
 import { createStoreClient, prefixEnd, type StoreClient } from '../../store/client/index.ts'
-import { portOf, processesOfKind } from '../cluster-file.ts'
 import { endpointOf } from '../configuration.ts'
 import { openEtcdEngine } from '../etcd-engine.ts'
 import { fetchText } from '../health/http-text.ts'
 import type { FoundCluster } from '../location.ts'
-import { clusterIdentity } from '../pki.ts'
+import { clusterIdentity, renewingIdentity } from '../pki.ts'
+import { membersOf } from '../store-members.ts'
 import type { StoredWrite } from './write-record.ts'
 
 /** How long one write may take before it counts as failed. */
@@ -58,11 +58,8 @@ export function openStoreOf(platform: Platform, found: FoundCluster): StoreClien
   const { cluster, dir } = found
   if (cluster.etcd) return openEtcdEngine(platform, cluster.etcd)
   return createStoreClient(platform, {
-    endpoints: processesOfKind(cluster, 'store').map((spec) => ({
-      host: spec.host,
-      port: portOf(spec, 'client'),
-    })),
-    tls: clusterIdentity(platform.files, dir, 'admin-store', 'store-ca'),
+    endpoints: membersOf(cluster).map(({ client }) => client),
+    tls: renewingIdentity(platform, dir, 'admin-store', 'store-ca'),
   })
 }
 

@@ -14,6 +14,7 @@ export class Backend {
   readonly connections = new Set<() => void>()
   #state: BackendState = 'unknown'
   #reason = ''
+  #isRemoved = false
 
   constructor(address: Address) {
     this.address = address
@@ -22,6 +23,10 @@ export class Backend {
 
   get state(): BackendState {
     return this.#state
+  }
+
+  get isRemoved(): boolean {
+    return this.#isRemoved
   }
 
   get reason(): string {
@@ -51,6 +56,12 @@ export class Backend {
     this.drop()
   }
 
+  /** Ends its health checks and connections. */
+  remove(): void {
+    this.#isRemoved = true
+    this.drop()
+  }
+
   /** Closes every connection to it. */
   drop(): void {
     for (const close of [...this.connections]) close()
@@ -67,11 +78,12 @@ const order: Readonly<Record<BackendState, number>> = {
 }
 
 export class BackendPool {
-  readonly backends: readonly Backend[]
+  backends: readonly Backend[] = []
+  readonly #preferredHost: string | undefined
   #turn = 0
 
-  constructor(addresses: readonly Address[]) {
-    this.backends = addresses.map((address) => new Backend(address))
+  constructor(preferredHost?: string) {
+    this.#preferredHost = preferredHost
   }
 
   /**
@@ -80,13 +92,16 @@ export class BackendPool {
    */
   candidates(): readonly Backend[] {
     this.#turn += 1
+    const distance = ({ address }: Backend) => Number(address.host !== this.#preferredHost)
     const count = this.backends.length
     const turned = this.backends.map((_, index) => this.backends[(index + this.#turn) % count])
     return turned
       .filter((backend) => backend !== undefined)
       .sort(
         (one, other) =>
-          order[one.state] - order[other.state] || one.connections.size - other.connections.size,
+          order[one.state] - order[other.state] ||
+          distance(one) - distance(other) ||
+          one.connections.size - other.connections.size,
       )
   }
 }

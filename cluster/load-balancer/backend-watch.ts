@@ -47,7 +47,7 @@ export async function watchBackend(
   signal: AbortSignal,
 ): Promise<void> {
   const { backend } = watch
-  while (!signal.aborted) {
+  while (!signal.aborted && !backend.isRemoved) {
     const before = backend.state
     await judge(platform.clock, watch, signal)
     if (signal.aborted) return

@@ -19,11 +19,14 @@ import {
 import type { Component, Platform } from '../../platform/platform.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
 import { AdaptiveTimeout } from './adaptive-timeout.ts'
-import { type Backend, BackendPool } from './backend-pool.ts'
+import { Backend, BackendPool } from './backend-pool.ts'
 import { checkMs, frozenMsMax, watchBackend } from './backend-watch.ts'
 
 export interface LoadBalancerConfig {
   readonly listen: Address
+  readonly alsoListen?: readonly Address[]
+  /** Ready backends on this host get all connections, so that the loss of another machine affects none. */
+  readonly preferredHost?: string
   /** A socket that listens there already, and that another process takes connections of, too. */
   readonly descriptor?: number | undefined
   /** The apiservers. */
@@ -38,6 +41,8 @@ export interface LoadBalancer extends Component {
   readonly listener: Listener
   /** Whether a backend is ready. */
   isReady(): boolean
+  /** Closes the connections of backends that are no longer listed. */
+  setBackends(addresses: readonly Address[]): void
   describe(): readonly { readonly backend: string; readonly state: string; readonly connections: number }[]
 }
 
@@ -54,7 +59,7 @@ export async function startLoadBalancer(
   config: LoadBalancerConfig,
 ): Promise<LoadBalancer> {
   const tasks = new TaskGroup((error, name) => platform.log.warn(`front: ${name} ended`, { error }))
-  const pool = new BackendPool(config.backends)
+  const pool = new BackendPool(config.preferredHost)
   const timeout = new AdaptiveTimeout()
   const health = platform.network.httpClient({ tls: config.tls, connectTimeoutMs: frozenMsMax })
   const connections = platform.metrics.counter({
@@ -62,23 +67,31 @@ export async function startLoadBalancer(
     help: 'Connections passed to each apiserver.',
     labels: ['backend'],
   })
-  const listener = await platform.network.listenBytes({
-    address: config.listen,
-    descriptor: config.descriptor,
-    onConnection: (client) =>
-      tasks.run('connection', async (signal) => {
-        const backend = await pass(platform, pool, client, signal)
-        if (backend) connections.add(1, { backend: backend.name })
-      }),
-  })
-  for (const backend of pool.backends) {
+  const [listener, ...others] = await listenAll(platform, config, (client) =>
+    tasks.run('connection', async (signal) => {
+      const backend = await pass(platform, pool, client, signal)
+      if (backend) connections.add(1, { backend: backend.name })
+    }),
+  )
+  const add = (address: Address): Backend => {
+    const backend = new Backend(address)
     const hasBetter = () => pool.backends.some((other) => other !== backend && other.state === 'ready')
     const watch = { backend, client: health, timeout, hasBetter, checkMs: config.checkMs ?? checkMs }
     tasks.run(`watch of ${backend.name}`, (signal) => watchBackend(platform, watch, signal))
+    return backend
   }
+  const setBackends = (addresses: readonly Address[]) => {
+    const before = pool.backends
+    pool.backends = addresses.map(
+      (address) => before.find(({ name }) => name === formatAddress(address)) ?? add(address),
+    )
+    for (const backend of before) if (!pool.backends.includes(backend)) backend.remove()
+  }
+  setBackends(config.backends)
   platform.log.info('front listens', { address: formatAddress(listener.address) })
   return {
     listener,
+    setBackends,
     isReady: () => pool.backends.some((backend) => backend.state === 'ready'),
     describe: () =>
       pool.backends.map((backend) => ({
@@ -87,7 +100,7 @@ export async function startLoadBalancer(
         connections: backend.connections.size,
       })),
     close: async () => {
-      await listener.close()
+      await Promise.all([listener, ...others].map((one) => one.close()))
       for (const backend of pool.backends) backend.drop()
       await tasks.close()
       health.close()
@@ -160,5 +173,22 @@ export async function copy(from: ByteConnection, to: ByteConnection, onError: ()
     to.end()
   } catch {
     onError() // a reset or a closed side: the other learns it by its socket being closed
+  }
+}
+
+async function listenAll(
+  { network }: LoadBalancerPlatform,
+  { listen, descriptor, alsoListen = [] }: LoadBalancerConfig,
+  onConnection: (client: ByteConnection) => void,
+): Promise<readonly [Listener, ...Listener[]]> {
+  const listeners: [Listener, ...Listener[]] = [
+    await network.listenBytes({ address: listen, descriptor, onConnection }),
+  ]
+  try {
+    for (const address of alsoListen) listeners.push(await network.listenBytes({ address, onConnection }))
+    return listeners
+  } catch (error) {
+    await Promise.all(listeners.map((listener) => listener.close()))
+    throw error
   }
 }

@@ -6,6 +6,7 @@ import type { Component } from '../../platform/platform.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
 import { CliError } from '../cli-error.ts'
 import { type ClusterFile, type ClusterNetwork, clusterPaths } from '../cluster-file.ts'
+import { ensureOverlay } from '../machines/overlay.ts'
 import { type NetworkOptions, startRootlessNetwork } from '../rootless/rootless-network.ts'
 import { ensureHostRules, loadBridgeNetfilter } from './host-rules.ts'
 import { ensureNodeNetwork } from './node-network.ts'
@@ -39,6 +40,7 @@ export async function startClusterNetwork(
   }
   await loadBridgeNetfilter(platform)
   await ensureNodeNetwork(platform, network)
+  await ensureOverlay(platform, cluster)
   await ensureHostRules(platform, network, clusterPaths(dir).run)
 
   const tasks = new TaskGroup((error, name) => options.onNote(`${name}: ${error.message}`))

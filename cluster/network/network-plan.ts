@@ -17,6 +17,11 @@ export function hostLinkOf(network: ClusterNetwork, node: NodeNetworkSpec): stri
   return `${network.bridge.slice(0, 8)}${node.node}`
 }
 
+/** The VXLAN device of a cluster that spans several machines. */
+export function overlayLinkOf(network: ClusterNetwork): string {
+  return `${network.bridge.slice(0, 8)}vx`
+}
+
 /** The host's nftables table of a cluster. */
 export function hostTableOf(network: ClusterNetwork): string {
   return `skedia_${network.bridge.slice(2, 8)}`
@@ -82,7 +87,7 @@ export function removalLines(network: ClusterNetwork, only?: string): readonly s
     ...network.nodes
       .filter(({ node }) => node === (only ?? node))
       .flatMap((node) => [`link del ${hostLinkOf(network, node)}`, `netns del ${node.namespace}`]),
-    ...(only ? [] : [`link del ${network.bridge}`]),
+    ...(only ? [] : [`link del ${overlayLinkOf(network)}`, `link del ${network.bridge}`]),
   ]
 }
 

@@ -5,11 +5,12 @@ import { createApiClient } from '../../client/index.ts'
 import { createDashboard, type Dashboard, type Subject } from '../../dashboard/index.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { createEtcdClient, type StoreClient } from '../../store/client/index.ts'
-import { clusterPaths, type ProcessSpec, portOf, processesOfKind, processNamed } from '../cluster-file.ts'
+import { clusterPaths, portOf, processesOfKind, processNamed, type ProcessSpec } from '../cluster-file.ts'
 import { openEtcdEngine } from '../etcd-engine.ts'
 import { openStoreOf } from '../faults/probe-targets.ts'
 import type { FoundCluster } from '../location.ts'
 import { clusterIdentity } from '../pki.ts'
+import { membersOf } from '../store-members.ts'
 import { lastLines, renderLogLine } from '../supervisor/log-files.ts'
 import type { Supervisor } from '../supervisor/supervisor.ts'
 import { version } from '../version.ts'
@@ -85,9 +86,9 @@ function memberClients(platform: Platform, { cluster, dir }: FoundCluster): Read
     return new Map(etcd.servers.map((url) => [url, openEtcdEngine(platform, { ...etcd, servers: [url] })]))
   const tls = clusterIdentity(platform.files, dir, 'admin-store', 'store-ca')
   return new Map(
-    processesOfKind(cluster, 'store').map((spec) => [
-      spec.name,
-      createEtcdClient(platform, { endpoints: [{ host: spec.host, port: portOf(spec, 'client') }], tls }),
+    membersOf(cluster).map(({ name, client }) => [
+      name,
+      createEtcdClient(platform, { endpoints: [client], tls }),
     ]),
   )
 }

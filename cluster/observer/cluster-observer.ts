@@ -112,7 +112,7 @@ export class ClusterObserver implements Observer {
   async #publishFrame(): Promise<void> {
     const { platform, supervisor, publish } = this.#options
     const startMs = platform.clock.monotonicMs()
-    const observations = (await supervisor.observe()).map((one) => this.#status.bridge(one))
+    const observations = (await supervisor.observeAll()).map((one) => this.#status.bridge(one))
     const seen = this.#status.read(await supervisor.status(observations), observations)
     const [leader, term] = [seen.leader, leaderTerm(seen)]
     const leadership = leader === null || term === undefined ? undefined : { leader, term }

@@ -6,7 +6,7 @@ import { type MemberDetail, memberStatusOf, type Observation } from '../supervis
 
 type Seen = Pick<
   Frame,
-  'leader' | 'toleratesLosing' | 'problems' | 'members' | 'messages' | 'processes' | 'faults'
+  'leader' | 'toleratesLosing' | 'problems' | 'machines' | 'members' | 'messages' | 'processes' | 'faults'
 >
 
 const messageKinds: Readonly<Record<string, MessageKind>> = {
@@ -55,6 +55,7 @@ export class StatusReader {
       leader: status.quorum ? status.leader : null,
       toleratesLosing: status.toleratesLosing,
       problems: status.problems,
+      machines: status.machines,
       members: status.members.map((row) => this.#memberOf(row)),
       messages,
       processes: status.processes.map(({ name, kind, pid, state }) => ({ name, kind, pid, state })),

@@ -1,7 +1,6 @@
 /** The supervisor's background work: certificate renewal, scheduled backups and the check of disk space. */
 import { freeSpaceBytes } from '../../platform/node/free-space.ts'
 import { scheduleBackups } from '../backup/schedule.ts'
-import { planCertificates } from '../certificate-plan.ts'
 import type { CertificateFault } from '../certificate-store.ts'
 import { writeConfiguration } from '../configuration.ts'
 import { quoted } from '../hints.ts'
@@ -69,8 +68,9 @@ function renewCertificates(managed: ManagedCluster): void {
     fixes,
   }
   managed.repeat(onFailure, certificateCheckMs, async () => {
+    await managed.settled()
     if (managed.isBusy) return
-    faults = certificates.faults(planCertificates(managed.cluster), platform.clock.wallMs())
+    faults = certificates.faults(managed.cluster, platform.clock.wallMs())
     if (faults.length > 0 || stale.size > 0) await managed.exclusively('certificate renewal', renew)
   })
 }

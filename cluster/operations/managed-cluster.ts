@@ -9,11 +9,14 @@ import {
   type ClusterFile,
   clusterPaths,
   type ClusterPaths,
+  isWorker,
   processNamed,
   writeClusterFile,
 } from '../cluster-file.ts'
 import { hostPorts, portBlockSize } from '../cluster-plan.ts'
 import { writeConfiguration } from '../configuration.ts'
+import { certificateStoreOf } from '../machines/machine-client.ts'
+import { newerRegistry } from '../machines/registry.ts'
 import { busyPorts, holderOf, portInUse } from '../ports.ts'
 import type { Problem } from '../problem.ts'
 import type { Shell } from '../shell.ts'
@@ -41,6 +44,7 @@ export class ManagedCluster {
   readonly certificates: CertificateStore
   readonly #tasks = new TaskGroup((error, name) => this.note(`${name} failed: ${error.message}`))
   #operation: string | undefined
+  #updates: Promise<unknown> = Promise.resolve()
 
   constructor(options: ManagedOptions, supervisor: Supervisor) {
     this.platform = options.platform
@@ -49,7 +53,7 @@ export class ManagedCluster {
     this.paths = clusterPaths(options.dir)
     this.note = options.onNote
     this.supervisor = supervisor
-    this.certificates = new CertificateStore(options.platform.files, options.dir)
+    this.certificates = certificateStoreOf(options.platform, options.dir)
   }
 
   get cluster(): ClusterFile {
@@ -66,7 +70,27 @@ export class ManagedCluster {
   }
 
   /** Makes `cluster` the current definition. Removed processes stop; new ones are not started. */
-  async apply(cluster: ClusterFile): Promise<void> {
+  apply(cluster: ClusterFile): Promise<void> {
+    // The registry can change at any time during an operation.
+    return this.update(({ registry }) => ({
+      ...cluster,
+      registry: newerRegistry(cluster.registry, registry),
+    }))
+  }
+
+  /** Like `apply`. Updates run one at a time, and each sees the result of the previous one. */
+  update(change: (current: ClusterFile) => ClusterFile): Promise<void> {
+    const result = this.#updates.then(() => this.#write(change(this.cluster)))
+    this.#updates = Promise.allSettled([result])
+    return result
+  }
+
+  /** Resolves when the updates requested so far have ended. */
+  async settled(): Promise<void> {
+    await this.#updates
+  }
+
+  async #write(cluster: ClusterFile): Promise<void> {
     const { files, clock } = this.platform
     const isNew = (name: string) => !this.cluster.processes.some((spec) => spec.name === name)
     const [busy] = await busyPorts(
@@ -78,7 +102,7 @@ export class ManagedCluster {
         { ...busy, holder: await holderOf(this.platform.processes, busy.port) },
         cluster.basePort + portBlockSize,
       )
-    await this.certificates.ensure(cluster, clock.wallMs())
+    if (!isWorker(cluster)) await this.certificates.ensure(cluster, clock.wallMs())
     writeConfiguration(files, { cluster, dir: this.dir })
     writeClusterFile(files, this.dir, cluster)
     await this.#syncClusterFile()
@@ -102,7 +126,9 @@ export class ManagedCluster {
     return result
   }
 
-  /** Runs `task` now and after each pause. A failure is reported as the given problem until a run succeeds. */
+  /**
+   * Runs `task` now and after each pause. A failure is reported as the given problem until a run succeeds.
+   */
   repeat(onFailure: Problem, pauseMs: number, task: () => Promise<void>): void {
     let problems: readonly Problem[] = []
     this.supervisor.addProblemSource(() => problems)

@@ -49,7 +49,10 @@ export function checkMemberChange(
       `${unhealthy.name} is unhealthy (${unhealthy.role}), so the change would endanger the quorum`,
       [
         { command: `skedia start ${unhealthy.name}`, why: 'if it is only stopped' },
-        { command: `skedia member replace ${unhealthy.name}`, why: 'if its data is lost' },
+        {
+          command: `skedia member ${unhealthy.role === 'unreachable' ? 'remove' : 'replace'} ${unhealthy.name}`,
+          why: 'if it is lost',
+        },
       ],
     )
 }

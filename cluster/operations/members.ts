@@ -103,14 +103,16 @@ async function completeJoin(managed: ManagedCluster): Promise<void> {
   await managed.apply({ ...managed.cluster, membership: { ...membership, joining: undefined } })
 }
 
-function removeFromStore(managed: ManagedCluster, name: string): Promise<void> {
+export function removeFromStore(managed: ManagedCluster, name: string): Promise<void> {
   return converge(managed, `${name} to be removed from the store`, (calls, members) => {
     const member = findMember(members, memberAddressOf(managed.cluster, name))
     return member && calls.remove(member.id)
   })
 }
 
-/** A new member dials the URLs in the member list, which are stale if the cluster has moved to other ports. */
+/**
+ * A new member dials the URLs in the member list, which are stale if the cluster has moved to other ports.
+ */
 function publishPeerUrls(managed: ManagedCluster): Promise<void> {
   return converge(managed, 'the member list', (calls, members) => {
     for (const address of membersOf(managed.cluster)) {

@@ -80,7 +80,7 @@ export async function removeNode(managed: ManagedCluster, name: string, isForced
 }
 
 /** Cordons the node and evicts its pods, within their PodDisruptionBudgets. @throws CliError */
-async function drainNode(managed: ManagedCluster, name: string): Promise<void> {
+export async function drainNode(managed: ManagedCluster, name: string): Promise<void> {
   await withApi(managed.platform, managed, (api) =>
     managed.waitFor(
       `node ${name} to drain (it stays cordoned; --force skips the drain)`,
@@ -106,7 +106,7 @@ async function drainNode(managed: ManagedCluster, name: string): Promise<void> {
   )
 }
 
-async function deleteNode(managed: ManagedCluster, name: string): Promise<void> {
+export async function deleteNode(managed: ManagedCluster, name: string): Promise<void> {
   await withApi(managed.platform, managed, (api) => api.resource(nodes).delete(name).catch(ignoreNotFound))
 }
 

@@ -2,6 +2,9 @@
 import { valueAt } from '../../api/meta/json.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { CliError } from '../cli-error.ts'
+import type { MachineRole } from '../cluster-file.ts'
+import { operationTimeoutMs } from '../supervisor/control-client.ts'
+import { removeMachine } from './machines.ts'
 import { ManagedCluster } from './managed-cluster.ts'
 import { addMember, removeMember, replaceManagedMember } from './members.ts'
 import { addNode, removeNode } from './nodes.ts'
@@ -17,6 +20,7 @@ export interface OperationRequest {
 type Operation = (managed: ManagedCluster, target: string, isForced: boolean) => Promise<string>
 
 const operations = {
+  'machine remove': removeMachine,
   'member add': addMember,
   'member remove': removeMember,
   'member replace': replaceManagedMember,
@@ -25,10 +29,38 @@ const operations = {
   recover: recoverStore,
 } satisfies Record<string, Operation>
 
+/** With several machines, a member or node comes and goes with its machine. */
+const acrossMachines: Record<string, Operation> = {
+  'member add': () => Promise.reject(joinInstead('control-plane')),
+  'node add': () => Promise.reject(joinInstead('worker')),
+  'member remove': removeMachine,
+  'node remove': removeMachine,
+  'member replace': (managed, target) => {
+    const { supervisor } = managed
+    const owner = supervisor.remoteOwnerOf(target)
+    if (!owner || !supervisor.remote) return replaceManagedMember(managed, target)
+    return supervisor.remote.forward(
+      owner,
+      '/operate',
+      { operation: 'member replace', target },
+      operationTimeoutMs,
+    )
+  },
+}
+
+function joinInstead(role: MachineRole): CliError {
+  return new CliError({
+    code: 'E_OPERATION',
+    message: 'this cluster grows by joining machines',
+    fixes: [{ command: `skedia token --role ${role}`, why: 'print the command for the new machine' }],
+  })
+}
+
 /** @throws CliError */
 export async function runOperation(managed: ManagedCluster, request: unknown): Promise<string> {
   const name = String(valueAt(request, ['operation']))
-  const operation = new Map<string, Operation>(Object.entries(operations)).get(name)
+  const available = managed.cluster.machine ? { ...operations, ...acrossMachines } : operations
+  const operation = new Map<string, Operation>(Object.entries(available)).get(name)
   if (operation === undefined) throw new CliError({ code: 'E_USAGE', message: `unknown operation "${name}"` })
   const [target, isForced] = [String(valueAt(request, ['target'])), valueAt(request, ['force']) === true]
   try {

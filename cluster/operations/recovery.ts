@@ -1,15 +1,16 @@
 /**
- * Rebuilds the store from one surviving member after a majority is lost. The survivor is forced into a cluster
- * of its own, which commits its whole log. A snapshot of that founds a new store with a new cluster id, which
- * locks out old members, and with higher revisions, which makes every watcher list again.
+ * Rebuilds the store from one surviving member after a majority is lost. The survivor is forced into a
+ * cluster of its own, which commits its whole log. A snapshot of that founds a new store with a new cluster
+ * id, which locks out old members, and with higher revisions, which makes every watcher list again.
  */
 import type { DiskFile } from '../../platform/disk.ts'
 import { saveSnapshot, sliceOf } from '../backup/backup.ts'
 import { CliError } from '../cli-error.ts'
 import { processesOfKind } from '../cluster-file.ts'
+import { registryAfterReset } from '../machines/registry.ts'
 import { foundedMembership } from '../store-members.ts'
 import { newToken } from '../supervisor/control-port.ts'
-import { memberStatusOf } from '../supervisor/observation.ts'
+import { type MemberDetail, memberStatusOf } from '../supervisor/observation.ts'
 import { ManagedCluster } from './managed-cluster.ts'
 import { installSnapshot, makeAsideDirectory } from './member-data.ts'
 
@@ -38,19 +39,20 @@ export async function planRecovery({ supervisor, platform, paths }: ManagedClust
     )
   const [best] = (await supervisor.observe(['store']))
     .flatMap((one) => memberStatusOf(one) ?? [])
-    .map(({ name, revision, activity }) => ({
-      name,
-      revision,
-      lastIndex: activity?.lastIndex ?? 0,
-      lastTerm: activity?.tailTerms.at(-1) ?? 0,
-    }))
+    .map(logEndOf)
     .filter(({ lastIndex }) => lastIndex > 0)
-    // The most up-to-date log, as in an election (Raft 5.4.1).
-    .sort((one, other) => other.lastTerm - one.lastTerm || other.lastIndex - one.lastIndex)
+    .sort(byNewestLog)
   if (best === undefined)
     throw refusal(
       'no running member on this machine has data; stop the cluster and restore a backup',
       'skedia up --restore FILE',
+    )
+  const remote = (supervisor.remote?.state().observations ?? []).flatMap((one) => memberStatusOf(one) ?? [])
+  const ahead = remote.map(logEndOf).find((other) => byNewestLog(other, best) < 0)
+  if (ahead)
+    throw refusal(
+      `${ahead.name} has a more recent log; run the command on its machine`,
+      'skedia machine list',
     )
   const unreachable = status.members.filter(({ term }) => term === null).map(({ name }) => name)
   const withData = unreachable.filter((name) => platform.files.exists(`${paths.data}/${name}/identity`))
@@ -82,6 +84,7 @@ export async function recoverStore(managed: ManagedCluster, survivor: string): P
     const cluster = {
       ...managed.cluster,
       token: newToken(platform),
+      registry: registryAfterReset(managed.cluster),
       membership: foundedMembership(managed.cluster),
     }
     await installSnapshot(managed, cluster, sliceOf(snapshot), aside)
@@ -90,7 +93,26 @@ export async function recoverStore(managed: ManagedCluster, survivor: string): P
     snapshot.close()
   }
   await Promise.all(names.map((name) => managed.start(name)))
-  return `recovered the store from ${survivor}; the old data is in ${aside}`
+  const next = managed.cluster.machine
+    ? '. Other control-plane machines must join again with a new token'
+    : ''
+  return `recovered the store from ${survivor}; the old data is in ${aside}${next}`
+}
+
+interface LogEnd {
+  readonly name: string
+  readonly revision: number
+  readonly lastIndex: number
+  readonly lastTerm: number
+}
+
+function logEndOf({ name, revision, activity }: MemberDetail): LogEnd {
+  return { name, revision, lastIndex: activity?.lastIndex ?? 0, lastTerm: activity?.tailTerms.at(-1) ?? 0 }
+}
+
+/** The most up-to-date log first, as in an election (Raft 5.4.1). */
+function byNewestLog(one: LogEnd, other: LogEnd): number {
+  return other.lastTerm - one.lastTerm || other.lastIndex - one.lastIndex
 }
 
 async function snapshotAlone(managed: ManagedCluster, survivor: string, path: string): Promise<DiskFile> {

@@ -2,34 +2,46 @@
  * The cluster's only load balancer. It runs in the supervisor, so kubectl's address stays open while any
  * supervised process is killed, paused or restarted.
  */
-import { NetworkError } from '../../platform/network.ts'
+import { type Address, NetworkError } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
-import { portOf, processesOfKind, processNamed } from '../cluster-file.ts'
+import { type ClusterFile, isWorker, portOf, processesOfKind } from '../cluster-file.ts'
 import { portBlockSize } from '../cluster-plan.ts'
 import { type LoadBalancer, startLoadBalancer } from '../load-balancer/load-balancer.ts'
 import type { FoundCluster } from '../location.ts'
-import { renewingIdentity } from '../pki.ts'
+import { controlPlaneOf } from '../machines/registry.ts'
+import { renewingIdentity, supervisorIdentityName } from '../pki.ts'
 import { holderOf, portInUse } from '../ports.ts'
+
+const loopback = '127.0.0.1'
 
 /** @throws CliError E_PORT_IN_USE */
 export async function openApiEndpoint(
   platform: Platform,
   { cluster, dir }: FoundCluster,
 ): Promise<LoadBalancer> {
-  const spec = processNamed(cluster, 'f1')
-  const port = portOf(spec, 'secure')
+  const { basePort: port, machine, network } = cluster
+  const hosts =
+    machine && network ? [network.bridgeAddress, ...(isWorker(cluster) ? [] : [machine.address])] : []
   try {
     return await startLoadBalancer(platform, {
-      listen: { host: spec.host, port },
-      backends: processesOfKind(cluster, 'apiserver').map((one) => ({
-        host: one.host,
-        port: portOf(one, 'secure'),
-      })),
-      tls: renewingIdentity(platform, dir, 'front'),
+      listen: { host: loopback, port },
+      alsoListen: hosts.map((host) => ({ host, port })),
+      backends: apiBackendsOf(cluster),
+      preferredHost: loopback,
+      tls: renewingIdentity(platform, dir, isWorker(cluster) ? supervisorIdentityName(cluster) : 'front'),
     })
   } catch (error) {
     if (!(error instanceof NetworkError && error.code === 'EADDRINUSE')) throw error
     const holder = await holderOf(platform.processes, port)
-    throw portInUse({ name: spec.name, port, holder }, port + portBlockSize)
+    throw portInUse({ name: 'the API endpoint', port, holder }, port + portBlockSize)
   }
+}
+
+export function apiBackendsOf(cluster: ClusterFile): readonly Address[] {
+  const local = processesOfKind(cluster, 'apiserver').map((spec) => ({
+    host: spec.host,
+    port: portOf(spec, 'secure'),
+  }))
+  const remote = controlPlaneOf(cluster).filter(({ number }) => number !== cluster.machine?.number)
+  return [...local, ...remote.map(({ address }) => ({ host: address, port: cluster.basePort + 1 }))]
 }

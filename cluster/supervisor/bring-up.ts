@@ -3,20 +3,27 @@ import { messageOf } from '../../platform/assert.ts'
 import { writeAddons } from '../addons.ts'
 import type { Backup } from '../backup/backup-file.ts'
 import { planCertificates } from '../certificate-plan.ts'
-import { CertificateStore } from '../certificate-store.ts'
-import { type ClusterFile, clusterPaths, writeClusterFile } from '../cluster-file.ts'
+import {
+  type ClusterFile,
+  clusterPaths,
+  isWorker,
+  type MachineRole,
+  writeClusterFile,
+} from '../cluster-file.ts'
 import { writeConfiguration } from '../configuration.ts'
 import { lockDirectory, prepareDirectory } from '../directory.ts'
 import { ensureFirstImages } from '../image-directory.ts'
 import { limitationsOf } from '../limitations.ts'
-import { rememberCluster } from '../location.ts'
+import { type FoundCluster, rememberCluster } from '../location.ts'
 import { chooseRuntime } from '../machine.ts'
+import { joinCommand } from '../machines/join-token.ts'
+import { certificateStoreOf } from '../machines/machine-client.ts'
 import { mallocEnvironment } from '../memory-settings.ts'
 import { type RunningNetwork, startClusterNetwork } from '../network/cluster-network.ts'
 import { removeNodes } from '../network/node-cleanup.ts'
 import { startMaintenance } from '../operations/maintenance.ts'
 import { ManagedCluster } from '../operations/managed-cluster.ts'
-import { clusterIdentity } from '../pki.ts'
+import { clusterIdentity, supervisorIdentityName } from '../pki.ts'
 import { withNodeAccess } from '../rootless/node-tunnel.ts'
 import type { Shell } from '../shell.ts'
 import { foundedMembership } from '../store-members.ts'
@@ -60,6 +67,8 @@ export interface RunningCluster extends Services {
   /** At the end of startup. */
   readonly status: ClusterStatus
   readonly readyMs: number
+  /** By role. Only after a start with `--advertise-address`, since they contain tokens. */
+  readonly join?: Readonly<Record<MachineRole, string>> | undefined
   readonly limitations: readonly string[]
   /** Of what is missing, the reason, where its log has one. */
   readonly reasons: Readonly<Record<string, string>>
@@ -67,6 +76,7 @@ export interface RunningCluster extends Services {
 
 /** An etcd takes one where members take two. */
 const stepsWithMembers = 8
+const stepsOfWorker = 4
 
 /** @throws CliError; what was started by then has been stopped */
 export async function bringUp(options: BringUpOptions): Promise<RunningCluster> {
@@ -74,7 +84,10 @@ export async function bringUp(options: BringUpOptions): Promise<RunningCluster> 
   const startMs = platform.clock.monotonicMs()
   const existing = prepareDirectory(platform.files, dir)
   const usesEtcd = (options.requested.etcd ?? existing?.etcd) !== undefined
-  const steps = new StepCounter(options, usesEtcd ? stepsWithMembers - 1 : stepsWithMembers)
+  const steps = new StepCounter(
+    options,
+    existing && isWorker(existing) ? stepsOfWorker : usesEtcd ? stepsWithMembers - 1 : stepsWithMembers,
+  )
   const lock = lockDirectory(platform, { dir, name: existing?.name ?? options.requested.name })
   let services: Services | undefined
   let network: RunningNetwork | undefined
@@ -92,7 +105,7 @@ export async function bringUp(options: BringUpOptions): Promise<RunningCluster> 
     trimLogs(platform.files, clusterPaths(dir).logs)
     await startProcesses(options, managed)
     const images = cluster.runtime.kind === 'runc' ? firstImages(options) : Promise.resolve()
-    const adminTls = clusterIdentity(platform.files, dir, 'admin')
+    const adminTls = clusterIdentity(platform.files, dir, supervisorIdentityName(cluster))
     let addons: Promise<readonly string[]> = Promise.resolve([])
     const readiness = await awaitReady({
       platform,
@@ -106,15 +119,30 @@ export async function bringUp(options: BringUpOptions): Promise<RunningCluster> 
         if (name === apiStage) addons = writeAddons(platform, cluster, adminTls)
       },
     })
-    await finishStartup(managed, readiness)
+    await finishStartup(managed)
     await images
     for (const problem of await addons) options.onNote(problem)
     const news = await upgradeNotice(platform, { cluster, before: existing }, adminTls)
     if (news !== undefined) options.onNote(news)
-    return { ...services, ...(await summarize(managed, readiness, startMs)) }
+    return {
+      ...services,
+      join: joinCommandsOf(options, managed),
+      ...(await summarize(managed, readiness, startMs)),
+    }
   } catch (error) {
     await (services ? services.stopNow() : release())
     throw error
+  }
+}
+
+function joinCommandsOf(
+  { platform, requested }: BringUpOptions,
+  found: FoundCluster,
+): RunningCluster['join'] {
+  if (requested.advertiseAddress === undefined || isWorker(found.cluster)) return undefined
+  return {
+    'control-plane': joinCommand(platform, found, 'control-plane'),
+    worker: joinCommand(platform, found, 'worker'),
   }
 }
 
@@ -162,9 +190,13 @@ async function startProcesses(options: BringUpOptions, managed: ManagedCluster):
   if (joining) (await import('../operations/members.ts')).resumeJoin(managed, joining)
 }
 
-async function finishStartup(managed: ManagedCluster, { missing }: Readiness): Promise<void> {
+async function finishStartup(managed: ManagedCluster): Promise<void> {
   const { cluster } = managed
-  if (cluster.membership === undefined && cluster.shape.members > 0 && missing.length === 0)
+  if (
+    cluster.membership === undefined &&
+    cluster.shape.members > 0 &&
+    (await managed.supervisor.status()).members.every(({ healthy }) => healthy)
+  )
     await managed.apply({ ...cluster, membership: foundedMembership(cluster) })
   startMaintenance(managed)
 }
@@ -194,7 +226,7 @@ async function defineCluster(
     return cluster
   }
   if (backup) return (await import('../backup/restore.ts')).restoreCluster(options, backup, existing, resolve)
-  if (existing?.membership && platform.files.list(clusterPaths(dir).data).length === 0) {
+  if (existing?.membership && !existing.machine && platform.files.list(clusterPaths(dir).data).length === 0) {
     options.onNote('the data directory is empty, so the cluster starts with an empty store')
     return resolve(options.requested, { ...existing, membership: undefined })
   }
@@ -221,7 +253,14 @@ async function prepare(
     'preflight',
     existing ? `cluster ${cluster.name}, made ${cluster.createdAt}` : `new cluster ${cluster.name}`,
   )
-  const issued = await new CertificateStore(platform.files, dir).ensure(cluster, platform.clock.wallMs())
+  const issued = await certificateStoreOf(platform, dir)
+    .ensure(cluster, platform.clock.wallMs())
+    .catch((error: unknown) => {
+      // A worker can boot before the control plane. It starts with the certificates it has, and renews them
+      // later.
+      if (isWorker(cluster) && platform.files.exists(`${paths.pki}/issued.json`)) return []
+      throw error
+    })
   writeConfiguration(platform.files, { dir, cluster })
   platform.files.write(`${paths.run}/fault-token`, newToken(platform), { mode: 0o600 })
   steps.done(

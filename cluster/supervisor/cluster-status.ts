@@ -9,6 +9,7 @@ import type { ActiveImpairment } from '../faults/impairment.ts'
 import { nameFlag, withClusterFlag } from '../hints.ts'
 import type { Problem } from '../problem.ts'
 import { memberStatusOf, type Observation } from './observation.ts'
+import type { MachineRow } from './remote-machines.ts'
 import { findProblems } from './status-problems.ts'
 import type { ProcessView } from './supervised-process.ts'
 
@@ -54,6 +55,8 @@ export interface ClusterStatus {
   readonly runtime: { readonly kind: string; readonly reason?: string }
   readonly members: readonly MemberRow[]
   readonly processes: readonly ProcessRow[]
+  /** Only if the cluster spans several machines. */
+  readonly machines?: readonly MachineRow[] | undefined
   readonly quorum: boolean
   /** How many more members may be lost before writes stop. */
   readonly toleratesLosing: number
@@ -76,6 +79,7 @@ export function clusterStatus(input: {
   readonly impairments?: readonly ActiveImpairment[]
   /** Found by other means than the observations. */
   readonly problems?: readonly Problem[]
+  readonly machines?: readonly MachineRow[] | undefined
   readonly nowMs: number
 }): ClusterStatus {
   const { cluster, observations, etcd } = input
@@ -85,6 +89,7 @@ export function clusterStatus(input: {
     endpoint: input.endpoint,
     kubeconfig: input.kubeconfig,
     runtime: cluster.runtime,
+    machines: input.machines,
     impairments: input.impairments ?? [],
     processes: observations
       .filter((one) => one.view.kind !== 'store')
@@ -113,7 +118,7 @@ function ownHealth(input: {
   const leaderStatus = leader && memberStatusOf(leader)
   const voters = members.filter((one) => !memberStatusOf(one)?.isLearner)
   const following = voters.filter((one) => follows(one, leaderStatus)).length
-  const majority = Math.floor(voters.length / 2) + 1
+  const majority = Math.floor((leaderStatus?.voterCount ?? voters.length) / 2) + 1
   const hasQuorum = leader !== undefined && following >= majority
   return {
     members: members.map((one) => memberRow(one, leaderStatus, input.nowMs)),
@@ -180,7 +185,9 @@ function memberRow(one: Observation, leader: MemberStatus | undefined, nowMs: nu
   return {
     name: one.view.name,
     pid: one.view.pid ?? null,
-    role: status?.isLearner ? 'learner' : (status?.role ?? silentRole(one.view)),
+    role: status?.isLearner
+      ? 'learner'
+      : (status?.role ?? (one.isUnreachable ? 'unreachable' : silentRole(one.view))),
     term: status?.term ?? null,
     commitIndex: status?.commitIndex ?? null,
     appliedIndex: status?.appliedIndex ?? null,

@@ -18,7 +18,7 @@ type ControlPlatform = Pick<Platform, 'clock' | 'files' | 'processes' | 'network
 /** Longer than the longest that a supervisor waits for a process. */
 const requestTimeoutMs = 15_000
 /** Each step of an operation has its own, shorter deadline. */
-const operationTimeoutMs = 60 * 60_000
+export const operationTimeoutMs = 60 * 60_000
 
 export interface ControlClient {
   readonly supervisorPid: number
@@ -142,7 +142,7 @@ function trusted<T>(value: unknown): T {
   return value as T
 }
 
-function errorFrom(parsed: unknown): Error {
+export function errorFrom(parsed: unknown): Error {
   if (typeof parsed !== 'object' || parsed === null || !('message' in parsed))
     return new Error(JSON.stringify(parsed))
   const code = 'code' in parsed && isErrorCode(parsed.code) ? parsed.code : 'E_BUG'

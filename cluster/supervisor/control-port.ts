@@ -3,7 +3,7 @@ import type { Dashboard } from '../../dashboard/index.ts'
 import { toHex } from '../../platform/hex.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { CliError } from '../cli-error.ts'
-import { clusterPaths } from '../cluster-file.ts'
+import { clusterPaths, isWorker } from '../cluster-file.ts'
 import type { ConsistencyCheckClass } from '../observer/consistency-check.ts'
 import { ManagedCluster } from '../operations/managed-cluster.ts'
 import type { Shell } from '../shell.ts'
@@ -42,6 +42,8 @@ export async function openControlPort(
   let isStopping = false
   const dashboard = async () => {
     if (isStopping) throw new CliError({ code: 'E_NOT_RUNNING', message: 'the cluster is stopping' })
+    if (isWorker(running.cluster))
+      throw new CliError({ code: 'E_PERMISSION', message: 'only control-plane machines serve the dashboard' })
     loading ??= import('../observer/cluster-dashboard.ts').then(async ({ clusterDashboard }) =>
       clusterDashboard(platform, running, shell.root, await loadConsistencyCheck()),
     )

@@ -90,7 +90,7 @@ async function route(options: ControlOptions, request: HttpRequest): Promise<Htt
   }
 }
 
-function parseAct(parsed: unknown): { action: Action; target: string } {
+export function parseAct(parsed: unknown): { action: Action; target: string } {
   if (typeof parsed === 'object' && parsed !== null && 'action' in parsed && 'target' in parsed) {
     const action = actions.find((known) => known === parsed.action)
     if (action !== undefined && typeof parsed.target === 'string') return { action, target: parsed.target }
@@ -102,7 +102,7 @@ function parseAct(parsed: unknown): { action: Action; target: string } {
   })
 }
 
-async function readJson(request: HttpRequest): Promise<unknown> {
+export async function readJson(request: HttpRequest): Promise<unknown> {
   try {
     return JSON.parse(await readText(request.body, requestBytesMax))
   } catch (error) {
@@ -126,6 +126,6 @@ function parseIds(parsed: unknown): readonly number[] | undefined {
   })
 }
 
-function json(status: number, body: unknown): HttpResponse {
+export function json(status: number, body: unknown): HttpResponse {
   return { status, headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) }
 }

@@ -9,12 +9,14 @@ export interface Observation {
   /** Undefined if it did not respond. */
   readonly health: HealthStatus | undefined
   readonly isCut: boolean
+  /** It runs on another machine, which sends no heartbeats. */
+  readonly isUnreachable?: boolean
   /** The last error in its log, while it is not working. */
   readonly lastError?: string | undefined
 }
 
 /** The `detail` in a store member's `/status`. */
-export type MemberDetail = MemberStatus & { readonly activity?: RaftActivity }
+export type MemberDetail = MemberStatus & { readonly activity?: RaftActivity; readonly voterCount?: number }
 
 /** Undefined unless the process is a store member that responded. */
 export function memberStatusOf(one: Observation): MemberDetail | undefined {

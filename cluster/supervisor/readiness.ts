@@ -9,7 +9,7 @@
 import { sleep } from '../../platform/clock.ts'
 import type { HttpClient, TlsIdentity } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
-import type { ClusterFile, ProcessKind } from '../cluster-file.ts'
+import { type ClusterFile, isWorker, type ProcessKind } from '../cluster-file.ts'
 import { endpointOf } from '../configuration.ts'
 import { etcdReadyText } from '../etcd-engine.ts'
 import { fetchText } from '../health/http-text.ts'
@@ -103,7 +103,7 @@ async function detachedMembers({
 function stagesOf(options: ReadinessOptions, api: HttpClient): readonly Stage[] {
   const managers = ['controller-manager', 'scheduler'] as const
   const onNodes = ['kubelet', 'proxy'] as const
-  return [
+  const stages: readonly Stage[] = [
     ...storeStages(options),
     {
       name: apiStage,
@@ -114,7 +114,8 @@ function stagesOf(options: ReadinessOptions, api: HttpClient): readonly Stage[] 
       name: 'controllers, scheduler',
       kinds: managers,
       reached: async (all) => {
-        const leaders = leadersOf(all, managers)
+        // With several machines, the leaders can be elsewhere.
+        const leaders = options.cluster.machine ? whenReady(all, 'ready') : leadersOf(all, managers)
         // No pod is admitted before a controller has made this account.
         const account =
           leaders && (await readApi(options, api, '/api/v1/namespaces/default/serviceaccounts/default'))
@@ -130,6 +131,7 @@ function stagesOf(options: ReadinessOptions, api: HttpClient): readonly Stage[] 
       },
     },
   ]
+  return isWorker(options.cluster) ? stages.slice(-1) : stages
 }
 
 function storeStages({ cluster, supervisor }: ReadinessOptions): readonly Stage[] {
@@ -139,7 +141,12 @@ function storeStages({ cluster, supervisor }: ReadinessOptions): readonly Stage[
   }
   return [
     { name: 'members', kinds: ['store'], reached: async (all) => whenReady(all, 'listening') },
-    { name: 'election', kinds: ['store'], reached: async (all) => electedLeader(all) },
+    {
+      name: 'election',
+      kinds: ['store'],
+      reached: async (all) =>
+        electedLeader(all) ?? (cluster.machine && votingMember(supervisor.cluster, all)),
+    },
   ]
 }
 
@@ -147,6 +154,13 @@ function whenReady(all: readonly Observation[], word: string): string | undefine
   const group = all.filter((one) => !isGivenUp(one))
   if (group.length === 0 || !group.every((one) => one.health?.ready)) return undefined
   return `${group.map((one) => one.view.name).join(' ')} ${word}`
+}
+
+function votingMember(cluster: ClusterFile, [own]: readonly Observation[]): string | undefined {
+  const status = own && memberStatusOf(own)
+  return status?.leaderId && !cluster.membership?.joining
+    ? `${status.name} votes in term ${status.term}`
+    : undefined
 }
 
 function electedLeader(all: readonly Observation[]): string | undefined {

@@ -1,8 +1,11 @@
-/** What the supervisor process serves besides running its children, and the order in which everything stops. */
+/**
+ * What the supervisor process serves besides running its children, and the order in which everything stops.
+ */
+import type { Component } from '../../platform/platform.ts'
 import { stopPods } from '../network/node-cleanup.ts'
 import { ManagedCluster } from '../operations/managed-cluster.ts'
 import { openApiEndpoint } from './api-endpoint.ts'
-import { type ControlPortOptions, openControlPort } from './control-port.ts'
+import { type ControlPort, type ControlPortOptions, openControlPort } from './control-port.ts'
 
 export interface Services {
   /** The dashboard's URL, including its token. */
@@ -20,14 +23,33 @@ export async function openServices(
   onStopped: () => Promise<void>,
 ): Promise<Services> {
   const { platform, supervisor } = managed
-  const endpoint = await openApiEndpoint(platform, managed)
-  const control = await openControlPort(options, managed).catch(async (error: unknown) => {
-    await endpoint.close()
+  const { machine } = managed.cluster
+  const opened: Component[] = []
+  const closeOpened = async () => {
+    for (const component of opened) await component.close()
+  }
+  let control: ControlPort
+  try {
+    const endpoint = await openApiEndpoint(platform, managed)
+    opened.push(endpoint)
+    if (machine)
+      opened.push(
+        await (await import('../machines/machine-server.ts')).startMachineServices(
+          managed,
+          endpoint,
+          machine,
+        ),
+      )
+    writePidFile(managed)
+    control = await openControlPort(options, managed)
+    opened.push(control)
+  } catch (error) {
+    await managed.close()
+    await closeOpened()
     throw error
-  })
+  }
   const release = async () => {
-    await endpoint.close()
-    await control.close()
+    await closeOpened()
     await onStopped()
   }
   return {
@@ -44,4 +66,10 @@ export async function openServices(
       await release()
     },
   }
+}
+
+/** Tells systemd which process is the service's main one. */
+export function writePidFile({ platform, shell, paths }: ManagedCluster): void {
+  if (shell.env['SKEDIA_SERVICE']) platform.files.write(paths.pidFile, `${platform.processes.pid}\n`)
+  else platform.files.remove(paths.pidFile)
 }

@@ -118,6 +118,8 @@ function memberProblem(
     return warning('member-unavailable', `is unhealthy (${row.role})`, {
       command: 'etcdctl endpoint status --cluster',
     })
+  // Its machine is reported instead.
+  if (one.isUnreachable) return undefined
   const { text, fix } = stateOf(one)
   const cause = isHeldDown(one) ? '' : (one.lastError ?? '')
   if (/another data directory|cannot join|join an existing|was removed/.test(cause))

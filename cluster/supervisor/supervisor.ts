@@ -2,15 +2,15 @@
  * Keeps a cluster's processes running and acts on them. One per cluster, in the process of `skedia up`;
  * everything that a verb wants to know of or do to a running cluster goes through it (`control-server`).
  */
-import { formatAddress, type HttpClient } from '../../platform/network.ts'
+import type { HttpClient } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
 import type { StoreClient } from '../../store/client/index.ts'
 import { CliError } from '../cli-error.ts'
 import {
   type ClusterFile,
   clusterPaths,
-  portOf,
-  processesOfKind,
+  type MachineRecord,
+  numberOf,
   type ProcessKind,
   processNamed,
   type ProcessSpec,
@@ -22,12 +22,15 @@ import { ImpairmentBoard } from '../faults/impairment-board.ts'
 import { actOn, askHealth, healthTimeoutMs, healthUrl } from '../health/health-client.ts'
 import { clusterFlag } from '../hints.ts'
 import { hostProcessesOf } from '../host-processes.ts'
+import { machineOf } from '../machines/registry.ts'
 import type { Problem } from '../problem.ts'
 import { type CommandLine, commandLineOf } from '../process-arguments.ts'
+import { membersOf } from '../store-members.ts'
 import { clusterStatus, type ClusterStatus } from './cluster-status.ts'
 import { rememberChildren, type RememberedChild } from './leftovers.ts'
 import { lastError } from './log-files.ts'
 import { memberStatusOf, type Observation } from './observation.ts'
+import type { RemoteMachines } from './remote-machines.ts'
 import { type ProcessView, SupervisedProcess } from './supervised-process.ts'
 
 /** What can be done to a process. */
@@ -82,6 +85,8 @@ export class Supervisor {
   readonly extraFlags = new Map<string, readonly string[]>()
   /** True while another supervisor owns the files in `run/`, during an upgrade. */
   isStandby = false
+  /** Set if the cluster spans several machines. */
+  remote: RemoteMachines | undefined
   readonly #options: SupervisorOptions
   readonly #processes = new Map<string, SupervisedProcess>()
   readonly #problemSources: (() => readonly Problem[])[] = []
@@ -101,19 +106,15 @@ export class Supervisor {
     const { etcd } = options.cluster
     this.#etcd = etcd && openEtcdEngine(options.platform, etcd)
     for (const spec of options.cluster.processes) this.#processes.set(spec.name, this.#supervise(spec))
-    const members = () => processesOfKind(this.#cluster, 'store')
+    // Impairments apply only to the members on this machine.
+    const members = () => membersOf(this.#cluster).filter(({ name }) => this.#processes.has(name))
     this.impairments = new ImpairmentBoard({
       clock: options.platform.clock,
       get peers() {
-        return Object.fromEntries(
-          members().map((spec) => [
-            spec.name,
-            formatAddress({ host: spec.host, port: portOf(spec, 'peer') }),
-          ]),
-        )
+        return Object.fromEntries(members().map(({ name, peerUrl }) => [name, new URL(peerUrl).host]))
       },
       tell: async (member, request) => {
-        const spec = members().find(({ name }) => name === member)
+        const spec = this.#cluster.processes.find(({ name }) => name === member)
         return spec ? this.#askFaultPort(spec, 'impair', request) : '{}'
       },
     })
@@ -170,6 +171,25 @@ export class Supervisor {
     await Promise.all(meant.map((spec) => this.#process(spec.name).start()))
   }
 
+  /** The problems of this machine that do not follow from the state of a process. */
+  localProblems(): readonly Problem[] {
+    return this.#problemSources.flatMap((source) => source())
+  }
+
+  /** The processes of all machines. */
+  async observeAll(): Promise<readonly Observation[]> {
+    const local = await this.observe()
+    if (this.remote === undefined) return local
+    return [...local, ...this.remote.state().observations].sort(
+      (one, other) => numberOf(one.view.name) - numberOf(other.view.name),
+    )
+  }
+
+  /** The other machine that runs this process, if any. */
+  remoteOwnerOf(name: string): MachineRecord | undefined {
+    return numberOf(name) === this.#cluster.machine?.number ? undefined : machineOf(this.#cluster, name)
+  }
+
   views(): readonly ProcessView[] {
     return [...this.#processes.values()].map((process) => process.view())
   }
@@ -194,14 +214,16 @@ export class Supervisor {
   async status(observations?: readonly Observation[]): Promise<ClusterStatus> {
     const { dir, platform } = this.#options
     const cluster = this.#cluster
+    const remote = this.remote?.state()
     return clusterStatus({
       cluster,
-      problems: this.#problemSources.flatMap((source) => source()),
+      problems: [...this.localProblems(), ...(remote?.problems ?? [])],
+      machines: remote?.machines,
       dir,
       endpoint: endpointOf(cluster),
       kubeconfig: clusterPaths(dir).kubeconfig,
-      observations: observations ?? (await this.observe()),
-      etcd: await this.observeEtcd(),
+      observations: observations ?? (await this.observeAll()),
+      etcd: (await this.observeEtcd()) ?? remote?.etcd,
       impairments: this.impairments.list(),
       nowMs: platform.clock.monotonicMs(),
     })
@@ -211,6 +233,8 @@ export class Supervisor {
   async act(action: Action, target: string): Promise<Acted> {
     const status = target === 'leader' || /^m\d/.test(target) ? await this.status() : undefined
     const name = target === 'leader' ? this.#leaderOf(status, action) : target
+    const owner = this.remoteOwnerOf(name)
+    if (owner && this.remote) return this.remote.forward<Acted>(owner, '/act', { action, target: name })
     const spec = processNamed(this.#cluster, name)
     const member = status?.members.find((row) => row.name === name)
     const process = this.#process(name)

@@ -16,7 +16,7 @@ import { foundedMembership } from '../store-members.ts'
 import { version } from '../version.ts'
 import { type BringUpOptions, type RunningCluster, StepCounter, summarize, supervisorOf } from './bring-up.ts'
 import { demandControl } from './control-client.ts'
-import { openServices } from './services.ts'
+import { openServices, writePidFile } from './services.ts'
 
 /** @throws CliError; the old supervisor then still runs the cluster */
 export async function takeOver(options: BringUpOptions): Promise<RunningCluster> {
@@ -42,6 +42,7 @@ export async function takeOver(options: BringUpOptions): Promise<RunningCluster>
       steps.done(name, `runs ${version}`)
       options.signal.throwIfAborted()
     })
+    writePidFile(managed)
     // After SIGTERM, the old supervisor would stop the pods.
     if (old.isAlive()) await endProcess(platform, old.supervisorPid, 'SIGKILL')
   } catch (error) {

@@ -1,4 +1,4 @@
-/** The problems that `skedia status` reports, each with the command that fixes it. */
+/** The machines and problems that `skedia status` reports, with the commands that fix them. */
 import type { VNode } from 'preact'
 import type { Frame } from '../protocol.ts'
 import { Status } from './parts.tsx'
@@ -9,6 +9,17 @@ const shownInPanels = new Set(['no-quorum', 'member-unavailable', 'process-unava
 export function Problems({ frame }: { readonly frame: Frame }): VNode {
   return (
     <div id="problems" role="status">
+      {frame.machines && (
+        <p>
+          {frame.machines.map(({ address, role, node, state }) => (
+            <Status
+              key={address}
+              tone={state === 'up' ? 'good' : 'bad'}
+              text={`${address} · ${role} · ${node} · ${state}`}
+            />
+          ))}
+        </p>
+      )}
       {frame.problems
         ?.filter(({ code }) => !shownInPanels.has(code))
         .map(({ severity, message, fixes }) => (

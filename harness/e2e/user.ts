@@ -175,11 +175,16 @@ ask(Number(count))
  * @throws at the first failure; any status but 200 is one, for an address that no rule knows may lead to a
  * gateway that answers for strangers
  */
-export async function answersOf(cluster: E2eCluster, url: string, count: number): Promise<readonly string[]> {
-  const namespaceFile = `/run/netns/sk-${cluster.file.id}-n1`
+export async function answersOf(
+  cluster: E2eCluster,
+  url: string,
+  count: number,
+  node = 'n1',
+): Promise<readonly string[]> {
+  const namespaceFile = `/run/netns/sk-${cluster.file.id}-${node}`
   const args = [`--net=${namespaceFile}`, process.execPath, '-e', asker, url, `${count}`]
   const result = await cluster.run('nsenter', args)
-  if (result.code !== 0) throw new Error(`GET ${url} from n1: ${result.stderr.trim()}`)
+  if (result.code !== 0) throw new Error(`GET ${url} from ${node}: ${result.stderr.trim()}`)
   return result.stdout.trim().split('\n')
 }
 

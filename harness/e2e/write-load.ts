@@ -33,6 +33,12 @@ export class WriteLoad {
     await Promise.all(this.#inFlight)
   }
 
+  /** The time from `faultMs` to the first acknowledgement of a write that started after it. */
+  resumedAfterMs(faultMs: number): number | undefined {
+    const first = this.acknowledged.find(({ startMs }) => startMs > faultMs)
+    return first && Math.round(first.endMs - faultMs)
+  }
+
   /** The acknowledged writes that the cluster does not have. @throws if nothing was acknowledged */
   async lost(client: ApiClient): Promise<readonly string[]> {
     const names = this.acknowledged.map(({ name }) => name)

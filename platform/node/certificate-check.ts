@@ -1,4 +1,7 @@
-/** Checks stored certificates with Node's built-in parser, which costs far less to load than the issuing library. */
+/**
+ * Checks stored certificates with Node's built-in parser, which costs far less to load than the issuing
+ * library.
+ */
 import { createPrivateKey, createPublicKey, X509Certificate } from 'node:crypto'
 
 export interface CertificateFacts {
@@ -12,7 +15,9 @@ export interface CertificateFacts {
 const authorityKeyIdentifier = Buffer.from('0603551d23', 'hex')
 const subjectKeyIdentifier = Buffer.from('0603551d0e', 'hex')
 
-/** All arguments are PEM. Undefined if the certificate is malformed, or does not match `privateKey` or `ca`. */
+/**
+ * All arguments are PEM. Undefined if the certificate is malformed, or does not match `privateKey` or `ca`.
+ */
 export function inspectCertificate(
   pem: string,
   privateKey: string,

@@ -154,6 +154,10 @@ function describe(name: string, member: StoreMember) {
     close: () => member.close(),
     ended: member.removed.then((error) => removedError(name, error)),
     isLeading: () => member.status().role === 'leader',
-    detail: () => ({ ...member.status(), activity: member.inspect.raft.activity() }),
+    detail: () => ({
+      ...member.status(),
+      activity: member.inspect.raft.activity(),
+      voterCount: member.inspect.raft.status().confState.voters.length,
+    }),
   }
 }

@@ -1,0 +1,67 @@
+/** `skedia join`: adds this machine to a cluster, then continues as `skedia up`. */
+import { Option } from 'commander'
+import { machineApiPort } from '../../cluster/cluster-plan.ts'
+import { defaultName, dirForUp, requireAccess } from '../../cluster/location.ts'
+import { enroll } from '../../cluster/machines/join.ts'
+import { defaultBasePort } from '../../cluster/ports.ts'
+import type { Address } from '../../platform/network.ts'
+import { createNodePlatform } from '../../platform/node/platform.ts'
+import { parseAddress } from '../components/component-flags.ts'
+import type { Subcommand } from '../subcommand.ts'
+import type { ClusterFlags } from './cluster-flags.ts'
+import { up } from './up.ts'
+
+interface JoinFlags extends ClusterFlags {
+  readonly token: string
+  readonly advertiseAddress?: string
+}
+
+/** Flags of `up` that the cluster decides for a joining machine. */
+const inapplicable = new Set([
+  'members',
+  'apiservers',
+  'nodes',
+  'fakeNodes',
+  'basePort',
+  'ipFamily',
+  'runtime',
+  'restore',
+  'ephemeral',
+  'takeOver',
+])
+
+export const join: Subcommand = {
+  define: (command, choose) => {
+    command
+      .argument('<address>', 'any control-plane machine, as host[:port]', parseServer)
+      .addOption(
+        new Option('--token <token>', 'from skedia token; it decides the role')
+          .env('SKEDIA_TOKEN')
+          .makeOptionMandatory(),
+      )
+    up.define(command, (runUp) =>
+      choose(async (shell) => {
+        const flags = command.opts<JoinFlags>()
+        const platform = createNodePlatform({ component: 'cli', logLevel: 'silent' })
+        const dir = dirForUp(shell, platform.files, flags)
+        requireAccess(shell, platform.files, dir)
+        await enroll(platform, shell, {
+          dir,
+          name: flags.name ?? defaultName,
+          server: command.processedArgs[0],
+          token: flags.token,
+          address: flags.advertiseAddress,
+        })
+        // A detached supervisor gets these arguments, and must not show the token in the process list.
+        const own = [command.args[0], '--token', flags.token, `--token=${flags.token}`]
+        return runUp({ ...shell, args: ['up', ...shell.args.slice(1).filter((arg) => !own.includes(arg))] })
+      }),
+    )
+    for (const option of command.options)
+      if (inapplicable.has(option.attributeName())) option.hideHelp().conflicts('token')
+  },
+}
+
+function parseServer(text: string): Address {
+  return text.includes(':') ? parseAddress(text) : { host: text, port: machineApiPort(defaultBasePort) }
+}

@@ -1,0 +1,95 @@
+/**
+ * Join tokens: `<role>.<expiry>.<CA pin>.<signature>`. The signature is an HMAC with a key that only
+ * control-plane machines can derive, so any of them verifies a token without stored state.
+ *
+ * The pin is that of `store-ca`, which signs the machine API's certificate. Unlike `ca`, it never signs
+ * anything for a worker, so a worker cannot pose as a control-plane machine to capture a token.
+ */
+import { formatTime } from '../../platform/clock.ts'
+import type { Crypto } from '../../platform/crypto.ts'
+import { toHex } from '../../platform/hex.ts'
+import type { Platform } from '../../platform/platform.ts'
+import { CliError } from '../cli-error.ts'
+import { clusterPaths, type MachineRole } from '../cluster-file.ts'
+import { machineApiPort } from '../cluster-plan.ts'
+import type { FoundCluster } from '../location.ts'
+
+type TokenPlatform = Pick<Platform, 'crypto' | 'files' | 'clock'>
+
+export const defaultTokenTtlMs = 24 * 3_600_000
+
+export interface JoinToken {
+  readonly role: MachineRole
+  readonly expiresMs: number
+  readonly pin: string
+}
+
+export function createJoinToken(
+  platform: TokenPlatform,
+  found: FoundCluster,
+  role: MachineRole,
+  ttlMs: number,
+): string {
+  const pin = pinOf(platform.crypto, platform.files.readText(`${clusterPaths(found.dir).pki}/store-ca.crt`))
+  return signed(platform, found, `${role}.${Math.floor((platform.clock.wallMs() + ttlMs) / 1000)}.${pin}`)
+}
+
+/** The command that joins a new machine through this one. */
+export function joinCommand(
+  platform: TokenPlatform,
+  found: FoundCluster,
+  role: MachineRole,
+  ttlMs: number = defaultTokenTtlMs,
+): string {
+  const { machine, basePort } = found.cluster
+  return `skedia join ${machine?.address}:${machineApiPort(basePort)} --token ${createJoinToken(platform, found, role, ttlMs)}`
+}
+
+/** Does not check the signature. @throws CliError E_JOIN */
+export function parseJoinToken(text: string): JoinToken {
+  const [, role, expiry, pin] = /^([a-z-]+)\.(\d+)\.([0-9a-f]{64})\.[0-9a-f]{32}$/.exec(text) ?? []
+  if ((role !== 'control-plane' && role !== 'worker') || pin === undefined)
+    throw tokenError('it is malformed')
+  return { role, expiresMs: Number(expiry) * 1000, pin }
+}
+
+/** Returns the role that the token grants. @throws CliError E_JOIN */
+export function verifyJoinToken(platform: TokenPlatform, found: FoundCluster, text: string): MachineRole {
+  const { role, expiresMs } = parseJoinToken(text)
+  const expected = signed(platform, found, text.slice(0, text.lastIndexOf('.')))
+  // Comparing digests prevents a timing attack.
+  if (digestOf(platform.crypto, text) !== digestOf(platform.crypto, expected))
+    throw tokenError('this cluster did not issue it')
+  if (platform.clock.wallMs() >= expiresMs) throw tokenError(`it expired at ${formatTime(expiresMs)}`)
+  return role
+}
+
+/** The digest of the CA's public key, which survives a renewal of its certificate. */
+export function pinOf(crypto: Crypto, certificate: string): string {
+  return digestOf(crypto, crypto.publicKeyOf(certificate))
+}
+
+export function digestOf(crypto: Crypto, text: string): string {
+  return toHex(crypto.digest(text))
+}
+
+/** The key includes the store's token, so a restore or recovery invalidates all join tokens. */
+function signed({ crypto, files }: TokenPlatform, { cluster, dir }: FoundCluster, claims: string): string {
+  const key = crypto.digest(
+    `join token\n${cluster.token}\n${files.readText(`${clusterPaths(dir).pki}/store-ca.key`)}`,
+  )
+  const mac = crypto.sign(
+    { method: 'HS256', privateKey: Buffer.from(key).toString('base64') },
+    Buffer.from(claims),
+  )
+  return `${claims}.${toHex(mac.subarray(0, 16))}`
+}
+
+function tokenError(found: string): CliError {
+  return new CliError({
+    code: 'E_JOIN',
+    message: 'the join token is not valid',
+    found,
+    fixes: [{ command: 'skedia token --help', why: 'create a new one on a control-plane machine' }],
+  })
+}

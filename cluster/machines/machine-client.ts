@@ -1,0 +1,93 @@
+/**
+ * The client of a control-plane machine's API (`machine-server.ts`), and this machine's credential for it.
+ */
+import { toHex } from '../../platform/hex.ts'
+import { formatAddress, type TlsIdentity } from '../../platform/network.ts'
+import type { Platform } from '../../platform/platform.ts'
+import { CertificateStore, type PkiFiles } from '../certificate-store.ts'
+import { CliError, describeError } from '../cli-error.ts'
+import { clusterPaths } from '../cluster-file.ts'
+import { machineApiPort } from '../cluster-plan.ts'
+import { fetchText } from '../health/http-text.ts'
+import type { FoundCluster } from '../location.ts'
+import { errorFrom } from '../supervisor/control-client.ts'
+import { controlPlaneOf } from './registry.ts'
+
+const defaultTimeoutMs = 15_000
+
+/** Creates the secret on first use. The cluster stores only its digest. */
+export function machineSecret({ files, crypto }: Pick<Platform, 'files' | 'crypto'>, dir: string): string {
+  const { pki } = clusterPaths(dir)
+  const path = `${pki}/machine.key`
+  if (!files.exists(path)) {
+    files.makeDirectory(pki, { mode: 0o700 })
+    files.write(path, toHex(crypto.randomBytes(32)), { mode: 0o600 })
+  }
+  return files.readText(path)
+}
+
+export interface MachineClient {
+  /** @throws CliError as the server threw it; NetworkError; DeadlineExceeded */
+  call<T>(address: string, route: string, body: unknown, timeoutMs?: number): Promise<T>
+  close(): void
+}
+
+export function openMachineClient(
+  platform: Platform,
+  {
+    tls,
+    port,
+    credential,
+  }: { readonly tls: Partial<TlsIdentity>; readonly port: number; readonly credential: string },
+): MachineClient {
+  const http = platform.network.httpClient({ tls, connectTimeoutMs: 5_000 })
+  return {
+    call: async (host, route, body, timeoutMs = defaultTimeoutMs) => {
+      const { status, text } = await fetchText(platform, http, {
+        method: 'POST',
+        url: `https://${formatAddress({ host, port })}${route}`,
+        headers: { authorization: `Bearer ${credential}`, 'content-type': 'application/json' },
+        body: JSON.stringify(body),
+        timeoutMs,
+      })
+      if (status !== 200) throw errorFrom(JSON.parse(text))
+      return JSON.parse(text)
+    },
+    close: () => http.close(),
+  }
+}
+
+/** A client that authenticates as this machine. */
+export function machineClientOf(platform: Platform, { cluster, dir }: FoundCluster): MachineClient {
+  return openMachineClient(platform, {
+    tls: {
+      get certificateAuthority() {
+        return platform.files.readText(`${clusterPaths(dir).pki}/store-ca.crt`)
+      },
+    },
+    port: machineApiPort(cluster.basePort),
+    credential: machineSecret(platform, dir),
+  })
+}
+
+/** A worker has no CA keys, so its store requests certificates from any control-plane machine. */
+export function certificateStoreOf(platform: Platform, dir: string): CertificateStore {
+  return new CertificateStore(platform.files, dir, async (cluster) => {
+    const client = machineClientOf(platform, { cluster, dir })
+    try {
+      return await Promise.any(
+        controlPlaneOf(cluster).map(({ address }) => client.call<PkiFiles>(address, '/certificates', {})),
+      )
+    } catch (cause) {
+      const found = describeError(cause instanceof AggregateError ? cause.errors[0] : cause)
+      throw new CliError({
+        code: 'E_JOIN',
+        message: 'no control-plane machine issued certificates',
+        found,
+        cause,
+      })
+    } finally {
+      client.close()
+    }
+  })
+}

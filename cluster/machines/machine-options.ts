@@ -1,0 +1,124 @@
+/** Validates `--advertise-address` and what it implies for the other options of `up`. */
+import type { Platform } from '../../platform/platform.ts'
+import { CliError } from '../cli-error.ts'
+import {
+  type ClusterFile,
+  type ClusterShape,
+  type EtcdEngine,
+  type MachineRole,
+  numberOf,
+  type RuntimeChoice,
+} from '../cluster-file.ts'
+import type { PlanOptions } from '../cluster-plan.ts'
+import { digestOf } from './join-token.ts'
+import { machineSecret } from './machine-client.ts'
+import { mtuAt } from './overlay.ts'
+import { withMachine } from './registry.ts'
+
+interface MachineRequest extends Readonly<Partial<Record<keyof ClusterShape, number | undefined>>> {
+  readonly advertiseAddress?: string | undefined
+  readonly ipFamily?: string | undefined
+  readonly etcd?: EtcdEngine | undefined
+}
+
+/** Each machine runs at most one of each component, and all are numbered like the machine. */
+export function machineShape(role: MachineRole, usesEtcd: boolean): ClusterShape {
+  const isControlPlane = role === 'control-plane'
+  return {
+    members: Number(isControlPlane && !usesEtcd),
+    apiservers: Number(isControlPlane),
+    nodes: 1,
+    fakeNodes: 0,
+  }
+}
+
+/** Undefined for a cluster on one machine. @throws CliError */
+export async function resolveMachine(
+  platform: Platform,
+  {
+    requested,
+    existing,
+    runtime,
+    dir,
+  }: {
+    readonly requested: MachineRequest
+    readonly existing: ClusterFile | undefined
+    readonly runtime: RuntimeChoice
+    readonly dir: string
+  },
+): Promise<Pick<PlanOptions, 'machine' | 'registry' | 'shape'> | undefined> {
+  const address = requested.advertiseAddress ?? existing?.machine?.address
+  if (address === undefined) return undefined
+  requireRootRuntime(runtime)
+  await requireLocalAddress(platform, address)
+  const shape = machineShape(
+    existing?.machine?.role ?? 'control-plane',
+    (requested.etcd ?? existing?.etcd) !== undefined,
+  )
+  if (
+    (['members', 'apiservers', 'nodes', 'fakeNodes'] as const).some(
+      (key) => (requested[key] ?? shape[key]) !== shape[key],
+    )
+  )
+    throw refusal(
+      'each machine runs one member, apiserver and node; join more machines instead',
+      'skedia token --help',
+    )
+  if (requested.ipFamily ? requested.ipFamily === 'dual' : existing?.network?.ipv6)
+    throw refusal('only IPv4 is supported', 'skedia up --ip-family ipv4')
+  if (existing?.machine) {
+    if (existing.machine.address !== address)
+      throw refusal(
+        `this machine has joined as ${existing.machine.address}; remove it and join again`,
+        `skedia machine remove ${existing.machine.address}`,
+      )
+    return { machine: existing.machine, registry: existing.registry, shape }
+  }
+  const extra = existing?.processes.find(({ name }) => /^[mn]\d+$/.test(name) && numberOf(name) !== 1)
+  if (extra)
+    throw refusal(
+      'the first machine can keep only m1 and n1',
+      `skedia ${extra.kind === 'store' ? 'member' : 'node'} remove ${extra.name}`,
+    )
+  const secretDigest = digestOf(platform.crypto, machineSecret(platform, dir))
+  const registry = withMachine(
+    { version: 0, lastNumber: 0, machines: [] },
+    { role: 'control-plane', address, secretDigest },
+  )
+  return { machine: registry.machines[0], registry, shape }
+}
+
+/** @throws CliError */
+export function requireRootRuntime(runtime: RuntimeChoice): void {
+  if (runtime.kind !== 'runc' || runtime.rootless)
+    throw refusal('it needs Linux, root and real containers', 'skedia doctor')
+}
+
+/** @throws CliError */
+export async function requireLocalAddress(platform: Platform, address: string): Promise<void> {
+  if (!isMachineAddress(address) || (await mtuAt(platform, address)) === undefined)
+    throw refusal(
+      `${address} is not an IPv4 address of one of this machine's network interfaces`,
+      'ip -4 address',
+    )
+}
+
+/** A unicast IPv4 address outside the loopback range. */
+export function isMachineAddress(text: string): boolean {
+  const [first = 0, ...rest] = text.split('.').map(Number)
+  return (
+    /^[1-9]\d*(\.(0|[1-9]\d*)){3}$/.test(text) &&
+    first !== 127 &&
+    first < 224 &&
+    rest.every((octet) => octet < 256)
+  )
+}
+
+function refusal(found: string, command: string): CliError {
+  return new CliError({
+    code: 'E_USAGE',
+    message: 'cannot run as a cluster of several machines',
+    found,
+    fixes: [{ command }],
+  })
+}

@@ -1,0 +1,139 @@
+/**
+ * The API that a control-plane machine serves to other machines: JSON over TLS, always by POST.
+ *
+ *     route            caller                     response
+ *     /discover        anyone                     the CA certificate, to compare with a token's pin
+ *     /join            holder of a join token     JoinGrant
+ *     /heartbeat       any machine                HeartbeatResponse
+ *     /certificates    any machine                certificates for its own node
+ *     /act, /operate   control-plane machines     as on the control port
+ */
+import { valueAt } from '../../api/meta/json.ts'
+import { messageOf } from '../../platform/assert.ts'
+import { formatAddress, type HttpRequest, type HttpResponse } from '../../platform/network.ts'
+import type { Component } from '../../platform/platform.ts'
+import { CliError, errorObject } from '../cli-error.ts'
+import type { MachineRecord, MachineRole } from '../cluster-file.ts'
+import { machineApiPort } from '../cluster-plan.ts'
+import type { LoadBalancer } from '../load-balancer/load-balancer.ts'
+import { ManagedCluster } from '../operations/managed-cluster.ts'
+import { renewingIdentity } from '../pki.ts'
+import { json, parseAct, readJson } from '../supervisor/control-server.ts'
+import { version } from '../version.ts'
+import { type Discovery, grantFor, issueWorkerCertificates, type JoinGrant } from './join-grant.ts'
+import { digestOf, verifyJoinToken } from './join-token.ts'
+import { type HeartbeatResponse, MachineAgent } from './machine-agent.ts'
+import { isMachineAddress } from './machine-options.ts'
+import { withMachine } from './registry.ts'
+import type { MachineReport } from './reports.ts'
+
+/** Starts the agent and, on a control-plane machine, the API. @throws CliError */
+export async function startMachineServices(
+  managed: ManagedCluster,
+  endpoint: LoadBalancer,
+  self: MachineRecord,
+): Promise<Component> {
+  const { platform, cluster, dir } = managed
+  const agent = new MachineAgent(managed, endpoint)
+  await agent.start()
+  if (self.role === 'worker') return agent
+  const address = { host: self.address, port: machineApiPort(cluster.basePort) }
+  const listener = await platform.network
+    .listenHttp({
+      address,
+      tls: renewingIdentity(platform, dir, 'machine-api', 'store-ca'),
+      handler: {
+        request: (request) => route(managed, agent, request).then((body) => json(200, body), errorResponse),
+      },
+    })
+    .catch(async (cause: unknown) => {
+      await agent.close()
+      throw new CliError({
+        code: 'E_PORT_IN_USE',
+        message: `cannot listen on ${formatAddress(address)}`,
+        found: messageOf(cause),
+        cause,
+      })
+    })
+  return {
+    close: async () => {
+      await listener.close()
+      await agent.close()
+    },
+  }
+}
+
+async function route(managed: ManagedCluster, agent: MachineAgent, request: HttpRequest): Promise<unknown> {
+  const { platform, paths } = managed
+  const credential = (request.headers['authorization'] ?? '').replace(/^Bearer /, '')
+  const body = await readJson(request)
+  if (request.url === '/discover')
+    return {
+      certificate: platform.files.readText(`${paths.pki}/store-ca.crt`),
+      clientAddress: request.remote.host,
+    } satisfies Discovery
+  if (request.url === '/join')
+    return admit(managed, agent, verifyJoinToken(platform, managed, credential), body)
+
+  const { registry } = managed.cluster
+  const digest = digestOf(platform.crypto, credential)
+  const caller = registry?.machines.find(({ secretDigest }) => secretDigest === digest)
+  const isCallerBehind = Number(valueAt(body, ['registryVersion'])) < (registry?.version ?? 0)
+  // A caller with a newer registry may have joined through another machine a moment ago.
+  if (caller === undefined)
+    throw new CliError({
+      code: isCallerBehind ? 'E_MEMBER_REMOVED' : 'E_PERMISSION',
+      message: 'the caller is not a machine of this cluster',
+    })
+  if (request.url === '/certificates') return issueWorkerCertificates(managed, caller)
+  if (request.url === '/heartbeat') {
+    agent.reports.receive(caller, body as MachineReport) // unsafe: `receive` rebuilds a worker's report
+    return {
+      report: agent.report(),
+      registry: isCallerBehind ? registry : undefined,
+    } satisfies HeartbeatResponse
+  }
+  if (caller.role === 'control-plane' && request.url === '/operate')
+    return (await import('../operations/operations.ts')).runOperation(managed, body)
+  if (caller.role === 'control-plane' && request.url === '/act') {
+    const { action, target } = parseAct(body)
+    return managed.supervisor.act(action, target)
+  }
+  throw new CliError({ code: 'E_PERMISSION', message: `a ${caller.role} machine cannot call ${request.url}` })
+}
+
+/** `role` comes from the verified token, never from the request. */
+async function admit(
+  managed: ManagedCluster,
+  agent: MachineAgent,
+  role: MachineRole,
+  body: unknown,
+): Promise<JoinGrant> {
+  const field = (name: string) => String(valueAt(body, [name]))
+  const [address, secretDigest] = [field('address'), field('secretDigest')]
+  if (!isMachineAddress(address) || !/^[0-9a-f]{64}$/.test(secretDigest))
+    throw new Error('the join request is malformed')
+  if (field('version') !== version)
+    throw new Error(`this machine runs Skedia ${version}; install that release on the new one`)
+  await agent.changeRegistry((registry) =>
+    withMachine(registry, { role, address, secretDigest }, valueAt(body, ['formerNumber'])),
+  )
+  const machine = managed.cluster.registry?.machines.find(
+    (one) => one.secretDigest === secretDigest && one.role === role,
+  )
+  if (machine === undefined) throw new Error('the list of machines changed during the join; try again')
+  managed.note(`admitted ${address} as a ${role} machine`)
+  return grantFor(managed.platform.files, managed, machine)
+}
+
+function errorResponse(error: unknown): HttpResponse {
+  const shown =
+    error instanceof CliError
+      ? error
+      : new CliError({
+          code: 'E_JOIN',
+          message: 'the control-plane machine refused the request',
+          found: messageOf(error),
+        })
+  return json(shown.code === 'E_PERMISSION' ? 403 : 409, errorObject(shown))
+}

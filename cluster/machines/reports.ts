@@ -1,0 +1,177 @@
+/** The latest heartbeat of each other machine, and its part of the cluster's status. */
+import type { Clock } from '../../platform/clock.ts'
+import type { Fix } from '../cli-error.ts'
+import { type ClusterFile, isWorker, type MachineRecord, type ProcessKind } from '../cluster-file.ts'
+import type { EtcdEndpointView } from '../etcd-engine.ts'
+import type { Problem } from '../problem.ts'
+import type { Observation } from '../supervisor/observation.ts'
+import type { RemoteState } from '../supervisor/remote-machines.ts'
+import { clockSkewProblems } from '../supervisor/status-problems.ts'
+import type { ProcessView } from '../supervisor/supervised-process.ts'
+import { version } from '../version.ts'
+
+export interface MachineReport {
+  readonly version: string
+  readonly registryVersion: number
+  readonly wallMs: number
+  readonly monotonicMs: number
+  readonly observations: readonly Observation[]
+  readonly problems: readonly Problem[]
+  readonly etcd?: readonly EtcdEndpointView[] | undefined
+  /** The sender's clock minus the receiver's, as the sender measured it in the previous exchange. */
+  readonly offsetMs?: number | undefined
+}
+
+const staleAfterMs = 5_000
+
+export class Reports {
+  readonly #clock: Clock
+  /** By machine number. */
+  readonly #received = new Map<number, { readonly report: MachineReport; readonly atMs: number }>()
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  receive(machine: MachineRecord, report: MachineReport): void {
+    this.#received.set(machine.number, {
+      report: machine.role === 'worker' ? restrictToWorker(machine, report) : report,
+      atMs: this.#clock.monotonicMs(),
+    })
+  }
+
+  /** Undefined if the machine is unreachable. */
+  of({ number }: MachineRecord): MachineReport | undefined {
+    const received = this.#received.get(number)
+    return received && this.#clock.monotonicMs() - received.atMs < staleAfterMs ? received.report : undefined
+  }
+
+  summarize(cluster: ClusterFile): RemoteState {
+    const all = cluster.registry?.machines ?? []
+    const isSelf = ({ number }: MachineRecord) => number === cluster.machine?.number
+    // Workers exchange no heartbeats with each other.
+    const peers = all.filter((one) => !isSelf(one) && (one.role !== 'worker' || !isWorker(cluster)))
+    const [etcd] = peers.flatMap((peer) => (this.of(peer)?.etcd ? [this.of(peer)?.etcd] : []))
+    return {
+      etcd,
+      observations: peers.flatMap((peer) => this.#observationsOf(peer, !cluster.etcd && !etcd)),
+      problems: peers.flatMap((peer) => problemsOf(peer, this.of(peer))),
+      machines: all.map((one) => ({
+        address: one.address,
+        role: one.role,
+        node: `n${one.number}`,
+        state: isSelf(one) || this.of(one) ? 'up' : peers.includes(one) ? 'unreachable' : 'unknown',
+        version: isSelf(one) ? version : (this.of(one)?.version ?? null),
+      })),
+    }
+  }
+
+  #observationsOf(peer: MachineRecord, hasMembers: boolean): readonly Observation[] {
+    const report = this.of(peer)
+    if (report === undefined)
+      return hasMembers && peer.role === 'control-plane'
+        ? [
+            {
+              view: emptyView(`m${peer.number}`, 'store'),
+              health: undefined,
+              isCut: false,
+              isUnreachable: true,
+            },
+          ]
+        : []
+    const shiftMs = (this.#received.get(peer.number)?.atMs ?? 0) - report.monotonicMs
+    return report.observations.map(({ view, ...rest }) => ({
+      ...rest,
+      view: { ...view, startedMs: view.startedMs && view.startedMs + shiftMs },
+    }))
+  }
+}
+
+function problemsOf({ address }: MachineRecord, report: MachineReport | undefined): readonly Problem[] {
+  const warning = (code: string, text: string, fix: Fix): Problem => ({
+    code,
+    severity: 'warning',
+    message: `machine ${address} ${text}`,
+    fixes: [fix],
+  })
+  if (report === undefined)
+    return [
+      warning('machine-unreachable', 'is unreachable', {
+        command: `skedia machine remove ${address}`,
+        why: 'if it is permanently lost',
+      }),
+    ]
+  return [
+    ...report.problems.map((problem) => ({ ...problem, message: `machine ${address}: ${problem.message}` })),
+    ...clockSkewProblems(`machine ${address}`, report.offsetMs ?? 0, {
+      command: 'timedatectl set-ntp true',
+      why: 'on both machines',
+    }),
+    ...(report.version === version
+      ? []
+      : [
+          warning('version-skew', `runs ${report.version}, and this one ${version}`, {
+            command: 'skedia upgrade',
+            why: 'on the older machine',
+          }),
+        ]),
+  ]
+}
+
+/**
+ * A worker is less trusted: it reports only its own processes, and cannot suggest commands to the operator.
+ */
+function restrictToWorker({ number, address }: MachineRecord, report: MachineReport): MachineReport {
+  const processes = [
+    ['f', 'front'],
+    ['n', 'kubelet'],
+    ['p', 'proxy'],
+  ] as const
+  const observations = processes.flatMap(([letter, kind]): Observation | [] => {
+    const name = `${letter}${number}`
+    const { view, health } = report.observations.find((one) => one.view.name === name) ?? {}
+    if (view === undefined) return []
+    return {
+      view: {
+        ...emptyView(name, kind),
+        phase: view.phase,
+        isPaused: view.isPaused,
+        pid: Number(view.pid) || undefined,
+        restarts: Number(view.restarts),
+        startedMs: Number(view.startedMs) || undefined,
+      },
+      health: health && { name, ready: Boolean(health.ready) },
+      isCut: false,
+    }
+  })
+  const fixes = [{ command: 'skedia status', why: `on ${address}` }]
+  const line = (text: unknown) => String(text).replace(/\s+/g, ' ').slice(0, 200)
+  return {
+    version: line(report.version),
+    registryVersion: Number(report.registryVersion),
+    wallMs: Number(report.wallMs),
+    monotonicMs: Number(report.monotonicMs),
+    offsetMs: Number(report.offsetMs) || 0,
+    observations,
+    problems: report.problems.map(({ code, message }) => ({
+      code: line(code),
+      severity: 'warning',
+      message: line(message),
+      fixes,
+    })),
+  }
+}
+
+function emptyView(name: string, kind: ProcessKind): ProcessView {
+  return {
+    name,
+    kind,
+    phase: 'running',
+    pid: undefined,
+    isPaused: false,
+    restarts: 0,
+    lastExit: undefined,
+    startedMs: undefined,
+    failuresInRow: 0,
+  }
+}

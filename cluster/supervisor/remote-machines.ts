@@ -1,0 +1,38 @@
+/** A supervisor's view of the other machines of its cluster. `machines/machine-agent.ts` implements it. */
+import type { MachineRecord, MachineRole, Registry } from '../cluster-file.ts'
+import type { EtcdEndpointView } from '../etcd-engine.ts'
+import type { Problem } from '../problem.ts'
+import type { Observation } from './observation.ts'
+
+export interface MachineRow {
+  readonly address: string
+  readonly role: MachineRole
+  readonly node: string
+  /** A worker does not know the state of other workers. */
+  readonly state: 'up' | 'unreachable' | 'unknown'
+  readonly version: string | null
+}
+
+export interface RemoteState {
+  /** Includes this machine. */
+  readonly machines: readonly MachineRow[]
+  readonly observations: readonly Observation[]
+  readonly problems: readonly Problem[]
+  /** For workers, which have no access to an external etcd. */
+  readonly etcd: readonly EtcdEndpointView[] | undefined
+}
+
+export interface RemoteMachines {
+  /** From the latest heartbeats, so it can be a few seconds old. */
+  state(): RemoteState
+  isReachable(machine: MachineRecord): boolean
+  /** Sends a control request to another control-plane machine. @throws CliError */
+  forward<T>(
+    machine: MachineRecord,
+    route: '/act' | '/operate',
+    body: unknown,
+    timeoutMs?: number,
+  ): Promise<T>
+  /** @throws StoreError without a quorum */
+  changeRegistry(change: (registry: Registry) => Registry): Promise<void>
+}

@@ -1,0 +1,64 @@
+/** Three control-plane machines and a worker survive the loss of the first. The nightly test does more. */
+import t from 'tap'
+import { readdirSync } from 'node:fs'
+import { skip } from '../../platform/testing/skip.ts'
+import { testTimeoutMs } from './cluster.ts'
+import { Lan, serveFrom } from './machines.ts'
+import { answersOf } from './user.ts'
+import { WriteLoad } from './write-load.ts'
+
+const lan = new Lan()
+const load = new WriteLoad()
+
+t.setTimeout(2 * testTimeoutMs)
+t.teardown(async () => {
+  await load.stop()
+  await lan.close()
+})
+
+void t.test(
+  'a cluster of four machines outlives the one that created it',
+  { timeout: 2 * testTimeoutMs },
+  async (t) => {
+    if (process.getuid?.() !== 0) return skip(t, 'needs root')
+    const [first, second, third, worker] = [
+      await lan.addMachine(),
+      await lan.addMachine(),
+      await lan.addMachine(),
+      await lan.addMachine(),
+    ]
+    t.match(await first.up('--advertise-address', first.address), {
+      join: { worker: /^skedia join .* --token worker\./ },
+    })
+    await second.join(first, 'control-plane')
+    await third.join(second, 'control-plane')
+
+    const edited = (await first.invitation('worker')).map((arg) => arg.replace('worker', 'control-plane'))
+    t.match(await worker.skedia('join', ...edited, '--detach'), { code: 1, stderr: /did not issue it/ })
+    await worker.join(first, 'worker')
+    t.same(
+      readdirSync(`${worker.dir}/pki`).filter((name) => name.endsWith('.key')),
+      ['machine.key', 'n4-server.key', 'n4.key', 'p4.key'],
+    )
+
+    const url = await serveFrom(second, 'n4')
+    await second.waitFor('the Service across machines', 60_000, () => answersOf(second, url, 1, 'n2'))
+    t.match(await second.status(), { toleratesLosing: 1, machines: { length: 4 } })
+    load.start(() => second.user.client)
+    await second.waitFor('writes', 30_000, async () => load.acknowledged.length > 5)
+    first.powerOff()
+    const faultMs = performance.now()
+    t.comment(
+      `writes resumed after ${await second.waitFor('writes', 30_000, async () => load.resumedAfterMs(faultMs))} ms`,
+    )
+    t.equal((await answersOf(second, url, 5, 'n2')).length, 5)
+
+    await third.waitFor('the report of the loss', 30_000, async () =>
+      (await third.status()).problems.some(({ code }) => code === 'machine-unreachable'),
+    )
+    await third.mustSkedia('machine', 'remove', first.address)
+    await load.stop()
+    t.same(await load.lost(third.user.client), [])
+    t.same(await third.user.readyNodes(), ['n2', 'n3', 'n4'])
+  },
+)

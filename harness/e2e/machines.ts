@@ -1,0 +1,136 @@
+/**
+ * Machines for tests: network namespaces on a bridge, each with its own supervisor and state directory. The
+ * bridge is in a namespace too, and the test reaches it through one veth pair.
+ */
+import { execFileSync, spawnSync } from 'node:child_process'
+import { existsSync, rmSync } from 'node:fs'
+import { pods } from '../../api/core/pod.ts'
+import { services } from '../../api/core/service.ts'
+import type { MachineRole } from '../../cluster/cluster-file.ts'
+import { type CommandResult, E2eCluster } from './cluster.ts'
+import { User } from './user.ts'
+
+const prefix = 'ske2e'
+/** From the benchmarking range of RFC 2544. */
+const subnet = '198.18.77'
+
+function ip(lines: readonly string[], namespace?: string): void {
+  execFileSync('ip', [...(namespace ? ['-n', namespace] : []), '-batch', '-'], {
+    input: `${lines.join('\n')}\n`,
+  })
+}
+
+export class Machine extends E2eCluster {
+  readonly address: string
+  readonly namespace: string
+  readonly user: User = new User(this)
+
+  constructor(number: number) {
+    super(`machine-${number}`, 6443)
+    this.address = `${subnet}.${number}`
+    this.namespace = `${prefix}${number}`
+  }
+
+  override get endpoint(): string {
+    return `https://${this.address}:6443`
+  }
+
+  override run(command: string, args: readonly string[]): Promise<CommandResult> {
+    const enter = [`--net=/run/netns/${this.namespace}`, 'env', `XDG_STATE_HOME=${this.dir}-state`]
+    return super.run('nsenter', [...enter, command, ...args])
+  }
+
+  override skedia(command: string, ...args: readonly string[]): Promise<CommandResult> {
+    return super.skedia(command, ...args, '--dir', this.dir)
+  }
+
+  /** The arguments of `skedia join` for joining through this machine. */
+  async invitation(role: MachineRole, ...flags: readonly string[]): Promise<readonly string[]> {
+    return (await this.mustSkedia('token', '--role', role, ...flags)).trim().split(' ').slice(2)
+  }
+
+  async join(through: Machine, role: MachineRole): Promise<void> {
+    await this.mustSkedia('join', ...(await through.invitation(role)), '--detach')
+  }
+
+  /** While it is disconnected, packets vanish without an error. */
+  setConnected(isConnected: boolean): void {
+    ip([`link set ${this.namespace} ${isConnected ? 'master lan' : 'nomaster'}`], prefix)
+  }
+
+  /** Its peers see no connection close. */
+  powerOff(): void {
+    this.setConnected(false)
+    this.killEverything()
+  }
+}
+
+export class Lan {
+  /** The test's own address. */
+  readonly address: string = `${subnet}.254`
+  readonly #machines: Machine[] = []
+
+  async addMachine(): Promise<Machine> {
+    if (this.#machines.length === 0) this.#createBridge()
+    const machine = new Machine(this.#machines.length + 1)
+    const { namespace, address } = machine
+    this.#machines.push(machine)
+    await this.#remove(machine)
+    ip([
+      `netns add ${namespace}`,
+      `link add ${namespace} netns ${prefix} type veth peer name eth0 netns ${namespace}`,
+    ])
+    ip([`link set ${namespace} master lan up`], prefix)
+    ip(['link set lo up', `addr add ${address}/24 dev eth0`, 'link set eth0 up'], namespace)
+    await machine.purge()
+    return machine
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(this.#machines.splice(0).map((machine) => this.#remove(machine)))
+    this.#removeBridge()
+  }
+
+  async #remove(machine: Machine): Promise<void> {
+    machine.user.close()
+    if (!existsSync(`/run/netns/${machine.namespace}`)) return
+    await machine.purge()
+    rmSync(`${machine.dir}-state`, { recursive: true, force: true })
+    ip([`netns del ${machine.namespace}`])
+  }
+
+  #createBridge(): void {
+    this.#removeBridge()
+    ip([
+      `netns add ${prefix}`,
+      `link add ${prefix} up type veth peer name test netns ${prefix}`,
+      `addr add ${this.address}/24 dev ${prefix}`,
+    ])
+    ip(['link add lan up type bridge', 'link set test master lan up'], prefix)
+  }
+
+  #removeBridge(): void {
+    for (const kind of ['link', 'netns']) spawnSync('ip', [kind, 'del', prefix])
+  }
+}
+
+/** Runs the sample web server on one node behind a Service, and returns the Service's URL. */
+export async function serveFrom({ user }: Machine, nodeName: string): Promise<string> {
+  await user.client.resource(pods, 'default').create({
+    apiVersion: 'v1',
+    kind: 'Pod',
+    metadata: { name: 'web', labels: { app: 'web' } },
+    spec: {
+      nodeName,
+      terminationGracePeriodSeconds: 1,
+      containers: [{ name: 'web', image: 'skedia.local/web:1' }],
+    },
+  })
+  const { spec } = await user.client.resource(services, 'default').create({
+    apiVersion: 'v1',
+    kind: 'Service',
+    metadata: { name: 'web' },
+    spec: { selector: { app: 'web' }, ports: [{ port: 80, targetPort: 8080 }] },
+  })
+  return `http://${spec?.clusterIP}/`
+}
