@@ -1,13 +1,10 @@
-/** The parser of one verb's command line, for running it, for its help and for completion. */
+/** Builds a command's parser, which also provides its help and completion. */
 import { Command } from 'commander'
 import type { Output } from '../cluster/shell.ts'
 import { examples } from './examples.ts'
 import type { Run, SubcommandEntry } from './subcommand.ts'
 
-/**
- * Loads the verb. Its `parse` throws CommanderError instead of ending the process, and calls `choose` on
- * success.
- */
+/** Loads the command. Its `parse` calls `choose` on success, and throws CommanderError instead of exiting. */
 export async function commandOf(
   entry: SubcommandEntry,
   stdout: Output,

@@ -8,13 +8,13 @@ import { commandOf } from './command-line.ts'
 import { examples } from './examples.ts'
 import { main } from './main.ts'
 
-void t.test('without a verb it shows every verb and exits with 64', async (t) => {
+void t.test('without a command it lists all commands and exits with 64', async (t) => {
   const shell = fakeShell()
   t.equal(await main(shell), 64)
   for (const entry of catalog) t.ok(shell.out.join('').includes(entry.name), entry.name)
 })
 
-void t.test('every verb of the catalogue loads and explains itself', async (t) => {
+void t.test('every command in the catalog loads and has help', async (t) => {
   for (const entry of catalog) {
     const shell = fakeShell({ args: [entry.name, '--help'] })
     t.equal(await main(shell), 0, entry.name)
@@ -22,7 +22,7 @@ void t.test('every verb of the catalogue loads and explains itself', async (t) =
   }
 })
 
-void t.test('an unknown verb and an unknown flag are usage errors with a way out', async (t) => {
+void t.test('unknown commands and flags are usage errors with a fix', async (t) => {
   for (const args of [['upp'], ['up', '--foo'], ['kill'], ['up', '--members', '2']]) {
     const shell = fakeShell({ args })
     t.equal(await main(shell), 64, args.join(' '))
@@ -34,7 +34,7 @@ void t.test('an unknown verb and an unknown flag are usage errors with a way out
   }
 })
 
-void t.test('a misspelt flag is named rather than the required one that it stands for', async (t) => {
+void t.test('a misspelled flag is reported instead of the missing required flag', async (t) => {
   const shell = fakeShell({ args: ['apiserver', '--nmae=a1'] })
   t.equal(await main(shell), 64)
   t.match(shell.err.join(''), /skedia apiserver: unknown option '--nmae'\n/)
@@ -74,7 +74,7 @@ void t.test('the version is that of package.json', async (t) => {
   t.equal(JSON.parse(readFileSync('package.json', 'utf8')).version, version)
 })
 
-void t.test('every example stands in the help of its verb, and the verb accepts it', async (t) => {
+void t.test("every example appears in its command's help and parses", async (t) => {
   for (const [line] of examples) {
     const [, subcommand, ...args] = line.replace(/ [|>].*/, '').split(' ')
     const entry = catalog.find(({ name }) => name === subcommand)
@@ -86,13 +86,13 @@ void t.test('every example stands in the help of its verb, and the verb accepts 
   }
 })
 
-void t.test('a verb that lacks its second word shows which there are', async (t) => {
+void t.test('a command without its subcommand lists the subcommands', async (t) => {
   const shell = fakeShell({ args: ['completion'] })
   t.equal(await main(shell), 64)
   t.match(shell.out.join(''), /bash[^]*fish[^]*zsh/)
 })
 
-void t.test('completion offers verbs, second words, flags, choices and targets', async (t) => {
+void t.test('completion offers commands, subcommands, flags, choices and targets', async (t) => {
   const offers = {
     sta: 'status start',
     'image lo': 'load',
@@ -109,7 +109,7 @@ void t.test('completion offers verbs, second words, flags, choices and targets',
   }
 })
 
-void t.test('a fix means the cluster that the failed command meant', async (t) => {
+void t.test('a fix selects the same cluster as the failed command', async (t) => {
   const shell = fakeShell({ args: ['status', '--dir=/no where'] })
   await main(shell)
   t.match(shell.err.join(''), "skedia up --dir '/no where'")

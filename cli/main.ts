@@ -1,6 +1,6 @@
 /**
- * The `skedia` command. Finds the verb, loads its file and no other, parses its flags and runs it. Every
- * error ends here and is shown in four parts (see `cli-error`); the exit code is what `main` gives back.
+ * The entry point of `skedia`: loads one command, parses its flags and runs it. All errors are printed here,
+ * in the format of `cluster/cli-error.ts`.
  */
 import { type Command, CommanderError } from 'commander'
 import { CliError, errorObject, exitCodes, formatError } from '../cluster/cli-error.ts'
@@ -13,7 +13,7 @@ import { commandOf } from './command-line.ts'
 import { escapeOutput } from './output/terminal.ts'
 import type { Run, SubcommandEntry } from './subcommand.ts'
 
-/** Runs one command line to its end. Never throws. */
+/** Runs a command line and returns its exit code. Never throws. */
 export async function main(rawShell: Shell): Promise<number> {
   const shell = { ...rawShell, stdout: escapeOutput(rawShell.stdout), stderr: escapeOutput(rawShell.stderr) }
   const [name, ...rest] = shell.args
@@ -26,13 +26,13 @@ export async function main(rawShell: Shell): Promise<number> {
       shell.stdout.write(`skedia ${version} · node ${shell.nodeVersion} · ${shell.platform}\n`)
       return exitCodes.ok
     }
-    return await runSubcommand(shell, verbNamed(name), rest)
+    return await runSubcommand(shell, commandNamed(name), rest)
   } catch (error) {
     return report(shell, error)
   }
 }
 
-function verbNamed(name: string): SubcommandEntry {
+function commandNamed(name: string): SubcommandEntry {
   const entry = catalog.find((candidate) => candidate.name === name)
   if (entry !== undefined) return entry
   const near = catalog
@@ -40,10 +40,12 @@ function verbNamed(name: string): SubcommandEntry {
     .map((one) => one.name)
   throw new CliError({
     code: 'E_USAGE',
-    message: name.startsWith('-') ? `there is no flag ${name} before the verb` : `there is no verb "${name}"`,
+    message: name.startsWith('-')
+      ? `expected a command before the flag ${name}`
+      : `unknown command "${name}"`,
     fixes: [
       ...near.slice(0, 2).map((subcommand) => ({ command: `skedia ${subcommand} --help` })),
-      { command: 'skedia --help', why: 'every verb' },
+      { command: 'skedia --help', why: 'list the commands' },
     ],
   })
 }
@@ -56,9 +58,9 @@ async function runSubcommand(shell: Shell, entry: SubcommandEntry, args: readonl
   try {
     command.parse([...args], { from: 'user' })
   } catch (error) {
-    const lacksSubverb =
+    const lacksSubcommand =
       error instanceof CommanderError && error.code === 'commander.help' && error.exitCode !== 0
-    if (!lacksSubverb) return usage(error, entry.name, unknownFlags(command, args))
+    if (!lacksSubcommand) return usage(error, entry.name, unknownFlags(command, args))
   }
   if (chosen === undefined) {
     command.outputHelp()
@@ -88,7 +90,7 @@ function usage(error: unknown, subcommand: string, unknown: readonly string[]): 
   throw new CliError({
     code: 'E_USAGE',
     message: `skedia ${subcommand}: ${message}`,
-    fixes: [{ command: `skedia ${subcommand} --help`, why: 'every flag' }],
+    fixes: [{ command: `skedia ${subcommand} --help`, why: 'list the flags' }],
   })
 }
 
@@ -98,9 +100,9 @@ function report(shell: Shell, error: unknown): number {
       ? error
       : new CliError({
           code: 'E_BUG',
-          message: `skedia ${shell.args[0] ?? ''} met an error that it does not know`,
+          message: `skedia ${shell.args[0] ?? ''} failed with an unexpected error`,
           found: error instanceof Error ? (error.stack ?? error.message) : messageOf(error),
-          fixes: [{ command: 'skedia logs', why: 'what the processes said' }],
+          fixes: [{ command: 'skedia logs', why: 'read the process logs' }],
           cause: error,
         })
   const shown = new CliError({ code, message, found, exitCode, fixes: forSameCluster(fixes, shell.args) })
@@ -120,9 +122,9 @@ function overview(): string {
   })
   return `skedia ${version}: a highly available, Kubernetes-compatible control plane
 
-Usage: skedia <verb> [flags]      skedia <verb> --help      skedia --version
+Usage: skedia <command> [flags]      skedia <command> --help      skedia --version
 
 ${sections.join('\n')}
-Begin with: skedia up --detach · skedia status · skedia kill leader · skedia down
+Get started: skedia up --detach · skedia status · skedia kill leader · skedia down
 `
 }

@@ -1,7 +1,4 @@
-/**
- * What a verb of the `skedia` command is: its flags, and what it does with them. One file in `verbs/` or
- * `components/` each.
- */
+/** The interface of a `skedia` command. Each has one file in `commands/` or `components/`. */
 import type { Command } from 'commander'
 import type { Shell } from '../cluster/shell.ts'
 
@@ -9,7 +6,7 @@ import type { Shell } from '../cluster/shell.ts'
 export type Run = (shell: Shell) => Promise<number>
 
 export interface Subcommand {
-  /** Adds arguments and flags to `command` and, as its action, hands over what to run. */
+  /** Adds arguments and flags to `command`. Its action passes the function to run to `choose`. */
   define(command: Command, choose: (run: Run) => void): void
 }
 
@@ -17,6 +14,6 @@ export interface Subcommand {
 export interface SubcommandEntry {
   readonly name: string
   readonly summary: string
-  readonly group: 'Cluster' | 'Operate' | 'Look' | 'Break and mend' | 'Single components'
+  readonly group: 'Cluster' | 'Operate' | 'Inspect' | 'Fault injection' | 'Single components'
   readonly load: () => Promise<Subcommand>
 }

@@ -1,7 +1,4 @@
-/**
- * Objects that a cluster brings along beside what its apiservers make: written with the administrator's
- * rights when the API serves, at every start. What is there already stays as it is, changed or not.
- */
+/** Creates add-on objects at every start, once the API is ready. Existing objects are never modified. */
 import { messageOf } from '../platform/assert.ts'
 import { sleep } from '../platform/clock.ts'
 import type { TlsIdentity } from '../platform/network.ts'
@@ -11,25 +8,24 @@ import { endpointOf } from './configuration.ts'
 import { fetchText } from './health/http-text.ts'
 
 interface Addon {
-  /** Of the collection. */
+  /** The collection's URL path. */
   readonly path: string
   readonly object: Readonly<Record<string, unknown>> & {
     readonly metadata: { readonly name: string; readonly labels?: Readonly<Record<string, string>> }
   }
 }
 
-/** A machine that starts a dozen processes at once is slow to answer. */
+/** Generous, because a dozen processes start at the same time. */
 const timeoutMs = 20_000
 const retryMs = 100
 const created = 201
-const alreadyThere = 409
+const alreadyExists = 409
 
-/** Pure. */
 export function addonsOf({ network }: ClusterFile): readonly Addon[] {
   return network === undefined ? [] : [dnsService(network.dnsAddress)]
 }
 
-/** One sentence per object that could not be written; never throws. */
+/** Returns one message per object that could not be created. Never throws. */
 export async function writeAddons(
   platform: Pick<Platform, 'clock' | 'network'>,
   cluster: ClusterFile,
@@ -48,9 +44,9 @@ export async function writeAddons(
         body: JSON.stringify(object),
         timeoutMs,
       })
-      return status === created || status === alreadyThere ? undefined : `${name} was refused: ${text}`
+      return status === created || status === alreadyExists ? undefined : `${name} was refused: ${text}`
     } catch (error) {
-      // Whether it arrived or not, it may be sent again: the second of two is told that it is there.
+      // A retry is safe: a duplicate gets 409.
       if (platform.clock.monotonicMs() > deadlineMs)
         return `${name} could not be written: ${messageOf(error)}`
       await sleep(platform.clock, retryMs)
@@ -63,8 +59,8 @@ export async function writeAddons(
 }
 
 /**
- * The Service of kubeadm and of CoreDNS' own manifests. It needs no pods: each node answers at its address.
- * Once pods match its selector they get the questions.
+ * The kube-dns Service, as kubeadm and CoreDNS define it. Each node serves its address until pods match its
+ * selector.
  */
 function dnsService(clusterIP: string): Addon {
   return {

@@ -1,8 +1,7 @@
 /**
- * Which certificates a cluster has: a pure function of its plan. Four authorities, so that an identity of
- * one hop is worth nothing on another: `ca` for the Kubernetes API and kubelets, `front-proxy-ca` for API
- * servers that speak for their users, `store-ca` for the store's clients, `peer-ca` for the store's members
- * among themselves.
+ * Plans a cluster's certificates. Pure. Four CAs keep an identity for one connection from being valid on
+ * another: `ca` for the Kubernetes API and kubelets, `front-proxy-ca` for API aggregation, `store-ca` for
+ * store clients, and `peer-ca` for traffic between members.
  * Source: Kubernetes "PKI certificates and requirements".
  */
 import { type ClusterFile, isWorker, processesOfKind } from './cluster-file.ts'
@@ -101,8 +100,7 @@ function controlPlaneCertificates(cluster: ClusterFile): readonly CertificateSpe
       ],
       ipAddresses: ['127.0.0.1', '::1', serviceAddress, ...endpointAddresses(cluster), ...extra.ipAddresses],
     }),
-    // Kubelets let this name in. It is in no group, for whoever answers in place of a kubelet may be an API
-    // server.
+    // It belongs to no group, because a Node's address could point at an apiserver.
     client('apiserver-kubelet', 'kube-apiserver-kubelet-client'),
     leaf({
       name: 'front-proxy-client',

@@ -1,13 +1,12 @@
 /**
- * The errors that people see: what happened, what was found, the fix as a command that can be pasted,
- * and a stable code with its place in `docs/errors.md`. The table below is the whole list; a test checks
- * that the document has a section for each code.
+ * User-facing errors: what failed, what was found, commands that fix it, and a stable code. A test checks
+ * that `docs/errors.md` has a section for each code.
  */
 import { messageOf } from '../platform/assert.ts'
 
 /**
- * Exit codes, documented and stable. `failed` also says "a violation was found", `unknown` that a checker
- * ran out of budget. They follow sysexits(3) where it has a word for the case.
+ * Stable exit codes, following sysexits(3) where it applies. `failed` includes a consistency violation;
+ * `unknown` means that a checker ran out of budget.
  */
 export const exitCodes = {
   ok: 0,
@@ -68,7 +67,7 @@ export interface Fix {
   readonly why?: string
 }
 
-/** An error of the world, ready to be shown. */
+/** An expected failure, with everything needed to show it to the user. */
 export class CliError extends Error {
   readonly code: ErrorCode
   readonly exitCode: number
@@ -77,7 +76,7 @@ export class CliError extends Error {
   readonly fixes: readonly Fix[]
   constructor(options: {
     readonly code: ErrorCode
-    /** What was attempted and failed, on what. */
+    /** What failed. */
     readonly message: string
     readonly found?: string | undefined
     readonly fixes?: readonly Fix[]
@@ -93,7 +92,7 @@ export class CliError extends Error {
   }
 }
 
-/** The four parts as text, ending with a line break. */
+/** Ends with a line break. */
 export function formatError(error: CliError): string {
   const head = error.found === undefined ? error.message : `${error.message} — ${error.found}`
   const width = Math.max(0, ...error.fixes.map((fix) => fix.command.length))
@@ -107,7 +106,7 @@ export function formatError(error: CliError): string {
   return `${[`✗ ${head}`, ...fixes, code].join('\n')}\n`
 }
 
-/** The four parts as one JSON object, for `--json`. */
+/** The error as `--json` prints it. */
 export function errorObject(error: CliError): Record<string, unknown> {
   return {
     v: 1,

@@ -1,13 +1,12 @@
 /**
- * `cluster.json`: what a cluster is, apart from its data. Written at creation and whenever the shape or a
- * port changes; read by every verb. Identity is not address: the token and the names make a member what
- * it is, and its ports may change from one start to the next.
+ * `cluster.json`: the definition of a cluster. A member is identified by the token and its name, so ports can
+ * change between starts.
  */
 import type { Files } from '../platform/files.ts'
 import { CliError } from './cli-error.ts'
 import type { NodeSettings } from './node-settings.ts'
 
-/** The version of the format; another one is refused, never guessed at. */
+/** Any other format version is refused. */
 export const clusterFileVersion = 1
 
 export type ProcessKind =
@@ -28,40 +27,40 @@ export interface ProcessSpec {
   readonly host: string
   /** By purpose: `client`, `peer`, `secure`, `health`. */
   readonly ports: Readonly<Record<string, number>>
-  /** Of kubelets and proxies: the Node object's name. */
+  /** For kubelets and proxies: the name of the Node. */
   readonly node?: string
 }
 
-/** A node that is a network namespace of its own. */
+/** A node's network namespace. */
 export interface NodeNetworkSpec {
   readonly node: string
   readonly namespace: string
   readonly address: string
   readonly podCidr: string
-  /** Where the cluster has two IP families. */
+  /** Set in dual-stack clusters. */
   readonly ipv6?: { readonly address: string; readonly podCidr: string } | undefined
 }
 
-/** The network of a cluster whose pods are real. */
+/** The network of a cluster with real containers. */
 export interface ClusterNetwork {
-  /** Which of the address ranges this cluster took: node subnet 10.(64+index), pods 10.(244-index). */
+  /** Selects the address ranges: 10.(64+index) for nodes and 10.(244-index) for pods. */
   readonly index: number
   readonly bridge: string
   readonly bridgeAddress: string
   readonly nodeCidr: string
   readonly podCidr: string
-  /** Where pods find the cluster's DNS: the tenth Service address. */
+  /** The cluster DNS address: the tenth in the Service range. */
   readonly dnsAddress: string
   /** Addresses of load balancers: part of the nodes' subnet. */
   readonly balancerCidr: string
   readonly nodes: readonly NodeNetworkSpec[]
-  /** The second IP family; undefined: IPv4 alone. */
+  /** Set in dual-stack clusters. */
   readonly ipv6?:
     | { readonly bridgeAddress: string; readonly podCidr: string; readonly serviceCidr: string }
     | undefined
 }
 
-/** How pods run: `runc` for real, `fake` where the machine cannot; `reason` says what was missing. */
+/** `runc` runs containers. `fake` simulates pods, and `reason` says why. */
 export interface RuntimeChoice {
   readonly kind: 'runc' | 'fake'
   readonly reason?: string
@@ -71,7 +70,7 @@ export interface RuntimeChoice {
   readonly rootless?: true
 }
 
-/** An etcd that takes the place of store members. Files are absolute paths. */
+/** An external etcd that replaces the built-in store. Paths are absolute. */
 export interface EtcdEngine {
   /** `http://` or `https://` URLs of its members. */
   readonly servers: readonly string[]
@@ -81,7 +80,7 @@ export interface EtcdEngine {
 }
 
 export interface ClusterShape {
-  /** 0 where an etcd is the store. */
+  /** 0 with an external etcd. */
   readonly members: number
   readonly apiservers: number
   readonly nodes: number
@@ -132,7 +131,7 @@ export interface ClusterFile {
   readonly name: string
   /** Six hex digits, unique on this machine: names bridges, namespaces and tables. */
   readonly id: string
-  /** From which the store's cluster id is derived. */
+  /** The store's cluster id is derived from this. */
   readonly token: string
   readonly createdAt: string
   readonly skediaVersion: string
@@ -140,15 +139,15 @@ export interface ClusterFile {
   readonly basePort: number
   readonly serviceCidr: string
   readonly runtime: RuntimeChoice
-  /** Undefined where the runtime is fake: then everything listens on loopback. */
+  /** Undefined with the fake runtime. */
   readonly network?: ClusterNetwork | undefined
-  /** Undefined: the store is the cluster's own. */
+  /** Undefined with the built-in store. */
   readonly etcd?: EtcdEngine | undefined
-  /** Name servers for names outside of the cluster, `ip:port`; undefined: the machine's own. */
+  /** Upstream DNS servers as `ip:port`. Default: the machine's. */
   readonly dnsUpstreams?: readonly string[] | undefined
   /** The absolute path of the schedulers' KubeSchedulerConfiguration. */
   readonly schedulerConfig?: string | undefined
-  /** Of the apiservers. */
+  /** For the apiservers. */
   readonly featureGates?: Readonly<Record<string, boolean>> | undefined
   readonly nodeSettings?: NodeSettings | undefined
   readonly membership?: Membership | undefined
@@ -161,7 +160,7 @@ export interface ClusterFile {
   readonly processes: readonly ProcessSpec[]
 }
 
-/** Where the parts of a cluster lie below its directory. */
+/** The layout of a cluster's directory. */
 export function clusterPaths(dir: string) {
   return {
     dir,
@@ -192,12 +191,11 @@ export function clusterPaths(dir: string) {
   }
 }
 
-/** The paths of one cluster. */
 export type ClusterPaths = ReturnType<typeof clusterPaths>
 
 /**
- * The cluster in `dir`; undefined when there is none.
- * @throws CliError when the file is not one that this version wrote
+ * Undefined if `dir` contains no cluster.
+ * @throws CliError if the file is malformed or has another format version
  */
 export function readClusterFile(files: Files, dir: string): ClusterFile | undefined {
   const path = clusterPaths(dir).clusterFile
@@ -208,7 +206,7 @@ export function readClusterFile(files: Files, dir: string): ClusterFile | undefi
       message: `cannot use the cluster in ${dir}`,
       found: `${path}: ${found}`,
       fixes: [
-        { command: 'skedia up --name other', why: 'a cluster beside it' },
+        { command: 'skedia up --name other', why: 'create a separate cluster' },
         { command: `rm -r ${dir}`, why: 'only if nothing in it is needed' },
       ],
     })
@@ -218,19 +216,19 @@ export function readClusterFile(files: Files, dir: string): ClusterFile | undefi
   } catch (error) {
     throw refuse(error instanceof Error ? error.message : String(error))
   }
-  if (!isClusterFile(parsed)) throw refuse('it lacks fields that every cluster.json has')
+  if (!isClusterFile(parsed)) throw refuse('required fields are missing')
   if (parsed.version !== clusterFileVersion) {
     throw refuse(`format version ${parsed.version}, this skedia reads version ${clusterFileVersion}`)
   }
   return parsed
 }
 
-/** Writes `cluster.json` in one step. */
+/** Replaces `cluster.json` atomically. */
 export function writeClusterFile(files: Files, dir: string, cluster: ClusterFile): void {
   files.write(clusterPaths(dir).clusterFile, `${JSON.stringify(cluster, undefined, 2)}\n`, { mode: 0o600 })
 }
 
-/** The process of that name. @throws CliError E_NO_PROCESS naming those there are */
+/** @throws CliError E_NO_PROCESS */
 export function processNamed(cluster: ClusterFile, name: string): ProcessSpec {
   const found = cluster.processes.find((spec) => spec.name === name)
   if (found !== undefined) return found
@@ -238,7 +236,7 @@ export function processNamed(cluster: ClusterFile, name: string): ProcessSpec {
     code: 'E_NO_PROCESS',
     message: `cluster ${cluster.name} has no process "${name}"`,
     found: `it has ${cluster.processes.map((spec) => spec.name).join(' ')}`,
-    fixes: [{ command: 'skedia status', why: 'each process and its state' }],
+    fixes: [{ command: 'skedia status', why: 'list the processes' }],
   })
 }
 
@@ -272,7 +270,7 @@ function isRecord(value: unknown): value is Record<string, unknown> {
   return typeof value === 'object' && value !== null
 }
 
-/** Checks the fields that no code below could do without. The file is ours alone: details are trusted. */
+/** Checks only the essential fields, because only Skedia writes the file. */
 function isClusterFile(value: unknown): value is ClusterFile {
   return (
     isRecord(value) &&

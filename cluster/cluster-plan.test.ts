@@ -16,12 +16,12 @@ const options: PlanOptions = {
   networkIndex: 1,
 }
 
-void t.test('a cluster has the processes that the names promise', async (t) => {
+void t.test('a cluster has the expected processes', async (t) => {
   const names = planCluster(options).processes.map((spec) => spec.name)
   t.same(names, ['m1', 'm2', 'm3', 'a1', 'a2', 'c1', 'c2', 's1', 's2', 'f1', 'n1', 'p1', 'n2', 'p2'])
 })
 
-void t.test('on an etcd there are no members, and the apiservers are told of it', async (t) => {
+void t.test('with an external etcd there are no members, and the apiservers use it', async (t) => {
   const etcd = { servers: ['https://10.0.0.1:2379', 'https://10.0.0.2:2379'], caFile: '/etc/etcd/ca.crt' }
   const cluster = planCluster({ ...options, shape: { ...options.shape, members: 0 }, etcd })
   t.same(
@@ -38,7 +38,7 @@ void t.test('on an etcd there are no members, and the apiservers are told of it'
   )
 })
 
-void t.test('no two processes of the host share a port, and all lie in the block', async (t) => {
+void t.test('host ports are unique and within the block', async (t) => {
   for (const runtime of [{ kind: 'runc' as const }, { kind: 'fake' as const }]) {
     const largest = { members: 5, apiservers: 9, nodes: 20, fakeNodes: 500 }
     const cluster = planCluster({
@@ -56,7 +56,7 @@ void t.test('no two processes of the host share a port, and all lie in the block
   }
 })
 
-void t.test('the same wish gives the same plan', async (t) => {
+void t.test('the same options give the same plan', async (t) => {
   t.same(planCluster(options), planCluster(options))
 })
 
@@ -119,7 +119,7 @@ void t.test('every certificate is issued for the identity that its process needs
   t.ok(byName.get('apiserver')?.ipAddresses.includes('10.96.0.1'), 'and at the Service')
 })
 
-void t.test('with two IP families each process that has an address has one of each', async (t) => {
+void t.test('in a dual-stack cluster, processes get an address of each family', async (t) => {
   const cluster = planCluster({ ...options, isDualStack: true })
   const input = { cluster, paths: clusterPaths('/x'), nodePath: 'node', entry: 'skedia' }
   const flagsOf = (name: string, pattern: RegExp) => {

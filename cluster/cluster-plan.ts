@@ -1,9 +1,8 @@
 /**
- * Which processes a cluster has and where they listen: a pure function of the wish. The same wish gives the
- * same plan, so a cluster that is started again finds its ports and addresses where they were.
+ * Plans a cluster's processes, ports and addresses. Pure, so a restarted cluster gets the same ones.
  *
- * Ports, from the base `B` (default 6443): f1 on B, apiservers B+1…, store clients B+11…, peers B+21…, and
- * health endpoints and everything else from B+30, in the order of the processes.
+ * From the base port `B` (default 6443): the API endpoint on B, apiservers from B+1, store clients from B+11,
+ * peers from B+21, and health endpoints and the rest from B+30.
  */
 import {
   type BackupSchedule,
@@ -22,7 +21,7 @@ import {
 } from './cluster-file.ts'
 import type { NodeSettings } from './node-settings.ts'
 
-/** Ports that one cluster may take from its base on. */
+/** The number of ports reserved for one cluster. */
 export const portBlockSize = 120
 export const apiserversMax = 9
 export const membersMax = 9
@@ -30,7 +29,7 @@ export const nodesMax = 20
 export const fakeNodesMax = 500
 /** Address ranges 10.(64…95) for nodes and 10.(244…213) for pods. */
 export const networksMax = 32
-/** The kubelet's well-known port, free in a network namespace of its own. */
+/** The well-known port is always free in a node's network namespace. */
 const kubeletPort = 10250
 const kubeletHealthPort = 10248
 const proxyHealthPort = 10256
@@ -48,7 +47,7 @@ export interface PlanOptions extends Pick<ClusterFile, 'tlsSans' | 'machine' | '
   readonly runtime: RuntimeChoice
   /** Which address range; undefined for a fake runtime. */
   readonly networkIndex: number | undefined
-  /** The store, where it is not the cluster's own. */
+  /** An external store. */
   readonly etcd?: EtcdEngine | undefined
   readonly dnsUpstreams?: readonly string[] | undefined
   readonly featureGates?: ClusterFile['featureGates']
@@ -65,7 +64,6 @@ export interface PlanOptions extends Pick<ClusterFile, 'tlsSans' | 'machine' | '
   readonly nodeNumbers?: readonly number[] | undefined
 }
 
-/** The whole cluster as it should be. */
 export function planCluster(options: PlanOptions): ClusterFile {
   const network = options.networkIndex === undefined ? undefined : planNetwork(options, options.networkIndex)
   return {
@@ -155,7 +153,7 @@ export function hostPorts(cluster: ClusterFile): readonly { readonly name: strin
 function planNetwork(options: PlanOptions, index: number): ClusterNetwork {
   const subnet = `10.${64 + index}`
   const pods = `10.${244 - index}`
-  // The same numbers, so that people recognise them: fd00:10:64::11, fd00:10:244:1::/64.
+  // IPv6 ranges repeat the IPv4 numbers: fd00:10:64::11, fd00:10:244:1::/64.
   const [subnet6, pods6] = [`fd00:10:${64 + index}`, `fd00:10:${244 - index}`]
   const nodes = nodeNumbersOf(options).map((i) => planNodeNetwork(options.id, index, options.isDualStack, i))
   return {

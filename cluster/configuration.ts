@@ -1,12 +1,11 @@
 /**
- * Writes the files that a cluster's processes and users read beside `cluster.json`: kubeconfigs and the fault
- * token.
+ * Writes the files that are derived from `cluster.json`: kubeconfigs and the cloud provider's configuration.
  */
 import type { Files } from '../platform/files.ts'
 import { type ClusterFile, clusterPaths, isWorker, processesOfKind } from './cluster-file.ts'
 import { kubeconfigText } from './kubeconfig-file.ts'
 
-/** kubectl's address: the front. */
+/** The URL of the API load balancer. */
 export function endpointOf(cluster: ClusterFile): string {
   return `https://127.0.0.1:${cluster.basePort}`
 }
@@ -16,7 +15,7 @@ export function contextNameOf({ name }: ClusterFile): string {
   return name === 'skedia' ? name : `skedia-${name}`
 }
 
-/** Writes what is missing or changed. The certificates must be there. */
+/** Writes missing and changed files. The certificates must exist. */
 export function writeConfiguration(
   files: Files,
   options: { readonly dir: string; readonly cluster: ClusterFile },
@@ -49,9 +48,7 @@ export function writeConfiguration(
   writeIfChanged(files, paths.cloudConfig, `${JSON.stringify(cloudConfigOf(cluster))}\n`)
 }
 
-/**
- * What the machine is as a cloud. Where pods only pretend to run, load balancers get addresses of RFC 5737.
- */
+/** Configures the local cloud provider. With simulated pods, load balancers get RFC 5737 addresses. */
 function cloudConfigOf({ machine, id, network, runtime }: ClusterFile) {
   if (network === undefined) return { balancerRange: '192.0.2.0/24' }
   // Only root can add routes to the host. Pods still reach a load balancer's address.

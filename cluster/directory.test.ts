@@ -2,20 +2,20 @@ import t from 'tap'
 import { prepareDirectory } from './directory.ts'
 import { FakeFiles } from './testing/fakes.ts'
 
-void t.test('a new directory gets what every cluster has', async (t) => {
+void t.test('a new directory gets the standard layout', async (t) => {
   const files = new FakeFiles()
   t.equal(prepareDirectory(files, '/c'), undefined)
   for (const name of ['logs', 'data', 'nodes', 'images', 'run']) t.ok(files.exists(`/c/${name}`), name)
 })
 
-void t.test('a directory with other things in it is refused and left alone', async (t) => {
+void t.test('a directory with foreign files is refused and not modified', async (t) => {
   const files = new FakeFiles()
   files.write('/c/thesis.tex', 'years of work')
   t.throws(() => prepareDirectory(files, '/c'), { code: 'E_DIR_FOREIGN', found: /thesis\.tex/ })
   t.same([...files.texts.keys()], ['/c/thesis.tex'])
 })
 
-void t.test('what an interrupted first start left is no foreign thing', async (t) => {
+void t.test('the remains of an interrupted first start are accepted', async (t) => {
   const files = new FakeFiles()
   prepareDirectory(files, '/c')
   files.write('/c/pki/ca.key', 'k')
@@ -32,7 +32,7 @@ void t.test(
   },
 )
 
-void t.test('an unwritable and a full disk are told apart', async (t) => {
+void t.test('an unwritable directory and a full disk have different errors', async (t) => {
   const files = new FakeFiles()
   files.writeError = 'EACCES'
   t.throws(() => prepareDirectory(files, '/c'), { code: 'E_DIR_UNWRITABLE', exitCode: 73 })
@@ -40,7 +40,7 @@ void t.test('an unwritable and a full disk are told apart', async (t) => {
   t.throws(() => prepareDirectory(files, '/c'), { code: 'E_DISK_FULL', exitCode: 73 })
 })
 
-void t.test('a cluster.json that is torn or of another version is refused', async (t) => {
+void t.test('a truncated or incompatible cluster.json is refused', async (t) => {
   const files = new FakeFiles()
   files.write('/c/cluster.json', '{"version":1,"na')
   t.throws(() => prepareDirectory(files, '/c'), { code: 'E_CLUSTER_FILE' })

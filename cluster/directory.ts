@@ -1,4 +1,4 @@
-/** A cluster's directory: made, checked, and taken for one supervisor at a time. */
+/** Creates, validates and locks a cluster's directory. */
 import type { Disk } from '../platform/disk.ts'
 import { DiskError } from '../platform/disk.ts'
 import { type Files, FilesError } from '../platform/files.ts'
@@ -7,7 +7,7 @@ import { CliError } from './cli-error.ts'
 import { type ClusterFile, clusterPaths, readClusterFile } from './cluster-file.ts'
 import { readControlFile } from './supervisor/control-file.ts'
 
-/** Directories that other clusters or tools would not have at the top. */
+/** The top-level entries that Skedia creates. */
 const ownNames = new Set([
   'cluster.json',
   'pki',
@@ -21,7 +21,7 @@ const ownNames = new Set([
   'kubeconfig',
 ])
 
-/** Makes the directory and what is always in it. @throws CliError E_DIR_UNWRITABLE, E_DIR_FOREIGN */
+/** Creates the layout and returns any existing cluster. @throws CliError E_DIR_UNWRITABLE, E_DIR_FOREIGN */
 export function prepareDirectory(files: Files, dir: string): ClusterFile | undefined {
   const paths = clusterPaths(dir)
   try {
@@ -40,7 +40,7 @@ export function prepareDirectory(files: Files, dir: string): ClusterFile | undef
   }
 }
 
-/** Takes the cluster for this process. @throws CliError E_ALREADY_RUNNING */
+/** Ensures that a cluster has one supervisor. @throws CliError E_ALREADY_RUNNING */
 export function lockDirectory(
   platform: { readonly disk: Disk; readonly files: Files; readonly processes: Processes },
   options: { readonly dir: string; readonly name: string },
@@ -59,12 +59,12 @@ export function lockDirectory(
 function alreadyRunning(name: string, found: string): CliError {
   return new CliError({
     code: 'E_ALREADY_RUNNING',
-    message: `cluster ${name} runs already`,
+    message: `cluster ${name} is already running`,
     found,
     fixes: [
-      { command: 'skedia status', why: 'how it is' },
-      { command: 'skedia down', why: 'stops it' },
-      { command: 'skedia up --name other', why: 'a second cluster beside it' },
+      { command: 'skedia status', why: 'show its state' },
+      { command: 'skedia down', why: 'stop it' },
+      { command: 'skedia up --name other', why: 'create a separate cluster' },
     ],
   })
 }
@@ -80,9 +80,9 @@ function refuseForeign(files: Files, dir: string): void {
   if (foreign.length === 0) return
   throw new CliError({
     code: 'E_DIR_FOREIGN',
-    message: `cannot make a cluster in ${dir}`,
-    found: `it holds ${foreign.slice(0, 3).join(', ')}${foreign.length > 3 ? ', …' : ''} and no cluster.json`,
-    fixes: [{ command: `skedia up --dir ${dir}/skedia`, why: 'a directory of its own' }],
+    message: `cannot create a cluster in ${dir}`,
+    found: `it contains ${foreign.slice(0, 3).join(', ')}${foreign.length > 3 ? ', …' : ''} and no cluster.json`,
+    fixes: [{ command: `skedia up --dir ${dir}/skedia`, why: 'use a new directory' }],
   })
 }
 
@@ -93,8 +93,8 @@ function unwritable(dir: string, error: FilesError): CliError {
     message: `cannot write to the cluster's directory ${dir}`,
     found: error.message,
     fixes: [
-      { command: 'skedia up --dir /path/with/space', why: 'another place' },
-      isFull ? { command: `df -h ${dir}` } : { command: `ls -ld ${dir}`, why: 'who owns it' },
+      { command: 'skedia up --dir /path/with/space', why: 'use another directory' },
+      isFull ? { command: `df -h ${dir}` } : { command: `ls -ld ${dir}`, why: 'check its owner and mode' },
     ],
     cause: error,
   })

@@ -1,7 +1,6 @@
 /**
- * A store that this cluster does not run: an etcd, which its apiservers use in place of members of their own.
- * Skedia looks at it and writes to it; starting, stopping and breaking its members is its operator's
- * business.
+ * An external etcd as the store. Skedia uses and monitors it, but never starts, stops or injects faults into
+ * it.
  */
 import type { Files } from '../platform/files.ts'
 import type { Address, TlsIdentity } from '../platform/network.ts'
@@ -10,7 +9,7 @@ import type { MemberStatus, StoreClient } from '../store/client/index.ts'
 import type { EtcdEngine } from './cluster-file.ts'
 import { openStore, readStoreTls, type StoreFlags, type StoreServers } from './store-connection.ts'
 
-/** What one endpoint says of itself. */
+/** The status that one endpoint reports. */
 export interface EtcdEndpointView {
   /** `127.0.0.1:2379` */
   readonly endpoint: string
@@ -18,7 +17,7 @@ export interface EtcdEndpointView {
   readonly error?: string
 }
 
-/** An apiserver's flags for it. */
+/** The `--etcd-*` flags for an apiserver. */
 export function etcdFlags(engine: EtcdEngine): readonly string[] {
   return [
     `--etcd-servers=${engine.servers.join(',')}`,
@@ -28,7 +27,7 @@ export function etcdFlags(engine: EtcdEngine): readonly string[] {
   ]
 }
 
-/** A client of it. @throws CliError when a file cannot be read */
+/** @throws CliError if a file cannot be read */
 export function openEtcdEngine(platform: Platform, engine: EtcdEngine): StoreClient {
   const flags = storeFlagsOf(engine)
   return openStore(platform, flags, readStoreTls(platform.files, flags))
@@ -64,11 +63,11 @@ function serversOf({ servers }: EtcdEngine): StoreServers {
   return { scheme, addresses }
 }
 
-/** `etcd 3.4.23, 3 of 3 members answer` when a majority answers and one of them leads; else undefined. */
+/** A summary for `up`. Undefined until a majority responds and has a leader. */
 export function etcdReadyText(views: readonly EtcdEndpointView[]): string | undefined {
   const answering = views.flatMap(({ status }) => status ?? [])
   const leader = answering.find(({ role }) => role === 'leader')
   const known = leader ?? answering.find(({ leaderId }) => leaderId !== undefined)
   if (known === undefined || answering.length * 2 <= views.length) return undefined
-  return `etcd ${known.version}, ${answering.length} of ${views.length} members answer`
+  return `etcd ${known.version}, ${answering.length} of ${views.length} members up`
 }

@@ -14,5 +14,9 @@ void t.test('only a fix that needs a cluster and names none gets the flags', asy
     forSameCluster(fixes, ['pause', 'm1', '--name', 'blue']).map(({ command }) => command),
     ['skedia start m1 --name blue', ...others],
   )
-  t.same(forSameCluster(fixes, ['store', '--name', 'm1']), fixes, "a member's name is no cluster's")
+  t.same(
+    forSameCluster(fixes, ['store', '--name', 'm1']),
+    fixes,
+    "a member's --name is not taken for a cluster name",
+  )
 })

@@ -1,24 +1,22 @@
-/** Makes the commands that are printed as hints mean the cluster that the user meant. */
+/** Makes suggested commands select the right cluster. */
 import type { Fix } from './cli-error.ts'
 
-/** The verbs that take `--name` and `--dir` to choose a cluster. */
-const clusterVerbs = new Set(
+/** The commands whose `--name` and `--dir` select a cluster. */
+const clusterCommands = new Set(
   'backup check cut dashboard down export heal image kill kubeconfig logs machine member node pause recover resume start status token top up upgrade why'.split(
     ' ',
   ),
 )
 
-/** Nothing for the default cluster, ` --name x` for another of the state directory, and else ` --dir …`. */
+/** Empty for the default cluster, ` --name x` for others in the state directory, and otherwise ` --dir …`. */
 export function clusterFlag({ name, dir }: { readonly name: string; readonly dir: string }): string {
   if (!dir.endsWith(`/skedia/${name}`)) return ` --dir ${quoted(dir)}`
   return name === 'skedia' ? '' : ` --name ${name}`
 }
 
-/**
- * Adds the `--name` and `--dir` of the command line that has failed to each fix that names no cluster itself.
- */
+/** Copies `--name` and `--dir` from the failed command line to its fixes. */
 export function forSameCluster(fixes: readonly Fix[], args: readonly string[]): readonly Fix[] {
-  if (!clusterVerbs.has(args[0] ?? '')) return fixes
+  if (!clusterCommands.has(args[0] ?? '')) return fixes
   const words = args.flatMap((arg) => /^(--name|--dir)=(.*)$/.exec(arg)?.slice(1) ?? arg)
   const flags = words.flatMap((word, at) =>
     /^--(name|dir)$/.test(word) ? [word, quoted(words[at + 1] ?? '')] : [],
@@ -29,18 +27,18 @@ export function forSameCluster(fixes: readonly Fix[], args: readonly string[]): 
 /** Appends `flag` to each `skedia` command that selects no cluster yet. */
 export function withClusterFlag(fixes: readonly Fix[], flag: string): readonly Fix[] {
   return fixes.map((fix) => {
-    const verb = /skedia(?:\.js)? (\w+)[^&|]*$/.exec(fix.command)?.[1] ?? ''
-    if (!clusterVerbs.has(verb) || / --(name|dir|all|help)\b/.test(fix.command)) return fix
+    const name = /skedia(?:\.js)? (\w+)[^&|]*$/.exec(fix.command)?.[1] ?? ''
+    if (!clusterCommands.has(name) || / --(name|dir|all|help)\b/.test(fix.command)) return fix
     return { ...fix, command: fix.command + flag }
   })
 }
 
-/** As one word of a shell. */
+/** Quotes one word for a shell. */
 export function quoted(word: string): string {
   return /^[\w./~-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`
 }
 
-/** The flag that makes a printed command mean this cluster. */
+/** The flag that selects this cluster. */
 export function nameFlag(found: {
   readonly cluster: { readonly name: string }
   readonly dir: string

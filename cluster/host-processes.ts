@@ -1,4 +1,4 @@
-/** A cluster's processes as its kubelets show them in kube-system. Pure. */
+/** Describes a cluster's processes for their mirror pods in kube-system. Pure. */
 import type { ContainerState } from '../api/types.ts'
 import type { HostProcess } from '../kubelet/index.ts'
 import { formatTime } from '../platform/clock.ts'
@@ -11,12 +11,12 @@ import {
 } from './cluster-file.ts'
 import type { ProcessView } from './supervisor/supervised-process.ts'
 
-/** The node that shows a process: a proxy's own, else the first. As in Kubernetes, a kubelet is no pod. */
-export function showingNodeOf(cluster: ClusterFile, spec: ProcessSpec): string | undefined {
+/** The node of a process's mirror pod: a proxy's own, otherwise the first. Kubelets have no pod. */
+export function mirrorNodeOf(cluster: ClusterFile, spec: ProcessSpec): string | undefined {
   return spec.kind === 'kubelet' ? undefined : (spec.node ?? processesOfKind(cluster, 'proxy')[0]?.node)
 }
 
-/** `epochMs`: the wall clock's time at zero of the monotonic one. */
+/** `epochMs` is the wall time at which the monotonic clock was zero. */
 export function hostProcessesOf(
   { cluster, dir }: { readonly cluster: ClusterFile; readonly dir: string },
   views: readonly ProcessView[],
@@ -25,7 +25,7 @@ export function hostProcessesOf(
   return views.flatMap((view): readonly HostProcess[] => {
     const spec = processNamed(cluster, view.name)
     const { name, kind } = spec
-    const nodeName = showingNodeOf(cluster, spec)
+    const nodeName = mirrorNodeOf(cluster, spec)
     if (nodeName === undefined) return []
     return [
       {
@@ -45,7 +45,6 @@ export function hostProcessesOf(
 
 function stateOf({ name, phase, startedMs, lastExit }: ProcessView, epochMs: number): ContainerState {
   if (startedMs !== undefined) return { running: { startedAt: formatTime(epochMs + startedMs) } }
-  if (phase === 'waiting')
-    return { waiting: { reason: 'CrashLoopBackOff', message: `it ended with ${lastExit}` } }
+  if (phase === 'waiting') return { waiting: { reason: 'CrashLoopBackOff', message: `exited: ${lastExit}` } }
   return { waiting: { reason: 'Stopped', message: `skedia start ${name} starts it` } }
 }

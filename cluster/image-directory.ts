@@ -17,7 +17,7 @@ export function ociArchitecture(shell: Shell): string {
  * Builds `skedia.local/web:1` and `:2` if they are missing. Returns a note if it cannot; a cluster works
  * without them.
  */
-export async function ensureFirstImages(
+export async function ensureSampleImages(
   platform: Platform,
   shell: Shell,
   dir: string,

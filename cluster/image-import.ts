@@ -1,4 +1,4 @@
-/** Copies images from the machine's docker or podman into a cluster's store, by way of `save`. */
+/** Imports images into a cluster with `docker save` or `podman save`. */
 import { openImageStore } from '../kubelet/images/index.ts'
 import { messageOf } from '../platform/assert.ts'
 import type { Platform } from '../platform/platform.ts'
@@ -11,7 +11,7 @@ import type { Shell } from './shell.ts'
 
 const saveTimeoutMs = 30 * 60_000
 
-/** Takes the image from the first of `programs` that has it. @throws CliError with what each of them said */
+/** Uses the first of `programs` that has the image. @throws CliError with each program's error */
 export async function importImage(
   platform: Platform,
   shell: Shell,
@@ -41,8 +41,8 @@ export async function importImage(
     message: `cannot import ${name} from ${programs.join(' or ')}`,
     found: failures.join('; '),
     fixes: [
-      ...programs.map((program) => ({ command: `${program} images`, why: 'the names that it has' })),
-      { command: 'skedia image load image.tar', why: 'an archive from elsewhere' },
+      ...programs.map((program) => ({ command: `${program} images`, why: 'list its images' })),
+      { command: 'skedia image load image.tar', why: 'load an archive instead' },
     ],
   })
 }

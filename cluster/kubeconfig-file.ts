@@ -3,13 +3,13 @@ export interface KubeconfigOptions {
   /** Names cluster, user and context. */
   readonly name: string
   readonly server: string
-  /** PEM texts, embedded; or absolute paths, referred to. */
+  /** Embedded PEM, or absolute paths. */
   readonly credentials:
     | { readonly type: 'embedded'; readonly ca: string; readonly certificate: string; readonly key: string }
     | { readonly type: 'files'; readonly ca: string; readonly certificate: string; readonly key: string }
 }
 
-/** The file's text: YAML for people; `json` for components, which then need no YAML library to start. */
+/** YAML is for users. Components get JSON, so that they start without loading a YAML library. */
 export function kubeconfigText(options: KubeconfigOptions, form: 'yaml' | 'json' = 'yaml'): string {
   return form === 'json'
     ? `${JSON.stringify(kubeconfigObject(options), undefined, 2)}\n`

@@ -51,6 +51,6 @@ void t.test('the CRL is reloaded from its PEM or DER file', async (t) => {
 })
 
 void t.test('an invalid CRL is rejected at startup', (t) => {
-  t.throws(() => start('').open(), { message: /holds no list of revoked certificates/ })
+  t.throws(() => start('').open(), { message: /is not a certificate revocation list/ })
   t.end()
 })

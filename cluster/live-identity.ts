@@ -73,6 +73,6 @@ function readRevocations(files: Files, path: string): Revocations {
   try {
     return parseRevocations(bytes)
   } catch (cause) {
-    throw new Error(`${path} holds no list of revoked certificates: ${messageOf(cause)}`, { cause })
+    throw new Error(`${path} is not a certificate revocation list: ${messageOf(cause)}`, { cause })
   }
 }

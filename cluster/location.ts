@@ -112,7 +112,7 @@ function clusterDir(
   if (!/^[a-z0-9]([a-z0-9-]{0,38}[a-z0-9])?$/.test(name)) {
     throw new CliError({
       code: 'E_USAGE',
-      message: `"${name}" cannot be the name of a cluster`,
+      message: `invalid cluster name "${name}"`,
       found: 'a name has up to 40 of a-z, 0-9 and "-", and begins and ends with a letter or digit',
       fixes: [{ command: 'skedia up --name blue' }],
     })
@@ -137,22 +137,22 @@ export function findCluster(
   }
   const all = flags.dir === undefined ? allClusters(shell, files) : []
   const only = flags.name === undefined && all.length === 1 ? all[0] : undefined
-  const namesakes = named(all, flags.name ?? defaultName)
-  if (namesakes.length > 1) {
+  const matches = named(all, flags.name ?? defaultName)
+  if (matches.length > 1) {
     throw new CliError({
       code: 'E_NO_CLUSTER',
-      message: 'cannot tell which cluster is meant',
-      found: `${namesakes.length} clusters are called ${flags.name ?? defaultName}`,
-      fixes: namesakes.map((one) => ({ command: `… --dir ${quoted(one.dir)}` })),
+      message: 'the cluster name is ambiguous',
+      found: `${matches.length} clusters are called ${flags.name ?? defaultName}`,
+      fixes: matches.map((one) => ({ command: `… --dir ${quoted(one.dir)}` })),
     })
   }
-  const found = namesakes[0] ?? only
+  const found = matches[0] ?? only
   if (found !== undefined) return findCluster(shell, files, { dir: found.dir })
   const others = all.map((other) => other.cluster.name)
   throw new CliError({
     code: 'E_NO_CLUSTER',
     message: `there is no cluster ${flags.name ?? defaultName}`,
-    found: `nothing in ${clusterPaths(dir).clusterFile}`,
+    found: `${clusterPaths(dir).clusterFile} does not exist`,
     fixes: [
       {
         command: 'skedia up',

@@ -11,22 +11,23 @@ type Settings = readonly Readonly<Record<StartedAs, string>>[]
 const always = (setting: string): Settings[number] => ({ alone: setting, supervised: setting })
 
 const mallocSettings: Settings = [
-  // No thread gives back what its own arena keeps. One arena also makes 1.09 times the puts of two.
+  // Per-thread arenas retain freed memory. One arena also gives 1.09 times the put throughput of two.
   always('MALLOC_ARENA_MAX=1'),
-  // A mapped buffer costs a fault for each page, and frames have up to 1 MiB: 1.24 times the puts of 128 KiB.
+  // An mmapped buffer faults on each page, and frames reach 1 MiB. This gives 1.24 times the put throughput
+  // of 128 KiB.
   always('MALLOC_MMAP_THRESHOLD_=2097152'),
-  // So much free memory is kept for the next frames.
+  // The amount of free memory kept for reuse.
   { alone: 'MALLOC_TRIM_THRESHOLD_=16777216', supervised: 'MALLOC_TRIM_THRESHOLD_=2097152' },
 ]
 
 const v8Settings: Settings = [
-  // A semi-space is resident once it was written, and a small one stays in the processor's cache.
+  // A semi-space stays resident once written, and a small one fits in the CPU cache.
   always('--max-semi-space-size=4'),
-  // A quarter saves a fifth of a process's memory, and costs a member under full load a fifth more time.
+  // 25% saves a fifth of a process's memory, and costs a fully loaded member a fifth more CPU time.
   { alone: '--heap-growing-percent=150', supervised: '--heap-growing-percent=25' },
-  // On a busy machine V8's helper threads get no processor, and the event loop waits up to 110 ms for them.
+  // On a busy machine, V8's helper threads starve and block the event loop for up to 110 ms.
   always('--single-threaded-gc'),
-  // Under load V8 takes requests in flight for long-lived, and frees them only by marking the whole heap.
+  // Under load, V8 pretenures in-flight requests, and then needs a full GC to free them.
   always('--no-allocation-site-pretenuring'),
 ]
 

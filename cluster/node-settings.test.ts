@@ -5,7 +5,7 @@ import {
   addNodeSettingsFlags,
   type NodeSettings,
   nodeSettingsFlags,
-  settleNodeSettings,
+  resolveNodeSettings,
 } from './node-settings.ts'
 
 const cwd = t.testdir({ 'ca.pem': '-----BEGIN CERTIFICATE-----', 'key.pem': 'a key' })
@@ -15,7 +15,7 @@ function settle(args: readonly string[], before?: NodeSettings): NodeSettings {
     .exitOverride()
     .configureOutput({ writeErr: () => {} })
   const asked = command.parse(args, { from: 'user' }).opts<NodeSettings>()
-  return settleNodeSettings(createNodeFiles(), { asked, before, cwd })
+  return resolveNodeSettings(createNodeFiles(), { asked, before, cwd })
 }
 
 void t.test('settings reach the kubelets at every start, until an empty value takes them back', async (t) => {

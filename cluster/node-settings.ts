@@ -42,7 +42,7 @@ function collectPairs(pattern: RegExp, example: string): (text: string, before: 
 }
 
 /** What was asked for, else what was before. @throws CliError when the file of authorities is unusable */
-export function settleNodeSettings(
+export function resolveNodeSettings(
   files: Files,
   {
     asked,

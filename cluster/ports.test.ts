@@ -51,16 +51,16 @@ void t.test('a busy port moves the cluster to the next range and is named', asyn
   t.same(chosen, { basePort: 6563, conflict: { name: 'm1', port: 6454, holder: 'another process' } })
 })
 
-void t.test('ports of a stopped cluster stay its own', async (t) => {
+void t.test("a stopped cluster's ports stay reserved", async (t) => {
   const chosen = await chooseBasePort(platformWith([]), {
     requested: undefined,
     reserved: new Set([6443]),
     plan,
   })
-  t.match(chosen, { basePort: 6563, conflict: { name: 'f1', holder: 'another cluster of this machine' } })
+  t.match(chosen, { basePort: 6563, conflict: { name: 'f1', holder: 'another cluster on this machine' } })
 })
 
-void t.test('a busy port in a range that was asked for is an error', async (t) => {
+void t.test('a busy port in an explicit range is an error', async (t) => {
   const choosing = chooseBasePort(platformWith([9011]), {
     requested: 9000,
     reserved: new Set(),

@@ -1,7 +1,6 @@
 /**
- * Choosing ports: the wished block when it is free; else, when the user named no base, the next block that
- * is, with a note that says so. A port counts as taken when something listens on it now or when another
- * cluster of this machine has it in its `cluster.json`, for its process may just be down.
+ * Chooses a cluster's block of ports. Without `--base-port`, a conflict selects the next free block. A port
+ * counts as busy if something listens on it or another cluster's `cluster.json` reserves it.
  */
 import type { Listener, Network } from '../platform/network.ts'
 import { NetworkError } from '../platform/network.ts'
@@ -18,7 +17,7 @@ export interface NamedPort {
   readonly port: number
 }
 
-/** Who holds a port, as far as can be seen. */
+/** A busy port and its owner, if known. */
 export interface PortHolder extends NamedPort {
   readonly holder: string
 }
@@ -28,7 +27,7 @@ export interface PortPlatform {
   readonly processes: Processes
 }
 
-/** Those of `ports` on which loopback already answers to someone. */
+/** Returns the ports that are in use on loopback. */
 export async function busyPorts(
   platform: PortPlatform,
   ports: readonly NamedPort[],
@@ -45,7 +44,7 @@ async function isFree(network: Network, port: number): Promise<boolean> {
   return listener !== undefined
 }
 
-/** Listens on a port of loopback and serves nobody; undefined when it is taken. */
+/** Reserves a loopback port by listening on it. Undefined if it is in use. */
 export async function holdPort(network: Network, port: number): Promise<Listener | undefined> {
   try {
     return await network.listenBytes({
@@ -59,7 +58,7 @@ export async function holdPort(network: Network, port: number): Promise<Listener
   }
 }
 
-/** `pid 4121 (etcd)`, or `another process` where the system does not tell. */
+/** `pid 4121 (etcd)`, or `another process` if the owner is unknown. */
 export async function holderOf(processes: Processes, port: number): Promise<string> {
   try {
     const { stdout } = await processes.run({
@@ -75,13 +74,13 @@ export async function holderOf(processes: Processes, port: number): Promise<stri
   }
 }
 
-/** Finds a base from which `plan`'s ports are all free, and what stood in the way of the first. */
+/** Finds a base at which all of `plan`'s ports are free, and reports the first conflict. */
 export async function chooseBasePort(
   platform: PortPlatform,
   options: {
-    /** Set when the user named it: then a conflict is an error. */
+    /** If the user chose it, a conflict is an error. */
     readonly requested: number | undefined
-    /** Ports that other clusters keep for themselves. */
+    /** The ports of other clusters. */
     readonly reserved: ReadonlySet<number>
     /** The ports of a cluster at that base. */
     readonly plan: (basePort: number) => readonly NamedPort[]
@@ -95,22 +94,21 @@ export async function chooseBasePort(
     const kept = ports.find((named) => options.reserved.has(named.port))
     const busy = kept ?? (await busyPorts(platform, ports))[0]
     if (busy === undefined) return { basePort, conflict }
-    const holder = kept ? 'another cluster of this machine' : await holderOf(platform.processes, busy.port)
+    const holder = kept ? 'another cluster on this machine' : await holderOf(platform.processes, busy.port)
     if (options.requested !== undefined) throw portInUse({ ...busy, holder }, basePort + portBlockSize)
     conflict ??= { ...busy, holder }
   }
   throw portInUse(conflict ?? { name: 'f1', port: first, holder: 'another process' }, first + 10_000)
 }
 
-/** The error of a port that somebody else holds. */
 export function portInUse(held: PortHolder, otherBasePort: number): CliError {
   return new CliError({
     code: 'E_PORT_IN_USE',
     message: `${held.name} cannot listen on 127.0.0.1:${held.port}`,
     found: `held by ${held.holder}`,
     fixes: [
-      { command: `skedia up --base-port ${otherBasePort}`, why: 'another port range' },
-      { command: 'skedia ls', why: 'the clusters of this machine' },
+      { command: `skedia up --base-port ${otherBasePort}`, why: 'use another port range' },
+      { command: 'skedia ls', why: 'list the clusters on this machine' },
     ],
   })
 }

@@ -1,6 +1,6 @@
 /**
- * The command line of each process: a pure function of the cluster. What the supervisor starts is what a
- * person could type on three machines; the flags are those of the upstream twins.
+ * Builds each process's command line. Pure. The flags are those of the upstream components, so the same
+ * commands work without a supervisor.
  */
 import { formatAddress } from '../platform/network.ts'
 import {
@@ -13,14 +13,13 @@ import {
   type ProcessSpec,
 } from './cluster-file.ts'
 import { etcdFlags } from './etcd-engine.ts'
-import { showingNodeOf } from './host-processes.ts'
+import { mirrorNodeOf } from './host-processes.ts'
 import { componentV8Flags } from './memory-settings.ts'
 import { cgroupOf } from './network/node-cleanup.ts'
 import { nodeSettingsFlags } from './node-settings.ts'
 import { nodeTunnelOf } from './rootless/node-tunnel.ts'
 import { memberAddressOf, membershipFlags, membersOf } from './store-members.ts'
 
-/** A command to spawn. */
 export interface CommandLine {
   readonly command: string
   readonly args: readonly string[]
@@ -36,7 +35,6 @@ export interface ArgumentsInput {
 /** Kubernetes' default. */
 const podsPerNode = 110
 
-/** How to start `spec`. */
 export function commandLineOf(input: ArgumentsInput, spec: ProcessSpec): CommandLine {
   const { nodes, fakeNodes } = input.cluster.shape
   const args = [
@@ -50,8 +48,7 @@ export function commandLineOf(input: ArgumentsInput, spec: ProcessSpec): Command
   if (tunnel && (spec.kind === 'apiserver' || spec.kind === 'front'))
     args.push(`--tunnel-socket=${tunnel.socketPath}`, `--tunnel-cidrs=${tunnel.cidrs.join(',')}`)
   if (netns === undefined) return { command: input.nodePath, args }
-  // nsenter and not `ip netns exec`: the latter makes a mount namespace too, and mounts made in it would
-  // vanish with the kubelet instead of waiting for the next one.
+  // `ip netns exec` would also create a mount namespace, and pod mounts would vanish with the kubelet.
   const inNode = [`--net=/run/netns/${netns.namespace}`, input.nodePath, ...args]
   return input.cluster.runtime.rootless
     ? { command: 'sh', args: [input.paths.enterScript, 'nsenter', ...inNode] }
@@ -62,7 +59,7 @@ function flagsOf(input: ArgumentsInput, spec: ProcessSpec): readonly string[] {
   const health = [
     `--healthz-bind-address=${formatAddress({ host: spec.host, port: portOf(spec, 'health') })}`,
     `--profiling-token-file=${input.paths.run}/fault-token`,
-    // Pods reach their node's address; the supervisor comes from the bridge's.
+    // Pods can reach this address, so only the supervisor's address may read metrics.
     ...(namespaceOf(input.cluster, spec)
       ? [`--metrics-clients=${input.cluster.network?.bridgeAddress}`]
       : []),
@@ -77,7 +74,7 @@ function flagsOf(input: ArgumentsInput, spec: ProcessSpec): readonly string[] {
     case 'scheduler':
       return [
         ...clientFlags(input, 'scheduler', apiserverUrls(input.cluster, '127.0.0.1')),
-        // There are two replicas, so they elect whatever the file says.
+        // There are several replicas, so leader election overrides the file.
         ...(input.cluster.schedulerConfig
           ? [`--config=${input.cluster.schedulerConfig}`, '--leader-elect=true']
           : []),
@@ -191,9 +188,9 @@ function kubeletFlags(input: ArgumentsInput, spec: ProcessSpec): readonly string
     ...nodeSettingsFlags(cluster.nodeSettings),
     `--pod-manifest-path=${paths.manifests}/${spec.node}`,
     `--host-processes-file=${paths.hostProcesses}`,
-    // Mirror pods count as pods, and should take no place from the user's.
-    `--max-pods=${podsPerNode + cluster.processes.filter((one) => showingNodeOf(cluster, one) === spec.node).length}`,
-    // The disk is the user's, not the node's: a tenth of it free is no reason to end pods.
+    // Mirror pods must not reduce the capacity for the user's pods.
+    `--max-pods=${podsPerNode + cluster.processes.filter((one) => mirrorNodeOf(cluster, one) === spec.node).length}`,
+    // The node shares the user's disk, so the default threshold of 10% would evict too early.
     '--eviction-hard=memory.available<100Mi,nodefs.available<1%,nodefs.inodesFree<1%',
     `--container-runtime=${cluster.runtime.kind}`,
   ]
@@ -226,7 +223,7 @@ function proxyFlags(input: ArgumentsInput, spec: ProcessSpec): readonly string[]
   ]
 }
 
-/** For a node's two agents: one keeps its name server, the other stands by. */
+/** The proxy serves the node's DNS, and the kubelet is its standby. */
 function dnsFlags({ cluster, paths }: ArgumentsInput, spec: ProcessSpec): readonly string[] {
   if (cluster.network === undefined) return []
   return [
@@ -249,7 +246,7 @@ function frontFlags(input: ArgumentsInput): readonly string[] {
   const [proxy] = processesOfKind(cluster, 'proxy')
   return [
     ...(cluster.network && !cluster.runtime.rootless ? [`--dns-relay=${cluster.network.bridgeAddress}`] : []),
-    // What a proxy may see is what node ports need.
+    // A proxy's permissions are sufficient for forwarding NodePorts.
     ...(cluster.network && proxy ? clientFlags(input, proxy.name, apiserverUrls(cluster, '127.0.0.1')) : []),
   ]
 }
@@ -267,7 +264,7 @@ function hostSeenFrom(cluster: ClusterFile): string {
   return cluster.network?.bridgeAddress ?? '127.0.0.1'
 }
 
-/** All apiservers, comma-separated: each client turns to the next when one does not answer. */
+/** Comma-separated. Clients fail over between them. */
 function apiserverUrls(cluster: ClusterFile, host: string): string {
   // Machines come and go, and the supervisor's load balancer follows them.
   if (cluster.machine) return `https://${host}:${cluster.basePort}`

@@ -5,7 +5,7 @@ import type { SchedulerConfiguration } from '../scheduler/index.ts'
 import { CliError } from './cli-error.ts'
 
 /**
- * Loads the scheduler's code only when it is called, for the sake of `skedia up`.
+ * Loads the scheduler lazily, to keep `skedia up` fast.
  * @throws CliError E_USAGE
  */
 export async function schedulerConfigurationAt(path: string): Promise<SchedulerConfiguration> {

@@ -1,18 +1,17 @@
 /**
- * What the user's shell hands to the command: arguments, environment, output, signals. `bin/skedia.js`
- * gives the real one; tests give a plain object. Nothing in `cli/` reads `process`.
+ * A command's environment: arguments, variables, output and signals. `bin/skedia.js` provides the real one
+ * and tests a fake, so no command reads `process`.
  */
 
-/** One output stream. */
 export interface Output {
   readonly isTty: boolean
   columns(): number
-  /** Of a terminal. */
+  /** The terminal's height. */
   rows?(): number | undefined
   write(text: string): void
 }
 
-/** The signals that a verb may listen to. `EPIPE` stands for the end of the reader of its output. */
+/** `EPIPE` means that the reader of the output has gone. */
 export type ShellSignal = 'SIGINT' | 'SIGTERM' | 'SIGHUP' | 'EPIPE'
 
 /** The process as `cli/` sees it. */
@@ -32,8 +31,8 @@ export interface Shell {
   readonly root: string
   readonly stdout: Output
   readonly stderr: Output
-  /** Calls `handler` on each `signal` instead of ending the process; gives a function that undoes it. */
+  /** Replaces the signal's default action with `handler`. Returns a function that removes it. */
   onSignal(signal: ShellSignal, handler: () => void): () => void
-  /** Ends the process at once; for a second Ctrl-C only. */
+  /** Exits immediately, without cleanup. */
   exit(code: number): never
 }

@@ -10,7 +10,7 @@ import {
 } from '../store/client/index.ts'
 import { readFlagFile } from './flag-file.ts'
 
-/** Where the apiserver's keys lie unless told otherwise; its code knows no other. */
+/** The apiserver always uses this prefix. The client translates it to `--etcd-prefix`. */
 export const registryPrefix = '/registry'
 
 export type Scheme = 'skedia' | 'http' | 'https'
@@ -28,7 +28,7 @@ export interface StoreFlags {
   readonly etcdPrefix: string
 }
 
-/** A client for the store that the flags name. `tls`: as `readStoreTls` gave it. */
+/** `tls` is the result of `readStoreTls`. */
 export function openStore(
   platform: Platform,
   flags: StoreFlags,
@@ -43,7 +43,7 @@ export function openStore(
   return withKeyPrefix(store, { from: registryPrefix, to: flags.etcdPrefix })
 }
 
-/** What the flags say about TLS, read. @throws CliError */
+/** Reads the TLS files that the flags name. @throws CliError */
 export function readStoreTls(files: Files, flags: StoreFlags): Partial<TlsIdentity> | undefined {
   const { etcdCafile: ca, etcdCertfile: certificate, etcdKeyfile: key } = flags
   if (ca === undefined && certificate === undefined && key === undefined) return undefined

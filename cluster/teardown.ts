@@ -10,7 +10,7 @@ import { runInUserNamespace } from './rootless/user-namespace.ts'
 import type { Shell } from './shell.ts'
 import { findClientCopy } from './sudo/client-copy.ts'
 import { connectControl } from './supervisor/control-client.ts'
-import { endLeftovers } from './supervisor/leftovers.ts'
+import { killOrphans } from './supervisor/orphans.ts'
 
 /** How long the processes, and then the pods, may take to stop before the supervisor is killed. */
 const processesTimeoutMs = 30_000
@@ -48,7 +48,7 @@ export async function stopCluster(platform: Platform, found: FoundCluster, isPur
     control.close()
   }
   if (isClientCopy) return
-  await endLeftovers(platform, clusterPaths(found.dir).children)
+  await killOrphans(platform, clusterPaths(found.dir).children)
   await (isPurge ? endPods : stopPods)(platform, found)
 }
 

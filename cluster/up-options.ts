@@ -1,4 +1,4 @@
-/** What `skedia up` was asked for, and the cluster that it becomes together with what is there already. */
+/** Combines the options of `skedia up` with the existing cluster's settings. */
 
 import { formatTime, sleep } from '../platform/clock.ts'
 import { toHex } from '../platform/hex.ts'
@@ -16,13 +16,13 @@ import { hostPorts, planCluster, type PlanOptions } from './cluster-plan.ts'
 import { absolute, allClusters, type FoundCluster } from './location.ts'
 import { resolveMachine } from './machines/machine-options.ts'
 import { chooseNetworkIndex } from './network/node-network.ts'
-import { type NodeSettings, settleNodeSettings } from './node-settings.ts'
+import { type NodeSettings, resolveNodeSettings } from './node-settings.ts'
 import { busyPorts, chooseBasePort, holderOf, type NamedPort, type PortHolder } from './ports.ts'
 import { schedulerConfigurationAt } from './scheduler-configuration.ts'
 import type { Shell } from './shell.ts'
 import { version } from './version.ts'
 
-/** What the flags say; undefined: as it was, or the default. */
+/** An undefined option keeps its previous value, or gets the default. */
 export interface UpOptions extends NodeSettings {
   readonly name: string
   readonly members?: number | undefined
@@ -34,7 +34,7 @@ export interface UpOptions extends NodeSettings {
   readonly basePort?: number | undefined
   readonly etcd?: EtcdEngine | undefined
   readonly dnsUpstreams?: readonly string[] | undefined
-  /** A path as it was typed; '' goes back to the defaults. */
+  /** A path, possibly relative. '' restores the default configuration. */
   readonly schedulerConfig?: string | undefined
   readonly featureGates?: ClusterFile['featureGates']
   readonly ipFamily?: 'ipv4' | 'dual' | undefined
@@ -52,7 +52,7 @@ const settleTimeoutMs = 1_000
 
 const defaultShape: ClusterShape = { members: 3, apiservers: 2, nodes: 1, fakeNodes: 0 }
 
-/** The cluster as it shall be, and the port that stood in the way, if one did. @throws CliError */
+/** Returns the cluster to start, and the port conflict that moved it, if any. @throws CliError */
 export async function resolveCluster(
   platform: Platform,
   shell: Shell,
@@ -64,11 +64,11 @@ export async function resolveCluster(
   },
 ): Promise<{ readonly cluster: ClusterFile; readonly conflict: PortHolder | undefined }> {
   const { requested, existing, runtime } = options
-  const schedulerConfig = await settleSchedulerConfig(
+  const schedulerConfig = await resolveSchedulerConfig(
     shell,
     requested.schedulerConfig ?? existing?.schedulerConfig,
   )
-  const nodeSettings = settleNodeSettings(platform.files, {
+  const nodeSettings = resolveNodeSettings(platform.files, {
     asked: requested,
     before: existing?.nodeSettings,
     cwd: shell.cwd,
@@ -83,7 +83,7 @@ export async function resolveCluster(
   const networkIndex =
     runtime.kind === 'fake'
       ? undefined
-      : await settleNetwork(
+      : await resolveNetwork(
           platform,
           existing,
           others.map((one) => one.cluster),
@@ -94,7 +94,7 @@ export async function resolveCluster(
     token: existing?.token ?? toHex(platform.random.bytes(16)),
     createdAt: existing?.createdAt ?? formatTime(platform.clock.wallMs()),
     skediaVersion: version,
-    shape: settleShape(requested, existing),
+    shape: resolveShape(requested, existing),
     ...machine,
     tlsSans: requested.tlsSan ?? existing?.tlsSans,
     basePort,
@@ -103,7 +103,7 @@ export async function resolveCluster(
     previous: existing,
     nodeNumbers: requested.nodeNumbers,
     membership: existing?.membership,
-    backups: settleBackups(shell, requested, existing?.backups),
+    backups: resolveBackups(shell, requested, existing?.backups),
     etcd: requested.etcd ?? existing?.etcd,
     dnsUpstreams: requested.dnsUpstreams ?? existing?.dnsUpstreams,
     schedulerConfig,
@@ -114,13 +114,13 @@ export async function resolveCluster(
         ? existing?.network?.ipv6 !== undefined
         : requested.ipFamily === 'dual',
   })
-  return settlePorts(platform, { requestedPort: requested.basePort, existing, others }, (basePort) =>
+  return resolvePorts(platform, { requestedPort: requested.basePort, existing, others }, (basePort) =>
     planCluster(plan(basePort)),
   )
 }
 
 /** A cluster keeps its ports if it can, and otherwise moves to the next free block. @throws CliError */
-async function settlePorts(
+async function resolvePorts(
   platform: Platform,
   {
     requestedPort,
@@ -159,7 +159,7 @@ async function settlePorts(
   return { cluster: planAt(chosen.basePort), conflict: conflict ?? chosen.conflict }
 }
 
-function settleBackups(
+function resolveBackups(
   shell: Shell,
   requested: UpOptions,
   before: BackupSchedule | undefined,
@@ -181,8 +181,8 @@ function settleBackups(
 }
 
 /**
- * A port that stays busy. A process of an earlier run that was just killed may hold its sockets for a moment
- * after its main thread is gone: that is no reason to move a cluster.
+ * Returns a port that stays busy. A process that was just killed can hold its sockets briefly, which is no
+ * reason to move the cluster.
  */
 async function stillBusy(platform: Platform, ports: readonly NamedPort[]): Promise<NamedPort | undefined> {
   const deadlineMs = platform.clock.monotonicMs() + settleTimeoutMs
@@ -196,15 +196,15 @@ async function stillBusy(platform: Platform, ports: readonly NamedPort[]): Promi
 /**
  * The file's absolute path. It is read here, so that a mistake in it stops `up` before any process starts.
  */
-async function settleSchedulerConfig(shell: Shell, path: string | undefined): Promise<string | undefined> {
+async function resolveSchedulerConfig(shell: Shell, path: string | undefined): Promise<string | undefined> {
   if (!path) return undefined
   const absolute = path.startsWith('/') ? path : `${shell.cwd}/${path}`
   await schedulerConfigurationAt(absolute)
   return absolute
 }
 
-/** Members are fixed at creation; everything else may grow and shrink from one start to the next. */
-function settleShape(requested: UpOptions, existing: ClusterFile | undefined): ClusterShape {
+/** `up` can change every count except that of members, which needs `skedia member`. */
+function resolveShape(requested: UpOptions, existing: ClusterFile | undefined): ClusterShape {
   const before = existing?.shape ?? (requested.etcd ? { ...defaultShape, members: 0 } : defaultShape)
   if (existing !== undefined && requested.etcd !== undefined && existing.etcd === undefined)
     throw hasOwnStore(existing)
@@ -217,10 +217,10 @@ function settleShape(requested: UpOptions, existing: ClusterFile | undefined): C
   if (existing === undefined || existing.shape.members === shape.members) return shape
   throw new CliError({
     code: 'E_MEMBERS_FIXED',
-    message: `cluster ${existing.name} cannot become one of ${shape.members} members`,
-    found: `it was made with ${existing.shape.members}, and its data is spread over those`,
+    message: `up cannot resize cluster ${existing.name} to ${shape.members} members`,
+    found: `it has ${existing.shape.members}, and members can change only while it runs`,
     fixes: [
-      { command: 'skedia up', why: `with its ${existing.shape.members} members` },
+      { command: 'skedia up', why: 'start it unchanged' },
       {
         command: `skedia member ${shape.members > before.members ? 'add' : 'remove NAME'}`,
         why: 'then change them one at a time',
@@ -232,10 +232,10 @@ function settleShape(requested: UpOptions, existing: ClusterFile | undefined): C
 function hasOwnStore(existing: ClusterFile): CliError {
   return new CliError({
     code: 'E_MEMBERS_FIXED',
-    message: `cluster ${existing.name} cannot move to an etcd`,
-    found: `its data is in its own ${existing.shape.members} members`,
+    message: `cluster ${existing.name} cannot switch to an external etcd directly`,
+    found: 'its data is in the built-in store',
     fixes: [
-      { command: 'skedia up', why: 'with its own store' },
+      { command: 'skedia up', why: 'keep the built-in store' },
       {
         command: 'skedia up --restore FILE --etcd-servers …',
         why: 'move it with a backup; see docs/operations.md',
@@ -244,7 +244,7 @@ function hasOwnStore(existing: ClusterFile): CliError {
   })
 }
 
-async function settleNetwork(
+async function resolveNetwork(
   platform: Platform,
   existing: ClusterFile | undefined,
   others: readonly ClusterFile[],

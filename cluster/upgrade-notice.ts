@@ -1,7 +1,6 @@
 /**
- * What a cluster of release 0.1.0 had stored and not carried out, told once at the first start of a newer
- * release: a webhook that nobody answers, a quota that is full and the like may refuse from now on what went
- * through before.
+ * Release 0.1.0 stored some kinds without acting on them. The first start of a newer release lists those
+ * objects, because an unreachable webhook or an exhausted quota now rejects requests.
  */
 import { isArray, valueAt } from '../api/meta/json.ts'
 import { messageOf } from '../platform/assert.ts'
@@ -12,7 +11,7 @@ import { endpointOf } from './configuration.ts'
 import { fetchText } from './health/http-text.ts'
 
 /** The release that stored these kinds without effect. */
-const sleepingRelease = '0.1.0'
+const ignoringRelease = '0.1.0'
 const timeoutMs = 5_000
 const namesMax = 3
 
@@ -31,13 +30,13 @@ const kinds = [
   '/apis/networking.k8s.io/v1/servicecidrs?fieldSelector=metadata.name!=kubernetes',
 ] as const
 
-/** One sentence for the terminal; undefined when nothing has woken up. Never throws. */
+/** Undefined if no such objects exist. Never throws. */
 export async function upgradeNotice(
   platform: Pick<Platform, 'clock' | 'network'>,
   { cluster, before }: { readonly cluster: ClusterFile; readonly before: ClusterFile | undefined },
   adminTls: TlsIdentity,
 ): Promise<string | undefined> {
-  if (before?.skediaVersion !== sleepingRelease) return undefined
+  if (before?.skediaVersion !== ignoringRelease) return undefined
   const client = platform.network.httpClient({ tls: adminTls, connectTimeoutMs: 1_000 })
   const request = (path: string) => ({ method: 'GET', url: `${endpointOf(cluster)}${path}`, timeoutMs })
   try {
@@ -46,9 +45,9 @@ export async function upgradeNotice(
     )
     const found = answers.filter((answer) => answer !== undefined)
     if (found.length === 0) return undefined
-    return `release ${sleepingRelease} stored these and did nothing; they take effect now: ${found.join(', ')}`
+    return `release ${ignoringRelease} ignored these objects; they take effect now: ${found.join(', ')}`
   } catch (error) {
-    return `what release ${sleepingRelease} had stored without effect could not be listed: ${messageOf(error)}`
+    return `cannot list the objects that release ${ignoringRelease} ignored: ${messageOf(error)}`
   } finally {
     client.close()
   }

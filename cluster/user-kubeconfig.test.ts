@@ -73,7 +73,7 @@ void t.test('a kubeconfig in JSON stays JSON', async (t) => {
   t.match(JSON.parse(files.readText(path)), { clusters: [{ name: 'skedia' }] })
 })
 
-void t.test('a file that is no kubeconfig is left as it is', async (t) => {
+void t.test('a file that is not a kubeconfig is not modified', async (t) => {
   const { found, path } = setUp(t)
   for (const text of ['a: [', 'kind: Pod', 'clusters: 3', 'words']) {
     files.write(path, text)

@@ -1,6 +1,6 @@
 /**
- * A cluster's context in the user's own kubeconfig. Its entries refer to the cluster's certificate files, by
- * which they are known again: an entry of anybody else is never replaced or removed, and comments stay.
+ * Manages a cluster's context in the user's kubeconfig. Its entries are recognized by their certificate
+ * paths. Other entries and comments are preserved.
  */
 import { type Document, isSeq, parseDocument } from 'yaml'
 import { isArray, isObject, valueAt } from '../api/meta/json.ts'
@@ -26,8 +26,8 @@ export function userKubeconfigPath({ env, cwd }: Shell, files: Files): string {
 }
 
 /**
- * Adds the context, or brings its address up to date.
- * @returns a sentence on what was done, or why nothing was
+ * Adds the context or updates its address.
+ * @returns a message that describes the result
  */
 export function mergeContext(files: Files, found: FoundCluster, path: string): string {
   const { pki, mergedInto } = clusterPaths(found.dir)
@@ -61,7 +61,7 @@ export function mergeContext(files: Files, found: FoundCluster, path: string): s
   }
 }
 
-/** Takes back what `mergeContext` did. @returns a sentence when that was not possible */
+/** Reverts `mergeContext`. @returns a message if it fails */
 export function removeContext(files: Files, found: FoundCluster, path: string): string | undefined {
   try {
     const document = read(files, path)
@@ -113,7 +113,7 @@ function read(files: Files, path: string): Document {
   return document
 }
 
-/** A link stays a link, and a file keeps its mode and its owner, also under sudo. */
+/** Preserves symlinks, and the file's mode and owner, also under sudo. */
 function write(files: Files, path: string, document: Document): void {
   let target = path
   for (let links = 0; links < linksMax && files.stat(target)?.type === 'symlink'; links += 1)

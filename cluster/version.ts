@@ -1,4 +1,4 @@
-/** What `skedia --version` and the nodes present. */
+/** The versions that Skedia reports. */
 export { version } from '../platform/version.ts'
 
 /** What nodes report as `kubeletVersion` and the apiserver as `gitVersion`. */

@@ -11,7 +11,7 @@ import { endpointOf } from '../cluster/configuration.ts'
 import { openStoreOf } from '../cluster/faults/probe-targets.ts'
 import { clusterIdentity } from '../cluster/pki.ts'
 import type { ClusterStatus } from '../cluster/supervisor/cluster-status.ts'
-import { demandControl } from '../cluster/supervisor/control-client.ts'
+import { requireControl } from '../cluster/supervisor/control-client.ts'
 import { defined } from '../platform/assert.ts'
 import { sleep } from '../platform/clock.ts'
 import { createNodePlatform } from '../platform/node/platform.ts'
@@ -101,7 +101,7 @@ function waitForReady(child: ChildProcess, signal: AbortSignal | undefined): Pro
 function connect(platform: Platform, dir: string, stop: () => Promise<void>): Backend {
   const { clock, files } = platform
   const cluster = defined(readClusterFile(files, dir), 'the file of a running cluster')
-  const control = demandControl(platform, { dir, cluster })
+  const control = requireControl(platform, { dir, cluster })
   const tls = clusterIdentity(files, dir, 'admin')
   const client = createApiClient(platform, { servers: [endpointOf(cluster)], tls, userAgent: 'skedia' })
   const { kubeconfig } = clusterPaths(dir)
@@ -126,7 +126,7 @@ function connect(platform: Platform, dir: string, stop: () => Promise<void>): Ba
     status: async () => statesOf(await control.status()),
     act: async (action, name) => void (await control.act(action, name)),
     partition: async (groups) => void (await control.impair({ kind: 'partition', groups })),
-    healLinks: async () => void (await control.mend()),
+    healLinks: async () => void (await control.clear()),
     sleep: (durationMs) => sleep(clock, durationMs, closed.signal),
     close: async () => {
       closed.abort(new Error('the cluster is closed'))

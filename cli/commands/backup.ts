@@ -2,7 +2,7 @@
 import { takeBackup } from '../../cluster/backup/backup.ts'
 import { exitCodes } from '../../cluster/cli-error.ts'
 import { absolute } from '../../cluster/location.ts'
-import { demandControl } from '../../cluster/supervisor/control-client.ts'
+import { requireControl } from '../../cluster/supervisor/control-client.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { openCluster } from './cluster-flags.ts'
 import { addOperationFlags, type OperationFlags } from './operation.ts'
@@ -15,7 +15,7 @@ export const backup: Subcommand = {
         choose(async (shell) => {
           const flags = command.opts<OperationFlags>()
           const { platform, found } = openCluster(shell, flags)
-          demandControl(platform, found).close()
+          requireControl(platform, found).close()
           const path = absolute(shell, file)
           await takeBackup(platform, found, path)
           const sizeBytes = platform.files.stat(path)?.sizeBytes ?? 0

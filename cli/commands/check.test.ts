@@ -20,7 +20,7 @@ async function skedia(line: string) {
   return { code: await main(shell), out: shell.out.join(''), err: shell.err.join('') }
 }
 
-t.test('a check that cannot be had is refused before anything starts', async (t) => {
+t.test('an unsupported check is refused before anything starts', async (t) => {
   const cases = {
     '--faults kill,flood': /no fault "flood"/,
     '--time 0s': /1s to 1h/,
@@ -39,7 +39,7 @@ t.test('without a cluster nothing was tested, which is not a violation', async (
   t.match(await skedia('check'), { code: 2, err: /E_NO_CLUSTER/ })
 })
 
-t.test('a replay judges the history anew, and tells the steps in order', async (t) => {
+t.test('a replay checks the history again and prints the steps in order', async (t) => {
   writeRun(files, `${dir}/runs`, 'one', { ...staleRun(), verdict: verdictOf([]) })
   t.match(await skedia('replay'), {
     code: 1,
@@ -51,7 +51,7 @@ t.test('a replay judges the history anew, and tells the steps in order', async (
   })
 })
 
-t.test('a run folder that is missing, cut off or of another format is refused', async (t) => {
+t.test('a missing, truncated or incompatible run directory is refused', async (t) => {
   const folder = writeRun(files, `${dir}/runs`, 'two', staleRun())
   t.match(await skedia('replay nowhere'), { code: 64, err: /ENOENT/ })
   files.write(`${folder}/operations.jsonl`, '')

@@ -28,7 +28,6 @@ interface CheckFlags extends TargetFlags {
 
 const timeMsMax = 3_600_000
 
-/** The verb. */
 export const check: Subcommand = {
   define: (command, choose) => {
     addClusterFlags(command)

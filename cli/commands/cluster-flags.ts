@@ -1,7 +1,4 @@
-/**
- * The flags by which a verb says which cluster it means, and the powers and the cluster that follow from
- * them.
- */
+/** The flags that select a cluster. */
 import { type Command, InvalidArgumentError } from 'commander'
 import { CliError } from '../../cluster/cli-error.ts'
 import { isWorker } from '../../cluster/cluster-file.ts'
@@ -20,11 +17,11 @@ export interface ClusterFlags {
 /** Adds `--name` and `--dir`. */
 export function addClusterFlags(command: Command): Command {
   return command
-    .option('--name <name>', 'which cluster (default: skedia)')
-    .option('--dir <path>', 'the directory of the cluster, where it is not the usual one')
+    .option('--name <name>', 'cluster name (default: skedia)')
+    .option('--dir <path>', 'select the cluster by its directory')
 }
 
-/** The cluster that the flags name, and powers to reach it. @throws CliError E_NO_CLUSTER */
+/** Finds the selected cluster and creates a platform. @throws CliError E_NO_CLUSTER */
 export function openCluster(
   shell: Shell,
   flags: ClusterFlags,

@@ -1,7 +1,6 @@
 /**
- * `skedia completion <shell>`: a few lines for the shell, which asks `skedia completion words -- …` at every
- * Tab. The answers come from the verbs' own definitions, so they are never out of date. Without one, the
- * shell offers files.
+ * `skedia completion <shell>`: prints a script that calls `skedia completion words -- …` on every Tab. The
+ * candidates come from the command definitions. If there are none, the shell completes file names.
  */
 import type { Command } from 'commander'
 import { exitCodes } from '../../cluster/cli-error.ts'
@@ -30,7 +29,7 @@ const scripts = {
   ],
 }
 
-/** The verb that completes the verbs of `catalog`. */
+/** Takes the catalog as an argument to avoid an import cycle. */
 export function completion(catalog: readonly SubcommandEntry[]): Subcommand {
   return {
     define: (command, choose) => {
@@ -57,7 +56,7 @@ function print(shell: Shell, lines: readonly string[]): number {
   return exitCodes.ok
 }
 
-/** What may stand in the place of the last word of `typed`. */
+/** Returns the candidates for the last word of `typed`. */
 async function wordsAfter(
   shell: Shell,
   catalog: readonly SubcommandEntry[],

@@ -1,9 +1,8 @@
-/** `skedia cut`: a member whose links drop silently; see `faults/silent-network`. */
+/** `skedia cut`: partitions a member; see `cluster/faults/silent-network.ts`. */
 import { faultCommand } from '../faults/fault-command.ts'
 
-/** The verb. */
 export const cut = faultCommand({
   action: 'cut',
-  done: 'cut off: its links drop everything silently',
-  mend: 'heal',
+  done: 'partitioned: all its traffic is dropped',
+  undo: 'heal',
 })

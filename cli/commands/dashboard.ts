@@ -1,4 +1,4 @@
-/** `skedia dashboard`: the link to the page of a running cluster. */
+/** `skedia dashboard`: prints the dashboard URL of a running cluster. */
 import { exitCodes } from '../../cluster/cli-error.ts'
 import { clusterPaths } from '../../cluster/cluster-file.ts'
 import { notRunning } from '../../cluster/supervisor/control-client.ts'
@@ -6,7 +6,6 @@ import { dashboardLink, readControlFile } from '../../cluster/supervisor/control
 import type { Subcommand } from '../subcommand.ts'
 import { addClusterFlags, type ClusterFlags, openCluster } from './cluster-flags.ts'
 
-/** The verb. */
 export const dashboard: Subcommand = {
   define: (command, choose) => {
     addClusterFlags(command).action(() =>

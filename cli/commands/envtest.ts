@@ -1,6 +1,6 @@
 /**
- * `skedia envtest`: a folder of programs by the names that controller-runtime's envtest starts,
- * `kube-apiserver` and `etcd`, each of which is this command; `kubectl` is the machine's own.
+ * `skedia envtest`: creates the directory of binaries that controller-runtime's envtest starts.
+ * `kube-apiserver` and `etcd` are wrappers around Skedia; `kubectl` is the installed one.
  */
 
 import { exitCodes } from '../../cluster/cli-error.ts'
@@ -10,11 +10,10 @@ import type { Subcommand } from '../subcommand.ts'
 
 const programs = { 'kube-apiserver': 'apiserver', etcd: 'store' } as const
 
-/** The verb. */
 export const envtest: Subcommand = {
   define: (command, choose) => {
     command
-      .argument('<dir>', 'the folder; made where it is missing')
+      .argument('<dir>', 'the directory; created if it is missing')
       .action((dir: string) => choose(async (shell) => writePrograms(shell, dir)))
   },
 }
@@ -33,7 +32,7 @@ function writePrograms(shell: Shell, dir: string): number {
     .map((place) => `${place}/kubectl`)
     .find((path) => path !== `${folder}/kubectl` && files.exists(path))
   if (kubectl !== undefined) files.write(`${folder}/kubectl`, script(quoted(kubectl)), { mode: 0o755 })
-  else shell.stderr.write('kubectl is not on the PATH: the folder has none\n')
+  else shell.stderr.write('kubectl is not on the PATH, so it was not added to the directory\n')
   shell.stdout.write(`export KUBEBUILDER_ASSETS=${quoted(folder)}\n`)
   return exitCodes.ok
 }

@@ -8,7 +8,6 @@ import { collectReport, type ReportFile } from '../diagnosis/bug-report.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { addClusterFlags, type ClusterFlags, openCluster } from './cluster-flags.ts'
 
-/** The verb. */
 export const exportReport: Subcommand = {
   define: (command, choose) => {
     addClusterFlags(command)
@@ -23,7 +22,7 @@ async function runExport(shell: Shell, flags: ClusterFlags, file: string | undef
   const { platform, found } = openCluster(shell, flags)
   const folder = `${found.cluster.name}-${formatTime(platform.clock.wallMs()).replace(/[-:]/g, '')}`
   const path = file?.startsWith('/') ? file : `${shell.cwd}/${file ?? `${folder}.tar.gz`}`
-  if (platform.files.exists(path)) throw unwritable(path, 'it exists already')
+  if (platform.files.exists(path)) throw unwritable(path, 'it already exists')
   const files = await collectReport(shell, platform, found)
   const archive = await tarGzip(folder, files)
   try {
@@ -33,9 +32,8 @@ async function runExport(shell: Shell, flags: ClusterFlags, file: string | undef
   }
   const failed = files.filter(({ name }) => name.endsWith('.error')).length
   shell.stdout.write(` ✓ ${path} · ${files.length} files, ${Math.ceil(archive.length / 1024)} KiB\n`)
-  if (failed > 0)
-    shell.stdout.write(` ! ${failed} of them (*.error) only say why their source did not answer\n`)
-  shell.stdout.write('   Keys, tokens and stored data are left out. Names and log messages are in it.\n')
+  if (failed > 0) shell.stdout.write(` ! ${failed} sources could not be collected; see the *.error files\n`)
+  shell.stdout.write('   It contains names and log messages, but no keys, tokens or stored data.\n')
   return exitCodes.ok
 }
 
@@ -48,6 +46,6 @@ async function tarGzip(folder: string, files: readonly ReportFile[]): Promise<Ui
 }
 
 function unwritable(path: string, found: string): CliError {
-  const fixes = [{ command: 'skedia export ~/report.tar.gz', why: 'another place or name' }]
+  const fixes = [{ command: 'skedia export ~/report.tar.gz', why: 'use another path' }]
   return new CliError({ code: 'E_DIR_UNWRITABLE', message: `cannot write the archive ${path}`, found, fixes })
 }

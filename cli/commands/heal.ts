@@ -1,5 +1,4 @@
-/** `skedia heal`: mend what `cut` has cut. */
+/** `skedia heal`: removes a member's partitions and impairments. */
 import { recoveryCommand } from '../faults/recovery-command.ts'
 
-/** The verb. */
-export const heal = recoveryCommand({ action: 'heal', done: 'is linked again' })
+export const heal = recoveryCommand({ action: 'heal', done: 'reconnected' })

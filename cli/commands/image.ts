@@ -17,7 +17,6 @@ interface ImageFlags extends ClusterFlags {
   readonly json?: boolean
 }
 
-/** The verb. */
 export const image: Subcommand = {
   define: (command, choose) => {
     const load = command
@@ -25,18 +24,18 @@ export const image: Subcommand = {
       .description('load an OCI layout (directory or tar) or a `docker save` archive')
     addClusterFlags(load)
       .argument('<path>', 'the archive or directory')
-      .option('--tag <name>', 'the name of an image that brings none')
-      .option('--json', 'the images as JSON')
+      .option('--tag <name>', 'name for an image that has none')
+      .option('--json', 'print the result as JSON')
       .action((path: string) => choose((shell) => runLoad(shell, load.opts<ImageFlags>(), path)))
     const copy = command.command('import').description("copy images from this machine's docker or podman")
     addClusterFlags(copy)
-      .argument('<image...>', 'their names, such as myapp:dev')
-      .option('--from <program>', 'the program to ask (default: docker, then podman)')
-      .option('--json', 'the images as JSON')
+      .argument('<image...>', 'image names, such as myapp:dev')
+      .option('--from <program>', 'where to import from (default: docker, then podman)')
+      .option('--json', 'print the result as JSON')
       .action((names: string[]) => choose((shell) => runImport(shell, copy.opts<ImageFlags>(), names)))
-    const list = command.command('ls').description('the images of a cluster')
+    const list = command.command('ls').description("list the cluster's images")
     addClusterFlags(list)
-      .option('--json', 'the images as JSON')
+      .option('--json', 'print the result as JSON')
       .action(() => choose((shell) => runList(shell, list.opts<ImageFlags>())))
   },
 }
@@ -56,7 +55,7 @@ async function runLoad(shell: Shell, flags: ImageFlags, path: string): Promise<n
       code: 'E_IMAGE',
       message: `cannot load images from ${absolute}`,
       found: messageOf(error).replace(`cannot load ${absolute}: `, ''),
-      fixes: [{ command: 'skedia image import NAME', why: 'an image that docker or podman has' }],
+      fixes: [{ command: 'skedia image import NAME', why: 'import from docker or podman instead' }],
       cause: error,
     })
   }

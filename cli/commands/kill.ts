@@ -1,5 +1,4 @@
 /** `skedia kill`: kill -9; it stays down until `skedia start`. */
 import { faultCommand } from '../faults/fault-command.ts'
 
-/** The verb. */
-export const kill = faultCommand({ action: 'kill', done: 'killed with SIGKILL', mend: 'start' })
+export const kill = faultCommand({ action: 'kill', done: 'killed with SIGKILL', undo: 'start' })

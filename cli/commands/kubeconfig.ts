@@ -5,11 +5,10 @@ import { clusterPaths } from '../../cluster/cluster-file.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { addClusterFlags, type ClusterFlags, openCluster } from './cluster-flags.ts'
 
-/** The verb. */
 export const kubeconfig: Subcommand = {
   define: (command, choose) => {
     addClusterFlags(command)
-      .option('--raw', 'the file itself')
+      .option('--raw', 'print the contents instead of the path')
       .action(() =>
         choose(async (shell) => {
           const flags = command.opts<ClusterFlags & { raw?: boolean }>()

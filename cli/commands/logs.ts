@@ -1,4 +1,4 @@
-/** `skedia logs [-f] [process]`: what the processes said, in the order of time. */
+/** `skedia logs [-f] [process]`: prints process logs, merged by time. */
 
 import { exitCodes } from '../../cluster/cli-error.ts'
 import { clusterPaths, processNamed } from '../../cluster/cluster-file.ts'
@@ -21,15 +21,14 @@ interface LogsFlags extends ClusterFlags {
 const pollMs = 200
 const colours = ['cyan', 'green', 'yellow', 'red', 'bold', 'dim'] as const
 
-/** The verb. */
 export const logs: Subcommand = {
   define: (command, choose) => {
     addClusterFlags(command)
       .argument('[process]', 'one process only: m1, a1, c1, s1, n1, p1, f1, supervisor')
-      .option('-f, --follow', 'go on with what they say next')
-      .option('--tail <lines>', 'how many lines per process to begin with', '100')
-      .option('--plain', 'no colours')
-      .option('--raw', 'the JSON lines as they are')
+      .option('-f, --follow', 'follow the logs')
+      .option('--tail <lines>', 'number of recent lines per process', '100')
+      .option('--plain', 'disable colours')
+      .option('--raw', 'print the raw JSON lines')
       .action((process: string | undefined) =>
         choose((shell) => runLogs(shell, command.opts<LogsFlags>(), process)),
       )
@@ -53,10 +52,10 @@ async function runLogs(shell: Shell, flags: LogsFlags, process: string | undefin
   for (const signal of ['SIGINT', 'SIGTERM'] as const) shell.onSignal(signal, () => stopping.abort())
   while (!stopping.signal.aborted) {
     const fresh = names.flatMap((name) =>
-      readOn(platform, found, name, positions).map((line) => ({ name, line })),
+      readNewLines(platform, found, name, positions).map((line) => ({ name, line })),
     )
     for (const { name, line } of inOrder(fresh)) shell.stdout.write(show(name, line))
-    await sleep(platform.clock, pollMs, stopping.signal).catch(() => {}) // Ctrl-C ends the following
+    await sleep(platform.clock, pollMs, stopping.signal).catch(() => {}) // aborted by Ctrl-C
   }
   return exitCodes.ok
 }
@@ -71,8 +70,8 @@ function pathOf(found: FoundCluster, name: string): string {
   return `${clusterPaths(found.dir).logs}/${name}.log`
 }
 
-/** Whole lines that came since the last look. */
-function readOn(
+/** Reads the complete lines added since the last call. */
+function readNewLines(
   platform: Platform,
   found: FoundCluster,
   name: string,
@@ -81,7 +80,7 @@ function readOn(
   const path = pathOf(found, name)
   const size = platform.files.stat(path)?.sizeBytes ?? 0
   const known = positions.get(name) ?? 0
-  const from = size < known ? 0 : known // a new file took the place of one that had grown too large
+  const from = size < known ? 0 : known // the log was rotated
   if (size === from) return []
   const bytes = platform.files.readBytes(path, { position: from, length: size - from })
   const end = bytes.lastIndexOf(10) + 1
@@ -92,7 +91,7 @@ function readOn(
     .filter((line) => line !== '')
 }
 
-/** By their time stamps; a line without one stays behind the line before it. */
+/** Sorts by timestamp. A line without one follows the previous line. */
 function inOrder(lines: readonly { readonly name: string; readonly line: string }[]) {
   let last = ''
   return lines

@@ -1,4 +1,4 @@
-/** `skedia ls`: the clusters of this machine. */
+/** `skedia ls`: lists the clusters on this machine. */
 import { Option } from 'commander'
 import { exitCodes } from '../../cluster/cli-error.ts'
 import { clusterPaths } from '../../cluster/cluster-file.ts'
@@ -10,11 +10,10 @@ import type { Platform } from '../../platform/platform.ts'
 import { renderTable } from '../output/table.ts'
 import type { Subcommand } from '../subcommand.ts'
 
-/** The verb. */
 export const ls: Subcommand = {
   define: (command, choose) => {
     command
-      .addOption(new Option('-o, --output <form>', 'text or json').choices(['text', 'json']).default('text'))
+      .addOption(new Option('-o, --output <form>', 'output format').choices(['text', 'json']).default('text'))
       .action(() =>
         choose(async (shell) => {
           const platform = createNodePlatform({ component: 'cli', logLevel: 'silent' })
@@ -22,7 +21,7 @@ export const ls: Subcommand = {
           if (command.opts<{ output: string }>().output === 'json') {
             shell.stdout.write(`${JSON.stringify({ v: 1, clusters: rows }, undefined, 2)}\n`)
           } else if (rows.length === 0) {
-            shell.stdout.write('no clusters; skedia up makes one\n')
+            shell.stdout.write('no clusters; create one with skedia up\n')
           } else {
             const heading = ['name', 'state', 'endpoint', 'members', 'nodes', 'pods', 'directory']
             const cells = rows.map((row) => [

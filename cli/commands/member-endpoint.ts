@@ -1,4 +1,4 @@
-/** How a verb reaches one running store member, or one of an etcd: its flags and its channel. */
+/** The flags for connecting to one Skedia or etcd member, and the resulting gRPC channel. */
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import type { GrpcChannel } from '../../platform/grpc.ts'
 import type { Platform } from '../../platform/platform.ts'
@@ -19,19 +19,19 @@ const messageBytesMax = 16 * 1024 * 1024
 export function addEndpointFlags(command: Command): Command {
   return command
     .addOption(
-      new Option('--endpoints <url>', 'one member, also of an etcd')
+      new Option('--endpoints <url>', 'URL of one Skedia or etcd member')
         .argParser(parseEndpoint)
         .default(parseEndpoint(defaultEndpoint), defaultEndpoint),
     )
-    .option('--cacert <file>', 'who issued the certificate of the member')
-    .option('--cert <file>', 'our certificate')
-    .option('--key <file>', 'its key')
-    .option('--user <name:password>', 'a user with the role root, where auth is on', parseUser)
+    .option('--cacert <file>', 'CA certificate for verifying the member')
+    .option('--cert <file>', 'client certificate')
+    .option('--key <file>', 'client key')
+    .option('--user <name:password>', 'a user with the root role, if authentication is enabled', parseUser)
 }
 
 /** A URL, or a bare address as etcdctl takes it. */
 function parseEndpoint(text: string): StoreUrl {
-  if (text.includes(',')) throw new InvalidArgumentError('one member is asked: give one.')
+  if (text.includes(',')) throw new InvalidArgumentError('expected a single endpoint.')
   return parseStoreUrl(text.includes('://') ? text : `http://${text}`)
 }
 
@@ -41,7 +41,7 @@ function parseUser(text: string): EndpointFlags['user'] {
   return { name: text.slice(0, at), password: text.slice(at + 1) }
 }
 
-/** To be closed. @throws FilesError when a certificate cannot be read */
+/** The caller closes the channel. @throws FilesError if a certificate cannot be read */
 export function openChannel(platform: Platform, flags: EndpointFlags): GrpcChannel {
   const { address, isSecure } = flags.endpoints
   return platform.network.grpcChannel({

@@ -78,7 +78,7 @@ async function runReplace(
     const others = members.filter((each) => each.id !== added && each.name !== '')
     const cluster = [...others.map((each) => `${each.name}=${each.peerUrls[0]}`), `${name}=${peerUrls[0]}`]
     shell.stdout.write(
-      `Member ${added} learns and then takes the place of ${id}. Start it now:\n\n` +
+      `Member ${added} was added as a learner and will replace ${id}. Start it now:\n\n` +
         `  skedia store --name ${name} --initial-cluster ${cluster.join(',')} --initial-cluster-state existing …\n`,
     )
     return exitCodes.ok
@@ -88,7 +88,7 @@ async function runReplace(
       code: 'E_COMPONENT',
       message: `cannot replace member ${id}`,
       found: messageOf(error),
-      fixes: [{ command: 'etcdctl member list', why: 'who the members are' }],
+      fixes: [{ command: 'etcdctl member list', why: 'list the members' }],
       cause: error,
     })
   } finally {

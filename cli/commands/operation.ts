@@ -3,7 +3,7 @@ import type { Command } from 'commander'
 import { exitCodes } from '../../cluster/cli-error.ts'
 import type { OperationRequest } from '../../cluster/operations/operations.ts'
 import type { Shell } from '../../cluster/shell.ts'
-import { type ControlClient, demandControl } from '../../cluster/supervisor/control-client.ts'
+import { type ControlClient, requireControl } from '../../cluster/supervisor/control-client.ts'
 import type { Run } from '../subcommand.ts'
 import { addClusterFlags, type ClusterFlags, openCluster } from './cluster-flags.ts'
 
@@ -52,7 +52,7 @@ export async function withControl<T>(
   use: (control: ControlClient) => Promise<T>,
 ): Promise<T> {
   const { platform, found } = openCluster(shell, flags)
-  const control = demandControl(platform, found)
+  const control = requireControl(platform, found)
   try {
     return await use(control)
   } finally {

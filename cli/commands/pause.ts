@@ -1,9 +1,8 @@
-/** `skedia pause`: SIGSTOP; a paused leader is the harder case, for its sockets stay open. */
+/** `skedia pause`: sends SIGSTOP. A paused leader is harder to detect, because its sockets stay open. */
 import { faultCommand } from '../faults/fault-command.ts'
 
-/** The verb. */
 export const pause = faultCommand({
   action: 'pause',
-  done: 'paused with SIGSTOP: it holds its sockets and says nothing',
-  mend: 'resume',
+  done: 'paused with SIGSTOP: its sockets stay open',
+  undo: 'resume',
 })

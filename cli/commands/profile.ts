@@ -9,7 +9,7 @@ import { fetchProfile } from '../../cluster/profiling/profile-client.ts'
 import { openWorkload } from '../../cluster/profiling/workloads.ts'
 import { withNodeAccess } from '../../cluster/rootless/node-tunnel.ts'
 import type { Shell } from '../../cluster/shell.ts'
-import { demandControl } from '../../cluster/supervisor/control-client.ts'
+import { requireControl } from '../../cluster/supervisor/control-client.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { formatTime } from '../../platform/clock.ts'
 import { installClinic, writeClinicReport } from '../../platform/node/profiling/clinic.ts'
@@ -100,7 +100,7 @@ async function resolveTarget(
   { platform, found }: Session,
   target: string,
 ): Promise<{ readonly spec: ProcessSpec; readonly activeReplica: string | undefined }> {
-  const control = demandControl(platform, found)
+  const control = requireControl(platform, found)
   const status = await control.status().finally(() => control.close())
   if (target === 'leader' && status.store === 'etcd') throw new Error('the store is an external etcd')
   const name = target === 'leader' ? status.leader : target

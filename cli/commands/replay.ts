@@ -1,4 +1,4 @@
-/** `skedia replay`: a kept run again, step by step. See `docs/checking.md`. */
+/** `skedia replay`: replays a saved run step by step. See `docs/checking.md`. */
 
 import { CliError } from '../../cluster/cli-error.ts'
 import { absolute } from '../../cluster/location.ts'
@@ -14,13 +14,12 @@ interface ReplayFlags {
   readonly json?: boolean
 }
 
-/** The verb. */
 export const replay: Subcommand = {
   define: (command, choose) => {
     command
-      .argument('[folder]', 'a run that skedia check or the simulation has kept', 'runs/latest')
+      .argument('[folder]', 'a run saved by skedia check or the simulation', 'runs/latest')
       .option('--operations', 'show every operation, not only those that conflict')
-      .option('--json', 'the verdict as one JSON object')
+      .option('--json', 'print the result as JSON')
       .action((folder: string) =>
         choose((shell) => runReplay(shell, absolute(shell, folder), command.opts<ReplayFlags>())),
       )
@@ -38,7 +37,7 @@ async function runReplay(shell: Shell, folder: string, flags: ReplayFlags): Prom
     return concludeRun(shell, run, { json: flags.json, keep: () => folder })
   } catch (cause) {
     if (!(cause instanceof RunDirectoryError)) throw cause
-    const fixes = [{ command: 'skedia check --report', why: 'makes a run and keeps it' }]
+    const fixes = [{ command: 'skedia check --report', why: 'run a check and save it' }]
     throw new CliError({
       code: 'E_USAGE',
       message: `cannot replay ${folder}`,

@@ -1,5 +1,4 @@
 /** `skedia resume`: SIGCONT after `pause`. */
 import { recoveryCommand } from '../faults/recovery-command.ts'
 
-/** The verb. */
-export const resume = recoveryCommand({ action: 'resume', done: 'goes on' })
+export const resume = recoveryCommand({ action: 'resume', done: 'resumed' })

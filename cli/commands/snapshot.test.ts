@@ -24,7 +24,7 @@ void t.test('status prints what etcdctl prints, in its three forms', async (t) =
   t.match(JSON.parse(out), { hash: 0xa09fdb26, revision: 6, totalKey: 15, totalSize: 20_480 })
 })
 
-void t.test('a restore makes a data directory, once; the second one is refused', async (t) => {
+void t.test('a restore creates a data directory and refuses an existing one', async (t) => {
   const restore = () => run('restore', file, '--data-dir', `${dir}/m1`, '--name', 'm1')
   t.match(await restore(), {
     code: 0,
@@ -34,7 +34,7 @@ void t.test('a restore makes a data directory, once; the second one is refused',
 })
 
 void t.test(
-  'what is no snapshot, or a damaged one, is named with its offset, and nothing is made',
+  'an invalid or damaged snapshot is reported with its offset, and nothing is created',
   async (t) => {
     const cases: readonly (readonly [string, Uint8Array, RegExp])[] = [
       ['empty', new Uint8Array(0), /at offset 0/],
@@ -52,17 +52,17 @@ void t.test(
       t.match(await run('restore', name, '--data-dir', `${dir}/none`), { code: 1, err: /E_SNAPSHOT/ }, name)
     }
     t.match(await run('status', 'nowhere'), { code: 1, err: /nowhere: ENOENT/ })
-    mkdirSync(`${dir}/none`) // was not made
+    mkdirSync(`${dir}/none`) // throws if it was created
   },
 )
 
-void t.test('a copied database file without digest is taken when that is asked for', async (t) => {
+void t.test('a database file without a digest is accepted with --skip-hash-check', async (t) => {
   writeFileSync(`${dir}/db`, bytes.subarray(0, 20_480))
   t.match(await run('restore', 'db', '--data-dir', `${dir}/m2`), { code: 1, err: /--skip-hash-check/ })
   t.match(await run('restore', 'db', '--data-dir', `${dir}/m2`, '--skip-hash-check'), { code: 0 })
 })
 
-void t.test('flags that cannot be right are usage errors', async (t) => {
+void t.test('invalid flags are usage errors', async (t) => {
   t.match(await run('restore', file, '--name', 'm1', '--initial-cluster', 'm2=http://127.0.0.1:1'), {
     code: 64,
     err: /does not name this member, m1/,
@@ -71,7 +71,7 @@ void t.test('flags that cannot be right are usage errors', async (t) => {
   t.match(await run('save', 'x', '--endpoints', '127.0.0.1:1,127.0.0.1:2'), { code: 64, err: /give one/ })
 })
 
-void t.test('a member that cannot be reached is named, and no half file is left', async (t) => {
+void t.test('an unreachable member is reported, and no partial file is left', async (t) => {
   t.match(await run('save', 'saved', '--endpoints', '127.0.0.1:1'), {
     code: 1,
     err: /127\.0\.0\.1:1 at .*saved/,

@@ -1,4 +1,4 @@
-/** `skedia snapshot save|status|restore`: the store's data as a file that etcd's own tools read, and back. */
+/** `skedia snapshot save|status|restore`: store snapshots in the format of etcd's tools. */
 import { type Command, Option } from 'commander'
 import { CliError, exitCodes, type Fix } from '../../cluster/cli-error.ts'
 import type { Shell } from '../../cluster/shell.ts'
@@ -37,20 +37,19 @@ interface RestoreFlags {
   readonly skipHashCheck?: boolean
 }
 
-const checkFix: Fix = { command: 'skedia snapshot status FILE', why: 'whether a snapshot is whole' }
+const checkFix: Fix = { command: 'skedia snapshot status FILE', why: 'verify the snapshot' }
 
-/** The verb. */
 export const snapshot: Subcommand = {
   define: (command, choose) => {
     const save = command.command('save').description('fetch a snapshot from a running member')
     defineSave(save).action((file: string) =>
       choose((shell) => runSave(shell, save.opts<EndpointFlags>(), file)),
     )
-    const status = command.command('status').description('what a snapshot holds, and whether it is intact')
+    const status = command.command('status').description('verify a snapshot and print its revision and size')
     status
       .argument('<file>', 'the snapshot')
       .addOption(
-        new Option('-w, --write-out <form>', 'how to print it')
+        new Option('-w, --write-out <form>', 'output format')
           .choices(['simple', 'table', 'json'])
           .default('simple'),
       )
@@ -58,7 +57,7 @@ export const snapshot: Subcommand = {
     const restore = command
       .command('restore')
       .description(
-        'make the data directory of one member of a new cluster; once per member, from the same file',
+        "create one member's data directory for a new cluster; run it for each member with the same file",
       )
     defineRestore(restore).action((file: string) =>
       choose((shell) => runRestore(shell, restore.opts<RestoreFlags>(), file)),
@@ -67,25 +66,29 @@ export const snapshot: Subcommand = {
 }
 
 function defineSave(command: Command): Command {
-  return addEndpointFlags(command.argument('<file>', 'where to put it'))
+  return addEndpointFlags(command.argument('<file>', 'the file to write'))
 }
 
 function defineRestore(command: Command): Command {
   return command
     .argument('<file>', 'the snapshot')
     .option('--name <name>', "this member's name", 'default')
-    .option('--data-dir <path>', 'the directory to make (default: ./<name>.skedia)')
-    .option('--initial-cluster <name=url,…>', 'every member, this one too (default: it alone)', parseMembers)
-    .option('--initial-cluster-token <token>', 'tells one cluster from another', 'etcd-cluster')
-    .option('--initial-advertise-peer-urls <urls>', 'where the other members find this one', parseUrls)
+    .option('--data-dir <path>', 'the directory to create (default: ./<name>.skedia)')
+    .option(
+      '--initial-cluster <name=url,…>',
+      'all members, including this one (default: only this one)',
+      parseMembers,
+    )
+    .option('--initial-cluster-token <token>', 'unique token of the new cluster', 'etcd-cluster')
+    .option('--initial-advertise-peer-urls <urls>', "this member's peer URLs", parseUrls)
     .option(
       '--bump-revision <count>',
-      'by how much revisions are raised, so that no client takes an old one for a new one',
+      'amount to add to the revision, so that clients detect the restore',
       positive,
       defaultBumpRevision,
     )
-    .option('--mark-compacted', 'always done: history before the restore cannot be read or watched')
-    .option('--skip-hash-check', 'take a file without a digest: the database file of an etcd')
+    .option('--mark-compacted', 'always on: history before the restore cannot be read or watched')
+    .option('--skip-hash-check', 'accept a file without a digest, such as a copied etcd database')
 }
 
 function openPlatform(): Platform {
@@ -113,7 +116,7 @@ async function runSave(shell: Shell, flags: EndpointFlags, file: string): Promis
     const { address } = flags.endpoints
     throw snapshotError(`cannot save a snapshot of ${address.host}:${address.port} at ${path}`, error, {
       command: 'skedia snapshot save --help',
-      why: 'which member is asked (--endpoints), and as whom (--user)',
+      why: 'check --endpoints and --user',
     })
   }
 }
@@ -137,7 +140,7 @@ async function fetchTo(platform: Platform, flags: EndpointFlags, target: DiskFil
   }
 }
 
-/** The file as the store reads it. */
+/** Opens the file for random access. */
 function openSource({ disk }: Platform, path: string): { readonly source: ByteSource; close(): void } {
   const file = disk.open(path)
   return {
@@ -164,7 +167,7 @@ async function runStatus(shell: Shell, flags: StatusFlags, file: string): Promis
   } catch (error) {
     throw snapshotError(`cannot read the snapshot ${path}`, error, {
       command: `skedia snapshot save ${file}`,
-      why: 'a new one',
+      why: 'take a new one',
     })
   }
 }
@@ -202,9 +205,7 @@ async function runRestore(shell: Shell, flags: RestoreFlags, file: string): Prom
       code: 'E_USAGE',
       message: `--initial-cluster does not name this member, ${flags.name}`,
       found: names.join(', '),
-      fixes: [
-        { command: `skedia snapshot restore ${file} --name ${names[0]}`, why: 'a member that it names' },
-      ],
+      fixes: [{ command: `skedia snapshot restore ${file} --name ${names[0]}`, why: 'use a listed name' }],
     })
   }
   try {

@@ -1,5 +1,4 @@
-/** `skedia start`: start what `kill` took down. */
+/** `skedia start`: starts a killed process. */
 import { recoveryCommand } from '../faults/recovery-command.ts'
 
-/** The verb. */
 export const start = recoveryCommand({ action: 'start', done: 'started' })

@@ -1,4 +1,4 @@
-/** `skedia status`: exit code 69 without a quorum, also when the cluster does not run. */
+/** `skedia status`. Exits with 69 if there is no quorum or the cluster is stopped. */
 import { Option } from 'commander'
 import { CliError, exitCodes } from '../../cluster/cli-error.ts'
 import { clusterPaths } from '../../cluster/cluster-file.ts'
@@ -9,11 +9,10 @@ import { renderStatus } from '../output/status-text.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { addClusterFlags, type ClusterFlags, openCluster } from './cluster-flags.ts'
 
-/** The verb. */
 export const status: Subcommand = {
   define: (command, choose) => {
     addClusterFlags(command)
-      .addOption(new Option('-o, --output <form>', 'text or json').choices(['text', 'json']).default('text'))
+      .addOption(new Option('-o, --output <form>', 'output format').choices(['text', 'json']).default('text'))
       .option('--json', 'the same as -o json')
       .action(() =>
         choose(async (shell) => {

@@ -1,8 +1,8 @@
-/** `skedia top`: the dashboard's stream in a terminal, as one screen of text, or as it is. */
+/** `skedia top`: shows the dashboard's event stream in a terminal, or prints it as JSON. */
 
 import { exitCodes } from '../../cluster/cli-error.ts'
 import type { Shell } from '../../cluster/shell.ts'
-import { demandControl, notRunning } from '../../cluster/supervisor/control-client.ts'
+import { requireControl, notRunning } from '../../cluster/supervisor/control-client.ts'
 import { toneSigns } from '../../dashboard/phrases.ts'
 import type { StreamEvent } from '../../dashboard/protocol.ts'
 import { emptyRecording, readEvents, record } from '../../dashboard/recording.ts'
@@ -20,8 +20,8 @@ interface TopFlags extends ClusterFlags {
 
 type Stream = AsyncIterable<readonly StreamEvent[]>
 
-/** By so many frames the probes and the checker have reported. */
-const framesOfOneLook = 12
+/** The probes and the checker have reported after this many frames. */
+const framesPerSnapshot = 12
 
 /** Control sequences of xterm. */
 const screen = {
@@ -32,13 +32,12 @@ const screen = {
   clearBelow: controlSequence('J'),
 }
 
-/** The verb. */
 export const top: Subcommand = {
   define: (command, choose) => {
     addClusterFlags(command)
       .addOption(
         command
-          .createOption('--once', 'print one screen and end (the default without a terminal)')
+          .createOption('--once', 'print one screen and exit (the default without a terminal)')
           .conflicts('json'),
       )
       .option('--json', 'print the stream of events, one JSON object per line')
@@ -48,7 +47,7 @@ export const top: Subcommand = {
 
 async function runTop(shell: Shell, flags: TopFlags): Promise<number> {
   const { platform, found } = openCluster(shell, flags)
-  const control = demandControl(platform, found)
+  const control = requireControl(platform, found)
   const quit = new AbortController()
   for (const signal of ['SIGINT', 'SIGTERM'] as const) shell.onSignal(signal, () => quit.abort())
   try {
@@ -71,12 +70,12 @@ async function printEvents(shell: Shell, stream: Stream): Promise<void> {
     for (const event of events) shell.stdout.write(`${JSON.stringify(event)}\n`)
 }
 
-/** False when the stream has ended first. */
+/** Returns false if the stream ends too early. */
 async function printOnce(shell: Shell, stream: Stream): Promise<boolean> {
   let recording = emptyRecording
   for await (const events of stream) {
     recording = events.reduce(record, recording)
-    if (recording.frames.length < framesOfOneLook) continue
+    if (recording.frames.length < framesPerSnapshot) continue
     shell.stdout.write(`${renderTop(recording, { columns: shell.stdout.columns(), rows: 50 }).join('\n')}\n`)
     return true
   }

@@ -1,7 +1,6 @@
 /**
- * `skedia up --detach`: starts the supervisor as a process of its own session and passes on what it says
- * until the cluster is Ready. The supervisor writes its steps as JSON lines into `logs/supervisor.log`;
- * this side follows that file, so that nothing is lost and nothing ties the two together afterwards.
+ * `skedia up --detach`: starts the supervisor in its own session and relays its progress until the cluster is
+ * Ready. Progress is read from `logs/supervisor.log`, so no pipe connects the two processes afterwards.
  */
 
 import { CliError, type ErrorCode, exitCodes, type Fix } from '../../cluster/cli-error.ts'
@@ -26,7 +25,7 @@ export interface DetachOptions {
   readonly isQuiet: boolean
 }
 
-/** @returns the exit code of the whole */
+/** @returns the exit code */
 export async function detach(shell: Shell, options: DetachOptions): Promise<number> {
   const platform = createNodePlatform({ component: 'cli', logLevel: 'silent' })
   const existing = prepareDirectory(platform.files, options.dir)
@@ -63,7 +62,7 @@ export async function spawnSupervisor(
   return follow(shell, platform, options, { path: log, from, exited: child.exited })
 }
 
-/** Flags of this side only. */
+/** Not passed to the supervisor. */
 const ownFlags = new Set(['--detach', '--json', '--plain', '--no-color', '-q', '--quiet'])
 
 async function follow(
@@ -98,7 +97,7 @@ async function follow(
   }
 }
 
-/** What the supervisor writes, line by line. */
+/** One line of the supervisor's log. */
 type SupervisorEvent =
   | ({ readonly type: 'step' } & Step)
   | { readonly type: 'note'; readonly note: string }
@@ -112,7 +111,7 @@ type SupervisorEvent =
     }
   | { readonly type: 'stopped' }
 
-/** Shows one line of the supervisor; gives the exit code when it was the last one. */
+/** Prints one line. Returns the exit code if startup has finished. */
 function pass(shell: Shell, options: DetachOptions, line: string): number | undefined {
   const event = parse(line)
   if (event === undefined) {
@@ -140,10 +139,7 @@ function pass(shell: Shell, options: DetachOptions, line: string): number | unde
   }
 }
 
-/**
- * The line as an event; undefined for any other text. The writer is this same program: a known type is
- * trusted.
- */
+/** Undefined if the line is not an event. Skedia wrote it, so its fields are not validated. */
 function parse(line: string): SupervisorEvent | undefined {
   try {
     const parsed: unknown = JSON.parse(line)
@@ -158,7 +154,7 @@ function supervisorEnded(options: DetachOptions, log: string): CliError {
   return new CliError({
     code: 'E_NOT_READY',
     message: `cluster ${options.name} did not start`,
-    found: 'its supervisor ended before it was Ready',
-    fixes: [{ command: `tail ${log}`, why: 'its last words' }],
+    found: 'its supervisor exited during startup',
+    fixes: [{ command: `tail ${log}`, why: 'see why it exited' }],
   })
 }

@@ -1,4 +1,4 @@
-/** `skedia up --ephemeral`: a cluster for one test, which leaves nothing however that test ends. */
+/** `skedia up --ephemeral`: a cluster for one test, deleted even if the test crashes. */
 import { Option } from 'commander'
 import { CliError } from '../../cluster/cli-error.ts'
 import { readClusterFile } from '../../cluster/cluster-file.ts'
@@ -8,7 +8,7 @@ import { createNodePlatform } from '../../platform/node/platform.ts'
 import { purge } from '../../cluster/teardown.ts'
 
 export function ephemeralOption(): Option {
-  const description = 'a new cluster that also stops when standard input ends, and is then removed'
+  const description = 'create a temporary cluster that is deleted when it stops or standard input closes'
   return new Option('--ephemeral', description).conflicts('detach')
 }
 
@@ -21,7 +21,7 @@ export async function runEphemeral(shell: Shell, dir: string, run: () => Promise
       code: 'E_USAGE',
       message: `--ephemeral would remove cluster ${existing.name}`,
       found: `it has data in ${dir}`,
-      fixes: [{ command: 'skedia up --ephemeral --name other', why: 'a new cluster' }],
+      fixes: [{ command: 'skedia up --ephemeral --name other', why: 'create a new cluster' }],
     })
   }
   try {
@@ -29,7 +29,7 @@ export async function runEphemeral(shell: Shell, dir: string, run: () => Promise
   } finally {
     const cluster = readClusterFile(platform.files, dir)
     if (cluster !== undefined) {
-      // Throws if another `up` took the directory first: the cluster is then that one's.
+      // Throws if a concurrent `up` locked the directory first and therefore owns the cluster.
       lockDirectory(platform, { dir, name: cluster.name }).release()
       await purge(platform, shell, { dir, cluster })
     }

@@ -1,9 +1,9 @@
 /**
- * `skedia up`: starts a cluster and stays, as its supervisor, until Ctrl-C; with `--detach` the supervisor is
- * a process of its own and the verb returns when the cluster is Ready.
+ * `skedia up`: starts a cluster and supervises it until Ctrl-C. With `--detach`, the supervisor runs in the
+ * background and the command returns when the cluster is Ready.
  *
- * Ctrl-C, SIGTERM and `skedia down` stop the same way: processes in order, then the pods. Data, certificates
- * and the pods' records stay, and the next `up` starts all of it again. A second Ctrl-C kills at once.
+ * Ctrl-C, SIGTERM and `skedia down` stop the processes and then the pods, and keep all state for the next
+ * `up`. A second Ctrl-C kills the processes immediately.
  */
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import type { Backup } from '../../cluster/backup/backup-file.ts'
@@ -65,67 +65,65 @@ interface UpFlags extends NodeSettings {
   readonly quiet?: boolean
 }
 
-/** The verb. */
 export const up: Subcommand = {
   define: (command: Command, choose) => {
     command
       .option('--name <name>', `the cluster's name (default: ${defaultName})`)
-      .option('--dir <path>', 'its directory (default: $XDG_STATE_HOME/skedia/<name>)')
+      .option('--dir <path>', 'state directory (default: $XDG_STATE_HOME/skedia/<name>)')
       .addOption(
         new Option('--members <n>', 'store members: 1, 3 or 5 (default: 3)').argParser(membersNumber),
       )
       .option('--apiservers <n>', 'apiservers (default: 2)', wholeNumber(1, apiserversMax))
-      .option(
-        '--nodes <n>',
-        'nodes, each a network namespace with runc (default: 1)',
-        wholeNumber(0, nodesMax),
-      )
+      .option('--nodes <n>', 'number of nodes (default: 1)', wholeNumber(0, nodesMax))
       .option(
         '--fake-nodes <n>',
-        'more nodes whose pods only pretend to run (default: 0)',
+        'additional nodes with simulated pods (default: 0)',
         wholeNumber(0, fakeNodesMax),
       )
-      .option('--base-port <port>', 'first of 120 ports; busy ones are then an error', wholeNumber(1, 65_415))
+      .option(
+        '--base-port <port>',
+        'first of 120 ports (default: the first free range from 6443)',
+        wholeNumber(1, 65_415),
+      )
       .addOption(
         new Option('--etcd-servers <url,…>', 'use this etcd (http:// or https://) instead of store members')
           .argParser(parseServers)
           .conflicts('members'),
       )
-      .option('--etcd-cafile <file>', "who issues the etcd's certificates")
-      .option('--etcd-certfile <file>', 'certificate towards the etcd')
-      .option('--etcd-keyfile <file>', 'its key')
+      .option('--etcd-cafile <file>', 'CA certificate for verifying etcd')
+      .option('--etcd-certfile <file>', 'client certificate for etcd')
+      .option('--etcd-keyfile <file>', 'client key')
       .addOption(
         new Option(
           '--ip-family <family>',
-          'addresses of pods and Services (default: as before, or ipv4)',
+          'IP families of pods and Services (default: as before, or ipv4)',
         ).choices(['ipv4', 'dual']),
       )
       .option(
         '--dns-upstream <ip[:port],…>',
-        "name servers for pods' names outside of the cluster (default: this machine's)",
+        "upstream DNS servers for pods (default: this machine's)",
         parseUpstreams,
       )
       .addOption(
-        new Option('--runtime <kind>', 'how pods run (default: as before, or auto)').choices([
-          'auto',
-          'runc',
-          'fake',
-        ]),
+        new Option(
+          '--runtime <kind>',
+          'container runtime; fake simulates pods (default: as before, or auto)',
+        ).choices(['auto', 'runc', 'fake']),
       )
       .option(
         '--feature-gates <name=bool,…>',
-        'of the apiservers: MutatingAdmissionPolicy (default: as before)',
+        'apiserver feature gates, such as MutatingAdmissionPolicy (default: as before)',
         parseFeatureGates,
       )
       .option('--scheduler-config <file>', "a KubeSchedulerConfiguration, or '' (default: as before)")
       .option('--timeout <seconds>', 'how long to wait for Ready', wholeNumber(1, 3600), 60)
-      .option('--detach', 'return when Ready; the cluster goes on in the background')
+      .option('--detach', 'run in the background, and return when the cluster is Ready')
       .addOption(ephemeralOption())
-      .option('--merge-kubeconfig', 'keep a context in your own kubeconfig, until down --purge')
-      .option('--json', 'one JSON object per step')
-      .option('--plain', 'no colours')
-      .option('--no-color', 'no colours')
-      .option('-q, --quiet', 'only errors and the last line')
+      .option('--merge-kubeconfig', 'add a context to your kubeconfig; down --purge removes it')
+      .option('--json', 'print one JSON object per step')
+      .option('--plain', 'disable colours')
+      .option('--no-color', 'disable colours')
+      .option('-q, --quiet', 'print only errors and the summary')
       .action(() => choose((shell) => runUp(shell, command.opts<UpFlags>())))
     addOperationsFlags(addNodeSettingsFlags(command))
   },
@@ -161,7 +159,7 @@ async function backupOf(shell: Shell, { restore }: UpFlags): Promise<Backup | un
 function membersNumber(text: string): number {
   if (text === '1' || text === '3' || text === '5') return Number(text)
   throw new InvalidArgumentError(
-    'a cluster has 1, 3 or 5 members; an even number would tolerate no more losses than one fewer.',
+    'a new cluster has 1, 3 or 5 members; an even number adds no fault tolerance.',
   )
 }
 
@@ -173,11 +171,11 @@ async function runUp(shell: Shell, flags: UpFlags): Promise<number> {
   const backup = await backupOf(shell, flags)
   if (flags.detach)
     return detach(shell, { dir, form, name: flags.name ?? defaultName, isQuiet: flags.quiet === true })
-  const stay = (): Promise<number> => stayInForeground(shell, { ...flags, backup }, dir, form)
+  const stay = (): Promise<number> => runInForeground(shell, { ...flags, backup }, dir, form)
   return flags.ephemeral ? runEphemeral(shell, dir, stay) : stay()
 }
 
-async function stayInForeground(
+async function runInForeground(
   shell: Shell,
   flags: UpFlags & Pick<BringUpOptions, 'backup'>,
   dir: string,
@@ -226,7 +224,7 @@ async function stayInForeground(
   const access = { shell, files: platform.files, flags, onNote, signal: stopping.signal }
   const code = announce(shell, running, form, await grantAccess(access, running))
   await asked
-  if (form !== 'json') write('\nstopping: processes, then pods (Ctrl-C again kills at once)\n')
+  if (form !== 'json') write('\nstopping processes, then pods (press Ctrl-C again to kill them)\n')
   const startMs = platform.clock.monotonicMs()
   await running.stop()
   const stopMs = Math.round(platform.clock.monotonicMs() - startMs)
@@ -247,7 +245,7 @@ function requestedOf(shell: Shell, flags: UpFlags): UpOptions {
   }
 }
 
-/** Relative paths are meant from here; the apiservers may run elsewhere. */
+/** Paths are made absolute, because the next `up` may run in another directory. */
 function etcdOf(shell: Shell, flags: UpFlags): EtcdEngine | undefined {
   const { etcdServers, etcdCafile, etcdCertfile, etcdKeyfile } = flags
   if (etcdServers === undefined) return undefined
@@ -267,7 +265,7 @@ function interrupted(): CliError {
   })
 }
 
-/** The last thing that is said before staying: Ready, or what is missing. */
+/** Prints the summary and returns the exit code. */
 function announce(shell: Shell, running: RunningCluster, form: OutputForm, clientDir: string): number {
   const { missing, timedOut } = running.readiness
   shell.stdout.write(

@@ -1,4 +1,4 @@
-/** `skedia why POD`: for each node why the pod went there or not, by plugin and score. It only reads. */
+/** `skedia why POD`: explains for each node why it was chosen or rejected. Read-only. */
 import { Option } from 'commander'
 import { pods } from '../../api/core/pod.ts'
 import { findCondition } from '../../api/meta/conditions.ts'
@@ -44,21 +44,19 @@ interface Inquiry {
 
 const listTimeoutMs = 30_000
 
-/** The verb. */
 export const why: Subcommand = {
   define: (command, choose) => {
     addClusterFlags(command)
-      .argument('<pod>', 'its name')
-      .option('-n, --namespace <name>', "its namespace (default: the kubeconfig's)")
-      .option('--now', 'try every node as it is now, instead of showing the recorded decision')
+      .argument('<pod>', "the pod's name")
+      .option('-n, --namespace <name>', "the pod's namespace (default: from the kubeconfig)")
+      .option('--now', 'evaluate every node now, instead of showing the recorded decision')
       .addOption(
-        new Option('--kubeconfig <file>', 'a cluster that `skedia up` did not make').conflicts([
-          'name',
-          'dir',
-        ]),
+        new Option('--kubeconfig <file>', 'kubeconfig of a cluster that skedia up does not manage').conflicts(
+          ['name', 'dir'],
+        ),
       )
       .option('--config <file>', 'try this KubeSchedulerConfiguration; implies --now')
-      .option('--json', 'the same as JSON')
+      .option('--json', 'print the result as JSON')
       .action((pod: string) =>
         choose((shell) => runWhy(shell, pod.replace(/^(pods?|po)\//, ''), command.opts<WhyFlags>())),
       )
@@ -110,7 +108,7 @@ async function runWhy(shell: Shell, name: string, flags: WhyFlags): Promise<numb
 async function dryRun({ platform, client, pod, config }: Inquiry): Promise<Explanation | undefined> {
   const settings =
     config === undefined ? defaultSettings() : (await schedulerConfigurationAt(config)).settings
-  const attempted = "list nodes, pods and volumes, which takes a scheduler's rights to read"
+  const attempted = "list nodes, pods and volumes, which requires a scheduler's read permissions"
   return withDeadline({ clock: platform.clock, timeoutMs: listTimeoutMs, attempted }, (signal) =>
     decideAgain(platform, { client, settings, pod }, signal),
   )

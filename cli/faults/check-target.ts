@@ -132,6 +132,6 @@ function chooseFamilies({ faults }: TargetFlags, members: number, given: Obstacl
   return faults ?? possible.filter((family) => family !== 'full-disk')
 }
 
-function refuse(found: string, fix: Fix = { command: 'skedia check --help', why: 'every flag' }): never {
+function refuse(found: string, fix: Fix = { command: 'skedia check --help', why: 'list the flags' }): never {
   throw new CliError({ code: 'E_USAGE', message: 'cannot begin the check', found, fixes: [fix] })
 }

@@ -1,7 +1,4 @@
-/**
- * What `kill`, `pause` and `cut` have in common: break one process, measure what clients saw, say what to
- * type next.
- */
+/** The implementation of `kill`, `pause` and `cut`: injects a fault and measures its effect on clients. */
 import type { Command } from 'commander'
 import { CliError, exitCodes } from '../../cluster/cli-error.ts'
 import { processNamed } from '../../cluster/cluster-file.ts'
@@ -9,7 +6,7 @@ import type { FaultReport } from '../../cluster/faults/measured-fault.ts'
 import { nameFlag } from '../../cluster/hints.ts'
 import type { Shell } from '../../cluster/shell.ts'
 import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
-import { type ControlClient, demandControl } from '../../cluster/supervisor/control-client.ts'
+import { type ControlClient, requireControl } from '../../cluster/supervisor/control-client.ts'
 import type { Acted, Action } from '../../cluster/supervisor/supervisor.ts'
 import { type Clock, sleep } from '../../platform/clock.ts'
 import { addClusterFlags, type ClusterFlags, openCluster } from '../commands/cluster-flags.ts'
@@ -22,18 +19,18 @@ interface FaultFlags extends ClusterFlags {
   readonly measure: boolean
 }
 
-/** The verb that does `action`; `mend` is the verb that undoes it. */
+/** `undo` names the command that reverses `action`. */
 export function faultCommand(options: {
   readonly action: Action
   readonly done: string
-  readonly mend: Action
+  readonly undo: Action
 }): Subcommand {
   return {
     define: (command: Command, choose) => {
       addClusterFlags(command)
         .argument('<target>', 'leader, or a process: m1, a1, c1, s1, n1, p1, f1')
-        .option('--json', 'the figures as one JSON object')
-        .option('--no-measure', 'only break it')
+        .option('--json', 'print the result as JSON')
+        .option('--no-measure', 'inject the fault without measuring the failover')
         .action((target: string) =>
           choose((shell) => runFault(shell, { ...options, target, flags: command.opts<FaultFlags>() })),
         )
@@ -44,7 +41,7 @@ export function faultCommand(options: {
 interface FaultRun {
   readonly action: Action
   readonly done: string
-  readonly mend: Action
+  readonly undo: Action
   readonly target: string
   readonly flags: FaultFlags
 }
@@ -52,7 +49,7 @@ interface FaultRun {
 async function runFault(shell: Shell, run: FaultRun): Promise<number> {
   const { platform, found } = openCluster(shell, run.flags)
   if (run.target !== 'leader') processNamed(found.cluster, run.target)
-  const control = demandControl(platform, found)
+  const control = requireControl(platform, found)
   const inject = () => control.act(run.action, run.target)
   try {
     const before = await statusAfterElection(platform.clock, control)
@@ -60,7 +57,7 @@ async function runFault(shell: Shell, run: FaultRun): Promise<number> {
     if (!run.flags.measure || !isMeasured(run.target) || !before.quorum || isFatal) {
       const acted = await inject()
       if (isFatal && !run.flags.json)
-        shell.stdout.write(' ! no quorum is left: writes wait until a member is back\n')
+        shell.stdout.write(' ! quorum is lost: writes are blocked until a member returns\n')
       shell.stdout.write(
         run.flags.json
           ? `${JSON.stringify({ v: 1, ...actedFields(acted) })}\n`
@@ -84,7 +81,7 @@ async function runFault(shell: Shell, run: FaultRun): Promise<number> {
         reportText(run, report, leader ? `${leader.name} leads term ${leader.term}` : 'nobody leads'),
       )
       shell.stdout.write(
-        `   can lose ${status.toleratesLosing} more · bring it back:  skedia ${run.mend} ${report.acted.name}${nameFlag(found)}\n`,
+        `   can lose ${status.toleratesLosing} more · bring it back:  skedia ${run.undo} ${report.acted.name}${nameFlag(found)}\n`,
       )
     }
     return verdict(report)
@@ -105,13 +102,13 @@ async function statusAfterElection(clock: Clock, control: ControlClient): Promis
   }
 }
 
-/** Nobody needs to measure how long writes stay away when they cannot come back. */
+/** Without a quorum there is no failover to measure. */
 function endsQuorum(status: ClusterStatus, target: string): boolean {
   if (!status.quorum || status.toleratesLosing > 0) return false
   return target === 'leader' || status.members.some((row) => row.name === target && row.healthy)
 }
 
-/** Store members and what lies between kubectl and the store. */
+/** Only faults of members, apiservers and f1 are measured. */
 function isMeasured(target: string): boolean {
   return target === 'leader' || /^[maf]\d+$/.test(target)
 }
@@ -123,7 +120,7 @@ function actedFields(acted: Acted) {
 
 function actedText(run: FaultRun, acted: Acted, flag: string): string {
   const pid = acted.pid === null ? '' : ` (pid ${acted.pid})`
-  return ` ✓ ${acted.name}${pid} ${run.done} · bring it back:  skedia ${run.mend} ${acted.name}${flag}\n`
+  return ` ✓ ${acted.name}${pid} ${run.done} · bring it back:  skedia ${run.undo} ${acted.name}${flag}\n`
 }
 
 function reportText(run: FaultRun, report: FaultReport, leader: string): string {
@@ -131,12 +128,11 @@ function reportText(run: FaultRun, report: FaultReport, leader: string): string 
   const role = acted.role === null ? '' : ` (${acted.role}, term ${acted.term})`
   const lines = [`  ${clock(0)}  ${acted.name}${role} ${run.done}`]
   if (report.failoverMs !== null)
-    lines.push(`  ${clock(report.failoverMs)}  writes flow through the store    ${leader}`)
-  if (report.apiFailoverMs !== null)
-    lines.push(`  ${clock(report.apiFailoverMs)}  writes flow through kubectl's address`)
+    lines.push(`  ${clock(report.failoverMs)}  store writes resumed    ${leader}`)
+  if (report.apiFailoverMs !== null) lines.push(`  ${clock(report.apiFailoverMs)}  API writes resumed`)
   const verdictText = report.recovered
     ? `${report.failoverMs} ms · ${report.delayed} writes delayed · ${report.lost} lost · ${report.duplicated} duplicated`
-    : 'writes did not come back within 20 s'
+    : 'writes did not resume within 20 s'
   const mark = report.recovered && report.lost === 0 && report.duplicated === 0 ? '✓' : '✗'
   return `${lines.join('\n')}\n ${mark} failover ${verdictText}\n`
 }
@@ -150,9 +146,9 @@ function verdict(report: FaultReport): number {
   if (report.lost > 0 || report.duplicated > 0) {
     throw new CliError({
       code: 'E_WRITE_LOST',
-      message: `${report.acted.action} ${report.acted.name} broke a promise of the store`,
+      message: `the store violated its write guarantees after ${report.acted.action} ${report.acted.name}`,
       found: `${report.lost} acknowledged writes lost, ${report.duplicated} applied twice`,
-      fixes: [{ command: 'skedia logs', why: 'keep them: this is a bug' }],
+      fixes: [{ command: 'skedia logs', why: 'this is a bug; keep the logs for a report' }],
     })
   }
   return report.recovered ? exitCodes.ok : exitCodes.noQuorum

@@ -1,10 +1,12 @@
-/** What `start`, `resume` and `heal` have in common: mend one process and wait until it serves again. */
+/**
+ * The implementation of `start`, `resume` and `heal`: undoes a fault and waits until the process is ready.
+ */
 
 import { CliError, exitCodes } from '../../cluster/cli-error.ts'
 import { clusterPaths } from '../../cluster/cluster-file.ts'
 import { nameFlag } from '../../cluster/hints.ts'
 import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
-import { demandControl } from '../../cluster/supervisor/control-client.ts'
+import { requireControl } from '../../cluster/supervisor/control-client.ts'
 import { lastError } from '../../cluster/supervisor/log-files.ts'
 import type { Action } from '../../cluster/supervisor/supervisor.ts'
 import { sleep } from '../../platform/clock.ts'
@@ -14,18 +16,17 @@ import type { Subcommand } from '../subcommand.ts'
 const readyTimeoutMs = 15_000
 const pollMs = 50
 
-/** The verb that does `action`. */
 export function recoveryCommand(options: { readonly action: Action; readonly done: string }): Subcommand {
   return {
     define: (command, choose) => {
       addClusterFlags(command)
         .argument('<target>', 'leader, or a process: m1, a1, c1, s1, n1, p1, f1')
-        .option('--json', 'the outcome as one JSON object')
+        .option('--json', 'print the result as JSON')
         .action((target: string) =>
           choose(async (shell) => {
             const flags = command.opts<ClusterFlags & { json?: boolean }>()
             const { platform, found } = openCluster(shell, flags)
-            const control = demandControl(platform, found)
+            const control = requireControl(platform, found)
             const startMs = platform.clock.monotonicMs()
             const acted = await control.act(options.action, target)
             let status = await control.status()
@@ -45,7 +46,7 @@ export function recoveryCommand(options: { readonly action: Action; readonly don
             shell.stdout.write(
               flags.json
                 ? `${JSON.stringify({ v: 1, type: options.action, name: acted.name, readyMs: ms, quorum, toleratesLosing })}\n`
-                : ` ✓ ${acted.name} ${options.done} and serves after ${ms} ms · can lose ${toleratesLosing}\n`,
+                : ` ✓ ${acted.name} ${options.done}, ready after ${ms} ms · can lose ${toleratesLosing}\n`,
             )
             return exitCodes.ok
           }),
@@ -56,7 +57,7 @@ export function recoveryCommand(options: { readonly action: Action; readonly don
 
 function serves(status: ClusterStatus, name: string): boolean {
   const member = status.members.find((row) => row.name === name)
-  // Without a leader a member can do no more than answer.
+  // Without a quorum, a member counts as ready once it responds.
   if (member !== undefined) return status.quorum ? member.healthy : member.term !== null && !member.cut
   return status.processes.some((row) => row.name === name && row.ready)
 }
@@ -64,8 +65,8 @@ function serves(status: ClusterStatus, name: string): boolean {
 function notServing(name: string, flag: string, reason: string | undefined): CliError {
   return new CliError({
     code: 'E_TIMEOUT',
-    message: `${name} does not serve yet`,
-    found: `not ready after ${readyTimeoutMs / 1000} s${reason === undefined ? '' : `; its log says: ${reason}`}`,
-    fixes: [{ command: `skedia logs ${name}${flag}`, why: 'what it says' }],
+    message: `timed out waiting for ${name}`,
+    found: `not ready after ${readyTimeoutMs / 1000} s${reason === undefined ? '' : `; last error: ${reason}`}`,
+    fixes: [{ command: `skedia logs ${name}${flag}`, why: 'read its log' }],
   })
 }

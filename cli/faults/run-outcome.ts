@@ -1,4 +1,4 @@
-/** How `skedia check` and `skedia replay` end. */
+/** Reports the result of `skedia check` and `skedia replay`. */
 
 import { exitCodes } from '../../cluster/cli-error.ts'
 import type { Shell } from '../../cluster/shell.ts'
@@ -6,8 +6,8 @@ import { countOutcomes, type Run, verdictText } from '../../harness/report/index
 import { FilesError } from '../../platform/files.ts'
 
 /**
- * Prints the verdict and gives its exit code. `keep` writes the report and names its folder, if there is to
- * be one; a report that cannot be written does not cost the verdict.
+ * Prints the verdict and returns its exit code. `keep` may write a report and return its directory. A failure
+ * to write the report does not affect the verdict.
  */
 export function concludeRun(
   shell: Shell,

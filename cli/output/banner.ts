@@ -1,4 +1,4 @@
-/** What `skedia up` says at the end: where everything is, what may be lost, what to type next. */
+/** The summary that `skedia up` prints: addresses, paths, fault tolerance and next steps. */
 import {
   type ClusterFile,
   clusterPaths,
@@ -15,15 +15,15 @@ import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
 import { renderProblems } from './status-text.ts'
 import { type OutputForm, paint } from './steps.ts'
 
-/** The last object of `skedia up --json`, and all that the banner is made of. */
+/** The last object of `skedia up --json`. The text banner is rendered from it. */
 export interface ReadyEvent {
   readonly v: 1
-  /** `degraded`: up, but without what `missing` names. */
+  /** `degraded`: running without the processes in `missing`. */
   readonly type: 'ready' | 'degraded'
   readonly name: string
   readonly kubeconfig: string
   readonly endpoint: string
-  /** The link to the page, with this run's token. */
+  /** The dashboard's URL, including its token. */
   readonly dashboard: string
   readonly dir: string
   readonly runtime: RuntimeChoice
@@ -33,11 +33,11 @@ export interface ReadyEvent {
   /** How many members can fail now without stopping writes. */
   readonly toleratesLosing: number
   readonly problems: readonly Problem[]
-  /** URLs of the etcd that is the store, if one is. */
+  /** Set if the store is an external etcd. */
   readonly etcdServers?: readonly string[]
   readonly apiservers: readonly string[]
   readonly missing: readonly string[]
-  /** Why, where a log says it. */
+  /** The last logged error of each missing process. */
   readonly reasons: Readonly<Record<string, string>>
   readonly timedOut: boolean
   readonly readyMs: number
@@ -46,7 +46,6 @@ export interface ReadyEvent {
   readonly join?: RunningCluster['join']
 }
 
-/** Puts the event together. */
 export function readyEvent(running: {
   readonly cluster: ClusterFile
   readonly dir: string
@@ -107,7 +106,7 @@ function bannerText(form: OutputForm, event: ReadyEvent): string {
     row(
       'Data',
       event.etcdServers
-        ? `in the etcd at ${event.etcdServers.join(' ')}`
+        ? `external etcd at ${event.etcdServers.join(' ')}`
         : `${event.dir}, kept when you stop`,
     ),
     row('Pods', podsText(event.runtime)),
@@ -148,10 +147,10 @@ function realContainerSteps({ fixes = [] }: RuntimeChoice, flag: string): readon
 function podsText(runtime: RuntimeChoice): string {
   if (runtime.kind === 'runc')
     return `real containers (${runtime.rootless ? 'rootless ' : ''}runc), one network namespace per node`
-  return `SIMULATED by the fake runtime: no container runs (${runtime.reason ?? 'asked for'})`
+  return `SIMULATED by the fake runtime: no container runs (${runtime.reason ?? 'requested'})`
 }
 
-/** What is missing may also be a step of the start, which has no log of its own. */
+/** `missing` can also name a startup step, which has no log. */
 function isProcessName(name: string): boolean {
   return /^([a-z]\d+|fake)$/.test(name)
 }

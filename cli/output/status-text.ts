@@ -1,14 +1,11 @@
-/**
- * `skedia status` for people: who leads, who lags, how many more may be lost, and what to type when it is too
- * many.
- */
+/** The text output of `skedia status`. */
 import { actorsOf, type Impairment } from '../../cluster/faults/impairment.ts'
 import type { Problem } from '../../cluster/problem.ts'
 import type { ClusterStatus, MemberRow, ProcessRow } from '../../cluster/supervisor/cluster-status.ts'
 import type { MachineRow } from '../../cluster/supervisor/remote-machines.ts'
 import { formatAge, renderTable } from './table.ts'
 
-/** The whole page, ending with a line break. `nameFlag` makes the commands fit the cluster. */
+/** Ends with a line break. `nameFlag` is appended to suggested commands. */
 export function renderStatus(status: ClusterStatus, nameFlag: string): string {
   return [
     headline(status),
@@ -27,7 +24,7 @@ function headline(status: ClusterStatus): string {
   const total = status.members.length
   const pods =
     status.runtime.kind === 'fake'
-      ? `\n   pods are SIMULATED by the fake runtime (${status.runtime.reason ?? 'asked for'})`
+      ? `\n   pods are SIMULATED by the fake runtime (${status.runtime.reason ?? 'requested'})`
       : ''
   const term = status.members.find((row) => row.name === status.leader)?.term
   const more = status.toleratesLosing === 1 ? '1 more member' : `${status.toleratesLosing} more members`
@@ -72,7 +69,7 @@ function memberCells(row: MemberRow): readonly string[] {
 }
 
 function processesTable(processes: readonly ProcessRow[]): string {
-  const heading = ['process', 'what', 'state', 'leads', 'restarts', 'up', 'pid']
+  const heading = ['process', 'kind', 'state', 'leader', 'restarts', 'up', 'pid']
   const cells = processes.map((row) => [
     row.name,
     row.kind,

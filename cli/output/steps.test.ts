@@ -7,7 +7,7 @@ import { formatAge, renderTable } from './table.ts'
 
 const step = { name: 'members', detail: 'm1 m2 m3 listening', ms: 94.4, n: 4, of: 8 }
 
-void t.test('colours are for terminals that did not ask for none', async (t) => {
+void t.test('colours are used only on terminals, unless disabled', async (t) => {
   const shell = fakeShell()
   const onTerminal = { ...shell, stdout: { ...shell.stdout, isTty: true } }
   t.equal(outputForm(shell, {}), 'plain')
@@ -24,7 +24,7 @@ void t.test('a step is one line in every form', async (t) => {
   t.same(JSON.parse(renderStep('json', step)), { v: 1, type: 'step', ...step })
 })
 
-void t.test('the banner says plainly when pods are simulated and what is missing', async (t) => {
+void t.test('the banner reports simulated pods and missing processes', async (t) => {
   const cluster = planCluster({
     name: 'blue',
     id: 'abc123',

@@ -1,7 +1,6 @@
 /**
- * The step list of `skedia up`: what was done, what came of it, how long it took. Three forms: with colour on
- * a terminal, plain lines elsewhere (no terminal, `CI`, `NO_COLOR`, `--plain`), one JSON object per step
- * with `--json`. Lines are only ever added: nothing is redrawn, so a log of it reads the same.
+ * Renders the progress of `skedia up`: in colour on a terminal, as plain lines (no terminal, `CI`,
+ * `NO_COLOR`, `--plain`), or as JSON lines. Nothing is redrawn, so the output also reads well in a log.
  */
 import type { Shell } from '../../cluster/shell.ts'
 import type { Step } from '../../cluster/supervisor/bring-up.ts'
@@ -9,7 +8,6 @@ import { controlSequence } from './terminal.ts'
 
 export type OutputForm = 'colour' | 'plain' | 'json'
 
-/** Which form the flags and the shell ask for. */
 export function outputForm(
   shell: Shell,
   flags: { readonly json?: boolean; readonly plain?: boolean; readonly color?: boolean },
@@ -28,7 +26,7 @@ export function renderStep(form: OutputForm, step: Step): string {
   return ` ${mark} ${step.name.padEnd(24)}${step.detail.padEnd(44)}${form === 'colour' ? paint('dim', time) : time}\n`
 }
 
-/** A remark between the steps: a port that was taken, an earlier run that was cleaned up. */
+/** A notice between steps, such as a port conflict. */
 export function renderNote(form: OutputForm, note: string): string {
   if (form === 'json') return `${JSON.stringify({ v: 1, type: 'note', note })}\n`
   return ` ${form === 'colour' ? paint('yellow', '!') : '!'} ${note}\n`

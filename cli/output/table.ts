@@ -1,7 +1,4 @@
-/**
- * Columns of text, two spaces apart, with a heading. Wide enough for the widest cell; the last one is not
- * padded.
- */
+/** Renders rows as columns two spaces apart. The last column is not padded. */
 export function renderTable(rows: readonly (readonly string[])[], indent = ''): string {
   const widths: number[] = []
   for (const row of rows) {

@@ -2,7 +2,7 @@ import t from 'tap'
 import { frameAt, hello, objectsWith } from '../../dashboard/testing/fixtures.ts'
 import { renderTop } from './top-screen.ts'
 
-void t.test('a failover fits a small terminal, which no message can steer', async (t) => {
+void t.test('a failover fits a small terminal, and control characters are removed', async (t) => {
   const lines = renderTop(
     {
       hello,

@@ -22,7 +22,7 @@ const labelWidth = 10
 /** Each bar stands for three times the latency of the one before it; the first for up to 3 ms. */
 const bars = '▁▂▃▄▅▆▇█'
 
-/** At most `rows` lines of at most `columns` characters. The story gets the rows that are left. */
+/** At most `rows` lines of `columns` characters. Events fill the remaining rows. */
 export function renderTop(
   { hello, frames, story, objects }: Recording,
   { columns, rows }: { readonly columns: number; readonly rows: number },
@@ -43,7 +43,7 @@ export function renderTop(
   ]
   const lines = sections.flatMap((section) => (rows > 30 ? [...section, ''] : section))
   const told = story.toReversed().map((line) => `${timeOfDay(line.atMs)} ${signed(line)}`)
-  // Messages come from the cluster's objects, and must not steer the terminal.
+  // Messages come from API objects and may contain control characters.
   return [...lines, ...told].slice(0, rows).map((line) => line.replace(/\p{Cc}/gu, ' ').slice(0, columns))
 }
 

@@ -9,7 +9,7 @@ export interface WhyReport {
   readonly node: string | undefined
   readonly nominatedNode: string | undefined
   readonly gates: readonly string[]
-  /** Of the condition PodScheduled. */
+  /** The message of the PodScheduled condition. */
   readonly message: string | undefined
   readonly schedulerName: string | undefined
   /** Undefined: the explanation comes from a dry run. */
@@ -18,12 +18,12 @@ export interface WhyReport {
   readonly explanation: Explanation | undefined
 }
 
-/** Where the pod is, a table of the nodes that fit, and one of those that were refused. */
+/** The pod's placement, followed by tables of the feasible and the rejected nodes. */
 export function renderWhy(report: WhyReport): string {
   const { pod, schedulerName, recordedAt, explanation } = report
   const head = `${pod} ${stateOf(report)}\n`
   if (explanation === undefined)
-    return `${head}It asks for the scheduler "${schedulerName}", which is no known profile. Start that scheduler, or name its file with --config.\n`
+    return `${head}It requests the scheduler "${schedulerName}", which matches no known profile. Start that scheduler, or pass its configuration with --config.\n`
   const { counts, fitting, refused } = explanation
   const source = recordedAt
     ? `Decided by ${schedulerName} at ${recordedAt}`
@@ -31,7 +31,7 @@ export function renderWhy(report: WhyReport): string {
   const unseen = counts.all - counts.fitting - counts.refused
   const unlisted = counts.all - fitting.length - refused.length
   const parts = [
-    `${head}${source}: ${counts.fitting} of ${counts.all} nodes fit${unseen > 0 ? `, ${unseen} were not looked at` : ''}.\n`,
+    `${head}${source}: ${counts.fitting} of ${counts.all} nodes fit${unseen > 0 ? `, ${unseen} were not evaluated` : ''}.\n`,
   ]
   if (fitting.length > 0) parts.push(renderScores(explanation, recordedAt !== undefined))
   if (refused.length > 0)
@@ -59,7 +59,7 @@ function renderScores({ chosen, plugins, fitting }: Explanation, isRecorded: boo
   if (plugins.length === 0)
     return fitting.map(({ node }) => `  ${node} fits; no scores were needed\n`).join('')
   const rows = fitting.map(({ node, total, scores }) => {
-    // A dry run draws its own lot among equals, which says nothing about the real one.
+    // Ties are broken randomly, so a dry run cannot predict the scheduler's choice.
     const top = isRecorded ? (node === chosen ? 'chosen' : 'tied') : 'best'
     const verdict = total === fitting[0]?.total ? top : 'fits'
     return [node, verdict, `${total}`, ...scores.map(String)]

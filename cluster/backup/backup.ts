@@ -26,7 +26,7 @@ export async function takeBackup(platform: Platform, found: FoundCluster, path: 
       createdAt,
       cluster: found.cluster,
       files: irreplaceableFiles(files, found),
-      snapshot: sliceOf(snapshot),
+      snapshot: sourceOf(snapshot),
     })
     await readBackup(platform, part)
     disk.rename(part, path)
@@ -62,7 +62,7 @@ export async function saveSnapshot(platform: Platform, found: FoundCluster, path
   }
 }
 
-export function sliceOf(file: DiskFile): ByteSource {
+export function sourceOf(file: DiskFile): ByteSource {
   return {
     path: file.path,
     sizeBytes: file.sizeBytes(),

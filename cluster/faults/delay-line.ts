@@ -1,4 +1,4 @@
-/** Runs actions later, and in the order in which they came even when the delay changes between them. */
+/** Delays actions and preserves their order, even if the delay changes. */
 import type { Clock } from '../../platform/clock.ts'
 
 export class DelayLine {

@@ -1,13 +1,12 @@
 /**
- * A store member's side of impairments: powers that misbehave on request, and the actions of its health
- * endpoint that steer them. It exists only with `--fault-token-file`.
+ * Fault injection inside a store member: a platform that misbehaves on request, and the health endpoint
+ * actions that control it. Enabled by `--fault-token-file`.
  *
- *     POST /cut, /heal                     all links, those of clients too
+ *     POST /cut, /heal                     all connections, including clients'
  *     POST /impair   FaultPortRequest      replaces all impairments → Hits
  *     POST /time                           → the member's wall clock
  *
- * Raft sends to each peer on connections that it dials itself, so impairing those impairs exactly one
- * direction.
+ * Raft sends only on connections that it dialed, so impairing those affects exactly one direction.
  */
 import type { Clock } from '../../platform/clock.ts'
 import type { Disk } from '../../platform/disk.ts'
@@ -24,16 +23,13 @@ export interface FaultPortRequest {
   readonly impairments: readonly ActiveImpairment[]
 }
 
-/**
- * By the id of each impairment that was in force until this request: the frames, syncs or clock readings that
- * it has hit.
- */
+/** By impairment id: the number of frames, syncs or clock readings that it affected before this request. */
 type Hits = Readonly<Record<number, number>>
 
 type Counted = ActiveImpairment & { hits: number }
 
 export class FaultPort {
-  /** For the member. */
+  /** The wrapped platform that the member runs on. */
   readonly platform: Platform
   readonly actions: ReadonlyMap<string, HealthAction>
   readonly #name: string
@@ -70,7 +66,7 @@ export class FaultPort {
     const fields = new Map<string, unknown>(Object.entries(request ?? {}))
     const peers = new Map<string, unknown>(Object.entries(fields.get('peers') ?? {}))
     const given = fields.get('impairments')
-    if (!Array.isArray(given)) throw new Error('a request to impair needs {peers, impairments}')
+    if (!Array.isArray(given)) throw new Error('an impair request needs {peers, impairments}')
     const hits: Hits = Object.fromEntries(this.#impairments.map(({ id, hits }) => [id, hits]))
     this.#impairments = given
       .map(
@@ -89,10 +85,8 @@ export class FaultPort {
     return hits
   }
 
-  /**
-   * The sum of what `amountOf` gives for each impairment. Each one for which it gives a number counts a hit.
-   */
-  #suffer(amountOf: (impairment: Counted) => number | false): number {
+  /** Sums `amountOf` over all impairments, and counts a hit for each that returns a number. */
+  #applyHits(amountOf: (impairment: Counted) => number | false): number {
     let sum = 0
     for (const impairment of this.#impairments) {
       const amount = amountOf(impairment)
@@ -122,9 +116,9 @@ export class FaultPort {
     this.#switch(address, link)
     const delayOf = (each: Counted): number | false =>
       this.#isOn(each, address) && (each.kind === 'delay' ? each.delayMs : 0)
-    if (link.isCut()) this.#suffer(delayOf)
+    if (link.isCut()) this.#applyHits(delayOf)
     return delayed(await link.network.dialFrames(options), new DelayLine(this.#clock), () =>
-      this.#suffer(delayOf),
+      this.#applyHits(delayOf),
     )
   }
 
@@ -138,7 +132,8 @@ export class FaultPort {
         return {
           path,
           write: (bytes, position) => file.write(bytes, position),
-          sync: (done, how) => file.sync((error) => line.run(this.#suffer(delayOf), () => done(error)), how),
+          sync: (done, how) =>
+            file.sync((error) => line.run(this.#applyHits(delayOf), () => done(error)), how),
           read: (position, length) => file.read(position, length),
           truncate: (sizeBytes) => file.truncate(sizeBytes),
           sizeBytes: () => file.sizeBytes(),
@@ -153,12 +148,12 @@ export class FaultPort {
     const isSkewed = (each: Counted): number | false =>
       (each.kind === 'clock-drift' || each.kind === 'clock-jump') && 0
     return {
-      wallMs: () => clock.wallMs() + this.#suffer(offsetOf),
+      wallMs: () => clock.wallMs() + this.#applyHits(offsetOf),
       monotonicMs: () => this.#shownAt(clock.monotonicMs()),
       setTimer: (delayMs, callback) => {
-        // A member hardly ever reads the wall clock, so its timers are what shows that it ran with a wrong
+        // A member rarely reads the wall clock, so its timers count as evidence that it ran with a skewed
         // one.
-        this.#suffer(isSkewed)
+        this.#applyHits(isSkewed)
         return clock.setTimer(delayMs / this.#drift.rate, callback)
       },
     }
@@ -169,7 +164,7 @@ export class FaultPort {
   }
 }
 
-/** Frames that wait count as buffered, so the sender's brake bounds them. */
+/** Delayed frames count as buffered, so the sender's backpressure bounds them. */
 function delayed(inner: FrameConnection, line: DelayLine, delayMs: () => number): FrameConnection {
   let waitingBytes = 0
   const outer: FrameConnection = {

@@ -20,7 +20,7 @@ async function impairable() {
   const board = new ImpairmentBoard({
     clock,
     peers: Object.fromEntries(names.map((name) => [name, `${name}:2380`])),
-    tell: async (member, request) => JSON.stringify(ports.get(member)?.actions.get('impair')?.(request)),
+    send: async (member, request) => JSON.stringify(ports.get(member)?.actions.get('impair')?.(request)),
   })
   await cluster.start()
   const leader = await cluster.waitForLeader()
@@ -53,7 +53,7 @@ t.test('a partition deposes the leader in the minority, and outlasts its restart
   await writeMs()
   await wait(500)
   t.equal(leader.member?.status().revision, 2)
-  t.ok((await board.mend()) > 0, 'it tells that frames were lost')
+  t.ok((await board.clear()) > 0, 'dropped frames are counted')
   await wait(2000)
   t.equal(leader.member?.status().revision, 3)
 })
@@ -67,19 +67,19 @@ t.test('a cut has one direction, and lasts until the last impairment that names 
     return follower.member?.status().revision
   }
   await board.impair({ kind: 'cut', links: [[follower.name, leader.name]], forMs: 150 })
-  t.equal(await revisionAfterWrite(), 3, 'it still hears the leader')
+  t.equal(await revisionAfterWrite(), 3, 'it still receives from the leader')
   const cut = { kind: 'cut', links: [[leader.name, follower.name]] }
   const [first, second] = [await board.impair(cut), await board.impair(cut)]
-  await board.mend([first.id])
+  await board.clear([first.id])
   t.equal(await revisionAfterWrite(), 3)
-  t.same(board.list(), [second], 'the timed one has ended by itself')
+  t.same(board.list(), [second], 'the timed impairment has expired')
 })
 
-t.test('delayed links and slow disks show in the time of a write', async (t) => {
+t.test('delayed links and slow disks increase write latency', async (t) => {
   const { board, leader, followers, writeMs, wait } = await impairable()
   await board.impair({ kind: 'delay', links: followers.map(({ name }) => [leader.name, name]), delayMs: 60 })
   t.ok((await writeMs()) >= 60)
-  await board.mend()
+  await board.clear()
   await wait(200)
   t.ok((await writeMs()) < 60)
   for (const member of names) await board.impair({ kind: 'slow-disk', member, delayMs: 60 })
@@ -95,11 +95,11 @@ t.test('a clock jumps and drifts, and the monotonic one never goes back', async 
   await board.impair({ kind: 'clock-drift', member: 'm1', ratePercent: 200 })
   await wait(300)
   t.same([ahead('wallMs'), ahead('monotonicMs')], [-5000, 300])
-  await board.mend()
+  await board.clear()
   t.same([ahead('wallMs'), ahead('monotonicMs')], [0, 300])
 })
 
-t.test('what makes no sense is refused with the rule that it breaks', async (t) => {
+t.test('an invalid impairment is refused with the reason', async (t) => {
   const cases: readonly [unknown, RegExp][] = [
     [null, /kind must be/],
     [{ kind: 'cut', links: [['m1', 'm9']] }, /members are m1, m2, m3/],

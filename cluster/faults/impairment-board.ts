@@ -1,8 +1,7 @@
 /**
- * The impairments of one store, and the telling of its members' fault ports. A member is always told the
- * whole list, so impairments that overlap do not undo each other. It is told again and again while it has
- * any, because a restart makes it forget, and until it has heard of their end, because a paused one does not
- * listen.
+ * Tracks a store's impairments and sends them to the members' fault ports. A member always gets its whole
+ * list, so overlapping impairments do not undo each other. The list is resent while it is not empty, because
+ * a restart loses it, and until it is acknowledged, because the member may be paused.
  */
 import type { Clock, Timer } from '../../platform/clock.ts'
 import { CliError } from '../cli-error.ts'
@@ -12,8 +11,8 @@ import { type ActiveImpairment, actorsOf, parseImpairment } from './impairment.t
 interface BoardOptions {
   readonly clock: Clock
   readonly peers: FaultPortRequest['peers']
-  /** Resolves with the text of the member's answer; with undefined when there is none. Never rejects. */
-  readonly tell: (member: string, request: FaultPortRequest) => Promise<string | undefined>
+  /** Resolves with the response body, or undefined on failure. Never rejects. */
+  readonly send: (member: string, request: FaultPortRequest) => Promise<string | undefined>
 }
 
 interface Posted {
@@ -45,7 +44,7 @@ export class ImpairmentBoard {
   }
 
   /**
-   * Takes an `Impairment` or a `Partition`; resolves when it is in force at the members that answer.
+   * Takes an `Impairment` or a `Partition`. Resolves when it is active on all reachable members.
    * @throws CliError
    */
   async impair(given: unknown): Promise<ActiveImpairment> {
@@ -54,52 +53,52 @@ export class ImpairmentBoard {
       throw new CliError({
         code: 'E_USAGE',
         message: 'cannot impair the store',
-        found: `${impairmentsMax} impairments are in force; mend some first`,
+        found: `${impairmentsMax} impairments are active; remove some first`,
       })
     this.#lastId += 1
     const impairment = { ...parsed, id: this.#lastId }
     const { id, forMs } = impairment
     const expiry =
-      forMs === undefined ? undefined : this.#options.clock.setTimer(forMs, () => void this.mend([id]))
+      forMs === undefined ? undefined : this.#options.clock.setTimer(forMs, () => void this.clear([id]))
     this.#posted.set(id, { impairment, expiry, hits: new Map(), isOver: false })
-    await Promise.all(actorsOf(impairment).map((member) => this.#tell(member)))
+    await Promise.all(actorsOf(impairment).map((member) => this.#enqueue(member)))
     return impairment
   }
 
   /**
-   * Ends those of `ids` (default: all) that are in force.
-   * @returns how many frames, syncs and timers they have hit
+   * Removes the given impairments, by default all.
+   * @returns how many frames, syncs and timers they affected
    */
-  async mend(ids: readonly number[] = [...this.#posted.keys()]): Promise<number> {
+  async clear(ids: readonly number[] = [...this.#posted.keys()]): Promise<number> {
     const ended = ids.flatMap((id) => this.#posted.get(id) ?? [])
     for (const posted of ended) {
       posted.isOver = true
       posted.expiry?.cancel()
     }
     const members = new Set(ended.flatMap(({ impairment }) => actorsOf(impairment)))
-    await Promise.all([...members].map((member) => this.#tell(member)))
+    await Promise.all([...members].map((member) => this.#enqueue(member)))
     for (const { impairment } of ended) this.#posted.delete(impairment.id)
     return ended.flatMap(({ hits }) => [...hits.values()]).reduce((sum, count) => sum + count, 0)
   }
 
-  /** Stops telling; the members keep what they have. */
+  /** Stops sending. Members keep their current impairments. */
   close(): void {
     this.#isClosed = true
     for (const timer of this.#repeats.values()) timer.cancel()
     for (const { expiry } of this.#posted.values()) expiry?.cancel()
   }
 
-  #tell(member: string): Promise<void> {
+  #enqueue(member: string): Promise<void> {
     const request = (this.#requests.get(member) ?? Promise.resolve()).then(() => this.#send(member))
     this.#requests.set(member, request)
     return request
   }
 
   async #send(member: string): Promise<void> {
-    const { clock, peers, tell } = this.#options
+    const { clock, peers, send } = this.#options
     this.#repeats.get(member)?.cancel()
     const impairments = this.list().filter((impairment) => actorsOf(impairment).includes(member))
-    const answer = await tell(member, { peers, impairments })
+    const answer = await send(member, { peers, impairments })
     for (const [id, count] of Object.entries(JSON.parse(answer ?? '{}'))) {
       const hits = this.#posted.get(Number(id))?.hits
       hits?.set(member, Math.max(hits.get(member) ?? 0, Number(count)))
@@ -107,7 +106,7 @@ export class ImpairmentBoard {
     if (!this.#isClosed && (answer === undefined || impairments.length > 0))
       this.#repeats.set(
         member,
-        clock.setTimer(repeatMs, () => void this.#tell(member)),
+        clock.setTimer(repeatMs, () => void this.#enqueue(member)),
       )
   }
 }

@@ -1,6 +1,4 @@
-/**
- * Faults that a store member does to itself when asked, so that they need no root and end with its process.
- */
+/** Faults that a store member injects into itself. They need no root and end with its process. */
 import { CliError } from '../cli-error.ts'
 
 /** One direction between two members, by their names. Clients are not affected. */
@@ -9,18 +7,18 @@ export type MemberLink = readonly [from: string, to: string]
 export type Impairment = (
   | { readonly kind: 'cut'; readonly links: readonly MemberLink[] }
   | { readonly kind: 'delay'; readonly links: readonly MemberLink[]; readonly delayMs: number }
-  /** Each fdatasync of the WAL takes so much longer. */
+  /** Delays each fdatasync of the WAL. */
   | { readonly kind: 'slow-disk'; readonly member: string; readonly delayMs: number }
-  /** The wall clock is off. */
+  /** Offsets the wall clock. */
   | { readonly kind: 'clock-jump'; readonly member: string; readonly offsetMs: number }
   /** The monotonic clock and new timers run at this rate; 100 is true time. */
   | { readonly kind: 'clock-drift'; readonly member: string; readonly ratePercent: number }
 ) & {
-  /** It ends by itself after so long. Default: when it is mended. */
+  /** Its duration. Default: until it is removed. */
   readonly forMs?: number | undefined
 }
 
-/** Short for a cut of all links between groups. The members that no group names form one more. */
+/** Cuts all links between the groups. Unlisted members form one more group. */
 export interface Partition {
   readonly kind: 'partition'
   readonly groups: readonly (readonly string[])[]
@@ -65,7 +63,7 @@ export function parseImpairment(value: unknown, members: readonly string[]): Imp
   }
 }
 
-/** The members that carry it out: a link is impaired by its sender. */
+/** The members that apply it. A link is impaired by its sender. */
 export function actorsOf(impairment: Impairment): readonly string[] {
   return 'links' in impairment ? [...new Set(impairment.links.map(([from]) => from))] : [impairment.member]
 }

@@ -1,6 +1,6 @@
 /**
- * Breaks something while two clients write, and says what they saw: one through the store's own protocol,
- * one through kubectl's address. Afterwards every acknowledged write is read back.
+ * Injects a fault while one client writes to the store and another to the API, and reports what they
+ * observed. Afterwards every acknowledged write is read back.
  */
 
 import { sleep } from '../../platform/clock.ts'
@@ -13,7 +13,7 @@ import { apiTarget, type ProbeTarget, storeTarget } from './probe-targets.ts'
 import { type ProbeLimits, WriteProbe } from './write-probe.ts'
 import { compareWithStored, type FaultFigures, figuresOf, isFlowing } from './write-record.ts'
 
-/** What `kill leader --json` prints, besides who was hit. */
+/** The measurements in `kill leader --json`. */
 export interface FaultReport {
   readonly acted: Acted
   readonly failoverMs: number | null
@@ -22,7 +22,7 @@ export interface FaultReport {
   readonly lost: number
   readonly duplicated: number
   readonly acknowledged: number
-  /** Writes flowed again before the time was over. */
+  /** Writes resumed before the timeout. */
   readonly recovered: boolean
 }
 
@@ -37,11 +37,11 @@ interface Track {
   readonly probe: WriteProbe
 }
 
-/** @throws CliError E_NO_QUORUM when writes do not even flow before the fault */
+/** @throws CliError E_NO_QUORUM if writes already fail before the fault */
 export async function measureFault(
   platform: Platform,
   found: FoundCluster,
-  /** `unmeasured`: the command that does the same without measuring, for who wants it all the same. */
+  /** `unmeasured`: the equivalent command with --no-measure, to suggest as a fix. */
   { inject, unmeasured }: { readonly inject: () => Promise<Acted>; readonly unmeasured: string },
 ): Promise<FaultReport> {
   const run = toHex(platform.random.bytes(4))
@@ -57,7 +57,7 @@ export async function measureFault(
     for (const one of both) one.probe.start()
     await warmUp(platform, both, unmeasured)
     const acted = await inject()
-    // Both clocks are this machine's: the supervisor's stamp is brought onto this process's monotonic clock.
+    // Converts the supervisor's wall time to this process's monotonic clock.
     const faultMs = platform.clock.monotonicMs() - (platform.clock.wallMs() - acted.atMs)
     const hasRecovered = await untilFlowing(platform, both, faultMs, recoveryTimeoutMs)
     await Promise.all(both.map((one) => one.probe.finish(hasRecovered ? 3_000 : 500)))
@@ -73,11 +73,11 @@ async function warmUp(platform: Platform, tracks: readonly Track[], unmeasured: 
   const reason = tracks.flatMap((one) => one.probe.records().flatMap((record) => record.error ?? [])).at(-1)
   throw new CliError({
     code: 'E_NO_QUORUM',
-    message: 'writes do not flow, so there is nothing to measure',
+    message: 'writes are already failing, so the failover cannot be measured',
     found: reason ?? `no steady acknowledgements within ${warmUpTimeoutMs / 1000} s`,
     fixes: [
-      { command: 'skedia status', why: 'who is missing' },
-      { command: unmeasured, why: 'break it all the same' },
+      { command: 'skedia status', why: 'find the cause' },
+      { command: unmeasured, why: 'inject the fault anyway' },
     ],
   })
 }
@@ -115,7 +115,7 @@ async function report(input: {
     : []
   return {
     acted,
-    // Acknowledgements that were under way at the fault end no failover: without recovery there is no figure.
+    // Acknowledgements in flight at the time of the fault do not count as recovery.
     failoverMs: hasRecovered ? rounded(figures) : null,
     apiFailoverMs: hasRecovered ? rounded(apiFigures) : null,
     delayed: figures.delayed,

@@ -1,5 +1,5 @@
 /**
- * Where a probe writes: into the store through its own protocol, and into the API through kubectl's address.
+ * The targets of a write probe: the store over its native protocol, and the API through the load balancer.
  */
 import type { Platform } from '../../platform/platform.ts'
 import { createStoreClient, prefixEnd, type StoreClient } from '../../store/client/index.ts'
@@ -13,19 +13,22 @@ import type { StoredWrite } from './write-record.ts'
 
 /** How long one write may take before it counts as failed. */
 const writeTimeoutMs = 15_000
-/** What cannot be cleaned up in this time stays: a few small keys of a cluster that is broken anyway. */
+/** After this, the probe's few keys are left behind. */
 const cleanUpTimeoutMs = 3_000
 
 export interface ProbeTarget {
   /** Resolves when the write is acknowledged. */
   write(sequence: number, signal: AbortSignal): Promise<void>
-  /** Everything that is stored of this run, read from the leader. */
+  /** Reads all writes of this run from the leader. */
   readBack(): Promise<readonly StoredWrite[]>
   /** Removes what was written. */
   close(): Promise<void>
 }
 
-/** Each write a key of its own below `/skedia/probe/<run>/`: how often it was applied is its version. */
+/**
+ * Each write has its own key under `/skedia/probe/<run>/`, so the key's version counts how often it was
+ * applied.
+ */
 export function storeTarget(platform: Platform, found: FoundCluster, run: string): ProbeTarget {
   const encode = (text: string) => new TextEncoder().encode(text)
   const prefix = `/skedia/probe/${run}/`
@@ -63,7 +66,7 @@ export function openStoreOf(platform: Platform, found: FoundCluster): StoreClien
   })
 }
 
-/** Each write a ConfigMap of its own in kube-system, created through the front. */
+/** Each write creates a ConfigMap in kube-system. */
 export function apiTarget(platform: Platform, found: FoundCluster, run: string): ProbeTarget {
   const client = platform.network.httpClient({
     tls: clusterIdentity(platform.files, found.dir, 'admin'),

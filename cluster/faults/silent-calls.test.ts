@@ -37,22 +37,19 @@ async function served() {
   return { world, links, outcomes, ask }
 }
 
-void t.test(
-  'calls and requests fall silent while the links are cut, and fail when they are healed',
-  async (t) => {
-    const { world, links, outcomes, ask } = await served()
-    ask()
-    await world.runUntil(() => outcomes.length === 2, 1000)
-    t.same(outcomes.sort(), ['grpc hello', 'http 200'])
-    links.cut()
-    ask()
-    await world.runUntil(() => outcomes.length > 2, 3000)
-    t.equal(outcomes.length, 2)
-    links.heal()
-    await world.runUntil(() => outcomes.length === 4, 1000)
-    t.same(outcomes.slice(2).sort(), ['grpc the links were cut while the call was open', 'http 503'])
-    ask()
-    await world.runUntil(() => outcomes.length === 6, 1000)
-    t.same(outcomes.slice(4).sort(), ['grpc hello', 'http 200'])
-  },
-)
+void t.test('calls and requests hang during a partition and fail when it heals', async (t) => {
+  const { world, links, outcomes, ask } = await served()
+  ask()
+  await world.runUntil(() => outcomes.length === 2, 1000)
+  t.same(outcomes.sort(), ['grpc hello', 'http 200'])
+  links.cut()
+  ask()
+  await world.runUntil(() => outcomes.length > 2, 3000)
+  t.equal(outcomes.length, 2)
+  links.heal()
+  await world.runUntil(() => outcomes.length === 4, 1000)
+  t.same(outcomes.slice(2).sort(), ['grpc the links were cut while the call was open', 'http 503'])
+  ask()
+  await world.runUntil(() => outcomes.length === 6, 1000)
+  t.same(outcomes.slice(4).sort(), ['grpc hello', 'http 200'])
+})

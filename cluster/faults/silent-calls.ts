@@ -1,37 +1,37 @@
-/** What `silent-network` does to gRPC calls and HTTP requests of a server whose links may be cut. */
+/** Applies the partitions of `silent-network.ts` to a server's gRPC calls and HTTP requests. */
 import { type GrpcHandler, type GrpcServerCall, type GrpcStatus, grpcCodes } from '../../platform/grpc.ts'
 import type { HttpHandler, HttpResponse } from '../../platform/network.ts'
 
-/** A connection, a call or a request that may lose something. */
-interface Speaker {
-  /** It has ended: nothing more can be lost of it. */
+/** A connection, call or request that can lose data. */
+interface LossyStream {
+  /** True once it has closed. */
   readonly isOver: boolean
-  /** Ends it, since something was lost. */
-  endTorn(): void
+  /** Closes it because data was dropped. */
+  closeAfterLoss(): void
 }
 
-/** The switch, and whoever lost something while it was turned: they end when it is turned back. */
+/** The partition switch. It tracks the streams that lost data and closes them when the partition heals. */
 export class Silence {
   isCut = false
-  readonly #torn = new Set<Speaker>()
+  readonly #lossy = new Set<LossyStream>()
 
-  /** Whether what `speaker` says or hears now is lost: links are cut, or there is a gap before it already. */
-  swallows(speaker: Speaker): boolean {
-    if (this.isCut && !speaker.isOver) this.#torn.add(speaker)
-    return this.isCut || this.#torn.has(speaker)
+  /** Whether to drop this stream's data: during a partition, and after any earlier loss. */
+  drops(stream: LossyStream): boolean {
+    if (this.isCut && !stream.isOver) this.#lossy.add(stream)
+    return this.isCut || this.#lossy.has(stream)
   }
 
-  /** It has ended by itself. */
-  forget(speaker: Speaker): void {
-    this.#torn.delete(speaker)
+  /** Stops tracking a closed stream. */
+  forget(stream: LossyStream): void {
+    this.#lossy.delete(stream)
   }
 
   heal(): void {
     this.isCut = false
-    // The end of one may close others of them, which are then not told.
-    for (const speaker of this.#torn) {
-      this.#torn.delete(speaker)
-      speaker.endTorn()
+    // Closing one stream may close others, which must then not be notified.
+    for (const stream of this.#lossy) {
+      this.#lossy.delete(stream)
+      stream.closeAfterLoss()
     }
   }
 }
@@ -42,10 +42,10 @@ const lost: GrpcStatus = {
 }
 
 /**
- * A call that may fall silent. What either side says in silence is lost, and the call is then ended when the
- * links are healed: an ordered stream must not go on behind a gap.
+ * A call whose messages are dropped during a partition. It then fails when the partition heals, because an
+ * ordered stream must not continue after a gap.
  */
-class SilentCall implements GrpcServerCall, Speaker {
+class SilentCall implements GrpcServerCall, LossyStream {
   onMessage: (message: Uint8Array) => void = () => {}
   onEnd: () => void = () => {}
   onCancel: () => void = () => {}
@@ -58,13 +58,13 @@ class SilentCall implements GrpcServerCall, Speaker {
     this.#inner = inner
     this.#silence = silence
     inner.onMessage = (message) => {
-      if (!silence.swallows(this)) this.onMessage(message)
+      if (!silence.drops(this)) this.onMessage(message)
     }
     inner.onEnd = () => {
-      if (!silence.swallows(this)) this.onEnd()
+      if (!silence.drops(this)) this.onEnd()
     }
     inner.onDrain = () => {
-      if (!silence.swallows(this)) this.onDrain()
+      if (!silence.drops(this)) this.onDrain()
     }
     inner.onCancel = () => {
       this.isOver = true
@@ -94,7 +94,7 @@ class SilentCall implements GrpcServerCall, Speaker {
   }
 
   send(message: Uint8Array): void {
-    if (!this.#silence.swallows(this)) this.#inner.send(message)
+    if (!this.#silence.drops(this)) this.#inner.send(message)
   }
 
   bufferedBytes(): number {
@@ -102,18 +102,18 @@ class SilentCall implements GrpcServerCall, Speaker {
   }
 
   reply(message: Uint8Array): void {
-    if (this.#silence.swallows(this)) return
+    if (this.#silence.drops(this)) return
     this.isOver = true
     this.#inner.reply(message)
   }
 
   finish(status: GrpcStatus, trailers?: Readonly<Record<string, string>>): void {
-    if (this.#silence.swallows(this)) return
+    if (this.#silence.drops(this)) return
     this.isOver = true
     this.#inner.finish(status, trailers)
   }
 
-  endTorn(): void {
+  closeAfterLoss(): void {
     this.isOver = true
     this.#inner.finish(lost)
     this.onCancel()
@@ -127,9 +127,7 @@ export function silentGrpc(handler: GrpcHandler, silence: Silence): GrpcHandler 
   }
 }
 
-/**
- * A request that falls into a cut, or whose answer does, is answered when the links are healed: with a 503.
- */
+/** A request or response that meets a partition hangs, and gets a 503 when the partition heals. */
 export function silentHttp(handler: HttpHandler, silence: Silence): HttpHandler {
   const lostResponse: HttpResponse = { status: 503, headers: {}, body: 'the links were cut\n' }
   return {
@@ -144,6 +142,6 @@ export function silentHttp(handler: HttpHandler, silence: Silence): HttpHandler 
 
 function healed(silence: Silence): Promise<void> {
   return new Promise((resolve) => {
-    silence.swallows({ isOver: false, endTorn: resolve })
+    silence.drops({ isOver: false, closeAfterLoss: resolve })
   })
 }

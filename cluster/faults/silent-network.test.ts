@@ -54,7 +54,7 @@ async function linked() {
   return { links, inner, connection, clock, seen, dial }
 }
 
-void t.test('while cut, nothing goes out, nothing comes in, and nobody is told', async (t) => {
+void t.test('a partition drops traffic in both directions without an error', async (t) => {
   const { links, inner, connection, seen } = await linked()
   connection.send(bytes('before'))
   links.cut()
@@ -66,7 +66,7 @@ void t.test('while cut, nothing goes out, nothing comes in, and nobody is told',
   t.equal(inner.isClosed, false)
 })
 
-void t.test('healing closes a connection that lost a frame: no stream goes on behind a gap', async (t) => {
+void t.test('healing closes a connection that lost a frame', async (t) => {
   const { links, inner, connection, seen } = await linked()
   links.cut()
   connection.send(bytes('lost'))
@@ -85,7 +85,7 @@ void t.test('healing leaves a connection alone that lost nothing', async (t) => 
   t.same(seen, ['back'])
 })
 
-void t.test('who closed a connection before or during the cut is not told of its end', async (t) => {
+void t.test('a locally closed connection gets no close event', async (t) => {
   const [early, late] = [await linked(), await linked()]
   early.connection.close()
   for (const { links, connection } of [early, late]) {
@@ -97,7 +97,7 @@ void t.test('who closed a connection before or during the cut is not told of its
   t.same([early.seen, late.seen], [[], []])
 })
 
-void t.test('nothing follows a gap, also while others are being told of theirs', async (t) => {
+void t.test('no frame follows a gap, even while other connections are being closed', async (t) => {
   const { links, inner, connection, seen, dial } = await linked()
   const second = await dial()
   links.cut()
@@ -108,7 +108,7 @@ void t.test('nothing follows a gap, also while others are being told of theirs',
   t.same(seen, [])
 })
 
-void t.test('a dial while cut waits until its time is over', async (t) => {
+void t.test('a dial during a partition times out', async (t) => {
   const { links, clock, dial } = await linked()
   links.cut()
   let outcome = ''
@@ -119,5 +119,5 @@ void t.test('a dial while cut waits until its time is over', async (t) => {
   t.equal(outcome, '')
   await clock.advance(1)
   await settle()
-  t.match(outcome, /no answer within 500 ms/)
+  t.match(outcome, /timed out after 500 ms/)
 })

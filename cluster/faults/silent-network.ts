@@ -1,10 +1,7 @@
 /**
- * A network whose links can be cut so that bytes vanish silently: `skedia cut`. Sockets stay open, what is
- * sent is swallowed, what arrives is not read out, new connections open and then say nothing, and dials
- * wait until their time is over. That is what a firewall that drops looks like to raft and to clients; it
- * needs no root, touches no kernel table, and ends with the process.
- *
- * Of all that a store member serves and dials, peers and clients alike.
+ * The network behind `skedia cut`. During a partition, sockets stay open, traffic is dropped in both
+ * directions, and dials time out, as with a firewall's DROP rule. It covers a member's peer and client
+ * connections, needs no root, and ends with the process.
  */
 import type { Clock } from '../../platform/clock.ts'
 import { type FrameConnection, formatAddress, type Network, NetworkError } from '../../platform/network.ts'
@@ -18,7 +15,6 @@ export interface SilentNetwork {
   isCut(): boolean
 }
 
-/** Wraps `network`. */
 export function createSilentNetwork(network: Network, clock: Clock): SilentNetwork {
   const silence = new Silence()
   return {
@@ -42,15 +38,18 @@ export function createSilentNetwork(network: Network, clock: Clock): SilentNetwo
           onConnection: (connection) => options.onConnection(new SilentConnection(connection, silence)),
         }),
       dialFrames: async (options) => {
-        if (silence.isCut) return dialNobody(clock, options)
+        if (silence.isCut) return dialUntilTimeout(clock, options)
         return new SilentConnection(await network.dialFrames(options), silence)
       },
     },
   }
 }
 
-/** A dial that meets nobody: it fails when its time is over. */
-function dialNobody(clock: Clock, options: Parameters<Network['dialFrames']>[0]): Promise<FrameConnection> {
+/** Fails after the dial timeout. */
+function dialUntilTimeout(
+  clock: Clock,
+  options: Parameters<Network['dialFrames']>[0],
+): Promise<FrameConnection> {
   return new Promise((_, reject) => {
     const fail = (code: string, message: string) => {
       timer.cancel()
@@ -65,16 +64,15 @@ function dialNobody(clock: Clock, options: Parameters<Network['dialFrames']>[0])
     }
     const onAbort = () => fail('EABORTED', 'aborted')
     const timer = clock.setTimer(options.timeoutMs, () =>
-      fail('ETIMEDOUT', `no answer within ${options.timeoutMs} ms`),
+      fail('ETIMEDOUT', `timed out after ${options.timeoutMs} ms`),
     )
     options.signal?.addEventListener('abort', onAbort, { once: true })
   })
 }
 
 /**
- * A connection that may fall silent. A frame lost in silence is lost for good, and an ordered stream must
- * not go on behind a gap: a connection that swallowed one is closed when the links are healed, as TCP
- * would have reset it. A close of the other side is not seen either until then.
+ * A connection whose frames are dropped during a partition. An ordered stream must not continue after a gap,
+ * so it is closed when the partition heals. A remote close is also hidden until then.
  */
 class SilentConnection implements FrameConnection {
   onFrame: (frame: Uint8Array) => void = () => {}
@@ -87,10 +85,10 @@ class SilentConnection implements FrameConnection {
     this.#inner = inner
     this.#silence = silence
     inner.onFrame = (frame) => {
-      if (!silence.swallows(this)) this.onFrame(frame)
+      if (!silence.drops(this)) this.onFrame(frame)
     }
     inner.onClose = (reason) => {
-      if (silence.swallows(this)) return
+      if (silence.drops(this)) return
       this.isOver = true
       this.onClose(reason)
     }
@@ -105,7 +103,7 @@ class SilentConnection implements FrameConnection {
   }
 
   send(frame: Uint8Array): void {
-    if (!this.#silence.swallows(this)) this.#inner.send(frame)
+    if (!this.#silence.drops(this)) this.#inner.send(frame)
   }
 
   bufferedBytes(): number {
@@ -118,7 +116,7 @@ class SilentConnection implements FrameConnection {
     this.#inner.close()
   }
 
-  endTorn(): void {
+  closeAfterLoss(): void {
     this.isOver = true
     this.#inner.close()
     this.onClose('frames were lost while the links were cut')

@@ -14,7 +14,7 @@ export interface ProbeLimits {
   readonly backoffAfter: number
 }
 
-/** A record while its write is under way. */
+/** The record of a write in flight. */
 type OpenRecord = { -readonly [field in keyof WriteRecord]: WriteRecord[field] }
 
 export class WriteProbe {
@@ -55,9 +55,7 @@ export class WriteProbe {
     })
   }
 
-  /**
-   * Starts no more writes and waits for those under way, at most `timeoutMs`; the rest is not acknowledged.
-   */
+  /** Stops writing and waits up to `timeoutMs`. Writes still in flight then count as unacknowledged. */
   async finish(timeoutMs: number): Promise<void> {
     this.#isWriting = false
     const deadlineMs = this.#clock.monotonicMs() + timeoutMs

@@ -10,7 +10,7 @@ function writes(count: number, ackOf: (sentMs: number) => number | undefined): r
   })
 }
 
-void t.test('the failover lasts from the fault to the end of the silence', async (t) => {
+void t.test('the failover lasts from the fault to the end of the gap', async (t) => {
   // The leader dies at 200; writes sent from then on are all acknowledged at 550 or 2 ms after they were
   // sent.
   const records = writes(60, (sentMs) => (sentMs < 200 ? sentMs + 2 : Math.max(550, sentMs + 2)))
@@ -20,7 +20,7 @@ void t.test('the failover lasts from the fault to the end of the silence', async
   t.equal(figures.failed, 0)
 })
 
-void t.test('an acknowledgement that was under way when the leader died ends no failover', async (t) => {
+void t.test('an acknowledgement in flight at the fault does not end the failover', async (t) => {
   const records = writes(60, (sentMs) => (sentMs < 200 ? sentMs + 12 : Math.max(550, sentMs + 2)))
   t.equal(figuresOf(records, 185).failoverMs, 365, 'the one sent at 180 arrived at 192, after the fault')
 })
@@ -39,7 +39,7 @@ void t.test('without a disturbance the failover is as long as one write', async 
   t.equal(figures.failoverMs, 1)
 })
 
-void t.test('writes flow again only when several in a row were acknowledged', async (t) => {
+void t.test('writes have resumed only after several consecutive acknowledgements', async (t) => {
   const back = writes(60, (sentMs) => (sentMs < 200 ? sentMs + 2 : Math.max(550, sentMs + 2)))
   t.equal(isFlowing(back, { faultMs: 200, count: 15 }), true)
   const slow = writes(60, (sentMs) => (sentMs < 900 ? sentMs + 300 : undefined))
@@ -64,7 +64,7 @@ void t.test(
         { sequence: 2, version: 1 },
       ]),
       { lost: [], duplicated: [] },
-      'one that was never acknowledged is not missed',
+      'an unacknowledged write does not count as lost',
     )
   },
 )

@@ -1,6 +1,5 @@
 /**
- * What a client that writes every 20 ms saw of a fault: pure functions of its record. Times are milliseconds
- * on the client's monotonic clock.
+ * Computes failover statistics from a probe's write records. Pure. Times are on the client's monotonic clock.
  */
 
 /** One write: when it was sent, and when its acknowledgement came, if it did. */
@@ -19,7 +18,7 @@ export interface StoredWrite {
   readonly version: number
 }
 
-/** The figures of `skedia kill leader --json`. */
+/** The measurements in `skedia kill leader --json`. */
 export interface FaultFigures {
   /**
    * From the fault to the end of the longest time without an acknowledgement; undefined when none followed.
@@ -34,7 +33,6 @@ export interface FaultFigures {
 /** A write slower than this is counted as delayed. */
 export const slowMs = 100
 
-/** Reads the figures off a record. */
 export function figuresOf(records: readonly WriteRecord[], faultMs: number): FaultFigures {
   return {
     failoverMs: failoverMs(records, faultMs),
@@ -45,12 +43,12 @@ export function figuresOf(records: readonly WriteRecord[], faultMs: number): Fau
 }
 
 /**
- * The longest gap between two acknowledgements that ends after the fault, measured from the fault (an
- * acknowledgement that was under way when the leader died ends no failover).
+ * The time from the fault to the end of the longest gap between acknowledgements. One that was in flight at
+ * the fault does not end the failover.
  *
  *     acks   | | | |        fault ✗  |                      | | | |
- *                                    └ under way            └ writes flow again
- *            ────────────────────────▶◀──── failoverMs ────▶
+ *                                    └ in flight            └ writes resume
+ *                                 ◀────── failoverMs ──────▶
  */
 function failoverMs(records: readonly WriteRecord[], faultMs: number): number | undefined {
   const acks = records.flatMap((one) => one.ackedMs ?? []).sort((one, other) => one - other)
@@ -65,7 +63,7 @@ function failoverMs(records: readonly WriteRecord[], faultMs: number): number | 
   return longest === undefined ? undefined : longest.endMs - faultMs
 }
 
-/** Writes flow, however slowly: `count` in a row of those sent after the fault were acknowledged. */
+/** Whether `count` consecutive writes sent after the fault were acknowledged, however slowly. */
 export function isFlowing(
   records: readonly WriteRecord[],
   options: { faultMs: number; count: number },

@@ -1,15 +1,15 @@
-/** Asks the health endpoints of a cluster's processes. Silence within the time given is an answer too. */
+/** A client of the health endpoints. An unreachable process is a result, not an error. */
 import type { Clock } from '../../platform/clock.ts'
 import { formatAddress, type HttpClient } from '../../platform/network.ts'
 import { type ProcessSpec, portOf } from '../cluster-file.ts'
 import type { HealthStatus } from './health-server.ts'
 import { fetchText } from './http-text.ts'
 
-/** A process is called silent after this. On a busy machine a healthy one can take half a second. */
+/** On a busy machine, a healthy process can take half a second. */
 export const healthTimeoutMs = 2_000
 
-/** The process's own word; undefined when it does not answer. */
-export async function askHealth(
+/** Undefined if the process does not respond. */
+export async function fetchHealth(
   platform: { readonly clock: Clock },
   client: HttpClient,
   spec: ProcessSpec,
@@ -23,11 +23,11 @@ export async function askHealth(
     const parsed: unknown = JSON.parse(text)
     return isHealthStatus(parsed) ? parsed : undefined
   } catch {
-    return undefined // refused, reset or silent: it does not answer
+    return undefined // refused, reset or timed out
   }
 }
 
-/** `POST /<action>` with the cluster's fault token. @returns the answer; undefined when it was not done */
+/** Sends `POST /<action>` with the fault token. @returns the response body, or undefined on failure */
 export async function actOn(
   platform: { readonly clock: Clock },
   client: HttpClient,
@@ -48,7 +48,7 @@ export async function actOn(
     })
     return status === 200 ? text : undefined
   } catch {
-    return undefined // it does not answer: nothing was cut or healed
+    return undefined // refused, reset or timed out
   }
 }
 

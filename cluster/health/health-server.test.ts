@@ -2,7 +2,7 @@ import t from 'tap'
 import { SimWorld } from '../../platform/sim/index.ts'
 import { listenHealth } from './health-server.ts'
 
-void t.test('metrics and status are for those who are named, health is for all', async (t) => {
+void t.test('metrics and status are restricted to the listed clients, but health is not', async (t) => {
   const world = new SimWorld(1n)
   const platformOf = (name: string) => world.startProcess({ name, machine: world.machine(name) }).platform
   const source = {

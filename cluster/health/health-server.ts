@@ -1,8 +1,7 @@
 /**
- * The small endpoint that every process has beside its work: `/healthz` (it lives), `/readyz` (it serves),
- * `/metrics` (Prometheus text), `/status` (JSON: name, ready, leading and what else the component tells).
- * Plain HTTP on a loopback or node address; it holds no secret. Actions need the cluster's fault token. Where
- * pods reach the address, they hear whether the process lives, and no more.
+ * The health endpoint of every process: `/healthz`, `/readyz`, `/metrics` and `/status` (JSON), in plain HTTP
+ * on a loopback or node address. Actions require the cluster's fault token. Pods that can reach the address
+ * get only liveness and readiness.
  */
 import { messageOf } from '../../platform/assert.ts'
 import type { Metrics } from '../../platform/metrics.ts'
@@ -10,25 +9,25 @@ import type { Address, HttpRequest, HttpResponse, Listener, Network } from '../.
 import type { Problem } from '../problem.ts'
 import { readText } from './http-text.ts'
 
-/** Takes the request's JSON, if it has a body, and may give JSON to answer with. It throws to refuse. */
+/** Takes the parsed request body and may return a JSON response. Throws to refuse the request. */
 export type HealthAction = (request: unknown) => unknown
 
 const actionBytesMax = 256 * 1024
 
-/** What the component tells about itself. */
+/** The state that a component exposes. */
 export interface HealthSource {
   readonly name: string
   /** Addresses that may read metrics and status; undefined: all. */
   readonly detailClients?: readonly string[] | undefined
   isReady(): boolean
-  /** Undefined where nobody leads, as in proxies. */
+  /** Undefined for components without leader election. */
   isLeading(): boolean | undefined
   /** More fields for `/status`. */
   detail(): unknown
   problems?(): readonly Problem[] | undefined
   /** `POST /<action>`; the map's keys are the actions' names. */
   readonly actions: ReadonlyMap<string, HealthAction>
-  /** The token that actions ask for; undefined: there are none. */
+  /** Required for actions. Undefined disables them. */
   readonly actionToken: string | undefined
   /** Enables `POST /profile` for callers that present this token. */
   readonly profilingToken?: string | undefined
@@ -61,7 +60,7 @@ async function answer(metrics: Metrics, source: HealthSource, request: HttpReque
   if (request.method === 'POST') return act(source, path.slice(1), request)
   const isDetail = path === '/metrics' || path === '/status'
   if (isDetail && source.detailClients?.includes(request.remote.host) === false)
-    return text(403, `${path} is for the addresses of --metrics-clients`)
+    return text(403, `${path} is restricted to the addresses in --metrics-clients`)
   switch (path) {
     case '/healthz':
     case '/livez':
@@ -90,7 +89,7 @@ async function act(source: HealthSource, name: string, request: HttpRequest): Pr
     name === 'profile'
       ? [(body: unknown) => profile(body, request.signal), source.profilingToken]
       : [source.actions.get(name), source.actionToken]
-  if (action === undefined || !token) return text(404, `there is no action ${name}`)
+  if (action === undefined || !token) return text(404, `unknown action ${name}`)
   if (request.headers['authorization'] !== `Bearer ${token}`)
     return text(401, 'the token is missing or wrong')
   try {

@@ -1,9 +1,9 @@
-/** Small HTTP exchanges whose answer is one text: control port, health endpoints, a few reads of the API. */
+/** HTTP requests with a deadline and a buffered text response. */
 import { type Clock, withDeadline } from '../../platform/clock.ts'
 import type { ByteSource, HttpClient } from '../../platform/network.ts'
 import { readAllText } from '../../platform/read-all.ts'
 
-/** An answer is cut off, as an error, beyond this. */
+/** A longer response is an error. */
 const bodyBytesMax = 64 * 1024 * 1024
 
 export interface TextResponse {
@@ -11,7 +11,7 @@ export interface TextResponse {
   readonly text: string
 }
 
-/** @throws NetworkError; DeadlineExceeded when the whole answer is not there in time */
+/** @throws NetworkError, or DeadlineExceeded if the response is not complete in time */
 export function fetchText(
   platform: { readonly clock: Clock },
   client: HttpClient,

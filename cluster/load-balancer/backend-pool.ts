@@ -1,16 +1,16 @@
-/** The apiservers behind the front: what is known of each, and who gets the next connection. */
+/** The load balancer's backends: their state, and the choice of one for each connection. */
 import { type Address, formatAddress } from '../../platform/network.ts'
 
 /**
- * `unready`: it answers, and says that it is not ready. `silent`: it has not answered yet. `dead`: it refuses
- * connections, or has been silent for so long that it will not answer any more.
+ * `unready`: it reports that it is not ready. `silent`: its health check is overdue. `dead`: it refuses
+ * connections or is frozen.
  */
 export type BackendState = 'unknown' | 'ready' | 'unready' | 'silent' | 'dead'
 
 export class Backend {
   readonly address: Address
   readonly name: string
-  /** How to close each connection that goes to it. */
+  /** A close function for each open connection. */
   readonly connections = new Set<() => void>()
   #state: BackendState = 'unknown'
   #reason = ''
@@ -33,24 +33,24 @@ export class Backend {
     return this.#reason
   }
 
-  /** What its health check said. */
+  /** Records the result of a health check. */
   markAnswered(isReady: boolean): void {
     this.#state = isReady ? 'ready' : 'unready'
     this.#reason = ''
   }
 
-  /** It takes its time. What it is doing goes on. */
+  /** Existing connections stay open. */
   markSilent(): void {
     if (this.#state !== 'dead') this.#state = 'silent'
   }
 
-  /** Nobody listens there. Connections that its process had are closed by the system. */
+  /** The port is closed, so the kernel has already closed its connections. */
   markGone(reason: string): void {
     this.#state = 'dead'
     this.#reason = reason
   }
 
-  /** It will not answer any more: its connections are closed, so that their clients turn to another. */
+  /** Closes its connections, so that clients reconnect to another backend. */
   markFrozen(reason: string): void {
     this.markGone(reason)
     this.drop()
@@ -87,8 +87,8 @@ export class BackendPool {
   }
 
   /**
-   * Whom to try, best first: ready ones by the number of their connections, equal ones in turn; then those
-   * that may still answer. Dead ones come last: the health check may just not have seen them come back.
+   * The backends in order of preference: by state, then fewest connections, then round-robin. Dead ones are
+   * still tried last, because they may have restarted since the last check.
    */
   candidates(): readonly Backend[] {
     this.#turn += 1

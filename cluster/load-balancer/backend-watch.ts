@@ -1,17 +1,13 @@
 /**
- * Asks one apiserver how it is, over and over.
+ * Health-checks one apiserver continuously.
  *
- *     /readyz answers                        ready or unready: it says so itself
- *     … not within the patience              silent: no new connections while another is ready; /livez is
- *                                            asked too
- *     /livez answers                         unready: it lives, and its store does not answer; it can say so
- *                                            to its clients
- *     neither, for `frozenMs` at least       frozen: its connections are closed, if another is ready to take
- *                                            them
- *     the connection is refused              gone
+ *     /readyz responds               ready or unready, as it reports
+ *     /readyz is overdue             silent: avoided for new connections; /livez is checked too
+ *     only /livez responds           unready: alive, but its store is unavailable
+ *     no response for `frozenMs`     frozen: its connections are closed if another backend is ready
+ *     connection refused             dead
  *
- * No connection of an apiserver that lives is ever closed here: a busy one answers late, and what it was
- * asked may have happened. One whose process is gone needs no help: its sockets are closed.
+ * Connections to a live apiserver are never closed, because a slow request may still take effect.
  */
 import { messageOf } from '../../platform/assert.ts'
 import { type Clock, DeadlineExceeded, sleep } from '../../platform/clock.ts'
@@ -21,11 +17,11 @@ import { fetchText } from '../health/http-text.ts'
 import { type AdaptiveTimeout, timeoutMsMax, timeoutMsMin } from './adaptive-timeout.ts'
 import type { Backend } from './backend-pool.ts'
 
-/** Between two questions to a backend that is ready, by default. */
+/** The default check interval for a ready backend. */
 export const checkMs = 1_000
-/** Between two questions to one that is not: its return should be seen soon. */
+/** Shorter, to notice a recovery quickly. */
 export const checkUnreadyMs = 150
-/** Silence of this many patiences means that it will not answer any more. */
+/** A backend counts as frozen after this many timeouts without a response. */
 const timeoutsUntilFrozen = 8
 export const frozenMsMin = timeoutsUntilFrozen * timeoutMsMin
 export const frozenMsMax = timeoutsUntilFrozen * timeoutMsMax
@@ -34,10 +30,10 @@ export interface BackendWatch {
   readonly backend: Backend
   readonly client: HttpClient
   readonly timeout: AdaptiveTimeout
-  /** Between two questions to a backend that is ready. */
+  /** The check interval for a ready backend. */
   readonly checkMs: number
-  /** Whether its clients would find another apiserver. */
-  readonly hasBetter: () => boolean
+  /** Whether another backend is ready. */
+  readonly hasAlternative: () => boolean
 }
 
 /** Runs until `signal` aborts. */
@@ -49,7 +45,7 @@ export async function watchBackend(
   const { backend } = watch
   while (!signal.aborted && !backend.isRemoved) {
     const before = backend.state
-    await judge(platform.clock, watch, signal)
+    await checkOnce(platform.clock, watch, signal)
     if (signal.aborted) return
     if (backend.state !== before) {
       platform.log.info(
@@ -64,15 +60,15 @@ export async function watchBackend(
         signal,
       )
     } catch {
-      return // the front closes
+      return // the load balancer is closing
     }
   }
 }
 
-/** One round. */
-async function judge(clock: Clock, watch: BackendWatch, signal: AbortSignal): Promise<void> {
-  const { backend, timeout, hasBetter } = watch
-  // Not AbortSignal.any: the front's signal lives as long as the front, and would keep every round.
+/** Runs one health check. */
+async function checkOnce(clock: Clock, watch: BackendWatch, signal: AbortSignal): Promise<void> {
+  const { backend, timeout, hasAlternative } = watch
+  // AbortSignal.any would leak every round into the long-lived signal.
   const round = new AbortController()
   const onClose = () => round.abort(signal.reason)
   signal.addEventListener('abort', onClose, { once: true })
@@ -90,7 +86,7 @@ async function judge(clock: Clock, watch: BackendWatch, signal: AbortSignal): Pr
     if (signal.aborted) return
     if (answer.kind === 'refused') backend.markGone(answer.reason)
     else if (answer.kind === 'answered') backend.markAnswered(answer.isReady)
-    else if (hasBetter()) backend.markFrozen(answer.reason)
+    else if (hasAlternative()) backend.markFrozen(answer.reason)
   } finally {
     signal.removeEventListener('abort', onClose)
     round.abort(new Error('answered'))
@@ -101,7 +97,7 @@ type Answer =
   | { readonly kind: 'answered'; readonly isReady: boolean }
   | { readonly kind: 'silent' | 'refused'; readonly reason: string }
 
-/** Whoever answers `/livez` lives; whether it is ready only `/readyz` can tell. */
+/** A response from `/livez` does not imply readiness. */
 function asAlive(answer: Answer): Answer {
   return answer.kind === 'answered' ? { kind: 'answered', isReady: false } : answer
 }
@@ -109,15 +105,15 @@ function asAlive(answer: Answer): Answer {
 async function answerOf(
   clock: Clock,
   { backend, client, timeout }: BackendWatch,
-  question: { readonly path: string; readonly timeoutMs: number; readonly signal: AbortSignal },
+  request: { readonly path: string; readonly timeoutMs: number; readonly signal: AbortSignal },
 ): Promise<Answer> {
   const startMs = clock.monotonicMs()
-  const url = `https://${formatAddress(backend.address)}${question.path}`
+  const url = `https://${formatAddress(backend.address)}${request.path}`
   try {
-    const { status } = await fetchText({ clock }, client, { ...question, url })
+    const { status } = await fetchText({ clock }, client, { ...request, url })
     const isReady = status === 200
-    // An apiserver without a store takes long to say that it is not ready: that is no sign of load.
-    if (isReady) timeout.saw(clock.monotonicMs() - startMs)
+    // An unready apiserver is slow because it waits for its store, not because of load.
+    if (isReady) timeout.record(clock.monotonicMs() - startMs)
     return { kind: 'answered', isReady }
   } catch (error) {
     const reason = messageOf(error)

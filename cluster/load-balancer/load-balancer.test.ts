@@ -9,10 +9,7 @@ import { type LoadBalancer, startLoadBalancer } from './load-balancer.ts'
 const tls = simIdentity('ca', 'kube-apiserver')
 const frontAddress = { host: 'front', port: 6443 }
 
-/**
- * A stand-in for an apiserver: TLS `/readyz` on one port is what the front asks; bytes are told apart by
- * name.
- */
+/** A fake apiserver that serves `/readyz` over TLS and identifies itself by name. */
 async function startBackend(
   process: SimProcess,
   name: string,
@@ -24,7 +21,7 @@ async function startBackend(
     tls,
     handler: {
       request: async ({ url }) => {
-        // It answers as soon as it can, as a busy or a frozen process does.
+        // Like a busy or frozen process, it responds once it can.
         while (state.silent || (state.storeSilent && url === '/readyz'))
           await sleep(process.platform.clock, 50)
         return { status: state.ready ? 200 : 503, headers: {}, body: name }
@@ -79,19 +76,16 @@ void t.test('connections spread evenly over the ready apiservers', async (t) => 
   t.same(counts(), { 'a1:1': 2, 'a2:1': 2 })
 })
 
-void t.test(
-  'one that says "not ready" gets no new connections while another is ready, and keeps its old ones',
-  async (t) => {
-    const { sim, states, connect, counts } = await world()
-    for (let i = 0; i < 2; i += 1) await connect()
-    states.a1.ready = false
-    await sim.run(1_000)
-    for (let i = 0; i < 3; i += 1) await connect()
-    t.same(counts(), { 'a1:1': 1, 'a2:1': 4 })
-  },
-)
+void t.test('an unready backend gets no new connections but keeps its existing ones', async (t) => {
+  const { sim, states, connect, counts } = await world()
+  for (let i = 0; i < 2; i += 1) await connect()
+  states.a1.ready = false
+  await sim.run(1_000)
+  for (let i = 0; i < 3; i += 1) await connect()
+  t.same(counts(), { 'a1:1': 1, 'a2:1': 4 })
+})
 
-void t.test('a busy one gets no new connections, and keeps those that it has', async (t) => {
+void t.test('a slow backend gets no new connections but keeps its existing ones', async (t) => {
   const { sim, states, front, connect, counts } = await world()
   for (let i = 0; i < 4; i += 1) await connect()
   states.a1.silent = true
@@ -104,7 +98,7 @@ void t.test('a busy one gets no new connections, and keeps those that it has', a
   t.same(counts(), { 'a1:1': 2, 'a2:1': 3 })
 })
 
-void t.test('one that stays silent loses its connections, so that clients turn to the other', async (t) => {
+void t.test('a frozen backend loses its connections, so that clients fail over', async (t) => {
   const { sim, states, front, connect, counts } = await world()
   for (let i = 0; i < 4; i += 1) await connect()
   states.a1.silent = true
@@ -116,7 +110,7 @@ void t.test('one that stays silent loses its connections, so that clients turn t
   t.match(front.describe(), [{ state: 'ready' }, { state: 'ready' }])
 })
 
-void t.test('with nobody better even silent ones keep their connections', async (t) => {
+void t.test('a frozen backend keeps its connections if no other is ready', async (t) => {
   const { sim, states, connect, counts } = await world()
   for (let i = 0; i < 4; i += 1) await connect()
   states.a1.silent = true
@@ -125,21 +119,21 @@ void t.test('with nobody better even silent ones keep their connections', async 
   t.same(counts(), { 'a1:1': 2, 'a2:1': 2 })
 })
 
-void t.test('patience grows with how long answers take, and comes back slowly', (t) => {
+void t.test('the timeout grows with latency and decays slowly', (t) => {
   const timeout = new AdaptiveTimeout()
-  timeout.saw(5)
+  timeout.record(5)
   t.equal(timeout.ms, timeoutMsMin)
-  timeout.saw(400)
+  timeout.record(400)
   t.equal(timeout.ms, 3_200)
-  for (let i = 0; i < 5; i += 1) timeout.saw(5)
+  for (let i = 0; i < 5; i += 1) timeout.record(5)
   t.ok(timeout.ms > 1_500)
-  for (let i = 0; i < 50; i += 1) timeout.saw(5)
+  for (let i = 0; i < 50; i += 1) timeout.record(5)
   t.equal(timeout.ms, timeoutMsMin)
   t.end()
 })
 
 void t.test(
-  'without a quorum the apiservers keep their connections, for they can say what is wrong',
+  'without a quorum, apiservers keep their connections so that they can report errors',
   async (t) => {
     const { sim, states, front, connect, counts } = await world()
     for (let i = 0; i < 2; i += 1) await connect()

@@ -1,10 +1,7 @@
 /**
- * The stable address before several apiservers: a TCP proxy that passes TLS through, so clients see the
- * apiservers' certificates and apiservers see the clients'. Each new connection goes to the ready backend
- * with the fewest; `backend-watch.ts` says who is ready, and whose connections are closed.
- *
- * How it fails: with no backend alive a new connection waits up to `dialWindowMs` for one and is then
- * closed, which clients see as a refused server and try again.
+ * A TCP load balancer for apiservers. It passes TLS through, so client certificates work. Each connection
+ * goes to the ready backend with the fewest; see `backend-watch.ts` for health checks. If no backend accepts
+ * it within `dialWindowMs`, it is closed.
  */
 import { messageOf } from '../../platform/assert.ts'
 import { sleep } from '../../platform/clock.ts'
@@ -27,13 +24,13 @@ export interface LoadBalancerConfig {
   readonly alsoListen?: readonly Address[]
   /** Ready backends on this host get all connections, so that the loss of another machine affects none. */
   readonly preferredHost?: string
-  /** A socket that listens there already, and that another process takes connections of, too. */
+  /** An inherited socket that already listens at `listen`. */
   readonly descriptor?: number | undefined
   /** The apiservers. */
   readonly backends: readonly Address[]
-  /** For health checks only: whom to trust, and who asks. */
+  /** Used only for health checks. */
   readonly tls: TlsIdentity
-  /** Between two questions to an apiserver that is ready. */
+  /** The health check interval for a ready backend. */
   readonly checkMs?: number
 }
 
@@ -48,17 +45,17 @@ export interface LoadBalancer extends Component {
 
 type LoadBalancerPlatform = Pick<Platform, 'clock' | 'network' | 'log' | 'metrics'>
 
-/** How long a new connection waits for a backend that takes it. */
+/** How long a new connection waits for a backend to accept it. */
 export const dialWindowMs = 5_000
 const dialTimeoutMs = 1_000
 const retryMs = 25
 
-/** Listens and begins to watch the backends. @throws NetworkError EADDRINUSE */
+/** @throws NetworkError EADDRINUSE */
 export async function startLoadBalancer(
   platform: LoadBalancerPlatform,
   config: LoadBalancerConfig,
 ): Promise<LoadBalancer> {
-  const tasks = new TaskGroup((error, name) => platform.log.warn(`front: ${name} ended`, { error }))
+  const tasks = new TaskGroup((error, name) => platform.log.warn(`load balancer: ${name} failed`, { error }))
   const pool = new BackendPool(config.preferredHost)
   const timeout = new AdaptiveTimeout()
   const health = platform.network.httpClient({ tls: config.tls, connectTimeoutMs: frozenMsMax })
@@ -75,8 +72,8 @@ export async function startLoadBalancer(
   )
   const add = (address: Address): Backend => {
     const backend = new Backend(address)
-    const hasBetter = () => pool.backends.some((other) => other !== backend && other.state === 'ready')
-    const watch = { backend, client: health, timeout, hasBetter, checkMs: config.checkMs ?? checkMs }
+    const hasAlternative = () => pool.backends.some((other) => other !== backend && other.state === 'ready')
+    const watch = { backend, client: health, timeout, hasAlternative, checkMs: config.checkMs ?? checkMs }
     tasks.run(`watch of ${backend.name}`, (signal) => watchBackend(platform, watch, signal))
     return backend
   }
@@ -88,7 +85,7 @@ export async function startLoadBalancer(
     for (const backend of before) if (!pool.backends.includes(backend)) backend.remove()
   }
   setBackends(config.backends)
-  platform.log.info('front listens', { address: formatAddress(listener.address) })
+  platform.log.info('load balancer is listening', { address: formatAddress(listener.address) })
   return {
     listener,
     setBackends,
@@ -108,7 +105,7 @@ export async function startLoadBalancer(
   }
 }
 
-/** Carries one connection from its beginning to its end; gives the backend that took it. */
+/** Proxies one connection until it closes, and returns its backend. */
 async function pass(
   platform: LoadBalancerPlatform,
   pool: BackendPool,
@@ -160,19 +157,19 @@ async function dial(
     try {
       await sleep(platform.clock, retryMs, signal)
     } catch {
-      return undefined // the front closes
+      return undefined // the load balancer is closing
     }
   }
   return undefined
 }
 
-/** Copies until the end of one direction; an error ends both. */
+/** Copies one direction until it ends. An error closes both. */
 export async function copy(from: ByteConnection, to: ByteConnection, onError: () => void): Promise<void> {
   try {
     for (let chunk = await from.read(); chunk !== undefined; chunk = await from.read()) await to.write(chunk)
     to.end()
   } catch {
-    onError() // a reset or a closed side: the other learns it by its socket being closed
+    onError() // one side was reset or closed
   }
 }
 

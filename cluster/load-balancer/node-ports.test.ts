@@ -42,7 +42,7 @@ async function setup(seed: bigint) {
   return { world, platform, ask }
 }
 
-void t.test('a connection to the loopback reaches a node that takes it', async (t) => {
+void t.test('a connection to loopback is forwarded to a node that accepts it', async (t) => {
   const { world, ask } = await setup(1n)
   const { process: n2 } = world.client('n2')
   await n2.platform.network.listenBytes({
@@ -58,7 +58,7 @@ void t.test('a connection to the loopback reaches a node that takes it', async (
   t.same(world.world.violations, [])
 })
 
-void t.test('a port that somebody else holds is an event, and is taken when it is free', async (t) => {
+void t.test('a busy port causes an event and is retried', async (t) => {
   const { world, platform, ask } = await setup(2n)
   const { process: n1 } = world.client('n1')
   await n1.platform.network.listenBytes({
@@ -78,7 +78,7 @@ void t.test('a port that somebody else holds is an event, and is taken when it i
   t.equal(world.cluster.all(events).length, 1)
 })
 
-void t.test('each protocol has its own port, and SCTP none', async (t) => {
+void t.test('TCP and UDP ports are forwarded, but SCTP is not', async (t) => {
   const all = [serviceOf('a', 30001), serviceOf('b', 30001, 'UDP'), serviceOf('c', 30002, 'SCTP')]
   t.same([...wantedPorts(all).keys()], ['TCP/30001', 'UDP/30001'])
 })

@@ -1,9 +1,7 @@
 /**
- * Node ports on the host's loopback, as people try them first: `curl localhost:30080`. Rules of the kernel
- * live in the nodes' namespaces alone, so connections are passed on by this process, to any node that takes
- * them.
- *
- * A port that somebody else holds is told as an event of the Service, and tried again now and then.
+ * Serves NodePorts on the host's loopback, so that `curl localhost:30080` works. The kernel rules exist only
+ * in the nodes' namespaces, so this process forwards each connection to a node. A busy port is reported as an
+ * event on the Service and retried.
  */
 import { nodes } from '../../api/core/node.ts'
 import { services } from '../../api/core/service.ts'
@@ -20,7 +18,6 @@ export interface NodePortsConfig {
   /** Started by the caller. */
   readonly informers: Informers
   readonly events: EventRecorder
-  /** 127.0.0.1 */
   readonly host: string
 }
 
@@ -35,10 +32,10 @@ export interface WantedPort {
 const dialTimeoutMs = 500
 const retryMs = 10_000
 const udpIdleMs = 30_000
-/** Conversations over UDP at one port; beyond it new ones are dropped. */
+/** The limit of UDP clients per port. Datagrams from further clients are dropped. */
 const udpClientsMax = 256
 
-/** By `TCP/30080`; SCTP cannot be passed on. Pure. */
+/** Keyed like `TCP/30080`. SCTP cannot be forwarded. Pure. */
 export function wantedPorts(all: readonly Service[]): ReadonlyMap<string, WantedPort> {
   const found = new Map<string, WantedPort>()
   for (const service of all) {
@@ -63,9 +60,9 @@ class NodePorts {
   readonly #services: Informer<Service>
   readonly #nodes: Informer<Node>
   readonly #open = new Map<string, { close(): Promise<void> }>()
-  /** Of ports that could not be opened: whose event was written. */
-  readonly #told = new Map<string, string>()
-  /** The node that took a connection of that port last. */
+  /** For each busy port, the uid of the Service that got the event. */
+  readonly #reported = new Map<string, string>()
+  /** By port: the node that accepted the last connection. */
   readonly #lastNode = new Map<number, string>()
 
   constructor(platform: NodePortPlatform, config: NodePortsConfig) {
@@ -85,7 +82,7 @@ class NodePorts {
       for (let key = await queue.next(); key !== undefined; key = await queue.next()) {
         await this.#sync()
         queue.done(key)
-        if (this.#told.size > 0) queue.addAfter(key, retryMs)
+        if (this.#reported.size > 0) queue.addAfter(key, retryMs)
       }
     })
   }
@@ -102,7 +99,7 @@ class NodePorts {
       this.#open.delete(key)
       await port.close()
     }
-    for (const key of this.#told.keys()) if (!wanted.has(key)) this.#told.delete(key)
+    for (const key of this.#reported.keys()) if (!wanted.has(key)) this.#reported.delete(key)
     for (const [key, want] of wanted) if (!this.#open.has(key)) await this.#listen(key, want)
   }
 
@@ -114,12 +111,12 @@ class NodePorts {
         key,
         protocol === 'TCP' ? await this.#listenTcp(address) : await this.#listenUdp(address),
       )
-      this.#told.delete(key)
+      this.#reported.delete(key)
     } catch (error) {
       const uid = service.metadata.uid ?? ''
-      if (this.#told.get(key) === uid) return
-      this.#told.set(key, uid)
-      const text = `${address.host}:${port} is not served: ${messageOf(error)}; the nodes' own addresses are`
+      if (this.#reported.get(key) === uid) return
+      this.#reported.set(key, uid)
+      const text = `${address.host}:${port} is not served: ${messageOf(error)}; use a node's address instead`
       this.#config.events.event(service, 'Warning', 'NodePortTaken', text)
     }
   }
@@ -147,15 +144,13 @@ class NodePorts {
         close()
         return
       } catch {
-        // no endpoint there, or not this node's: the next one may have some
+        // This node has no endpoint for the port. Try the next one.
       }
     }
     client.cancel()
   }
 
-  /**
-   * Nodes by their address, first the one that answered last. Those on the loopback are this process' own.
-   */
+  /** Node addresses, starting with the last one that worked. Loopback addresses would loop back here. */
   #hosts(port: number): readonly string[] {
     const last = this.#lastNode.get(port)
     const hosts = this.#nodes
@@ -167,7 +162,7 @@ class NodePorts {
       : hosts
   }
 
-  /** Each client has a port of its own towards the node, so that answers find back. */
+  /** Each client gets its own upstream port, so that replies can be routed back. */
   async #listenUdp(address: Address): Promise<{ close(): Promise<void> }> {
     const clients = new Map<string, Promise<DatagramPort>>()
     const { network, clock } = this.#platform

@@ -12,7 +12,7 @@ import { removeNodes } from '../network/node-cleanup.ts'
 import { chooseNetworkIndex } from '../network/node-network.ts'
 import { setAside } from '../operations/member-data.ts'
 import type { Shell } from '../shell.ts'
-import { endLeftovers } from '../supervisor/leftovers.ts'
+import { killOrphans } from '../supervisor/orphans.ts'
 import { version } from '../version.ts'
 import { type Discovery, type JoinGrant, mapSettingFiles } from './join-grant.ts'
 import { digestOf, parseJoinToken, pinOf } from './join-token.ts'
@@ -67,7 +67,7 @@ export async function enroll(platform: Platform, shell: Shell, options: JoinOpti
     // A repeated join only refreshes the list of machines, all of which may have been replaced meanwhile.
     if (existing?.token === storeToken && JSON.stringify(existing.machine) === JSON.stringify(machine))
       return writeClusterFile(files, dir, { ...existing, registry })
-    await endLeftovers(platform, clusterPaths(dir).children)
+    await killOrphans(platform, clusterPaths(dir).children)
     await install(platform, options, grant, existing)
   } finally {
     client.close()

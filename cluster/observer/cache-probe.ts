@@ -1,14 +1,14 @@
 /**
- * How stale an apiserver is. Leases change every few seconds in any cluster, so the probe reads the revision
- * of the newest one from the store and then asks whether the apiserver's watch cache has reached it. Without
- * a quorum nobody can tell, and the staleness grows.
+ * Measures the staleness of an apiserver's watch cache. Leases change every few seconds, so the probe reads
+ * the newest Lease revision from the store and checks whether the cache has reached it. Without a quorum, the
+ * staleness keeps growing.
  */
 import { leases } from '../../api/coordination/lease.ts'
 import type { ApiClient } from '../../client/index.ts'
 import type { ApiserverCache } from '../../dashboard/index.ts'
 import type { Clock } from '../../platform/clock.ts'
 import { prefixEnd, type StoreClient } from '../../store/client/index.ts'
-import { encodeKey, unlessAway } from './scratch-keys.ts'
+import { encodeKey, unlessUnavailable } from './scratch-keys.ts'
 
 const namespace = 'kube-system'
 const timeoutMs = 1_000
@@ -39,7 +39,7 @@ export class CacheProbe {
   async look(signal: AbortSignal): Promise<void> {
     const { apiserver, api, store } = this.#probed
     const key = encodeKey(`/registry/${leases.storagePath}/${namespace}/`)
-    const stored = await unlessAway(
+    const stored = await unlessUnavailable(
       store.range({ key, rangeEnd: prefixEnd(key), keysOnly: true }, { timeoutMs, signal }),
     )
     const revision = await api

@@ -20,7 +20,7 @@ import type { ConsistencyCheckClass } from './consistency-check.ts'
 
 const logLinesMax = 200
 
-/** `root` is that of the package, below which the page was built. */
+/** `root` is the package directory, which contains the built page. */
 export function clusterDashboard(
   platform: Platform,
   running: FoundCluster & { readonly supervisor: Supervisor },
@@ -28,7 +28,7 @@ export function clusterDashboard(
   Check: ConsistencyCheckClass,
 ): Dashboard {
   const { cluster, dir, supervisor } = running
-  // An etcd may have other users, so it gets test traffic only when somebody asks.
+  // An external etcd may be shared, so it gets test traffic only on request.
   let isTrafficOn = cluster.etcd === undefined
   const subject: Subject = {
     observe: (publish) => {
@@ -79,7 +79,7 @@ function openClients(platform: Platform, found: FoundCluster): ObserverClients {
   }
 }
 
-/** They speak etcd's protocol, because the native client would go on to the leader. */
+/** These use etcd's protocol, because the native client would follow the leader. */
 function memberClients(platform: Platform, { cluster, dir }: FoundCluster): ReadonlyMap<string, StoreClient> {
   const { etcd } = cluster
   if (etcd)

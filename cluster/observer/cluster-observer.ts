@@ -1,7 +1,4 @@
-/**
- * Watches a running cluster for the dashboard: asks its processes, runs the test clients, and publishes
- * frames.
- */
+/** Observes a cluster for the dashboard: polls its processes, runs the test clients and publishes frames. */
 import { type ApiClient, createInformers, type Informers } from '../../client/index.ts'
 import {
   type Details,
@@ -25,9 +22,9 @@ import { StatusReader } from './status-reader.ts'
 import { WriteTraffic } from './write-traffic.ts'
 
 export interface ObserverClients extends StoreClients {
-  /** Uses whichever apiserver answers. */
+  /** Fails over between the apiservers. */
   readonly api: ApiClient
-  /** Each talks to the named apiserver alone. */
+  /** One client per apiserver. */
   readonly apiservers: ReadonlyMap<string, ApiClient>
 }
 
@@ -148,7 +145,7 @@ export class ClusterObserver implements Observer {
     })
   }
 
-  /** A fault of the observer must not end the supervisor, and must not pass for a quiet cluster. */
+  /** An observer failure must be visible, but must not crash the supervisor. */
   #reportBug(error: Error, name: string): void {
     const { platform, publish } = this.#options
     const text = `The dashboard's ${name} has failed: ${error.message}`

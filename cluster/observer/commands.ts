@@ -4,7 +4,7 @@ import type { MemberLink } from '../faults/impairment.ts'
 import type { ImpairmentBoard } from '../faults/impairment-board.ts'
 import type { Supervisor } from '../supervisor/supervisor.ts'
 
-/** Plain to see in the latency of writes once a majority has it. */
+/** Clearly visible in write latency once a majority has it. */
 const slowDiskDelayMs = 100
 
 /** @throws CliError */
@@ -22,7 +22,7 @@ export async function carryOut(supervisor: Supervisor, command: FaultCommand): P
     case 'slow-disk':
       return impairments.impair({ kind: 'slow-disk', member: target, delayMs: slowDiskDelayMs })
     case 'heal-disk':
-      return impairments.mend(
+      return impairments.clear(
         impairments
           .list()
           .filter((one) => one.kind === 'slow-disk' && one.member === target)
@@ -50,12 +50,12 @@ async function healLink(impairments: ImpairmentBoard, ends: MemberLink): Promise
     const links = cut.links.filter((link) => !link.every((name) => ends.includes(name)))
     if (links.length === cut.links.length) continue
     if (links.length > 0) await impairments.impair({ ...cut, links })
-    await impairments.mend([cut.id])
+    await impairments.clear([cut.id])
   }
 }
 
 async function healAll(supervisor: Supervisor): Promise<void> {
-  await supervisor.impairments.mend()
+  await supervisor.impairments.clear()
   const observations = await supervisor.observe()
   await Promise.all(
     observations.map(async ({ view, isCut }) => {

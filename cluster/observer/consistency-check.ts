@@ -15,6 +15,6 @@ export type ConsistencyCheckClass = new (platform: Platform, clients: StoreClien
 export interface StoreClients {
   /** Finds the leader. */
   readonly store: StoreClient
-  /** Each talks to the named member alone, so that a member with stale data is asked and found out. */
+  /** One client per member, so that stale reads are detected. */
   readonly members: ReadonlyMap<string, StoreClient>
 }

@@ -19,7 +19,7 @@ interface Leadership {
 interface Change {
   readonly from: string
   readonly term: number
-  /** Up to this time the old leader has served. */
+  /** The last time at which the old leader served. */
   readonly servedMs: number
   readonly faultMs: number | undefined
   readonly lostBefore: number
@@ -37,7 +37,7 @@ export class FailoverMeter {
     this.#traffic = traffic
   }
 
-  /** Takes one look at the cluster, which began at `startMs`. @returns the last failover that is complete */
+  /** Processes a sample that started at `startMs`. @returns the last completed failover */
   see(look: {
     readonly leadership: Leadership | undefined
     readonly startMs: number
@@ -52,7 +52,7 @@ export class FailoverMeter {
       const faultMs = lastFaultMs >= servedMs - slowMs ? lastFaultMs : undefined
       this.#change ??= { from, term, servedMs, faultMs, lostBefore: this.#traffic.lost }
     }
-    // Nothing is measured without writes, nor when the old leader has only been slow to answer.
+    // Nothing is measured without writes, or if the old leader was only slow.
     if (!look.isTrafficOn || leadership?.term === this.#change?.term) this.#change = undefined
     const firstSeenMs =
       known && known.term === leadership?.term ? known.firstSeenMs : this.#clock.monotonicMs()

@@ -1,7 +1,6 @@
 /**
  * The keys that the observer's clients write: `/skedia/dashboard/<use>/<start of the run>/<number>`. They
- * sort by age, so one range delete removes old keys together with whatever an earlier run had to leave
- * behind.
+ * sort by age, so one range delete also removes the keys of earlier runs.
  */
 import { type StoreClient, StoreError } from '../../store/client/index.ts'
 
@@ -23,18 +22,16 @@ export class ScratchKeys {
     return `${this.#root}${this.#startedAtMs}/${String(number).padStart(12, '0')}`
   }
 
-  /** Deletes the keys below `number`. When the store is away, they stay for the next sweep. */
+  /** Deletes the keys below `number`. If the store is unavailable, the next sweep does it. */
   async sweep(store: StoreClient, number: number, signal?: AbortSignal): Promise<void> {
     const range = { key: encodeKey(this.#root), rangeEnd: encodeKey(this.keyOf(number)) }
     const request = { compare: [], success: [{ type: 'delete' as const, ...range }], failure: [] }
-    await unlessAway(store.txn(request, { timeoutMs: 1_000, signal }))
+    await unlessUnavailable(store.txn(request, { timeoutMs: 1_000, signal }))
   }
 }
 
-/**
- * The store's answer; undefined when it gave none, which is to be expected of a cluster that is being broken.
- */
-export async function unlessAway<T>(call: Promise<T>): Promise<T | undefined> {
+/** Undefined if the store is unavailable, which is expected during fault injection. */
+export async function unlessUnavailable<T>(call: Promise<T>): Promise<T | undefined> {
   try {
     return await call
   } catch (error) {

@@ -3,8 +3,8 @@ import type { Observation } from '../supervisor/observation.ts'
 import { StatusReader } from './status-reader.ts'
 
 /**
- * One sign for each look: `a` it answers, `-` it does not, `p` it answers and is paused, `n` a new process
- * does not answer.
+ * One character per poll: `a` responds, `-` does not, `p` responds and is paused, `n` is a new process that
+ * does not respond.
  */
 function bridged(looks: string): string {
   const reader = new StatusReader()
@@ -26,6 +26,6 @@ function bridged(looks: string): string {
   return looks.replace(/./g, (sign) => (reader.bridge(observationOf(sign)).health ? 'a' : '-'))
 }
 
-void t.test('a late answer is bridged, but not a long silence, a pause or a restart', async (t) => {
+void t.test('a late response is tolerated, but a long outage, a pause or a restart is not', async (t) => {
   t.same(['a----a-', 'ap-', 'an'].map(bridged), ['aaaa-aa', 'a--', 'a-'])
 })

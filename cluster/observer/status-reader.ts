@@ -1,4 +1,4 @@
-/** Turns the supervisor's status into the dashboard's words. It remembers what each process has said last. */
+/** Converts the supervisor's status into dashboard frames, and caches each process's last response. */
 import type { Fault, Frame, Member, MessageKind, Messages } from '../../dashboard/index.ts'
 import { actorsOf, type Impairment } from '../faults/impairment.ts'
 import type { ClusterStatus, MemberRow } from '../supervisor/cluster-status.ts'
@@ -16,23 +16,23 @@ const messageKinds: Readonly<Record<string, MessageKind>> = {
   'vote-response': 'vote',
 }
 
-/** A process counts as silent once it has missed more looks in a row than this. */
-const missedLooksMax = 3
+/** A process counts as silent after more consecutive missed polls than this. */
+const missedPollsMax = 3
 
 export class StatusReader {
   /** By name. */
   readonly #answers = new Map<string, { readonly last: Observation; missed: number }>()
   /** By name. */
-  readonly #heard = new Map<string, MemberDetail>()
+  readonly #details = new Map<string, MemberDetail>()
 
   /**
-   * Fills in the last answer of a running process that is only late, so that a busy machine is not told as an
+   * Reuses the last response of a process that is only late, so that a busy machine does not look like an
    * outage.
    */
   bridge(observation: Observation): Observation {
     const { view } = observation
     const { name, pid } = view
-    // An answer may have been under way when its process was killed or paused.
+    // A response may have been in flight when the process was killed or paused.
     if (view.phase !== 'running' || view.isPaused) {
       this.#answers.delete(name)
       return { ...observation, health: undefined }
@@ -42,7 +42,7 @@ export class StatusReader {
       return observation
     }
     const answers = this.#answers.get(name)
-    if (pid === undefined || answers?.last.view.pid !== pid || ++answers.missed > missedLooksMax)
+    if (pid === undefined || answers?.last.view.pid !== pid || ++answers.missed > missedPollsMax)
       return observation
     return { ...observation, health: answers.last.health }
   }
@@ -50,7 +50,7 @@ export class StatusReader {
   read(status: ClusterStatus, observations: readonly Observation[]): Seen {
     const details = observations.flatMap((one): MemberDetail | [] => memberStatusOf(one) ?? [])
     const messages = details.flatMap((detail) => this.#sentSinceLast(detail))
-    for (const detail of details) this.#heard.set(detail.name, detail)
+    for (const detail of details) this.#details.set(detail.name, detail)
     return {
       leader: status.quorum ? status.leader : null,
       toleratesLosing: status.toleratesLosing,
@@ -66,8 +66,8 @@ export class StatusReader {
     }
   }
 
-  #memberOf({ name, pid, role, term, lag, fsyncP99Ms, commitIndex: told }: MemberRow): Member {
-    const { commitIndex = told, activity } = this.#heard.get(name) ?? {}
+  #memberOf({ name, pid, role, term, lag, fsyncP99Ms, commitIndex: reported }: MemberRow): Member {
+    const { commitIndex = reported, activity } = this.#details.get(name) ?? {}
     const log =
       commitIndex === null
         ? null
@@ -76,9 +76,9 @@ export class StatusReader {
   }
 
   #sentSinceLast({ name: from, activity }: MemberDetail): readonly Messages[] {
-    const before = this.#heard.get(from)?.activity
+    const before = this.#details.get(from)?.activity
     if (before === undefined || activity === undefined) return []
-    return [...this.#heard.values()].flatMap(({ id, name: to }) => {
+    return [...this.#details.values()].flatMap(({ id, name: to }) => {
       const earlier = new Map(Object.entries(before.sent[id] ?? {}))
       const counts = new Map<MessageKind, number>()
       for (const [type, total] of Object.entries(activity.sent[id] ?? {})) {

@@ -1,4 +1,4 @@
-/** The observer's clients on a simulated store: they must measure truly, and notice a store that cheats. */
+/** The observer's clients must measure a simulated store accurately and detect its violations. */
 import t from 'tap'
 import type { Failover } from '../../dashboard/index.ts'
 import { RegisterCheck } from '../../harness/register-check.ts'
@@ -26,7 +26,7 @@ async function setUp() {
 }
 
 for (const isFaultKnown of [true, false]) {
-  void t.test(`a failover lasts until writes flow again (fault known: ${isFaultKnown})`, async (t) => {
+  void t.test(`a failover lasts until writes resume (fault known: ${isFaultKnown})`, async (t) => {
     const { cluster, world, platform, store, keyCount } = await setUp()
     const traffic = new WriteTraffic(platform.clock, store)
     const meter = new FailoverMeter(platform.clock, traffic)
@@ -78,7 +78,7 @@ void t.test('an acknowledged write that vanishes counts as lost, once', async (t
   t.equal(traffic.lost, 1)
 })
 
-void t.test('a member that serves stale reads is found out', async (t) => {
+void t.test('stale reads from a member are detected', async (t) => {
   const { cluster, platform, store, connect } = await setUp()
   const suspect = connect()
   const check = new RegisterCheck(platform, {

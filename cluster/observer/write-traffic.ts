@@ -1,19 +1,19 @@
 /**
- * The writes of `skedia kill`, without end and in bounded space. Each write has a key of its own. `audit`
- * reads the keys back, so every acknowledged write is looked for again and again until its key is deleted.
+ * A continuous write probe with bounded storage. Each write has its own key, and `audit` verifies every
+ * acknowledged write repeatedly until its key is deleted.
  */
 import type { TrafficReport, Write } from '../../dashboard/index.ts'
 import type { Clock } from '../../platform/clock.ts'
 import type { StoreClient } from '../../store/client/index.ts'
 import { compareWithStored, type WriteRecord } from '../faults/write-record.ts'
-import { encodeKey, numberMax, ScratchKeys, unlessAway } from './scratch-keys.ts'
+import { encodeKey, numberMax, ScratchKeys, unlessUnavailable } from './scratch-keys.ts'
 
 const writeTimeoutMs = 10_000
-/** With so many writes under way, no new one is started. */
+/** At this limit, no new write starts. */
 const inFlightMax = 250
-/** A key stays for so long after its write has ended. */
+/** How long a key is kept after its write. */
 const keptMs = 5_000
-/** Beyond this the oldest records are forgotten. */
+/** Older records are discarded. */
 const recordsMax = 10_000
 
 export class WriteTraffic {
@@ -69,7 +69,7 @@ export class WriteTraffic {
       { compare: [], success: [put], failure: [] },
       { timeoutMs: writeTimeoutMs, signal },
     )
-    const ok = (await unlessAway(call)) !== undefined
+    const ok = (await unlessUnavailable(call)) !== undefined
     const endedMs = this.#clock.monotonicMs()
     this.#inFlight -= 1
     this.#records.set(
@@ -85,7 +85,7 @@ export class WriteTraffic {
   /** One call at a time. */
   async audit(signal: AbortSignal): Promise<void> {
     const startMs = this.#clock.monotonicMs()
-    // Taken before the read: a write that is acknowledged meanwhile need not be in its answer.
+    // Captured before the read, which need not include writes acknowledged later.
     const records = this.records().filter(({ sequence }) => sequence >= this.#firstKept)
     const nextSequence = this.#nextSequence
     if (records.length === 0) return
@@ -93,7 +93,7 @@ export class WriteTraffic {
       encodeKey(this.#keys.keyOf(this.#firstKept)),
       encodeKey(this.#keys.keyOf(nextSequence)),
     ]
-    const answer = await unlessAway(this.#store.range({ key, rangeEnd }, { timeoutMs: 2_000, signal }))
+    const answer = await unlessUnavailable(this.#store.range({ key, rangeEnd }, { timeoutMs: 2_000, signal }))
     if (answer === undefined) return
     const decoder = new TextDecoder()
     const stored = answer.kvs.map(({ value, version }) => ({

@@ -4,7 +4,7 @@
  * id, which locks out old members, and with higher revisions, which makes every watcher list again.
  */
 import type { DiskFile } from '../../platform/disk.ts'
-import { saveSnapshot, sliceOf } from '../backup/backup.ts'
+import { saveSnapshot, sourceOf } from '../backup/backup.ts'
 import { CliError } from '../cli-error.ts'
 import { processesOfKind } from '../cluster-file.ts'
 import { registryAfterReset } from '../machines/registry.ts'
@@ -71,7 +71,7 @@ export async function recoverStore(managed: ManagedCluster, survivor: string): P
   const names = (['store', 'apiserver'] as const).flatMap((kind) =>
     processesOfKind(managed.cluster, kind).map(({ name }) => name),
   )
-  await supervisor.impairments.mend()
+  await supervisor.impairments.clear()
   await Promise.all(names.map((name) => supervisor.stopProcess(name)))
   const aside = makeAsideDirectory(managed)
   await platform.processes.run({
@@ -87,7 +87,7 @@ export async function recoverStore(managed: ManagedCluster, survivor: string): P
       registry: registryAfterReset(managed.cluster),
       membership: foundedMembership(managed.cluster),
     }
-    await installSnapshot(managed, cluster, sliceOf(snapshot), aside)
+    await installSnapshot(managed, cluster, sourceOf(snapshot), aside)
     await managed.apply(cluster)
   } finally {
     snapshot.close()

@@ -112,7 +112,7 @@ function supervise(
     clock: platform.clock,
     processes: platform.processes,
     onChange: () => {},
-    onUnaskedEnd: (reason) => {
+    onUnexpectedExit: (reason) => {
       if (helper.view().failuresInRow === 1) onNote(`${name} exited (${reason}); restarting · ${logFile}`)
     },
   })

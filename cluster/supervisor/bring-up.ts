@@ -12,7 +12,7 @@ import {
 } from '../cluster-file.ts'
 import { writeConfiguration } from '../configuration.ts'
 import { lockDirectory, prepareDirectory } from '../directory.ts'
-import { ensureFirstImages } from '../image-directory.ts'
+import { ensureSampleImages } from '../image-directory.ts'
 import { limitationsOf } from '../limitations.ts'
 import { type FoundCluster, rememberCluster } from '../location.ts'
 import { chooseRuntime } from '../machine.ts'
@@ -31,7 +31,7 @@ import { resolveCluster, type UpOptions } from '../up-options.ts'
 import { upgradeNotice } from '../upgrade-notice.ts'
 import type { ClusterStatus } from './cluster-status.ts'
 import { type ControlPortOptions, newToken } from './control-port.ts'
-import { endLeftovers } from './leftovers.ts'
+import { killOrphans } from './orphans.ts'
 import { lastError, trimLogs } from './log-files.ts'
 import { apiStage, awaitReady, type Readiness } from './readiness.ts'
 import { openServices, type Services } from './services.ts'
@@ -51,7 +51,7 @@ export interface BringUpOptions extends ControlPortOptions {
   /** A verified backup to restore. */
   readonly backup?: Backup | undefined
   readonly dir: string
-  /** `auto`, `runc` or `fake`; undefined: as it was. */
+  /** `auto`, `runc` or `fake`. Default: as before. */
   readonly runtime: string | undefined
   readonly timeoutMs: number
   readonly onStep: (step: Step) => void
@@ -70,15 +70,15 @@ export interface RunningCluster extends Services {
   /** By role. Only after a start with `--advertise-address`, since they contain tokens. */
   readonly join?: Readonly<Record<MachineRole, string>> | undefined
   readonly limitations: readonly string[]
-  /** Of what is missing, the reason, where its log has one. */
+  /** The last logged error of each missing process. */
   readonly reasons: Readonly<Record<string, string>>
 }
 
-/** An etcd takes one where members take two. */
+/** An external etcd needs one step fewer. */
 const stepsWithMembers = 8
 const stepsOfWorker = 4
 
-/** @throws CliError; what was started by then has been stopped */
+/** @throws CliError, after stopping everything that it started */
 export async function bringUp(options: BringUpOptions): Promise<RunningCluster> {
   const { platform, dir } = options
   const startMs = platform.clock.monotonicMs()
@@ -104,7 +104,7 @@ export async function bringUp(options: BringUpOptions): Promise<RunningCluster> 
     services = await openServices(options, managed, release)
     trimLogs(platform.files, clusterPaths(dir).logs)
     await startProcesses(options, managed)
-    const images = cluster.runtime.kind === 'runc' ? firstImages(options) : Promise.resolve()
+    const images = cluster.runtime.kind === 'runc' ? sampleImages(options) : Promise.resolve()
     const adminTls = clusterIdentity(platform.files, dir, supervisorIdentityName(cluster))
     let addons: Promise<readonly string[]> = Promise.resolve([])
     const readiness = await awaitReady({
@@ -241,8 +241,8 @@ async function prepare(
 ): Promise<ClusterFile> {
   const { platform, shell, dir } = options
   const paths = clusterPaths(dir)
-  const leftovers = await endLeftovers(platform, paths.children)
-  if (leftovers.length > 0) options.onNote(`ended what an earlier run had left: ${leftovers.join(' ')}`)
+  const orphans = await killOrphans(platform, paths.children)
+  if (orphans.length > 0) options.onNote(`killed processes left by an earlier run: ${orphans.join(' ')}`)
   const cluster = await defineCluster(options, existing)
   if (existing?.network && JSON.stringify(existing.network) !== JSON.stringify(cluster.network)) {
     await removeNodes(platform, { cluster: existing, dir })
@@ -251,7 +251,7 @@ async function prepare(
   rememberCluster(shell, platform.files, { dir, cluster })
   steps.done(
     'preflight',
-    existing ? `cluster ${cluster.name}, made ${cluster.createdAt}` : `new cluster ${cluster.name}`,
+    existing ? `cluster ${cluster.name}, created ${cluster.createdAt}` : `new cluster ${cluster.name}`,
   )
   const issued = await certificateStoreOf(platform, dir)
     .ensure(cluster, platform.clock.wallMs())
@@ -279,18 +279,18 @@ function reasonsOf(managed: ManagedCluster, missing: readonly string[]): Readonl
   return Object.fromEntries(reasons)
 }
 
-async function firstImages(options: BringUpOptions): Promise<void> {
+async function sampleImages(options: BringUpOptions): Promise<void> {
   try {
-    const problem = await ensureFirstImages(options.platform, options.shell, options.dir)
+    const problem = await ensureSampleImages(options.platform, options.shell, options.dir)
     if (problem !== undefined) options.onNote(problem)
   } catch (error) {
-    options.onNote(`skedia.local/web:1 could not be made: ${messageOf(error)}`)
+    options.onNote(`cannot build skedia.local/web:1: ${messageOf(error)}`)
   }
 }
 
 /**
- * `SKEDIA_SUPERVISED` tells a process to end when its supervisor does; `NODE_COMPILE_CACHE` lets Node 22 and
- * newer keep compiled code from one start to the next.
+ * `SKEDIA_SUPERVISED` makes a process exit with its supervisor. `NODE_COMPILE_CACHE` speeds up later starts
+ * on Node 22 and newer.
  */
 function childEnvironment(shell: Shell, dir: string): Readonly<Record<string, string>> {
   const inherited = Object.entries(shell.env).flatMap(([name, value]) =>

@@ -28,7 +28,7 @@ interface Seen {
   readonly isCut?: boolean
 }
 
-/** A member as it is seen; without a role it does not answer. */
+/** A member without a role does not respond. */
 function member(name: string, seen: Seen): Observation {
   const isDown = seen.role === undefined && !seen.isPaused
   return {
@@ -100,7 +100,7 @@ void t.test('two of three: a quorum that tolerates no more', async (t) => {
   t.match(renderStatus(status, ' --name x'), /skedia start m1 --dir \/d/)
 })
 
-void t.test('one of three: no quorum, and the text says what to type', async (t) => {
+void t.test('one of three: no quorum, and a fix is suggested', async (t) => {
   const status = statusOf([
     member('m1', {}),
     member('m2', { isPaused: true }),
@@ -114,7 +114,7 @@ void t.test('one of three: no quorum, and the text says what to type', async (t)
   t.match(text, /skedia resume m2/)
 })
 
-void t.test('a deposed leader that was cut off and still believes to lead does not count', async (t) => {
+void t.test('a partitioned former leader does not count', async (t) => {
   const status = statusOf([
     member('m1', { role: 'leader', leaderId: 'm1', term: 2, isCut: true }),
     member('m2', { role: 'leader', leaderId: 'm2', term: 3 }),
@@ -124,7 +124,7 @@ void t.test('a deposed leader that was cut off and still believes to lead does n
   t.equal(status.toleratesLosing, 0)
 })
 
-void t.test('a follower that follows somebody else is no part of the quorum', async (t) => {
+void t.test('a follower of another leader does not count towards the quorum', async (t) => {
   const status = statusOf([
     member('m1', { role: 'leader', leaderId: 'm1' }),
     member('m2', { role: 'candidate' }),
@@ -133,65 +133,62 @@ void t.test('a follower that follows somebody else is no part of the quorum', as
   t.equal(status.quorum, false)
 })
 
-void t.test('the fake runtime is said plainly', async (t) => {
+void t.test('the fake runtime is reported', async (t) => {
   t.match(
     renderStatus(statusOf([member('m1', { role: 'leader', leaderId: 'm1' })]), ''),
     /SIMULATED by the fake runtime \(runc missing\)/,
   )
 })
 
-void t.test(
-  'an etcd is shown as its members tell, and nothing is offered that Skedia cannot do to them',
-  async (t) => {
-    const status = (id: string, role: string): MemberStatus => ({
-      id,
-      name: id,
-      role,
-      leaderId: 'e1',
-      term: 3,
-      commitIndex: 20,
-      appliedIndex: 20,
-      revision: 12,
-      compactRevision: 0,
-      dbSizeBytes: 1,
-      fsyncP99Ms: 0,
-      version: '3.4.23',
-      lastChange: '',
-      dbSizeInUseBytes: 1,
-      quotaBytes: 0,
-      alarms: [],
-      isLearner: false,
-      level: 0,
-      changes: [],
+void t.test('external etcd members are shown without skedia commands as fixes', async (t) => {
+  const status = (id: string, role: string): MemberStatus => ({
+    id,
+    name: id,
+    role,
+    leaderId: 'e1',
+    term: 3,
+    commitIndex: 20,
+    appliedIndex: 20,
+    revision: 12,
+    compactRevision: 0,
+    dbSizeBytes: 1,
+    fsyncP99Ms: 0,
+    version: '3.4.23',
+    lastChange: '',
+    dbSizeInUseBytes: 1,
+    quotaBytes: 0,
+    alarms: [],
+    isLearner: false,
+    level: 0,
+    changes: [],
+  })
+  const etcdStatus = (etcd: readonly EtcdEndpointView[]) =>
+    clusterStatus({
+      cluster,
+      dir: '/x',
+      endpoint: 'https://x',
+      kubeconfig: '/k',
+      observations: [],
+      etcd,
+      nowMs: 0,
     })
-    const etcdStatus = (etcd: readonly EtcdEndpointView[]) =>
-      clusterStatus({
-        cluster,
-        dir: '/x',
-        endpoint: 'https://x',
-        kubeconfig: '/k',
-        observations: [],
-        etcd,
-        nowMs: 0,
-      })
-    const two = etcdStatus([
-      { endpoint: '10.0.0.1:2379', status: status('e1', 'leader') },
-      { endpoint: '10.0.0.2:2379', status: status('e2', 'follower') },
-      { endpoint: '10.0.0.3:2379', error: 'connect ECONNREFUSED' },
-    ])
-    t.match(two, { store: 'etcd', quorum: true, toleratesLosing: 0, leader: '10.0.0.1:2379' })
-    const text = renderStatus(two, '')
-    t.match(text, /10\.0\.0\.1:2379 leads term 3/)
-    t.match(text, /10\.0\.0\.3:2379 +unreachable/)
-    t.notMatch(text, /fix +skedia/)
-    const one = etcdStatus([
-      { endpoint: '10.0.0.1:2379', status: status('e1', 'leader') },
-      { endpoint: '10.0.0.2:2379', error: 'connect ECONNREFUSED' },
-      { endpoint: '10.0.0.3:2379', error: 'connect ECONNREFUSED' },
-    ])
-    t.equal(one.quorum, false)
-  },
-)
+  const two = etcdStatus([
+    { endpoint: '10.0.0.1:2379', status: status('e1', 'leader') },
+    { endpoint: '10.0.0.2:2379', status: status('e2', 'follower') },
+    { endpoint: '10.0.0.3:2379', error: 'connect ECONNREFUSED' },
+  ])
+  t.match(two, { store: 'etcd', quorum: true, toleratesLosing: 0, leader: '10.0.0.1:2379' })
+  const text = renderStatus(two, '')
+  t.match(text, /10\.0\.0\.1:2379 leads term 3/)
+  t.match(text, /10\.0\.0\.3:2379 +unreachable/)
+  t.notMatch(text, /fix +skedia/)
+  const one = etcdStatus([
+    { endpoint: '10.0.0.1:2379', status: status('e1', 'leader') },
+    { endpoint: '10.0.0.2:2379', error: 'connect ECONNREFUSED' },
+    { endpoint: '10.0.0.3:2379', error: 'connect ECONNREFUSED' },
+  ])
+  t.equal(one.quorum, false)
+})
 
 const leading = member('m1', { role: 'leader', leaderId: 'm1' })
 const following = member('m2', { role: 'follower', leaderId: 'm1' })

@@ -1,6 +1,6 @@
 /**
- * `skedia status` as data: a pure function of what the supervisor knows of its processes and what they say
- * of themselves. The field names are part of the command's contract (`status -o json`).
+ * Builds the cluster's status from observations of its processes. Pure. The field names are the stable output
+ * of `status -o json`.
  */
 import type { MemberStatus } from '../../store/client/index.ts'
 import type { ClusterFile } from '../cluster-file.ts'
@@ -16,7 +16,7 @@ import type { ProcessView } from './supervised-process.ts'
 export interface MemberRow {
   readonly name: string
   readonly pid: number | null
-  /** `leader`, `follower`, `candidate`, …; `down`, `paused` or `silent` when it does not answer. */
+  /** `leader`, `follower`, `candidate`, `learner`; `down`, `paused` or `silent` if it does not respond. */
   readonly role: string
   readonly term: number | null
   readonly commitIndex: number | null
@@ -25,9 +25,9 @@ export interface MemberRow {
   readonly lag: number | null
   readonly fsyncP99Ms: number | null
   readonly upMs: number | null
-  /** Leads, or follows the one who does: it counts for the quorum. */
+  /** It is the leader or follows the leader. */
   readonly healthy: boolean
-  /** Its links are cut by `skedia cut`. */
+  /** Partitioned by `skedia cut`. */
   readonly cut: boolean
   readonly restarts: number
   readonly lastChange: string | null
@@ -38,7 +38,7 @@ export interface ProcessRow {
   readonly kind: string
   readonly pid: number | null
   readonly ready: boolean
-  /** Null where nobody leads. */
+  /** Null for components without leader election. */
   readonly leading: boolean | null
   readonly state: string
   readonly restarts: number
@@ -50,7 +50,7 @@ export interface ClusterStatus {
   readonly dir: string
   readonly endpoint: string
   readonly kubeconfig: string
-  /** `skedia`: members of the cluster's own; `etcd`: members are an etcd's, as they tell of themselves. */
+  /** The built-in store, or an external etcd. */
   readonly store: 'skedia' | 'etcd'
   readonly runtime: { readonly kind: string; readonly reason?: string }
   readonly members: readonly MemberRow[]
@@ -61,20 +61,19 @@ export interface ClusterStatus {
   /** How many more members may be lost before writes stop. */
   readonly toleratesLosing: number
   readonly leader: string | null
-  /** Single links that are cut or delayed, slow disks and wrong clocks. */
+  /** Injected link, disk and clock faults. */
   readonly impairments: readonly ActiveImpairment[]
   /** Errors first. */
   readonly problems: readonly Problem[]
 }
 
-/** Puts the observations together. */
 export function clusterStatus(input: {
   readonly cluster: ClusterFile
   readonly dir: string
   readonly endpoint: string
   readonly kubeconfig: string
   readonly observations: readonly Observation[]
-  /** Of the etcd that is the store, if one is. */
+  /** Set if the store is an external etcd. */
   readonly etcd?: readonly EtcdEndpointView[] | undefined
   readonly impairments?: readonly ActiveImpairment[]
   /** Found by other means than the observations. */
@@ -164,7 +163,7 @@ function etcdRow({ endpoint, status }: EtcdEndpointView, leader: MemberStatus | 
   }
 }
 
-/** The member that leads: of several that say so, the one with the highest term; a cut one does not count. */
+/** Of the members that claim leadership and are not partitioned, the one with the highest term. */
 function leaderAmong(members: readonly Observation[]): Observation | undefined {
   let best: Observation | undefined
   for (const one of members) {
@@ -218,7 +217,7 @@ function upMs(view: ProcessView, nowMs: number): number | null {
   return view.startedMs === undefined ? null : Math.round(nowMs - view.startedMs)
 }
 
-/** The word for a process that does not answer. */
+/** The state of a process that does not respond. */
 function silentRole(view: ProcessView): string {
   if (view.isPaused) return 'paused'
   if (view.phase === 'waiting') return `restarting (${view.lastExit ?? 'ended'})`

@@ -1,4 +1,4 @@
-/** How verbs talk to a running cluster: through its supervisor's port. */
+/** The client of the supervisor's control port. */
 import type { ByteSource, HttpClient } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { CliError, type ErrorCode, errorCodes, type Fix } from '../cli-error.ts'
@@ -15,7 +15,7 @@ import type { Acted, Action } from './supervisor.ts'
 
 type ControlPlatform = Pick<Platform, 'clock' | 'files' | 'processes' | 'network'>
 
-/** Longer than the longest that a supervisor waits for a process. */
+/** Longer than any wait of the supervisor for a process. */
 const requestTimeoutMs = 15_000
 /** Each step of an operation has its own, shorter deadline. */
 export const operationTimeoutMs = 60 * 60_000
@@ -26,12 +26,10 @@ export interface ControlClient {
   operate(request: OperationRequest): Promise<string>
   planRecovery(): Promise<RecoveryPlan>
   act(action: Action, target: string): Promise<Acted>
-  /**
-   * It stays in force, through restarts of members too, until it is mended or one of its members is healed.
-   */
+  /** It survives member restarts, until it is removed or one of its members is healed. */
   impair(impairment: Impairment | Partition): Promise<ActiveImpairment>
-  /** Ends these impairments (default: all). @returns how many frames, syncs and timers they have hit */
-  mend(ids?: readonly number[]): Promise<number>
+  /** Removes these impairments (default: all). @returns how many frames, syncs and timers they affected */
+  clear(ids?: readonly number[]): Promise<number>
   /** The dashboard's stream, until `signal` aborts or the cluster stops. */
   events(signal: AbortSignal): Promise<ByteSource>
   /** Asks the supervisor to stop the cluster; it has not stopped yet when this resolves. */
@@ -41,7 +39,7 @@ export interface ControlClient {
   close(): void
 }
 
-/** The running cluster's control; undefined when it does not run. */
+/** Undefined if the cluster is not running. */
 export function connectControl(platform: ControlPlatform, found: FoundCluster): ControlClient | undefined {
   const path = clusterPaths(found.dir).control
   const control = readControlFile(platform, path)
@@ -58,7 +56,7 @@ export function connectControl(platform: ControlPlatform, found: FoundCluster): 
     planRecovery: () => call<RecoveryPlan>(platform, client, control, 'GET', 'recovery-plan'),
     act: (action, target) => call<Acted>(platform, client, control, 'POST', 'act', { action, target }),
     impair: (impairment) => call<ActiveImpairment>(platform, client, control, 'POST', 'impair', impairment),
-    mend: (ids) => call<number>(platform, client, control, 'POST', 'mend', { ids }),
+    clear: (ids) => call<number>(platform, client, control, 'POST', 'mend', { ids }),
     events: async (signal) => {
       const { status, body } = await client.request({
         method: 'GET',
@@ -77,23 +75,22 @@ export function connectControl(platform: ControlPlatform, found: FoundCluster): 
 }
 
 /** As `connectControl`. @throws CliError E_NOT_RUNNING */
-export function demandControl(platform: ControlPlatform, found: FoundCluster): ControlClient {
+export function requireControl(platform: ControlPlatform, found: FoundCluster): ControlClient {
   const control = connectControl(platform, found)
   if (control !== undefined) return control
   throw notRunning(found)
 }
 
-/** The error of a verb that needs a running cluster. */
 export function notRunning(found: FoundCluster): CliError {
   const { name } = found.cluster
   return new CliError({
     code: 'E_NOT_RUNNING',
-    message: `cluster ${name} does not run`,
-    found: `no supervisor holds ${clusterPaths(found.dir).control}`,
+    message: `cluster ${name} is not running`,
+    found: `${clusterPaths(found.dir).control} names no running supervisor`,
     fixes: [
       {
         command: `skedia up${clusterFlag({ name, dir: found.dir })}`,
-        why: 'starts it with all its data',
+        why: 'start it with its existing data',
       },
     ],
   })
@@ -134,10 +131,7 @@ async function call<T>(
   throw errorFrom(parsed)
 }
 
-/**
- * The supervisor is this same program and the port asked for its token: its answers are what it says they
- * are.
- */
+/** Responses come from Skedia's own supervisor and are not validated. */
 function trusted<T>(value: unknown): T {
   return value as T
 }

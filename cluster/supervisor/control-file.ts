@@ -1,19 +1,19 @@
 /**
- * `run/supervisor.json`: where the running supervisor listens and the token that its port asks for. Only
- * the user who started the cluster can read it. A file whose process is gone says nothing.
+ * `run/supervisor.json`: the control port and its token, readable only by the cluster's owner. It is ignored
+ * if its process has exited.
  */
 import type { Files } from '../../platform/files.ts'
 import type { Processes } from '../../platform/processes.ts'
 
 export interface ControlFile {
   readonly pid: number
-  /** When the process started, to tell it from a later one with the same id. */
+  /** The process's start time, to detect pid reuse. */
   readonly startTicks: number
   readonly port: number
   readonly token: string
 }
 
-/** The token stands in the fragment, which a browser sends to nobody. */
+/** The token is in the fragment, which browsers do not send. */
 export function dashboardLink({ port, token }: ControlFile): string {
   return `http://127.0.0.1:${port}/#token=${token}`
 }
@@ -23,7 +23,7 @@ export function writeControlFile(files: Files, path: string, control: ControlFil
   files.write(path, `${JSON.stringify(control)}\n`, { mode: 0o600 })
 }
 
-/** The supervisor that runs now; undefined when there is none. */
+/** Undefined if no supervisor is running. */
 export function readControlFile(
   platform: { readonly files: Files; readonly processes: Processes },
   path: string,
@@ -33,7 +33,7 @@ export function readControlFile(
   try {
     parsed = JSON.parse(platform.files.readText(path))
   } catch {
-    return undefined // being written, or torn by a crash
+    return undefined // truncated by a crash
   }
   if (!isControlFile(parsed)) return undefined
   return platform.processes.find(parsed.pid)?.startTicks === parsed.startTicks ? parsed : undefined

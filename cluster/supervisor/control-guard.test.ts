@@ -18,7 +18,7 @@ void t.test("everything but the page's files needs the token", async (t) => {
   t.equal(statusOf('GET /', { authorization: '' }), 200)
 })
 
-void t.test('another name or another page is refused even with the token', async (t) => {
+void t.test('a foreign Host or Origin is refused even with the token', async (t) => {
   for (const host of ['', 'other.test:4000', 'localhost.other.test'])
     t.equal(statusOf('GET /', { host }), 403, host)
   for (const origin of ['null', 'http://127.0.0.1:4001'])

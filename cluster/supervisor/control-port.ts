@@ -1,4 +1,4 @@
-/** Opens the supervisor's port with a new token, and tells the verbs where it is. */
+/** Opens the control port with a new token and records both in the control file. */
 import type { Dashboard } from '../../dashboard/index.ts'
 import { toHex } from '../../platform/hex.ts'
 import type { Platform } from '../../platform/platform.ts'
@@ -22,7 +22,7 @@ export interface ControlPortOptions {
 export interface ControlPort {
   readonly dashboardLink: string
   /**
-   * Sends the viewers away for good. Called while the store runs, it lets the test clients remove their keys.
+   * Disconnects all viewers. Call it while the store runs, so that the test clients can delete their keys.
    */
   closeDashboard(): Promise<void>
   close(): Promise<void>
@@ -36,7 +36,11 @@ export async function openControlPort(
   const { pid } = processes
   const startTicks = processes.find(pid)?.startTicks
   if (startTicks === undefined)
-    throw new CliError({ code: 'E_BUG', message: 'cannot find my own process', found: `pid ${pid}` })
+    throw new CliError({
+      code: 'E_BUG',
+      message: "cannot find the supervisor's own process",
+      found: `pid ${pid}`,
+    })
 
   let loading: Promise<Dashboard> | undefined
   let isStopping = false
@@ -51,7 +55,7 @@ export async function openControlPort(
   }
   const closeDashboard = async () => {
     isStopping = true
-    // A failure to load was the answer to the request that caused it.
+    // A load failure was already reported to the request that caused it.
     const loaded = await loading?.catch(() => undefined)
     await loaded?.close()
   }

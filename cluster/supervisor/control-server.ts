@@ -29,7 +29,7 @@ interface ControlOptions {
   readonly token: string
   readonly supervisor: Supervisor
   readonly managed: ManagedCluster
-  /** Called for each request that is none of the supervisor's own. */
+  /** Called for routes that the supervisor does not handle. */
   readonly dashboard: () => Promise<Dashboard>
   readonly onStop: () => void
 }
@@ -72,7 +72,7 @@ async function route(options: ControlOptions, request: HttpRequest): Promise<Htt
     case 'POST /impair':
       return json(200, await options.supervisor.impairments.impair(await readJson(request)))
     case 'POST /mend':
-      return json(200, await options.supervisor.impairments.mend(parseIds(await readJson(request))))
+      return json(200, await options.supervisor.impairments.clear(parseIds(await readJson(request))))
     case 'POST /operate': {
       const { runOperation } = await import('../operations/operations.ts')
       return json(200, await runOperation(options.managed, await readJson(request)))
@@ -85,7 +85,7 @@ async function route(options: ControlOptions, request: HttpRequest): Promise<Htt
     default: {
       const { method, url } = request
       const answer = await (await options.dashboard()).answer({ method, url, json: () => readJson(request) })
-      return answer ?? json(404, { message: `there is no ${path}` })
+      return answer ?? json(404, { message: `unknown route ${path}` })
     }
   }
 }
@@ -121,7 +121,7 @@ function parseIds(parsed: unknown): readonly number[] | undefined {
   }
   throw new CliError({
     code: 'E_USAGE',
-    message: 'a request to mend needs {ids}, or {} for all',
+    message: 'POST /mend needs {ids}, or {} for all',
     found: JSON.stringify(parsed).slice(0, 200),
   })
 }

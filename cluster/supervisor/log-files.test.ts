@@ -5,7 +5,7 @@ import { lastError, lastLines, logBytesMax, renderLogLine, trimLogs } from './lo
 const line = (fields: Record<string, unknown>) =>
   JSON.stringify({ level: 'info', time: '2026-01-01T10:20:30.456Z', component: 'm1', pid: 7, ...fields })
 
-void t.test('a log line is shown as time, level, sentence and facts', async (t) => {
+void t.test('a log line is rendered as time, level, message and fields', async (t) => {
   t.equal(renderLogLine(line({ msg: 'became leader', term: 3 })), '10:20:30.456 info  became leader term=3')
   t.equal(renderLogLine('no JSON at all'), 'no JSON at all')
 })
@@ -17,7 +17,7 @@ void t.test('the last lines of a log are whole lines', async (t) => {
   t.same(lastLines(files, '/missing', 2), [])
 })
 
-void t.test('the last error says why a process ended', async (t) => {
+void t.test('the last error explains an exit', async (t) => {
   const files = new FakeFiles()
   files.write(
     '/l',
@@ -26,7 +26,7 @@ void t.test('the last error says why a process ended', async (t) => {
   t.equal(lastError(files, '/l'), 'frame 4 is damaged')
 })
 
-void t.test('where no error is logged, the last problem says why a process does not serve', async (t) => {
+void t.test('without an error, the last logged problem is used', async (t) => {
   const files = new FakeFiles()
   files.write(
     '/l',
@@ -39,7 +39,7 @@ void t.test('where no error is logged, the last problem says why a process does 
   t.equal(lastError(files, '/l'), undefined)
 })
 
-void t.test('a log that has grown too large gives way to a new one', async (t) => {
+void t.test('an oversized log is rotated', async (t) => {
   const files = new FakeFiles()
   files.write('/logs/m1.log', 'x'.repeat(logBytesMax + 1))
   files.write('/logs/m2.log', 'short')

@@ -1,10 +1,10 @@
 /** The logs of a cluster's processes: one JSON line per event in `logs/<process>.log`. */
 import type { Files } from '../../platform/files.ts'
 
-/** At each start a log larger than this becomes `<name>.log.1`, in place of the one before it. */
+/** At startup, a larger log is rotated to `<name>.log.1`. */
 export const logBytesMax = 16 * 1024 * 1024
 
-/** Moves logs that have grown too large out of the way. */
+/** Rotates oversized logs. */
 export function trimLogs(files: Files, directory: string): void {
   for (const name of files.list(directory)) {
     const path = `${directory}/${name}`
@@ -26,10 +26,7 @@ export function lastLines(files: Files, path: string, count: number): readonly s
   return lines.slice(-count)
 }
 
-/**
- * Why a process ended or does not serve, by the last error in its log; where it reports none, by the last
- * thing that it says went wrong. Undefined when it says nothing.
- */
+/** The last error near the end of a log, or else the last line with an `error` or `problem` field. */
 export function lastError(files: Files, path: string): string | undefined {
   const lines = lastLines(files, path, 20).flatMap((line) => parseLogLine(line) ?? [])
   const last =
@@ -39,7 +36,7 @@ export function lastError(files: Files, path: string): string | undefined {
   return typeof found === 'string' ? found : (last?.error ?? last?.msg)
 }
 
-/** What a log line says, for people. A line that is no JSON is shown as it is. */
+/** Formats a JSON log line as text. Other lines are returned unchanged. */
 export function renderLogLine(line: string): string {
   const parsed = parseLogLine(line)
   if (parsed === undefined) return line
@@ -60,7 +57,7 @@ export interface LogLine {
   readonly fields: Readonly<Record<string, unknown>>
 }
 
-/** The parts of a line of ours; undefined for any other text. */
+/** Undefined if the line is not in Skedia's log format. */
 export function parseLogLine(line: string): LogLine | undefined {
   let parsed: unknown
   try {

@@ -1,10 +1,9 @@
 /**
- * When a cluster is Ready: every process answers and serves, one member leads and has committed a write,
- * a pod can be created, and every node that the cluster has is Ready in the API, asked through kubectl's own
- * address.
+ * Waits until a cluster is Ready: every process is ready, the store has committed a write, pods can be
+ * created, and the API reports every node as Ready.
  *
- * A process that keeps ending is given up after `failuresMax` tries, so that a member with a broken disk
- * does not hold up the two others: the cluster is then up without it, and says so.
+ * A process that exits `failuresMax` times in a row is reported as missing instead, so that one broken member
+ * does not block the others.
  */
 import { sleep } from '../../platform/clock.ts'
 import type { HttpClient, TlsIdentity } from '../../platform/network.ts'
@@ -16,21 +15,18 @@ import { fetchText } from '../health/http-text.ts'
 import { memberStatusOf, type Observation } from './observation.ts'
 import type { Supervisor } from './supervisor.ts'
 
-/** Ends in a row after which a process is no longer waited for. */
+/** Consecutive exits after which a process is no longer waited for. */
 export const failuresMax = 6
-/** Polling competes with the starting processes for CPU time. */
 const followTimeoutMs = 5_000
+/** Polling competes with the starting processes for CPU time. */
 const pollMs = 120
-/** After it the API can be written to. */
+/** The API accepts writes after this stage. */
 export const apiStage = 'apiservers, front'
 
-/** What a stage waits for: its sentence when it is reached, undefined until then. */
+/** A startup stage. `reached` returns its summary once it is complete. */
 export interface Stage {
   readonly name: string
-  /**
-   * Only these are asked meanwhile: 13 processes that start on two cores have better things to do than to
-   * answer.
-   */
+  /** Only these are polled, to leave CPU time for startup. */
   readonly kinds: readonly ProcessKind[]
   readonly reached: (observations: readonly Observation[]) => Promise<string | undefined>
 }
@@ -46,13 +42,13 @@ export interface ReadinessOptions {
   readonly onStage: (name: string, detail: string, ms: number) => void
 }
 
-/** How waiting ended: `missing` names the processes and nodes that did not come. */
+/** `missing` names the processes or the stage that did not become ready. */
 export interface Readiness {
   readonly missing: readonly string[]
   readonly timedOut: boolean
 }
 
-/** Polls until every stage is reached, given up, or the time is over. @throws the signal's reason */
+/** Polls until every stage is complete or the timeout expires. @throws the signal's reason */
 export async function awaitReady(options: ReadinessOptions): Promise<Readiness> {
   const { platform, supervisor } = options
   const api = platform.network.httpClient({ tls: options.adminTls, connectTimeoutMs: 5_000 })
@@ -126,7 +122,7 @@ function stagesOf(options: ReadinessOptions, api: HttpClient): readonly Stage[] 
       name: options.cluster.runtime.kind === 'runc' ? 'nodes' : 'nodes (fake runtime)',
       kinds: onNodes,
       reached: async (all) => {
-        if (all.length === 0) return 'none asked for'
+        if (all.length === 0) return 'none requested'
         return whenReady(all, 'ready') === undefined ? undefined : readyNodes(options, api, all)
       },
     },
@@ -166,7 +162,7 @@ function votingMember(cluster: ClusterFile, [own]: readonly Observation[]): stri
 function electedLeader(all: readonly Observation[]): string | undefined {
   for (const one of all) {
     const status = memberStatusOf(one)
-    // The leader's first entry is its own no-op: an applied index says that a majority has written.
+    // A leader's first entry is a no-op, so any applied index proves that a majority has written.
     if (status?.role === 'leader' && status.appliedIndex > 0) {
       return `${one.view.name} leads term ${status.term}, ${status.appliedIndex} committed`
     }
@@ -174,7 +170,7 @@ function electedLeader(all: readonly Observation[]): string | undefined {
   return undefined
 }
 
-/** Stand-bys answer too; what counts is that of each kind one leads. */
+/** Standby replicas are ready too, so this also requires a leader of each kind. */
 function leadersOf(all: readonly Observation[], kinds: readonly ProcessKind[]): string | undefined {
   if (whenReady(all, '') === undefined) return undefined
   const leaders = kinds.map((kind) => all.find((one) => one.view.kind === kind && one.health?.leading))
@@ -210,7 +206,7 @@ async function readApi(
     const { status, text } = await fetchText(platform, api, { url, timeoutMs: 5_000, signal })
     return status === 200 ? JSON.parse(text) : undefined
   } catch {
-    return undefined // the front or an apiserver is not there yet
+    return undefined // no apiserver is reachable yet
   }
 }
 

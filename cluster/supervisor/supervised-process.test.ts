@@ -15,12 +15,12 @@ function supervised() {
     clock,
     processes,
     onChange: () => {},
-    onUnaskedEnd: (reason) => ends.push(reason),
+    onUnexpectedExit: (reason) => ends.push(reason),
   })
   return { clock, processes, process, ends }
 }
 
-void t.test('a death that nobody asked for is restarted, each time after twice the wait', async (t) => {
+void t.test('an unexpected exit is followed by a restart with exponential backoff', async (t) => {
   const { clock, processes, process, ends } = supervised()
   await process.start()
   for (const waitMs of [backoffFirstMs, backoffFirstMs * 2, backoffFirstMs * 4]) {
@@ -38,7 +38,7 @@ void t.test('a death that nobody asked for is restarted, each time after twice t
   t.same(ends, ['exit 1', 'exit 1', 'exit 1'])
 })
 
-void t.test('the wait never exceeds its bound, and a healthy run resets it', async (t) => {
+void t.test('the backoff is capped, and a healthy run resets it', async (t) => {
   const { clock, processes, process } = supervised()
   await process.start()
   for (let i = 0; i < 12; i += 1) {
@@ -60,12 +60,12 @@ void t.test('a killed process stays down until it is started', async (t) => {
   t.same(processes.children[0]?.signals, ['SIGKILL'])
   await clock.advance(60_000)
   t.equal(process.view().phase, 'down')
-  t.same(ends, [], 'and nobody is alarmed')
+  t.same(ends, [], 'no unexpected exit is reported')
   t.equal(processes.children.length, 1)
   await process.start()
   t.equal(process.view().phase, 'running')
   t.equal(processes.children.length, 2)
-  t.equal(process.view().restarts, 0, 'a start that was asked for is no restart')
+  t.equal(process.view().restarts, 0, 'a requested start does not count as a restart')
 })
 
 void t.test('kill during the back-off cancels the restart', async (t) => {
@@ -78,7 +78,7 @@ void t.test('kill during the back-off cancels the restart', async (t) => {
   t.equal(processes.children.length, 1)
 })
 
-void t.test('a process that ignores SIGTERM is killed when its grace is over', async (t) => {
+void t.test('a process that ignores SIGTERM is killed after the grace period', async (t) => {
   const { clock, processes, process } = supervised()
   processes.ignoresTerm = true
   await process.start()
@@ -102,7 +102,7 @@ void t.test('pause and resume signal a running process and refuse one that is do
   t.same(processes.children[0]?.signals, ['SIGSTOP', 'SIGCONT'])
 })
 
-void t.test('a program that cannot be started is tried again and says why', async (t) => {
+void t.test('a spawn failure is reported and retried', async (t) => {
   const { clock, processes, process } = supervised()
   processes.cannotSpawn = true
   await process.start()

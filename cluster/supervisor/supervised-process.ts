@@ -1,14 +1,14 @@
 /**
  * One process under the supervisor.
  *
- *               spawn                exit, not asked for
- *     stopped ────────▶ running ─────────────────────────▶ waiting ──┐ back-off
+ *               spawn                  unexpected exit
+ *     stopped ────────▶ running ─────────────────────────▶ waiting ──┐ backoff
  *        ▲                │  ▲                                 │      │
  *        │ stop           │  └─────────────────────────────────┘◀─────┘
  *        │                │ kill
  *        └──── down ◀─────┘        (a killed process stays down until `start`)
  *
- * Any death that nobody asked for is restarted after 100 ms, doubled up to 10 s; a run of 10 s resets it.
+ * The backoff starts at 100 ms and doubles up to 10 s.
  */
 import { messageOf } from '../../platform/assert.ts'
 import type { Clock, Timer } from '../../platform/clock.ts'
@@ -19,10 +19,10 @@ export type Phase = 'stopped' | 'running' | 'waiting' | 'down'
 
 export const backoffFirstMs = 100
 export const backoffMaxMs = 10_000
-/** A run of at least this long counts as healthy: the next back-off starts from the beginning. */
+/** A run of this length resets the backoff. */
 export const healthyRunMs = 10_000
 
-/** What can be told of a process. */
+/** A snapshot of a process's state. */
 export interface ProcessView {
   readonly name: string
   readonly kind: string
@@ -30,13 +30,13 @@ export interface ProcessView {
   readonly pid: number | undefined
   readonly isPaused: boolean
   readonly restarts: number
-  /** How the last run ended, when it ended unasked. */
+  /** The signal or code of the last unexpected exit. */
   readonly lastExit: string | undefined
-  /** Of the present run, on the monotonic clock. */
+  /** The start of the current run, on the monotonic clock. */
   readonly startedMs: number | undefined
-  /** Ends in a row, each after a run shorter than `healthyRunMs`. */
+  /** Consecutive exits, each after a run shorter than `healthyRunMs`. */
   readonly failuresInRow: number
-  /** Of the latest start. */
+  /** The arguments of the latest start. */
   readonly args?: readonly string[] | undefined
 }
 
@@ -51,8 +51,7 @@ export interface SupervisedOptions {
   readonly processes: Processes
   /** Called after every change of pid or phase. */
   readonly onChange: () => void
-  /** Called when it ended and nobody had asked for that. */
-  readonly onUnaskedEnd: (reason: string, restartMs: number) => void
+  readonly onUnexpectedExit: (reason: string, restartMs: number) => void
 }
 
 export class SupervisedProcess {
@@ -89,7 +88,7 @@ export class SupervisedProcess {
     }
   }
 
-  /** Starts it now, also out of a back-off or after a kill. No-op while it runs. */
+  /** Starts it immediately, skipping any backoff. Does nothing if it is running. */
   async start(): Promise<void> {
     if (this.#starting !== undefined) return this.#starting
     if (this.#child !== undefined) return
@@ -114,14 +113,14 @@ export class SupervisedProcess {
     timer.cancel()
   }
 
-  /** SIGSTOP: it holds its sockets and says nothing. False when it does not run. */
+  /** Sends SIGSTOP. Returns false if it is not running. */
   pause(): boolean {
     if (this.#child === undefined || !this.#child.kill('SIGSTOP')) return false
     this.#isPaused = true
     return true
   }
 
-  /** SIGCONT. False when it does not run. */
+  /** Sends SIGCONT. Returns false if it is not running. */
   resume(): boolean {
     if (this.#child === undefined || !this.#child.kill('SIGCONT')) return false
     this.#isPaused = false
@@ -137,7 +136,7 @@ export class SupervisedProcess {
       this.#child = child
       this.#startedMs = clock.monotonicMs()
       void child.exited.then((exit) => this.#onExit(child, exit))
-      if (this.#phase !== 'running') child.kill('SIGKILL') // asked to end while it was being started
+      if (this.#phase !== 'running') child.kill('SIGKILL') // stopped while it was spawning
       this.#options.onChange()
     } catch (error) {
       this.#startedMs = undefined
@@ -169,7 +168,7 @@ export class SupervisedProcess {
       this.#restarts += 1
       void this.start()
     })
-    this.#options.onUnaskedEnd(reason, delayMs)
+    this.#options.onUnexpectedExit(reason, delayMs)
     this.#options.onChange()
   }
 

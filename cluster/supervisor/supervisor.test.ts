@@ -25,7 +25,7 @@ function bodyOf(text: string): ByteSource {
   return { read: () => Promise.resolve(chunks.shift()), cancel: () => {} }
 }
 
-/** What the processes' health endpoints answer, by process name; a missing one refuses. */
+/** Health responses by process name. An unlisted process refuses connections. */
 type Answers = Record<string, { readonly leader: string; readonly term: number } | 'ready'>
 
 function networkOf(answers: Answers, posts: string[]): Network {
@@ -139,7 +139,7 @@ const healthy: Answers = {
   m3: { leader: 'm2', term: 4 },
 }
 
-void t.test('"leader" is the member that leads now, and the answer says what it was', async (t) => {
+void t.test('"leader" resolves to the current leader, and the result has its previous state', async (t) => {
   const { supervisor } = await running(healthy)
   t.match(await supervisor.act('kill', 'leader'), { name: 'm2', kind: 'store', role: 'leader', term: 4 })
   const down = supervisor.views().filter((view) => view.phase === 'down')
@@ -147,14 +147,10 @@ void t.test('"leader" is the member that leads now, and the answer says what it 
     down.map((view) => view.name),
     ['m2'],
   )
-  t.match(
-    await supervisor.act('start', 'leader'),
-    { name: 'm2' },
-    'to start the leader is to bring back who was killed',
-  )
+  t.match(await supervisor.act('start', 'leader'), { name: 'm2' }, '"start leader" starts the killed member')
 })
 
-void t.test('without a leader nobody is killed', async (t) => {
+void t.test('"kill leader" fails without a leader', async (t) => {
   const { supervisor, processes } = await running({ m1: { leader: 'm2', term: 4 } })
   await t.rejects(supervisor.act('kill', 'leader'), { code: 'E_NO_LEADER', exitCode: 69 })
   t.notOk(processes.children.some((child) => child.signals.includes('SIGKILL')))
@@ -167,16 +163,20 @@ void t.test('links are cut by the member itself, with the token', async (t) => {
   const status = await supervisor.status()
   t.match(status.members[0], { name: 'm1', cut: true, healthy: false })
   t.equal(status.toleratesLosing, 0)
-  t.match(await supervisor.act('heal', 'leader'), { name: 'm1' }, 'to heal the leader is to heal who was cut')
+  t.match(
+    await supervisor.act('heal', 'leader'),
+    { name: 'm1' },
+    '"heal leader" heals the partitioned member',
+  )
 })
 
-void t.test('only members have links, and only what exists can be hit', async (t) => {
+void t.test('only members can be partitioned, and unknown targets are refused', async (t) => {
   const { supervisor } = await running({ ...healthy, a1: 'ready' })
   await t.rejects(supervisor.act('cut', 'a1'), { code: 'E_NO_PROCESS' })
   await t.rejects(supervisor.act('kill', 'm9'), { code: 'E_NO_PROCESS', found: /m1 m2 m3/ })
 })
 
-void t.test('a stop ends everything, what depends on others first', async (t) => {
+void t.test('processes stop in reverse dependency order', async (t) => {
   const { supervisor, processes, clock } = await running(healthy)
   const order: string[] = []
   for (const child of processes.children) {

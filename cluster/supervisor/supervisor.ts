@@ -1,6 +1,6 @@
 /**
- * Keeps a cluster's processes running and acts on them. One per cluster, in the process of `skedia up`;
- * everything that a verb wants to know of or do to a running cluster goes through it (`control-server`).
+ * Keeps a cluster's processes running and injects faults into them. It runs inside `skedia up`; other
+ * commands reach it through `control-server.ts`.
  */
 import type { HttpClient } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
@@ -19,7 +19,7 @@ import { endpointOf } from '../configuration.ts'
 import { type EtcdEndpointView, openEtcdEngine } from '../etcd-engine.ts'
 import { touches } from '../faults/impairment.ts'
 import { ImpairmentBoard } from '../faults/impairment-board.ts'
-import { actOn, askHealth, healthTimeoutMs, healthUrl } from '../health/health-client.ts'
+import { actOn, fetchHealth, healthTimeoutMs, healthUrl } from '../health/health-client.ts'
 import { clusterFlag } from '../hints.ts'
 import { hostProcessesOf } from '../host-processes.ts'
 import { machineOf } from '../machines/registry.ts'
@@ -27,7 +27,7 @@ import type { Problem } from '../problem.ts'
 import { type CommandLine, commandLineOf } from '../process-arguments.ts'
 import { membersOf } from '../store-members.ts'
 import { clusterStatus, type ClusterStatus } from './cluster-status.ts'
-import { rememberChildren, type RememberedChild } from './leftovers.ts'
+import { recordChildren, type RecordedChild } from './orphans.ts'
 import { lastError } from './log-files.ts'
 import { memberStatusOf, type Observation } from './observation.ts'
 import type { RemoteMachines } from './remote-machines.ts'
@@ -38,12 +38,12 @@ export type Action = 'kill' | 'start' | 'pause' | 'resume' | 'cut' | 'heal'
 
 export const actions: readonly Action[] = ['kill', 'start', 'pause', 'resume', 'cut', 'heal']
 
-/** What was done, to whom. */
+/** The result of an action. */
 export interface Acted {
   readonly action: Action
   readonly name: string
   readonly kind: ProcessKind
-  /** When, on the wall clock: just before the signal was sent or the links were cut. */
+  /** Wall time just before the action. */
   readonly atMs: number
   /** Before the action. */
   readonly pid: number | null
@@ -62,11 +62,11 @@ export interface SupervisorOptions {
   readonly env: Readonly<Record<string, string>>
   /** Overrides of `env` for kubelets. */
   readonly kubeletEnv?: Readonly<Record<string, string>>
-  /** Hears what a person in front of the supervisor should know: a process that ended unasked. */
+  /** Receives messages for the user, such as unexpected exits. */
   readonly onNote: (note: string) => void
 }
 
-/** Stopped group by group, each before those that it needs. */
+/** Each group stops before the groups that it depends on. */
 const stopOrder: readonly (readonly ProcessKind[])[] = [
   ['kubelet', 'proxy'],
   ['controller-manager', 'scheduler'],
@@ -75,11 +75,11 @@ const stopOrder: readonly (readonly ProcessKind[])[] = [
 ]
 const stopGraceMs = 5_000
 const etcdTimeoutMs = 1_000
-/** Ends in a row of one process that are worth a line. */
+/** Further consecutive exits of a process are not reported. */
 const notesInRowMax = 3
 
 export class Supervisor {
-  /** Cut and slow links, slow disks and wrong clocks of the store's members. */
+  /** Injected link, disk and clock faults. */
   readonly impairments: ImpairmentBoard
   /** By process name: flags to append at its next start. */
   readonly extraFlags = new Map<string, readonly string[]>()
@@ -92,11 +92,11 @@ export class Supervisor {
   readonly #problemSources: (() => readonly Problem[])[] = []
   readonly #cut = new Set<string>()
   readonly #health: HttpClient
-  /** A client of the etcd that is the store, if one is. */
+  /** Set if the store is an external etcd. */
   readonly #etcd: StoreClient | undefined
   #cluster: ClusterFile
-  #isRemembering = false
-  #remembered: readonly RememberedChild[] = []
+  #isRecording = false
+  #recorded: readonly RecordedChild[] = []
   #lastStoreFaultMs: number | undefined
 
   constructor(options: SupervisorOptions) {
@@ -113,9 +113,9 @@ export class Supervisor {
       get peers() {
         return Object.fromEntries(members().map(({ name, peerUrl }) => [name, new URL(peerUrl).host]))
       },
-      tell: async (member, request) => {
+      send: async (member, request) => {
         const spec = this.#cluster.processes.find(({ name }) => name === member)
-        return spec ? this.#askFaultPort(spec, 'impair', request) : '{}'
+        return spec ? this.#callFaultPort(spec, 'impair', request) : '{}'
       },
     })
   }
@@ -138,7 +138,7 @@ export class Supervisor {
     for (const name of removed) this.#processes.delete(name)
     for (const spec of cluster.processes)
       if (!this.#processes.has(spec.name)) this.#processes.set(spec.name, this.#supervise(spec))
-    this.#remember()
+    this.#record()
   }
 
   /** Stops one process gracefully: a leader hands over first. */
@@ -162,13 +162,10 @@ export class Supervisor {
     this.#problemSources.push(source)
   }
 
-  /**
-   * Spawns those processes at once; none waits for another, each of them tries until those it needs are
-   * there.
-   */
-  async start(isMeant: (spec: ProcessSpec) => boolean): Promise<void> {
-    const meant = this.#cluster.processes.filter(isMeant)
-    await Promise.all(meant.map((spec) => this.#process(spec.name).start()))
+  /** Spawns the selected processes concurrently. Each retries until its dependencies are up. */
+  async start(isSelected: (spec: ProcessSpec) => boolean): Promise<void> {
+    const selected = this.#cluster.processes.filter(isSelected)
+    await Promise.all(selected.map((spec) => this.#process(spec.name).start()))
   }
 
   /** The problems of this machine that do not follow from the state of a process. */
@@ -194,13 +191,13 @@ export class Supervisor {
     return [...this.#processes.values()].map((process) => process.view())
   }
 
-  /** Asks every process, or those of some kinds; takes at most `healthTimeoutMs`. */
+  /** Polls all processes, or those of the given kinds. Takes at most `healthTimeoutMs`. */
   async observe(kinds?: readonly ProcessKind[]): Promise<readonly Observation[]> {
     const asked = this.#cluster.processes.filter((spec) => kinds === undefined || kinds.includes(spec.kind))
     return Promise.all(asked.map((spec) => this.#observe(spec)))
   }
 
-  /** What the members of the etcd say; undefined where the store is the cluster's own. */
+  /** The status of an external etcd's members. Undefined with the built-in store. */
   async observeEtcd(): Promise<readonly EtcdEndpointView[] | undefined> {
     return this.#etcd?.status({ timeoutMs: etcdTimeoutMs })
   }
@@ -210,7 +207,7 @@ export class Supervisor {
     return this.#lastStoreFaultMs
   }
 
-  /** From `observations` of every process, where the caller has just made them. */
+  /** Pass `observations` to reuse a recent poll of all processes. */
   async status(observations?: readonly Observation[]): Promise<ClusterStatus> {
     const { dir, platform } = this.#options
     const cluster = this.#cluster
@@ -250,8 +247,8 @@ export class Supervisor {
     if (spec.kind === 'store' && ['kill', 'pause', 'cut'].includes(action))
       this.#lastStoreFaultMs = this.#options.platform.clock.monotonicMs()
     await this.#apply(action, spec, process)
-    this.#remember()
-    this.#options.platform.log.info(`${action} ${name}, as asked`, { pid: acted.pid })
+    this.#record()
+    this.#options.platform.log.info(`${action} ${name}, as requested`, { pid: acted.pid })
     return acted
   }
 
@@ -281,7 +278,7 @@ export class Supervisor {
     const process = this.#process(spec.name)
     const view = process.view()
     const health =
-      view.phase === 'running' && !view.isPaused ? await askHealth(platform, this.#health, spec) : undefined
+      view.phase === 'running' && !view.isPaused ? await fetchHealth(platform, this.#health, spec) : undefined
     const observation = { view: process.view(), health, isCut: this.#cut.has(spec.name) }
     const isWorking = spec.kind === 'store' ? memberStatusOf(observation)?.leaderId : health?.ready
     if (isWorking) return observation
@@ -300,9 +297,9 @@ export class Supervisor {
         if (process.view().isPaused) process.resume()
         return process.start()
       case 'pause':
-        return this.#demand(process.pause(), action, spec)
+        return this.#requireDone(process.pause(), action, spec)
       case 'resume':
-        return this.#demand(process.resume(), action, spec)
+        return this.#requireDone(process.resume(), action, spec)
       case 'cut':
       case 'heal':
         return this.#switchLinks(action, spec)
@@ -313,36 +310,36 @@ export class Supervisor {
     if (spec.kind !== 'store') {
       throw new CliError({
         code: 'E_NO_PROCESS',
-        message: `cannot ${action} the links of ${spec.name}`,
-        found: 'only store members (m1, m2, …) and the leader have links that can be cut',
-        fixes: [{ command: `skedia pause ${spec.name}`, why: 'a process that says nothing' }],
+        message: `cannot ${action} ${spec.name}`,
+        found: 'only store members (m1, m2, …) can be partitioned',
+        fixes: [{ command: `skedia pause ${spec.name}`, why: 'make it unresponsive instead' }],
       })
     }
-    this.#demand((await this.#askFaultPort(spec, action)) !== undefined, action, spec)
+    this.#requireDone((await this.#callFaultPort(spec, action)) !== undefined, action, spec)
     if (action === 'cut') {
       this.#cut.add(spec.name)
       return
     }
     this.#cut.delete(spec.name)
     const own = this.impairments.list().filter((impairment) => touches(impairment, spec.name))
-    await this.impairments.mend(own.map(({ id }) => id))
+    await this.impairments.clear(own.map(({ id }) => id))
   }
 
-  async #askFaultPort(spec: ProcessSpec, action: string, request?: unknown): Promise<string | undefined> {
+  async #callFaultPort(spec: ProcessSpec, action: string, request?: unknown): Promise<string | undefined> {
     const { platform, faultToken: token } = this.#options
     if (this.#process(spec.name).view().isPaused) return undefined
     return actOn(platform, this.#health, { url: healthUrl(spec), action, token, request })
   }
 
-  #demand(isDone: boolean, action: Action, spec: ProcessSpec): void {
+  #requireDone(isDone: boolean, action: Action, spec: ProcessSpec): void {
     if (isDone) return
     throw new CliError({
       code: 'E_NOT_RUNNING',
       message: `cannot ${action} ${spec.name}`,
-      found: `${spec.name} does not run or does not answer`,
+      found: `${spec.name} is not running or not responding`,
       fixes: [
         { command: `skedia start ${spec.name}`, why: 'then try again' },
-        { command: 'skedia status', why: 'each process and its state' },
+        { command: 'skedia status', why: 'show the state of each process' },
       ],
     })
   }
@@ -352,8 +349,8 @@ export class Supervisor {
       throw new CliError({
         code: 'E_NO_PROCESS',
         message: `cannot ${action} the leader`,
-        found: `the store is an etcd that Skedia does not run; ${status?.leader ?? 'nobody'} leads it`,
-        fixes: [{ command: 'skedia status', why: 'its members, as they tell' }],
+        found: `the store is an external etcd (leader: ${status?.leader ?? 'none'})`,
+        fixes: [{ command: 'skedia status', why: 'show its members' }],
       })
     }
     if (action === 'heal') {
@@ -370,7 +367,7 @@ export class Supervisor {
     throw new CliError({
       code: 'E_NO_LEADER',
       message: `cannot ${action} the leader`,
-      found: `no member leads: ${status?.members.map((row) => `${row.name} ${row.role}`).join(', ')}`,
+      found: `there is no leader: ${status?.members.map((row) => `${row.name} ${row.role}`).join(', ')}`,
       fixes: [{ command: 'skedia status' }],
     })
   }
@@ -392,30 +389,30 @@ export class Supervisor {
       logFile: `${paths.logs}/${spec.name}.log`,
       clock: platform.clock,
       processes: platform.processes,
-      onChange: () => this.#remember(),
-      onUnaskedEnd: (reason, restartMs) => this.#tell(spec.name, reason, restartMs),
+      onChange: () => this.#record(),
+      onUnexpectedExit: (reason, restartMs) => this.#reportExit(spec.name, reason, restartMs),
     })
   }
 
-  /** A process that ends over and over is news the first few times only. */
-  #tell(name: string, reason: string, restartMs: number): void {
+  /** Reports only the first few exits of a crash loop. */
+  #reportExit(name: string, reason: string, restartMs: number): void {
     if (this.#process(name).view().failuresInRow > notesInRowMax) return
     const flag = clusterFlag({ name: this.#cluster.name, dir: this.#options.dir })
     this.#options.onNote(
-      `${name} ended (${reason}), started again in ${restartMs} ms · skedia logs ${name}${flag}`,
+      `${name} exited (${reason}); restarting in ${restartMs} ms · skedia logs ${name}${flag}`,
     )
   }
 
-  /** Many changes in one moment are written down once. */
-  #remember(): void {
-    if (this.#isRemembering || this.isStandby) return
-    this.#isRemembering = true
+  /** Records the processes in `run/`. Changes in one event loop turn are coalesced. */
+  #record(): void {
+    if (this.#isRecording || this.isStandby) return
+    this.#isRecording = true
     this.#options.platform.clock.setTimer(0, () => {
-      this.#isRemembering = false
+      this.#isRecording = false
       const running = this.views().flatMap(({ name, pid }) => (pid === undefined ? [] : [{ name, pid }]))
       try {
         const { children } = clusterPaths(this.#options.dir)
-        this.#remembered = rememberChildren(this.#options.platform, children, running, this.#remembered)
+        this.#recorded = recordChildren(this.#options.platform, children, running, this.#recorded)
         const { clock, files } = this.#options.platform
         const shown = hostProcessesOf(
           { ...this.#options, cluster: this.#cluster },
@@ -424,8 +421,8 @@ export class Supervisor {
         )
         files.write(clusterPaths(this.#options.dir).hostProcesses, JSON.stringify(shown), { mode: 0o600 })
       } catch (error) {
-        // A full disk must not end a running cluster; the next change tries again.
-        this.#options.platform.log.warn('the processes could not be written down', { error })
+        // A full disk must not stop the cluster. The next change retries.
+        this.#options.platform.log.warn('cannot record the running processes', { error })
       }
     })
   }

@@ -15,7 +15,7 @@ import { busyPorts } from '../ports.ts'
 import { foundedMembership } from '../store-members.ts'
 import { version } from '../version.ts'
 import { type BringUpOptions, type RunningCluster, StepCounter, summarize, supervisorOf } from './bring-up.ts'
-import { demandControl } from './control-client.ts'
+import { requireControl } from './control-client.ts'
 import { openServices, writePidFile } from './services.ts'
 
 /** @throws CliError; the old supervisor then still runs the cluster */
@@ -24,7 +24,7 @@ export async function takeOver(options: BringUpOptions): Promise<RunningCluster>
   const { files, clock } = platform
   const startMs = clock.monotonicMs()
   const found = findCluster(shell, files, { dir })
-  const old = demandControl(platform, found)
+  const old = requireControl(platform, found)
   const upgradeLock = lockUpgrade(platform.disk, dir)
   const cluster = replan(found.cluster, {
     skediaVersion: version,

@@ -1,4 +1,4 @@
-/** Small stand-ins for tests: time that only moves when told, files in memory, processes that obey. */
+/** Test fakes: a manual clock, in-memory files and scripted processes. */
 import type { Clock } from '../../platform/clock.ts'
 import { type FileStat, type Files, FilesError } from '../../platform/files.ts'
 import {
@@ -33,7 +33,7 @@ export class FakeClock implements Clock {
     }
   }
 
-  /** Moves on, firing what is due and letting promises settle in between. */
+  /** Advances time, fires due timers, and lets promises settle between them. */
   async advance(ms: number): Promise<void> {
     const endMs = this.#nowMs + ms
     for (;;) {
@@ -56,7 +56,7 @@ export async function settle(): Promise<void> {
   for (let turn = 0; turn < 50; turn += 1) await Promise.resolve()
 }
 
-/** A child that ends when it is told to. */
+/** A child process whose exit the test controls. */
 export interface FakeChild {
   readonly options: SpawnOptions
   readonly pid: number
@@ -114,7 +114,7 @@ export class FakeProcesses implements Processes {
   }
 }
 
-/** Files in a map; directories are what paths imply, or were made. */
+/** Files in a map. Directories are created explicitly or implied by paths. */
 export class FakeFiles implements Files {
   readonly texts = new Map<string, string>()
   readonly directories = new Set<string>(['/'])

@@ -111,7 +111,11 @@ void t.test(
 )
 
 void t.test('a second up, an unknown process and a broken image archive are refused', async (t) => {
-  expectError(t, await cluster.skedia('up'), { code: 'E_ALREADY_RUNNING', exit: 73, found: /runs already/ })
+  expectError(t, await cluster.skedia('up'), {
+    code: 'E_ALREADY_RUNNING',
+    exit: 73,
+    found: /is already running/,
+  })
   expectError(t, await cluster.skedia('kill', 'm9'), {
     code: 'E_NO_PROCESS',
     exit: 64,
@@ -196,7 +200,7 @@ void t.test(
     expectError(t, await cluster.skedia('kill', 'leader'), {
       code: 'E_NO_LEADER',
       exit: 69,
-      found: /no member leads/,
+      found: /there is no leader/,
     })
     await cluster.mustSkedia('start', leader ?? 'm1')
     await cluster.waitFor('the quorum to be back', 60_000, async () => (await cluster.status()).quorum)
@@ -231,7 +235,11 @@ void t.test(
     t.equal(kept.status, 200, 'what was acknowledged is there')
     kept.body.cancel()
     await cluster.mustSkedia('down')
-    expectError(t, await cluster.skedia('status'), { code: 'E_NOT_RUNNING', exit: 69, found: /does not run/ })
+    expectError(t, await cluster.skedia('status'), {
+      code: 'E_NOT_RUNNING',
+      exit: 69,
+      found: /is not running/,
+    })
   },
 )
 

@@ -3,7 +3,7 @@ import t from 'tap'
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { findCluster } from '../../cluster/location.ts'
-import { demandControl } from '../../cluster/supervisor/control-client.ts'
+import { requireControl } from '../../cluster/supervisor/control-client.ts'
 import { fakeShell } from '../../cluster/testing/fakes.ts'
 import { sleep } from '../../platform/clock.ts'
 import { issueCertificate } from '../../platform/node/certificates.ts'
@@ -69,7 +69,7 @@ void t.test('a store grows from one member to three under load', options, async 
 
 void t.test('a wiped member is reported, blocks unsafe changes, and is replaced', options, async (t) => {
   await wipe('m3')
-  const control = demandControl(cluster.platform, findCluster(fakeShell(), cluster.platform.files, cluster))
+  const control = requireControl(cluster.platform, findCluster(fakeShell(), cluster.platform.files, cluster))
   await control.act('start', 'm3')
   control.close()
   t.match((await problem('member-refused')).fixes, [{ command: 'skedia member replace m3' }])

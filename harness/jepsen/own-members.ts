@@ -99,7 +99,7 @@ class OwnMembers implements Subject {
     this.#board = new ImpairmentBoard({
       clock,
       peers,
-      tell: (name, request) => this.#askFaultPort(name, 'impair', request),
+      send: (name, request) => this.#askFaultPort(name, 'impair', request),
     })
     const library = families.includes('clock') ? findFakeTime(files) : undefined
     for (const name of this.members) {
@@ -200,7 +200,7 @@ class OwnMembers implements Subject {
         if (lastPid !== undefined && lastPid !== pid) time?.cleanUpAfter(lastPid)
         lastPid = pid
       },
-      onUnaskedEnd: (reason) => {
+      onUnexpectedExit: (reason) => {
         // To stop is a right answer to a full disk.
         const complaints = this.#complaintsOfSpace(name)
         if (complaints === (this.#excused.get(name) ?? 0))

@@ -4,7 +4,7 @@ import { clusterPaths, portOf, processesOfKind } from '../../cluster/cluster-fil
 import { nameFlag } from '../../cluster/hints.ts'
 import type { FoundCluster } from '../../cluster/location.ts'
 import { clusterIdentity } from '../../cluster/pki.ts'
-import { demandControl } from '../../cluster/supervisor/control-client.ts'
+import { requireControl } from '../../cluster/supervisor/control-client.ts'
 import { assert } from '../../platform/assert.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { createEtcdClient, createStoreClient } from '../../store/client/index.ts'
@@ -14,7 +14,7 @@ import { impairThrough, type Subject } from './subject.ts'
 export async function openRunningCluster(platform: Platform, found: FoundCluster): Promise<Subject> {
   const { cluster, dir } = found
   const specs = processesOfKind(cluster, 'store')
-  const control = demandControl(platform, found)
+  const control = requireControl(platform, found)
   const before = (await control.status()).members
   const broken = before.filter(({ role, cut }) => cut || role === 'down' || role === 'paused')
   if (broken.length > 0) {

@@ -36,13 +36,13 @@ const hitNouns: Readonly<Record<Impairment['kind'], string>> = {
 export async function impairThrough(
   ports: {
     impair(impairment: Impairment): Promise<ActiveImpairment>
-    mend(ids: readonly number[]): Promise<number>
+    clear(ids: readonly number[]): Promise<number>
   },
   impairment: Impairment,
 ): Promise<Undo> {
   const { id } = await ports.impair(impairment)
   return async () => {
-    const hits = await ports.mend([id])
+    const hits = await ports.clear([id])
     return hits > 0 ? `${hits} ${hitNouns[impairment.kind]}` : undefined
   }
 }

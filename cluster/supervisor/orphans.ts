@@ -1,15 +1,15 @@
 /**
- * What a supervisor that was killed left running. Its children end with it (their standard input closes),
- * but not at once, and a paused one not at all: whoever starts the cluster next ends them first, so that
- * two processes never use one data directory. Containers are not touched: the kubelet adopts them.
+ * Kills the orphans of a crashed supervisor before the next start, so that two processes never share a data
+ * directory. Children normally exit when their standard input closes, but not immediately, and not while
+ * paused. Containers are left for the kubelet to adopt.
  */
 import type { Clock } from '../../platform/clock.ts'
 import { sleep } from '../../platform/clock.ts'
 import type { Files } from '../../platform/files.ts'
 import type { Processes } from '../../platform/processes.ts'
 
-/** A child as `run/processes.json` remembers it. */
-export interface RememberedChild {
+/** An entry of `run/processes.json`. */
+export interface RecordedChild {
   readonly name: string
   readonly pid: number
   readonly startTicks: number
@@ -18,35 +18,30 @@ export interface RememberedChild {
 const pollMs = 5
 const waitMaxMs = 5_000
 
-/**
- * Writes down which processes run now. Those in `known` are not looked up again, which is slow without
- * `/proc`.
- */
-export function rememberChildren(
+/** Records the running children. Those in `known` are not looked up again, which is slow without `/proc`. */
+export function recordChildren(
   platform: { readonly files: Files; readonly processes: Processes },
   path: string,
   children: readonly { readonly name: string; readonly pid: number }[],
-  known: readonly RememberedChild[] = [],
-): readonly RememberedChild[] {
-  const remembered = children.flatMap(({ name, pid }) => {
+  known: readonly RecordedChild[] = [],
+): readonly RecordedChild[] {
+  const recorded = children.flatMap(({ name, pid }) => {
     const found =
       known.find((child) => child.name === name && child.pid === pid) ?? platform.processes.find(pid)
     return found === undefined ? [] : [{ name, pid, startTicks: found.startTicks }]
   })
-  platform.files.write(path, `${JSON.stringify(remembered)}\n`, { mode: 0o600 })
-  return remembered
+  platform.files.write(path, `${JSON.stringify(recorded)}\n`, { mode: 0o600 })
+  return recorded
 }
 
-/**
- * Ends what is left of an earlier run and waits until it is gone; gives the names of what was found alive.
- */
-export async function endLeftovers(
+/** Kills the recorded children, waits until they exit, and returns their names. */
+export async function killOrphans(
   platform: { readonly files: Files; readonly processes: Processes; readonly clock: Clock },
   path: string,
 ): Promise<readonly string[]> {
-  const isAlive = (child: RememberedChild) =>
+  const isAlive = (child: RecordedChild) =>
     platform.processes.find(child.pid)?.startTicks === child.startTicks
-  const alive = readRemembered(platform.files, path).filter(isAlive)
+  const alive = readRecorded(platform.files, path).filter(isAlive)
   for (const child of alive) platform.processes.kill(child.pid, 'SIGKILL')
   const deadlineMs = platform.clock.monotonicMs() + waitMaxMs
   while (alive.some(isAlive)) {
@@ -55,7 +50,7 @@ export async function endLeftovers(
         `${alive
           .filter(isAlive)
           .map((child) => `${child.name} (pid ${child.pid})`)
-          .join(', ')} did not end after SIGKILL`,
+          .join(', ')} did not exit after SIGKILL`,
       )
     }
     await sleep(platform.clock, pollMs)
@@ -63,17 +58,17 @@ export async function endLeftovers(
   return alive.map((child) => child.name)
 }
 
-function readRemembered(files: Files, path: string): readonly RememberedChild[] {
+function readRecorded(files: Files, path: string): readonly RecordedChild[] {
   if (!files.exists(path)) return []
   try {
     const parsed: unknown = JSON.parse(files.readText(path))
-    return Array.isArray(parsed) ? parsed.filter(isRemembered) : []
+    return Array.isArray(parsed) ? parsed.filter(isRecordedChild) : []
   } catch {
-    return [] // torn by a crash: the children's own locks still protect their data
+    return [] // truncated by a crash; the members' own locks still protect their data
   }
 }
 
-function isRemembered(value: unknown): value is RememberedChild {
+function isRecordedChild(value: unknown): value is RecordedChild {
   return (
     typeof value === 'object' &&
     value !== null &&
