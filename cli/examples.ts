@@ -1,4 +1,4 @@
-/** What `skedia <command> --help` ends with, sorted by verb. A test parses every line. */
+/** The examples in `skedia <command> --help`, sorted by command. A test parses every line. */
 export const examples: readonly (readonly [line: string, meaning: string])[] = [
   [
     'skedia apiserver --etcd-servers http://127.0.0.1:2379 --cert-dir certs --client-ca-file ca.crt --service-account-key-file sa.pub --service-account-signing-key-file sa.key',

@@ -29,6 +29,8 @@ type Download = (cluster: ClusterFile) => Promise<PkiFiles>
 
 const dayMs = 86_400_000
 const renewBeforeMs = 90 * dayMs
+/** Longer than a leaf's life, because a worker receives the CA certificates only with its own. */
+const renewCaBeforeMs = 400 * dayMs
 const loadIssuer = () => import('../platform/node/certificates.ts')
 
 export class CertificateStore {
@@ -108,7 +110,7 @@ export class CertificateStore {
     if (facts === undefined) return 'missing or corrupt'
     if (nowMs < facts.notBeforeMs) return 'not yet valid'
     if (nowMs > facts.notAfterMs) return 'expired'
-    if (nowMs > facts.notAfterMs - renewBeforeMs) return 'expiring'
+    if (nowMs > facts.notAfterMs - (authority ? renewBeforeMs : renewCaBeforeMs)) return 'expiring'
     return facts.hasKeyIdentifier ? undefined : 'outdated'
   }
 

@@ -19,11 +19,7 @@ import { cgroupOf } from './network/node-cleanup.ts'
 import { nodeSettingsFlags } from './node-settings.ts'
 import { nodeTunnelOf } from './rootless/node-tunnel.ts'
 import { memberAddressOf, membershipFlags, membersOf } from './store-members.ts'
-
-export interface CommandLine {
-  readonly command: string
-  readonly args: readonly string[]
-}
+import type { CommandLine } from './supervisor/supervised-process.ts'
 
 export interface ArgumentsInput {
   readonly cluster: ClusterFile

@@ -52,10 +52,10 @@ t.test('a replay checks the history again and prints the steps in order', async 
 })
 
 t.test('a missing, truncated or incompatible run directory is refused', async (t) => {
-  const folder = writeRun(files, `${dir}/runs`, 'two', staleRun())
+  const directory = writeRun(files, `${dir}/runs`, 'two', staleRun())
   t.match(await skedia('replay nowhere'), { code: 64, err: /ENOENT/ })
-  files.write(`${folder}/operations.jsonl`, '')
+  files.write(`${directory}/operations.jsonl`, '')
   t.match(await skedia('replay'), { code: 64, err: /0 lines, where run.json counts 102/ })
-  files.write(`${folder}/run.json`, '{"format":9}')
+  files.write(`${directory}/run.json`, '{"format":9}')
   t.match(await skedia('replay'), { code: 64, err: /format 9/ })
 })

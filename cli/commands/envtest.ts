@@ -20,20 +20,24 @@ export const envtest: Subcommand = {
 
 function writePrograms(shell: Shell, dir: string): number {
   const files = createNodeFiles()
-  const folder = dir.startsWith('/') ? dir : `${shell.cwd}/${dir}`
-  files.makeDirectory(folder)
+  const assetsDir = dir.startsWith('/') ? dir : `${shell.cwd}/${dir}`
+  files.makeDirectory(assetsDir)
   const script = (command: string) => `#!/bin/sh\nexec ${command} "$@"\n`
-  for (const [name, verb] of Object.entries(programs))
-    files.write(`${folder}/${name}`, script(`${quoted(shell.nodePath)} ${quoted(shell.entry)} ${verb}`), {
-      mode: 0o755,
-    })
+  for (const [name, subcommand] of Object.entries(programs))
+    files.write(
+      `${assetsDir}/${name}`,
+      script(`${quoted(shell.nodePath)} ${quoted(shell.entry)} ${subcommand}`),
+      {
+        mode: 0o755,
+      },
+    )
   const kubectl = (shell.env['PATH'] ?? '')
     .split(':')
     .map((place) => `${place}/kubectl`)
-    .find((path) => path !== `${folder}/kubectl` && files.exists(path))
-  if (kubectl !== undefined) files.write(`${folder}/kubectl`, script(quoted(kubectl)), { mode: 0o755 })
+    .find((path) => path !== `${assetsDir}/kubectl` && files.exists(path))
+  if (kubectl !== undefined) files.write(`${assetsDir}/kubectl`, script(quoted(kubectl)), { mode: 0o755 })
   else shell.stderr.write('kubectl is not on the PATH, so it was not added to the directory\n')
-  shell.stdout.write(`export KUBEBUILDER_ASSETS=${quoted(folder)}\n`)
+  shell.stdout.write(`export KUBEBUILDER_ASSETS=${quoted(assetsDir)}\n`)
   return exitCodes.ok
 }
 

@@ -20,11 +20,11 @@ export const exportReport: Subcommand = {
 
 async function runExport(shell: Shell, flags: ClusterFlags, file: string | undefined): Promise<number> {
   const { platform, found } = openCluster(shell, flags)
-  const folder = `${found.cluster.name}-${formatTime(platform.clock.wallMs()).replace(/[-:]/g, '')}`
-  const path = file?.startsWith('/') ? file : `${shell.cwd}/${file ?? `${folder}.tar.gz`}`
+  const directory = `${found.cluster.name}-${formatTime(platform.clock.wallMs()).replace(/[-:]/g, '')}`
+  const path = file?.startsWith('/') ? file : `${shell.cwd}/${file ?? `${directory}.tar.gz`}`
   if (platform.files.exists(path)) throw unwritable(path, 'it already exists')
   const files = await collectReport(shell, platform, found)
-  const archive = await tarGzip(folder, files)
+  const archive = await tarGzip(directory, files)
   try {
     platform.files.write(path, archive, { mode: 0o600 })
   } catch (error) {
@@ -37,9 +37,9 @@ async function runExport(shell: Shell, flags: ClusterFlags, file: string | undef
   return exitCodes.ok
 }
 
-async function tarGzip(folder: string, files: readonly ReportFile[]): Promise<Uint8Array> {
+async function tarGzip(directory: string, files: readonly ReportFile[]): Promise<Uint8Array> {
   const tar = pack()
-  for (const { name, text } of files) tar.entry({ name: `${folder}/${name}` }, text)
+  for (const { name, text } of files) tar.entry({ name: `${directory}/${name}` }, text)
   tar.finalize()
   const compressed = ReadableStream.from(tar).pipeThrough(new CompressionStream('gzip'))
   return new Uint8Array(await new Response(compressed).arrayBuffer())

@@ -1,6 +1,6 @@
 /** `skedia recover`: shows what a recovery from quorum loss would keep, asks, and runs it. */
 import { CliError } from '../../cluster/cli-error.ts'
-import type { RecoveryPlan } from '../../cluster/operations/recovery.ts'
+import type { RecoveryPlan } from '../../cluster/operations/protocol.ts'
 import type { Shell } from '../../cluster/shell.ts'
 import { readTerminalLine } from '../../platform/node/prompt.ts'
 import { renderTable } from '../output/table.ts'

@@ -17,30 +17,30 @@ interface ReplayFlags {
 export const replay: Subcommand = {
   define: (command, choose) => {
     command
-      .argument('[folder]', 'a run saved by skedia check or the simulation', 'runs/latest')
+      .argument('[directory]', 'a run saved by skedia check or the simulation', 'runs/latest')
       .option('--operations', 'show every operation, not only those that conflict')
       .option('--json', 'print the result as JSON')
-      .action((folder: string) =>
-        choose((shell) => runReplay(shell, absolute(shell, folder), command.opts<ReplayFlags>())),
+      .action((directory: string) =>
+        choose((shell) => runReplay(shell, absolute(shell, directory), command.opts<ReplayFlags>())),
       )
   },
 }
 
-async function runReplay(shell: Shell, folder: string, flags: ReplayFlags): Promise<number> {
+async function runReplay(shell: Shell, directory: string, flags: ReplayFlags): Promise<number> {
   const files = createNodeFiles()
   try {
-    const { run, note } = await replayRun(readRun(files, folder), { onStart: installFatalHandlers })
+    const { run, note } = await replayRun(readRun(files, directory), { onStart: installFatalHandlers })
     if (!flags.json)
       shell.stdout.write(
         `   ${run.title}\n${stepsText(run, flags.operations ? 'all' : 'conflicting')}   ${note}\n`,
       )
-    return concludeRun(shell, run, { json: flags.json, keep: () => folder })
+    return concludeRun(shell, run, { json: flags.json, keep: () => directory })
   } catch (cause) {
     if (!(cause instanceof RunDirectoryError)) throw cause
     const fixes = [{ command: 'skedia check --report', why: 'run a check and save it' }]
     throw new CliError({
       code: 'E_USAGE',
-      message: `cannot replay ${folder}`,
+      message: `cannot replay ${directory}`,
       found: cause.message,
       fixes,
       cause,

@@ -78,7 +78,7 @@ async function runFault(shell: Shell, run: FaultRun): Promise<number> {
     } else {
       const leader = status.members.find((row) => row.name === status.leader)
       shell.stdout.write(
-        reportText(run, report, leader ? `${leader.name} leads term ${leader.term}` : 'nobody leads'),
+        reportText(run, report, leader ? `${leader.name} leads term ${leader.term}` : 'no leader'),
       )
       shell.stdout.write(
         `   can lose ${status.toleratesLosing} more · bring it back:  skedia ${run.undo} ${report.acted.name}${nameFlag(found)}\n`,

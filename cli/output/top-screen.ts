@@ -42,9 +42,9 @@ export function renderTop(
     [...processLines(frame), ...objectLines([...objects.values()])],
   ]
   const lines = sections.flatMap((section) => (rows > 30 ? [...section, ''] : section))
-  const told = story.toReversed().map((line) => `${timeOfDay(line.atMs)} ${signed(line)}`)
+  const events = story.toReversed().map((line) => `${timeOfDay(line.atMs)} ${signed(line)}`)
   // Messages come from API objects and may contain control characters.
-  return [...lines, ...told].slice(0, rows).map((line) => line.replace(/\p{Cc}/gu, ' ').slice(0, columns))
+  return [...lines, ...events].slice(0, rows).map((line) => line.replace(/\p{Cc}/gu, ' ').slice(0, columns))
 }
 
 function signed({ tone, text }: Phrase): string {

@@ -12,7 +12,7 @@ import { ManagedCluster } from '../operations/managed-cluster.ts'
 import { installSnapshot, makeAsideDirectory } from '../operations/member-data.ts'
 import { registryPrefix } from '../store-connection.ts'
 import { foundedMembership } from '../store-members.ts'
-import { newToken } from '../supervisor/control-port.ts'
+import { newToken } from '../supervisor/control-file.ts'
 import type { UpOptions } from '../up-options.ts'
 import type { Backup } from './backup-file.ts'
 

@@ -3,18 +3,12 @@ import { valueAt } from '../../api/meta/json.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { CliError } from '../cli-error.ts'
 import type { MachineRole } from '../cluster-file.ts'
-import { operationTimeoutMs } from '../supervisor/control-client.ts'
 import { removeMachine } from './machines.ts'
 import { ManagedCluster } from './managed-cluster.ts'
 import { addMember, removeMember, replaceManagedMember } from './members.ts'
 import { addNode, removeNode } from './nodes.ts'
+import { type OperationRequest, operationTimeoutMs } from './protocol.ts'
 import { recoverStore } from './recovery.ts'
-
-export interface OperationRequest {
-  readonly operation: keyof typeof operations
-  readonly target?: string | undefined
-  readonly force?: boolean | undefined
-}
 
 /** Returns one line that says what was done. */
 type Operation = (managed: ManagedCluster, target: string, isForced: boolean) => Promise<string>
@@ -27,7 +21,7 @@ const operations = {
   'node add': addNode,
   'node remove': removeNode,
   recover: recoverStore,
-} satisfies Record<string, Operation>
+} satisfies Record<OperationRequest['operation'], Operation>
 
 /** With several machines, a member or node comes and goes with its machine. */
 const acrossMachines: Record<string, Operation> = {

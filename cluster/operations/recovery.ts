@@ -9,20 +9,11 @@ import { CliError } from '../cli-error.ts'
 import { processesOfKind } from '../cluster-file.ts'
 import { registryAfterReset } from '../machines/registry.ts'
 import { foundedMembership } from '../store-members.ts'
-import { newToken } from '../supervisor/control-port.ts'
+import { newToken } from '../supervisor/control-file.ts'
 import { type MemberDetail, memberStatusOf } from '../supervisor/observation.ts'
 import { ManagedCluster } from './managed-cluster.ts'
 import { installSnapshot, makeAsideDirectory } from './member-data.ts'
-
-export interface RecoveryPlan {
-  readonly survivor: string
-  readonly revision: number
-  readonly lastIndex: number
-  /** Members that cannot be examined. Writes that only they stored are lost. */
-  readonly unreachable: readonly string[]
-  /** Those of them that still have a data directory on this machine. */
-  readonly withData: readonly string[]
-}
+import type { RecoveryPlan } from './protocol.ts'
 
 const copyTimeoutMs = 30 * 60_000
 

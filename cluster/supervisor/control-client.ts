@@ -7,8 +7,7 @@ import type { ActiveImpairment, Impairment, Partition } from '../faults/impairme
 import { fetchText, readText } from '../health/http-text.ts'
 import { clusterFlag } from '../hints.ts'
 import type { FoundCluster } from '../location.ts'
-import type { OperationRequest } from '../operations/operations.ts'
-import type { RecoveryPlan } from '../operations/recovery.ts'
+import { type OperationRequest, operationTimeoutMs, type RecoveryPlan } from '../operations/protocol.ts'
 import type { ClusterStatus } from './cluster-status.ts'
 import { type ControlFile, readControlFile } from './control-file.ts'
 import type { Acted, Action } from './supervisor.ts'
@@ -17,8 +16,6 @@ type ControlPlatform = Pick<Platform, 'clock' | 'files' | 'processes' | 'network
 
 /** Longer than any wait of the supervisor for a process. */
 const requestTimeoutMs = 15_000
-/** Each step of an operation has its own, shorter deadline. */
-export const operationTimeoutMs = 60 * 60_000
 
 export interface ControlClient {
   readonly supervisorPid: number

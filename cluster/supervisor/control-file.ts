@@ -3,6 +3,8 @@
  * if its process has exited.
  */
 import type { Files } from '../../platform/files.ts'
+import { toHex } from '../../platform/hex.ts'
+import type { Platform } from '../../platform/platform.ts'
 import type { Processes } from '../../platform/processes.ts'
 
 export interface ControlFile {
@@ -52,4 +54,8 @@ function isControlFile(value: unknown): value is ControlFile {
     'token' in value &&
     typeof value.token === 'string'
   )
+}
+
+export function newToken({ crypto }: Pick<Platform, 'crypto'>): string {
+  return toHex(crypto.randomBytes(16))
 }

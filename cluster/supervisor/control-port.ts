@@ -1,13 +1,12 @@
 /** Opens the control port with a new token and records both in the control file. */
 import type { Dashboard } from '../../dashboard/index.ts'
-import { toHex } from '../../platform/hex.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { CliError } from '../cli-error.ts'
 import { clusterPaths, isWorker } from '../cluster-file.ts'
 import type { ConsistencyCheckClass } from '../observer/consistency-check.ts'
 import { ManagedCluster } from '../operations/managed-cluster.ts'
 import type { Shell } from '../shell.ts'
-import { dashboardLink, writeControlFile } from './control-file.ts'
+import { dashboardLink, newToken, writeControlFile } from './control-file.ts'
 import { listenControl } from './control-server.ts'
 
 export interface ControlPortOptions {
@@ -82,8 +81,4 @@ export async function openControlPort(
       files.remove(path)
     },
   }
-}
-
-export function newToken({ crypto }: Pick<Platform, 'crypto'>): string {
-  return toHex(crypto.randomBytes(16))
 }

@@ -13,7 +13,6 @@
 import { messageOf } from '../../platform/assert.ts'
 import type { Clock, Timer } from '../../platform/clock.ts'
 import type { ChildProcess, Processes, ProcessExit } from '../../platform/processes.ts'
-import type { CommandLine } from '../process-arguments.ts'
 
 export type Phase = 'stopped' | 'running' | 'waiting' | 'down'
 
@@ -38,6 +37,11 @@ export interface ProcessView {
   readonly failuresInRow: number
   /** The arguments of the latest start. */
   readonly args?: readonly string[] | undefined
+}
+
+export interface CommandLine {
+  readonly command: string
+  readonly args: readonly string[]
 }
 
 export interface SupervisedOptions {
