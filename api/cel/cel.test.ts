@@ -1,5 +1,6 @@
 /** Expressions and what they mean: values, errors in upstream's words, types, costs. */
 import t from 'tap'
+import { checkDamagedInput } from '../../platform/testing/damage.ts'
 import { CelError, CompileError, CostError } from './errors.ts'
 import { CostMeter } from './evaluator.ts'
 import { displayValue } from './operations.ts'
@@ -24,6 +25,9 @@ function run(text: string): string {
 /** Expressions that are true. */
 const truths = `
 1 + 2 * 3 == 7
+[1, 2].first().value() == 1 && [1, 2].last().value() == 2 && ![].last().hasValue()
+[optional.of(1), optional.none()].unwrapOpt() == [1] && optional.unwrap([optional.of(2)]) == [2]
+'%.2f %.2f %.1f'.format([0.125, 0.375, 0.45]) == '0.12 0.38 0.5'
 -9223372036854775808 < 0
 7 / -2 == -3 && -7 % 3 == -1
 dyn(1) == 1.0 && 2u > 1 && 1.5 < 2
@@ -224,4 +228,17 @@ t.test('an authorizer is asked in full', async (t) => {
       verb: 'get',
     },
   ])
+})
+
+void t.test('a damaged expression is evaluated or refused', async (t) => {
+  const refused = checkDamagedInput({
+    samples: truths
+      .trim()
+      .split('\n')
+      .filter((text) => !text.startsWith('//'))
+      .map((text) => Buffer.from(text)),
+    parse: (bytes) => run(bytes.toString()),
+    isRefusal: (error) => [CompileError, CelError, CostError].some((type) => error instanceof type),
+  })
+  t.ok(refused > 100, `${refused} refused`)
 })

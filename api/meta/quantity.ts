@@ -17,7 +17,7 @@ export interface Quantity {
 const nanoPerUnit = 1_000_000_000n
 const nanoPerMilli = 1_000_000n
 const binaryNanoMax = (2n ** 63n - 1n) * nanoPerUnit
-const shape = /^([+-]?)(\d*(?:\.\d*)?)(?:([a-zA-Z]+)([-+]?\d*))?$/
+const shape = /^([+-]?)(\d*(?:\.\d*)?)(?:([eEinumkKMGTP]+)([-+]?\d*))?$/
 
 const decimalSuffixes: ReadonlyMap<string, number> = new Map([
   ['n', -9],

@@ -1,6 +1,7 @@
 import { constants, createDeflateRaw, deflateRawSync, inflateSync } from 'node:zlib'
 import t from 'tap'
 import { Inflater } from '../../platform/inflate.ts'
+import { checkDamagedInput } from '../../platform/testing/damage.ts'
 import { headerDictionary, SpdyParser, SpdyWriter } from './spdy.ts'
 import { synStream } from './stream-client.fixture.ts'
 
@@ -54,4 +55,18 @@ t.test('a data frame round-trips', async (t) => {
   t.same(new SpdyParser().push(new SpdyWriter().data(7, payload, true)), [
     { kind: 'data', streamId: 7, isFinal: true, payload },
   ])
+})
+
+void t.test('damaged frames are parsed or refused with a SPDY error', async (t) => {
+  const refused = checkDamagedInput({
+    samples: [
+      Buffer.concat([
+        synStream(5, { streamtype: 'data', port: '8080' }),
+        new SpdyWriter().data(5, Buffer.from('abc'), true),
+      ]),
+    ],
+    parse: (bytes) => new SpdyParser().push(bytes),
+    isRefusal: (error) => error instanceof Error && error.message.includes('SPDY frame'),
+  })
+  t.ok(refused > 100, `${refused} refused`)
 })

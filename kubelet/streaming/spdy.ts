@@ -3,6 +3,7 @@
  * control (the client's spdystream has none either), no priorities and no server push.
  * Source: SPDY protocol draft 3.1; header blocks use zlib (RFC 1950) with the draft's dictionary.
  */
+import { messageOf } from '../../platform/assert.ts'
 import { Inflater } from '../../platform/inflate.ts'
 
 const names = [
@@ -128,7 +129,11 @@ export class SpdyParser {
       if (length > frameBytesMax)
         throw new Error(`SPDY frame of ${length} bytes exceeds the limit of ${frameBytesMax}`)
       if (all.length - at < headBytes + length) break
-      frames.push(this.#frame(view, all.slice(at + headBytes, at + headBytes + length)))
+      try {
+        frames.push(this.#frame(view, all.slice(at + headBytes, at + headBytes + length)))
+      } catch (error) {
+        throw new Error(`malformed SPDY frame: ${messageOf(error)}`, { cause: error })
+      }
       at += headBytes + length
     }
     this.#buffered = all.slice(at)

@@ -1,6 +1,7 @@
 import { getHeapStatistics } from 'node:v8'
 import t from 'tap'
 import type { GrpcServerCall } from '../grpc.ts'
+import { checkDamagedInput } from '../testing/damage.ts'
 import type { Http2Connection } from './connection.ts'
 import { createGrpcChannel } from './grpc-channel.ts'
 import { serveHttp2 } from './grpc-server.ts'
@@ -347,4 +348,30 @@ void t.test('a full dynamic table evicts entries', (t) => {
   t.equal(decoder.decode(hex('bf'))[1]?.[0], 'c')
   t.throws(() => decoder.decode(hex('c0')), Http2Error)
   t.end()
+})
+
+void t.test('a damaged conversation at most closes the connection', async (t) => {
+  const closed = new Error('the server closed the connection')
+  const refused = checkDamagedInput({
+    samples: [await conversation()],
+    parse: (bytes) => {
+      const { connection, bugs, isClosed } = server({})
+      connection.receive(bytes)
+      const wasClosed = isClosed()
+      connection.transportClosed('gone')
+      if (bugs.length > 0) throw bugs[0]
+      if (wasClosed) throw closed
+    },
+    isRefusal: (error) => error === closed,
+  })
+  t.ok(refused > 100, `${refused} refused`)
+})
+
+void t.test('a damaged HPACK block is decoded or refused', async (t) => {
+  const refused = checkDamagedInput({
+    samples: [head, hex('3fe1 1f 8286 8441 8cf1 e3c2 e5f2 3a6b a0ab 90f4 ff be 5886 a8eb 1064 9cbf')],
+    parse: (bytes) => new HpackDecoder().decode(bytes),
+    isRefusal: (error) => error instanceof Http2Error,
+  })
+  t.ok(refused > 100, `${refused} refused`)
 })

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { gunzipSync } from 'node:zlib'
 import t from 'tap'
+import { checkDamagedInput } from '../../platform/testing/damage.ts'
 import { Real } from '../mvcc/model.fixture.ts'
 import { BoltReader, type ByteSource } from './bolt-reader.ts'
 import { readFacts } from './etcd-schema.ts'
@@ -64,4 +65,13 @@ void t.test('a truncated file is rejected by name', (t) => {
   }
   t.equal(refusals(cuts()).read, 0)
   t.end()
+})
+
+void t.test('a file with several damages is read or refused by name', async (t) => {
+  const refused = checkDamagedInput({
+    samples: [whole],
+    parse: (bytes) => load(sourceOf(bytes)),
+    isRefusal: (error) => error instanceof Error && error.message.startsWith('/snap.db at offset'),
+  })
+  t.ok(refused > 100, `${refused} refused`)
 })

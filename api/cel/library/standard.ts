@@ -12,7 +12,7 @@ import * as time from '../time.ts'
 import { CelList, CelMap, Optional, TypeValue, Uint } from '../values.ts'
 import type { CelValue } from '../values.ts'
 import { matches, regexCost } from './regex.ts'
-import { textOf } from './arguments.ts'
+import { listOf, textOf } from './arguments.ts'
 
 function size(value: CelValue | undefined): bigint {
   if (typeof value === 'string')
@@ -226,7 +226,28 @@ function isZero(value: CelValue | undefined): boolean {
   return (value instanceof CelList || value instanceof CelMap) && value.size === 0
 }
 
+const unwrapping = {
+  parameters: 'list(optional_type(A))',
+  result: 'list(A)',
+  run: (list?: CelValue) =>
+    CelList.of(
+      Array.from(listOf(list), (item) => optionalOf(item).value).filter((value) => value !== undefined),
+    ),
+}
+
 const optionals: readonly Overload[] = [
+  globalFunction('optional.unwrap', unwrapping),
+  memberFunction('unwrapOpt', unwrapping),
+  memberFunction('first', {
+    parameters: 'list(A)',
+    result: 'optional_type(A)',
+    run: (list) => new Optional(listOf(list).at(0)),
+  }),
+  memberFunction('last', {
+    parameters: 'list(A)',
+    result: 'optional_type(A)',
+    run: (list) => new Optional(listOf(list).at(listOf(list).size - 1)),
+  }),
   globalFunction('optional.of', {
     parameters: 'A',
     result: 'optional_type(A)',

@@ -105,6 +105,15 @@ function inBase(value: CelValue, base: number, clause: string): string {
   throw new CelError(`${clause} clause can only be used on integers, was given ${runtimeTypeName(value)}`)
 }
 
+const precisionMax = 99
+
+/** Like `toFixed`, but an exact tie rounds to the even digit, as in Go. */
+function fixedPoint(value: number, precision: number): string {
+  const isTie = Math.abs(value * 2 ** (precision + 1)) % 2 === 1
+  const truncated = value.toFixed(precision + 1).replace(/\.?5$/, '')
+  return isTie && /[02468]$/.test(truncated) ? truncated : value.toFixed(precision)
+}
+
 function clause(letter: string, precision: number, value: CelValue): string {
   switch (letter) {
     case 's':
@@ -126,7 +135,8 @@ function clause(letter: string, precision: number, value: CelValue): string {
   }
   const number = Number(value)
   if (!Number.isFinite(number)) return number > 0 ? 'Infinity' : number < 0 ? '-Infinity' : 'NaN'
-  if (letter === 'f') return number.toFixed(precision)
+  if (precision > precisionMax) throw new CelError(`precision ${precision} exceeds ${precisionMax}`)
+  if (letter === 'f') return fixedPoint(number, precision)
   return number.toExponential(precision).replace(/e([+-])(\d)$/, 'e$10$2')
 }
 

@@ -1,0 +1,69 @@
+/** A property test for parsers: whatever is done to valid input, they return or refuse, within bounds. */
+import fc from 'fast-check'
+
+/** Far above what any parser needs for a few kilobytes, and far below what a trusted length field costs. */
+const cpuMsMax = 2_000
+const growthBytesMax = 128 * 1024 * 1024
+
+export interface DamageTest {
+  readonly samples: readonly Uint8Array[]
+  readonly parse: (bytes: Buffer) => unknown
+  /** Whether an error is the parser's documented way to refuse input. */
+  readonly isRefusal: (error: unknown) => boolean
+  readonly runs?: number
+}
+
+const damage = fc.record({
+  kind: fc.constantFrom('overwrite', 'overwrite', 'insert', 'remove', 'repeat', 'truncate'),
+  position: fc.nat(),
+  bytes: fc.oneof(
+    fc.array(fc.nat(255), { minLength: 1, maxLength: 3 }),
+    // Extreme lengths and counts, in fixed-width and varint encodings.
+    fc.array(fc.constantFrom(0, 0x7f, 0x80, 0xff, 0xff), { minLength: 1, maxLength: 10 }),
+  ),
+})
+
+function damaged(
+  input: Buffer,
+  { kind, position, bytes }: { kind: string; position: number; bytes: number[] },
+): Buffer {
+  const at = position % (input.length + 1)
+  const head = input.subarray(0, at)
+  if (kind === 'truncate') return head
+  const end = kind === 'insert' ? at : at + bytes.length
+  const middle =
+    kind === 'repeat'
+      ? Array<Buffer>(2_000).fill(input.subarray(at, end))
+      : [Buffer.from(kind === 'remove' ? [] : bytes)]
+  return Buffer.concat([head, ...middle, input.subarray(end)])
+}
+
+/** @returns how many inputs were refused @throws with the shrunk damage that broke the parser */
+export function checkDamagedInput({ samples, parse, isRefusal, runs = 1_500 }: DamageTest): number {
+  for (const sample of samples) parse(Buffer.from(sample))
+  let refused = 0
+  const property = fc.property(
+    fc.nat(samples.length - 1),
+    fc.array(damage, { minLength: 1, maxLength: 3 }),
+    (index, damages) => {
+      const input = damages.reduce<Buffer>(damaged, Buffer.from(samples[index] ?? []))
+      const [cpu, bytesBefore] = [process.cpuUsage(), allocatedBytes()]
+      try {
+        parse(input)
+      } catch (error) {
+        if (!isRefusal(error)) throw error
+        refused += 1
+      }
+      const [cpuMs, growthBytes] = [process.cpuUsage(cpu).user / 1000, allocatedBytes() - bytesBefore]
+      if (cpuMs > cpuMsMax || growthBytes > growthBytesMax)
+        throw new Error(`parsing ${input.length} bytes took ${cpuMs} ms of CPU time and ${growthBytes} bytes`)
+    },
+  )
+  fc.assert(property, { seed: 1, numRuns: runs, unbiased: true })
+  return refused
+}
+
+function allocatedBytes(): number {
+  const { heapUsed, arrayBuffers } = process.memoryUsage()
+  return heapUsed + arrayBuffers
+}
