@@ -242,3 +242,10 @@ void t.test('a damaged expression is evaluated or refused', async (t) => {
   })
   t.ok(refused > 100, `${refused} refused`)
 })
+
+void t.test('a long chain does not overflow the stack', async (t) => {
+  t.equal(run(`${'true && '.repeat(10_000)}true`), 'true')
+  t.equal(run(`0${' + 1'.repeat(499)}`), '499')
+  for (const link of [' + 1', '.a', '[0]'])
+    t.throws(() => run(`object${link.repeat(20_000)}`), /max recursion depth/)
+})

@@ -21,6 +21,9 @@ export type MessageTypes = (name: string) => ObjectType | undefined
 
 const { bool, dyn, int, string } = types
 
+/** Chains such as `a + b + …` are as deep as they are long, and every pass over the tree is recursive. */
+const depthMax = 500
+
 function literalType(value: LiteralValue): CelType {
   if (value === null) return types.nullType
   if (value instanceof Uint) return types.uint
@@ -93,6 +96,7 @@ class Checker {
   readonly inferred = new Map<Expression, CelType>()
   readonly #functions: FunctionTable
   readonly #messageType: MessageTypes
+  #depth = 0
 
   constructor(functions: FunctionTable, messageType: MessageTypes) {
     this.#functions = functions
@@ -110,7 +114,10 @@ class Checker {
   }
 
   check(expression: Expression, scope: Scope): CelType {
+    if (this.#depth === depthMax) return this.#fail(expression, 'max recursion depth exceeded')
+    this.#depth += 1
     const type = this.#infer(expression, scope)
+    this.#depth -= 1
     this.inferred.set(expression, type)
     return type
   }

@@ -13,6 +13,9 @@ export interface Issue {
   readonly position: number
 }
 
+/** Each issue repeats its line of the expression, which may be 100 kB long. */
+const issuesShownMax = 100
+
 function frame(expression: string, issue: Issue): string {
   const before = expression.slice(0, issue.position)
   const lineStart = before.lastIndexOf('\n') + 1
@@ -26,7 +29,12 @@ function frame(expression: string, issue: Issue): string {
 export class CompileError extends Error {
   readonly issues: readonly Issue[]
   constructor(expression: string, issues: readonly Issue[]) {
-    super(issues.map((issue) => frame(expression, issue)).join('\n'))
+    super(
+      issues
+        .slice(0, issuesShownMax)
+        .map((issue) => frame(expression, issue))
+        .join('\n'),
+    )
     this.name = 'CompileError'
     this.issues = issues
   }

@@ -111,19 +111,26 @@ class Parser {
   }
 
   #or(): Expression {
-    let left = this.#and()
-    for (let sign = this.#accept('||'); sign !== undefined; sign = this.#accept('||')) {
-      left = { node: 'logical', operator: '||', left, right: this.#and(), position: sign.position }
-    }
-    return left
+    return this.#logical('||', () => this.#logical('&&', () => this.#relation()))
   }
 
-  #and(): Expression {
-    let left = this.#relation()
-    for (let sign = this.#accept('&&'); sign !== undefined; sign = this.#accept('&&')) {
-      left = { node: 'logical', operator: '&&', left, right: this.#relation(), position: sign.position }
+  /** Builds a balanced tree, so that a long chain is not a deep one. */
+  #logical(operator: '&&' | '||', operand: () => Expression): Expression {
+    const first = operand()
+    const links: { readonly position: number; readonly operand: Expression }[] = []
+    for (let sign = this.#accept(operator); sign !== undefined; sign = this.#accept(operator))
+      links.push({ position: sign.position, operand: operand() })
+    const balanced = (head: Expression, rest: typeof links): Expression => {
+      const middle = rest.length >> 1
+      const link = rest[middle]
+      if (link === undefined) return head
+      const [left, right] = [
+        balanced(head, rest.slice(0, middle)),
+        balanced(link.operand, rest.slice(middle + 1)),
+      ]
+      return { node: 'logical', operator, left, right, position: link.position }
     }
-    return left
+    return balanced(first, links)
   }
 
   #binary(signs: readonly string[], operand: () => Expression): Expression {
@@ -159,9 +166,10 @@ class Parser {
 
   #member(primary: Expression): Expression {
     let operand = primary
-    for (;;) {
+    for (let length = 1; ; length += 1) {
       const sign = this.#accept('.', '[')
       if (sign === undefined) return operand
+      if (length > depthMax) throw new SyntaxIssue('max recursion depth exceeded', sign.position)
       const isOptional = this.#accept('?') !== undefined
       operand =
         sign.text === '[' ? this.#index(operand, sign, isOptional) : this.#select(operand, sign, isOptional)
