@@ -12,7 +12,7 @@ export interface PeerCheck {
 
 const chainLengthMax = 10
 const certificates = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g
-const nobody: PeerCheck = { identity: undefined, error: undefined }
+const anonymous: PeerCheck = { identity: undefined, error: undefined }
 const checks = new WeakMap<Socket, PeerCheck>()
 
 function textsOf(value: string | string[] | undefined): readonly string[] {
@@ -55,14 +55,14 @@ function isIssued(leaf: DetailedPeerCertificate, authorities: string): boolean {
 
 function check(socket: TLSSocket): PeerCheck {
   const certificate = socket.getPeerCertificate()
-  if (certificate?.subject === undefined) return nobody
+  if (certificate?.subject === undefined) return anonymous
   if (!socket.authorized) return { identity: undefined, error: String(socket.authorizationError) }
   return { identity: identityOf(socket, certificate), error: undefined }
 }
 
 /** The peer's identity, computed once per socket. */
 export function peerOf(socket: Socket): PeerCheck {
-  if (!(socket instanceof TLSSocket)) return nobody
+  if (!(socket instanceof TLSSocket)) return anonymous
   const known = checks.get(socket)
   if (known) return known
   const found = check(socket)
