@@ -3,8 +3,8 @@
  * on the user's network the address may belong to an unrelated machine.
  */
 import { nodes } from '../api/core/node.ts'
+import { asKind } from '../api/meta/as-kind.ts'
 import { isInBlock, parseIpAddress, parseIpBlock } from '../api/meta/ip-address.ts'
-import { trusted } from '../api/meta/json.ts'
 import type { Node } from '../api/types.ts'
 import { findObject, type Lookup, listObjectsOf } from './admission/lookup.ts'
 
@@ -14,7 +14,7 @@ export async function isSimulatedAddress(
   { host, nodeName }: { readonly host: string; readonly nodeName?: string | undefined },
 ): Promise<boolean> {
   const node = nodeName ? await findObject(lookup, nodes, '', nodeName) : undefined
-  if (node !== undefined) return isSimulated(trusted<Node>(node))
+  if (node !== undefined) return isSimulated(asKind('Node', node))
   const address = parseIpAddress(host)
   return (await simulatedNodes(lookup))
     .flatMap(({ spec }) => parseIpBlock(spec?.podCIDR ?? '') ?? [])
@@ -22,7 +22,7 @@ export async function isSimulatedAddress(
 }
 
 export async function simulatedNodes(lookup: Lookup): Promise<readonly Node[]> {
-  return trusted<readonly Node[]>(await listObjectsOf(lookup, nodes, undefined)).filter(isSimulated)
+  return (await listObjectsOf(lookup, nodes, undefined)).filter(isSimulated)
 }
 
 function isSimulated({ status }: Node): boolean {

@@ -4,10 +4,9 @@
  * Source: kubernetes plugin/pkg/admission/alwayspullimages.
  */
 import type { KubeObject } from '../../api/kind.ts'
+import { asKind } from '../../api/meta/as-kind.ts'
 import { notSupported } from '../../api/meta/field-error.ts'
-import { trusted } from '../../api/meta/json.ts'
 import { forbidden } from '../../api/meta/status.ts'
-import type { Pod } from '../../api/types.ts'
 import { type AdmissionPlugin, type Attributes, isCore } from './plugin.ts'
 
 const lists = ['containers', 'initContainers', 'ephemeralContainers'] as const
@@ -19,18 +18,18 @@ export function alwaysPullImages(): AdmissionPlugin {
   return {
     name: 'AlwaysPullImages',
     async mutate(attributes, object) {
-      const { spec } = trusted<Pod>(object)
+      const { spec } = asKind('Pod', object)
       if (!isMeant(attributes) || !spec || !hasNewImage(object, attributes.oldObject)) return object
       const pulled = lists.flatMap((list) => {
         const containers = spec[list]?.map((container) => ({ ...container, imagePullPolicy: 'Always' }))
         return containers ? [[list, containers] as const] : []
       })
-      return trusted<KubeObject>({ ...object, spec: { ...spec, ...Object.fromEntries(pulled) } })
+      return { ...object, spec: { ...spec, ...Object.fromEntries(pulled) } }
     },
     async validate(attributes) {
       const { object, oldObject, kind, name } = attributes
       if (!isMeant(attributes) || !object || !hasNewImage(object, oldObject)) return
-      const { spec } = trusted<Pod>(object)
+      const { spec } = asKind('Pod', object)
       for (const list of lists) {
         const index = spec?.[list]?.findIndex(({ imagePullPolicy }) => imagePullPolicy !== 'Always') ?? -1
         if (index < 0) continue
@@ -43,7 +42,7 @@ export function alwaysPullImages(): AdmissionPlugin {
 }
 
 function imagesOf(object: KubeObject | undefined): readonly string[] {
-  const spec = object && trusted<Pod>(object).spec
+  const spec = object && asKind('Pod', object).spec
   return lists.flatMap((list) => spec?.[list]?.map(({ image = '' }) => image) ?? [])
 }
 

@@ -2,11 +2,9 @@
  * DefaultIngressClass: an Ingress that names no class gets the default one; of several the newest.
  * Source: k8s.io/kubernetes plugin/pkg/admission/network/defaultingressclass.
  */
-import { anyKind } from '../../api/meta/kind-definition.ts'
-import { trusted } from '../../api/meta/json.ts'
+import { asKind } from '../../api/meta/as-kind.ts'
 import { ingressClasses } from '../../api/networking/ingress-class.ts'
-import type { KubeObject } from '../../api/kind.ts'
-import type { Ingress, IngressClass } from '../../api/types.ts'
+import type { IngressClass } from '../../api/types.ts'
 import { listObjectsOf, type Lookup } from './lookup.ts'
 import type { AdmissionPlugin } from './plugin.ts'
 
@@ -19,13 +17,13 @@ export function defaultIngressClass(lookup: Lookup): AdmissionPlugin {
     async mutate({ kind, operation, subresource }, object) {
       const isIngress = kind.group === 'networking.k8s.io' && kind.resource === 'ingresses'
       if (!isIngress || operation !== 'CREATE' || subresource !== '') return object
-      const ingress = trusted<Ingress>(object)
+      const ingress = asKind('Ingress', object)
       const isNamed = ingress.spec?.ingressClassName !== undefined
       if (isNamed || ingress.metadata?.annotations?.[legacyAnnotation] !== undefined) return object
-      const classes = await listObjectsOf(lookup, anyKind(ingressClasses), undefined)
-      const ingressClassName = defaultClassName(trusted<readonly IngressClass[]>(classes))
+      const classes = await listObjectsOf(lookup, ingressClasses, undefined)
+      const ingressClassName = defaultClassName(classes)
       if (ingressClassName === undefined) return object
-      return trusted<KubeObject>({ ...ingress, spec: { ...ingress.spec, ingressClassName } })
+      return { ...ingress, spec: { ...ingress.spec, ingressClassName } }
     },
   }
 }

@@ -2,11 +2,9 @@
  * DefaultStorageClass: a claim that names no class gets the default one. Source: k8s.io/kubernetes
  * plugin/pkg/admission/storage/storageclass/setdefault.
  */
-import { anyKind } from '../../api/meta/kind-definition.ts'
-import { fieldOf, trusted } from '../../api/meta/json.ts'
+import { asKind } from '../../api/meta/as-kind.ts'
+import { fieldOf } from '../../api/meta/json.ts'
 import { defaultStorageClassOf, storageClasses } from '../../api/storage/storage-class.ts'
-import type { KubeObject } from '../../api/kind.ts'
-import type { PersistentVolumeClaim, StorageClass } from '../../api/types.ts'
 import { listObjectsOf, type Lookup } from './lookup.ts'
 import { type AdmissionPlugin, isCore } from './plugin.ts'
 
@@ -19,13 +17,13 @@ export function defaultStorageClass(lookup: Lookup): AdmissionPlugin {
       if (fieldOf(object['spec'], 'storageClassName') !== undefined) return object
       const name = await defaultClassName(lookup)
       if (name === undefined) return object
-      const claim = trusted<PersistentVolumeClaim>(object)
-      return trusted<KubeObject>({ ...claim, spec: { ...claim.spec, storageClassName: name } })
+      const claim = asKind('PersistentVolumeClaim', object)
+      return { ...claim, spec: { ...claim.spec, storageClassName: name } }
     },
   }
 }
 
 async function defaultClassName(lookup: Lookup): Promise<string | undefined> {
-  const classes = await listObjectsOf(lookup, anyKind(storageClasses), undefined)
-  return defaultStorageClassOf(trusted<readonly StorageClass[]>(classes))?.metadata.name
+  const classes = await listObjectsOf(lookup, storageClasses, undefined)
+  return defaultStorageClassOf(classes)?.metadata.name
 }

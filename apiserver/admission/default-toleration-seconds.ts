@@ -2,9 +2,9 @@
  * DefaultTolerationSeconds: a pod stays five minutes on a node that is not ready or unreachable, unless
  * it says otherwise. Source: k8s.io/kubernetes plugin/pkg/admission/defaulttolerationseconds.
  */
-import { trusted } from '../../api/meta/json.ts'
+import { asKind } from '../../api/meta/as-kind.ts'
 import type { KubeObject } from '../../api/kind.ts'
-import type { Pod, Toleration } from '../../api/types.ts'
+import type { Toleration } from '../../api/types.ts'
 import { type AdmissionPlugin, isCore } from './plugin.ts'
 
 const tolerationSeconds = 300
@@ -21,7 +21,7 @@ export function defaultTolerationSeconds(): AdmissionPlugin {
 }
 
 function withTolerations(object: KubeObject): KubeObject {
-  const pod = trusted<Pod>(object)
+  const pod = asKind('Pod', object)
   const present = pod.spec?.tolerations ?? []
   const missing = keys.filter((key) => !present.some((toleration) => covers(toleration, key)))
   if (missing.length === 0) return object
@@ -31,7 +31,7 @@ function withTolerations(object: KubeObject): KubeObject {
     effect: 'NoExecute',
     tolerationSeconds,
   }))
-  return trusted<KubeObject>({ ...pod, spec: { ...pod.spec, tolerations: [...present, ...added] } })
+  return { ...pod, spec: { ...pod.spec, tolerations: [...present, ...added] } }
 }
 
 function covers(toleration: Toleration, key: string): boolean {

@@ -4,13 +4,12 @@
  * Source: kubernetes plugin/pkg/admission/network/denyserviceexternalips.
  */
 import type { KubeObject } from '../../api/kind.ts'
-import { trusted } from '../../api/meta/json.ts'
+import { asKind } from '../../api/meta/as-kind.ts'
 import { forbidden } from '../../api/meta/status.ts'
-import type { Service } from '../../api/types.ts'
 import { type AdmissionPlugin, isCore } from './plugin.ts'
 
 function addressesOf(object: KubeObject | undefined): readonly string[] {
-  return (object && trusted<Service>(object).spec?.externalIPs) ?? []
+  return (object && asKind('Service', object).spec?.externalIPs) ?? []
 }
 
 export function denyServiceExternalIPs(): AdmissionPlugin {

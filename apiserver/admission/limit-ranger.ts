@@ -4,8 +4,7 @@
  */
 import { limitRanges } from '../../api/core/limit-range.ts'
 import { podLimits, podRequests, parseResources, type Resources } from '../../api/core/pod-resources.ts'
-import { anyKind } from '../../api/meta/kind-definition.ts'
-import { trusted } from '../../api/meta/json.ts'
+import { asKind } from '../../api/meta/as-kind.ts'
 import {
   canonicalQuantity,
   compareQuantities,
@@ -15,14 +14,7 @@ import {
 } from '../../api/meta/quantity.ts'
 import { forbidden } from '../../api/meta/status.ts'
 import type { KubeObject } from '../../api/kind.ts'
-import type {
-  Container,
-  LimitRange,
-  LimitRangeItem,
-  PersistentVolumeClaim,
-  Pod,
-  PodSpec,
-} from '../../api/types.ts'
+import type { Container, LimitRangeItem, Pod, PodSpec } from '../../api/types.ts'
 import { listObjectsOf, type Lookup } from './lookup.ts'
 import { type AdmissionPlugin, type Attributes, isCore } from './plugin.ts'
 
@@ -35,8 +27,8 @@ export function limitRanger(lookup: Lookup): AdmissionPlugin {
     const isMeant = isCore(attributes, 'pods') || isCore(attributes, 'persistentvolumeclaims')
     const isWhole = attributes.subresource === '' || attributes.subresource === 'resize'
     if (!isMeant || !isWhole || attributes.operation === 'DELETE') return []
-    const found = await listObjectsOf(lookup, anyKind(limitRanges), attributes.namespace)
-    return found.flatMap((object) => trusted<LimitRange>(object).spec?.limits ?? [])
+    const found = await listObjectsOf(lookup, limitRanges, attributes.namespace)
+    return found.flatMap((object) => object.spec?.limits ?? [])
   }
   return {
     name: 'LimitRanger',
@@ -97,7 +89,7 @@ function withDefaults(object: KubeObject, items: readonly LimitRangeItem[]): Kub
 }
 
 function withItem(object: KubeObject, item: LimitRangeItem): KubeObject {
-  const { spec } = trusted<Pod>(object)
+  const { spec } = asKind('Pod', object)
   if (!spec) return object
   const containers = spec.containers.map((container) => fill(container, item, 'container'))
   const starting = (spec.initContainers ?? []).map((container) => fill(container, item, 'init container'))
@@ -112,7 +104,7 @@ function withItem(object: KubeObject, item: LimitRangeItem): KubeObject {
     ...object.metadata.annotations,
     [noteAnnotation]: `LimitRanger plugin set: ${notes.join('; ')}`,
   }
-  return trusted<KubeObject>({ ...object, metadata: { ...object.metadata, annotations }, spec: next })
+  return { ...object, metadata: { ...object.metadata, annotations }, spec: next }
 }
 
 interface Asked {
@@ -123,7 +115,7 @@ interface Asked {
 function problemsOf(attributes: Attributes, object: KubeObject, item: LimitRangeItem): readonly string[] {
   if (isCore(attributes, 'persistentvolumeclaims')) {
     if (item.type !== 'PersistentVolumeClaim') return []
-    const { spec } = trusted<PersistentVolumeClaim>(object)
+    const { spec } = asKind('PersistentVolumeClaim', object)
     const requests = parseResources(spec?.resources?.requests)
     return [
       ...belowMin(item, { requests, limits: new Map() }),
@@ -132,7 +124,7 @@ function problemsOf(attributes: Attributes, object: KubeObject, item: LimitRange
       ),
     ]
   }
-  return askedOf(trusted<Pod>(object), item.type).flatMap((asked) => [
+  return askedOf(asKind('Pod', object), item.type).flatMap((asked) => [
     ...belowMin(item, asked),
     ...aboveMax(item, asked),
     ...aboveRatio(item, asked),

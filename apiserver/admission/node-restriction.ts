@@ -74,7 +74,7 @@ async function relatedProblem(
   const own = await findObject(parts, nodes, '', node)
   if (!own) return `node ${JSON.stringify(node)} not found`
   if (own.metadata.uid === uid) return undefined
-  return `node ${node} UID mismatch: expected ${uid ?? ''} got ${own.metadata.uid ?? ''}`
+  return `node ${node} UID mismatch: expected ${uid ?? ''} got ${own.metadata.uid}`
 }
 
 function nodeProblem(node: string, attributes: Attributes): string | undefined {

@@ -10,14 +10,7 @@ import { pods } from '../../api/core/pod.ts'
 import { trusted } from '../../api/meta/json.ts'
 import type { KubeObject } from '../../api/kind.ts'
 import { csiDrivers } from '../../api/storage/csi-driver.ts'
-import type {
-  CSIDriver,
-  PersistentVolume,
-  PersistentVolumeClaim,
-  Pod,
-  TokenRequestSpec,
-  Volume,
-} from '../../api/types.ts'
+import type { Pod, TokenRequestSpec, Volume } from '../../api/types.ts'
 import type { Authorizer } from '../authz/authorizer.ts'
 import { claimNames } from '../authz/pod-references.ts'
 import { findObject, type Lookup } from './lookup.ts'
@@ -40,9 +33,8 @@ export async function tokenProblem(
   if (reference?.apiVersion !== 'v1' || reference.kind !== 'Pod' || !reference.name)
     return 'node requested token not bound to a pod'
   if (!reference.uid) return 'node requested token with a pod binding without a uid'
-  const found = await findObject(parts, pods, attributes.namespace, reference.name)
-  if (!found) return `pod ${JSON.stringify(reference.name)} not found`
-  const pod = trusted<Pod>(found)
+  const pod = await findObject(parts, pods, attributes.namespace, reference.name)
+  if (!pod) return `pod ${JSON.stringify(reference.name)} not found`
   if (reference.uid !== pod.metadata?.uid)
     return `the UID in the bound object reference (${reference.uid}) does not match the UID in record. The object might have been deleted and then recreated`
   if (pod.spec?.nodeName !== node) return 'node requested token bound to a pod scheduled on a different node'
@@ -88,7 +80,7 @@ async function usesAudience(parts: NodeTokenParts, pod: Pod, audience: string): 
   for (const volume of volumes) {
     const driver = await driverOf(parts, pod, volume)
     const found = driver && (await findObject(parts, csiDrivers, '', driver))
-    const wanted = found ? (trusted<CSIDriver>(found).spec.tokenRequests ?? []) : []
+    const wanted = found ? (found.spec.tokenRequests ?? []) : []
     if (wanted.some((token) => token.audience === audience)) return true
   }
   return false
@@ -104,7 +96,7 @@ async function driverOf(parts: Lookup, pod: Pod, volume: Volume): Promise<string
   const [claimName] = claimNames(name, { containers: [], volumes: [volume] })
   if (claimName === undefined) return undefined
   const claim = await findObject(parts, persistentVolumeClaims, namespace, claimName)
-  const volumeName = claim && trusted<PersistentVolumeClaim>(claim).spec?.volumeName
+  const volumeName = claim && claim.spec?.volumeName
   const found = volumeName ? await findObject(parts, persistentVolumes, '', volumeName) : undefined
-  return found && trusted<PersistentVolume>(found).spec?.csi?.driver
+  return found && found.spec?.csi?.driver
 }

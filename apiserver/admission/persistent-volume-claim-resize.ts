@@ -2,13 +2,11 @@
  * PersistentVolumeClaimResize: a claim grows only where its class lets volumes grow.
  * Source: k8s.io/kubernetes plugin/pkg/admission/storage/persistentvolume/resize.
  */
-import { anyKind } from '../../api/meta/kind-definition.ts'
-import { trusted } from '../../api/meta/json.ts'
+import { asKind } from '../../api/meta/as-kind.ts'
 import { compareQuantities, tryParseQuantity, zeroQuantity, type Quantity } from '../../api/meta/quantity.ts'
 import { forbidden } from '../../api/meta/status.ts'
 import { storageClasses } from '../../api/storage/storage-class.ts'
 import type { KubeObject } from '../../api/kind.ts'
-import type { PersistentVolumeClaim, StorageClass } from '../../api/types.ts'
 import { findObject, type Lookup } from './lookup.ts'
 import { type AdmissionPlugin, isCore } from './plugin.ts'
 
@@ -20,14 +18,13 @@ export function persistentVolumeClaimResize(lookup: Lookup): AdmissionPlugin {
       if (operation !== 'UPDATE' || subresource !== '' || !isCore(attributes, 'persistentvolumeclaims'))
         return
       if (!object || !oldObject || compareQuantities(sizeOf(object), sizeOf(oldObject)) <= 0) return
-      const { spec, status } = trusted<PersistentVolumeClaim>(oldObject)
+      const { spec, status } = asKind('PersistentVolumeClaim', oldObject)
       if (status?.phase !== 'Bound') {
         throw forbidden(kind, name, 'Only bound persistent volume claims can be expanded')
       }
       const className = spec?.storageClassName ?? ''
-      const found =
-        className === '' ? undefined : await findObject(lookup, anyKind(storageClasses), '', className)
-      if (found && trusted<StorageClass>(found).allowVolumeExpansion === true) return
+      const found = className === '' ? undefined : await findObject(lookup, storageClasses, '', className)
+      if (found && found.allowVolumeExpansion === true) return
       const text =
         'only dynamically provisioned pvc can be resized and the storageclass that provisions the pvc must support resize'
       throw forbidden(kind, name, text)
@@ -36,6 +33,6 @@ export function persistentVolumeClaimResize(lookup: Lookup): AdmissionPlugin {
 }
 
 function sizeOf(object: KubeObject): Quantity {
-  const { spec } = trusted<PersistentVolumeClaim>(object)
+  const { spec } = asKind('PersistentVolumeClaim', object)
   return tryParseQuantity(spec?.resources?.requests?.['storage']) ?? zeroQuantity
 }

@@ -3,12 +3,11 @@
  * namespaces may use the system's classes unless a quota says so (not checked here).
  * Source: k8s.io/kubernetes plugin/pkg/admission/priority.
  */
-import { anyKind } from '../../api/meta/kind-definition.ts'
-import { trusted } from '../../api/meta/json.ts'
+import { asKind } from '../../api/meta/as-kind.ts'
 import { forbidden } from '../../api/meta/status.ts'
 import { priorityClasses } from '../../api/scheduling/priority-class.ts'
 import type { KubeObject } from '../../api/kind.ts'
-import type { Pod, PriorityClass } from '../../api/types.ts'
+import type { PriorityClass } from '../../api/types.ts'
 import { findObject, listObjectsOf, type Lookup } from './lookup.ts'
 import { type AdmissionPlugin, type Attributes, isCore } from './plugin.ts'
 
@@ -33,13 +32,13 @@ export function priority(lookup: Lookup): AdmissionPlugin {
       const isClass =
         attributes.kind.group === 'scheduling.k8s.io' && attributes.kind.resource === 'priorityclasses'
       if (isClass && attributes.object && attributes.operation !== 'DELETE')
-        await refuseSecondDefault(lookup, attributes, trusted<PriorityClass>(attributes.object))
+        await refuseSecondDefault(lookup, attributes, asKind('PriorityClass', attributes.object))
     },
   }
 }
 
 async function withPriority(lookup: Lookup, attributes: Attributes, object: KubeObject): Promise<KubeObject> {
-  const pod = trusted<Pod>(object)
+  const pod = asKind('Pod', object)
   const name = pod.spec?.priorityClassName ?? ''
   const chosen = name === '' ? await defaultClass(lookup) : await namedClass(lookup, attributes, name)
   const given = pod.spec?.priority
@@ -49,7 +48,7 @@ async function withPriority(lookup: Lookup, attributes: Attributes, object: Kube
       attributes.name,
       `the integer value of priority (${given}) must not be provided in pod spec; priority admission controller computed ${chosen.value} from the given PriorityClass name`,
     )
-  return trusted<KubeObject>({
+  return {
     ...pod,
     spec: {
       ...pod.spec,
@@ -57,20 +56,18 @@ async function withPriority(lookup: Lookup, attributes: Attributes, object: Kube
       priority: chosen.value,
       preemptionPolicy: pod.spec?.preemptionPolicy ?? chosen.preemptionPolicy,
     },
-  })
+  }
 }
 
 async function namedClass(lookup: Lookup, attributes: Attributes, name: string): Promise<Chosen> {
-  const found = await findObject(lookup, anyKind(priorityClasses), '', name)
+  const found = await findObject(lookup, priorityClasses, '', name)
   if (!found)
     throw forbidden(attributes.kind, attributes.name, `no PriorityClass with name ${name} was found`)
-  return chosenOf(trusted<PriorityClass>(found))
+  return chosenOf(found)
 }
 
 async function defaultClass(lookup: Lookup): Promise<Chosen> {
-  const all = (await listObjectsOf(lookup, anyKind(priorityClasses), undefined)).map((object) =>
-    trusted<PriorityClass>(object),
-  )
+  const all = await listObjectsOf(lookup, priorityClasses, undefined)
   const defaults = all.filter((candidate) => candidate.globalDefault === true)
   const lowest = defaults.reduce<PriorityClass | undefined>(
     (least, candidate) => (least === undefined || candidate.value < least.value ? candidate : least),

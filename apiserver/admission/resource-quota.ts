@@ -9,11 +9,11 @@
  */
 import { chargeQuota, type Charge } from '../../api/core/quota/quota.ts'
 import { resourceQuotas } from '../../api/core/resource-quota.ts'
+import { asKind } from '../../api/meta/as-kind.ts'
 import { anyKind } from '../../api/meta/kind-definition.ts'
-import { trusted, valueAt } from '../../api/meta/json.ts'
+import { valueAt } from '../../api/meta/json.ts'
 import { conflict, forbidden } from '../../api/meta/status.ts'
 import type { KubeObject } from '../../api/kind.ts'
-import type { ResourceQuota } from '../../api/types.ts'
 import type { Clock } from '../../platform/clock.ts'
 import { objectKey } from '../storage/keys.ts'
 import { encodeForStore, type StoredObject } from '../storage/stored-object.ts'
@@ -126,8 +126,8 @@ async function spend(lookup: Lookup, attributes: Attributes, spending: Spending)
 
 /** The quota with the use added; undefined where it does not change. @throws ApiError 403 */
 function charged(attributes: Attributes, stored: StoredObject, charge: Charge): KubeObject | undefined {
-  const quota = trusted<ResourceQuota>(stored.object())
+  const quota = asKind('ResourceQuota', stored.object())
   const result = chargeQuota(quota, charge)
   if (result.outcome === 'refused') throw forbidden(attributes.kind, attributes.name, result.message)
-  return result.outcome === 'free' ? undefined : trusted<KubeObject>({ ...quota, status: result.status })
+  return result.outcome === 'free' ? undefined : { ...quota, status: result.status }
 }

@@ -2,12 +2,11 @@
  * RuntimeClass: a pod that names a runtime class pays its overhead and goes to its nodes.
  * Source: k8s.io/kubernetes plugin/pkg/admission/runtimeclass.
  */
-import { anyKind } from '../../api/meta/kind-definition.ts'
-import { deepEqual, fieldOf, trusted } from '../../api/meta/json.ts'
+import { asKind } from '../../api/meta/as-kind.ts'
+import { deepEqual, fieldOf } from '../../api/meta/json.ts'
 import { forbidden } from '../../api/meta/status.ts'
 import { runtimeClasses } from '../../api/node/runtime-class.ts'
-import type { KubeObject } from '../../api/kind.ts'
-import type { Pod, PodSpec, RuntimeClass } from '../../api/types.ts'
+import type { PodSpec, RuntimeClass } from '../../api/types.ts'
 import { findObject, type Lookup } from './lookup.ts'
 import { type AdmissionPlugin, type Attributes, isCore } from './plugin.ts'
 
@@ -16,7 +15,7 @@ export function runtimeClass(lookup: Lookup): AdmissionPlugin {
     name: 'RuntimeClass',
     async mutate(attributes, object) {
       const isPod = isCore(attributes, 'pods') && attributes.subresource === ''
-      const pod = trusted<Pod>(object)
+      const pod = asKind('Pod', object)
       const name = pod.spec?.runtimeClassName
       if (!isPod || attributes.operation !== 'CREATE' || !pod.spec) return object
       if (!name && pod.spec.overhead)
@@ -26,15 +25,15 @@ export function runtimeClass(lookup: Lookup): AdmissionPlugin {
           'pod rejected: Pod Overhead set without corresponding RuntimeClass defined Overhead',
         )
       if (!name) return object
-      const found = await findObject(lookup, anyKind(runtimeClasses), '', name)
+      const found = await findObject(lookup, runtimeClasses, '', name)
       if (!found)
         throw forbidden(
           attributes.kind,
           attributes.name,
           `pod rejected: RuntimeClass ${JSON.stringify(name)} not found`,
         )
-      const spec = withClass(attributes, pod.spec, trusted<RuntimeClass>(found))
-      return trusted<KubeObject>({ ...pod, spec })
+      const spec = withClass(attributes, pod.spec, found)
+      return { ...pod, spec }
     },
   }
 }

@@ -5,7 +5,7 @@
  */
 import { isMirrorPod } from '../../api/core/pod-conditions.ts'
 import { serviceAccounts } from '../../api/core/service-account.ts'
-import { trusted } from '../../api/meta/json.ts'
+import { asKind } from '../../api/meta/as-kind.ts'
 import { forbidden } from '../../api/meta/status.ts'
 import { nameSuffix } from '../../api/meta/names.ts'
 import type { KubeObject } from '../../api/kind.ts'
@@ -38,7 +38,7 @@ export function serviceAccount(parts: ServiceAccountParts): AdmissionPlugin {
     async mutate(attributes, object) {
       const isPod = isCore(attributes, 'pods') && attributes.subresource === ''
       if (!isPod || attributes.operation !== 'CREATE') return object
-      if (isMirrorPod(trusted<Pod>(object))) return object
+      if (isMirrorPod(asKind('Pod', object))) return object
       return await withAccount(parts, attributes, object)
     },
     async validate(attributes) {
@@ -46,7 +46,7 @@ export function serviceAccount(parts: ServiceAccountParts): AdmissionPlugin {
       if (!isCore(attributes, 'pods') || !object) return
       const isNew = operation === 'CREATE' && subresource === ''
       if (!isNew && subresource !== 'ephemeralcontainers') return
-      const pod = trusted<Pod>(object)
+      const pod = asKind('Pod', object)
       const problem = isMirrorPod(pod) ? mirrorProblem(pod) : await mountProblem(parts, attributes, pod)
       if (problem !== undefined) throw forbidden(attributes.kind, attributes.name, problem)
     },
@@ -71,9 +71,9 @@ async function mountProblem(
   { spec }: Pod,
 ): Promise<string | undefined> {
   const name = spec?.serviceAccountName ?? ''
-  const found = name === '' ? undefined : await findObject(parts, serviceAccounts, attributes.namespace, name)
-  if (!spec || found?.metadata.annotations?.[mountableAnnotation] !== 'true') return undefined
-  const account = trusted<ServiceAccount>(found)
+  const account =
+    name === '' ? undefined : await findObject(parts, serviceAccounts, attributes.namespace, name)
+  if (!spec || account?.metadata.annotations?.[mountableAnnotation] !== 'true') return undefined
   const unlisted = (used: Names, listed: readonly { readonly name?: string | undefined }[] = []) =>
     used.find((secret) => secret && !listed.some((own) => own.name === secret))
   const pulls = (spec.imagePullSecrets ?? []).map((secret) => secret.name)
@@ -89,7 +89,7 @@ async function withAccount(
   attributes: Attributes,
   object: KubeObject,
 ): Promise<KubeObject> {
-  const pod = trusted<Pod>(object)
+  const pod = asKind('Pod', object)
   const { spec } = pod
   if (!spec) return object
   const name = spec.serviceAccountName || spec.serviceAccount || defaultAccount
@@ -99,10 +99,10 @@ async function withAccount(
   const mounted = mounts ? withTokenMounts(named, () => nameSuffix(parts.random, 5)) : named
   const pullSecrets =
     (spec.imagePullSecrets ?? []).length > 0 ? spec.imagePullSecrets : account.imagePullSecrets
-  return trusted<KubeObject>({
+  return {
     ...pod,
     spec: { ...mounted, ...(pullSecrets === undefined ? {} : { imagePullSecrets: pullSecrets }) },
-  })
+  }
 }
 
 async function findAccount(
@@ -114,7 +114,7 @@ async function findAccount(
   for (let look = 0; look < looks; look += 1) {
     if (look > 0) await sleep(parts.clock, lookEveryMs)
     const found = await findObject(parts, serviceAccounts, attributes.namespace, name)
-    if (found) return trusted<ServiceAccount>(found)
+    if (found) return found
   }
   throw forbidden(
     attributes.kind,

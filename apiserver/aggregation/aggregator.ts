@@ -8,12 +8,11 @@
  * Source: kube-aggregator pkg/apiserver/handler_proxy.go.
  */
 import { apiServices } from '../../api/apiregistration/api-service.ts'
-import type { KubeObject } from '../../api/kind.ts'
-import { trusted } from '../../api/meta/json.ts'
+import { asKind } from '../../api/meta/as-kind.ts'
 import { anyKind } from '../../api/meta/kind-definition.ts'
 import { isConflict, isNotFound, serviceUnavailable } from '../../api/meta/status.ts'
 import { formatTime } from '../../api/meta/time.ts'
-import type { APIResourceList, APIService } from '../../api/types.ts'
+import type { APIResourceList } from '../../api/types.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { sleep, withDeadline } from '../../platform/clock.ts'
 import { joinConnections } from '../../platform/join-connections.ts'
@@ -213,7 +212,7 @@ export class Aggregator {
     const before = new Map(this.#known)
     this.#known.clear()
     for (const stored of cacher.list(prefix)) {
-      const api = remoteApiOf(trusted<APIService>(stored.object()))
+      const api = remoteApiOf(asKind('APIService', stored.object()))
       if (api === undefined) continue
       const key = `${api.group}/${api.version}`
       const present = before.get(key)
@@ -332,9 +331,9 @@ export class Aggregator {
     try {
       await updateObject(this.#parts.registry, scope, name, {
         apply: (current) => {
-          const { status } = trusted<APIService>(current)
+          const { status } = asKind('APIService', current)
           const next = availability(status, finding, now)
-          return next === status ? current : trusted<KubeObject>({ ...current, status: next })
+          return next === status ? current : { ...current, status: next }
         },
       })
     } catch (error) {

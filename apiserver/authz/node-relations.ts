@@ -11,9 +11,9 @@
 import { persistentVolumes } from '../../api/core/persistent-volume.ts'
 import { isMirrorPod } from '../../api/core/pod-conditions.ts'
 import { pods } from '../../api/core/pod.ts'
-import { trusted } from '../../api/meta/json.ts'
+import { asKind } from '../../api/meta/as-kind.ts'
 import { volumeAttachments } from '../../api/storage/volume-attachment.ts'
-import type { PersistentVolume, Pod, VolumeAttachment } from '../../api/types.ts'
+import type { PersistentVolume, Pod } from '../../api/types.ts'
 import type { CacherSet } from '../cacher/cacher-set.ts'
 import { collectionPrefix } from '../storage/keys.ts'
 import type { StoredObject } from '../storage/stored-object.ts'
@@ -82,7 +82,7 @@ async function isRelated(read: Read, node: string, object: NamedObject): Promise
     }
     case 'volumeattachments':
       return (await read(volumeAttachments, undefined))
-        .map((stored) => trusted<VolumeAttachment>(stored.object()))
+        .map((stored) => asKind('VolumeAttachment', stored.object()))
         .some((attachment) => attachment.metadata?.name === name && attachment.spec.nodeName === node)
     case 'secrets':
       return (await hasPodThatRefers(read, node, object)) || (await hasSecretOfVolume(read, node, object))
@@ -94,7 +94,7 @@ async function isRelated(read: Read, node: string, object: NamedObject): Promise
 async function podsOf(read: Read, node: string, namespace: string): Promise<readonly Pod[]> {
   if (namespace === '') return []
   return (await read(pods, namespace, node))
-    .map((stored) => trusted<Pod>(stored.object()))
+    .map((stored) => asKind('Pod', stored.object()))
     .filter((pod) => pod.spec?.nodeName === node)
 }
 
@@ -122,7 +122,7 @@ async function hasClaim(
 
 async function volumes(read: Read): Promise<readonly PersistentVolume[]> {
   return (await read(persistentVolumes, undefined)).map((stored) =>
-    trusted<PersistentVolume>(stored.object()),
+    asKind('PersistentVolume', stored.object()),
   )
 }
 

@@ -4,11 +4,11 @@
  * Source: apiextensions-apiserver pkg/controller/finalizer/crd_finalizer.go.
  */
 import type { Kind, KubeObject } from '../../api/kind.ts'
+import { asKind } from '../../api/meta/as-kind.ts'
 import { setCondition } from '../../api/meta/conditions.ts'
-import { trusted } from '../../api/meta/json.ts'
 import { isNotFound } from '../../api/meta/status.ts'
 import { formatTime } from '../../api/meta/time.ts'
-import type { CustomResourceDefinition, CustomResourceDefinitionCondition } from '../../api/types.ts'
+import type { CustomResourceDefinitionCondition } from '../../api/types.ts'
 import { deleteObject } from '../registry/deletion.ts'
 import type { RegistryParts } from '../registry/registry-parts.ts'
 import type { WriteScope } from '../registry/scope.ts'
@@ -40,9 +40,9 @@ function withTerminating(
   now: string,
   condition: Omit<CustomResourceDefinitionCondition, 'type'>,
 ): KubeObject {
-  const { status = {} } = trusted<CustomResourceDefinition>(object)
+  const { status = {} } = asKind('CustomResourceDefinition', object)
   const conditions = setCondition(status.conditions, { type: 'Terminating', ...condition }, now)
-  return trusted<KubeObject>({ ...object, status: { ...status, conditions } })
+  return { ...object, status: { ...status, conditions } }
 }
 
 /** Returns when the definition is free to go, or the signal aborts. */

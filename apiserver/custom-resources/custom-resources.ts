@@ -10,6 +10,7 @@
 import { customKind, customKinds } from '../../api/apiextensions/custom-kind.ts'
 import { customResourceDefinitions } from '../../api/apiextensions/custom-resource-definition.ts'
 import type { Kind, KubeObject } from '../../api/kind.ts'
+import { asKind } from '../../api/meta/as-kind.ts'
 import { isConditionTrue } from '../../api/meta/conditions.ts'
 import { trusted, withFields } from '../../api/meta/json.ts'
 import { anyKind } from '../../api/meta/kind-definition.ts'
@@ -202,8 +203,8 @@ export class CustomResources {
     try {
       const { object } = await updateObject(this.#parts.registry, scopeOf('status'), name, {
         apply: (current) => {
-          const status = plan(trusted<CustomResourceDefinition>(current))
-          return trusted<KubeObject>({ ...current, status })
+          const status = plan(asKind('CustomResourceDefinition', current))
+          return { ...current, status }
         },
       })
       const revision = Number(object.metadata.resourceVersion)

@@ -6,6 +6,7 @@ import { partPath } from '../../api/apiextensions/definition-validation.ts'
 import { asSchema } from '../../api/apiextensions/json-schema.ts'
 import { schemaProblems } from '../../api/apiextensions/schema-validation.ts'
 import type { KubeObject } from '../../api/kind.ts'
+import { asKind } from '../../api/meta/as-kind.ts'
 import type { FieldError } from '../../api/meta/field-error.ts'
 import { deepEqual, trusted } from '../../api/meta/json.ts'
 import { invalid } from '../../api/meta/status.ts'
@@ -34,7 +35,7 @@ export function definitionHook(clock: Clock): ResourceHook {
 
 /** A schema that did not change is not checked again. @throws ApiError 422 */
 async function checkSchemas(clock: Clock, next: KubeObject, previous: KubeObject | undefined): Promise<void> {
-  const { spec, metadata } = trusted<CustomResourceDefinition>(next)
+  const { spec, metadata } = asKind('CustomResourceDefinition', next)
   const before = trusted<CustomResourceDefinition | undefined>(previous)?.spec.versions ?? []
   const problems: FieldError[] = []
   for (const [index, version] of spec.versions.entries()) {

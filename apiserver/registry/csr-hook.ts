@@ -3,9 +3,9 @@
  * Conditions that come without times get them from the server.
  * Source: k8s.io/kubernetes pkg/registry/certificates/certificates/strategy.go.
  */
-import { trusted } from '../../api/meta/json.ts'
+import { asKind } from '../../api/meta/as-kind.ts'
 import type { KubeObject } from '../../api/kind.ts'
-import type { CertificateSigningRequest, CertificateSigningRequestStatus } from '../../api/types.ts'
+import type { CertificateSigningRequestStatus } from '../../api/types.ts'
 import { type Clock, formatTime } from '../../platform/clock.ts'
 import { asObject } from '../storage/parse.ts'
 import { type ResourceHook, unprepared } from './hooks.ts'
@@ -27,7 +27,7 @@ export function certificateSigningRequestHook(parts: { readonly clock: Clock }):
       return unprepared(asObject({ ...object, spec }))
     },
     shapeStatus(next, previous) {
-      const before = trusted<CertificateSigningRequest>(previous).status?.conditions ?? []
+      const before = asKind('CertificateSigningRequest', previous).status?.conditions ?? []
       const status = withConditionTimes(next, previous, formatTime(parts.clock.wallMs()))
       const conditions = (status.conditions ?? []).map((condition) => {
         const known = decisions.has(condition.type) && before.find(({ type }) => type === condition.type)
@@ -44,8 +44,8 @@ export function withConditionTimes(
   previous: KubeObject,
   nowText: string,
 ): CertificateSigningRequestStatus {
-  const status = trusted<CertificateSigningRequest>(next).status ?? {}
-  const before = trusted<CertificateSigningRequest>(previous).status?.conditions ?? []
+  const status = asKind('CertificateSigningRequest', next).status ?? {}
+  const before = asKind('CertificateSigningRequest', previous).status?.conditions ?? []
   const conditions = (status.conditions ?? []).map((condition) => {
     const same = before.find(
       ({ type, status: state }) => type === condition.type && state === condition.status,

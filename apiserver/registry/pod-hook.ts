@@ -1,13 +1,13 @@
 /** Adds the time to the condition that a pod with scheduling gates is created with. */
-import { trusted, withValueAt } from '../../api/meta/json.ts'
-import type { Pod } from '../../api/types.ts'
+import { asKind } from '../../api/meta/as-kind.ts'
+import { withValueAt } from '../../api/meta/json.ts'
 import { type Clock, formatTime } from '../../platform/clock.ts'
 import { type ResourceHook, unprepared } from './hooks.ts'
 
 export function podHook(clock: Clock): ResourceHook {
   return {
     async beforeCreate(_scope, pod) {
-      const conditions = trusted<Pod>(pod).status?.conditions?.map((condition) => ({
+      const conditions = asKind('Pod', pod).status?.conditions?.map((condition) => ({
         ...condition,
         lastTransitionTime: formatTime(clock.wallMs()),
       }))

@@ -4,9 +4,10 @@
  * just work.
  * Source: k8s.io/kubernetes pkg/registry/core/service/strategy.go, dropTypeDependentFields. Pure.
  */
-import { deepEqual, trusted } from '../../api/meta/json.ts'
+import { asKind } from '../../api/meta/as-kind.ts'
+import { deepEqual } from '../../api/meta/json.ts'
 import type { KubeObject } from '../../api/kind.ts'
-import type { Service, ServiceSpec } from '../../api/types.ts'
+import type { ServiceSpec } from '../../api/types.ts'
 
 const needsAddress = (spec: ServiceSpec) => spec.type !== 'ExternalName'
 const needsNodePorts = (spec: ServiceSpec) => spec.type === 'NodePort' || spec.type === 'LoadBalancer'
@@ -30,8 +31,8 @@ const rules: readonly Rule[] = [
 
 /** `next` without what only `previous` had a use for. */
 export function dropTypeDependentFields(next: KubeObject, previous: KubeObject): KubeObject {
-  const after = trusted<Service>(next).spec
-  const before = trusted<Service>(previous).spec
+  const after = asKind('Service', next).spec
+  const before = asKind('Service', previous).spec
   if (!after || !before) return next
   const spec: Partial<Record<keyof ServiceSpec, unknown>> = { ...after }
   for (const rule of rules) {
@@ -40,7 +41,7 @@ export function dropTypeDependentFields(next: KubeObject, previous: KubeObject):
   }
   if (needsNodePorts(before) && !needsNodePorts(after) && hasSamePorts(after, before))
     spec.ports = (after.ports ?? []).map(({ nodePort: _nodePort, ...port }) => port)
-  return trusted<KubeObject>({ ...next, spec })
+  return { ...next, spec }
 }
 
 function hasSamePorts(a: ServiceSpec, b: ServiceSpec): boolean {

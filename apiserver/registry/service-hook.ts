@@ -8,12 +8,12 @@
  * A dry run takes nothing. Source: k8s.io/kubernetes pkg/registry/core/service/storage/alloc.go.
  */
 import { services } from '../../api/core/service.ts'
+import { asKind } from '../../api/meta/as-kind.ts'
 import { formatIpAddress, type IpFamily, parseIpAddress } from '../../api/meta/ip-address.ts'
-import { trusted } from '../../api/meta/json.ts'
 import { internalError, invalid } from '../../api/meta/status.ts'
 import { type FieldError, invalidValue } from '../../api/meta/field-error.ts'
 import type { KubeObject } from '../../api/kind.ts'
-import type { Service, ServicePort, ServiceSpec } from '../../api/types.ts'
+import type { ServicePort, ServiceSpec } from '../../api/types.ts'
 import type { Clock } from '../../platform/clock.ts'
 import type { Random } from '../../platform/random.ts'
 import { objectKey } from '../storage/keys.ts'
@@ -92,12 +92,12 @@ async function prepare(
   }
   const rollback = () => release(allocators, ledger.owner.uid, ledger.takenAddresses, ledger.takenPorts)
   try {
-    const service = trusted<Service>(next)
-    const before = previous && trusted<Service>(previous).spec
+    const service = asKind('Service', next)
+    const before = previous && asKind('Service', previous).spec
     const addressed = await withAddresses(allocators, ledger, service.spec ?? {}, before)
     const ported = await withPorts(allocators, ledger, addressed, before)
     const spec = await withHealthPort(allocators, ledger, ported, before)
-    const object = trusted<KubeObject>({ ...service, spec })
+    const object = { ...service, spec }
     return {
       object,
       rollback,
@@ -345,8 +345,8 @@ async function releaseAll(
   previous: KubeObject,
   next: KubeObject | undefined,
 ): Promise<void> {
-  const before = trusted<Service>(previous).spec ?? {}
-  const after = next ? (trusted<Service>(next).spec ?? {}) : {}
+  const before = asKind('Service', previous).spec ?? {}
+  const after = next ? (asKind('Service', next).spec ?? {}) : {}
   const addresses = needsAddress(before)
     ? (before.clusterIPs ?? []).filter((address) => !after.clusterIPs?.includes(address))
     : []

@@ -2,11 +2,10 @@
  * Which addresses Services may get: those of the flag's ranges and of ServiceCIDRs, but for reserved ones.
  * Source: KEP-1880.
  */
+import { asKind } from '../../api/meta/as-kind.ts'
 import { type IpFamily, parseIpBlock } from '../../api/meta/ip-address.ts'
-import { trusted } from '../../api/meta/json.ts'
 import { ipAddresses, isOfService } from '../../api/networking/ip-address.ts'
 import { defaultServiceCidrName, serviceCIDRs } from '../../api/networking/service-cidr.ts'
-import type { ServiceCIDR } from '../../api/types.ts'
 import type { Random } from '../../platform/random.ts'
 import { kindPrefix, objectKey } from '../storage/keys.ts'
 import type { ObjectStorage } from '../storage/object-storage.ts'
@@ -18,7 +17,7 @@ const drawsMax = 64
 export async function addedRanges(storage: ObjectStorage, family: IpFamily): Promise<readonly IpRange[]> {
   const { objects } = await storage.list({ prefix: kindPrefix(serviceCIDRs) })
   return objects
-    .map((stored) => trusted<ServiceCIDR>(stored.object()))
+    .map((stored) => asKind('ServiceCIDR', stored.object()))
     .filter(({ metadata }) => metadata.name !== defaultServiceCidrName && !metadata.deletionTimestamp)
     .flatMap(({ spec }) => spec?.cidrs ?? [])
     .flatMap((cidr) => {

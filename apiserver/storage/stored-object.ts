@@ -7,7 +7,8 @@
  */
 import type { KubeObject } from '../../api/kind.ts'
 import { stringifyJson } from '../../api/meta/json-text.ts'
-import { escapeJson } from '../../api/meta/json.ts'
+import { escapeJson, trusted } from '../../api/meta/json.ts'
+import type { Persisted } from '../../api/persisted.ts'
 import type { KeyValue } from '../../store/client/store-client.ts'
 import { keyText } from './keys.ts'
 import { parseObject } from './parse.ts'
@@ -55,7 +56,7 @@ export class StoredObject {
   readonly value: Uint8Array
   /** It would be encrypted in another way if it were written now. */
   readonly isStale: boolean
-  #object: KubeObject | undefined
+  #object: Persisted<KubeObject> | undefined
   #apiVersion: string | undefined
   #view: View | undefined
   #conversions: WeakMap<object, KubeObject> | undefined
@@ -78,7 +79,7 @@ export class StoredObject {
    * The decoded object with its resourceVersion.
    * @throws SyntaxError on bytes that are no object; ApiError 500 on encrypted ones
    */
-  object(): KubeObject {
+  object(): Persisted<KubeObject> {
     this.#object ??= withResourceVersion(this.#decode(), this.revision)
     return this.#object
   }
@@ -151,6 +152,6 @@ export class StoredObject {
 }
 
 /** A copy of `object` that says at which revision it is. */
-function withResourceVersion(object: KubeObject, revision: number): KubeObject {
-  return { ...object, metadata: { ...object.metadata, resourceVersion: String(revision) } }
+function withResourceVersion(object: KubeObject, revision: number): Persisted<KubeObject> {
+  return trusted({ ...object, metadata: { ...object.metadata, resourceVersion: String(revision) } })
 }

@@ -5,10 +5,10 @@
  * Source: k8s.io/kubernetes pkg/registry/certificates/certificates/strategy.go.
  */
 import { approvalProblems } from '../../api/certificates/request-status.ts'
-import { isObject, trusted } from '../../api/meta/json.ts'
+import { asKind } from '../../api/meta/as-kind.ts'
+import { isObject } from '../../api/meta/json.ts'
 import { invalid, methodNotSupported } from '../../api/meta/status.ts'
 import type { KubeObject } from '../../api/kind.ts'
-import type { CertificateSigningRequest } from '../../api/types.ts'
 import { formatTime } from '../../platform/clock.ts'
 import type { HttpResponse } from '../../platform/network.ts'
 import type { Parts } from '../parts.ts'
@@ -33,8 +33,8 @@ export async function serveApproval(parts: Parts, request: ResourceExchange): Pr
     apply: (current) => {
       const next = decided(current, change.apply(current), nowText)
       const problems = approvalProblems(
-        trusted<CertificateSigningRequest>(next),
-        trusted<CertificateSigningRequest>(current),
+        asKind('CertificateSigningRequest', next),
+        asKind('CertificateSigningRequest', current),
       )
       if (problems.length === 0) return next
       throw invalid({ group: request.kind.group, resource: request.kind.kind }, name, problems)

@@ -3,14 +3,15 @@
  * whatever node, is a conflict, decided by the store's compare and not by a lock.
  * Source: k8s.io/kubernetes pkg/registry/core/pod/storage/storage.go.
  */
+import { asKind } from '../../api/meta/as-kind.ts'
 import { decode } from '../../api/meta/codec.ts'
 import { pods } from '../../api/core/pod.ts'
 import { anyKind } from '../../api/meta/kind-definition.ts'
 import { setCondition } from '../../api/meta/conditions.ts'
-import { fieldOf, trusted } from '../../api/meta/json.ts'
+import { fieldOf } from '../../api/meta/json.ts'
 import { badRequest, conflict, methodNotSupported, success } from '../../api/meta/status.ts'
 import type { KubeObject } from '../../api/kind.ts'
-import type { Pod, PodCondition } from '../../api/types.ts'
+import type { PodCondition } from '../../api/types.ts'
 import { formatTime } from '../../platform/clock.ts'
 import type { HttpResponse } from '../../platform/network.ts'
 import type { Parts } from '../parts.ts'
@@ -90,7 +91,7 @@ export function bind(
     )
   if (pod.metadata.deletionTimestamp !== undefined)
     throw conflict(kind, name, `pod ${name} is being deleted, cannot be assigned to a host`)
-  const { spec, status } = trusted<Pod>(pod)
+  const { spec, status } = asKind('Pod', pod)
   const present = spec?.nodeName ?? ''
   if (present !== '')
     throw conflict(kind, name, `pod ${name} is already assigned to node ${JSON.stringify(present)}`)
@@ -98,12 +99,12 @@ export function bind(
     throw conflict(kind, name, `pod ${name} has non-empty .spec.schedulingGates`)
   const scheduled = { type: 'PodScheduled', status: 'True' } as const
   const conditions: readonly PodCondition[] = setCondition(status?.conditions ?? [], scheduled, nowText)
-  return trusted<KubeObject>({
+  return {
     ...pod,
     metadata: { ...pod.metadata, annotations: mergedAnnotations(pod, binding) },
     spec: { ...spec, nodeName: binding.node },
     status: { ...status, conditions },
-  })
+  }
 }
 
 function mergedAnnotations(

@@ -4,6 +4,7 @@
  * never use one allowance. Source: k8s.io/kubernetes pkg/registry/core/pod/storage/eviction.go.
  */
 import { isPodReady } from '../../api/core/pod-conditions.ts'
+import { asKind } from '../../api/meta/as-kind.ts'
 import { decode } from '../../api/meta/codec.ts'
 import { setCondition } from '../../api/meta/conditions.ts'
 import { stringifyJson } from '../../api/meta/json-text.ts'
@@ -16,7 +17,6 @@ import {
   success,
   tooManyRequests,
 } from '../../api/meta/status.ts'
-import { trusted } from '../../api/meta/json.ts'
 import type { KubeObject } from '../../api/kind.ts'
 import { podDisruptionBudgets } from '../../api/policy/pod-disruption-budget.ts'
 import { anyKind } from '../../api/meta/kind-definition.ts'
@@ -54,7 +54,7 @@ export async function serveEviction(parts: Parts, request: ResourceExchange): Pr
   if (!stored) throw notFound(kind, info.name)
   const pod = stored.object()
   checkPreconditions(kind, info.name, pod, options)
-  if (needsBudget(trusted<Pod>(pod))) await spendBudgets(parts, request, pod, dryRun)
+  if (needsBudget(asKind('Pod', pod))) await spendBudgets(parts, request, pod, dryRun)
   // The mark gives the pod a new resourceVersion: the caller's is checked with the mark, and only the uid
   // after it.
   const { uid } = pod.metadata
@@ -65,7 +65,7 @@ export async function serveEviction(parts: Parts, request: ResourceExchange): Pr
         ...options,
         preconditions: { ...options.preconditions, uid },
       })
-      return marked(trusted<Pod>(current), formatTime(parts.platform.clock.wallMs()))
+      return marked(asKind('Pod', current), formatTime(parts.platform.clock.wallMs()))
     },
   })
   await deleteObject(parts.registry, { ...write, subresource: '' }, info.name, {
@@ -84,7 +84,7 @@ function marked(pod: Pod, nowText: string): KubeObject {
     message: 'Eviction API: evicting',
   }
   const conditions = setCondition(pod.status?.conditions, target, nowText)
-  return trusted<KubeObject>({ ...pod, status: { ...pod.status, conditions } })
+  return { ...pod, status: { ...pod.status, conditions } }
 }
 
 function deletionOf(request: ResourceExchange, eviction: KubeObject) {
@@ -117,7 +117,7 @@ async function spendBudgets(
     .map((stored) => stored.object())
     .filter((budget) =>
       matchesLabels(
-        labelSelectorFrom(trusted<PodDisruptionBudget>(budget).spec?.selector),
+        labelSelectorFrom(asKind('PodDisruptionBudget', budget).spec?.selector),
         pod.metadata.labels,
       ),
     )
@@ -127,9 +127,9 @@ async function spendBudgets(
     throw internalError(
       'This pod has more than one PodDisruptionBudget, which the eviction subresource does not support.',
     )
-  if (isSpareUnready(trusted<Pod>(pod), trusted<PodDisruptionBudget>(budget))) return
+  if (isSpareUnready(asKind('Pod', pod), asKind('PodDisruptionBudget', budget))) return
   const { scope } = writeCall(request, 'status')
-  const name = budget.metadata.name ?? ''
+  const name = budget.metadata.name
   const nowText = formatTime(platform.clock.wallMs())
   try {
     await updateObject(registry, { ...scope, kind, dryRun, isAdmitted: true }, name, {
@@ -152,7 +152,7 @@ function isSpareUnready(pod: Pod, { spec, status }: PodDisruptionBudget): boolea
 
 /** The budget with one allowance less. @throws ApiError 429 when none is left */
 export function spend(budget: KubeObject, pod: string, nowText: string): KubeObject {
-  const { status } = trusted<PodDisruptionBudget>(budget)
+  const { status } = asKind('PodDisruptionBudget', budget)
   const name = budget.metadata.name ?? ''
   const allowed = status?.disruptionsAllowed ?? 0
   const isStale = (status?.observedGeneration ?? 0) < (budget.metadata.generation ?? 0)
@@ -168,12 +168,12 @@ export function spend(budget: KubeObject, pod: string, nowText: string): KubeObj
     )
     throw error
   }
-  return trusted<KubeObject>({
+  return {
     ...budget,
     status: {
       ...status,
       disruptionsAllowed: allowed - 1,
       disruptedPods: { ...status?.disruptedPods, [pod]: nowText },
     },
-  })
+  }
 }

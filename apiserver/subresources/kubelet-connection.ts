@@ -1,9 +1,9 @@
 /** Where a pod's kubelet listens, and the client that speaks to kubelets. */
 import { nodes } from '../../api/core/node.ts'
-import { fieldOf, trusted } from '../../api/meta/json.ts'
+import { asKind } from '../../api/meta/as-kind.ts'
+import { fieldOf } from '../../api/meta/json.ts'
 import { badRequest, internalError, notFound, serviceUnavailable } from '../../api/meta/status.ts'
 import type { KubeObject } from '../../api/kind.ts'
-import type { Node, Pod } from '../../api/types.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { type Address, formatAddress, NetworkError } from '../../platform/network.ts'
 import type { Parts } from '../parts.ts'
@@ -27,7 +27,7 @@ export async function findSubject(
 
 /** The container that a request names, or the pod's only or default one. @throws ApiError 400 */
 export function containerOf(pod: KubeObject, asked: string | null): string {
-  const { spec, metadata } = trusted<Pod>(pod)
+  const { spec, metadata } = asKind('Pod', pod)
   const all = [
     ...(spec?.containers ?? []),
     ...(spec?.initContainers ?? []),
@@ -65,7 +65,7 @@ export async function kubeletAddress(
 ): Promise<Address> {
   const stored = await parts.storage.get(objectKey(nodes, '', name))
   if (!stored) throw notFound(nodes, name)
-  const { status } = trusted<Node>(stored.object())
+  const { status } = asKind('Node', stored.object())
   const addresses = status?.addresses ?? []
   const address = (parts.config.kubeletAddressTypes ?? dialable)
     .map((type) => addresses.find((candidate) => candidate.type === type)?.address)

@@ -4,10 +4,10 @@
  * Source: KEP-277, KEP-1287; k8s.io/kubernetes pkg/registry/core/pod/strategy.go.
  */
 import { ephemeralProblems, resizeProblems } from '../../api/core/pod-parts-validation.ts'
+import { asKind } from '../../api/meta/as-kind.ts'
 import type { FieldError } from '../../api/meta/field-error.ts'
 import { trusted } from '../../api/meta/json.ts'
 import { invalid, methodNotSupported } from '../../api/meta/status.ts'
-import type { KubeObject } from '../../api/kind.ts'
 import type { Container, Pod } from '../../api/types.ts'
 import type { HttpResponse } from '../../platform/network.ts'
 import type { Parts } from '../parts.ts'
@@ -54,16 +54,16 @@ async function servePart(
   const outcome = await updateObject(parts.registry, call.scope, info.name, {
     apply: (current) => {
       const given = request.kind.setDefaults(change.apply(current))
-      const before = trusted<Pod>(current)
-      const pod = door.takeOver(before, trusted<Pod>(given))
+      const before = asKind('Pod', current)
+      const pod = door.takeOver(before, asKind('Pod', given))
       const problems = door.problemsOf(pod, before)
       if (problems.length > 0) throw invalid({ group: '', resource: 'Pod' }, info.name, problems)
       const { resourceVersion } = given.metadata
       const { managedFields } = (call.scope.isApply ? given : current).metadata
-      return trusted<KubeObject>({
+      return {
         ...pod,
         metadata: { ...current.metadata, resourceVersion, managedFields },
-      })
+      }
     },
   })
   return writeResponse(parts, request, outcome)

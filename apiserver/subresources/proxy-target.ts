@@ -7,10 +7,10 @@
  */
 import { endpointSlices } from '../../api/discovery/endpoint-slice.ts'
 import { pods } from '../../api/core/pod.ts'
-import { trusted } from '../../api/meta/json.ts'
+import { asKind } from '../../api/meta/as-kind.ts'
 import { badRequest, serviceUnavailable } from '../../api/meta/status.ts'
 import type { KubeObject } from '../../api/kind.ts'
-import type { EndpointSlice, Pod, Service } from '../../api/types.ts'
+import type { EndpointSlice } from '../../api/types.ts'
 import { formatAddress, type HttpClient } from '../../platform/network.ts'
 import type { Parts } from '../parts.ts'
 import { isSimulatedAddress } from '../simulated-pods.ts'
@@ -69,7 +69,7 @@ async function nodeTarget(parts: Parts, { scheme, name, port }: TargetName): Pro
 }
 
 async function podUrl(parts: Parts, request: ResourceExchange, place: TargetName): Promise<string> {
-  const pod = trusted<Pod>(await findNamed(parts, request, place.name))
+  const pod = asKind('Pod', await findNamed(parts, request, place.name))
   const host = pod.status?.podIP ?? ''
   if (host === '') throw badRequest(`pod ${place.name} does not have a IP assigned yet`)
   if (await isSimulatedAddress(parts, { host, nodeName: pod.spec?.nodeName })) refuseSimulated(place.name)
@@ -95,7 +95,7 @@ async function findNamed(parts: Parts, request: ResourceExchange, name: string):
 
 async function serviceUrl(parts: Parts, request: ResourceExchange, place: TargetName): Promise<string> {
   const { namespace } = request.info
-  const service = trusted<Service>(await findNamed(parts, request, place.name))
+  const service = asKind('Service', await findNamed(parts, request, place.name))
   const wanted = (service.spec?.ports ?? []).find(
     (port) => place.port === '' || [port.name, String(port.port)].includes(place.port),
   )
@@ -105,7 +105,7 @@ async function serviceUrl(parts: Parts, request: ResourceExchange, place: Target
     )
   const { objects } = await parts.storage.list({ prefix: collectionPrefix(endpointSlices, namespace) })
   const choices = objects
-    .map((stored) => trusted<EndpointSlice>(stored.object()))
+    .map((stored) => asKind('EndpointSlice', stored.object()))
     .filter((slice) => slice.metadata?.labels?.['kubernetes.io/service-name'] === place.name)
     .flatMap((slice) => backendsOf(slice, wanted.name ?? ''))
   const start = choices.length === 0 ? 0 : parts.registry.random.int(choices.length)
@@ -144,6 +144,6 @@ function backendsOf(slice: EndpointSlice, portName: string): readonly Backend[] 
 async function isPodAddress(parts: Parts, namespace: string, { host, pod }: Backend): Promise<boolean> {
   if (pod === '' || addressProblem(host) !== undefined) return false
   const found = await parts.storage.get(objectKey(pods, namespace, pod))
-  const { status } = found ? trusted<Pod>(found.object()) : { status: undefined }
+  const { status } = found ? asKind('Pod', found.object()) : { status: undefined }
   return status?.podIP === host || (status?.podIPs ?? []).some(({ ip }) => ip === host)
 }

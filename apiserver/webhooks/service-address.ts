@@ -8,10 +8,11 @@
  */
 import { endpointSlices } from '../../api/discovery/endpoint-slice.ts'
 import { services } from '../../api/core/service.ts'
+import { asKind } from '../../api/meta/as-kind.ts'
 import { serviceNameLabel } from '../../api/meta/labels.ts'
 import { trusted } from '../../api/meta/json.ts'
 import { anyKind } from '../../api/meta/kind-definition.ts'
-import type { EndpointSlice, Service } from '../../api/types.ts'
+import type { EndpointSlice } from '../../api/types.ts'
 import type { Address } from '../../platform/network.ts'
 import type { Random } from '../../platform/random.ts'
 import { findObject, listObjectsOf, type Lookup } from '../admission/lookup.ts'
@@ -81,7 +82,7 @@ export function serviceResolver(lookup: Lookup, random: Random): ResolveService 
   return async ({ namespace, name, port }) => {
     const found = await findObject(lookup, serviceKind, namespace, name)
     if (found === undefined) throw new ServiceUnreachable(`service ${JSON.stringify(name)} not found`)
-    const { metadata, spec } = trusted<Service>(found)
+    const { metadata, spec } = asKind('Service', found)
     const wanted = (spec?.ports ?? []).find((candidate) => candidate.port === port)
     if (wanted === undefined) {
       throw new ServiceUnreachable(`no service port ${port} found for service ${JSON.stringify(name)}`)

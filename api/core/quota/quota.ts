@@ -7,7 +7,7 @@
  * kubernetes pkg/controller/resourcequota.
  */
 import type { KubeObject } from '../../kind.ts'
-import { trusted } from '../../meta/json.ts'
+import { asKind } from '../../meta/as-kind.ts'
 import {
   addQuantities,
   compareQuantities,
@@ -149,7 +149,7 @@ export function chargeQuota(quota: ResourceQuota, charge: Charge): ChargeResult 
   if (names.length === 0 || !isInScopes(quota.spec, subject, object)) return { outcome: 'free' }
   const name = quota.metadata?.name ?? ''
   const isPod = subject.group === '' && subject.resource === 'pods'
-  const unsaid = isPod ? unsaidText(trusted<Pod>(object), names) : ''
+  const unsaid = isPod ? unsaidText(asKind('Pod', object), names) : ''
   if (unsaid !== '') {
     return { outcome: 'refused', message: `failed quota: ${name}: must specify ${unsaid}` }
   }

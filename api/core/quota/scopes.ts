@@ -5,7 +5,7 @@
  * Source: kubernetes pkg/quota/v1/evaluator/core/pods.go (podMatchesScopeFunc), persistent_volume_claims.go.
  */
 import type { KubeObject } from '../../kind.ts'
-import { trusted } from '../../meta/json.ts'
+import { asKind } from '../../meta/as-kind.ts'
 import { labelSelectorFrom, matchesLabels } from '../../meta/selector.ts'
 import type { Labels } from '../../meta/selector.ts'
 import type {
@@ -84,8 +84,8 @@ export function isInScopes(
 ): boolean {
   return scopesOf(spec).every((requirement) => {
     if (group !== '') return false
-    if (resource === 'pods') return podHasScope(trusted<Pod>(object), requirement)
+    if (resource === 'pods') return podHasScope(asKind('Pod', object), requirement)
     if (resource !== 'persistentvolumeclaims') return false
-    return claimHasScope(trusted<PersistentVolumeClaim>(object), requirement)
+    return claimHasScope(asKind('PersistentVolumeClaim', object), requirement)
   })
 }

@@ -13,7 +13,7 @@
  * Source: kubernetes pkg/quota/v1/evaluator/core.
  */
 import type { KubeObject } from '../../kind.ts'
-import { trusted } from '../../meta/json.ts'
+import { asKind } from '../../meta/as-kind.ts'
 import type { Quantity } from '../../meta/quantity.ts'
 import { maxQuantity, quantityOf, toWhole, tryParseQuantity } from '../../meta/quantity.ts'
 import type { PersistentVolumeClaim, Pod, Service } from '../../types.ts'
@@ -121,11 +121,11 @@ export function quotaUsage(subject: QuotaSubject, object: KubeObject, nowMs: num
   if (subject.group !== '') return new Map([count])
   switch (subject.resource) {
     case 'pods':
-      return new Map([count, ...podUsage(trusted<Pod>(object), nowMs)])
+      return new Map([count, ...podUsage(asKind('Pod', object), nowMs)])
     case 'services':
-      return new Map([count, ...serviceUsage(trusted<Service>(object))])
+      return new Map([count, ...serviceUsage(asKind('Service', object))])
     case 'persistentvolumeclaims':
-      return new Map([count, ...claimUsage(trusted<PersistentVolumeClaim>(object))])
+      return new Map([count, ...claimUsage(asKind('PersistentVolumeClaim', object))])
     default:
       return new Map(namedKinds.has(subject.resource) ? [count, [subject.resource, one]] : [count])
   }

@@ -6,7 +6,6 @@
 import { pods } from '../../../api/core/pod.ts'
 import { podIn } from '../../../api/core/pod-warnings.ts'
 import type { KubeObject } from '../../../api/kind.ts'
-import { anyKind } from '../../../api/meta/kind-definition.ts'
 import { trusted } from '../../../api/meta/json.ts'
 import { forbidden, invalid } from '../../../api/meta/status.ts'
 import type { Pod, PodSpec } from '../../../api/types.ts'
@@ -143,7 +142,7 @@ async function judgeNamespace(
   const { enforce } = next.policy
   const isStricter = levels.indexOf(enforce.level) > levels.indexOf(before.policy.enforce.level)
   if (oldObject === undefined || !isStricter || isExempt) return
-  const running = trusted<readonly Pod[]>(await listObjectsOf(parts, anyKind(pods), name))
+  const running = await listObjectsOf(parts, pods, name)
   warnings?.push(...namespaceWarnings(name, enforce, running))
 }
 

@@ -1,0 +1,31 @@
+/** Narrows a decoded object to the type of its kind. */
+import type { KubeObject } from '../kind.ts'
+import type * as api from '../types.ts'
+import { trusted } from './json.ts'
+
+interface KindTypes {
+  APIService: api.APIService
+  CertificateSigningRequest: api.CertificateSigningRequest
+  CustomResourceDefinition: api.CustomResourceDefinition
+  EndpointSlice: api.EndpointSlice
+  Ingress: api.Ingress
+  Node: api.Node
+  PersistentVolume: api.PersistentVolume
+  PersistentVolumeClaim: api.PersistentVolumeClaim
+  Pod: api.Pod
+  PodDisruptionBudget: api.PodDisruptionBudget
+  PriorityClass: api.PriorityClass
+  ResourceQuota: api.ResourceQuota
+  Service: api.Service
+  ServiceCIDR: api.ServiceCIDR
+  VolumeAttachment: api.VolumeAttachment
+}
+
+/**
+ * Decoding has checked the object against its kind's schema, so only the kind remains to be checked.
+ * @throws TypeError for an object of another kind, which is a bug in the caller
+ */
+export function asKind<K extends keyof KindTypes>(kind: K, object: Pick<KubeObject, 'kind'>): KindTypes[K] {
+  if (object.kind !== kind) throw new TypeError(`expected a ${kind}, found a ${object.kind}`)
+  return trusted(object)
+}
