@@ -46,7 +46,7 @@ async function setup(
 const lastScript = ({ nftScripts }: FakeKernelRules) => nftScripts[nftScripts.length - 1] ?? ''
 
 void t.test(
-  'a Service and its endpoints reach the kernel within half a second, and leave it again',
+  'a Service and its endpoints are programmed within half a second, and removed again',
   async (t) => {
     const { world, kernel, proxy } = await setup(1n)
     await world.until(() => proxy.health().isHealthy, 'the first sync')
@@ -63,7 +63,7 @@ void t.test(
   },
 )
 
-void t.test('many changes at once are one change of the rules', async (t) => {
+void t.test('a burst of changes is applied in one sync', async (t) => {
   const { world, kernel, proxy } = await setup(2n)
   await world.until(() => proxy.health().isHealthy, 'the first sync')
   const before = kernel.nftScripts.length
@@ -74,7 +74,7 @@ void t.test('many changes at once are one change of the rules', async (t) => {
   t.ok(kernel.nftScripts.length - before <= 3)
 })
 
-void t.test('a kernel that refuses is asked again, with everything', async (t) => {
+void t.test('a failed sync is retried as a full sync', async (t) => {
   const { world, kernel, proxy } = await setup(3n, { maxSyncMs: 1000 })
   await world.until(() => proxy.health().isHealthy, 'the first sync')
   kernel.failure = new Error('nft: out of memory')
@@ -88,7 +88,7 @@ void t.test('a kernel that refuses is asked again, with everything', async (t) =
   t.ok(true)
 })
 
-void t.test('where nftables does not work iptables is used, and the log says so', async (t) => {
+void t.test('without nftables the proxy falls back to iptables and logs it', async (t) => {
   const kernel = createFakeKernelRules()
   kernel.hasNft = false
   const { world, proxy } = await setup(4n, {}, kernel)
@@ -102,17 +102,17 @@ void t.test('where nftables does not work iptables is used, and the log says so'
   )
 })
 
-void t.test('where nothing works the start fails and says what to do', async (t) => {
+void t.test('without any backend the start fails with advice', async (t) => {
   const kernel = createFakeKernelRules()
   kernel.hasNft = false
   kernel.failure = new Error('iptables-restore: Permission denied')
   await t.rejects(
     setup(5n, {}, kernel),
-    /takes no Service rules.*Operation not supported.*Permission denied.*as root/,
+    /rejects Service rules.*Operation not supported.*Permission denied.*as root/,
   )
 })
 
-void t.test('flows of a UDP endpoint that is gone are ended', async (t) => {
+void t.test('conntrack entries of a removed UDP endpoint are deleted', async (t) => {
   const { world, kernel, proxy } = await setup(6n)
   await world.until(() => proxy.health().isHealthy, 'the first sync')
   world.cluster.set(services, serviceOf({ name: 'dns', protocol: 'UDP', port: 53 }))
@@ -147,7 +147,7 @@ void t.test('health is served over HTTP, 503 until the first success', async (t)
   t.equal(await world.settle(responderAt()), 200)
 })
 
-void t.test('clean-up asks for the removal of everything in both dialects', async (t) => {
+void t.test('cleanup removes the rules of both backends', async (t) => {
   const { world, kernel } = await setup(8n)
   const { process } = world.client('cleaner')
   await removeProxyRules(process.platform, kernel)
@@ -155,7 +155,7 @@ void t.test('clean-up asks for the removal of everything in both dialects', asyn
     t.ok(kernel.nftScripts.includes(`add table ${table}\ndelete table ${table}\n`), table)
 })
 
-void t.test('a load balancer learns at the health port whether this node has endpoints', async (t) => {
+void t.test('the health check port reports whether this node has endpoints', async (t) => {
   const { world } = await setup(9n)
   const spec = { type: 'LoadBalancer', externalTrafficPolicy: 'Local', healthCheckNodePort: 31_000 }
   world.cluster.set(services, serviceOf({ name: 'web', spec }))
@@ -182,7 +182,7 @@ void t.test('a load balancer learns at the health port whether this node has end
   await t.rejects(world.settle(responderAt()), /refused/)
 })
 
-void t.test('a Service on two families has rules in both, and IPv6 costs nothing before', async (t) => {
+void t.test('a dual-stack Service has rules in both families, and IPv6 is set up lazily', async (t) => {
   const { world, kernel, proxy } = await setup(10n)
   await world.until(() => proxy.health().isHealthy, 'the first sync')
   t.notMatch(kernel.nftScripts.join(), /add chain ip6/)

@@ -1,7 +1,7 @@
 /**
- * kube-proxy: watches Services, EndpointSlices and its own Node, and keeps the kernel's rules in step with
- * them. Runs in the network namespace of its node. Its end leaves the rules where they are, so that a restart
- * is not felt; `removeProxyRules` takes them away.
+ * kube-proxy: watches Services, EndpointSlices and its Node, and programs the kernel in the node's network
+ * namespace. Rules stay when it exits, so a restart does not interrupt traffic; `removeProxyRules` deletes
+ * them.
  */
 import { nodes } from '../api/core/node.ts'
 import { services } from '../api/core/service.ts'
@@ -23,42 +23,41 @@ import { measuredSync } from './metrics.ts'
 import { isHeadless } from './rules.ts'
 import { SyncLoop } from './sync-loop.ts'
 
-/** `none`: watch and report, but touch no kernel (fake nodes). */
+/** `none` programs nothing, for simulated nodes. */
 export type ProxyMode = 'nftables' | 'iptables' | 'ipvs' | 'none'
 
 export interface ProxyConfig {
   readonly nodeName: string
-  /** Shared with whatever else in this process watches Services; started by the caller, before or after. */
+  /** Shared with other components in this process. The caller starts them. */
   readonly informers: Informers
-  /** `nftables` falls back to `iptables` where the kernel cannot do it; the others are taken as they are. */
+  /** `nftables` falls back to `iptables` if the kernel lacks support. Other modes have no fallback. */
   readonly mode: ProxyMode
-  /** Where pods have their addresses, one range per IP family, with a comma; '' when not known. */
+  /** Comma-separated pod CIDRs, one per family; '' if unknown. */
   readonly clusterCidr: string
-  /** Cluster IPs that another part of this node answers while no pod does: that of the cluster's DNS. */
+  /** Cluster IPs that this node serves itself while they have no endpoints, such as that of cluster DNS. */
   readonly ownAddresses?: readonly string[]
   readonly kernel: KernelRules
-  /** Where load balancers ask for endpoints of this node. Default: every address. */
+  /** The address of the health check node ports. Defaults to all addresses. */
   readonly nodeAddress?: string
-  /** Serves /healthz and /livez there. */
+  /** The address of /healthz and /livez. */
   readonly healthz?: Address
-  /** Between two changes of the rules at least. Default 100 ms. */
+  /** The minimum interval between syncs. Default 100 ms. */
   readonly minSyncMs?: number
-  /** A look whether the rules are still there at least that often. Default 30 s. */
+  /** How often to verify that the rules still exist. Default 30 s. */
   readonly maxSyncMs?: number
 }
 
 export interface ProxyHealth {
   readonly isHealthy: boolean
-  /** RFC 3339 of the last success; undefined before the first. */
+  /** The RFC 3339 time of the last successful sync. */
   readonly lastUpdated: string | undefined
-  /** What is in use. */
+  /** The mode in use, after any fallback. */
   readonly mode: ProxyMode
 }
 
 export interface Proxy extends Component {
   readonly mode: ProxyMode
   health(): ProxyHealth
-  /** Where /healthz is served. */
   readonly healthzAddress: Address | undefined
 }
 
@@ -71,8 +70,8 @@ const defaultMinSyncMs = 100
 const defaultMaxSyncMs = 30_000
 
 /**
- * Resolves when the kernel's abilities are known and the watching has begun; needs no reachable apiserver.
- * @throws when neither nftables nor iptables work here, with both answers
+ * Resolves once a backend is chosen and the watches have started. The apiserver need not be reachable.
+ * @throws Error with the failure of each backend, if none works
  */
 export async function startProxy(platform: ProxyPlatform, config: ProxyConfig): Promise<Proxy> {
   const backend = await chooseBackend(platform, config)
@@ -93,7 +92,7 @@ export async function startProxy(platform: ProxyPlatform, config: ProxyConfig): 
   }
 }
 
-/** Removes what any earlier proxy has told this kernel, in both dialects. Missing tools are fine. */
+/** Removes the rules of any earlier proxy. Missing tools are ignored. */
 export async function removeProxyRules(
   platform: Pick<Platform, 'crypto' | 'log'>,
   kernel: KernelRules,
@@ -134,7 +133,7 @@ async function chooseBackend(platform: ProxyPlatform, config: ProxyConfig): Prom
     }
   }
   throw new Error(
-    `start the proxy of node ${config.nodeName}: this kernel takes no Service rules (${failures.join('; ')}); ` +
+    `cannot start the proxy of node ${config.nodeName}: the kernel rejects Service rules (${failures.join('; ')}); ` +
       'run it as root with nftables, iptables or ipvsadm installed, or with --proxy-mode=none',
   )
 }
@@ -146,7 +145,7 @@ function nodeAddresses({ informers, nodeName }: ProxyConfig): readonly string[] 
   )
 }
 
-/** Only nftables does IPv6 here. */
+/** Only the nftables backend supports IPv6. */
 async function ipv6Backend(
   platform: ProxyPlatform,
   config: ProxyConfig,
@@ -158,7 +157,7 @@ async function ipv6Backend(
     await backend.cleanup()
     return backend
   } catch (error) {
-    platform.log.debug('this kernel has no rules for IPv6', { error: messageOf(error) })
+    platform.log.debug('this kernel does not support IPv6 rules', { error: messageOf(error) })
     return undefined
   }
 }
@@ -195,7 +194,7 @@ class ProxyWorker {
       maxIntervalMs: this.#maxSyncMs,
       sync: measuredSync(platform, (isPeriodic) => this.#sync(isPeriodic)),
       onFailure: (error, failures, retryMs) =>
-        platform.log.error('could not change the rules', { error: messageOf(error), failures, retryMs }),
+        platform.log.error('failed to sync the rules', { error: messageOf(error), failures, retryMs }),
     })
   }
 
@@ -221,7 +220,7 @@ class ProxyWorker {
     })
     let facts = ''
     const nodeChanged = (node: Node) => {
-      // Heartbeats change the Node all the time; only these two matter.
+      // Ignore heartbeats: only the zone and the pod CIDRs matter.
       const now = `${zoneOf(node)} ${node.spec?.podCIDRs ?? node.spec?.podCIDR}`
       if (now !== facts) touch()
       facts = now
