@@ -25,6 +25,16 @@ export function mountPointsUnder(files: Files, path: string): readonly string[] 
   return parseMountPoints(files.readText(mountInfoPath), canonicalPath(files, path))
 }
 
+/** The per-mount options, such as `nodev`, of the mount that contains `path`. */
+export function mountOptionsOf(files: Files, path: string): readonly string[] {
+  const directory = `${canonicalPath(files, path)}/`
+  const mounts = files.readText(mountInfoPath).trimEnd().split('\n')
+    .map((line) => ({ prefix: parseMountPoints(line, '/').join().replace(/\/?$/, '/'), options: line.split(' ')[5] }))
+    .filter(({ prefix }) => directory.startsWith(prefix))
+    .sort((one, other) => one.prefix.length - other.prefix.length)
+  return mounts.at(-1)?.options?.split(',') ?? []
+}
+
 export function isMountPoint(files: Files, path: string): boolean {
   return mountPointsUnder(files, path).includes(canonicalPath(files, path))
 }

@@ -28,7 +28,7 @@ export interface Backend {
 /** The digest cache is cleared when it exceeds this size. */
 const digestsMax = 200_000
 
-function remembered(digest: Digest): Digest {
+function memoized(digest: Digest): Digest {
   const known = new Map<string, string>()
   return (text) => {
     const found = known.get(text)
@@ -60,7 +60,7 @@ const nftProbe = [
 export function nftablesBackend(kernel: KernelRules, digest: Digest, family: IpFamily = 'IPv4'): Backend {
   const tableId = serviceTables[family]
   let applied: NftTable | undefined
-  const shortDigest = remembered((text) => digest(text).slice(0, 8))
+  const shortDigest = memoized((text) => digest(text).slice(0, 8))
   return {
     name: 'nftables',
     probe: () => kernel.nft(nftProbe),
@@ -98,7 +98,7 @@ const iptablesProbe = [
 ].join('\n')
 
 export function iptablesBackend(kernel: KernelRules, digest: Digest): Backend {
-  const knownDigest = remembered(digest)
+  const knownDigest = memoized(digest)
   let text: string | undefined
   let chains: ReadonlySet<string> = new Set()
   return {

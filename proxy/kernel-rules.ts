@@ -6,7 +6,7 @@ import type { IpFamily } from '../api/meta/ip-address.ts'
 import type { StaleFlow } from './stale-flows.ts'
 
 export interface KernelRules {
-  /** Runs an nft script as one transaction. @throws ProcessError, and nothing was changed */
+  /** Runs one-line nft commands in one transaction, split only if it is too large. @throws ProcessError */
   nft(script: string): Promise<void>
   /** `iptables-restore --noflush`. @throws ProcessError; a table that failed was not changed */
   iptablesRestore(input: string): Promise<void>

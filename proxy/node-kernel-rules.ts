@@ -1,5 +1,5 @@
 /** `KernelRules` on a real machine: nft, iptables-restore, conntrack, in this process's network namespace. */
-import type { Processes } from '../platform/processes.ts'
+import { ProcessError, type Processes } from '../platform/processes.ts'
 import type { KernelRules } from './kernel-rules.ts'
 import type { StaleFlow } from './stale-flows.ts'
 
@@ -38,10 +38,20 @@ export function createKernelRules(
     const { code } = await run('sh', ['-c', script], undefined, true)
     return code === 0
   }
-  return {
-    async nft(script) {
+  const nft = async (script: string): Promise<void> => {
+    try {
       await run('nft', ['-f', '-'], script)
-    },
+    } catch (error) {
+      // In a user namespace nft cannot enlarge its netlink buffer, which holds several hundred rules.
+      const lines = script.trimEnd().split('\n')
+      const isTooLarge = error instanceof ProcessError && error.message.includes('Message too long')
+      if (!isTooLarge || lines.length === 1) throw error
+      const middle = Math.ceil(lines.length / 2)
+      for (const half of [lines.slice(0, middle), lines.slice(middle)]) await nft(`${half.join('\n')}\n`)
+    }
+  }
+  return {
+    nft,
     async iptablesRestore(input) {
       await run('iptables-restore', ['--noflush', '-w', '5'], input)
     },

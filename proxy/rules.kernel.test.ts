@@ -196,3 +196,23 @@ void t.test('only the UDP conntrack entries of a removed endpoint are deleted', 
     [true, true],
   ])
 })
+
+void t.test('a rootless proxy applies more rules than fit in one netlink message', async (t) => {
+  const processes = createNodeProcesses()
+  const holder = await processes.spawn({ command: 'unshare', args: ['-Urn', 'sh', '-c', 'echo ready; exec cat'] })
+  t.teardown(() => holder.kill('SIGKILL'))
+  await new Promise((resolve) => {
+    holder.onLine = resolve
+  })
+  const enter = [`--target=${holder.pid}`, '--user', '--net', '--preserve-credentials']
+  const run: typeof processes.run = (options) =>
+    processes.run({ ...options, command: 'nsenter', args: [...enter, options.command, ...options.args] })
+  const numbers = Array.from({ length: 250 }, (_, index) => index + 1)
+  await applyTo(
+    nftablesBackend(createKernelRules({ ...processes, run }), digest, 'IPv4'),
+    numbers.map((n) => serviceOf({ name: `web-${n}`, clusterIP: `10.96.1.${n}` })),
+    numbers.map((n) => sliceOf(`web-${n}`, [{ ip: `10.244.1.${n}` }])),
+  )
+  const { stdout } = await run({ command: 'nft', args: ['list', 'ruleset'], timeoutMs: 30_000 })
+  t.equal(stdout.match(/dnat to/g)?.length, numbers.length)
+})

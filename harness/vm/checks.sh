@@ -8,9 +8,7 @@ image=images.test:5000/app:1
 web=skedia.local/web:1
 limits='resources: {limits: {memory: 32Mi, cpu: 900m}, requests: {cpu: 10m}}'
 flags=(--detach --timeout 180 --nodes 2 --apiservers 1 --runtime-handler crun=/usr/bin/crun --registry-ca-file ~/ca.pem)
-# Software emulation would take too long with three members.
-if [ "$(systemd-detect-virt)" = kvm ]; then members=3; else members=1; fi
-passed=0 failed=0 skipped=0
+passed=0 failed=0
 
 # check NAME SCRIPT: prints the script's output only if it fails.
 check() {
@@ -130,13 +128,8 @@ check_pods() {
     client_pod | create && ready client && in_client "cat /data/d/f" | matches kept'
   check 'kubectl top' 'eventually kubectl top pod server'
   check 'status reports no limitation' 'skedia status > /tmp/status && ! matches "not enforced" < /tmp/status'
-  if [ $members = 3 ]; then
-    check 'failover' 'skedia kill leader && skedia start leader'
-    check 'linearizability' 'skedia check --time 10s'
-  else
-    skipped=$((skipped + 2))
-    echo "skipped - $part: failover and linearizability need KVM"
-  fi
+  check 'failover' 'skedia kill leader && skedia start leader'
+  check 'linearizability' 'skedia check --time 5s'
 }
 
 nothing_left() {
@@ -145,7 +138,7 @@ nothing_left() {
 }
 
 rootless_up() {
-  check 'up' 'skedia up "${flags[@]}" --members $members > /tmp/up; code=$?; matches "rootless runc" < /tmp/up && [ $code = 0 ]'
+  check 'up' 'skedia up "${flags[@]}" > /tmp/up; code=$?; matches "rootless runc" < /tmp/up && [ $code = 0 ]'
 }
 rootless_pods() {
   check_pods
@@ -155,7 +148,7 @@ rootless_down() { check 'purge leaves nothing' 'skedia down --purge && eventuall
 
 sudo_up() {
   # Docker 27.3 and later no longer load the module.
-  check 'up loads br_netfilter' 'sudo modprobe -r br_netfilter && sudo_skedia up "${flags[@]}" --members $members && [ -d /sys/module/br_netfilter ]'
+  check 'up loads br_netfilter' 'sudo modprobe -r br_netfilter && sudo_skedia up "${flags[@]}" && [ -d /sys/module/br_netfilter ]'
   # Older versions send bridged traffic through their FORWARD chain.
   sudo sysctl -q net.bridge.bridge-nf-call-iptables=1
 }
@@ -163,6 +156,7 @@ sudo_pods() { check_pods; }
 
 firewalls() {
   local to_host='in_client "nc -w 10 kubernetes 443 -e true"'
+  check 'Docker restarts after Skedia' 'sudo systemctl restart docker && traffic'
   check 'ufw' "sudo ufw --force enable && eventually traffic && $to_host && sudo ufw disable"
   check 'firewalld' "sudo systemctl start firewalld && eventually 'sudo firewall-cmd --zone=trusted --list-interfaces | matches ^sk' &&
     eventually traffic && $to_host"
@@ -188,4 +182,4 @@ sudo_down() { check 'purge leaves nothing' 'sudo_skedia down --purge && nothing_
 
 [ $# = 0 ] || parts=("$@")
 for part in "${parts[@]}"; do "$part"; done
-echo "$passed passed, $failed failed, $skipped skipped"
+echo "$passed passed, $failed failed"

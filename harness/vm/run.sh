@@ -58,7 +58,8 @@ cpu=(-accel tcg -cpu Nehalem -icount shift=0)
 if [ -w /dev/kvm ] && grep -Eqw 'vmx|svm' /proc/cpuinfo; then cpu=(-accel kvm -cpu host -smp 2); fi
 
 echo "booting; the console is also written to $run/console.log"
-timeout --foreground 2h qemu-system-x86_64 "${cpu[@]}" -m 6G -nic none -no-reboot \
+timeout --foreground 2h qemu-system-x86_64 "${cpu[@]}" -m 6G -uuid "$(cat /proc/sys/kernel/random/uuid)" \
+  -nic none -no-reboot \
   -display none -monitor none -serial stdio -device virtio-rng-pci -kernel "$cache/kernel" -initrd "$cache/initrd" \
   -append 'root=/dev/vda rw console=ttyS0 quiet loglevel=1 panic=-1 mitigations=off no_timer_check tsc=reliable norandmaps' \
   -drive "file=$cache/system.img,format=raw,if=virtio,snapshot=on" -drive "file=$run/user.img,format=raw,if=virtio" \

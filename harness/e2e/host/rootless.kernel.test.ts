@@ -4,7 +4,7 @@ import { enterUserMachine, proxyPort, userId } from './user-machine.ts'
 import { checkWorkload, upFlags } from './workload.ts'
 
 const machine = await enterUserMachine(t)
-const { layout, sh, until } = machine
+const { home, layout, sh, until } = machine
 const limits = { timeout: 300_000 }
 t.setTimeout(limits.timeout)
 
@@ -35,6 +35,16 @@ await t.test("pods reach the apiserver, but no other port of the host's loopback
   const targets = `"kubernetes 443" "10.64.0.1 ${proxyPort}"`
   const script = `for to in ${targets}; do nc -w 5 $to -e true 2>&-; echo $?; done`
   t.equal(await sh(`kubectl exec client -- sh -c '${script}'`), '0\n1\n')
+})
+
+await t.test('a privileged pod with a read-only hostPath and a hostPort starts', limits, async (t) => {
+  await sh(`echo '---
+{apiVersion: v1, kind: Pod, metadata: {name: agent}, spec: {shareProcessNamespace: true,
+ volumes: [{name: home, hostPath: {path: "${home}"}}],
+ containers: [{name: c, image: "loaded.test/app:1", securityContext: {privileged: true},
+  ports: [{containerPort: 8080, hostPort: 81}], volumeMounts: [{name: home, mountPath: /home, readOnly: true}]}]}}' |
+    kubectl create --validate=false -f -`)
+  t.match(await until('kubectl exec agent -- ls /home'), /registry-ca\.pem/)
 })
 
 await t.test('pods stop gracefully, and a claim keeps its data across a restart', limits, async (t) => {

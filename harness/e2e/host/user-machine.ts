@@ -53,6 +53,7 @@ const setupScript = `
 
   chmod 700 root && sed -i "/^root:/s|:/root:|:$DIR/root:|" /etc/passwd
   useradd --no-log-init --create-home --home-dir "$DIR/home dir" --uid ${userId} --user-group skedia-test
+  mount --bind -o nosuid,nodev "$DIR/home dir" "$DIR/home dir"
   echo skedia-test:500000:65536 | tee /etc/subuid > /etc/subgid
   echo 'skedia-test ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/skedia-test
   rm -f /etc/resolv.conf && echo 'nameserver 127.0.0.53' > /etc/resolv.conf

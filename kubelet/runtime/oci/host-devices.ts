@@ -2,7 +2,7 @@
  * Lists host devices: all of them for privileged containers, or those allocated to a container.
  * Source: containerd `oci.WithHostDevices`, which skips the devices that each container has its own copy of.
  */
-import { lstatSync, readdirSync, realpathSync } from 'node:fs'
+import { accessSync, constants, lstatSync, readdirSync, realpathSync } from 'node:fs'
 import type { ContainerDevice } from '../oci-runtime.ts'
 
 /** An entry of OCI's `linux.devices`. */
@@ -34,9 +34,19 @@ export function hostDevices(directory: string): readonly OciDevice[] {
     .filter((entry) => !ownOfContainers.has(entry.name))
     .flatMap((entry) => {
       const path = `${directory}/${entry.name}`
-      if (entry.isDirectory()) return hostDevices(path)
+      if (entry.isDirectory()) return canList(path) ? hostDevices(path) : []
       return entry.isCharacterDevice() || entry.isBlockDevice() ? deviceAt(path) : []
     })
+}
+
+/** A rootless kubelet cannot list directories such as /dev/vboxusb. */
+function canList(directory: string): boolean {
+  try {
+    accessSync(directory, constants.R_OK | constants.X_OK)
+    return true
+  } catch {
+    return false
+  }
 }
 
 /** Maps the devices at a host path to their container paths. @throws Error if there are none */
