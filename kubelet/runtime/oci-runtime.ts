@@ -44,6 +44,8 @@ export interface ResourceTexts {
 }
 
 export interface ContainerMount {
+  /** Additional flags of a bind mount, such as `nodev`. */
+  readonly flags?: readonly string[]
   readonly destination: string
   /** The host path. Ignored for tmpfs. */
   readonly source: string

@@ -13,6 +13,7 @@ import { writeJson } from './container-directory.ts'
 import { grantedDevices, hostDevices } from './host-devices.ts'
 import { resolveUser } from './image-user.ts'
 import { type OpenedPath, openInside } from './open-inside.ts'
+import { adaptForRootless } from './rootless.ts'
 import { seccompDirsOf, seccompOf } from './seccomp.ts'
 
 export interface BundlePlatform {
@@ -61,7 +62,7 @@ export async function makeBundle(
   const { granted, missing } = capabilitiesOf(spec.security, privileges.capabilities)
   const oomScoreAdj = Math.max(spec.resources.oomScoreAdj, privileges.oomScoreAdjMin)
   const config = configJson(
-    { ...spec, mounts: [...spec.mounts, ...imageVolumes], hugePageLimits, security: securityOf(files, spec) },
+    adaptForRootless(files, { ...spec, mounts: [...spec.mounts, ...imageVolumes], hugePageLimits }),
     {
       rootfs,
       cgroupsPath,
@@ -87,13 +88,6 @@ export async function makeBundle(
   )
   writeJson(files, `${directory}/config.json`, config)
   return warningsOf(spec, { missing, oomScoreAdj, hasHugePageLimits: hugePageLimits.length > 0 })
-}
-
-/** The kernel rejects a group range that extends beyond the ids of the user namespace. */
-function securityOf(files: Files, { security }: ContainerSpec): ContainerSpec['security'] {
-  const name = 'net.ipv4.ping_group_range'
-  if (security.sysctls[name] !== '0 2147483647' || !isInUserNamespace(files)) return security
-  return { ...security, sysctls: { ...security.sysctls, [name]: '0 65535' } }
 }
 
 function warningsOf(

@@ -199,7 +199,7 @@ function mountOf(mount: ContainerMount): OciMount {
     destination: mount.destination,
     type: 'bind',
     source: mount.source,
-    options: ['rbind', propagation, access],
+    options: ['rbind', propagation, access, ...(mount.flags ?? [])],
   }
 }
 

@@ -31,7 +31,13 @@ export function isOnOverlayfs(directory: string): boolean {
 const hugePagesDir = '/sys/kernel/mm/hugepages'
 
 export async function machineFacts({ files }: MachinePlatform, directory: string): Promise<MachineFacts> {
-  const read = (path: string) => (files.exists(path) ? files.readText(path).trim() : '')
+  const read = (path: string): string => {
+    try {
+      return files.readText(path).trim()
+    } catch {
+      return '' // missing, or readable only by the host's root, like product_uuid
+    }
+  }
   const disk = statfsSync(directory)
   const [, osImage = 'Linux'] = /^PRETTY_NAME="?([^"\n]*)"?$/m.exec(read('/etc/os-release')) ?? []
   return {
