@@ -8,6 +8,5 @@ export {
   type ProxyHealth,
   type ProxyMode,
   type ProxyPlatform,
-  removeProxyRules,
   startProxy,
 } from './proxy.ts'

@@ -7,7 +7,7 @@ import { createInformers } from '../client/index.ts'
 import { readAll } from '../platform/read-all.ts'
 import { TaskGroup } from '../platform/tasks.ts'
 import { createFakeKernelRules, type FakeKernelRules } from './kernel-rules.ts'
-import { type Proxy, type ProxyConfig, removeProxyRules, startProxy } from './proxy.ts'
+import { type Proxy, type ProxyConfig, startProxy } from './proxy.ts'
 import { serviceOf, sliceOf } from './testing/objects.ts'
 
 interface Setup {
@@ -147,10 +147,9 @@ void t.test('health is served over HTTP, 503 until the first success', async (t)
   t.equal(await world.settle(responderAt()), 200)
 })
 
-void t.test('cleanup removes the rules of both backends', async (t) => {
-  const { world, kernel } = await setup(8n)
-  const { process } = world.client('cleaner')
-  await removeProxyRules(process.platform, kernel)
+void t.test('a proxy removes the rules of other modes, and keeps its own', async (t) => {
+  t.notOk((await setup(8n)).kernel.nftScripts.join().includes('delete table ip kube-proxy\n'))
+  const { kernel } = await setup(8n, { mode: 'ipvs' })
   for (const table of ['ip kube-proxy', 'ip6 kube-proxy'])
     t.ok(kernel.nftScripts.includes(`add table ${table}\ndelete table ${table}\n`), table)
 })

@@ -1,7 +1,6 @@
 /**
  * kube-proxy: watches Services, EndpointSlices and its Node, and programs the kernel in the node's network
- * namespace. Rules stay when it exits, so a restart does not interrupt traffic; `removeProxyRules` deletes
- * them.
+ * namespace. Rules stay when it exits, so a restart does not interrupt traffic.
  */
 import { nodes } from '../api/core/node.ts'
 import { services } from '../api/core/service.ts'
@@ -75,6 +74,7 @@ const defaultMaxSyncMs = 30_000
  */
 export async function startProxy(platform: ProxyPlatform, config: ProxyConfig): Promise<Proxy> {
   const backend = await chooseBackend(platform, config)
+  if (backend !== undefined) await removeOtherModes(platform, config.kernel, backend.name)
   const worker = new ProxyWorker(platform, config, {
     IPv4: backend,
     IPv6: await ipv6Backend(platform, config, backend),
@@ -92,14 +92,16 @@ export async function startProxy(platform: ProxyPlatform, config: ProxyConfig): 
   }
 }
 
-/** Removes the rules of any earlier proxy. Missing tools are ignored. */
-export async function removeProxyRules(
-  platform: Pick<Platform, 'crypto' | 'log'>,
-  kernel: KernelRules,
-): Promise<void> {
+/** Rules that an earlier proxy left in another mode would keep sending traffic to stale endpoints. */
+async function removeOtherModes(platform: ProxyPlatform, kernel: KernelRules, mode: ProxyMode): Promise<void> {
   const digest = digestWith(platform.crypto)
-  const families = (['IPv4', 'IPv6'] as const).map((family) => nftablesBackend(kernel, digest, family))
-  for (const backend of [...families, iptablesBackend(kernel, digest)]) {
+  const saved = await kernel.iptablesSave().catch(() => '')
+  const candidates = [
+    ...(['IPv4', 'IPv6'] as const).map((family) => nftablesBackend(kernel, digest, family)),
+    ...(saved.includes(':KUBE-PROXY-CHECK ') ? [iptablesBackend(kernel, digest)] : []),
+    ...(saved.includes(':KUBE-IPVS-MASQ ') ? [ipvsBackend(kernel, () => [])] : []),
+  ]
+  for (const backend of candidates.filter(({ name }) => name !== mode)) {
     try {
       await backend.cleanup()
     } catch (error) {
