@@ -172,7 +172,7 @@ class LocalBalancers implements LoadBalancers {
     if (port === undefined) return true
     const client = this.#platform.network.httpClient({ connectTimeoutMs: healthTimeoutMs })
     const late = new AbortController()
-    const timer = this.#platform.clock.setTimer(healthTimeoutMs, () => late.abort(new Error('no answer')))
+    const timer = this.#platform.clock.setTimer(healthTimeoutMs, () => late.abort(new Error('timed out')))
     try {
       const url = `http://${node}:${port}/healthz`
       const { status, body } = await client.request({ method: 'GET', url, signal: late.signal })

@@ -111,17 +111,17 @@ function apex(zone: Zone, { type }: Question): Reply {
   }
 }
 
-function inZone(asked: ZoneQuery): Reply {
-  const { zone, names, question, labels } = asked
+function inZone(zoneQuery: ZoneQuery): Reply {
+  const { zone, names, question, labels } = zoneQuery
   const kind = labels.at(-1)
   const namespace = labels.at(-2)
   if (kind === 'svc') {
     if (namespace === undefined) return empty
     if (labels.length === 2) return names.hasNamespace(namespace) ? empty : unknown
     const service = names.service(namespace, labels.at(-3) ?? '')
-    return service === undefined ? unknown : ofService(asked, service)
+    return service === undefined ? unknown : ofService(zoneQuery, service)
   }
-  if (kind === 'pod') return labels.length <= 2 ? empty : ofPod(asked)
+  if (kind === 'pod') return labels.length <= 2 ? empty : ofPod(zoneQuery)
   if (labels.length === 1 && kind === 'dns-version') {
     if (question.type !== 'TXT') return empty
     return found([{ type: 'TXT', name: question.name, ttl: schemaTtlSeconds, data: schemaVersion }])
@@ -130,8 +130,8 @@ function inZone(asked: ZoneQuery): Reply {
   return namespace === undefined ? empty : withAddresses(question, [zone.serverAddress])
 }
 
-function ofService(asked: ZoneQuery, service: ServiceNames): Reply {
-  const { zone, question, labels } = asked
+function ofService(zoneQuery: ZoneQuery, service: ServiceNames): Reply {
+  const { zone, question, labels } = zoneQuery
   const own = labels.slice(0, -3)
   if (service.externalName !== undefined) {
     if (own.length > 0) return unknown

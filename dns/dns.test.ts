@@ -165,7 +165,7 @@ void t.test('resolvers on the host’s loopback are reached through the relay', 
   const config = { address, domain: 'cluster.local', upstreams: undefined, stateFile: undefined, informers }
   const dns = startDns(node.platform, { ...config, relay: 'bridge' })
   informers.start()
-  await world.until(() => dns.isServing(), 'the name server')
+  await world.until(() => dns.isServing(), 'the DNS server')
   await world.world.run(500)
   const { platform } = world.client('pod').process
   const answer = await world.settle(lookUp(platform.network, { server: address, name: 'example.org' }))

@@ -59,7 +59,7 @@ export class FailoverListener {
   constructor(platform: ListenerPlatform, options: FailoverListenerOptions) {
     this.#platform = platform
     this.#options = options
-    this.#tasks = new TaskGroup((error, name) => platform.log.warn(`dns: ${name} ended`, { error }))
+    this.#tasks = new TaskGroup((error, name) => platform.log.warn(`dns: ${name} failed`, { error }))
   }
 
   /** Whether this process served the address at the last check. */
@@ -68,7 +68,7 @@ export class FailoverListener {
   }
 
   start(): void {
-    this.#tasks.run('seat', async (signal) => {
+    this.#tasks.run('failover', async (signal) => {
       for (let waitMs = firstCheckMs; ; waitMs = Math.min(2 * waitMs, checkMs)) {
         await this.#check()
         const isSettled = this.isServing || !this.#options.isPrimary
@@ -121,7 +121,7 @@ export class FailoverListener {
   async #queryIdentity(): Promise<string | undefined> {
     const { clock, network, random } = this.#platform
     const { address } = this.#options
-    const asked = queryFor('id.server', 'TXT', 'CH')
+    const probe = queryFor('id.server', 'TXT', 'CH')
     const id = random.int(0x10000)
     let settle: (name: string | undefined) => void = () => {}
     const answered = new Promise<string | undefined>((resolve) => {
@@ -130,12 +130,12 @@ export class FailoverListener {
     const port = await network.openDatagrams({
       address: { host: address.host, port: 0 },
       onDatagram: (bytes) => {
-        if (isReplyTo(bytes, asked, id)) settle(textIn(bytes))
+        if (isReplyTo(bytes, probe, id)) settle(textIn(bytes))
       },
     })
     const timer = clock.setTimer(answerTimeoutMs, () => settle(undefined))
     try {
-      port.send(writeQuery(asked, id), address)
+      port.send(writeQuery(probe, id), address)
       return await answered
     } finally {
       timer.cancel()
@@ -149,7 +149,7 @@ export class FailoverListener {
       address: this.#options.address,
       onConnection: (connection) => this.#tasks.run('connection', () => this.#serve(connection)),
     })
-    this.#platform.log.info('serves names', { address: formatAddress(this.#options.address) })
+    this.#platform.log.info('serving DNS', { address: formatAddress(this.#options.address) })
   }
 
   async #stopListening(): Promise<void> {

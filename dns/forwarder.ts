@@ -56,7 +56,7 @@ export class Forwarder {
   }
 
   /** Returns the full response, or undefined if no server responds. Never throws. */
-  async ask(query: Query): Promise<Uint8Array | undefined> {
+  async forward(query: Query): Promise<Uint8Array | undefined> {
     const key = questionKey(query)
     const known = this.#lookUp(key)
     if (known !== undefined) return readdressed(known, query)

@@ -131,8 +131,8 @@ export function isReplyTo(reply: Uint8Array, query: Query, id: number): boolean 
   if (reply.length < headerBytes + query.questionBytes.length) return false
   const view = viewOf(reply)
   if (view.getUint16(0) !== id || (view.getUint16(2) & isResponse) === 0) return false
-  const asked = reply.subarray(headerBytes, headerBytes + query.questionBytes.length)
-  return textOf(asked) === textOf(query.questionBytes)
+  const echoed = reply.subarray(headerBytes, headerBytes + query.questionBytes.length)
+  return textOf(echoed) === textOf(query.questionBytes)
 }
 
 export function isTruncated(reply: Uint8Array): boolean {

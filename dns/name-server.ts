@@ -68,7 +68,7 @@ export class NameServer {
       if (reply !== undefined) return this.#complete({ zone, names, reply, type: question.type })
     }
     if (this.#forwarder.isUpstream(from.host)) return { code: 'REFUSED', isAuthoritative: false }
-    return (await this.#forwarder.ask(query)) ?? { code: 'SERVFAIL', isAuthoritative: false }
+    return (await this.#forwarder.forward(query)) ?? { code: 'SERVFAIL', isAuthoritative: false }
   }
 
   #answerIdentity({ question }: Query): ReplyRecords {
@@ -105,7 +105,7 @@ export class NameServer {
       const question = { name: follow, type, class: 'IN' } as const
       const next = answerQuestion(zone, names, question)
       if (next === undefined) {
-        const outside = await this.#forwarder.ask(queryFor(follow, type))
+        const outside = await this.#forwarder.forward(queryFor(follow, type))
         if (outside === undefined) return { code: 'SERVFAIL', isAuthoritative: false, answers }
         const read = readReply(outside)
         answers.push(...read.answers)

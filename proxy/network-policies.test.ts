@@ -77,6 +77,6 @@ void t.test('egress to the kube-dns pods also allows the node’s DNS server', a
     },
   ]
   world.cluster.set(networkPolicies, policyOf({ podSelector: {}, policyTypes: ['Egress'], egress: [{ to }] }))
-  await recorded('/0/peers { 10.96.0.10 }', 'the name server')
+  await recorded('/0/peers { 10.96.0.10 }', 'the DNS server')
   t.same(world.world.violations, [])
 })

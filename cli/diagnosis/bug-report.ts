@@ -47,7 +47,7 @@ export async function collectReport(
 ): Promise<readonly ReportFile[]> {
   const { logs } = clusterPaths(found.dir)
   const control = connectControl(platform, found)
-  const live = control === undefined ? [] : await askCluster(withNodeAccess(platform, found), found, control)
+  const live = control === undefined ? [] : await queryCluster(withNodeAccess(platform, found), found, control)
   const logNames = platform.files.exists(logs)
     ? platform.files.list(logs).filter((name) => /\.log(\.1)?$/.test(name))
     : []
@@ -65,7 +65,7 @@ export async function collectReport(
   }))
 }
 
-async function askCluster(
+async function queryCluster(
   platform: Platform,
   { cluster, dir }: FoundCluster,
   control: ControlClient,
