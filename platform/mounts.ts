@@ -28,8 +28,14 @@ export function mountPointsUnder(files: Files, path: string): readonly string[] 
 /** The per-mount options, such as `nodev`, of the mount that contains `path`. */
 export function mountOptionsOf(files: Files, path: string): readonly string[] {
   const directory = `${canonicalPath(files, path)}/`
-  const mounts = files.readText(mountInfoPath).trimEnd().split('\n')
-    .map((line) => ({ prefix: parseMountPoints(line, '/').join().replace(/\/?$/, '/'), options: line.split(' ')[5] }))
+  const mounts = files
+    .readText(mountInfoPath)
+    .trimEnd()
+    .split('\n')
+    .map((line) => ({
+      prefix: parseMountPoints(line, '/').join().replace(/\/?$/, '/'),
+      options: line.split(' ')[5],
+    }))
     .filter(({ prefix }) => directory.startsWith(prefix))
     .sort((one, other) => one.prefix.length - other.prefix.length)
   return mounts.at(-1)?.options?.split(',') ?? []

@@ -93,7 +93,11 @@ export async function startProxy(platform: ProxyPlatform, config: ProxyConfig): 
 }
 
 /** Rules that an earlier proxy left in another mode would keep sending traffic to stale endpoints. */
-async function removeOtherModes(platform: ProxyPlatform, kernel: KernelRules, mode: ProxyMode): Promise<void> {
+async function removeOtherModes(
+  platform: ProxyPlatform,
+  kernel: KernelRules,
+  mode: ProxyMode,
+): Promise<void> {
   const digest = digestWith(platform.crypto)
   const saved = await kernel.iptablesSave().catch(() => '')
   const candidates = [

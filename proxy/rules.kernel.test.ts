@@ -199,7 +199,10 @@ void t.test('only the UDP conntrack entries of a removed endpoint are deleted', 
 
 void t.test('a rootless proxy applies more rules than fit in one netlink message', async (t) => {
   const processes = createNodeProcesses()
-  const holder = await processes.spawn({ command: 'unshare', args: ['-Urn', 'sh', '-c', 'echo ready; exec cat'] })
+  const holder = await processes.spawn({
+    command: 'unshare',
+    args: ['-Urn', 'sh', '-c', 'echo ready; exec cat'],
+  })
   t.teardown(() => holder.kill('SIGKILL'))
   await new Promise((resolve) => {
     holder.onLine = resolve

@@ -47,7 +47,8 @@ export async function collectReport(
 ): Promise<readonly ReportFile[]> {
   const { logs } = clusterPaths(found.dir)
   const control = connectControl(platform, found)
-  const live = control === undefined ? [] : await queryCluster(withNodeAccess(platform, found), found, control)
+  const live =
+    control === undefined ? [] : await queryCluster(withNodeAccess(platform, found), found, control)
   const logNames = platform.files.exists(logs)
     ? platform.files.list(logs).filter((name) => /\.log(\.1)?$/.test(name))
     : []
