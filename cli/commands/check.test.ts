@@ -22,7 +22,7 @@ async function skedia(line: string) {
 
 t.test('an unsupported check is refused before anything starts', async (t) => {
   const cases = {
-    '--faults kill,flood': /no fault "flood"/,
+    '--faults kill,flood': /unknown fault "flood"/,
     '--time 0s': /1s to 1h/,
     '--clients 0': /from 1 to 200/,
     '--members 5': /--target skedia/,

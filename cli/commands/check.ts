@@ -1,5 +1,5 @@
 /**
- * `skedia check`: clients and faults on real processes, then the checkers' verdict. See `docs/checking.md`.
+ * `skedia check`: runs clients and faults on real processes, then checks the history. See `docs/checking.md`.
  */
 import { InvalidArgumentError, Option } from 'commander'
 import { CliError, exitCodes } from '../../cluster/cli-error.ts'
@@ -33,7 +33,7 @@ export const check: Subcommand = {
     addClusterFlags(command)
       .option(
         '--faults <names>',
-        `of ${faultFamilies.join(',')}, or none (default: all that are possible, but full-disk)`,
+        `any of ${faultFamilies.join(',')}, or none (default: all supported ones except full-disk)`,
         parseFamilies,
       )
       .addOption(
@@ -41,24 +41,32 @@ export const check: Subcommand = {
           .argParser(parseTime)
           .default(30_000, '30s'),
       )
-      .option('--clients <count>', 'every other one stays at one member', wholeNumber(1, 200), 10)
+      .option(
+        '--clients <count>',
+        'number of clients; half of them are pinned to one member each',
+        wholeNumber(1, 200),
+        10,
+      )
       .option('--seed <number>', 'the same seed gives the same faults', wholeNumber(0, 2 ** 31 - 1))
       .addOption(
-        new Option('--target <store>', 'the running cluster, or new members of either program')
+        new Option('--target <store>', 'the running cluster, or temporary Skedia or etcd members')
           .choices(['cluster', 'skedia', 'etcd'])
           .default('cluster'),
       )
-      .option('--members <count>', 'how many new members (default: 3)', wholeNumber(1, 7))
+      .option('--members <count>', 'number of temporary members (default: 3)', wholeNumber(1, 7))
       .option(
         '--base-port <port>',
-        `the first of their ports (default: ${defaultCheckPort})`,
+        `first port of the temporary members (default: ${defaultCheckPort})`,
         wholeNumber(1024, 65_000),
       )
-      .option('--no-namespaces', 'start them on loopback even as root')
-      .option('--report', 'keep the run and its report even when everything held')
-      .option('--runs <path>', 'where runs are kept', 'runs')
-      .option('--json', 'the verdict as one JSON object')
-      .addHelpText('after', '\nExit codes: 0 held, 1 violated, 2 inconclusive or nothing was tested.')
+      .option('--no-namespaces', 'run temporary members on loopback, even as root')
+      .option('--report', 'save the run and its report even if the check passes')
+      .option('--runs <path>', 'directory for saved runs', 'runs')
+      .option('--json', 'print the result as JSON')
+      .addHelpText(
+        'after',
+        '\nExit codes: 0 passed, 1 violation found, 2 inconclusive or nothing was tested.',
+      )
       .action(() => choose((shell) => runSubcommand(shell, command.opts<CheckFlags>())))
   },
 }
@@ -67,7 +75,8 @@ async function runSubcommand(shell: Shell, flags: CheckFlags): Promise<number> {
   const platform = createNodePlatform({ component: 'check', logLevel: 'silent' })
   const interrupt = new AbortController()
   const onSignal = (): void => {
-    if (!interrupt.signal.aborted) shell.stderr.write('\n ! interrupted: ending the faults and cleaning up\n')
+    if (!interrupt.signal.aborted)
+      shell.stderr.write('\n ! interrupted: removing the faults and cleaning up\n')
     interrupt.abort()
   }
   const undos = (['SIGINT', 'SIGTERM', 'SIGHUP', 'EPIPE'] as const).map((signal) =>
@@ -99,7 +108,7 @@ async function perform(
 ): Promise<Run> {
   const { time: timeMs, clients, seed = platform.random.int(1_000_000) } = flags
   const target = chooseTarget(shell, platform, flags)
-  // A short run without --faults takes as many as fit.
+  // Without --faults, a short run uses as many fault families as fit.
   const families =
     flags.faults ??
     target.families.filter((_, index, all) => index === 0 || timeMsMin(all.slice(0, index + 1)) <= timeMs)
@@ -141,7 +150,7 @@ function parseFamilies(text: string): readonly FaultFamily[] {
     const family = faultFamilies.find((each) => each === name)
     if (family === undefined)
       throw new InvalidArgumentError(
-        `there is no fault "${name}"; expected none, or some of ${faultFamilies.join(',')}.`,
+        `unknown fault "${name}"; expected none, or some of ${faultFamilies.join(',')}.`,
       )
     return family
   })

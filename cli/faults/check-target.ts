@@ -1,4 +1,4 @@
-/** What `skedia check` is aimed at, and which faults that target can suffer on this machine. */
+/** Selects the target of `skedia check` and the faults that it supports on this machine. */
 
 import { CliError, type Fix } from '../../cluster/cli-error.ts'
 import { processesOfKind } from '../../cluster/cluster-file.ts'
@@ -29,13 +29,13 @@ export interface TargetFlags extends ClusterFlags {
 
 interface CheckTarget {
   readonly families: readonly FaultFamily[]
-  /** The flags that choose it again, each with a space before it. */
+  /** The flags that select this target, each with a leading space. */
   readonly flagsText: string
   /** @throws CliError */
   open(): Promise<Subject>
 }
 
-/** For each fault that cannot be had, why. */
+/** The reason why each unsupported fault is unavailable. */
 type Obstacles = Partial<Record<FaultFamily, string | false>>
 
 export const defaultCheckPort = 23_790
@@ -49,16 +49,16 @@ export function chooseTarget(shell: Shell, platform: Platform, flags: TargetFlag
 
 function runningCluster(shell: Shell, platform: Platform, flags: TargetFlags): CheckTarget {
   if (flags.members !== undefined || flags.basePort !== undefined || !flags.namespaces)
-    refuse('--members, --base-port and --no-namespaces are for members that the check starts', {
+    refuse('--members, --base-port and --no-namespaces require --target skedia or --target etcd', {
       command: 'skedia check --target skedia',
     })
   const found = findCluster(shell, platform.files, flags)
   if (found.cluster.machine)
     refuse('this cluster spans several machines', { command: 'skedia check --target skedia' })
   if (found.cluster.etcd)
-    refuse("this cluster's store is an etcd that Skedia does not run, and so does not break", {
+    refuse('this cluster uses an external etcd, into which Skedia injects no faults', {
       command: 'skedia check --target etcd',
-      why: 'starts an etcd of its own',
+      why: 'check a temporary etcd instead',
     })
   const obstacles = { 'full-disk': 'it needs --target skedia, which gives each member a small disk' }
   return {
@@ -84,7 +84,9 @@ function ownMembers(
   const noFaultPort = program === 'etcd' && 'etcd has no fault port'
   const families = chooseFamilies(flags, count, {
     partition:
-      !hasNamespaces && noFaultPort && 'with etcd it needs namespaces, and so root, ip, nft and nsenter',
+      !hasNamespaces &&
+      noFaultPort &&
+      'with etcd it needs network namespaces, which require root, ip, nft and nsenter',
     delay: noFaultPort,
     clock: noFaultPort,
     'slow-disk': noFaultPort,
@@ -119,19 +121,19 @@ function ownMembers(
   }
 }
 
-/** Those that were asked for; by default all that can be had, but no full disk, which mounts file systems. */
+/** The requested faults. The default is all supported ones except full-disk, which mounts file systems. */
 function chooseFamilies({ faults }: TargetFlags, members: number, given: Obstacles): readonly FaultFamily[] {
-  const alone = 'a single member has no links to others'
+  const alone = 'a single member has no peers'
   const obstacles: Obstacles = members > 1 ? given : { ...given, partition: alone, delay: alone }
   const possible = faultFamilies.filter((family) => !obstacles[family])
   const impossible = faults?.find((family) => obstacles[family])
   if (impossible)
     refuse(
-      `the fault ${impossible} cannot be had: ${obstacles[impossible]}; possible are ${possible.join(',')}`,
+      `the fault ${impossible} is unavailable: ${obstacles[impossible]}; available: ${possible.join(',')}`,
     )
   return faults ?? possible.filter((family) => family !== 'full-disk')
 }
 
 function refuse(found: string, fix: Fix = { command: 'skedia check --help', why: 'list the flags' }): never {
-  throw new CliError({ code: 'E_USAGE', message: 'cannot begin the check', found, fixes: [fix] })
+  throw new CliError({ code: 'E_USAGE', message: 'cannot start the check', found, fixes: [fix] })
 }
