@@ -6,7 +6,7 @@ import { createNodeFiles } from '../platform/node/files.ts'
 import { readRun, replayRun } from './report/index.ts'
 import { faults, keep, linearizable, type RegisterOperation, simulate, type TaskContext } from './testing.ts'
 
-t.test('a simulated run holds, and is the same run when it is replayed from its folder', async (t) => {
+t.test('a simulated run passes and replays identically from its directory', async (t) => {
   const runs = mkdtempSync(`${tmpdir()}/skedia-runs-`)
   t.teardown(() => rmSync(runs, { recursive: true }))
   const run = await simulate([{ kind: 'power-cut', target: 'leader', atMs: 500, durationMs: 400 }])
@@ -19,7 +19,7 @@ t.test('a simulated run holds, and is the same run when it is replayed from its 
   })
 })
 
-t.test("a task's wrong belief fails the property", async (t) => {
+t.test('a failed assertion in a task fails the property', async (t) => {
   const task = async ({ store }: TaskContext) => {
     const { count } = await store.range({ key: Uint8Array.of(1) })
     if (count === 0) throw new Error('nobody wrote my key')
@@ -32,7 +32,7 @@ t.test("a task's wrong belief fails the property", async (t) => {
   t.match(errorInstance, { message: /nobody wrote my key/ })
 })
 
-t.test('a history of any register is judged', async (t) => {
+t.test('a user-supplied register history is checked', async (t) => {
   const read = (value: unknown, callMs: number): RegisterOperation => ({
     type: 'read',
     value,
@@ -49,7 +49,7 @@ t.test('a history of any register is judged', async (t) => {
   t.throws(() => linearizable([]), /inconclusive/)
 })
 
-t.test('mistakes are named', async (t) => {
+t.test('invalid arguments are named', async (t) => {
   t.throws(() => faults({ kinds: ['stale-apiserver'] }), /no fault "stale-apiserver"/)
   t.throws(
     () => linearizable([{ type: 'write', value: 1, callMs: 5, returnMs: 4 }]),

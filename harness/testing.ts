@@ -1,6 +1,5 @@
 /**
- * `skedia/testing`: properties of your own on fast-check, against the store in virtual time. See
- * `docs/checking.md`.
+ * `skedia/testing`: write fast-check properties against the store in virtual time. See `docs/checking.md`.
  *
  *     await fc.assert(fc.asyncProperty(faults(), async (schedule) => linearizable(await simulate(schedule))))
  */
@@ -27,11 +26,11 @@ export type { Run } from './history/run.ts'
 export type { Fault, FaultKind, Schedule } from './schedule/fault.ts'
 
 export interface FaultsOptions {
-  /** Default: all that the store can suffer. */
+  /** Default: all store faults. */
   readonly kinds?: readonly FaultKind[]
   /** As for `simulate`. Default 3. */
   readonly members?: number
-  /** The faults strike within so much virtual time. Default 3,000. */
+  /** Faults occur within this much virtual time. Default 3,000. */
   readonly timeMs?: number
   /** Default 12. */
   readonly countMax?: number
@@ -59,10 +58,7 @@ export function faults({
   })
 }
 
-/**
- * What a task of yours may wait for. Anything real, such as a timer or a socket, is overtaken by virtual
- * time.
- */
+/** The only things that a task may await. Real timers and sockets do not follow virtual time. */
 export interface TaskContext {
   readonly store: StoreClient
   sleep(ms: number): Promise<void>
@@ -72,9 +68,9 @@ export interface TaskContext {
 export interface SimulateOptions {
   /** 1 to 7. Default 3. */
   readonly members?: number
-  /** Decides all that the schedule leaves open: limits, latencies, requests. Default 1. */
+  /** Determines everything except the schedule: limits, latencies and requests. Default 1. */
   readonly seed?: number | bigint
-  /** A client of your own beside the harness's. What it throws is a violation. */
+  /** An additional client. Any error that it throws is a violation. */
   readonly task?: (context: TaskContext) => Promise<void>
 }
 
@@ -98,15 +94,14 @@ export async function simulate(
         task({ store, sleep: (ms) => sleep(clock, ms), nowMs: () => clock.monotonicMs() })),
   })
   const command = `simulate(${JSON.stringify(schedule)}, { members: ${members}, seed: ${seed}${task ? ', task' : ''} })`
-  // Without the task, which no file can keep, the scenario would give another run.
+  // A task cannot be saved, and without it the scenario would produce a different run.
   return { ...run, command, scenario: task ? undefined : scenario }
 }
 
 /**
- * Asserts that a run held, or that a history which you recorded, of any system, is linearizable.
- * @throws Error that names the conflicting operations. For an inconclusive run it is the error by which
- *   `fc.pre` discards a
- * case, so fast-check does not count it and draws another.
+ * Asserts that a run passed, or that a history recorded from any system is linearizable.
+ * @throws Error that names the conflicting operations. An inconclusive run throws the error of `fc.pre`, so
+ * fast-check discards the case and generates another.
  */
 export function linearizable(subject: Run | readonly RegisterOperation[]): true {
   const { verdict, history } = 'verdict' in subject ? subject : judge(parseRegisterHistory(subject))
@@ -127,7 +122,7 @@ function judge(operations: readonly Operation[]): {
   }
 }
 
-/** Keeps a run with its report in `runs/<name>`, for `skedia replay`. @returns the folder */
+/** Saves a run and its report in `runs/<name>`, for `skedia replay`. @returns the directory */
 export function keep(run: Run, name: string, runsDir: string = 'runs'): string {
   return writeRun(createNodeFiles(), runsDir, name, run)
 }

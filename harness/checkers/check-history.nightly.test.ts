@@ -5,11 +5,11 @@ import { checkLinearizable } from './linearizable.ts'
 import { get, put } from './scripted-history.fixture.ts'
 import type { Verdict } from './verdict.ts'
 
-t.test('100,000 operations of 100 clients are judged, right or wrong', async (t) => {
+t.test('valid and invalid histories of 100,000 operations by 100 clients are checked', async (t) => {
   const timed = (name: string, check: () => Verdict) => {
     const before = process.cpuUsage()
     const { result } = check()
-    t.comment(`${name}: ${Math.round(process.cpuUsage(before).user / 1000)} ms of processor time`)
+    t.comment(`${name}: ${Math.round(process.cpuUsage(before).user / 1000)} ms of CPU time`)
     return result
   }
   const script = crowd(100_000)

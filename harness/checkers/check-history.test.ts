@@ -23,7 +23,7 @@ const refusedAt = (revision: number) =>
       { type: 'failed', code: 'compacted' },
     )
 
-/** With a second watch, which delivers what `twist` makes of each delivery of the first. */
+/** Adds a second watch whose deliveries are those of the first, modified by `twist`. */
 function watched(
   twist: (delivery: Delivery) => Delivery | readonly Delivery[],
   rest: Partial<WatchRecord> = {},
@@ -154,12 +154,12 @@ const wrong: Readonly<Record<string, readonly [Script | History, RegExp]>> = {
 
 const verdictOn = (given: Script | History) => checkHistory(given instanceof Script ? given.history() : given)
 
-t.test('correct histories hold', async (t) => {
+t.test('correct histories pass', async (t) => {
   for (const [name, given] of Object.entries(correct))
     t.same(verdictOn(given), { result: 'held', violations: [], doubts: [] }, name)
 })
 
-t.test('each anomaly is found by the checker that is meant for it', async (t) => {
+t.test('each anomaly is found by the intended checker', async (t) => {
   for (const [name, [given, finding]] of Object.entries(wrong))
     t.match(
       verdictOn(given)
@@ -177,7 +177,7 @@ t.test('a fast clock excuses an early expiry', async (t) => {
   )
 })
 
-t.test('a run that tested too little is never green', async (t) => {
+t.test('a run that tested too little is inconclusive', async (t) => {
   const stalled = { ...begun().history(), stalls: ['no write succeeded'] }
   const strike = {
     fault: { kind: 'kill', target: 'm1', atMs: 0, durationMs: 1 },

@@ -1,6 +1,6 @@
 /**
- * A long correct history of 100 clients on eight keys. One write in twenty has an unknown outcome, and others
- * take revisions too.
+ * A long, correct history of 100 clients on eight keys. One write in twenty has an unknown outcome, and
+ * unrelated writers consume revisions.
  */
 import { seededRandom } from '../../platform/random.ts'
 import { steps, type Transaction } from '../history/history.ts'

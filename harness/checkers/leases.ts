@@ -1,6 +1,7 @@
 /**
- * A lease lives for its time unless it is revoked, its keys go in one revision, and it never comes back. That
- * leases do expire is a matter of liveness: the workload waits for it, and records a stall.
+ * Checks that a lease lasts for its TTL unless it is revoked, that its keys are deleted in one revision, and
+ * that it never reappears. Expiry is a liveness property: the workload waits for it and otherwise records a
+ * stall.
  */
 import { branchOf, type History, hasWritten, isAnswered, type Operation } from '../history/history.ts'
 import { addTo } from './sorted.ts'
@@ -18,7 +19,7 @@ interface Lease {
 /** The store counts whole milliseconds, and each new leader rounds again. */
 const roundingMs = 10
 
-/** `clockRateMax`: how many times faster than the history's clock that of a member may run. */
+/** `clockRateMax` is the highest rate of any member's clock, relative to the history's clock. */
 export function* checkLeases(history: History, log: StoreLog, clockRateMax: number): Generator<Violation> {
   const leases = new Map<string, Lease>()
   for (const operation of history.operations) {
@@ -61,7 +62,7 @@ function* checkAnswers(history: History, leases: ReadonlyMap<string, Lease>): Ge
         ids.length === 1 &&
         mustLive(lease, returnMs)
       )
-        yield violation(`lease ${id} was not found before its time was up`, returnMs, lease.grant, operation)
+        yield violation(`lease ${id} was not found before its TTL had passed`, returnMs, lease.grant, operation)
     }
   }
 }

@@ -11,8 +11,8 @@ import { checkWitness } from './witness.ts'
 type Cells = Readonly<Record<string, { readonly value: string; readonly modRevision: number } | undefined>>
 
 /**
- * The oracle: tries every order, and every revision for an unknown write. It shares nothing with the
- * checkers.
+ * A reference implementation that tries every order, and every revision for an unknown write. It shares no
+ * code with the checkers.
  */
 function bruteForce(left: readonly Operation[], cells: Cells = {}, revision = 0): boolean {
   const answers = left.flatMap(({ outcome, returnMs }) =>
@@ -141,11 +141,11 @@ for (const hasRevisions of [true, false]) {
       return result === (bruteForce(seen) ? 'held' : 'violated')
     }
     fc.assert(fc.property(turns, agrees), { numRuns: runs(1000), seed: 1 })
-    t.ok(counts.held > 30 && counts.violated > 30, `both answers are common: ${JSON.stringify(counts)}`)
+    t.ok(counts.held > 30 && counts.violated > 30, `both verdicts are common: ${JSON.stringify(counts)}`)
   })
 }
 
-t.test('the witness accepts every honest history, and none that brute force rejects', async (t) => {
+t.test('the witness accepts every correct history, and none that brute force rejects', async (t) => {
   const isRight = (given: Turns) => {
     const history = historyOf(given, true)
     const isAccepted = [...checkWitness(history, storeLogOf(history))].length === 0
@@ -154,7 +154,7 @@ t.test('the witness accepts every honest history, and none that brute force reje
   t.doesNotThrow(() => fc.assert(fc.property(turns, isRight), { numRuns: runs(1000), seed: 1 }))
 })
 
-t.test('among 100 clients, one stale read is named with the write that it missed', async (t) => {
+t.test('one stale read among 100 clients is reported with the write that it missed', async (t) => {
   const script = crowd(3000)
   t.equal(checkLinearizable(script.history().operations).result, 'held')
   const { operations } = script.run(put('r/0', 'new')).run(get('r/0'), { isStale: true }).history()

@@ -1,15 +1,13 @@
 /**
- * Linearizability from the clients' side alone: is there an order of the operations that agrees with real
- * time and in which one copy of the data gives every answer? No watch and no log is believed.
+ * Checks linearizability from client observations alone: is there an order of the operations that agrees with
+ * real time and in which a single copy of the data produces every response? Watches and the log are not used.
  *
- * The search is that of Wing and Gong (1993) with Lowe's memory of dead ends (2017): take an operation that
- * began before all remaining ones returned, apply it, go on, and step back when none fits. Three things keep
- * it short:
+ * The search is that of Wing and Gong (1993) with Lowe's memoization (2017): pick an operation that started
+ * before all remaining ones returned, apply it, continue, and backtrack when none fits. Three rules prune it:
  *
- * - Where all answers name revisions, the order must agree with them too. Only unknown writes are left to
- *   choose.
- * - A read that fits is taken at once; that can never spoil an order.
- * - Unknown writes are tried last, and a dead end stays one when more of them have been used up.
+ * - If all responses carry revisions, the order must agree with them, so only unknown writes need a choice.
+ * - A read that fits is applied immediately, which never rules out an order.
+ * - Unknown writes are tried last, and a dead end remains one when more of them have been used.
  */
 import { defined } from '../../platform/assert.ts'
 import { describeEntries } from '../history/describe.ts'
@@ -29,10 +27,9 @@ import { addTo, countBefore, keysIn } from './sorted.ts'
 import { mergeVerdicts, type Verdict, type Violation, verdictOf } from './verdict.ts'
 
 /**
- * Checks the transactions among `operations`, on a store that was empty before them. Keys and values are
- * compared, and revisions where all answers have one. A guard must name only revisions that an answer has
- * shown. The verdict is `unknown` when the search meets more than `deadEndsMax` dead ends in one group of
- * keys.
+ * Checks the transactions in `operations` against an initially empty store. It compares keys and values, and
+ * revisions if every response has one. A guard may only name revisions that appear in a response. The verdict
+ * is `unknown` after more than `deadEndsMax` dead ends in one group of keys.
  */
 export function checkLinearizable(
   operations: readonly Operation[],
@@ -55,7 +52,7 @@ export function checkLinearizable(
   )
 }
 
-/** An operation put into the order: the index of an answered one, or an unknown write. */
+/** One step of the search: the index of a completed operation, or an unknown write. */
 interface Move {
   readonly taken: number | Possible
   readonly changes: readonly Change[]
@@ -64,9 +61,9 @@ interface Move {
 }
 
 interface Frame {
-  /** What led here. */
+  /** The move that led to this state. */
   readonly move: Move | undefined
-  /** What is left to try from here, the most promising last. */
+  /** The remaining moves, the most promising last. */
   untried: Move[]
   hasTriedUnknown: boolean
 }
@@ -74,22 +71,20 @@ interface Frame {
 class Search {
   readonly #partition: Partition
   readonly #hasRevisions: boolean
-  /** By revision, or else by call. */
+  /** Sorted by revision, or else by call time. */
   readonly #answered: readonly Answered[]
   /** For each index, the operation from there on that returns first. */
   readonly #firstToReturn: readonly Answered[]
-  /**
-   * The least promising first: one that was seen must be used, and one with guards fits at few other places.
-   */
+  /** Least promising first: an observed write must be used, and a guarded one fits in few positions. */
   readonly #possible: readonly Possible[]
   readonly #seenRevisions: readonly number[]
   readonly #entries = new Map<string, Entry | undefined>()
   readonly #path: Frame[] = []
   readonly #isTaken: Uint8Array
   readonly #used = new Set<Possible>()
-  /** By position, and then by state: the unknown writes that were used up when it proved a dead end. */
+  /** By position and state: the sets of used unknown writes with which it was a dead end. */
   readonly #deadEnds = new Map<number, Map<string, (readonly Possible[])[]>>()
-  /** The lowest index that is not taken. */
+  /** The lowest index that is not yet linearized. */
   #first = 0
   #takenCount = 0
 
@@ -163,7 +158,7 @@ class Search {
     return this.#path.at(-1)?.move?.revision ?? 0
   }
 
-  /** The answered operations that may come next, and of all remaining ones that which returns first. */
+  /** The completed operations that may come next, and the remaining operation that returns first. */
   #window(): { readonly indexes: readonly number[]; readonly due: Answered | undefined } {
     if (this.#hasRevisions) return { indexes: [this.#first], due: this.#firstToReturn[this.#first] }
     const indexes: number[] = []
@@ -201,7 +196,7 @@ class Search {
     return !this.#hasRevisions || revision + (hasWritten(operation) ? 1 : 0) <= operation.outcome.revision
   }
 
-  /** Whether going on to `revision` would pass an unknown write that was seen at a revision up to it. */
+  /** Whether advancing to `revision` would skip an unknown write that was observed at or before it. */
   #skipsSeenWrite(revision: number): boolean {
     const next = this.#seenRevisions[countBefore(this.#seenRevisions, (seen) => seen <= this.#revision)]
     return next !== undefined && next <= revision
@@ -226,7 +221,7 @@ class Search {
     return moves
   }
 
-  /** The unknown writes that have begun by now and are not used. */
+  /** The unused unknown writes that have started by now. */
   #available(): readonly Possible[] {
     const untilMs = this.#window().due?.returnMs ?? 0
     return this.#possible.filter(
@@ -294,7 +289,7 @@ class Search {
     )?.move?.taken
     const writer = typeof taken === 'number' ? this.#answered[taken] : taken?.operation
     const held = describeEntries([...new Set(parts.flatMap(this.#state))])
-    const message = `no order of the operations explains the answer to #${stuck.id}: in the one that gets furthest, its keys hold ${held}`
+    const message = `no order of the operations explains the response to #${stuck.id}: in the longest valid order, its keys hold ${held}`
     return {
       checker: 'linearizable',
       message,

@@ -1,7 +1,6 @@
 /**
- * Looks for cycles among transactions on lists that only grow. A list tells the order of all appends to it,
- * so the values alone show which transaction must come before which; neither revisions nor watches are
- * believed.
+ * Finds dependency cycles among transactions on append-only lists. A list reveals the order of its appends,
+ * so the values alone determine the dependencies. Revisions and watches are not used.
  *
  * Source: Kingsbury and Alvaro, "Elle: inferring isolation anomalies from experimental observations", VLDB
  * 2020.
@@ -12,7 +11,7 @@ import { type Edge, findCycle } from './cycle.ts'
 import { addTo, countBefore } from './sorted.ts'
 import type { Violation } from './verdict.ts'
 
-/** An operation saw, or was acknowledged to write, a list with these comma-separated elements. */
+/** A list of comma-separated elements that an operation read or successfully wrote. */
 interface Sighting {
   readonly operation: Operation
   readonly value: string
@@ -38,7 +37,7 @@ export function* checkListAppend(operations: readonly Operation[]): Generator<Vi
       ])
     else if (new Set(order).size < elements.length)
       yield violation(
-        `list ${key} was [${longest.value}]: an element is there twice, or its append was refused`,
+        `list ${key} was [${longest.value}]: an element appears twice, or its append was rejected`,
         [longest.operation],
       )
     else addDependencies(graph, order, sightings)
@@ -106,9 +105,7 @@ function addDependencies(graph: Graph, order: readonly Operation[], sightings: r
   }
 }
 
-/**
- * A chain of the moments of return stands for the quadratically many pairs "returned before the other began".
- */
+/** Encodes real-time order as a chain of return times, which avoids a quadratic number of edges. */
 function addRealTime(graph: Graph): void {
   const label = 'returned before the call of'
   const operations = [...graph.keys()].filter((vertex) => typeof vertex !== 'number')

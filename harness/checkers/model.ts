@@ -1,6 +1,6 @@
 /**
- * What a transaction means, on one copy of the data. It shares no code with the store. Source: etcd's API
- * reference v3.5.
+ * The semantics of a transaction on a single copy of the data. It shares no code with the store. Source:
+ * etcd's API reference v3.5.
  */
 import {
   branchOf,
@@ -22,10 +22,7 @@ export interface Effect {
   readonly changes: readonly Change[]
 }
 
-/**
- * What `request` answers and changes in `state`, if its changes get `revision`. Each step sees those before
- * it.
- */
+/** The response to `request` and its changes at `revision`. Each step sees the effects of earlier steps. */
 export function execute(request: Transaction, state: State, revision: number): Effect {
   const succeeded = request.guards.every((guard) => holds(guard, state(guard)[0]))
   const changes: Change[] = []
@@ -57,9 +54,7 @@ export function isSameEntry(a: Entry | undefined, b: Entry | undefined): boolean
   )
 }
 
-/**
- * Whether two lists leave the same keys with the same entries. The order within a revision is not promised.
- */
+/** Whether two lists have the same effect. The order within a revision is not guaranteed. */
 export function areSameChanges(a: readonly Change[], b: readonly Change[]): boolean {
   const isIn = (list: readonly Change[], { key, entry }: Change): boolean =>
     list.some((other) => other.key === key && isSameEntry(other.entry, entry))

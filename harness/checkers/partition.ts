@@ -1,7 +1,6 @@
 /**
- * Prepares a history for the search of `linearizable.ts`. Operations that share no key, not even through
- * others, are linearizable together if they are so apart (Herlihy and Wing 1990), so each such group is
- * searched by itself.
+ * Splits a history into groups of operations that share no key, directly or transitively. Linearizability is
+ * local (Herlihy and Wing 1990), so `linearizable.ts` checks each group separately.
  */
 import {
   type Answered,
@@ -21,7 +20,7 @@ type Transacted = Operation & { readonly request: Transaction }
 /** A write of unknown outcome. */
 export interface Possible {
   readonly operation: Transacted
-  /** The revision at which somebody saw one of its values; -1, which no guard names, when nobody did. */
+  /** The revision at which one of its values was observed, or -1, which matches no guard. */
   readonly revision: number
 }
 
@@ -29,13 +28,13 @@ export interface Partition {
   /** Sorted. */
   readonly keys: readonly string[]
   readonly answered: readonly Answered[]
-  /** In the order of their calls, without those that could explain no answer. */
+  /** In call order, excluding writes that cannot explain any response. */
   readonly possible: readonly Possible[]
   /** A guard names a revision, and a repeated value hides which revision an unknown write got. */
   readonly isAmbiguous: boolean
 }
 
-/** Groups with a leased key are left out: such keys vanish without a request. */
+/** Groups with a leased key are omitted, because such keys are deleted without a request. */
 export function partitionsOf(operations: readonly Operation[]): readonly Partition[] {
   const relevant = operations.filter(
     (operation): operation is Transacted =>
@@ -106,8 +105,8 @@ class KeyGroups {
 }
 
 /**
- * An unknown write whose values nobody saw can matter only by failing a guard unseen. Where no guard can have
- * failed so, the history is linearizable with that write exactly if it is without, and the write is dropped.
+ * An unknown write that was never observed matters only if it made a guard fail. If that is impossible, it
+ * cannot affect the verdict and is dropped.
  */
 function possibleWritesOf(group: readonly Transacted[]): Pick<Partition, 'possible' | 'isAmbiguous'> {
   const unknown = group
@@ -138,12 +137,12 @@ function possibleWritesOf(group: readonly Transacted[]): Pick<Partition, 'possib
 }
 
 interface Trace {
-  /** At which the value was seen; 0 when only a guard names it. */
+  /** The revision at which the value was observed; 0 if only a guard mentions it. */
   revision: number | undefined
   writers: number
 }
 
-/** What the operations of `group` tell of the key and value of each of `puts`. */
+/** The observations in `group` of the key and value of each put. */
 function tracesOf(puts: readonly Put[], group: readonly Transacted[]): ReadonlyMap<Put, Trace> {
   const traces = new Map<Put, Trace>(puts.map((put) => [put, { revision: undefined, writers: 0 }]))
   const byValue = new Map<string, [Put, Trace][]>()
@@ -161,9 +160,7 @@ function tracesOf(puts: readonly Put[], group: readonly Transacted[]): ReadonlyM
   return traces
 }
 
-/**
- * The keys whose guards may have failed, with consequences, while the answer does not show what they held.
- */
+/** Keys whose guards may have changed the outcome by failing, and whose values the response does not show. */
 function keysGuardedBlindly({ request, outcome }: Transacted): readonly string[] {
   if (outcome.type === 'ok' && outcome.succeeded) return []
   const keys = request.guards.map(({ key }) => key)

@@ -1,7 +1,4 @@
-/**
- * Histories without a store: requests take effect on the model in the order in which they are given, unless
- * told to misbehave.
- */
+/** Builds histories without a store. Requests are applied to the model in order, with optional anomalies. */
 import {
   type Change,
   covers,
@@ -18,9 +15,9 @@ import { allKeys } from '../history/traffic.ts'
 import { execute } from './model.ts'
 
 interface Twist {
-  /** Default: after the one before has returned. */
+  /** By default it starts after the previous request has returned. */
   readonly spanMs?: readonly [number, number]
-  /** What the client hears instead of the answer. */
+  /** The outcome that the client sees instead of the response. */
   readonly heard?: 'unknown' | 'failed' | undefined
   /** Its changes are not stored. */
   readonly isLost?: boolean
@@ -65,7 +62,7 @@ export class Script {
     return this
   }
 
-  /** Changes keys though no client has asked. */
+  /** Changes keys without a client request. */
   unasked(request: Transaction): this {
     this.run(request).#operations.pop()
     return this

@@ -1,4 +1,4 @@
-/** Look-ups in sorted lists, and the building of indexes. */
+/** Binary search and index construction. */
 import type { Keys } from '../history/history.ts'
 
 /** The number of leading items for which `isBefore` holds; it must hold for none after them. */

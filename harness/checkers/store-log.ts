@@ -1,6 +1,6 @@
 /**
- * The store's log as the watches of all keys delivered it, and the state at each of its revisions. Where
- * watches disagree the first one's word is taken, and `watches.ts` reports the others.
+ * The store's log, reconstructed from watches of all keys, and the state at each revision. If watches
+ * disagree, the first is used and `watches.ts` reports the others.
  */
 import type { Change, Entry, History, WatchRecord } from '../history/history.ts'
 import type { State } from './model.ts'
@@ -16,11 +16,11 @@ export interface Commit {
 export interface StoreLog {
   /** By revision. */
   readonly commits: readonly Commit[]
-  /** Nothing is missing up to and including this revision; nothing is known of later ones. */
+  /** The log is complete up to and including this revision. */
   readonly endRevision: number
   commitAt(revision: number): Commit | undefined
   stateAt(revision: number): State
-  /** The highest revision that may have been compacted by then. Where others use the store, that is any. */
+  /** The highest revision that may have been compacted by `atMs`. Unbounded for a shared store. */
   compactedAtMost(atMs: number): number
 }
 

@@ -1,4 +1,4 @@
-/** A run whose faults did not bite proves nothing about faults. */
+/** Checks that the injected faults took effect. Otherwise the run is inconclusive. */
 import type { Strike } from '../history/run.ts'
 import type { FaultKind } from '../schedule/fault.ts'
 import { type Verdict, verdictOf } from './verdict.ts'

@@ -1,10 +1,10 @@
-/** What checkers say. Not knowing is a third answer, and never counts as success. */
+/** The result of a check. `unknown` is a third result and never counts as success. */
 
 export interface Violation {
   /** The checker that found it. */
   readonly checker: string
   readonly message: string
-  /** When it showed, on the history's clock. */
+  /** When it became visible, on the history's clock. */
   readonly atMs: number
   /** The ids of the operations that contradict each other or the log. */
   readonly operations: readonly number[]
@@ -14,7 +14,7 @@ export interface Verdict {
   readonly result: 'held' | 'violated' | 'unknown'
   /** The earliest first. */
   readonly violations: readonly Violation[]
-  /** Why the run proves less than it should. */
+  /** Reasons why the run is inconclusive. */
   readonly doubts: readonly string[]
 }
 

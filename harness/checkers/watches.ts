@@ -1,7 +1,7 @@
 /**
- * Each watch must deliver exactly the log's changes of its keys from its start revision on: in order, once, a
- * whole revision at a time, with the right previous entries, and with no claim of progress ahead of them. As
- * the log is merged from a watch at each member, this also shows that the members agree. Source: etcd's "API
+ * Checks that each watch delivers exactly the log's changes to its keys from its start revision: in order,
+ * once, in whole revisions, with correct previous values, and without premature progress notifications. The
+ * log is merged from one watch per member, so this also checks that the members agree. Source: etcd's "API
  * guarantees".
  */
 import { describeChanges, describeEntry, describeKeys } from '../history/describe.ts'
@@ -40,7 +40,7 @@ function firstProblem(
   }
   if (error?.code === 'compacted' && reached >= log.compactedAtMost(error.atMs))
     return {
-      problem: `ended as compacted after revision ${reached}, but nobody had compacted beyond it`,
+      problem: `ended as compacted after revision ${reached}, but no later revision had been compacted`,
       atMs: error.atMs,
     }
   return undefined
@@ -76,7 +76,7 @@ function contentProblem(
       return `delivered ${describeChanges(found.changes)} at revision ${commit.revision}, where another delivered ${describeChanges(expected)}`
     const wrong = found.changes.find((change) => !hasRightPrevious(change, log, delivery.atMs))
     if (wrong)
-      return `said wrongly that revision ${wrong.revision} of ${wrong.key} replaced ${describeEntry(wrong.previous)}`
+      return `incorrectly reported that revision ${wrong.revision} of ${wrong.key} replaced ${describeEntry(wrong.previous)}`
     next += 1
   }
   const extra = delivered[next]
@@ -86,7 +86,7 @@ function contentProblem(
   )
 }
 
-/** The previous entry may be missing once it can have been compacted. */
+/** The previous entry may be missing if it may have been compacted. */
 function hasRightPrevious(change: Change, log: StoreLog, atMs: number): boolean {
   if (isSameEntry(change.previous, log.stateAt(change.revision - 1)(change)[0])) return true
   return !change.previous && change.revision <= log.compactedAtMost(atMs)

@@ -1,10 +1,9 @@
 /**
- * Checks a history against the store's own log. Every answer names a revision, so nothing is searched:
+ * Checks a history against the store's own log. Every response carries a revision, so no search is needed:
  *
- * 1. each answer is what the model gives at that revision, and each acknowledged write is in the log there;
- * 2. the order of revisions agrees with real time;
- * 3. each other commit is the end of a lease or belongs to a request of unknown outcome, and no two to the
- *    same one.
+ * 1. Each response matches the model at that revision, and each acknowledged write is in the log at it.
+ * 2. The order of revisions agrees with real time.
+ * 3. Every other commit is a lease expiry, or belongs to a distinct request of unknown outcome.
  *
  * Together these imply strict serializability. Source: etcd's robustness tests.
  */
@@ -73,7 +72,7 @@ function localReadProblem({ request, outcome, returnMs }: Operation, log: StoreL
   if (outcome.type !== 'ok') {
     const isKept = request.revision !== undefined && request.revision >= log.compactedAtMost(returnMs)
     return outcome.code === 'compacted' && isKept
-      ? `revision ${request.revision} was refused as compacted, but nobody had compacted beyond it`
+      ? `revision ${request.revision} was rejected as compacted, but no later revision had been compacted`
       : undefined
   }
   const revision = request.revision ?? outcome.revision
@@ -90,7 +89,7 @@ function pageProblem({ request, outcome }: Operation, log: StoreLog): string | u
   const { count, more } = outcome.page
   const { length } = log.stateAt(revision)(keys)
   if (count === length && more === length > (outcome.results[0]?.length ?? 0)) return undefined
-  return `an answer has count ${count} and more ${more} where the log at revision ${revision} has ${length} keys`
+  return `a response has count ${count} and more ${more} where the log at revision ${revision} has ${length} keys`
 }
 
 function answerProblem(answer: Answer, effect: Effect, revision: number): string | undefined {
@@ -102,13 +101,13 @@ function answerProblem(answer: Answer, effect: Effect, revision: number): string
     const found = answer.results[step] ?? []
     for (let index = 0; index < Math.max(found.length, expected.length); index += 1) {
       if (!isSameEntry(found[index], expected[index]))
-        return `an answer has ${describeEntry(found[index])} where the log at revision ${revision} has ${describeEntry(expected[index])}`
+        return `a response has ${describeEntry(found[index])} where the log at revision ${revision} has ${describeEntry(expected[index])}`
     }
   }
   return undefined
 }
 
-/** The operations that returned with a higher rank than all before them: both time and rank rise along it. */
+/** The operations that returned with a higher rank than all earlier ones, sorted by both time and rank. */
 function frontierOf(answered: readonly Answered[]): readonly Answered[] {
   const frontier: Answered[] = []
   let highest = -1
@@ -144,7 +143,7 @@ function* checkRealTime(
   }
 }
 
-/** Finds for each commit that no answer accounts for a request of its own that explains it. */
+/** Matches each unacknowledged commit to a distinct request that explains it. */
 function* checkOrigins(
   commits: readonly Commit[],
   {
@@ -177,12 +176,12 @@ function* checkOrigins(
     if (leaseEndedBy(commit, log) !== undefined || match(commit, new Set())) continue
     const value = valueOf(commit)
     const suspects = value === undefined ? [] : (byWrittenValue(history.operations).get(value) ?? [])
-    const message = `revision ${commit.revision} holds ${describeChanges(commit.changes)}, which no request accounts for: it was refused, applied twice, or never asked for`
+    const message = `revision ${commit.revision} holds ${describeChanges(commit.changes)}, which no request accounts for: it was rejected, applied twice, or never requested`
     yield { ...violation(message, ...suspects), atMs: commit.seenMs }
   }
 }
 
-/** Transactions by the values that they may put; under `undefined` those with a branch that only deletes. */
+/** Indexes transactions by the values that they may put. Delete-only branches are under `undefined`. */
 function byWrittenValue(
   operations: readonly Operation[],
 ): ReadonlyMap<string | undefined, readonly Operation[]> {
@@ -198,7 +197,7 @@ function byWrittenValue(
   return index
 }
 
-/** The lease whose keys a commit deletes, if that is all it does. `leases.ts` judges such commits. */
+/** The lease whose keys a commit deletes, if it does nothing else. `leases.ts` checks such commits. */
 export function leaseEndedBy({ revision, changes }: Commit, log: StoreLog): string | undefined {
   if (changes.some(({ entry }) => entry)) return undefined
   const [first, ...others] = changes.map((change) => log.stateAt(revision - 1)(change)[0]?.lease)

@@ -9,7 +9,7 @@ const { files, processes } = createNodePlatform({ component: 'corpus', logLevel:
 const worker = { processes, node: process.execPath, script: 'dist/harness/sim/worker.js' }
 
 t.test(
-  'each scenario that once found a bug gets past the moment at which it did',
+  'each regression scenario runs past the time of its original violation',
   { timeout: 600_000 },
   async (t) => {
     const corpus = readCorpus(files)

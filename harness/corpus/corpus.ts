@@ -5,12 +5,12 @@ import { parseScenario } from '../sim/parse-scenario.ts'
 import type { SimResult } from '../sim/run-scenario.ts'
 import type { Scenario } from '../sim/scenario.ts'
 
-/** From the project's root. */
+/** Relative to the project root. */
 const folder = 'harness/corpus'
 
 interface CorpusEntry {
   readonly name: string
-  /** When the bug showed. */
+  /** The time of the original violation. */
   readonly atMs: number
   readonly scenario: Scenario
 }

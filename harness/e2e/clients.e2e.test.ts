@@ -1,6 +1,6 @@
 /**
- * exec, cp, port-forward and logs by the clients in use: every kubectl that is installed (before 1.30 they
- * speak SPDY alone), the official clients for JavaScript and for Python.
+ * Tests exec, cp, port-forward and logs with every installed kubectl (SPDY only before 1.30) and the official
+ * JavaScript and Python clients.
  */
 import { execFileSync } from 'node:child_process'
 import { readdirSync, realpathSync, writeFileSync } from 'node:fs'
@@ -21,7 +21,7 @@ t.setTimeout(testTimeoutMs)
 const cluster = new E2eCluster('clients', 28_500)
 t.teardown(() => cluster.purge())
 
-/** kubectl and the other versions that lie beside it. */
+/** kubectl and any other versions in its directory. */
 function kubectls(): readonly string[] {
   try {
     const path = realpathSync(execFileSync('which', ['kubectl'], { encoding: 'utf8' }).trim())
@@ -32,14 +32,14 @@ function kubectls(): readonly string[] {
   }
 }
 
-/** Nobody can speak with simulated pods: the test then says so. */
+/** Skips the test if pods are simulated. */
 function isSimulated(t: Test): boolean {
   if (cluster.hasRealPods) return false
   skip(t, 'pods are simulated on this machine')
   return true
 }
 
-/** What a program gets from `GET /` on a port of this machine. */
+/** The body of `GET /` on a local port. */
 async function pageAt(port: number): Promise<string> {
   const response = await fetch(`http://127.0.0.1:${port}/`, { headers: { connection: 'close' } })
   return await response.text()
@@ -123,7 +123,7 @@ void t.test('each kubectl attaches to a running container', async (t) => {
 })
 
 void t.test(
-  'the client for JavaScript runs commands, forwards ports and reads logs by WebSocket',
+  'the JavaScript client runs commands, forwards ports and reads logs over WebSocket',
   async (t) => {
     if (isSimulated(t)) return
     const config = new k8s.KubeConfig()
@@ -181,7 +181,7 @@ assert s.recv(200).startswith(b'HTTP/1.1 200 OK')
 print('done')
 `
 
-void t.test('the client for Python, where it is installed, sends input and forwards ports', async (t) => {
+void t.test('the Python client sends input and forwards ports', async (t) => {
   const { code } = await cluster.run('/usr/bin/python3', ['-c', 'import kubernetes'])
   if (code !== 0) {
     skip(t, 'Debian package python3-kubernetes is not installed')

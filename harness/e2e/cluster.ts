@@ -1,6 +1,6 @@
 /**
- * A real cluster for one test file: its own name, state directory and ports, made by the same command that
- * people type, and purged at the end whatever happened. What an aborted run left is purged first.
+ * A real cluster for one test file, with its own name, state directory and ports. It is created with the
+ * `skedia` command. Leftovers of an aborted run are purged first.
  */
 import { existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -10,20 +10,19 @@ import { createNodePlatform } from '../../platform/node/platform.ts'
 import type { Platform } from '../../platform/platform.ts'
 import type { ChildProcess } from '../../platform/processes.ts'
 
-/** How a command ended. */
 export interface CommandResult {
   readonly code: number
   readonly stdout: string
   readonly stderr: string
 }
 
-/** Of one test, and of one file. */
+/** Applies to each test and to each file. */
 export const testTimeoutMs = 300_000
 
 const commandTimeoutMs = 120_000
 const pollMs = 100
 
-/** What a process row of `skedia status -o json` says, members and others alike. */
+/** A member or process in `skedia status -o json`. */
 export interface StatusRow {
   readonly name: string
   readonly pid: number | null
@@ -69,7 +68,7 @@ export class E2eCluster {
     return parsed(readFileSync(`${this.dir}/cluster.json`, 'utf8'))
   }
 
-  /** kubectl's address, as the kubeconfig has it. */
+  /** The server URL in the kubeconfig. */
   get endpoint(): string {
     const server = /server: (\S+)/.exec(readFileSync(this.kubeconfig, 'utf8'))?.[1]
     if (server === undefined) throw new Error(`no server in ${this.kubeconfig}`)
@@ -91,7 +90,7 @@ export class E2eCluster {
     }
   }
 
-  /** Starts a program that runs on, with this cluster's environment. */
+  /** Starts a long-running program with this cluster's environment. */
   spawn(command: string, args: readonly string[]): Promise<ChildProcess> {
     return this.platform.processes.spawn({ command, args, env: this.#env })
   }
@@ -123,7 +122,7 @@ export class E2eCluster {
     return result.stdout
   }
 
-  /** Purges what an aborted run left, then makes the cluster. Gives the last object of `up --json`. */
+  /** Purges any leftovers and creates the cluster. Returns the last object of `up --json`. */
   async create(...flags: readonly string[]): Promise<{ readonly type: string; readonly readyMs: number }> {
     await this.purge()
     // Tests with real pods inspect the host's network and runc state, which a rootless cluster does not use.
@@ -142,7 +141,6 @@ export class E2eCluster {
     return parsed(stdout)
   }
 
-  /** Leaves nothing of the cluster. */
   async purge(): Promise<void> {
     if (existsSync(`${this.dir}/cluster.json`)) await this.mustSkedia('down', '--purge')
     this.platform.files.remove(this.dir)
@@ -158,8 +156,8 @@ export class E2eCluster {
   }
 
   /**
-   * Polls until `probe` gives something; a failing probe counts as nothing.
-   * @throws saying what was waited for, and what was seen last
+   * Polls until `probe` returns a value. Errors are retried.
+   * @throws on timeout, with the last error and the cluster's status
    */
   async waitFor<T>(what: string, timeoutMs: number, probe: () => Promise<T | undefined | false>): Promise<T> {
     const { clock } = this.platform
@@ -183,7 +181,7 @@ export class E2eCluster {
   }
 }
 
-/** JSON of our own making, trusted to have the shape that the caller names. */
+/** Parses Skedia's own JSON without validating its type. */
 export function parsed<T>(text: string): T {
   return JSON.parse(text) as T
 }

@@ -1,6 +1,5 @@
 /**
- * The control plane is down for a minute: pods go on serving, and the kubelet restarts a container that
- * crashes.
+ * During a one-minute control plane outage, pods keep serving and the kubelet restarts a crashed container.
  */
 import { readFileSync } from 'node:fs'
 import t from 'tap'
@@ -43,9 +42,9 @@ void t.test('a minute without a control plane', { timeout: testTimeoutMs }, asyn
     while (clock.monotonicMs() < upAgainMs) {
       t.match(await askFromNode(cluster, url), /^web version 1 on pod web-/)
       answers += 1
-      await sleep(clock, 2_000) // the outage has to last its minute; this is its rhythm, not a guess
+      await sleep(clock, 2_000) // paces the requests during the outage
     }
-    t.ok(answers > 5, `${answers} requests were answered meanwhile`)
+    t.ok(answers > 5, `${answers} requests succeeded during the outage`)
   }
 
   for (const name of ['m1', 'a1', 'c1', 'c2', 's1', 's2', 'f1']) await cluster.mustSkedia('start', name)
@@ -66,7 +65,7 @@ void t.test('a minute without a control plane', { timeout: testTimeoutMs }, asyn
   t.same(await user.readyNodes(), ['n1'])
 })
 
-/** Kills the first process of one container from outside, as a crash would; gives the container's id. */
+/** Simulates a crash by killing a container's init process. Returns the container's id. */
 async function crashOneContainer(): Promise<readonly string[]> {
   const [id] = await runningContainers(cluster)
   if (id === undefined) throw new Error('no container runs')

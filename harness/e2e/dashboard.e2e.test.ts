@@ -1,4 +1,4 @@
-/** A newcomer follows the link that `up` prints, takes the tour, looks at pods, and packs a bug report. */
+/** Opens the dashboard link, takes the tour, inspects pods and exports a bug report. */
 import { readFileSync } from 'node:fs'
 import t from 'tap'
 import { openPage, requireChromium } from '../../dashboard/testing/browser.ts'
@@ -52,7 +52,7 @@ void t.test('the tour waits for the kill, and the failover loses nothing', { tim
   for (const name of ['Next', 'Heal everything', 'Done']) await press(name)
 })
 
-void t.test('links and disks are broken and healed', { timeout }, async (t) => {
+void t.test('link and disk faults are injected and removed', { timeout }, async (t) => {
   await page.getByLabel('Cut the link between m1 and m2').press('Enter')
   await sees('#story', 'between m1 and m2 was cut')
   await page.keyboard.type('3s')
@@ -65,7 +65,7 @@ void t.test('links and disks are broken and healed', { timeout }, async (t) => {
   t.match(await cluster.mustSkedia('top'), /last failover .* 0 lost[^]*m1 and m2 works again/)
 })
 
-void t.test('a pod that fits no node says why', { timeout }, async (t) => {
+void t.test('an unschedulable pod shows the reason', { timeout }, async (t) => {
   const overrides = '--overrides={"spec":{"nodeSelector":{"disk":"none"}}}'
   const args = ['run', 'picky', '--image=web', '--env=PASSWORD=swordfish', overrides]
   t.match(await cluster.run('kubectl', args), { code: 0 })
@@ -89,7 +89,7 @@ void t.test('a bug report has states and logs, and no secret', { timeout }, asyn
   )
 })
 
-void t.test('the cluster stops while the page is open, and the page says so', { timeout }, async (t) => {
+void t.test('an open page reports that the cluster has stopped', { timeout }, async (t) => {
   await cluster.purge()
   t.match(await page.textContent('.notice'), 'does not answer')
 })

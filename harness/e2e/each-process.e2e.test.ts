@@ -1,4 +1,4 @@
-/** Each kind of process is killed once while a rollout is under way; the rollout completes every time. */
+/** Kills each kind of process once during a rollout. Every rollout must complete. */
 import t from 'tap'
 import { E2eCluster, testTimeoutMs } from './cluster.ts'
 import { User } from './user.ts'
@@ -22,7 +22,7 @@ async function leadingOf(letter: string): Promise<string> {
   return row.name
 }
 
-void t.test('a rollout survives the death of any one process', { timeout: testTimeoutMs }, async (t) => {
+void t.test('a rollout survives the loss of any one process', { timeout: testTimeoutMs }, async (t) => {
   await cluster.create()
   await user.createDeployment('web', 'skedia.local/web:1', 2)
   await user.rolledOut('web')
@@ -33,7 +33,7 @@ void t.test('a rollout survives the death of any one process', { timeout: testTi
     const image = `skedia.local/web:${version}`
     await user.setImage('web', image)
     await cluster.mustSkedia('kill', target, '--no-measure')
-    // A kubelet or proxy has no stand-in: its work goes on when it is back.
+    // Kubelets and proxies have no standby, so their work resumes only after a restart.
     const hasStandIn = 'afcs'.includes(letter)
     if (!hasStandIn) await cluster.mustSkedia('start', target)
     await user.rolledOut('web', 90_000)

@@ -87,7 +87,7 @@ const server = start('kube-apiserver', [
 ])
 await timed('the API server is ready', () => untilServed('/readyz'))
 
-void t.test('its flags take effect', async (t) => {
+void t.test("envtest's flags take effect", async (t) => {
   t.match(readFileSync(`${dir}/certificates/apiserver.crt`, 'utf8'), 'BEGIN CERTIFICATE')
   t.equal(
     (await call('GET', '/apis/admissionregistration.k8s.io/v1alpha1/mutatingadmissionpolicies')).status,
@@ -102,7 +102,7 @@ void t.test('its flags take effect', async (t) => {
   t.equal((await create(false)).status, 201)
 })
 
-void t.test('its tokens can be verified by the keys that it publishes', async (t) => {
+void t.test('tokens can be verified with the published keys', async (t) => {
   const accounts = '/api/v1/namespaces/default/serviceaccounts'
   await call('POST', accounts, { metadata: { name: 'a' } })
   const { status } = JSON.parse((await call('POST', `${accounts}/a/token`, { spec: {} })).text)
@@ -126,7 +126,7 @@ void t.test('OpenAPI describes fields that refer to other types, and is compress
   t.equal(headers['content-encoding'], 'gzip')
 })
 
-void t.test('metrics tell of a webhook that fails and of a deprecated resource', async (t) => {
+void t.test('metrics report a failing webhook and a deprecated resource', async (t) => {
   const rules = [{ operations: ['CREATE'], apiGroups: [''], apiVersions: ['v1'], resources: ['endpoints'] }]
   const clientConfig = { service: { namespace: 'default', name: 'nobody' } }
   await call('POST', '/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations', {
@@ -143,10 +143,10 @@ void t.test('metrics tell of a webhook that fails and of a deprecated resource',
   t.match(text, /^apiserver_requested_deprecated_apis{.*"endpoints".*} 1$/m)
 })
 
-void t.test('a definition of more than 818 kB is applied while 25 clients go on reading', async (t) => {
+void t.test('a CRD larger than 818 kB is applied while 25 clients keep reading', async (t) => {
   const definition = largeDefinition(6_500)
   t.ok(JSON.stringify(definition).length > 818_000)
-  // The processor time of the server's main thread, which does not count waiting for a core.
+  // CPU time of the server's main thread, which excludes time in the run queue.
   const loopMs = () => Number.parseInt(readFileSync(`/proc/${server.pid}/schedstat`, 'utf8'), 10) / 1e6
   const read = () => call('GET', '/api/v1/namespaces/default')
   await Promise.all(Array.from({ length: 25 }, read))
@@ -170,13 +170,13 @@ void t.test('a definition of more than 818 kB is applied while 25 clients go on 
   run.isOver = true
   await Promise.all(readers)
   t.comment(
-    `note: meanwhile the event loop ran for at most ${Math.round(run.longestMs)} ms between two answers`,
+    `note: the event loop ran for at most ${Math.round(run.longestMs)} ms between two responses`,
   )
   t.same([...run.statuses], [200])
   t.ok(run.longestMs < wholeMs / 5)
 })
 
-void t.test('500 definitions that come at once are all served', async (t) => {
+void t.test('500 CRDs that are created at once are all served', async (t) => {
   const numbers = Array.from({ length: 500 }, (_, n) => n)
   const waiting = numbers.values()
   const creator = async () => {
@@ -195,7 +195,7 @@ void t.test('500 definitions that come at once are all served', async (t) => {
   t.equal(JSON.parse((await call('GET', '/apis/example.test/v1')).text).resources.length, 1000)
 })
 
-void t.test('SIGTERM ends it while a client watches', async (t) => {
+void t.test('SIGTERM stops the apiserver while a client watches', async (t) => {
   const { body } = await client.request({
     method: 'GET',
     url: `https://127.0.0.1:${port}/api/v1/pods?watch=1`,

@@ -1,7 +1,7 @@
 /**
- * The same requests to a real etcd and to a member of ours, and the same answers: every field but the ids of
- * cluster and member, the term, and what the two may choose freely. Written out where a case is worth its
- * name; then some thousand more, drawn from a seed over a handful of keys.
+ * Sends the same requests to etcd and to Skedia's store and compares the responses, except for cluster id,
+ * member id, term and implementation-defined fields. Named cases are followed by thousands of seeded random
+ * requests on a few keys.
  */
 import { rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -26,10 +26,10 @@ const platform = createNodePlatform({ component: 'e2e', logLevel: 'silent' })
 const b = (text: string) => Buffer.from(text, 'latin1').toString('base64')
 const basePort = 22_900
 
-/** What the two choose for themselves. */
+/** Implementation-defined fields. */
 const ownFields = new Set(['cluster_id', 'member_id', 'raft_term'])
 
-/** etcd 3.4 sends no header with alarms; newer ones do, as ours. */
+/** etcd 3.4 sends no header with alarms. Newer versions and Skedia do. */
 function withoutHeader(path: string, json: Json): Json {
   const { header: _header, ...rest } = json
   return path === 'Maintenance/Alarm' ? rest : json
@@ -58,11 +58,11 @@ async function ask(channel: GrpcChannel, [path, request]: Step): Promise<unknown
   }
 }
 
-/** A watch stream and what it has said so far; how events are batched is the server's to choose. */
+/** A watch stream and its responses so far. Event batching is implementation-defined. */
 function listen(channel: GrpcChannel) {
   const method = defined(etcdMethods.get('/etcdserverpb.Watch/Watch'), 'Watch')
   const stream = channel.stream(method.path)
-  /** Those without events, in order. */
+  /** Responses without events, in order. */
   const answers: unknown[] = []
   const events: unknown[] = []
   stream.onMessage = (message) => {
@@ -80,10 +80,7 @@ function listen(channel: GrpcChannel) {
 const quietMs = 200
 const slowestMs = 10_000
 
-/**
- * What both say to the same requests on one stream each. The slower one is waited for until it has said as
- * much.
- */
+/** Sends the requests on one stream to each server, and waits for the slower one to catch up. */
 async function watched(
   both: { readonly etcd: GrpcChannel; readonly ours: GrpcChannel },
   requests: readonly Json[],
@@ -265,7 +262,7 @@ const named: readonly Step[] = [
   ['Auth/UserDelete', { name: 'ann' }],
 ]
 
-/** Requests over five keys, valid more often than not. */
+/** Random requests on five keys, mostly valid. */
 class Draw {
   readonly #random: Random
   constructor(random: Random) {
@@ -318,8 +315,8 @@ class Draw {
   }
 
   /**
-   * With an end behind its key: etcd does not see that a delete from a key on, or of a range that ends before
-   * it begins, meets a put of the same transaction. Ours does.
+   * Uses only bounded, non-empty ranges. For others, Skedia detects a conflict with a put in the same
+   * transaction and etcd does not.
    */
   #deleteInTxn(): Json {
     return {
@@ -415,7 +412,7 @@ if (!hasEtcd()) {
     return { ...channels, close }
   }
 
-  void t.test('each named request is answered as etcd answers it', async (t) => {
+  void t.test("each named request gets etcd's response", async (t) => {
     const { etcd, ours, close } = await both()
     for (const step of named) {
       const [theirs, own] = [await ask(etcd, step), await ask(ours, step)]
@@ -454,7 +451,7 @@ if (!hasEtcd()) {
     await close()
   })
 
-  void t.test('and so are three thousand that were drawn', async (t) => {
+  void t.test("3,000 random requests get etcd's responses", async (t) => {
     const { etcd, ours, close } = await both()
     const draw = new Draw(seededRandom(20_261_128n))
     const grant: Step = ['Lease/LeaseGrant', { ID: '900', TTL: '9000' }]
@@ -466,7 +463,7 @@ if (!hasEtcd()) {
       t.same(own, theirs, `${i}: ${JSON.stringify(step)}`)
       break
     }
-    t.same(await ask(ours, range('\0', all)), await ask(etcd, range('\0', all)), 'the same at the end')
+    t.same(await ask(ours, range('\0', all)), await ask(etcd, range('\0', all)), 'the final states are equal')
     for (const filters of [[], ['NOPUT'], ['NODELETE']]) {
       const create = { key: b('\0'), ...all, start_revision: '201', prev_kv: true, filters }
       const { own, theirs } = await watched({ etcd, ours }, [{ create_request: create }])

@@ -1,6 +1,6 @@
 /**
- * The store by etcd's gRPC, with real processes: the client's and the storage's conformance on Skedia's own
- * members and on a real etcd, and a cluster that lives on the latter.
+ * Runs the client and storage conformance suites over gRPC against Skedia's store and etcd, then a whole
+ * cluster on etcd.
  */
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -28,7 +28,7 @@ async function restart(etcd: StoreCluster, member: number): Promise<void> {
   await etcd.untilListening(member)
 }
 
-/** What never settles fails its test by name. */
+/** Adds a timeout, so that a hang fails the test that caused it. */
 function inTime<T>(promise: Promise<T>): Promise<T> {
   const attempted = 'what the test waits for'
   return withDeadline({ clock: platform.clock, timeoutMs: settleTimeoutMs, attempted }, (signal) =>
@@ -73,7 +73,7 @@ async function configMaps(): Promise<readonly string[]> {
 }
 
 async function aClusterOnIt(etcd: StoreCluster, files: TlsFiles): Promise<void> {
-  await t.test('kubectl works on it, and goes on when the etcd leader is killed', async (t) => {
+  await t.test('kubectl keeps working when the etcd leader is killed', async (t) => {
     const tlsFlags = [
       '--etcd-cafile',
       files.ca,
@@ -118,15 +118,15 @@ async function aClusterOnIt(etcd: StoreCluster, files: TlsFiles): Promise<void> 
     t.same(
       heard,
       ['ADDED e2e-1', 'ADDED e2e-2', 'ADDED e2e-3', 'DELETED e2e-1'],
-      'the watch heard all of it once',
+      'the watch received each event once',
     )
-    t.notSame((await cluster.skedia('kill', 'leader')).code, 0, 'its members are not ours to kill')
+    t.notSame((await cluster.skedia('kill', 'leader')).code, 0, 'members of an external etcd cannot be killed')
     await cluster.mustSkedia('kill', 'a1', '--json')
     await cluster.mustSkedia('start', 'a1')
   })
 }
 
-/** An authority and one certificate, for servers and clients alike. */
+/** A CA and one certificate for both servers and clients. */
 async function makeTls(dir: string): Promise<{ readonly files: TlsFiles; readonly identity: TlsIdentity }> {
   const authority = await createCa({ commonName: 'e2e etcd ca' })
   const leaf = await issueCertificate(authority, {

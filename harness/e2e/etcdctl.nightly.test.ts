@@ -1,6 +1,6 @@
 /**
- * A day with etcdctl: three members of our store as processes, and Debian's etcdctl (package etcd-client)
- * doing what an operator does with an etcd. Every expectation is what etcd 3.4 itself prints.
+ * Runs routine etcdctl commands (Debian package etcd-client) against three store members. The expected output
+ * is that of etcd 3.4.
  */
 import { tmpdir } from 'node:os'
 import t from 'tap'
@@ -26,7 +26,7 @@ async function until(what: string, probe: () => Promise<boolean> | boolean): Pro
   }
 }
 
-/** Until so many keys begin with `prefix`: each who waits for a lock or an election has one. */
+/** Waits for `count` keys under `prefix`. Each lock or election contender has one. */
 function untilKeys(prefix: string, count: number): Promise<void> {
   return until(`${count} keys under ${prefix}`, async () => {
     const keys = await ctl.must(['get', '--prefix', '--keys-only', prefix])
@@ -34,10 +34,7 @@ function untilKeys(prefix: string, count: number): Promise<void> {
   })
 }
 
-/**
- * Until every member has been connected to the others for 5 s: what a change of members asks for. etcd
- * refuses one in a cluster that is younger, too.
- */
+/** Waits until all members have been connected for 5 s, which a membership change requires, as in etcd. */
 function untilHealthy(): Promise<void> {
   return until('all voters to count as healthy', async () => {
     return (await store.metrics('skedia_store_healthy_voters', 3)).every((voters) => voters === 3)
@@ -70,7 +67,7 @@ async function leader(): Promise<Endpoint> {
 }
 
 if (etcdctlPath === undefined) {
-  t.fail('etcdctl is missing: node tools/setup.mjs installs it (Debian package etcd-client)')
+  t.fail('etcdctl is missing: install the Debian package etcd-client')
 } else {
   t.before(async () => {
     await store.start(3)
@@ -125,7 +122,7 @@ if (etcdctlPath === undefined) {
     t.equal(await ctl.must(['txn'], { input: versions }), 'SUCCESS\n\n1')
   })
 
-  void t.test('a watch tells of changes as they come, and of those that were', async (t) => {
+  void t.test('a watch delivers new and past changes', async (t) => {
     const { header } = JSON.parse(await ctl.must(['put', 'news/0', 'old', '-w=json']))
     const now = ctl.begin(['watch', '--prefix', 'news/', '--prev-kv'])
     const past = ctl.begin(['watch', '--prefix', `--rev=${header.revision}`, 'news/'])
@@ -146,7 +143,7 @@ if (etcdctlPath === undefined) {
     await end(past)
   })
 
-  void t.test('a lease keeps its keys, is renewed, and takes them along', async (t) => {
+  void t.test('a lease is renewed, and its keys are deleted with it', async (t) => {
     const granted = await ctl.must(['lease', 'grant', '60'])
     const id = /^lease ([0-9a-f]+) granted with TTL\(60s\)$/.exec(granted)?.[1] ?? ''
     t.ok(id, granted)
@@ -165,7 +162,7 @@ if (etcdctlPath === undefined) {
     t.match(await ctl.mustFail(['lease', 'revoke', id]), /etcdserver: requested lease not found/)
   })
 
-  void t.test('a lock has one holder, and passes to who waits', async (t) => {
+  void t.test('a lock has one holder and passes to a waiter', async (t) => {
     t.equal(await ctl.must(['lock', 'door', 'echo', 'inside']), 'inside')
     const first = ctl.begin(['lock', 'door'])
     await until('the first holder', () => first.stdout().startsWith('door/'))
@@ -176,10 +173,10 @@ if (etcdctlPath === undefined) {
     await until('the second holder', () => second.stdout().startsWith('door/'))
     t.not(second.stdout(), first.stdout())
     await end(second)
-    t.equal(await ctl.must(['get', '--prefix', 'door']), '', 'nothing is left of them')
+    t.equal(await ctl.must(['get', '--prefix', 'door']), '', 'no lock keys remain')
   })
 
-  void t.test('an election has one winner, who is observed, and a successor', async (t) => {
+  void t.test('an election has one observable winner and a successor', async (t) => {
     const first = ctl.begin(['elect', 'chair', 'ann'])
     await until('ann', () => first.stdout().includes('ann'))
     const observer = ctl.begin(['elect', '-l', 'chair'])
@@ -193,7 +190,7 @@ if (etcdctlPath === undefined) {
     await end(observer)
   })
 
-  void t.test('endpoints tell their health, their status and the hash of their data', async (t) => {
+  void t.test('endpoints report health, status and data hash', async (t) => {
     for (const args of [
       ['endpoint', 'health'],
       ['endpoint', 'health', '--cluster'],
@@ -217,7 +214,7 @@ if (etcdctlPath === undefined) {
     })
   })
 
-  void t.test('what is compacted is gone, and defragmentation stops nobody', async (t) => {
+  void t.test('compaction removes history, and defragmentation does not interrupt service', async (t) => {
     await ctl.must(['put', 'history', '1'])
     const { header } = JSON.parse(await ctl.must(['put', 'history', '2', '-w=json']))
     t.equal(await ctl.must(['compaction', `${header.revision}`]), `compacted revision ${header.revision}`)
@@ -238,10 +235,10 @@ if (etcdctlPath === undefined) {
     t.equal(await ctl.must(['get', '--print-value-only', 'history']), '2')
   })
 
-  void t.test('a snapshot is saved and can be looked at', async (t) => {
+  void t.test('a snapshot can be saved and inspected', async (t) => {
     const file = `${store.dataDir(0)}.snapshot`
     const [first = ''] = urls
-    // A linearizable read: from here on this member has all that was written.
+    // A linearizable read ensures that this member has applied all writes.
     await ctl.must(['get', 'history'], { endpoints: [first] })
     t.match(await ctl.must(['snapshot', 'save', file], { endpoints: [first] }), /Snapshot saved at/)
     const status = JSON.parse(await ctl.must(['snapshot', 'status', file, '-w=json']))
@@ -259,9 +256,9 @@ if (etcdctlPath === undefined) {
     await untilHealthy()
     const added = await ctl.must(['member', 'add', 's4', '--learner', `--peer-urls=${store.peerUrl(3)}`])
     t.match(added, /ETCD_INITIAL_CLUSTER_STATE="existing"/)
-    // One id in sixteen begins with a zero: etcdctl prints a blank for it.
+    // etcdctl prints a leading zero in an id as a space.
     const id = /^Member +([0-9a-f]+) added to cluster/.exec(added)?.[1] ?? ''
-    // A member answers from what it has applied: the one that is asked next may be a moment behind.
+    // A member lists what it has applied, and may lag briefly.
     const listed = (line: string, isThere = true) =>
       until(
         `${line} to be${isThere ? '' : ' no more'} in the list`,
@@ -292,11 +289,11 @@ if (etcdctlPath === undefined) {
     )
     await listed(`started, s1, ${localhost}`)
     await ctl.must(['member', 'update', first?.id ?? '', `--peer-urls=${store.peerUrl(0)}`])
-    // The others dial it anew at its new address.
+    // The other members reconnect to its new address.
     await untilHealthy()
   })
 
-  void t.test('the lead is moved by hand', async (t) => {
+  void t.test('leadership can be transferred', async (t) => {
     const { url, id } = await leader()
     const target = (await endpoints()).find((each) => each.id !== id)
     const moved = await ctl.must(['move-leader', target?.id ?? ''], { endpoints: [url] })
@@ -309,15 +306,15 @@ if (etcdctlPath === undefined) {
     )
   })
 
-  void t.test('alarms: none, and nothing to disarm', async (t) => {
+  void t.test('there are no alarms to list or disarm', async (t) => {
     t.equal(await ctl.must(['alarm', 'list']), '')
     t.equal(await ctl.must(['alarm', 'disarm']), '')
   })
 
-  void t.test('with auth on, who may what is kept to', async (t) => {
+  void t.test('permissions are enforced when auth is enabled', async (t) => {
     const root = '--user=root:secret'
     await ctl.must(['user', 'add', 'root:secret'])
-    // etcdctl makes the role root and gives it to root, when that was forgotten.
+    // etcdctl creates the root role and grants it to root if it is missing.
     t.equal(await ctl.must(['auth', 'enable']), 'Authentication Enabled')
     t.match(await ctl.mustFail(['get', 'history']), /etcdserver: user name is empty/)
     t.match(
@@ -340,13 +337,13 @@ if (etcdctlPath === undefined) {
     t.match(await ctl.mustFail(['--user=ann:pw', 'user', 'list']), /etcdserver: permission denied/)
     t.match(await ctl.must([root, 'role', 'get', 'writer']), /KV Read:\n\t\[ann\/, ann0\) \(prefix ann\/\)/)
     t.equal(await ctl.must([root, 'user', 'list']), 'ann\nroot')
-    // The same member twice: another one may be a moment behind, and then misses the name.
+    // Use one member, because another may lag and not know the name yet.
     const one = { endpoints: urls.slice(0, 1) }
     t.equal(await ctl.must([root, 'auth', 'disable'], one), 'Authentication Disabled')
     t.equal(await ctl.must(['get', '--print-value-only', 'ann/key'], one), 'mine')
   })
 
-  void t.test('when a member dies the others go on, and it catches up when it is back', async (t) => {
+  void t.test('the cluster survives the loss of a member, which catches up after a restart', async (t) => {
     const { url } = await leader()
     const index = urls.indexOf(url)
     await store.stop(index, 'SIGKILL')
@@ -368,11 +365,11 @@ if (etcdctlPath === undefined) {
   })
 
   void t.test(
-    'etcdctl’s own short check of the throughput comes to its end',
+    'etcdctl check perf completes',
     { timeout: 150_000 },
     async (t) => {
       const { stdout } = await ctl.run(['check', 'perf', '--load=s'], { timeoutMs: 120_000 })
-      // It wants 150 writes/s and short latencies: more than a machine gives that has much else to do.
+      // Its thresholds (150 writes/s, low latency) are too strict for a busy machine.
       const perSecond = Number(/: Throughput (?:is|too low:) (\d+) writes\/s/.exec(stdout)?.[1])
       t.ok(perSecond > 50, `${perSecond} writes/s`)
     },

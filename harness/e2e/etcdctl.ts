@@ -1,4 +1,4 @@
-/** Debian's etcdctl as a test uses it: one command at a time, or one that runs on while others follow. */
+/** Runs etcdctl commands for tests, in the foreground or the background. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { existsSync } from 'node:fs'
 
@@ -16,12 +16,12 @@ export interface CtlResult {
 export interface CtlOptions {
   /** Default: those of the constructor. */
   readonly endpoints?: readonly string[]
-  /** Typed in. */
+  /** Standard input. */
   readonly input?: string
   readonly timeoutMs?: number
 }
 
-/** A command that runs on. */
+/** A background command. */
 export interface RunningCtl {
   readonly child: ChildProcess
   stdout(): string
@@ -46,7 +46,7 @@ export class Etcdctl {
     let stderr = ''
     child.stdout.on('data', (chunk: Buffer) => (stdout += chunk.toString('utf8')))
     child.stderr.on('data', (chunk: Buffer) => (stderr += chunk.toString('utf8')))
-    // A command may end without reading what is typed in: its exit code says what it made of that.
+    // A command may exit without reading its input. The exit code reports any failure.
     child.stdin.on('error', () => {})
     if (options.input !== undefined) child.stdin.end(options.input)
     const ended = new Promise<CtlResult>((resolve, reject) => {
@@ -60,14 +60,14 @@ export class Etcdctl {
     return this.begin(args, { input: '', ...options }).ended
   }
 
-  /** What it prints, without the last line's end. @throws when it does not exit with 0 */
+  /** Returns standard output without the final newline. @throws if the command fails */
   async must(args: readonly string[], options: CtlOptions = {}): Promise<string> {
     const { code, stdout, stderr } = await this.run(args, options)
     if (code !== 0) throw new Error(`etcdctl ${args.join(' ')}: exit ${code}\n${stdout}${stderr}`)
     return stdout.trimEnd()
   }
 
-  /** What it complains of. @throws when it exits with 0 */
+  /** Returns the error output. @throws if the command succeeds */
   async mustFail(args: readonly string[], options: CtlOptions = {}): Promise<string> {
     const { code, stdout, stderr } = await this.run(args, options)
     if (code === 0) throw new Error(`etcdctl ${args.join(' ')} should have failed: ${stdout}`)

@@ -12,7 +12,7 @@ const prefix = '/e2e/leader-kills/'
 t.setTimeout(testTimeoutMs)
 t.teardown(() => cluster.purge())
 
-/** A client of the store's own protocol, with the admin's certificate. */
+/** A native store client with the admin certificate. */
 function storeClient() {
   const pki = `${cluster.dir}/pki`
   const file: { processes: readonly { kind: string; host: string; ports: { client: number } }[] } = parsed(
@@ -53,7 +53,7 @@ void t.test(
           )
           acknowledged.add(sequence)
         } catch (error) {
-          if (!(error instanceof StoreError)) throw error // it may or may not have happened: not acknowledged
+          if (!(error instanceof StoreError)) throw error // the outcome is unknown
         }
       }
     }
@@ -85,7 +85,7 @@ void t.test(
     t.same(
       [...acknowledged].filter((sequence) => !stored.has(sequence)),
       [],
-      'every acknowledged write is there',
+      'every acknowledged write is stored',
     )
     t.same(kvs.filter((kv) => kv.version !== 1).length, 0, 'none was applied twice')
     t.same(

@@ -1,7 +1,6 @@
 /**
- * What operators bring, on a real cluster: manifests of the make of cert-manager's, ingress-nginx's,
- * argo-cd's and prometheus-operator's (its definition of 800 kB), webhooks in a pod and on the host, and a
- * controller in JavaScript.
+ * Tests operators on a real cluster: manifests modelled on cert-manager, ingress-nginx, Argo CD and
+ * prometheus-operator (with an 800 kB CRD), webhooks in a pod and on the host, and a JavaScript controller.
  */
 
 import { copyFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
@@ -48,7 +47,7 @@ function requestCertificate(name: string): Promise<unknown> {
   return config.makeApiClient(k8s.CustomObjectsApi).createNamespacedCustomObject({ ...place, body })
 }
 
-/** The operator's work: a Secret that the certificate owns, then its status. */
+/** Reconciles a certificate: creates its Secret, then updates its status. */
 async function issue({ apiVersion = '', kind = '', metadata }: k8s.KubernetesObject): Promise<void> {
   const { name = '', uid = '' } = metadata ?? {}
   await config.makeApiClient(k8s.CoreV1Api).createNamespacedSecret({
@@ -60,7 +59,7 @@ async function issue({ apiVersion = '', kind = '', metadata }: k8s.KubernetesObj
 }
 
 void t.test(
-  'the manifests apply without a warning, their workloads come up, and their role joins `view`',
+  'the manifests apply without warnings, their workloads start, and their role is aggregated into `view`',
   slow,
   async (t) => {
     await cluster.create('--members', '1', '--apiservers', '1', '--nodes', '1')
@@ -94,7 +93,7 @@ void t.test(
 )
 
 void t.test(
-  'a webhook on the host is asked once its caBundle is there, which a second apply leaves alone',
+  'a webhook on the host is called once it has a caBundle, which a second apply preserves',
   slow,
   async (t) => {
     const args = [`${sources}/webhook.mjs`, webhookFiles, '127.0.0.1', String(hostPort)]
@@ -112,7 +111,7 @@ void t.test(
 )
 
 void t.test('a webhook in a pod is reached through its Service', slow, async (t) => {
-  // A simulated pod has an address that leads nowhere, so nothing may call it.
+  // A simulated pod's address must never be dialled.
   if (cluster.hasRealPods) {
     await t.rejects(requestCertificate('early'), /failed calling webhook/)
     await injectBundle('mutatingwebhookconfiguration/certificates')
@@ -123,7 +122,7 @@ void t.test('a webhook in a pod is reached through its Service', slow, async (t)
   await kubectl('delete mutatingwebhookconfiguration/certificates')
 })
 
-void t.test('an operator makes certificates ready, and what it made goes with them', slow, async (t) => {
+void t.test('an operator makes certificates ready, and their Secrets are deleted with them', slow, async (t) => {
   const informer = k8s.makeInformer(config, '/apis/operators.test/v1/namespaces/default/certificates', () =>
     config.makeApiClient(k8s.CustomObjectsApi).listNamespacedCustomObject(place),
   )
@@ -141,7 +140,7 @@ void t.test('an operator makes certificates ready, and what it made goes with th
   )
 })
 
-void t.test('a namespace goes in a cluster with 500 definitions', slow, async (t) => {
+void t.test('a namespace can be deleted in a cluster with 500 CRDs', slow, async (t) => {
   const definitions = user.client.resource(anyKind(customResourceDefinitions))
   for (let n = 0; n < 500; n += 1)
     await definitions.create(

@@ -1,6 +1,4 @@
-/**
- * A stranger's first minutes: the package, installed without scripts in an empty folder, and used from there.
- */
+/** Installs the package without scripts in an empty directory and uses it from there. */
 import { execFile } from 'node:child_process'
 import {
   cpSync,
@@ -33,7 +31,7 @@ async function run(command: string, ...args: readonly string[]): Promise<string>
   return (await promisify(execFile)(command, args, { cwd: folder, env, timeout: 120_000 })).stdout
 }
 
-t.test('it is packed and installed', async (t) => {
+t.test('the package is packed and installed', async (t) => {
   const { stdout } = await cluster.run('npm', [
     'pack',
     '--silent',
@@ -49,7 +47,7 @@ t.test('it is packed and installed', async (t) => {
   await run('npm', 'install', '--ignore-scripts', '--prefer-offline', '--no-audit', '--no-fund', tarball)
 })
 
-t.test('its command brings a cluster up and kills the leader', async (t) => {
+t.test('the installed command starts a cluster and kills the leader', async (t) => {
   const skedia = (...args: readonly string[]) => run('npx', '--no', 'skedia', ...args, '--name', cluster.name)
   await cluster.purge()
   await skedia('up', '--detach', '--apiservers=1', '--runtime=fake', '--base-port=28900')
@@ -74,7 +72,7 @@ t.test("the examples pass, and the README's test is one of them", async (t) => {
   )
 })
 
-t.test('its types are whole', async (t) => {
+t.test('the type declarations are complete', async (t) => {
   const program = `
     import { type Kubernetes, resources, startCluster } from 'skedia'
     export { faults, linearizable } from 'skedia/testing'

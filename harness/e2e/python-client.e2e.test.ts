@@ -1,6 +1,6 @@
 /**
- * Python's etcd3 (Debian package python3-etcd3) on our store: a client that none of etcd's own authors wrote.
- * Each step is an assertion in Python; the first one that fails ends the program with its line.
+ * Tests the store with an independent client, Python's etcd3 (Debian package python3-etcd3). Each step is a
+ * Python assertion, and the first failure ends the program.
  */
 import { execFile, execFileSync } from 'node:child_process'
 import { tmpdir } from 'node:os'
@@ -77,7 +77,7 @@ function hasClient(): boolean {
 }
 
 if (hasClient()) {
-  void t.test("Python's etcd3 finds what it expects of an etcd", async (t) => {
+  void t.test("Python's etcd3 client works", async (t) => {
     const platform = createNodePlatform({ component: 'e2e', logLevel: 'silent' })
     const store = new StoreProcesses(platform, `${tmpdir()}/skedia-e2e-python`)
     t.teardown(() => store.close())

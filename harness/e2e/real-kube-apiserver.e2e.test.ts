@@ -1,7 +1,6 @@
 /**
- * Kubernetes' own kube-apiserver on three members of our store: what a cluster asks of its etcd, asked by the
- * one who always does. Runs where a kube-apiserver is on the PATH or named by SKEDIA_KUBE_APISERVER
- * (store/README.md says how to get one) and kubectl is there.
+ * Runs upstream's kube-apiserver on three store members. It needs kubectl, and a kube-apiserver on the PATH
+ * or in SKEDIA_KUBE_APISERVER.
  */
 import { tmpdir } from 'node:os'
 import t from 'tap'
@@ -48,7 +47,7 @@ const crd = {
   },
 }
 
-/** Polls until `probe` holds; a probe that fails does not, and the last failure is told with the end. */
+/** Polls until `probe` returns true. Errors are retried, and the last one is reported on timeout. */
 async function until(what: string, probe: () => Promise<boolean> | boolean): Promise<void> {
   const { clock } = platform
   const deadlineMs = clock.monotonicMs() + 60_000
@@ -78,13 +77,13 @@ function tests(kube: KubeApiserver): void {
     return body as ObjectList
   }
 
-  void t.test('it counts its etcd as healthy', async (t) => {
+  void t.test("kube-apiserver's etcd health check passes", async (t) => {
     t.match(await kube.kubectl(['get', '--raw', '/readyz?verbose']), /\[\+\]etcd ok/)
     t.match(await kube.kubectl(['get', '--raw', '/healthz/etcd']), /ok/)
   })
 
   void t.test(
-    'kubectl creates, patches, reads and deletes objects of its own and of custom kinds',
+    'kubectl creates, patches, reads and deletes built-in and custom resources',
     async (t) => {
       await kube.kubectl(['create', 'namespace', 'harbour'])
       await kube.kubectl(['create', 'deployment', 'web', '--image=web:1', '-n=harbour'])
@@ -108,7 +107,7 @@ function tests(kube: KubeApiserver): void {
     },
   )
 
-  void t.test('a long list comes in pages of one revision, until that is compacted', async (t) => {
+  void t.test('a paginated list stays at one revision until that is compacted', async (t) => {
     const path = '/api/v1/namespaces/default/configmaps'
     const names = Array.from({ length: manyCount }, (_, i) => `many-${String(i).padStart(4, '0')}`)
     for (let at = 0; at < manyCount; at += 50) {
@@ -138,7 +137,7 @@ function tests(kube: KubeApiserver): void {
     t.match({ status, body }, { status: 410, body: { reason: 'Expired' } })
   })
 
-  void t.test('an event goes with its lease', async (t) => {
+  void t.test('an event expires with its lease', async (t) => {
     const path = '/api/v1/namespaces/default/events'
     const event = {
       metadata: { name: 'passing' },
@@ -150,7 +149,7 @@ function tests(kube: KubeApiserver): void {
     await until('the event to go', async () => (await kube.request('GET', `${path}/passing`)).status === 404)
   })
 
-  void t.test('a watch hears everything once while the leader is killed, twice', async (t) => {
+  void t.test('a watch receives each event once across two leader kills', async (t) => {
     const heard: string[] = []
     const args = ['get', 'configmaps', '-n=harbour', '-w', '--output-watch-events', '--no-headers']
     const watching = kube.spawnKubectl(args, (line) => {
@@ -160,7 +159,7 @@ function tests(kube: KubeApiserver): void {
     t.teardown(() => watching.kill('SIGKILL'))
     const path = '/api/v1/namespaces/harbour/configmaps'
     const expected: string[] = []
-    /** A write whose outcome is unknown is tried again: one that exists by then was made. */
+    /** A write with an unknown outcome is retried, and AlreadyExists counts as success. */
     const make = async (name: string) => {
       const post = () => kube.request('POST', path, { metadata: { name } })
       await until(`${name} to be written`, async () => [201, 409].includes((await post()).status))

@@ -23,7 +23,7 @@ function channelTo(port: number) {
   })
 }
 
-void t.test('a JSON web token is taken until its time is over, then refused as etcd does', async (t) => {
+void t.test('a JWT is accepted until it expires, then rejected as in etcd', async (t) => {
   const store = new StoreProcesses(platform, `${tmpdir()}/skedia-e2e-jwt`)
   t.teardown(() => store.close())
   const { privateKey, publicKey } = generateKeyPairSync('rsa', { modulusLength: 2048 })
@@ -63,7 +63,7 @@ if (!hasEtcd()) {
   skip(t, 'needs etcdctl (Debian package etcd-client)')
 } else {
   void t.test(
-    'a session of etcdctl: users, roles, auth on, what is refused and what is not, auth off',
+    'etcdctl manages users and roles, and permissions apply while auth is enabled',
     async (t) => {
       const store = new StoreProcesses(platform, `${tmpdir()}/skedia-e2e-auth`)
       t.teardown(() => store.close())

@@ -1,7 +1,7 @@
 /**
- * What comes to a store's doors that should not: noise on each port, messages that are too large, clients
- * that never read, a second member for the same directory, a disk without room. Each time the member says so,
- * keeps its memory in bounds, and goes on serving the others.
+ * Tests a member with garbage on each port, oversized messages, clients that never read, a second process on
+ * its directory, and a full disk. It must report the error, keep memory bounded and keep serving other
+ * clients.
  */
 import { spawnSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
@@ -53,7 +53,7 @@ async function serves(on: StoreClient = client): Promise<boolean> {
   return Buffer.from(kvs[0]?.value ?? []).equals(value)
 }
 
-/** Sends bytes and tells whether the other side closed within three seconds; else closes itself. */
+/** Sends bytes and returns whether the server closed the connection within three seconds. */
 function shout({ host, port }: Address, noise: Uint8Array): Promise<'closed' | 'left open'> {
   return new Promise((resolve) => {
     const socket = connect(port, host, () => socket.write(noise))
@@ -61,7 +61,7 @@ function shout({ host, port }: Address, noise: Uint8Array): Promise<'closed' | '
       socket.destroy()
       resolve('left open')
     })
-    socket.on('error', () => {}) // a reset is an answer too: 'close' follows
+    socket.on('error', () => {}) // a reset is followed by 'close'
     socket.on('data', () => {})
     socket.on('close', () => {
       timer.cancel()
@@ -101,7 +101,7 @@ const noises: readonly (readonly [what: string, noise: Uint8Array])[] = [
   ],
 ]
 
-void t.test('noise on any port ends at most its own connection', async (t) => {
+void t.test('garbage on any port closes at most its own connection', async (t) => {
   t.ok(await serves())
   for (const [door, address] of [
     ['client', store.clientAddress(0)],
@@ -116,7 +116,7 @@ void t.test('noise on any port ends at most its own connection', async (t) => {
   t.notMatch(store.log(0), /fatal|uncaught|TypeError|assert/i)
 })
 
-/** One gRPC call by hand; what its trailers say, or how the stream ended. */
+/** Makes a raw gRPC call. Returns its trailers, or how the stream ended. */
 function grpc(session: ClientHttp2Session, path: string, body: Uint8Array): Promise<string> {
   return new Promise((resolve) => {
     const request = session.request({
@@ -146,7 +146,7 @@ function message(length: number, payload: Uint8Array, flag = 0): Buffer {
   return Buffer.concat([head, payload])
 }
 
-void t.test('gRPC messages that are too large, cut short or no message get their error', async (t) => {
+void t.test('oversized, truncated and malformed gRPC messages are rejected', async (t) => {
   const session = connectHttp2(store.clientUrl(0))
   t.teardown(() => session.destroy())
   const put = '/etcdserverpb.KV/Put'
@@ -175,12 +175,11 @@ function residentMb(pid: number): number {
   return Number(kb ?? 0) / 1024
 }
 
-void t.test('clients that never read cost no memory to speak of, and disturb nobody', async (t) => {
+void t.test('clients that never read use bounded memory and do not affect others', async (t) => {
   const before = residentMb(store.pid(0))
   const value = randomBytes(1_000_000)
   for (let i = 0; i < 4; i += 1) await client.txn(putOf(`large/${i}`, value))
-  // Windows of 64 KiB that are never opened again: watches of everything, and lists of 4 MB asked for over
-  // and over.
+  // These never replenish their 64 KiB windows, while watching all keys and repeating 4 MB lists.
   const silent = Array.from({ length: 2 }, () => connectHttp2(store.clientUrl(0)))
   t.teardown(() => silent.forEach((session) => session.destroy()))
   const all = Buffer.from('0a0100120100', 'hex')
@@ -208,7 +207,7 @@ void t.test('clients that never read cost no memory to speak of, and disturb nob
     most = Math.max(most, residentMb(store.pid(0)))
   }
   t.comment(
-    `resident: ${before.toFixed(0)} MB before, ${most.toFixed(0)} MB at most; 1,200 MB were asked for, 600 MB of events were due`,
+    `RSS: ${before.toFixed(0)} MB before, ${most.toFixed(0)} MB peak, with 1,200 MB of lists and 600 MB of events pending`,
   )
   t.ok(most - before < 900, `${(most - before).toFixed(0)} MB more`)
   await until('their connections to be ended', () =>
@@ -217,7 +216,7 @@ void t.test('clients that never read cost no memory to speak of, and disturb nob
   t.ok(await serves())
 })
 
-void t.test('a second member is refused the directory of the first', async (t) => {
+void t.test('a second member cannot use the same directory', async (t) => {
   const child = spawnSync(
     process.execPath,
     [
@@ -235,10 +234,10 @@ void t.test('a second member is refused the directory of the first', async (t) =
   )
   t.not(child.status, 0)
   t.match(`${child.stdout}${child.stderr}`, /another member is using it.*Stop that member first/)
-  t.ok(await serves(), 'the first goes on')
+  t.ok(await serves(), 'the first keeps serving')
 })
 
-void t.test('a full disk refuses writes, keeps reads, and is well again when there is room', async (t) => {
+void t.test('a member with a full disk rejects writes, serves reads, and recovers when space is freed', async (t) => {
   const place = `${tmpdir()}/skedia-e2e-full`
   mkdirSync(place, { recursive: true })
   const mounted = spawnSync('mount', ['-t', 'tmpfs', '-o', 'size=160m', 'tmpfs', place])
@@ -257,7 +256,7 @@ void t.test('a full disk refuses writes, keeps reads, and is well again when the
   await small.start(1)
   t.ok(await serves(user))
   await user.txn(putOf('kept', bytes('safe')))
-  // All the room that is left, but for a little.
+  // Almost all free space.
   const free = Number(
     spawnSync('df', ['--output=avail', '-B1', place], { encoding: 'utf8' }).stdout.split('\n')[1],
   )

@@ -1,7 +1,6 @@
 /**
- * Changes of members with real processes: a replacement asked for by `skedia member replace`, the end of the
- * member that was replaced, clients that outlive all members they were told of, and a cluster that starts
- * over alone.
+ * Membership changes with real processes: `skedia member replace`, the exit of the replaced member, clients
+ * that outlive all their initial endpoints, and recovery as a single-member cluster.
  */
 import { execFile } from 'node:child_process'
 import { tmpdir } from 'node:os'
@@ -33,7 +32,7 @@ async function until(what: string, probe: () => Promise<boolean>): Promise<void>
 }
 
 void t.test(
-  'three members are replaced by three others, one by one, and a writer notices nothing',
+  'three members are replaced one by one without disrupting a writer',
   async (t) => {
     const store = new StoreCluster({ dir: `${tmpdir()}/skedia-e2e-members`, basePort: 27_700 })
     t.teardown(() => store.close())
@@ -66,13 +65,13 @@ void t.test(
         store.child(old)?.once('exit', (code) => resolve(code))
       })
       store.spawn(next, { members: [old, next], state: 'existing' })
-      t.equal(await gone, 1, `s${old + 1} ends by itself`)
+      t.equal(await gone, 1, `s${old + 1} exits by itself`)
       t.match(store.log(old), /was removed from the cluster/)
       for (let i = 0; i < 20; i += 1) await put()
     }
     const { count } = await client.range({ key: encode('k'), rangeEnd: encode('l'), countOnly: true })
-    t.equal(count, written, 'every acknowledged write is there')
-    // Two of the three that are left are lost for good.
+    t.equal(count, written, 'every acknowledged write is stored')
+    // Two of the three remaining members are lost permanently.
     for (const index of [3, 4]) await store.stop(index, 'SIGKILL')
     await store.stop(5, 'SIGTERM')
     store.spawn(5, { members: [5], state: 'existing', flags: ['--force-new-cluster'] })

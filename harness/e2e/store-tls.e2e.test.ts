@@ -19,7 +19,7 @@ const peerPort = (index: number) => 21_620 + index
 const put = new Uint8Array([10, 1, 97, 18, 1, 49])
 const range = new Uint8Array([10, 1, 97])
 
-/** An authority of its own and what it issues, written over what was there. */
+/** Overwrites the files with a new CA and its certificates. */
 async function writeCertificates(dir: string): Promise<TlsIdentity> {
   const authority = await createCa({ commonName: 'store' })
   const issue = (commonName: string) =>
@@ -58,7 +58,7 @@ function flags(dir: string, index: number): readonly string[] {
   ]
 }
 
-/** One call on a connection of its own, tried again for some time. */
+/** Makes one call on a new connection, with retries. */
 async function call(
   port: number,
   tls: Partial<TlsIdentity>,
@@ -86,7 +86,7 @@ async function call(
 }
 
 void t.test(
-  'three members under TLS take new certificates of a new authority without a restart',
+  'three members switch to certificates of a new CA without a restart',
   async (t) => {
     const store = new StoreProcesses(platform, `${tmpdir()}/skedia-e2e-tls`)
     t.teardown(() => store.close())
@@ -108,14 +108,14 @@ void t.test(
     await t.rejects(call(clientPort(0), nobody, '/etcdserverpb.KV/Range', range, 0), { code: 14 })
 
     const second = await writeCertificates(pki)
-    await sleep(platform.clock, 1_200) // what was read of a file counts as fresh for a second
+    await sleep(platform.clock, 1_200) // certificate files are cached for a second
     t.ok((await call(clientPort(1), second, '/etcdserverpb.KV/Range', range)).length > 40)
     await t.rejects(call(clientPort(1), first, '/etcdserverpb.KV/Range', range, 0), { code: 14 })
 
     await m1.stop()
     await start(0)
     const answer = await call(clientPort(0), second, '/etcdserverpb.KV/Range', range)
-    t.ok(answer.length > 40, 'its peers, which were not restarted, trust it by the new authority')
+    t.ok(answer.length > 40, 'its peers trust the new CA without a restart')
     const http = platform.network.httpClient({ tls: second, connectTimeoutMs: 2_000 })
     const health = await http.request({ method: 'GET', url: `https://127.0.0.1:${clientPort(0)}/health` })
     t.equal(health.status, 200)
@@ -129,7 +129,7 @@ void t.test(
   },
 )
 
-void t.test('a member with --auto-tls encrypts with a certificate that it made and keeps', async (t) => {
+void t.test('a member with --auto-tls generates a certificate and reuses it', async (t) => {
   const store = new StoreProcesses(platform, `${tmpdir()}/skedia-e2e-auto-tls`)
   t.teardown(() => store.close())
   const start = () =>
@@ -157,7 +157,7 @@ void t.test('a member with --auto-tls encrypts with a certificate that it made a
   t.ok((await call(clientPort(5), tls, '/etcdserverpb.KV/Range', range)).length > 40)
 })
 
-void t.test('flags that cannot work end the command with 64 and name themselves', async (t) => {
+void t.test('invalid flags are named, with exit code 64', async (t) => {
   const store = new StoreProcesses(platform, `${tmpdir()}/skedia-e2e-store-flags`)
   t.teardown(() => store.close())
   const dataDir = `--data-dir=${store.dir}/m1`

@@ -1,7 +1,6 @@
 /**
- * Directories that store members of release 0.1.0 left, opened by this one: killed within the first quarter
- * of a second; two members of three, because the third never started; compacted, with a lease, users and
- * auth.
+ * Opens three data directories of release 0.1.0: one killed within 250 ms of starting, one whose third member
+ * never started, and one that is compacted and has a lease, users and auth.
  */
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -15,7 +14,7 @@ t.setTimeout(120_000)
 const platform = createNodePlatform({ component: 'e2e', logLevel: 'silent' })
 const base64 = (text: string) => Buffer.from(text).toString('base64')
 
-/** The members by name, with the ports that their directories remember. */
+/** The members by name, with the ports recorded in their directories. */
 const directories = {
   first: { members: { m1: [21_379, 21_380] }, initial: 'm1=http://127.0.0.1:21380', keys: 40 },
   third: {
@@ -37,7 +36,7 @@ async function call(port: number, path: string, body: object, token = ''): Promi
   return answer
 }
 
-/** Asks until the member answers with a number of keys. */
+/** Polls until the member returns its key count. */
 async function countKeys(port: number, login: boolean): Promise<number> {
   for (let tries = 0; tries < 600; tries += 1) {
     try {
@@ -48,7 +47,7 @@ async function countKeys(port: number, login: boolean): Promise<number> {
       const { count } = await call(port, 'kv/range', range, String(token))
       if (count !== undefined) return Number(count)
     } catch {
-      // It does not listen yet.
+      // Not listening yet.
     }
     await sleep(platform.clock, 50)
   }
@@ -56,7 +55,7 @@ async function countKeys(port: number, login: boolean): Promise<number> {
 }
 
 for (const [name, { members, initial, keys }] of Object.entries(directories)) {
-  void t.test(`the data of "${name}" open whole`, async (t) => {
+  void t.test(`all data in "${name}" is readable`, async (t) => {
     const folder = mkdtempSync(`${tmpdir()}/skedia-store-upgrade-`)
     t.teardown(() => rmSync(folder, { recursive: true, force: true }))
     execFileSync('tar', ['-xzf', `harness/e2e/upgrade/store-${name}.tar.gz`, '-C', folder])

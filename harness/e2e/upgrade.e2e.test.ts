@@ -1,7 +1,7 @@
 /**
- * A directory that release 0.1.0 left, with one object of every kind that it stored and did not carry out,
- * and some that Kubernetes refuses today (`upgrade/objects.yaml`): the newer release comes up with it, says
- * what takes effect now, and lets everything be changed and deleted.
+ * Opens a cluster directory of release 0.1.0. It holds one object of every kind that 0.1.0 stored without
+ * implementing, and some that are now invalid (`upgrade/objects.yaml`). The cluster must start, report what
+ * now takes effect, and allow every object to be updated and deleted.
  */
 import { execFileSync } from 'node:child_process'
 import { mkdirSync } from 'node:fs'
@@ -22,7 +22,7 @@ async function refusal(...args: readonly string[]): Promise<string> {
   return code === 0 ? '' : stderr
 }
 
-void t.test('the cluster comes up and says what takes effect now', async (t) => {
+void t.test('the cluster starts and reports what now takes effect', async (t) => {
   await cluster.purge()
   mkdirSync(cluster.dir, { recursive: true })
   execFileSync('tar', ['-xzf', 'harness/e2e/upgrade/cluster-0.1.0.tar.gz', '-C', cluster.dir])
@@ -35,7 +35,7 @@ void t.test('the cluster comes up and says what takes effect now', async (t) => 
 })
 
 void t.test(
-  'webhooks, quotas, policies and pod security refuse; claims bind; definitions are served',
+  'webhooks, quotas, policies and Pod Security are enforced, claims bind, and CRDs are served',
   async (t) => {
     t.match(await refusal('create', 'configmap', 'x'), /failed calling webhook "dead\.example\.com"/)
     t.match(await refusal('create', 'secret', 'generic', 'x'), /exceeded quota: full/)

@@ -1,4 +1,4 @@
-/** The parts of a history in words, for verdicts, replays and reports. */
+/** Formats parts of a history for verdicts, replays and reports. */
 import { unreachable } from '../../platform/assert.ts'
 import type { Change, Entry, Guard, Keys, Operation, Outcome, Request, Step } from './history.ts'
 

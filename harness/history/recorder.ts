@@ -1,7 +1,6 @@
 /**
- * Writes down requests and watches as they happen. A call is stamped before it is sent and a return after it
- * was decoded. No two stamps are equal, so the order of events survives a clock that stands still, as virtual
- * ones do.
+ * Records requests and watches. A call is timestamped before it is sent, and a return after it is decoded.
+ * Timestamps are unique, so events stay ordered even when virtual time does not advance.
  */
 import type { Clock } from '../../platform/clock.ts'
 import { StoreError, type StoreErrorCode } from '../../store/client/index.ts'
@@ -16,7 +15,7 @@ import {
 } from './history.ts'
 import type { StoreSession } from './store-session.ts'
 
-/** After every other error the store promises that nothing was written, and the checkers hold it to that. */
+/** For every other error the store guarantees that nothing was written, and the checkers verify that. */
 const uncertain: ReadonlySet<StoreErrorCode> = new Set(['unknown-outcome', 'timeout', 'closed'])
 const pending: Outcome = { type: 'unknown', code: 'pending' }
 
@@ -39,7 +38,7 @@ export class Recorder {
     this.#clock = clock
   }
 
-  /** Those that are under way count as unknown, so the list can be checked at any moment. */
+  /** Operations in flight count as unknown, so the list can be checked at any time. */
   get operations(): readonly Operation[] {
     return this.#operations
   }
@@ -48,12 +47,12 @@ export class Recorder {
     return this.#watches
   }
 
-  /** The highest revision that an answer has named. */
+  /** The highest revision in any response. */
   get revision(): number {
     return this.#revision
   }
 
-  /** Sends a request and records it. A refusal by the store is an outcome, not an error. */
+  /** Sends and records a request. A store error is returned as an outcome, not thrown. */
   async send(session: StoreSession, request: Request, timeoutMs: number): Promise<Outcome> {
     const id = this.#operations.length
     const callMs = this.#stamp()

@@ -1,7 +1,4 @@
-/**
- * The short form in which users hand in a history of their own: reads, writes and compare-and-swaps of
- * registers.
- */
+/** The short format for user-supplied histories: reads, writes and compare-and-swaps on registers. */
 import { type Entry, type Operation, type Outcome, steps, type Transaction } from './history.ts'
 
 /** Registers are empty at first, which reads as `null` or `undefined`. Values are compared as JSON. */
@@ -10,7 +7,7 @@ export type RegisterOperation = {
   readonly key?: string
   readonly client?: string
   readonly callMs: number
-  /** Absent when the outcome is unknown. Leave out operations that surely failed. */
+  /** Absent if the outcome is unknown. Omit operations that definitely failed. */
   readonly returnMs?: number | undefined
 } & (
   | { readonly type: 'read' | 'write'; readonly value: unknown }

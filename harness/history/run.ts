@@ -1,38 +1,38 @@
-/** Everything that is known of one run, simulated or real: what a run folder keeps and a report shows. */
+/** The record of one simulated or real run, as saved in a run directory and shown in a report. */
 import type { CheckOptions } from '../checkers/check-history.ts'
 import type { Verdict } from '../checkers/verdict.ts'
 import type { Fault } from '../schedule/fault.ts'
 import type { History } from './history.ts'
 
-/** A member from `atMs` until its next sample. */
+/** A member's state from `atMs` until its next sample. */
 export interface MemberSample {
   readonly atMs: number
   readonly member: string
-  /** `leader`, `follower`, `candidate`, …; `down` or `silent` when it tells nothing. */
+  /** `leader`, `follower`, `candidate`, …; `down` or `silent` if it does not respond. */
   readonly role: string
   readonly term?: number | undefined
   readonly commitIndex?: number | undefined
   readonly appliedIndex?: number | undefined
 }
 
-/** A fault of the schedule as it was carried out. */
+/** A scheduled fault as it was injected. */
 export interface Strike {
   readonly fault: Fault
   /** The processes that it hit, with roles resolved. */
   readonly targets: readonly string[]
   readonly startMs: number
   readonly endMs: number
-  /** What showed that it took effect, such as `41 frames lost`; absent when nothing did. */
+  /** Evidence that it took effect, such as `41 frames lost`, if there is any. */
   readonly evidence?: string | undefined
 }
 
-/** All times are of the history's clock. */
+/** All times are on the history's clock. */
 export interface Run {
   /** What was tested, such as `3 simulated members, seed 42`. */
   readonly title: string
-  /** The command that makes such a run. */
+  /** The command that repeats the run. */
   readonly command: string
-  /** Of a simulated run: the JSON from which the simulation repeats it exactly. */
+  /** For a simulated run, the JSON that reproduces it exactly. */
   readonly scenario?: unknown
   readonly history: History
   readonly checkOptions: CheckOptions

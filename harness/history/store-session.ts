@@ -1,7 +1,4 @@
-/**
- * Speaks a history's requests to a `StoreClient`, below one prefix, and turns the replies into a history's
- * words.
- */
+/** Sends a history's requests to a `StoreClient` under one prefix, and converts the responses. */
 import { unreachable } from '../../platform/assert.ts'
 import {
   type CallOptions,

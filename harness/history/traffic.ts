@@ -1,7 +1,6 @@
 /**
- * What the clients of a workload ask for. Every value is written once in a run, so whoever reads one knows
- * its writer. Each kind of traffic has keys of its own: `r/` registers, `a/` lists that grow, `l/` keys with
- * leases.
+ * The requests that workload clients send. Every value is written once per run, so it identifies its writer.
+ * Each kind of traffic has its own keys: `r/` registers, `a/` append-only lists, `l/` leased keys.
  */
 import { pick, type Random } from '../../platform/random.ts'
 import {
@@ -24,24 +23,24 @@ export const listKeys: Keys = { key: 'a/', isPrefix: true }
 export const leasedKeys: Keys = { key: 'l/', isPrefix: true }
 export const allKeys: Keys = { key: '', isPrefix: true }
 
-/** One client, as its traffic sees it. */
+/** The interface of one client. */
 export interface Actor {
   readonly random: Random
   send(request: Request): Promise<Outcome>
   /** Replaces the client's watch. */
   watch(keys: Keys, startRevision: number): void
-  /** A number that nobody in this run has drawn; they rise. */
+  /** An increasing number that is unique in this run. */
   serial(): number
-  /** A recent revision, or one at the edge of what was compacted. */
+  /** A recent revision, or one near the compact revision. */
   pastRevision(): number
 }
 
 const registerCount = 6
-/** Lists are left for new ones as serials rise, which bounds their length. */
+/** Clients move to new lists as serials increase, which bounds list length. */
 const serialsPerList = 40
 const listsInUse = 3
 
-/** One turn of each kind, and how often it is drawn. */
+/** Each kind of traffic and its weight. */
 export const traffic: Readonly<
   Record<TrafficKind, { readonly weight: number; readonly turn: (actor: Actor) => unknown }>
 > = {
@@ -74,7 +73,7 @@ function useRegister(actor: Actor): Promise<unknown> {
   return compareAndSwap(actor, key)
 }
 
-/** The apiserver's creation, update and deletion. */
+/** Creates, updates and deletes as the apiserver does. */
 async function compareAndSwap(actor: Actor, key: string): Promise<void> {
   const read = await actor.send(steps(get(key)))
   if (read.type !== 'ok') return
@@ -131,7 +130,7 @@ async function append(actor: Actor): Promise<void> {
   })
 }
 
-/** Now and then from a revision that is yet to come. */
+/** Sometimes starts at a future revision. */
 function watch(actor: Actor): void {
   actor.watch(someKeys(actor), actor.pastRevision() + pick(actor.random, [0, 0, 0, 30]))
 }

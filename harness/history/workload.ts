@@ -1,10 +1,9 @@
 /**
- * Clients that use a store and record a history, on any clock: virtual time and real processes share this
- * file.
+ * Clients that use a store and record a history, in virtual or real time.
  *
- * Every other client stays at one member, so a member that serves stale data is asked and found out. At each
- * member a witness watches all keys. Together the witnesses hold the store's log, and compaction never
- * overtakes the foremost of them, so that log has no hole.
+ * Every second client is pinned to one member, so that stale reads from any member are detected. A witness
+ * watches all keys on each member. Together the witnesses capture the store's log, which has no gaps because
+ * compaction never passes the most advanced one.
  */
 import { type Clock, sleep } from '../../platform/clock.ts'
 import { pick, type Random } from '../../platform/random.ts'
@@ -25,32 +24,31 @@ import {
 } from './traffic.ts'
 
 interface WorkloadOptions {
-  /** Stamps the history: no fault may touch it. */
+  /** Timestamps the history, so faults must not affect it. */
   readonly clock: Clock
   readonly random: Random
   readonly members: readonly string[]
   /**
-   * A new client, which the workload closes. With `member` it must talk to that member alone, as
-   * `createEtcdClient` with one endpoint does; the native client finds the leader whatever it is given.
+   * Creates a client, which the workload closes. With `member` it must use only that member, as
+   * `createEtcdClient` with one endpoint does. The native client always finds the leader.
    */
   readonly connect: (client: { readonly name: string; readonly member: string | undefined }) => StoreClient
   readonly clients: number
-  /** The mean pause of a client between two turns; a turn has 1.5 requests on average. */
+  /** A client's mean pause between iterations, each of which averages 1.5 requests. */
   readonly pauseMs: number
-  /** Nothing may be stored below it. Default `/check/`. */
+  /** Must be empty. Default `/check/`. */
   readonly prefix?: string
   /** Default: all. */
   readonly traffic?: readonly TrafficKind[]
-  /** Compacts the whole store so often. Default: never. */
+  /** Interval between compactions of the whole store. Default: never. */
   readonly compactEveryMs?: number | undefined
   /**
-   * Adds at each member a client that only reads, so often: at a leader that is cut off all others hang in a
-   * write.
+   * Adds a read-only client per member with this interval. On an isolated leader, all others block in writes.
    */
   readonly readEveryMs?: number
-  /** Whether others use the store as well. Default false. */
+  /** Whether other clients use the store. Default false. */
   readonly isShared?: boolean
-  /** Of one request. Default 1,000. */
+  /** Per request. Default 1,000. */
   readonly timeoutMs?: number
 }
 
@@ -71,7 +69,7 @@ export class Workload {
   readonly #errors: Error[] = []
   readonly #clients = new TaskGroup((error) => this.#errors.push(error))
   readonly #watchers = new TaskGroup((error) => this.#errors.push(error))
-  /** 0 until the store has answered once. */
+  /** 0 until the first response. */
   #startRevision = 0
   #compactRevision = 0
   #serial = 0
@@ -81,7 +79,7 @@ export class Workload {
     this.#recorder = new Recorder(options.clock)
   }
 
-  /** The clients begin as soon as the store answers. */
+  /** The clients start as soon as the store responds. */
   start(): void {
     const { members, clients, compactEveryMs, readEveryMs } = this.#options
     for (const member of members) this.addMember(member)
@@ -102,14 +100,14 @@ export class Workload {
     })
   }
 
-  /** Puts a witness at a member that has joined since the start. */
+  /** Adds a witness for a member that joined later. */
   addMember(member: string): void {
     const witness: Witness = { session: this.#connect('witness', member), revision: 0 }
     this.#witnesses.set(member, witness)
     this.#watchers.run('witness', (signal) => this.#witness(witness, signal))
   }
 
-  /** The history so far. Its lists go on growing until the workload is closed. */
+  /** The history so far. Its lists keep growing until the workload is closed. */
   history(): History {
     const { operations, watches } = this.#recorder
     const isShared = this.#options.isShared ?? false
@@ -117,9 +115,9 @@ export class Workload {
   }
 
   /**
-   * To be called when the faults have ended. Stops the clients, waits until the leases have expired, writes
-   * once more, reads everything at each of `members` (default: all), and closes. What takes longer than
-   * `timeoutMs` is a stall.
+   * Call this after the faults have ended. It stops the clients, waits for leases to expire, writes once
+   * more, reads all keys from each of `members` (default: all), and closes. A step that exceeds `timeoutMs`
+   * is recorded as a stall.
    */
   async finish(options: {
     readonly timeoutMs: number
@@ -134,7 +132,7 @@ export class Workload {
     return this.history()
   }
 
-  /** Idempotent. @throws what a client threw other than a refusal by the store */
+  /** Idempotent. @throws any client error other than a store error */
   async close(): Promise<void> {
     const ending = [this.#clients.close(), this.#watchers.close()]
     await Promise.all([...ending, ...this.#sessions.splice(0).map((session) => session.close())])
@@ -252,7 +250,7 @@ export class Workload {
     return Math.max(this.#startRevision, revision)
   }
 
-  /** Repeats `attempt` until it gives something truthy. False when `isOver` came first. */
+  /** Repeats `attempt` until its result is truthy. Returns false if `isOver` becomes true first. */
   async #until(attempt: () => unknown, isOver: () => boolean): Promise<boolean> {
     while (!(await attempt())) {
       if (isOver()) return false

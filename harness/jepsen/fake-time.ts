@@ -1,7 +1,7 @@
-/** Shifts the wall clock of a whole process with libfaketime, beneath Node, OpenSSL and LevelDB. */
+/** Shifts the wall clock of a whole process with libfaketime, which affects Node, OpenSSL and LevelDB. */
 import type { Files } from '../../platform/files.ts'
 
-/** The library's path, where it is installed. */
+/** The library's path, if it is installed. */
 export function findFakeTime(files: Files): string | undefined {
   const folders = [
     '/usr/lib/x86_64-linux-gnu',
@@ -13,9 +13,9 @@ export function findFakeTime(files: Files): string | undefined {
   return folders.map((folder) => `${folder}/faketime/libfaketimeMT.so.1`).find((path) => files.exists(path))
 }
 
-/** The clock of one member, through all its restarts. */
+/** The clock of one member, across restarts. */
 export class FakeTime {
-  /** Runs the command after it on this clock. */
+  /** Prefix for a command that is to use this clock. */
   readonly commandPrefix: readonly string[]
   readonly #files: Files
   readonly #offsetFile: string

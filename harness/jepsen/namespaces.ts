@@ -1,9 +1,8 @@
 /**
- * A network namespace for each member, so that the kernel drops packets silently, as a broken switch would.
- * The bridge has a namespace of its own and the rules live in those of the members: the host gets one link,
- * and its tables stay as they are.
+ * Gives each member a network namespace, so that the kernel can drop packets silently like a broken switch.
+ * The bridge has its own namespace and the rules are in the members'. The host gains one link and no rules.
  *
- *     host .254 ── bridge ──┬── m1 .1        in 198.18.x.0/24, of the range that RFC 2544 keeps for tests
+ *     host .254 ── bridge ──┬── m1 .1        in 198.18.x.0/24, part of RFC 2544's benchmarking range
  *                           └── m2 .2
  */
 import type { MemberLink } from '../../cluster/faults/impairment.ts'
@@ -15,7 +14,7 @@ const timeoutMs = 30_000
 export class Namespaces {
   readonly #processes: Platform['processes']
   readonly #members: readonly string[]
-  /** Of the bridge's namespace and of the host's link. */
+  /** Names both the bridge's namespace and the host's link. */
   readonly #name: string
   readonly #made: string[] = []
   #subnet = ''
@@ -27,7 +26,7 @@ export class Namespaces {
     this.#name = `skcheck${processes.pid}`
   }
 
-  /** `remove` must follow, also when this fails. @throws ProcessError */
+  /** Call `remove` afterwards, even if this fails. @throws ProcessError */
   async create(): Promise<void> {
     const routes = await this.#run(['ip', '-4', 'route'])
     const subnets = Array.from(
@@ -73,12 +72,12 @@ export class Namespaces {
     return `${this.#subnet}${this.#members.indexOf(member) + 1}`
   }
 
-  /** Runs the command after it in the member's namespace. */
+  /** Prefix for a command that is to run in the member's namespace. */
   commandPrefix(member: string): readonly string[] {
     return enter(this.#namespaceOf(member))
   }
 
-  /** The receivers drop all packets of these links. Each cut has a table of its own, so cuts may overlap. */
+  /** Drops all packets on these links at the receiver. Each cut has its own table, so cuts may overlap. */
   async cut(links: readonly MemberLink[]): Promise<Undo> {
     this.#cuts += 1
     const table = `ip cut${this.#cuts}`
@@ -102,7 +101,7 @@ export class Namespaces {
     }
   }
 
-  /** Links and rules go with their namespaces. */
+  /** Deleting the namespaces also deletes their links and rules. */
   async remove(): Promise<void> {
     for (const namespace of this.#made.splice(0)) await this.#run(['ip', 'netns', 'delete', namespace])
   }

@@ -1,4 +1,4 @@
-/** Carries out a schedule on real processes, and notes for each fault what showed that it took effect. */
+/** Injects a schedule of faults into real processes, and records evidence that each took effect. */
 import { messageOf } from '../../platform/assert.ts'
 import { type Clock, sleep } from '../../platform/clock.ts'
 import { hasWritten, isAnswered, type Operation } from '../history/history.ts'
@@ -12,20 +12,20 @@ interface NemesisOptions {
   readonly clock: Clock
   readonly subject: Subject
   readonly sampler: Sampler
-  /** Ends the faults that are in force, and skips the rest. */
+  /** Ends the active faults and skips the rest. */
   readonly signal: AbortSignal
   readonly onStrike: (strike: Strike) => void
 }
 
-/** How long a fault waits for a write to succeed and for its target to be there. */
+/** How long a fault waits for a successful write and for its target to be available. */
 const readyWaitMs = 10_000
-/** If this process is killed, an impairment ends by itself so long after its time. */
+/** If this process is killed, an impairment expires this long after its scheduled end. */
 const graceMs = 10_000
 const pollMs = 20
 
 export class Nemesis {
   readonly strikes: Strike[] = []
-  /** Faults that could not be begun or ended. */
+  /** Faults that could not be injected or removed. */
   readonly problems: string[] = []
   readonly #options: NemesisOptions
   /** The members that are killed or paused. */
@@ -36,8 +36,8 @@ export class Nemesis {
   }
 
   /**
-   * Resolves when every fault has ended. On a slow machine the schedule stretches: faults overlap only where
-   * it says so, and any other waits until clients write again. `operations` is their history, as it grows.
+   * Resolves when every fault has ended. On a slow machine the schedule stretches: faults overlap only if
+   * scheduled to, and otherwise wait until writes succeed again. `operations` is the clients' live history.
    */
   async run(schedule: Schedule, operations: readonly Operation[]): Promise<void> {
     const begun: { readonly endMs: number; readonly ended: Promise<void> }[] = []
@@ -70,7 +70,7 @@ export class Nemesis {
           await this.#wait(fault.durationMs)
           return await undo?.()
         } catch (error) {
-          this.problems.push(`a fault went wrong (${describeFault(fault)}): ${messageOf(error)}`)
+          this.problems.push(`fault injection failed (${describeFault(fault)}): ${messageOf(error)}`)
           return undefined
         }
       }),
@@ -97,7 +97,7 @@ export class Nemesis {
     this.#stopped.add(member)
     await subject.act(fault.kind, member)
     return async () => {
-      const evidence = sampler.isAnswering(member) ? undefined : 'it fell silent'
+      const evidence = sampler.isAnswering(member) ? undefined : 'it stopped responding'
       await subject.act(fault.kind === 'kill' ? 'start' : 'resume', member)
       this.#stopped.delete(member)
       return evidence

@@ -8,8 +8,8 @@ const timeout = 300_000
 t.setTimeout(4 * timeout)
 
 /**
- * Runs a check; with `interruptAt`, until it prints such a line. `left` is what stays in its temporary
- * directory.
+ * Runs a check, and interrupts it at the first line that matches `interruptAt`. `left` lists the files that
+ * remain in its temporary directory.
  */
 async function check(flags: string, interruptAt?: RegExp) {
   const dir = mkdtempSync(`${tmpdir()}/skedia-nightly-`)
@@ -31,7 +31,7 @@ async function check(flags: string, interruptAt?: RegExp) {
   return { code, told, left }
 }
 
-t.test('five members hold under every fault that this machine allows', { timeout }, async (t) => {
+t.test('five members pass under every fault that this machine supports', { timeout }, async (t) => {
   const faults = faultFamilies.filter((family) => family !== 'full-disk' || process.getuid?.() === 0)
   t.match(await check(`--target skedia --members 5 --time 60s --faults ${faults.join(',')}`), {
     code: 0,

@@ -3,7 +3,7 @@ import { faultFamilies as families, kindsOf, planFaults, timeMsMin } from './pla
 
 const members = ['m1', 'm2', 'm3']
 
-t.test('in the shortest conclusive run each family strikes the leader alone', async (t) => {
+t.test('in the shortest conclusive run, each fault family hits the leader without overlap', async (t) => {
   const schedule = planFaults({ families, members, timeMs: timeMsMin(families), seed: 1 })
   t.same(
     schedule.map(({ kind, target }) => [kind, target]),
@@ -16,7 +16,7 @@ t.test('in the shortest conclusive run each family strikes the leader alone', as
   )
 })
 
-t.test('the seed decides the schedule, and a long one has every shape that the members allow', async (t) => {
+t.test('the seed determines the schedule, and a long one includes every possible fault', async (t) => {
   const plan = (seed: number) => planFaults({ families: ['partition'], members, timeMs: 120_000, seed })
   t.same(plan(1), plan(1))
   t.notSame(plan(1), plan(2))

@@ -1,13 +1,13 @@
 /**
- * The schedule of a check on real processes. A real run has time for a dozen faults, so they are dealt in
- * rounds and not drawn freely. In the first round each family strikes the leader alone; later faults take any
- * target and may overlap.
+ * Plans the faults of a check on real processes. A run has time for only about a dozen, so they are scheduled
+ * in rounds. In the first round each family hits the leader without overlap. Later faults have any target and
+ * may overlap.
  */
 import fc from 'fast-check'
 import { singleFaults } from '../schedule/arbitraries.ts'
 import type { FaultKind, Schedule } from '../schedule/fault.ts'
 
-/** What `--faults` takes. */
+/** The values of `--faults`. */
 export const faultFamilies = [
   'kill',
   'partition',
@@ -19,7 +19,7 @@ export const faultFamilies = [
 ] as const
 export type FaultFamily = (typeof faultFamilies)[number]
 
-/** A run counts only if the first kind of each family took effect. */
+/** A run is conclusive only if the first kind of each family took effect. */
 export const kindsOf: Readonly<Record<FaultFamily, readonly [FaultKind, ...FaultKind[]]>> = {
   kill: ['kill'],
   partition: ['partition', 'isolate', 'bridge', 'cut', 'ring'],
@@ -30,7 +30,7 @@ export const kindsOf: Readonly<Record<FaultFamily, readonly [FaultKind, ...Fault
   'full-disk': ['full-disk'],
 }
 
-/** With fewer members these shapes cut no link. */
+/** With fewer members, these partitions cut no link. */
 const membersMin: Partial<Record<FaultKind, number>> = { bridge: 3, ring: 4 }
 const warmUpMs = 1_000
 const slotMs = 2_400

@@ -1,4 +1,4 @@
-/** Asks each member for its role and term ten times a second, as any client could. */
+/** Polls each member's role and term ten times a second through the client API. */
 import { type Clock, sleep } from '../../platform/clock.ts'
 import type { MemberStatus } from '../../store/client/index.ts'
 import type { MemberSample } from '../history/run.ts'
@@ -11,7 +11,7 @@ export class Sampler {
   readonly samples: MemberSample[] = []
   readonly #clock: Clock
   readonly #subject: Subject
-  /** Of the members that answered when they were last asked. */
+  /** Only members that responded to the last poll. */
   readonly #statuses = new Map<string, MemberStatus>()
 
   constructor(clock: Clock, subject: Subject) {

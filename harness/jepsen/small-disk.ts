@@ -2,16 +2,16 @@
 import type { Platform } from '../../platform/platform.ts'
 
 export interface SmallDisk {
-  /** Takes all free space. @returns the function that gives it back */
+  /** Uses up all free space. @returns a function that frees it */
   fill(): Promise<() => void>
   unmount(): Promise<unknown>
 }
 
-/** Room for etcd's two preallocated segments of 64 MB. */
+/** Enough for etcd's two preallocated 64 MB segments. */
 const size = '320M'
 const timeoutMs = 60_000
 
-/** Mounts a new one at `directory`; its image lies beside it. @throws ProcessError */
+/** Mounts a new file system at `directory`, with its image next to it. @throws ProcessError */
 export async function mountSmallDisk(
   { processes, files }: Pick<Platform, 'processes' | 'files'>,
   directory: string,
@@ -24,7 +24,7 @@ export async function mountSmallDisk(
     fill: async () => {
       fills += 1
       const ballast = `${directory}/ballast-${fills}`
-      // It fails for lack of space, and ext4 lets the file keep all that there was.
+      // This fails with ENOSPC, but on ext4 the file keeps the blocks that it got.
       await processes.run({
         command: 'fallocate',
         args: ['-l', size, ballast],

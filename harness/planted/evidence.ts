@@ -21,7 +21,7 @@ export function readResults(): Results {
   return JSON.parse(readFileSync(resultsPath, 'utf8')) as Results // unsafe: written by `recordResults`
 }
 
-/** Replaces the results of these bugs, and writes docs/evidence.md anew. */
+/** Updates the results of these bugs and regenerates docs/evidence.md. */
 export function recordResults(fresh: Results): void {
   const all = { ...readResults(), ...fresh }
   const results = Object.fromEntries(bugs.map(({ name }) => [name, all[name]]))

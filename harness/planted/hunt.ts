@@ -1,4 +1,4 @@
-/** Plants one bug and runs seeds 1, 2, 3 … until one is violated or the time is up. */
+/** Plants one bug and runs seeds 1, 2, 3 … until one fails or the time runs out. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { createNodePlatform } from '../../platform/node/platform.ts'
@@ -9,13 +9,13 @@ const seedsMax = 5000
 
 export interface Hunt {
   readonly seeds: number
-  /** Processor time of the seeds, without building and shrinking. */
+  /** CPU time of the seeds, excluding the build and shrinking. */
   readonly seconds: number
   /** Undefined when the bug survived. */
   readonly caught: Outcome['run']
 }
 
-/** `seconds` is processor time, so a busy machine runs about as many seeds as a quiet one. */
+/** `seconds` is CPU time, so the number of seeds hardly depends on machine load. */
 export async function hunt(
   bug: Bug,
   { seconds, shrinks }: { readonly seconds: number; readonly shrinks: boolean },

@@ -1,4 +1,6 @@
-/** Hunts planted bugs. Exit 0: all were caught. 1: one survived, or a patch no longer applies. 64: usage. */
+/**
+ * Mutation testing. Exit codes: 0 all bugs caught, 1 a bug survived or a patch no longer applies, 64 usage.
+ */
 import { parseArgs } from 'node:util'
 import { messageOf } from '../../platform/assert.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
@@ -27,7 +29,7 @@ interface Options {
 
 const { files } = createNodePlatform({ component: 'planted', logLevel: 'error' })
 
-/** @throws with a sentence for the user */
+/** @throws a usage message */
 function parseOptions(): Options {
   const { values, positionals } = parseArgs({
     allowPositionals: true,

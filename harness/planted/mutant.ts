@@ -1,4 +1,4 @@
-/** Builds a scratch copy of the simulation's worker with one patch in it. The sources stay as they are. */
+/** Builds a temporary copy of the simulation worker with one patch applied. The sources are not modified. */
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { build, type Plugin } from 'esbuild'
@@ -7,16 +7,16 @@ import type { Scope } from '../sim/scenario.ts'
 export interface Patch {
   /** The bug as a sentence, in kebab case. */
   readonly name: string
-  /** From the project's root. */
+  /** Relative to the project root. */
   readonly file: string
-  /** Must occur exactly once. A space stands for any white space. */
+  /** Must occur exactly once. A space matches any whitespace. */
   readonly find: string
-  /** Its types are not checked. */
+  /** Not type-checked. */
   readonly replace: string
 }
 
 export interface Bug extends Patch {
-  /** The simulation that is to catch it. */
+  /** The simulation that should catch it. */
   readonly scope: Scope
 }
 
@@ -31,7 +31,7 @@ export function patchedSource({ name, file, find, replace }: Patch): string {
   return parts.join(replace)
 }
 
-/** `folder` must lie within the project, for its packages. @returns the worker's path */
+/** The directory must be inside the project, so that packages resolve. @returns the worker's path */
 export async function buildMutant(bug: Bug, folder: string): Promise<string> {
   const [target, contents] = [resolve(bug.file), patchedSource(bug)]
   const plant: Plugin = {

@@ -1,4 +1,4 @@
-/** Each night plants another seventh of the bugs that docs/evidence.md says are caught. */
+/** Each night tests a different seventh of the bugs that docs/evidence.md lists as caught. */
 import t from 'tap'
 import { bugs } from './bugs.ts'
 import { readResults } from './evidence.ts'
@@ -16,7 +16,7 @@ const results = readResults()
 const caught = bugs.filter(({ name }) => results[name]?.detector !== undefined)
 for (const bug of caught.filter((_, index) => index % 7 === new Date().getUTCDay())) {
   t.test(`the simulation notices that ${bug.name.replaceAll('-', ' ')}`, { timeout: 900_000 }, async (t) => {
-    // Any change of the code deals the seeds anew, so a bug gets several times the time of its last catch.
+    // Any code change alters what each seed does, so allow several times the last detection time.
     const found = await hunt(bug, { seconds: 300, shrinks: false })
     t.ok(found.caught, `${found.seeds} seeds in ${found.seconds} s`)
   })

@@ -1,7 +1,4 @@
-/**
- * Processes of tests and benchmarks: started with their output in a file, ended for certain, metered by the
- * kernel.
- */
+/** Child processes for tests and benchmarks, with log files, guaranteed cleanup and CPU accounting. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { closeSync, mkdirSync, openSync, readFileSync } from 'node:fs'
@@ -12,8 +9,8 @@ import { messageOf } from '../../platform/assert.ts'
 const ticksPerSecond = 100
 
 /**
- * Microseconds of processor time that a process has used, user and system (`/proc/<pid>/stat`, see proc(5)).
- * @throws Error with the last that it said, when it is gone
+ * User and system CPU time of a process (`/proc/<pid>/stat`, see proc(5)).
+ * @throws Error with its last output if it has exited
  */
 export function cpuMicroseconds(pid: number): number {
   let text: string
@@ -50,7 +47,7 @@ process.on('exit', () => {
   for (const child of running) child.kill('SIGKILL')
 })
 
-/** Starts a process that ends with this one. */
+/** Starts a process that is killed when this one exits. */
 export function start(command: Command): ChildProcess {
   mkdirSync(command.directory, { recursive: true })
   const path = `${command.directory}/${command.name}.log`
@@ -71,7 +68,7 @@ export function pidOf(child: ChildProcess): number {
   return child.pid
 }
 
-/** Ends a process and resolves when it is gone. */
+/** Signals a process and waits for it to exit. */
 export async function end(child: ChildProcess, signal: NodeJS.Signals = 'SIGKILL'): Promise<void> {
   if (child.exitCode !== null || child.signalCode !== null) return
   const gone = new Promise<void>((resolve) => child.once('exit', () => resolve()))
@@ -80,8 +77,8 @@ export async function end(child: ChildProcess, signal: NodeJS.Signals = 'SIGKILL
 }
 
 /**
- * Asks again every `everyMs` until it is so.
- * @throws Error naming `what` when it is not within `timeoutMs`
+ * Polls a condition every `everyMs`.
+ * @throws Error naming `what` after `timeoutMs`
  */
 export async function until(
   what: string,
@@ -90,24 +87,21 @@ export async function until(
 ): Promise<void> {
   const endMs = performance.now() + timeoutMs
   while (!(await isSo())) {
-    if (performance.now() > endMs) throw new Error(`${what}: not within ${timeoutMs} ms`)
+    if (performance.now() > endMs) throw new Error(`timed out after ${timeoutMs} ms waiting for: ${what}`)
     await delay(everyMs)
   }
 }
 
 const calmWindowMs = 300
-/** Of one core, for all processes together: ticks and heartbeats take less. */
+/** A fraction of one core for all processes together. Ticks and heartbeats use less. */
 const calmShare = 0.4
 
-/**
- * Resolves when what a load left behind (compactions, flushes) is done: all that was started here is nearly
- * idle.
- */
+/** Waits until all child processes are nearly idle, so that compactions and flushes have finished. */
 export async function untilCalm(): Promise<void> {
   const used = () =>
     [...running].reduce((sum, { pid }) => sum + (pid === undefined ? 0 : cpuMicroseconds(pid)), 0)
   let before = used()
-  await until('the processes of the bench come to rest', async () => {
+  await until('the benchmark processes are idle', async () => {
     await delay(calmWindowMs)
     const now = used()
     const isCalm = now - before < calmShare * calmWindowMs * 1000
@@ -116,7 +110,6 @@ export async function untilCalm(): Promise<void> {
   })
 }
 
-/** Whether somebody listens. */
 export function isListening(port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect(port, '127.0.0.1')
@@ -130,13 +123,13 @@ export function isListening(port: number): Promise<boolean> {
 }
 
 /**
- * Resolves when `port` accepts connections.
- * @throws Error with the process's last output when it ends first, or is late
+ * Waits until `port` accepts connections.
+ * @throws Error with the process's last output if it exits or times out
  */
 export async function untilListening(child: ChildProcess, port: number): Promise<void> {
   try {
     await until(`port ${port} opens`, () => {
-      if (!running.has(child)) throw new Error(`the process for port ${port} has ended`)
+      if (!running.has(child)) throw new Error(`the process for port ${port} has exited`)
       return isListening(port)
     })
   } catch (cause) {
@@ -145,9 +138,9 @@ export async function untilListening(child: ChildProcess, port: number): Promise
 }
 
 /**
- * Runs what needs `count` ports from `first` on: this process listens on the first, its servers take the
- * others. Without it a second run would measure the first one's servers, which answer in place of its own.
- * @throws Error when a port is in use, or cannot be listened on
+ * Reserves `count` ports for `run` by listening on the first. Otherwise a concurrent run would measure this
+ * one's servers.
+ * @throws Error if a port is unavailable
  */
 export async function withPorts(first: number, count: number, run: () => Promise<void>): Promise<void> {
   const ports = Array.from({ length: count }, (_, i) => first + i)
@@ -155,7 +148,7 @@ export async function withPorts(first: number, count: number, run: () => Promise
   const used = ports.find((_, i) => areUsed[i])
   if (used !== undefined) {
     throw new Error(
-      `port ${used} is in use, perhaps by another run of the bench: wait for its end, or choose others with --port`,
+      `port ${used} is in use, perhaps by another benchmark: wait for it to finish, or use --port`,
     )
   }
   const claim = createServer((socket) => socket.destroy()).listen(first, '127.0.0.1')

@@ -14,10 +14,10 @@ export interface TlsFiles {
 export interface StoreClusterOptions {
   /** Default: skedia. */
   readonly program?: StoreProgram
-  /** The client ports have TLS and demand certificates. */
+  /** Enables mutual TLS on the client ports. */
   readonly tls?: TlsFiles
   readonly dir: string
-  /** Member n takes client port base + 2n and the peer port after it. */
+  /** Member n uses client port base + 2n, and the next port for peers. */
   readonly basePort: number
   /** Further flags for every member. */
   readonly flags?: readonly string[]
@@ -59,7 +59,7 @@ export class StoreCluster {
     return this.#children.get(index)
   }
 
-  /** What a member has written to its output. */
+  /** A member's output. */
   log(index: number): string {
     return readFileSync(`${this.#options.dir}/s${index + 1}.log`, 'utf8')
   }
@@ -82,7 +82,7 @@ export class StoreCluster {
     await Promise.all(members.map((index) => this.untilListening(index)))
   }
 
-  /** Starts one member; `members`: those of the cluster, this one too. */
+  /** Starts one member. `members` lists the whole cluster, including this one. */
   spawn(
     index: number,
     cluster: {
@@ -122,7 +122,7 @@ export class StoreCluster {
     this.#children.get(index)?.kill(signal)
   }
 
-  /** Ends a member; resolves with its exit code when it is gone. */
+  /** Stops a member and resolves with its exit code. */
   async stop(index: number, signal: 'SIGKILL' | 'SIGTERM'): Promise<number | null> {
     const child = this.#children.get(index)
     if (child === undefined) return null
@@ -131,14 +131,14 @@ export class StoreCluster {
     return child.exitCode
   }
 
-  /** Resolves when a member accepts connections. @throws with its log's end when it does not */
+  /** Waits until a member accepts connections. @throws on timeout, with the end of its log */
   async untilListening(index: number): Promise<void> {
     const child = this.#children.get(index)
     if (child === undefined) throw new Error(`s${index + 1} was not started`)
     await untilListening(child, this.clientAddress(index).port)
   }
 
-  /** Ends all members and removes their data. */
+  /** Stops all members and removes their data. */
   async close(): Promise<void> {
     await Promise.all([...this.#children.keys()].map((index) => this.stop(index, 'SIGKILL')))
     rmSync(this.#options.dir, { recursive: true, force: true })

@@ -1,7 +1,4 @@
-/**
- * A store member as a process on the loopback. Skedia's and etcd's take the same flags and differ only in the
- * program.
- */
+/** Runs a Skedia or etcd member on loopback. Both accept the same flags. */
 import type { ChildProcess } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { start } from './children.ts'
@@ -13,7 +10,7 @@ export interface MemberLocation {
   readonly dataDir: string
   readonly clientUrl: string
   readonly peerUrl: string
-  /** `name=url,…`; default: it alone. */
+  /** `name=url,…`; defaults to this member only. */
   readonly initialCluster?: string | undefined
 }
 
@@ -23,7 +20,7 @@ export function hasEtcd(): boolean {
   return ['etcd', 'etcdctl'].every((program) => folders.some((folder) => existsSync(`${folder}/${program}`)))
 }
 
-/** The flags that say who a member is and where. */
+/** The flags for a member's identity and addresses. */
 export function memberFlags({
   name,
   dataDir,

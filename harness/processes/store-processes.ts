@@ -1,7 +1,4 @@
-/**
- * Single store members as child processes of a test, ours and etcd's, told apart by nothing but their
- * program: both take the same flags, and `etcdctl` speaks to both.
- */
+/** Runs individual Skedia or etcd members for a test, with the same flags, and etcdctl against them. */
 import { type ChildProcess, execFile } from 'node:child_process'
 import { mkdirSync, rmSync } from 'node:fs'
 import { sleep } from '../../platform/clock.ts'
@@ -12,7 +9,7 @@ import { type StoreProgram, startMember } from './store-member.ts'
 const readyTimeoutMs = 30_000
 const commandTimeoutMs = 60_000
 
-/** What a command said and how it ended. */
+/** A command's output and exit code. */
 export interface Ran {
   readonly code: number
   readonly stdout: string
@@ -25,7 +22,7 @@ export interface MemberOptions {
   readonly dataDir: string
   readonly clientPort: number
   readonly peerPort: number
-  /** `name=url,…`; default: it alone. */
+  /** `name=url,…`; defaults to this member only. */
   readonly initialCluster?: string
   readonly flags?: readonly string[]
 }
@@ -43,7 +40,7 @@ export class StoreProcesses {
     mkdirSync(dir, { recursive: true })
   }
 
-  /** Starts a member; resolves when it serves. Ends with `stop` or `close`. */
+  /** Starts a member and waits until it serves. It runs until `stop` or `close`. */
   async start(options: MemberOptions): Promise<{ readonly endpoint: string; stop(): Promise<void> }> {
     const endpoint = `127.0.0.1:${options.clientPort}`
     const peerUrl = `http://127.0.0.1:${options.peerPort}`
@@ -58,7 +55,7 @@ export class StoreProcesses {
     return { endpoint, stop: () => end(child, 'SIGTERM') }
   }
 
-  /** Waits until the member's cluster has agreed on what it understands; until then auth is refused. */
+  /** Waits until the cluster version is decided. Auth requests fail until then. */
   async untilCapable(endpoint: string): Promise<void> {
     const { clock, network } = this.#platform
     const [host = '', port] = endpoint.split(':')
@@ -102,7 +99,7 @@ export class StoreProcesses {
     return kvs
   }
 
-  /** Ends all members and removes their data. */
+  /** Stops all members and removes their data. */
   async close(): Promise<void> {
     await Promise.all([...this.#children].map((child) => end(child, 'SIGTERM')))
     rmSync(this.dir, { recursive: true, force: true })

@@ -1,4 +1,4 @@
-/** The front door for the verbs that show, keep and read runs. */
+/** The entry point for commands that print, save and load runs. */
 export type { Run } from '../history/run.ts'
 export { Progress } from './progress.ts'
 export { replayRun } from './replay.ts'

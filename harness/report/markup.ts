@@ -1,6 +1,5 @@
 /**
- * HTML from templates. Every value is escaped unless it is markup itself: keys, values and log lines are
- * anybody's.
+ * HTML templates. Every value is escaped unless it is markup, because keys, values and logs are untrusted.
  */
 
 export interface Markup {

@@ -1,6 +1,4 @@
-/**
- * How far a long run has come: one line that is rewritten on a terminal, a line every few seconds elsewhere.
- */
+/** Shows the progress of a long run: one updating line on a terminal, otherwise a line every few seconds. */
 import type { Clock } from '../../platform/clock.ts'
 
 interface Output {
@@ -23,7 +21,7 @@ export class Progress {
     this.#shownMs = this.#startMs
   }
 
-  /** `fraction` of the run is done, with `count` of `unit` so far. May be called as often as one likes. */
+  /** Reports that `fraction` of the run and `count` units are done. Output is rate-limited. */
   update({
     fraction,
     count,
@@ -44,7 +42,7 @@ export class Progress {
     this.#output.write(isTty ? this.#eraseLine + line : `${line}\n`)
   }
 
-  /** To be called before anything else is written. */
+  /** Call this before writing other output. */
   clear(): void {
     if (this.#output.isTty) this.#output.write(this.#eraseLine)
   }

@@ -1,4 +1,4 @@
-/** Goes through a kept run again. */
+/** Replays a saved run. */
 import { messageOf } from '../../platform/assert.ts'
 import { checkHistory, historyCheckers } from '../checkers/check-history.ts'
 import { verdictOf } from '../checkers/verdict.ts'
@@ -9,13 +9,12 @@ import { RunDirectoryError } from './run-directory.ts'
 
 interface Replay {
   readonly run: Run
-  /** What was done, in a sentence. */
+  /** Describes how the run was replayed. */
   readonly note: string
 }
 
 /**
- * A simulated run happens again. Real processes cannot be made to repeat themselves, so their history is
- * judged again.
+ * Reruns a simulation. A run of real processes is not reproducible, so its history is checked again.
  * @throws RunDirectoryError
  */
 export async function replayRun(kept: Run, options: Pick<RunOptions, 'onStart'> = {}): Promise<Replay> {
@@ -39,6 +38,6 @@ function judgeAgain(kept: Run): Replay {
   const verdict = verdictOf([...violations, ...observed], [...new Set([...doubts, ...kept.verdict.doubts])])
   return {
     run: { ...kept, verdict },
-    note: `the recorded history was checked again; for the same faults anew:  ${kept.command}`,
+    note: `the recorded history was checked again; to repeat the faults:  ${kept.command}`,
   }
 }

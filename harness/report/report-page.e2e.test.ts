@@ -29,5 +29,5 @@ t.test('a browser opens the report from disk and shows what went wrong', async (
   t.same(await texts('#state table:first-of-type td:nth-child(2)'), ['leader', 'leader'])
   await page.locator('#operations svg .conflict rect').first().click()
   await page.locator('tr:has(:target) mark').waitFor()
-  t.equal(requests.length, 1, 'it loads nothing else, whatever values and logs hold')
+  t.equal(requests.length, 1, 'markup in values and logs loads no resource')
 })

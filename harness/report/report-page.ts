@@ -1,6 +1,6 @@
 /**
- * One run as one HTML page. It has no script and loads nothing, so it opens from disk and from any CI's
- * artefacts.
+ * Renders a run as one self-contained HTML page without scripts, so that it opens from disk or as a CI
+ * artifact.
  */
 import { countBefore } from '../checkers/sorted.ts'
 import { storeLogOf } from '../checkers/store-log.ts'
@@ -12,7 +12,7 @@ import { type Content, html, type Markup } from './markup.ts'
 import { describeStrike, headlines, seconds, summaryOf } from './run-text.ts'
 import { operationsChart, overviewChart } from './timeline.ts'
 
-/** On each side of the moment that is looked at; the run folder has them all. */
+/** Shown on each side of the point of interest. The run directory has all operations. */
 const operationsAround = 40
 const commitsAround = 6
 

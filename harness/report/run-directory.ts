@@ -13,13 +13,13 @@ import { reportPage } from './report-page.ts'
 
 const format = 1
 
-/** A folder does not hold a run that this release can read. */
+/** The directory contains no run that this release can read. */
 export class RunDirectoryError extends Error {
   readonly code = 'E_RUN_FOLDER'
   override readonly name = 'RunDirectoryError'
 }
 
-/** @returns the folder, `name` within `runsDir`. @throws FilesError */
+/** @returns the directory `name` in `runsDir`. @throws FilesError */
 export function writeRun(files: Files, runsDir: string, name: string, run: Run): string {
   const folder = `${runsDir}/${name}`
   const { operations, watches, ...history } = run.history
@@ -36,7 +36,7 @@ export function writeRun(files: Files, runsDir: string, name: string, run: Run):
 }
 
 /**
- * Notices files that are missing, cut off or of another format; the fields within are trusted.
+ * Detects missing or truncated files and unknown formats, but does not validate fields.
  * @throws RunDirectoryError
  */
 export function readRun(files: Files, folder: string): Run {

@@ -1,7 +1,4 @@
-/**
- * The two charts of a report, as SVG: the whole run, and single operations. Each shape tells its details on
- * hover.
- */
+/** The two SVG charts of a report: the whole run, and individual operations. Details appear on hover. */
 import { describeOperation } from '../history/describe.ts'
 import { mayWrite, type Operation } from '../history/history.ts'
 import type { Run, Strike } from '../history/run.ts'
@@ -25,7 +22,7 @@ const laneHeight = 22
 const characterWidth = 6.7
 const bucketCount = 150
 
-/** Faults, each member's role and term, and the rate of answers. */
+/** Faults, each member's role and term, and the response rate. */
 export function overviewChart(run: Run): Markup {
   const times = [
     ...run.history.operations.map(({ returnMs }) => returnMs),
@@ -36,7 +33,7 @@ export function overviewChart(run: Run): Markup {
   return chart(run, view, [rateLane(run.history.operations, view)])
 }
 
-/** `operations` by client, within `view`; `conflict` holds the ids of those to point out. */
+/** `operations` by client, within `view`. `conflict` holds the ids to highlight. */
 export function operationsChart(
   run: Run,
   view: Span,
@@ -80,7 +77,7 @@ function chart(run: Run, view: Span, ownLanes: readonly Lane[]): Markup {
   return html`<svg viewBox="0 0 ${width + 30} ${bottom}" role="group" aria-label="${label}">${ticks}${bands}${lanes}${first && rule('error', first.atMs)}</svg>`
 }
 
-/** As many lanes as faults overlap. */
+/** Overlapping faults get separate lanes. */
 function faultLanes(strikes: readonly Strike[], view: Span): readonly Lane[] {
   const rows: Strike[][] = []
   for (const strike of strikes) {

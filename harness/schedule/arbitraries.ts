@@ -1,12 +1,12 @@
 /**
- * Schedules for fast-check. Each schedule first draws its own mix of kinds and triggers, so that no kind
- * drowns the others (swarm testing: Groce et al., ISSTA 2012).
+ * fast-check arbitraries for fault schedules. Each schedule first picks its own mix of kinds and triggers, so
+ * that no kind dominates (swarm testing: Groce et al., ISSTA 2012).
  */
 import fc from 'fast-check'
 import type { Fault, FaultEffect, FaultKind, Schedule, Target, Trigger } from './fault.ts'
 
 export interface ScheduleOptions {
-  /** What the cluster at hand can suffer. A kind that is named twice comes twice as often. */
+  /** The faults that the cluster supports. A kind that is listed twice is twice as likely. */
   readonly kinds: readonly FaultKind[]
   /** Names of the store's members. */
   readonly members: readonly string[]
@@ -18,7 +18,7 @@ export interface ScheduleOptions {
   /** Faults begin in [startMs, endMs), and timed ones are over by `endMs`. */
   readonly startMs: number
   readonly endMs: number
-  /** Of generated schedules; shrunk ones may be shorter. Default 1. */
+  /** The minimum length before shrinking. Default 1. */
   readonly countMin?: number
   /** Default 12. */
   readonly countMax?: number
@@ -29,7 +29,7 @@ export interface ScheduleOptions {
 /** From less than a heartbeat to many election timeouts. */
 const defaultDurationsMs = [5, 30, 150, 400, 700, 1200, 2500]
 
-/** Kinds that any process can suffer; the others are for store members. */
+/** Kinds that apply to any process. The others apply only to store members. */
 const generalKinds: readonly FaultKind[] = [
   'kill',
   'stop',
@@ -131,9 +131,9 @@ function effectsOf(
 }
 
 /**
- * Each step of shrinking costs a whole run of a cluster. `fc.array` would spend hundreds on the numbers of
- * faults that do not matter, so this removes halves, quarters … single faults first (delta debugging: Zeller
- * and Hildebrandt, 2002).
+ * Each shrinking step costs a full cluster run, and `fc.array` would spend hundreds on the parameters of
+ * irrelevant faults. This first removes halves, quarters and so on down to single faults (delta debugging:
+ * Zeller and Hildebrandt, 2002).
  */
 class ScheduleArbitrary extends fc.Arbitrary<Schedule> {
   readonly #source: fc.Arbitrary<Schedule>

@@ -1,16 +1,16 @@
 /**
- * Faults as plain data. A schedule is a list of them: fast-check generates and shrinks it, a JSON file keeps
- * it, and both the simulation and the real processes carry it out.
+ * Faults as plain data. A schedule is a list of them. fast-check generates and shrinks it, it is saved as
+ * JSON, and it runs both in the simulation and on real processes.
  */
 
 /**
- * A process by its name (`m2`, `a1`), or by its role at the moment when the fault begins: `leader` or
- * `follower` of the store, all its `members`, the `lease-holders` among controller-managers and schedulers,
- * or `trigger`, the process that set off the fault's trigger.
+ * A process name (`m2`, `a1`), or a role that is resolved when the fault starts: the store's `leader`, a
+ * `follower`, all `members`, the `lease-holders` among controller-managers and schedulers, or the process
+ * that fired the `trigger`.
  */
 export type Target = string
 
-/** Moments too short for a timed fault to hit, each with its description. */
+/** States that are too brief for a timed fault to hit, with their descriptions. */
 export const triggers = {
   'became-leader': 'a member has become leader',
   voted: 'a member has granted its vote',
@@ -28,7 +28,7 @@ export type Trigger = keyof typeof triggers
 
 /** What a fault does to its target. Network faults act on the links to the other processes of the cluster. */
 export type FaultEffect =
-  /** SIGKILL; SIGTERM; the loss of all that was not synced; SIGSTOP. The process runs again afterwards. */
+  /** SIGKILL, SIGTERM, loss of unsynced data, or SIGSTOP. The process runs again afterwards. */
   | { readonly kind: 'kill' | 'stop' | 'power-cut' | 'pause' }
   | { readonly kind: 'isolate'; readonly direction: 'both' | 'inbound' | 'outbound' }
   /** The target and the next `size - 1` members are cut off from the other members. */
@@ -37,26 +37,23 @@ export type FaultEffect =
    * `bridge`: two halves reach each other only through the target. `ring`: each member sees another majority.
    */
   | { readonly kind: 'bridge' | 'ring' }
-  /**
-   * One direction of one link. A `cut` loses Raft's messages; a `clog` holds them and delivers them at its
-   * end.
-   */
+  /** One direction of one link. `cut` drops Raft messages; `clog` delays them until the fault ends. */
   | { readonly kind: 'cut' | 'clog'; readonly to: Target }
   | { readonly kind: 'drop' | 'duplicate' | 'reorder'; readonly percent: number }
   | { readonly kind: 'delay' | 'slow-disk'; readonly delayMs: number }
-  /** All its connections are reset, those of clients too. */
+  /** Resets all of the target's connections, including client connections. */
   | { readonly kind: 'reset' }
-  /** ENOSPC; EIO from fdatasync; a restart with one wrong bit in the middle of the WAL. */
+  /** ENOSPC, EIO from fdatasync, or a restart with a flipped bit in the middle of the WAL. */
   | { readonly kind: 'full-disk' | 'disk-error' | 'bit-flip' }
   /** The wall clock jumps, and jumps back at the end. */
   | { readonly kind: 'clock-jump'; readonly offsetMs: number }
   /** Clocks and timers run at this rate; 100 is true time. */
   | { readonly kind: 'clock-drift'; readonly ratePercent: number }
-  /** What an operator does. These are not undone. */
+  /** Administrative operations, which are not undone. */
   | {
       readonly kind: 'transfer-leadership' | 'defragment' | 'add-member' | 'remove-member' | 'replace-member'
     }
-  /** An apiserver's watches of the store deliver nothing, while its reads and writes go on. */
+  /** An apiserver's store watches stall, while its reads and writes continue. */
   | { readonly kind: 'stale-apiserver' }
 
 export type FaultKind = FaultEffect['kind']
@@ -65,7 +62,7 @@ export type Fault = FaultEffect & {
   readonly target: Target
   /** From the start of the run. */
   readonly atMs: number
-  /** The fault waits for the first such moment from `atMs` on. */
+  /** Delays the fault until this trigger first fires after `atMs`. */
   readonly when?: Trigger
   readonly durationMs: number
 }
@@ -73,15 +70,13 @@ export type Fault = FaultEffect & {
 /** In order of `atMs`. Faults may overlap. */
 export type Schedule = readonly Fault[]
 
-/** A fault that is ready to strike. */
+/** A fault that is ready to be injected. */
 export interface Injector {
-  /**
-   * Returns the function that ends this fault and no other; undefined when the fault found nothing to act on.
-   */
+  /** Returns a function that removes only this fault, or undefined if the fault had no target. */
   begin(): (() => void) | undefined
 }
 
-/** One line for people, such as `at 1.250 s: isolate leader (direction both) for 400 ms`. */
+/** For example `at 1.250 s: isolate leader (direction both) for 400 ms`. */
 export function describeFault(fault: Fault): string {
   const { kind, target, atMs, when, durationMs, ...rest } = fault
   const time = `${(atMs / 1000).toFixed(3)} s`

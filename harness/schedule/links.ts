@@ -1,4 +1,4 @@
-/** The directed links that each shape of network fault touches. The shapes are those of Jepsen's nemesis. */
+/** The directed links that each network fault affects. The partition topologies are those of Jepsen. */
 import type { FaultEffect } from './fault.ts'
 
 export type Link = readonly [from: string, to: string]
@@ -13,7 +13,7 @@ export interface LinkScope {
   readonly hosts: readonly string[]
 }
 
-/** A fault without a shape of its own touches all links of its target. */
+/** A fault without a topology affects all links of its target. */
 export function linksOf(fault: FaultEffect, { target, to, members, hosts }: LinkScope): readonly Link[] {
   const others = hosts.filter((host) => host !== target)
   const first = Math.max(0, members.indexOf(target))

@@ -13,7 +13,7 @@ const arbitrary = schedules({
   countMax: 30,
 })
 
-t.test('timed faults lie within their window, and schedules differ in their mix', (t) => {
+t.test('timed faults stay within their window, and schedules differ in their mix', (t) => {
   const samples = fc.sample(arbitrary, { seed: 1, numRuns: 100 })
   t.same(
     samples.flat().filter(({ atMs, durationMs }) => atMs < 100 || atMs + durationMs > 5000),
@@ -31,7 +31,7 @@ t.test('a failing schedule shrinks to the faults that matter', (t) => {
   t.end()
 })
 
-t.test('each shape cuts the links that its name says', (t) => {
+t.test('each partition topology cuts the expected links', (t) => {
   const unreachable = (fault: FaultEffect) => {
     const links = linksOf(fault, { target: 'm2', members, hosts: members })
     return members.map((member) =>

@@ -1,22 +1,22 @@
-/** Scenarios that run in a worker process, and what comes back of each. */
+/** Runs a batch of scenarios in a worker process and collects their outcomes. */
 import type { Processes } from '../../platform/processes.ts'
 import type { Verdict } from '../checkers/verdict.ts'
 import type { SimResult } from './run-scenario.ts'
 import type { Scenario, Scope } from './scenario.ts'
 
 export interface Batch {
-  /** Of the items that are seeds. */
+  /** Applies to items that are given as seeds. */
   readonly scope: Scope
   readonly items: readonly (string | { readonly scenario: Scenario; readonly untilMs?: number })[]
-  /** Whether the first violated schedule is shrunk. */
+  /** Whether to shrink the first failing schedule. */
   readonly shrinks: boolean
-  /** Whether runs that held are sent back too. */
+  /** Whether passing runs are returned too. */
   readonly keepsRuns?: boolean
-  /** With this, the batch ends at the first violation, or with the run that passes so much processor time. */
+  /** If set, the batch ends at the first violation or after this much CPU time. */
   readonly huntMs?: number
 }
 
-/** The figures are those of the scenario as it was given; `run` is that of the shrunk one. */
+/** The statistics describe the original scenario, and `run` the shrunk one. */
 export interface Outcome extends Omit<SimResult, 'run'> {
   readonly seed: string
   readonly result: Verdict['result']
@@ -48,5 +48,5 @@ export async function runBatch(
     else errors += `${line}\n`
   }
   const { code, signal } = await child.exited
-  if (code !== 0) throw new Error(`a worker of the simulation ended with ${code ?? signal}:\n${errors}`)
+  if (code !== 0) throw new Error(`a simulation worker exited with ${code ?? signal}:\n${errors}`)
 }

@@ -1,6 +1,6 @@
 /**
- * The simulation's command. It spreads seeds over worker processes, and runs every twentieth a second time in
- * another process to compare the traces. Exit 0: all held. 1: violated. 2: a run proved nothing. 64: usage.
+ * `npm run sim`: distributes seeds over worker processes, and repeats every twentieth in another process to
+ * check determinism. Exit codes: 0 passed, 1 violation, 2 inconclusive, 64 usage.
  */
 import { messageOf } from '../../platform/assert.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
@@ -31,11 +31,11 @@ interface Options {
   readonly keepsRuns: boolean
 }
 
-/** A worker is slow until its code is compiled, so batches are long. */
+/** Long batches amortize a worker's JIT warm-up. */
 const batchLengthMax = 500
 const seedsMax = 10_000_000
 const repeatEvery = 20
-/** More seeds than this get a line of progress instead of a line each. */
+/** Above this number of seeds, progress is shown instead of one line per seed. */
 const listedMax = 100
 
 const { processes, files, clock } = createNodePlatform({ component: 'sim', logLevel: 'error' })
@@ -46,7 +46,7 @@ const worker = {
 }
 const print = (text: string): void => void process.stdout.write(text)
 
-/** @throws with a sentence for the user */
+/** @throws a usage message */
 function parseOptions(args: readonly string[]): Options {
   const given = new Map<string, string>()
   for (let index = 0; index < args.length; index += 1) {
@@ -70,7 +70,7 @@ function parseOptions(args: readonly string[]): Options {
     throw new Error(`--seeds must be from 1 to ${seedsMax}, found ${length}`)
   const surplus = ['--store', '--seeds', '--base'].find((flag) => given.has(flag))
   if (path !== undefined && surplus)
-    throw new Error(`${surplus} does not go with --scenario, whose file says what to run`)
+    throw new Error(`${surplus} cannot be combined with --scenario`)
   return {
     scope: given.has('--store') ? 'store' : 'plane',
     items:
@@ -134,7 +134,7 @@ async function runAll(options: Options): Promise<number> {
     shrinks: typeof items[0] === 'string',
     keepsRuns: options.keepsRuns || options.printsLog,
   }
-  // Backwards, so that a run meets other leftovers in its process than it did the first time.
+  // Reverse the order, so that state leaking between runs changes the trace.
   const repeated = items.toReversed().filter((_, index) => index % repeatEvery === 0)
   const queue = [
     ...batchesOf(items, jobs).map((batch) => () => runBatch(worker, { ...first, items: batch }, onFirst)),
@@ -169,7 +169,7 @@ function conclude(
     outcomes.reduce((total, outcome) => total + outcome[field], 0)
   const held = outcomes.filter((outcome) => outcome.result === 'held' && !different.includes(outcome)).length
   print(
-    `${sum('faults')} faults and ${sum('operations')} operations in ${Math.round(sum('virtualMs') / 1000)} virtual seconds, ${(sum('virtualMs') / sum('processorMs')).toFixed(1)} for each second of processor time\n`,
+    `${sum('faults')} faults and ${sum('operations')} operations in ${Math.round(sum('virtualMs') / 1000)} virtual seconds, ${(sum('virtualMs') / sum('processorMs')).toFixed(1)} per CPU second\n`,
   )
   print(
     `${held} of ${count} seeds held; ${secondTraces.size} ran in a second process with ${different.length === 0 ? 'the same trace' : `${different.length} different traces`}\n`,

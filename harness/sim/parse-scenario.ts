@@ -1,4 +1,4 @@
-/** Reads a scenario that a run folder or the corpus has kept, or that somebody has edited. */
+/** Validates a scenario from a run directory, the corpus or a user's file. */
 import { defaultTuning } from '../../raft/index.ts'
 import { type FaultKind, triggers } from '../schedule/fault.ts'
 import { endings, type Scenario, type Settings } from './scenario.ts'

@@ -1,8 +1,7 @@
 /**
- * What a seed aims at. Some states need several faults of one family in a row: logs diverge only when leaders
- * are cut off as they append, and a snapshot would then hide the divergence. An even mix of all faults hardly
- * ever gets there, so seeds take turns among these profiles. A choice that is named twice comes twice as
- * often.
+ * Fault profiles, which seeds use in rotation. Some states need several related faults in a row: logs diverge
+ * only if leaders are isolated while appending, and a snapshot would hide the divergence. A uniform mix
+ * rarely reaches such states. A choice that is listed twice is twice as likely.
  */
 import { defined } from '../../platform/assert.ts'
 import type { RaftTuning } from '../../raft/index.ts'
@@ -13,9 +12,9 @@ import { planeNames, type Scope, type Settings } from './scenario.ts'
 interface Profile {
   readonly faults: Omit<ScheduleOptions, 'members' | 'endMs'>
   readonly members: readonly number[]
-  /** Of all clients together. */
+  /** Across all clients. */
   readonly turnEveryMs: readonly number[]
-  /** These two replace what was drawn. */
+  /** These two override the random settings. */
   readonly tuning?: Partial<RaftTuning>
   readonly settings?: Partial<Settings>
 }
@@ -35,7 +34,7 @@ const commonKinds: readonly FaultKind[] = [
 const diskKinds: readonly FaultKind[] = ['full-disk', 'disk-error', 'bit-flip']
 const memberKinds: readonly FaultKind[] = ['add-member', 'remove-member', 'replace-member']
 
-/** All that a simulated store can suffer, and all its triggers. */
+/** All faults and triggers of a simulated store. */
 export const storeKinds: readonly FaultKind[] = [
   ...commonKinds,
   ...diskKinds,
@@ -195,7 +194,7 @@ const staleness: Profile = {
   },
 }
 
-/** Each fault outlasts a Lease and the wait of its next holder. */
+/** Each fault lasts long enough for a standby to take over the Lease. */
 const takeover: Profile = {
   ...plane,
   faults: {

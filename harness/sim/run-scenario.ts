@@ -1,9 +1,9 @@
 /**
- * One scenario, from empty disks to a verdict:
+ * Runs one scenario, from empty disks to a verdict:
  *
- *     start ── clients and faults ──┬── recovery ── last reads ── ending (store) ──┬── the history is checked
- *                                   └ faultsEndMs                 or rest (plane)  │
- *     the oracles judge every event, and the first violation ends the run ─────────┘
+ *     start ── clients and faults ──┬── recovery ── last reads ── final fault (store) ─┬── history check
+ *                                   └ faultsEndMs                 convergence (plane)  │
+ *     the oracles check every event, and the first violation ends the run ─────────────┘
  */
 import { messageOf } from '../../platform/assert.ts'
 import type { Clock } from '../../platform/clock.ts'
@@ -27,11 +27,11 @@ const recoverWithinMs = 30_000
 const endWithinMs = 600_000
 
 export interface RunOptions {
-  /** A client of the caller's own. It runs beside the others, and what it throws is a violation. */
+  /** An additional client. Any error that it throws is a violation. */
   readonly task?: (context: { readonly store: StoreClient; readonly clock: Clock }) => Promise<void>
   /** Receives a function that fails this run, for unhandled rejections. */
   readonly onStart?: (fail: (error: unknown) => void) => void
-  /** Stops the run then, and judges what has happened so far. */
+  /** Stops the run at this time and checks the history so far. */
   readonly untilMs?: number | undefined
 }
 
@@ -65,7 +65,7 @@ export async function runScenario(scenario: Scenario, options: RunOptions = {}):
     'client',
     play(scenario, parts, options).then(() => world.loop.stop()),
   )
-  // A history that is violated already need not grow any longer.
+  // Check periodically, to stop early after a violation.
   for (let atMs = firstCheckMs; atMs <= scenario.settings.faultsEndMs; atMs *= 2) {
     simulation.outside.clock.setTimer(atMs, () => {
       if (judge(scenario, parts).verdict.result === 'violated') world.loop.stop()
@@ -85,7 +85,7 @@ async function assemble({ scope, seed, settings }: Scenario, { task }: RunOption
   const { outside } = simulation
   const store = new StoreCluster(simulation, settings)
   const operator = new Operator(simulation, store)
-  // Loading all of Kubernetes takes as long as dozens of runs of the store.
+  // Loaded on demand, because loading takes as long as dozens of store runs.
   const plane =
     scope === 'plane' ? new (await import('./plane/plane.ts')).Plane(simulation, store) : undefined
   const nemesis = new Nemesis({ simulation, store, operator, watchGates: plane?.watchGates ?? new Map() })
@@ -97,7 +97,7 @@ async function assemble({ scope, seed, settings }: Scenario, { task }: RunOption
     connect: ({ member }) =>
       member === undefined ? store.nativeClient(outside) : store.etcdClient(outside, [member]),
     isShared: plane !== undefined || task !== undefined,
-    // Clients that wait out each fault would leave its aftermath untested.
+    // With a longer timeout, clients would block through each fault and not test its effects.
     timeoutMs: 500,
   })
   store.onJoin((name) => workload.addMember(name))
@@ -115,11 +115,10 @@ async function play(scenario: Scenario, parts: Parts, { task }: RunOptions): Pro
     nemesis.run(scenario.schedule, faultsEndMs),
     task?.({ store: store.nativeClient(simulation.outside), clock: simulation.outside.clock }),
   ])
-  await simulation.eventually("the answers to the operator's requests", recoverWithinMs, () =>
-    operator.isIdle ? undefined : 'one is open',
+  await simulation.eventually("the responses to the operator's requests", recoverWithinMs, () =>
+    operator.isIdle ? undefined : 'one is pending',
   )
-  // A few entries more, so that whatever the logs held is decided and even the worst schedule sees clients
-  // succeed.
+  // Require a few more commits, so that all pending entries are resolved and some requests succeed.
   const index = store.commitIndex + (scenario.settings.clients > 0 ? 8 : 1)
   await simulation.eventually('the recovery of the store', recoverWithinMs, () => store.findLag(index))
   await workload.finish({ timeoutMs: recoverWithinMs, members: store.names })
@@ -131,7 +130,7 @@ function judge(scenario: Scenario, { simulation, store, nemesis, workload }: Par
   const history = workload.history()
   const checkOptions = { isTimeVirtual: true, clockRateMax: clockRateMaxOf(scenario) }
   const { strikes } = nemesis
-  const doubts = strikes.length === 0 ? ['no fault found anything to act on'] : []
+  const doubts = strikes.length === 0 ? ['no fault had a target'] : []
   return {
     title: `${scope === 'store' ? `${settings.members} simulated members` : 'the simulated control plane'}, seed ${seed}`,
     command: `npm run sim -- ${scope === 'store' ? '--store ' : ''}--seeds 1 --base ${seed}`,

@@ -10,7 +10,7 @@ t.setTimeout(240_000)
 const idle = (members: number, ...schedule: readonly Fault[]) =>
   scenarioOf('store', 1n, { members, clients: 0, schedule })
 
-t.test('what a seed draws survives JSON, and a wrong field is named', (t) => {
+t.test('a scenario round-trips through JSON, and an invalid field is named', (t) => {
   for (let seed = 0n; seed < 30n; seed += 1n) {
     const scenario = scenarioOf(seed < 5n ? 'plane' : 'store', seed)
     t.equal(JSON.stringify(parseScenario(JSON.parse(JSON.stringify(scenario)))), JSON.stringify(scenario))
@@ -22,7 +22,7 @@ t.test('what a seed draws survives JSON, and a wrong field is named', (t) => {
   t.end()
 })
 
-t.test('a fault that ends leaves an overlapping one in force', (t) => {
+t.test('removing a fault leaves an overlapping one active', (t) => {
   const [overrides, link] = [new Overrides(), { delayMs: 1 }]
   const [first, second] = [overrides.set(link, 'delayMs', 2), overrides.set(link, 'delayMs', 3)]
   first()
@@ -32,7 +32,7 @@ t.test('a fault that ends leaves an overlapping one in force', (t) => {
   t.end()
 })
 
-t.test('a triggered fault strikes the process that set it off, at that instant', async (t) => {
+t.test('a triggered fault immediately hits the process that fired it', async (t) => {
   const scenario = idle(3, {
     kind: 'kill',
     target: 'trigger',
@@ -48,7 +48,7 @@ t.test('a triggered fault strikes the process that set it off, at that instant',
   )
 })
 
-t.test('a violated run shrinks to the fault that causes it, and repeats exactly', async (t) => {
+t.test('a failing run shrinks to the fault that causes it, and repeats exactly', async (t) => {
   const run: Runner = (scenario, options) =>
     runScenario(scenario, {
       ...options,

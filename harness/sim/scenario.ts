@@ -1,7 +1,4 @@
-/**
- * All that decides a simulated run, as plain JSON: the same scenario on the same code gives the same run,
- * event by event.
- */
+/** All inputs of a simulated run, as plain JSON. The same scenario and code produce the same events. */
 import type { RaftTuning } from '../../raft/index.ts'
 import type { FaultEffect, Schedule, Target } from '../schedule/fault.ts'
 
@@ -22,29 +19,26 @@ export type Ending = keyof typeof endings
 export type Scope = 'store' | 'plane'
 
 export interface Settings {
-  /** At the start: 1 to 7. */
+  /** Initially 1 to 7. */
   readonly members: number
   readonly tuning: Partial<RaftTuning>
-  /** The longest that a healthy disk takes to sync. */
+  /** The maximum sync latency of a healthy disk. */
   readonly syncUs: number
   /** How long the backend takes for a checkpoint. */
   readonly checkpointMs: number
-  /** Clients of the store, and the mean pause of each between two turns. */
+  /** The number of store clients, and their mean pause between iterations. */
   readonly clients: number
   readonly pauseMs: number
   readonly compactEveryMs: number
   /** All faults end by then. */
   readonly faultsEndMs: number
-  /** Only for the store alone. */
+  /** Used only in the `store` scope. */
   readonly ending: Ending
 }
 
 export interface Scenario {
   readonly scope: Scope
-  /**
-   * In decimal. It decides what the rest leaves open: latencies, timeouts, what clients ask, what a power cut
-   * tears.
-   */
+  /** In decimal. It determines everything else: latencies, timeouts, requests and torn writes. */
   readonly seed: string
   readonly settings: Settings
   readonly schedule: Schedule

@@ -1,24 +1,21 @@
 /**
- * Lets fast-check shrink the schedule of a violated run. Seed and settings stay, and the same checker must
- * object.
+ * Shrinks the schedule of a failing run with fast-check. Seed and settings are fixed, and the same checker
+ * must fail.
  */
 import fc from 'fast-check'
 import type { RunOptions, SimResult } from './run-scenario.ts'
 import type { Scenario } from './scenario.ts'
 import { schedulesOf } from './swarm.ts'
 
-/** A count and no time limit, so that a seed shrinks to the same schedule on every machine. */
+/** A count instead of a time limit, so that shrinking gives the same result on every machine. */
 const runsMax = { store: 40, plane: 8 }
 
-/**
- * A smaller schedule must show the violation within this time after the larger one did, which keeps the tries
- * short.
- */
+/** A smaller schedule must fail at most this long after the larger one did, which keeps attempts short. */
 const slackMs = 500
 
 export type Runner = (scenario: Scenario, options?: Pick<RunOptions, 'untilMs'>) => Promise<SimResult>
 
-/** The run of the smallest schedule that was found to fail as `violated` does. */
+/** Returns the run of the smallest schedule found that fails in the same way. */
 export async function shrink(violated: SimResult, run: Runner): Promise<SimResult> {
   const { scenario, verdict } = violated.run
   const [first] = verdict.violations

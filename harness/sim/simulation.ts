@@ -1,7 +1,4 @@
-/**
- * What the parts of one simulated run share: the world, its supervised processes, its triggers and its
- * violations.
- */
+/** The shared state of one simulated run: the world, supervised processes, triggers and violations. */
 import { messageOf } from '../../platform/assert.ts'
 import { sleep } from '../../platform/clock.ts'
 import type { Platform } from '../../platform/platform.ts'
@@ -10,16 +7,16 @@ import type { Violation } from '../checkers/verdict.ts'
 import type { Target, Trigger } from '../schedule/fault.ts'
 import type { Slot } from './slot.ts'
 
-/** Eight seconds before a full minute, so that CronJobs are due in the midst of the faults. */
+/** Eight seconds before a full minute, so that CronJobs are due during the faults. */
 const startMs = Date.UTC(2026, 0, 1, 0, 0, 52)
 const pollMs = 50
 
-/** What is still wrong, in a sentence; undefined when nothing is. */
+/** A description of what is still wrong, or undefined. */
 export type Problem = string | undefined
 
 export class Simulation {
   readonly world: SimWorld
-  /** The powers of clients and operators. No fault touches their machine. */
+  /** The platform of clients and operators, which faults do not affect. */
   readonly outside: Platform
   readonly slots = new Map<string, Slot>()
   /** For each role that a fault can name, the processes that have it now. */
@@ -36,7 +33,7 @@ export class Simulation {
     }).platform
   }
 
-  /** Those that the world found by itself are crashes. */
+  /** Violations that no checker reported are crashes. */
   get violations(): readonly Violation[] {
     return this.world.violations.map(({ atMs, message }) => ({
       checker: this.#checkers.get(message) ?? 'crash',
@@ -52,14 +49,14 @@ export class Simulation {
     this.world.violate(message)
   }
 
-  /** Calls `listener` once, in an event of its own, at the instant at which `trigger` next fires. */
+  /** Calls `listener` once, in a separate event at the same instant, when `trigger` next fires. */
   once(trigger: Trigger, listener: (name: string) => void): void {
     this.#waiting.set(trigger, [...(this.#waiting.get(trigger) ?? []), listener])
   }
 
   /**
-   * Each firing serves one listener, so faults on one trigger strike at successive moments. False when none
-   * waited.
+   * Calls one listener per firing, so faults that share a trigger occur in sequence. False if none was
+   * waiting.
    */
   fire(trigger: Trigger, name: string): boolean {
     const listener = this.#waiting.get(trigger)?.shift()
@@ -76,10 +73,7 @@ export class Simulation {
     return sleep(this.outside.clock, delayMs)
   }
 
-  /**
-   * Waits until `find` neither throws nor finds a problem. Waiting longer than `withinMs` ends the run as
-   * violated.
-   */
+  /** Waits until `find` neither throws nor returns a problem. Exceeding `withinMs` is a violation. */
   async eventually(what: string, withinMs: number, find: () => Problem | Promise<Problem>): Promise<void> {
     let problem: Problem = 'no answer'
     const deadline = this.outside.clock.setTimer(withinMs, () =>

@@ -1,6 +1,5 @@
 /**
- * One supervised process of a simulated cluster. It is started again whenever it has ended and no fault holds
- * it down.
+ * One supervised process of a simulated cluster. It restarts after every exit unless a fault keeps it down.
  */
 import { messageOf } from '../../platform/assert.ts'
 import type { Component } from '../../platform/platform.ts'
@@ -11,9 +10,9 @@ const restartDelayMs = 300
 interface SlotOptions {
   readonly name: string
   readonly start: (process: SimProcess) => Promise<Component>
-  /** Whether the process may rightly end with this error. Any other is a violation. */
+  /** Whether exiting with this error is expected. Any other error is a violation. */
   readonly isExcused: (error: unknown, phase: 'start' | 'run') => boolean
-  /** Called after the process is gone, so that what outlives it can act as its hardware would. */
+  /** Called after the process exits, to simulate the effect on its hardware. */
   readonly onDeath?: (cause: 'kill' | 'power-cut') => void
 }
 
@@ -68,7 +67,7 @@ export class Slot {
     )
   }
 
-  /** Ends the process and keeps it down until the result is called. */
+  /** Stops the process until the returned function is called. */
   takeDown(how: 'kill' | 'stop' | 'power-cut'): () => void {
     this.#holds += 1
     if (how === 'stop' && this.#life?.component) this.#stop(this.#life, this.#life.component)
@@ -79,7 +78,7 @@ export class Slot {
     }
   }
 
-  /** SIGSTOP until the result is called; undefined when there is no process. */
+  /** Pauses the process until the returned function is called. Undefined if it is not running. */
   pause(): (() => void) | undefined {
     const life = this.#life
     if (!life) return undefined
@@ -93,7 +92,7 @@ export class Slot {
     }
   }
 
-  /** The signal is an event of the process, so a paused one handles it when it wakes. */
+  /** The signal is an event of the process, so a paused one handles it when it resumes. */
   #stop(life: Life, component: Component): void {
     const exit = (): void => {
       if (this.#life !== life) return

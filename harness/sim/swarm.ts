@@ -1,7 +1,6 @@
 /**
- * From a seed to a scenario. Each seed draws its own cluster, load and limits, most of them far below the
- * defaults, so that seconds of virtual time see what takes a real cluster days: snapshots, new segments, full
- * windows, compactions.
+ * Generates a scenario from a seed: cluster size, load and limits. Most limits are far below the defaults, so
+ * that snapshots, segment rotation, full windows and compactions occur within seconds.
  */
 import fc from 'fast-check'
 import { pick, seededRandom } from '../../platform/random.ts'
@@ -10,10 +9,7 @@ import type { Schedule } from '../schedule/fault.ts'
 import { profileOf } from './profiles.ts'
 import { type Ending, endings, memberNames, type Scenario, type Scope, type Settings } from './scenario.ts'
 
-/**
- * The scenario of a seed. What is given is taken instead of drawn; a given schedule gets the time that it
- * needs.
- */
+/** Given values override the generated ones. The run is extended to fit a given schedule. */
 export function scenarioOf(
   scope: Scope,
   seed: bigint,

@@ -1,6 +1,6 @@
 /**
- * A machine's services outlive the processes that call them, but a promise that a dead process awaits must
- * never continue: its next line would act from beyond the grave. The guard stands between the two.
+ * A machine's services outlive the processes that call them. This guard ensures that a promise awaited by a
+ * dead process never resumes.
  */
 import type { EventOwner } from '../../platform/sim/index.ts'
 
@@ -36,7 +36,7 @@ function guardCallback(
   return (...args) => (owner.isAlive ? callback.apply(undefined, args) : undefined)
 }
 
-/** `service`, as seen by one process: its calls and callbacks end with the process. */
+/** Wraps `service` so that calls and callbacks stop when the process exits. */
 export function guardService<T extends object>(owner: EventOwner, service: T): T {
   return new Proxy(service, {
     get: (target, property) => {

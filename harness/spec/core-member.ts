@@ -1,7 +1,7 @@
 /**
- * The real Raft core with a disk, driven one input at a time for the exhaustive search. Time stands still,
- * and what only holds elections back is switched off: every pre-vote is won, and no recent leader keeps a
- * member from voting.
+ * The real Raft core with a disk, driven one input at a time for the exhaustive search. Time does not
+ * advance, and mechanisms that only delay elections are disabled: every pre-vote succeeds, and there is no
+ * leader stickiness.
  */
 import type { Random } from '../../platform/random.ts'
 import { initialConfState } from '../../raft/conf-change.ts'
@@ -14,7 +14,7 @@ import type { Observation } from './trace.ts'
 /** `sync` makes the oldest write durable; `crash` loses the others and starts the member again. */
 export type Input = 'timeout' | 'propose' | 'sync' | 'crash' | Message
 
-/** One entry a message, so that a log can be replicated in part. */
+/** One entry per message, so that a log can be partially replicated. */
 const core: CoreOptions = {
   heartbeatMs: 50,
   electionTimeoutMs: 250,
@@ -24,7 +24,7 @@ const core: CoreOptions = {
   maxUncommittedBytes: 1 << 20,
   maxApplyBytes: 1 << 20,
 }
-/** The core draws only timeouts, which never pass here. */
+/** The core uses randomness only for timeouts, which never expire here. */
 const random: Random = {
   fork: () => random,
   float: () => 0,
@@ -37,7 +37,7 @@ export class CoreMember {
   readonly #syncsAtOnce: boolean
   #disk: Restored
   #node: RawNode
-  /** Each write that is not durable, with the promises that wait for it. */
+  /** Each unsynced write, with the messages that wait for it. */
   #pending: { readonly write: DiskWrite; readonly messagesAfterSync: Message[] }[] = []
   #sent: Message[] = []
   #synced: DiskWrite[] = []
@@ -77,7 +77,7 @@ export class CoreMember {
   }
 
   /**
-   * Members with equal fingerprints are taken to behave alike. Disk and pending writes together give the log.
+   * Members with equal fingerprints are assumed to behave alike. Disk and pending writes determine the log.
    */
   fingerprint(): string {
     const { term, vote, log } = this.#node.status()

@@ -1,9 +1,9 @@
 /**
- * All behaviours of the real Raft core within a small scope, each step validated against the model. A message
- * that was once sent can arrive at any time, any number of times, or never.
+ * All behaviours of the real Raft core within a small scope, with each step validated against the model. A
+ * sent message can arrive at any time, any number of times, or never.
  *
- * A core cannot be copied, so a member's state is kept as the inputs that lead to it. Members have few states
- * and clusters many: each input is run once for each state of a member, and looked up from then on.
+ * A core cannot be copied, so a member's state is stored as the inputs that produce it. Members have far
+ * fewer states than clusters, so each transition of a member is computed once and cached.
  */
 import { messageOf } from '../../platform/assert.ts'
 import { type MemberId, toMemberId } from '../../raft/types.ts'
@@ -12,13 +12,13 @@ import type { Space } from './explore.ts'
 import { initialState, keyOf, type State } from './raft-model.ts'
 import { follow, type Observation } from './trace.ts'
 
-/** The counts are of the whole cluster. Each election that is won adds an entry too. */
+/** The counts apply to the whole cluster. Each successful election also adds an entry. */
 interface CoreScope {
   readonly members: number
   readonly timeouts: number
   readonly proposals: number
   readonly crashes: number
-  /** False: a sync is a step of its own, and a crash loses what was not synced. */
+  /** If false, a sync is a separate step, and a crash loses unsynced writes. */
   readonly syncsAtOnce: boolean
 }
 
@@ -39,7 +39,7 @@ interface Move {
 
 interface Cluster {
   readonly locals: readonly Local[]
-  /** What can happen, by number: the members' own events, and the arrival of each message that was sent. */
+  /** The possible events: local ones, and the delivery of each sent message. */
   readonly events: readonly Event[]
   readonly model: Model
   readonly left: Readonly<Record<'timeout' | 'propose' | 'crash', number>>
@@ -76,7 +76,7 @@ export class CoreSpace implements Space<Cluster> {
   }
 
   *stepsFrom(cluster: Cluster): Generator<readonly [string, Cluster | string]> {
-    // At the start all members are alike, so the first one may as well be the one that begins.
+    // The initial state is symmetric, so only the first member needs to act.
     for (const local of cluster === this.initial ? cluster.locals.slice(0, 1) : cluster.locals) {
       for (const event of cluster.events) {
         const next = event.member === local.id ? this.#step(cluster, local, event) : undefined

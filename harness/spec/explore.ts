@@ -3,13 +3,13 @@
 export interface Space<S> {
   readonly initial: S
   keyOf(state: S): string
-  /** Each step that can be taken: its description, and the next state or what it breaks. */
+  /** Each possible step: its label, and the next state or the violated property. */
   stepsFrom(state: S): Iterable<readonly [label: string, next: S | string]>
 }
 
 export interface Exploration {
   readonly states: number
-  /** All behaviours of up to so many steps were seen. */
+  /** All behaviours up to this length were explored. */
   readonly depth: number
   /** No further state can be reached at any depth. */
   readonly isComplete: boolean

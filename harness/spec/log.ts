@@ -1,7 +1,6 @@
 /**
- * A log of the model: the term of each entry and nothing else. It is immutable, and kept as runs of equal
- * terms from the last one back, so that the long logs of a simulation cost little. `1 1 3` is {3, 3, {2, 1,
- * empty}}.
+ * A log in the model holds only the term of each entry. It is immutable and run-length encoded from the end,
+ * so that long logs are cheap. `1 1 3` is {3, 3, {2, 1, empty}}.
  */
 export interface Log {
   readonly lastIndex: number

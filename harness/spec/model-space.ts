@@ -9,9 +9,7 @@ interface ModelScope {
   readonly entries: number
 }
 
-/**
- * With `waived`, the rules that it matches need not hold: the counterexample then shows what they are for.
- */
+/** Rules that match `waived` are disabled, so that the counterexample shows why they are needed. */
 export function modelSpace(scope: ModelScope, waived?: RegExp): Space<State> {
   const actions = actionsOf(scope).map((action) => ({ action, label: JSON.stringify(action) }))
   const isAllowed = (state: State, action: Action): boolean => {

@@ -1,7 +1,4 @@
-/**
- * Figure 3 of the Raft paper, for states of the model. Leader Append-Only holds by the way a leader's log is
- * written down.
- */
+/** Figure 3 of the Raft paper, for states of the model. Leader Append-Only holds by construction. */
 import { type Log, prefix, startsWith, termAt } from './log.ts'
 import type { Leader, State } from './raft-model.ts'
 

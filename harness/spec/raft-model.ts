@@ -1,10 +1,10 @@
 /**
- * Raft as a specification, to be read beside Figure 2 of the paper; section numbers are the paper's. It
- * shares no code with `raft/`. An action may happen whenever all its rules hold.
+ * A specification of Raft that follows Figure 2 of the paper and cites its section numbers. It shares no code
+ * with `raft/`. An action is enabled whenever all its rules hold.
  *
- * The state holds only what is on a disk or has once been true, so a crash changes nothing in it. There are
- * no messages either: a server may act on anything that another has ever done, which covers loss, delay,
- * repetition and reordering. Timeouts and pre-votes only choose among the allowed actions, and are absent.
+ * The state contains only durable data and history, so a crash does not change it. There are no messages: a
+ * server may act on anything that another has ever done, which covers loss, delay, duplication and
+ * reordering. Timeouts and pre-votes only choose among enabled actions, and are omitted.
  */
 import { unreachable } from '../../platform/assert.ts'
 import { emptyLog, extend, isUpToDate, type Log, prefix, termAt } from './log.ts'
@@ -15,7 +15,7 @@ export interface Server {
   readonly currentTerm: number
   readonly votedFor: ByTerm<string>
   readonly log: Log
-  /** The log with which it asked for votes. */
+  /** Its log at the start of each campaign. */
   readonly campaigns: ByTerm<Log>
   /** How much of each leader's log it has stored in that leader's term. */
   readonly matchIndex: ByTerm<number>
@@ -24,25 +24,25 @@ export interface Server {
 export interface Leader {
   readonly server: string
   readonly term: number
-  /** The log of its campaign and then entries of its own term, as many as clients may ever ask for. */
+  /** Its log at election, followed by an unbounded number of entries of its own term. */
   readonly log: Log
   readonly commitIndex: number
 }
 
 export interface State {
   readonly servers: Readonly<Record<string, Server>>
-  /** All that have ever led, by term. */
+  /** All past and present leaders, by term. */
   readonly leaders: readonly Leader[]
 }
 
-/** The sets of voters of which each must give a majority: one, or two during joint consensus (6). */
+/** The voter sets that must each have a majority: one, or two during joint consensus (6). */
 export type Configuration = readonly (readonly string[])[]
 
 export type Action = { readonly server: string } & (
   | { readonly type: 'campaign'; readonly term: number }
   | { readonly type: 'vote'; readonly term: number; readonly candidate: string }
   | { readonly type: 'lead'; readonly term: number; readonly configuration: Configuration }
-  /** Stores entry `index` of the leader of `term`. A leader stores its own entries like everybody else. */
+  /** Stores entry `index` of the leader of `term`. Leaders use this action for their own entries too. */
   | { readonly type: 'append'; readonly term: number; readonly index: number }
   | {
       readonly type: 'commit'
@@ -155,7 +155,7 @@ export function perform(state: State, action: Action): State {
     case 'append': {
       const { term, index } = action
       const entry = { index, term: termAt(leaderOf(state, term)?.log ?? emptyLog, index) ?? 0 }
-      // A conflicting entry goes with all that follow it; an entry that is there already changes nothing.
+      // A conflict truncates the log. An entry that is already present changes nothing.
       const log =
         termAt(self.log, index) === entry.term ? self.log : extend(prefix(self.log, index - 1), entry)
       return become({

@@ -42,7 +42,7 @@ const replay = (trace: readonly Seen[], from = initialState) =>
 
 const begun = [...elected('a', 1, 'b'), stores('a', 1, 1)]
 
-t.test('a trace that breaks a rule is refused by the name of that rule', async (t) => {
+t.test('an invalid trace is rejected with the name of the broken rule', async (t) => {
   const cases: readonly [readonly Seen[], RegExp][] = [
     [[votes('c', 1, 'c'), votes('b', 1, 'c')], /votes once in a term/],
     [[votes('c', 2, 'c'), { server: 'c', leadsTerm: 2 }], /a majority has voted/],
@@ -57,7 +57,7 @@ t.test('a trace that breaks a rule is refused by the name of that rule', async (
   for (const [trace, rule] of cases) t.match(replay([...begun, ...trace]), rule)
 })
 
-t.test('an entry and a vote in one write are taken in the order that is allowed', async (t) => {
+t.test('an entry and a vote in one write are applied in a valid order', async (t) => {
   const together = (server: string, entry: Seen, vote: Seen): Seen => ({ ...entry, ...vote, server })
   const entryFirst = [votes('a', 2, 'a'), together('b', stores('b', 1, 1), votes('b', 2, 'a'))]
   const voteFirst = [
@@ -93,7 +93,7 @@ t.test(
   },
 )
 
-t.test("the model has the paper's properties, and loses them with its rules", async (t) => {
+t.test("the model has the paper's properties, and loses them if rules are waived", async (t) => {
   const search = (waived?: RegExp) =>
     explore(modelSpace({ servers: 2, terms: 2, entries: 2 }, waived), 100_000)
   t.match(search(), { isComplete: true })
@@ -102,7 +102,7 @@ t.test("the model has the paper's properties, and loses them with its rules", as
     t.equal(search(rule).counterexample?.problem, 'Leader Completeness')
 })
 
-t.test('every behaviour of the real core in the smallest scopes is one of the model', async (t) => {
+t.test('the real core refines the model in the smallest scopes', async (t) => {
   for (const scope of [
     { members: 2, timeouts: 2, proposals: 0, crashes: 1, syncsAtOnce: true },
     { members: 2, timeouts: 1, proposals: 1, crashes: 1, syncsAtOnce: false },

@@ -1,10 +1,10 @@
 /**
- * Trace validation: finds for each step of a real member the model's actions that have the same effect, or
- * the rule that forbids them. What passes is a behaviour of the model, and so has the model's properties.
+ * Trace validation: maps each step of a real member to model actions with the same effect, or finds the rule
+ * that forbids them. A valid trace is a behaviour of the model and so has its properties.
  *
- * One disk write can hold several steps of the core, and does not tell whether a vote came before or after
- * its entries, nor where a snapshot came in. Those few orders are searched. The configuration is taken from
- * the member: the model does not say how it may change, so the properties are checked anew for each leader.
+ * One disk write can contain several steps of the core, and does not record the order of votes, entries and
+ * snapshots. The few possible orders are searched. The model does not constrain configuration changes, so the
+ * member's configuration is used and the properties are checked again for each leader.
  */
 import type { WireMessage } from '../../raft/message.ts'
 import type { ConfState, HardState, LogPosition } from '../../raft/types.ts'
@@ -34,7 +34,7 @@ export interface Observation {
   readonly leadsTerm: number | undefined
   readonly commitIndex: number
   readonly appliedIndex: number
-  /** Those by which it may have counted during the event. */
+  /** The configurations that it may have used during the event. */
   readonly confStates: readonly ConfState[]
 }
 
@@ -49,8 +49,7 @@ export function follow(state: State, seen: Observation): Next {
 }
 
 /**
- * Takes entries before votes where both orders are allowed, so that an old leader can count all that it may
- * have counted.
+ * Prefers entries before votes, so that an old leader can count every acknowledgement that it may have seen.
  */
 function explain(
   start: State,
@@ -98,7 +97,7 @@ function newVotes(state: State, { server, hardStates, sent }: Observation): read
     )
 }
 
-/** The entry comes from the earliest leader that has it and that the member may still listen to. */
+/** Attributes the entry to the earliest leader that has it and whose term the member still accepts. */
 function append(start: State, seen: Observation, { term, index }: LogPosition): Next {
   const { server } = seen
   // A leadership may begin and end within one event.
@@ -168,7 +167,7 @@ function andThen(next: Next, act: (state: State) => Next): Next {
   return typeof next === 'string' ? next : act(next)
 }
 
-/** The first choice that is allowed; else why the very first is not. */
+/** Returns the first allowed choice, or else the reason why the first choice is not allowed. */
 function firstAllowed<T>(choices: readonly T[], act: (choice: T) => Next): Next {
   let refusal: string | undefined
   for (const choice of choices) {

@@ -1,4 +1,4 @@
-/** What people apply on their first day, on two nodes with real containers. */
+/** Common workloads on two nodes with real containers. */
 import t, { type Test } from 'tap'
 import { manifest, Scenario, scenarioTimeout } from './scenario.ts'
 

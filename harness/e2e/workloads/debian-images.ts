@@ -1,14 +1,11 @@
-/**
- * Container images made of the programs of installed Debian packages and the libraries that they load. No
- * registry is needed.
- */
+/** Builds container images from installed programs and their shared libraries, without a registry. */
 import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { basename } from 'node:path'
 import type { ImageDescription, RootfsEntry } from '../../../kubelet/images/image-build.ts'
 import { webImages } from '../../../kubelet/images/web-image.ts'
 
-/** By image: a program's name in it, and on this machine. */
+/** For each image, maps program names in the image to programs on this machine. */
 export const imagePrograms = {
   // Debian's redis-server is a link to this program of redis-tools, a package that starts no service.
   redis: { 'redis-server': 'redis-check-rdb', 'redis-cli': 'redis-cli' },
@@ -19,8 +16,8 @@ export const imagePrograms = {
 export type ImageName = keyof typeof imagePrograms
 
 /**
- * `skedia.local/<name>:1`: the programs on top of the busybox of the first images.
- * @throws when one is not installed
+ * `skedia.local/<name>:1`: the programs on top of the built-in busybox image.
+ * @throws if one is not installed
  */
 export function debianImage(name: ImageName): ImageDescription {
   const architecture = process.arch === 'x64' ? 'amd64' : process.arch
@@ -38,7 +35,7 @@ export function debianImage(name: ImageName): ImageDescription {
   }
 }
 
-/** Pairs of a path in the image and one on this machine. Only the dynamic loader must keep its place. */
+/** Pairs of image path and host path. Only the dynamic loader must keep its path. */
 function filesOf([name, program]: readonly [string, string]): readonly (readonly [string, string])[] {
   const path = execFileSync('which', [program], { encoding: 'utf8' }).trim()
   const libraries = execFileSync('ldd', [path], { encoding: 'utf8' }).matchAll(/(=> )?(\/\S+) \(/g)

@@ -1,4 +1,4 @@
-/** Three etcd members as a StatefulSet, one on each node, through the death of a node and its return. */
+/** A StatefulSet with one etcd member on each of three nodes, while a node fails and returns. */
 import t from 'tap'
 import { type E2eCluster, parsed } from '../cluster.ts'
 import { manifest, Scenario, scenarioTimeout } from './scenario.ts'
@@ -7,7 +7,7 @@ const outOfService = 'node.kubernetes.io/out-of-service=nodeshutdown:NoExecute'
 
 t.setTimeout(scenarioTimeout.timeout)
 
-void t.test('a StatefulSet survives the death of a node', scenarioTimeout, async (t) => {
+void t.test('a StatefulSet survives a node failure', scenarioTimeout, async (t) => {
   const scenario = await Scenario.start(t, { name: 'node-death', basePort: 13_360, nodes: 3, image: 'etcd' })
   if (scenario === undefined) return
   const { cluster } = scenario
@@ -48,7 +48,7 @@ void t.test('a StatefulSet survives the death of a node', scenarioTimeout, async
   )
 })
 
-/** Containers outlive their kubelet, but not their machine. Gives how many there were. */
+/** Killing the kubelet alone would leave its containers running. Returns their number. */
 async function killContainers(cluster: E2eCluster, node: string): Promise<number> {
   const all: readonly { id: string; status: string; bundle: string }[] = parsed(
     (await cluster.run('runc', ['list', '--format=json'])).stdout,

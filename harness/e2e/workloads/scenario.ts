@@ -6,10 +6,10 @@ import { User } from '../user.ts'
 import { debianImage, type ImageName, imagePrograms } from './debian-images.ts'
 import { skip } from '../../../platform/testing/skip.ts'
 
-/** Of one step. The longest waits for a node's grace of 50 s, or for the next full minute. */
+/** The longest steps wait for the 50 s node grace period, or for the next full minute. */
 const stepTimeoutMs = 240_000
 
-/** Of one test. */
+/** Applies to each test. */
 export const scenarioTimeout = { timeout: 1_200_000 }
 
 interface ScenarioOptions {
@@ -17,7 +17,7 @@ interface ScenarioOptions {
   readonly basePort: number
   readonly nodes: number
   readonly image: ImageName
-  /** More for `skedia up`. */
+  /** Extra flags for `skedia up`. */
   readonly flags?: readonly string[]
 }
 
@@ -30,9 +30,7 @@ export class Scenario {
     this.#user = new User(cluster)
   }
 
-  /**
-   * The cluster goes when `t` ends. Undefined, with a line that says why, where the machine cannot run it.
-   */
+  /** The cluster is purged when `t` ends. Skips `t` and returns undefined if this machine cannot run it. */
   static async start(
     t: Test,
     { name, basePort, nodes, image, flags = [] }: ScenarioOptions,
@@ -44,7 +42,7 @@ export class Scenario {
       return undefined
     }
     t.teardown(() => cluster.purge())
-    // Nothing listens at this upstream in a node's namespace, so no name leaves the machine.
+    // Nothing listens at this upstream in a node's namespace, so no DNS query leaves the machine.
     await cluster.create(
       '--members=1',
       '--apiservers=1',
@@ -65,8 +63,8 @@ export class Scenario {
   }
 
   /**
-   * `words` are split at spaces, `rest` is passed as it is. Gives the trimmed output.
-   * @throws unless it exits with 0
+   * Splits `words` at spaces and passes `rest` unchanged. Returns the trimmed output.
+   * @throws if kubectl fails
    */
   async kubectl(words: string, ...rest: readonly string[]): Promise<string> {
     return (await this.#user.kubectl(...words.split(' '), ...rest)).trim()
@@ -77,10 +75,10 @@ export class Scenario {
     return this.kubectl(`exec ${target} -- sh -c`, script)
   }
 
-  /** Waits until what `look` gives matches. @throws with the cluster's pods and events when it never does */
+  /** Polls until the output matches. @throws on timeout, with the cluster's pods and events */
   async until(expected: RegExp, look: () => Promise<string>): Promise<string> {
     try {
-      return await this.cluster.waitFor(`an answer like ${expected}`, stepTimeoutMs, async () => {
+      return await this.cluster.waitFor(`output that matches ${expected}`, stepTimeoutMs, async () => {
         const seen = await look()
         if (!expected.test(seen)) throw new Error(seen)
         return seen

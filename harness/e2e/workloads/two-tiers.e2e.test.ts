@@ -1,4 +1,4 @@
-/** A web tier finds its Redis by the Service's name; and the scheduler says why pods are where they are. */
+/** A web tier reaches Redis by its Service name, and the scheduler explains its decisions. */
 import t from 'tap'
 import { parsed } from '../cluster.ts'
 import { manifest, Scenario, scenarioTimeout } from './scenario.ts'

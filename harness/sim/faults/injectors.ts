@@ -1,4 +1,4 @@
-/** What each kind of fault does to one simulated process, its machine or its links. */
+/** Implements each kind of fault for a simulated process, its machine or its links. */
 import { unreachable } from '../../../platform/assert.ts'
 import type { FaultEffect, Injector } from '../../schedule/fault.ts'
 import { type Link, linksOf } from '../../schedule/links.ts'
@@ -92,7 +92,8 @@ function begin(fault: FaultEffect, aim: Aim): Undo {
 }
 
 /**
- * Between members, Raft's frames suffer. On other links TCP turns a loss into a delay and a cut into silence.
+ * Between members, faults affect Raft frames. On other links TCP turns loss into delay, and a cut into a
+ * stall.
  */
 function harmLink(fault: FaultEffect, [from, to]: Link, { simulation, store, overrides }: Aim): Undo {
   const { links } = simulation.world.network
@@ -125,7 +126,7 @@ function fillDisk({ slot, store, overrides }: Aim): Undo {
   return together([undo, tellBackend])
 }
 
-/** For what is done once and not undone. */
+/** For one-time operations that are not undone. */
 function lasting(isDone: boolean): Undo {
   return isDone ? () => {} : undefined
 }

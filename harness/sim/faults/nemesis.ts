@@ -1,6 +1,6 @@
 /**
- * Carries out a schedule in virtual time: it waits for each fault's time and trigger, finds its targets, and
- * ends it.
+ * Runs a fault schedule in virtual time: waits for each fault's time and trigger, resolves its targets,
+ * injects it and removes it.
  */
 import type { Strike } from '../../history/run.ts'
 import type { Fault, Schedule, Target } from '../../schedule/fault.ts'
@@ -16,13 +16,13 @@ export class Nemesis {
     this.#victims = victims
   }
 
-  /** The faults that found something to act on. */
+  /** The faults that had a target. */
   get strikes(): readonly Strike[] {
     const { nowMs } = this.#victims.simulation.world
     return this.#strikes.map((strike) => ({ ...strike, endMs: Math.min(strike.endMs, nowMs) }))
   }
 
-  /** To be called at time 0. Resolves at `endMs`, when every fault has ended and none begins any more. */
+  /** Call this at time 0. Resolves at `endMs`, after which no fault is active. */
   async run(schedule: Schedule, endMs: number): Promise<void> {
     const { simulation } = this.#victims
     const { clock } = simulation.outside
@@ -39,9 +39,7 @@ export class Nemesis {
     await simulation.sleep(endMs + 1)
   }
 
-  /**
-   * Begins a fault now; the result ends it, and is idempotent. `cause` is the process that fired its trigger.
-   */
+  /** Injects a fault and returns an idempotent function that removes it. `cause` fired its trigger. */
   begin(fault: Fault, cause?: string): () => void {
     const { world, roles, slots } = this.#victims.simulation
     const resolve = (target: Target): readonly string[] =>

@@ -1,13 +1,10 @@
-/**
- * Settings that several faults change at once. The newest one in force decides, whatever the order in which
- * they end.
- */
+/** Settings that overlapping faults change. The newest active fault wins, in whatever order they end. */
 
 export class Overrides {
-  /** By object and field: what writes the original value, then what writes each fault's. */
+  /** For each object and field, the setter of the original value followed by one per fault. */
   readonly #stacks = new WeakMap<object, Map<PropertyKey, (() => void)[]>>()
 
-  /** Sets a field until the result is called. */
+  /** Overrides a field until the returned function is called. */
   set<T extends object, K extends keyof T>(target: T, field: K, value: T[K]): () => void {
     const writerOf = (written: T[K]) => (): void => {
       target[field] = written

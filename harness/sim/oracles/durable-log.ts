@@ -1,7 +1,6 @@
 /**
- * What one member's disk would hold after the worst power cut: the WAL's synced frames, read as they become
- * durable. It shares the frame format with the WAL and nothing of its recovery, and it forgets nothing when
- * the member compacts.
+ * What a member's disk would hold after a worst-case power loss: the synced WAL frames, read as they become
+ * durable. It shares only the frame format with the WAL, and keeps records that the member compacts.
  */
 import type { SimDisk } from '../../../platform/sim/index.ts'
 import {
@@ -21,7 +20,7 @@ interface Location {
 export class DurableLog {
   readonly #disk: SimDisk
   readonly #directory: string
-  /** By path, for the segments that still have their names: the index written there last. */
+  /** The last index written to each segment that still exists, by path. */
   readonly #lastIndexes = new Map<string, number>()
   #releasedIndex = 0
   #version = 0
@@ -36,12 +35,14 @@ export class DurableLog {
     this.#nextPath = segmentPath(directory, 1)
   }
 
-  /** A byte of a frame that another follows in its segment: damage there cannot pass for a torn write. */
+  /**
+   * A byte in a frame that is not the last of its segment, so corruption there cannot look like a torn write.
+   */
   get confirmedByte(): Location | undefined {
     return this.#beforeLast?.path === this.#last?.path ? this.#beforeLast : undefined
   }
 
-  /** The highest index in a segment that is gone. */
+  /** The highest index in a released segment. */
   get releasedIndex(): number {
     return this.#releasedIndex
   }
@@ -81,7 +82,7 @@ export class DurableLog {
     }
   }
 
-  /** Segments are prepared ahead, so the next one counts from its first frame on. */
+  /** Segments are preallocated, so the next one counts only once it has a frame. */
   #enterNextSegment(): boolean {
     const bytes = this.#disk.durableBytes(this.#nextPath)
     const result = bytes && decodeSegmentHeader(bytes)

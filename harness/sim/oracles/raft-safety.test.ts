@@ -75,7 +75,7 @@ const written: Story = [...elect('a', 1), ['a', { role: 'leader', records: [firs
 const replicated: Story = [...written, ['b', { records: [firstEntry(1)], sent: [ack] }]]
 const committed: Story = [...replicated, ['a', { role: 'leader', commit: 1, applied: 1 }]]
 
-t.test('an election, a replication and a commit raise no alarm', (t) => {
+t.test('a valid election, replication and commit cause no violation', (t) => {
   t.same(detectorsOf(committed), [])
   t.end()
 })

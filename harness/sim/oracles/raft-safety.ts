@@ -1,13 +1,12 @@
 /**
- * Raft's five properties (Raft paper, Figure 3), and the rules that they rest on, judged after every event by
- * what members have on disk, what they say, and what they believe.
+ * Checks Raft's five properties (Raft paper, Figure 3) and their underlying rules after every event, from
+ * each member's disk, messages and in-memory state.
  *
- * A broken rule needs a rare crash before a client can see it. Here it shows at once: a vote or an
- * acknowledgement must be on disk when it leaves, and an entry must be on a quorum of disks when it is
- * committed. Quorums are counted in this file, so that the code under test cannot vouch for itself.
+ * A client would see a broken rule only after a rare crash. This oracle sees it immediately: a vote or
+ * acknowledgement must be on disk before it is sent, and an entry must be on a quorum of disks when it is
+ * committed. Quorums are counted here, independently of the code under test.
  *
- * A log is an array of terms by index, with 0 at index 0. Log matching is what lets a term stand for its
- * entry.
+ * A log is an array of terms by index, with 0 at index 0. By Log Matching, index and term identify an entry.
  */
 import { crc32c } from '../../../platform/crc32c.ts'
 import type { ConfState, Entry, MemberId, RaftStatus } from '../../../raft/index.ts'
@@ -171,7 +170,7 @@ export class RaftSafety {
     disk.isJustInstalled = true
   }
 
-  /** A member forgets nothing while it runs, and nothing durable when it starts. */
+  /** A running member loses no state, and a restarted one loses no durable state. */
   #checkMemory({ name, before, after }: Step, disk: Disk): void {
     if (!before) {
       if (after.term < disk.term || after.lastIndex < disk.log.length - 1)
@@ -218,7 +217,7 @@ export class RaftSafety {
     if (leader?.name !== name) {
       this.#violate(
         'commit rule',
-        `${name} takes entry ${commitIndex} for committed; leaders have committed up to ${this.commitIndex}`,
+        `${name} considers entry ${commitIndex} committed; leaders have committed up to ${this.commitIndex}`,
       )
       return
     }
@@ -236,7 +235,7 @@ export class RaftSafety {
     if (this.#termAtLeader(term, this.commitIndex) !== this.#committed.at(-1))
       this.#violate(
         'state machine safety',
-        `${name} committed another entry ${this.commitIndex} than was committed before`,
+        `${name} committed a different entry at index ${this.commitIndex} than was committed before`,
       )
     while (this.commitIndex < commitIndex)
       this.#committed.push(this.#termAtLeader(term, this.commitIndex + 1))

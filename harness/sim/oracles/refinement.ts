@@ -30,7 +30,7 @@ export class Refinement {
   }
 }
 
-/** Most events change nothing that the model has. */
+/** Most events do not change the model's state. */
 function isStuttering({ before, after, records, sent }: Step): boolean {
   const isSame =
     after.role === before?.role &&

@@ -22,7 +22,7 @@ export class Replicas {
     this.#violate = violate
   }
 
-  /** `listener` hears of each change of a key when the first member applies it. No compaction hides one. */
+  /** Calls `listener` for each change when the first member applies it, regardless of compaction. */
   onChange(listener: ChangeListener): void {
     this.#listeners.push(listener)
   }
@@ -47,7 +47,7 @@ export class Replicas {
     )
       this.#violate(
         'members agree',
-        `after entry ${state.index}, ${name} counts quorums by another membership than it has applied`,
+        `after entry ${state.index}, the Raft configuration of ${name} differs from its applied membership`,
       )
     while (this.#listeners.length > 0 && this.#revision < revision) {
       this.#revision += 1

@@ -1,8 +1,8 @@
 /**
- * Writes ConfigMaps at one apiserver and reads them at the other, and holds each answer against what the
- * store applied. A list is the state at its resourceVersion and as fresh as it was asked to be, an update
- * replaces the very version that it names, and a reflector gets every change once and in order. Source:
- * Kubernetes' "API Concepts".
+ * Writes ConfigMaps through one apiserver, reads them through the other, and compares each response with what
+ * the store applied. A list must be the state at its resourceVersion and as fresh as requested, an update
+ * must replace exactly the version that it names, and a reflector must get every change once and in order.
+ * Source: Kubernetes' "API Concepts".
  */
 import { configMaps } from '../../../api/core/config-map.ts'
 import { ApiError } from '../../../api/meta/status.ts'
@@ -37,7 +37,7 @@ export class ApiConsistency {
   readonly #random: Random
   readonly #clients: readonly Client[]
   readonly #changes: ObjectChange<ConfigMap>[] = []
-  /** How far the reflector of each client has come. */
+  /** The revision that each client's reflector has reached. */
   readonly #reflected = new Map<Client, number>()
   /** As last read, so often out of date. */
   #known: readonly ConfigMap[] = []
@@ -51,7 +51,7 @@ export class ApiConsistency {
     objects.onChange<ConfigMap>(`configmaps/${namespace}/`, (change) => this.#record(change))
   }
 
-  /** Goes on until `untilMs`, and then until a write and a read have succeeded in a row. */
+  /** Runs until `untilMs`, and then until a write and a read have succeeded in a row. */
   async run(untilMs: number): Promise<void> {
     for (const client of this.#clients) this.#simulation.background('API watches', this.#reflect(client))
     for (let isServed = false; !isServed || this.#simulation.world.nowMs < untilMs; ) {
@@ -182,7 +182,7 @@ export class ApiConsistency {
     )
   }
 
-  /** Returns the revision that the event takes the reflector to. */
+  /** Returns the reflector's revision after the event. */
   #checkEvent(event: WatchEvent<ConfigMap>, reached: number): number {
     const next = this.#changes.find(({ revision }) => revision > reached)
     const due = next ? `${typeOf(next)} at ${next.revision}` : 'nothing'
@@ -195,7 +195,7 @@ export class ApiConsistency {
     if (!isRight)
       this.#simulation.violate(
         'API watches',
-        `a reflector at version ${reached} got ${found}, where ${due} was due`,
+        `a reflector at version ${reached} got ${found}, expected ${due}`,
       )
     return at
   }

@@ -1,7 +1,6 @@
 /**
- * Volumes and claims that are made while everything is being broken. In the end each claim has a volume of
- * its own, and both sides say so: no change of leader in the middle of a binding has given one volume to two,
- * or two to one.
+ * Creates volumes and claims during faults. In the end they must be bound one-to-one in both directions, even
+ * if the leader changed in the middle of a binding.
  */
 
 import { persistentVolumes } from '../../../api/core/persistent-volume.ts'
@@ -28,7 +27,7 @@ function claimOf(name: string): PersistentVolumeClaim {
   return { apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata: { name, namespace }, spec }
 }
 
-/** Creates a pair again and again until `untilMs`; gives the claims whose creation was acknowledged. */
+/** Creates pairs until `untilMs`. Returns the claims whose creation was acknowledged. */
 export async function createClaims(
   platform: Platform,
   api: ApiClient,
@@ -63,7 +62,7 @@ export function bindingProblem(
   return undefined
 }
 
-/** The same, read through the API. */
+/** Reads claims and volumes through the API and checks their bindings. */
 export async function readBindings(
   api: ApiClient,
   acknowledged: readonly string[],

@@ -72,7 +72,7 @@ export class PlaneCluster {
     slot.start()
   }
 
-  /** The first apiserver reaches the store by its own protocol, the other by etcd's gRPC: they must agree. */
+  /** One apiserver uses the native protocol and the other etcd's gRPC. Their results must agree. */
   #startApiserver(process: SimProcess, gate: { readonly isClosed: boolean }): Promise<Component> {
     const { name, platform } = process
     const store =

@@ -1,6 +1,6 @@
 /**
- * What the controllers promise while leaders change: a CronJob has one Job for each minute, and a quota is
- * never exceeded. Judged by everything that is ever written, not by how it ends.
+ * Controller invariants across leader changes: a CronJob has one Job per minute, and a quota is never
+ * exceeded. Every write is checked, not only the final state.
  */
 import { cronJobs } from '../../../api/batch/cron-job.ts'
 import { namespaces } from '../../../api/core/namespace.ts'
@@ -24,7 +24,7 @@ const minuteMs = 60_000
 export class ControllerWatch {
   readonly #violate: (message: string) => void
   readonly #nowMs: () => number
-  /** Uids of every Job that there ever was, by its name. */
+  /** The UIDs of all Jobs ever created, by name. */
   readonly #jobs = new Map<string, Set<string>>()
   readonly #pods = new Map<string, Pod>()
   #isLimited = false
@@ -39,7 +39,7 @@ export class ControllerWatch {
     objects.onChange<Pod>(`pods/${namespace}/`, ({ key, after }) => this.#observePod(key, after))
   }
 
-  /** From now on the quota counts. */
+  /** Starts checking the quota. */
   limit(): void {
     this.#isLimited = true
   }
@@ -48,7 +48,7 @@ export class ControllerWatch {
     const { name = '', uid = '' } = metadata
     const uids = this.#jobs.get(name) ?? new Set()
     this.#jobs.set(name, uids.add(uid))
-    if (uids.size > 1) this.#violate(`the run ${name} was made ${uids.size} times`)
+    if (uids.size > 1) this.#violate(`Job ${name} was created ${uids.size} times`)
   }
 
   #observePod(key: string, stored: Pod | undefined): void {
@@ -59,12 +59,12 @@ export class ControllerWatch {
       this.#violate(`${held.length} pods under a quota of ${quotaPods}`)
   }
 
-  /** What a CronJob owes for the minutes that have passed since its creation, or undefined. */
+  /** Describes a Job that the CronJob should have created by now, if one is missing. */
   missingRun({ metadata }: CronJob): string | undefined {
     const first = Math.floor(Date.parse(metadata.creationTimestamp ?? '') / minuteMs) + 1
     for (let minute = first; minute * minuteMs <= this.#nowMs(); minute += 1) {
       const name = `${metadata.name}-${minute}`
-      if (!this.#jobs.has(name)) return `the run ${name} is missing`
+      if (!this.#jobs.has(name)) return `Job ${name} is missing`
     }
     return undefined
   }
@@ -87,7 +87,7 @@ export async function scheduleRuns(platform: Platform, api: ApiClient): Promise<
   for (const name of cronNames) await insist(platform, `create ${name}`, () => client.create(minutely(name)))
 }
 
-/** What CronJobs still owe, in a sentence. */
+/** Describes a missing Job of any CronJob. */
 export async function readRuns(api: ApiClient, watch: ControllerWatch): Promise<string | undefined> {
   for (const name of cronNames) {
     const missing = watch.missingRun(await api.resource(cronJobs, 'default').get(name))
@@ -96,7 +96,7 @@ export async function readRuns(api: ApiClient, watch: ControllerWatch): Promise<
   return undefined
 }
 
-/** Makes and deletes pods under a quota, more than it allows, until `untilMs`. */
+/** Creates and deletes pods until `untilMs`, trying to exceed the quota. */
 export async function crowd(
   platform: Platform,
   api: ApiClient,
@@ -111,8 +111,8 @@ export async function crowd(
   await insist(platform, 'create a quota', () =>
     quotas.create({ apiVersion: 'v1', kind: 'ResourceQuota', metadata: { name: 'q' }, spec: { hard } }),
   )
-  await insist(platform, 'see the quota counted', async () => {
-    if ((await quotas.get('q')).status?.used?.['pods'] === undefined) throw new Error('it is not counted yet')
+  await insist(platform, 'wait for the quota status', async () => {
+    if ((await quotas.get('q')).status?.used?.['pods'] === undefined) throw new Error('the quota has no status yet')
   })
   watch.limit()
   const client = api.resource(podResource, namespace)

@@ -1,9 +1,9 @@
-/** How the simulated users of the API deal with failures. */
+/** Retries for simulated API clients. */
 import { isAlreadyExists, isConflict } from '../../../api/meta/status.ts'
 import { sleep } from '../../../platform/clock.ts'
 import type { Platform } from '../../../platform/platform.ts'
 
-/** Repeats `attempt` until it succeeds: what a person at a terminal does. */
+/** Repeats `attempt` until it succeeds. */
 export async function insist(
   platform: Platform,
   what: string,

@@ -1,7 +1,8 @@
 /**
- * No two processes lead by one Lease, and one that has lost it writes nothing while another leads. A process
- * tells that it leads by its metric, and its writes are seen as they leave it. Leader election cannot fence a
- * process that is paused, so that one is excused until it has had a moment to read its clock.
+ * Checks that each Lease has at most one leader, and that a former leader makes no writes, except to the
+ * `unfenced` paths, while another leads. Leadership is read from each process's metric, and writes are
+ * observed as they are sent. Leader election cannot fence a paused process, so one is exempt briefly after it
+ * resumes.
  */
 import type { Metrics } from '../../../platform/metrics.ts'
 import type { HttpClient } from '../../../platform/network.ts'
@@ -10,7 +11,7 @@ import type { SimProcess } from '../../../platform/sim/index.ts'
 import type { Simulation } from '../simulation.ts'
 
 const wakeUpMs = 50
-/** What a process that does not lead may write. Asking for a token includes making its account. */
+/** Paths that a non-leader may write. Requesting a token includes creating its ServiceAccount. */
 const unfenced = /\/(leases|events|token|kube-system\/serviceaccounts|tokenreviews|subjectaccessreviews)\b/
 
 export class LeaseHolders {
@@ -24,15 +25,12 @@ export class LeaseHolders {
     simulation.roles.set('lease-holders', () => this.#leaders().map(({ name }) => name))
   }
 
-  /**
-   * Whether a Lease was won anew, or the outcome of a pod's creation was lost: then too many pods may be
-   * created.
-   */
+  /** True after a leadership change or a pod creation with unknown outcome. Either can cause surplus pods. */
   get hasLostTrack(): boolean {
     return this.#hasLostTrack
   }
 
-  /** The powers with which the process is to be started. */
+  /** Returns the instrumented platform for the process. */
   watch(process: SimProcess): Platform {
     const { metrics, network } = process.platform
     const gauge: Metrics['gauge'] = (instrument) => {

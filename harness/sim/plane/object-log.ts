@@ -28,7 +28,7 @@ export class ObjectLog {
     this.#simulation = simulation
     replicas.onChange((kv, isDeleted) => {
       const path = text.decode(kv.key)
-      // The apiserver also keeps a few values that are no objects.
+      // The apiserver also stores a few values that are not objects.
       const value = text.decode(kv.value)
       if (!path.startsWith(root) || !(isDeleted || value.includes('"metadata"'))) return
       const key = path.slice(root.length)

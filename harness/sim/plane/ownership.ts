@@ -1,6 +1,6 @@
 /**
- * An owner is deleted and created again under the same name, each time with a dependent. The garbage
- * collector must take the dependents of every former owner, and never that of the living one.
+ * Repeatedly deletes and recreates an owner with the same name, each time with a dependent. The garbage
+ * collector must delete the dependents of every former owner, and never that of the current one.
  */
 import { configMaps } from '../../../api/core/config-map.ts'
 import { isConflict, isNotFound } from '../../../api/meta/status.ts'
@@ -26,7 +26,7 @@ export async function replaceOwners(
   const client = api.resource(configMaps, namespace)
   objects.onChange(dependents, ({ key, before, after }) => {
     if (before && !after && isOwned(before, objects))
-      simulation.violate('garbage collection', `${key} was deleted while its owner lives`)
+      simulation.violate('garbage collection', `${key} was deleted while its owner exists`)
   })
   const createDependent = (name: string, uid: string): Promise<void> =>
     insist(outside, 'create a dependent', () =>
@@ -36,7 +36,7 @@ export async function replaceOwners(
     await insist(outside, 'create an owner', () => client.create({ ...type, metadata: { name: 'owner' } }))
     const uid = ownerUid(objects)
     await createDependent(`dependent-${number}`, uid)
-    // As a restored backup has them: no event ever tells of this owner's end.
+    // An orphan as after a restore: there is no deletion event for its owner.
     if (number === 1) await createDependent('dependent-restored', 'an-earlier-uid')
     if (world.nowMs + everyMs > untilMs) return
     await simulation.sleep(everyMs)

@@ -1,7 +1,4 @@
-/**
- * The control plane on top of a simulated store: its processes, what its users do during the faults, and how
- * it must end.
- */
+/** The control plane on a simulated store: its processes, its workloads, and their expected final state. */
 import type { ApiClient } from '../../../client/index.ts'
 import type { Platform } from '../../../platform/platform.ts'
 import { adminIdentity, simApiClient } from '../components.ts'
@@ -27,7 +24,7 @@ export class Plane {
   readonly #cluster: PlaneCluster
   readonly #objects: ObjectLog
   readonly #api: ApiClient
-  /** By user: what keeps its work from being at rest. */
+  /** For each workload, a check that reports why it has not converged. */
   readonly #problems = new Map<string, () => Problem | Promise<Problem>>()
 
   constructor(simulation: Simulation, store: StoreCluster) {
@@ -41,7 +38,7 @@ export class Plane {
     return this.#cluster.watchGates
   }
 
-  /** The users go on until `untilMs`. */
+  /** Runs the workloads until `untilMs`. */
   start(untilMs: number): void {
     const [simulation, cluster, objects, api] = [this.#simulation, this.#cluster, this.#objects, this.#api]
     const { outside } = simulation
@@ -69,7 +66,7 @@ export class Plane {
     this.#use('reads and watches', consistency.run(untilMs), () => consistency.findLag())
   }
 
-  /** Resolves when the work of every user has come to rest. */
+  /** Resolves when every workload has converged. */
   async settle(): Promise<void> {
     for (const [name, find] of this.#problems) await this.#simulation.eventually(name, restWithinMs, find)
   }

@@ -1,7 +1,7 @@
 /**
- * A pod is bound once, even when a second scheduler tries. A StatefulSet's pod gives up its name only after
- * its containers have ended. A ReplicaSet whose controller knows what it has done creates no pod too many,
- * however late it sees them.
+ * Checks that a pod is bound only once, that a StatefulSet pod's name is reused only after its containers
+ * have exited, and that a ReplicaSet creates no surplus pods while its expectations are intact, however stale
+ * its cache.
  */
 import { statefulSets } from '../../../api/apps/stateful-set.ts'
 import { pods } from '../../../api/core/pod.ts'
@@ -22,7 +22,7 @@ const templateOf = (image: string) => ({
 })
 
 export function watchPods(simulation: Simulation, objects: ObjectLog, cluster: PlaneCluster): void {
-  /** By uid: the most that each ReplicaSet ever asked for. */
+  /** The highest replica count of each ReplicaSet, by UID. */
   const replicasMax = new Map<string | undefined, number>()
   objects.onChange<ReplicaSet>('replicasets/', ({ after }) => {
     if (after)
@@ -41,7 +41,7 @@ export function watchPods(simulation: Simulation, objects: ObjectLog, cluster: P
     if (length > most)
       simulation.violate(
         'replica count',
-        `ReplicaSet ${owner?.name} has ${length} pods and never asked for more than ${most}`,
+        `ReplicaSet ${owner?.name} has ${length} pods but never specified more than ${most}`,
       )
   }
   const checkEnded = async ({ metadata, spec }: Pod): Promise<void> => {
@@ -62,7 +62,7 @@ export function watchPods(simulation: Simulation, objects: ObjectLog, cluster: P
   })
 }
 
-/** Creates a StatefulSet, tries to bind its pod as a second scheduler would, and rolls it over. */
+/** Creates a StatefulSet, tries to bind its pod as a second scheduler would, and updates its image. */
 export async function runStatefulSet(simulation: Simulation, api: ApiClient): Promise<void> {
   const { outside } = simulation
   const sets = api.resource(statefulSets, 'default')

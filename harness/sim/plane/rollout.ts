@@ -1,7 +1,4 @@
-/**
- * A Deployment is created, scaled and rolled over in the midst of the faults, and must come to rest after
- * them.
- */
+/** Creates, scales and updates a Deployment during faults. It must converge afterwards. */
 import { deployments } from '../../../api/apps/deployment.ts'
 import { pods } from '../../../api/core/pod.ts'
 import { isPodReady } from '../../../api/core/pod-conditions.ts'
@@ -14,7 +11,7 @@ import { insist } from './insist.ts'
 const times = { createAtMs: 2000, scaleAtMs: 6000, updateAtMs: 9500 }
 const wanted = { replicas: 5, image: 'skedia.local/web:2' }
 
-/** Creates the Deployment `web`, scales it, then rolls it over to another image. */
+/** Creates the Deployment `web`, scales it, then changes its image. */
 export async function rollOut(platform: Platform, api: ApiClient): Promise<void> {
   const { clock } = platform
   const client = api.resource(deployments, 'default')
@@ -45,13 +42,13 @@ function webDeployment(replicas: number, image: string): Deployment {
   }
 }
 
-/** Whether the Deployment has come to rest as it was asked to; a sentence about what is missing otherwise. */
+/** Describes why the Deployment has not converged, or returns undefined. */
 function rolloutProblem(deployment: Deployment, owned: readonly Pod[]): string | undefined {
   const { status, spec, metadata } = deployment
   if ((status?.observedGeneration ?? 0) < (metadata.generation ?? 0))
     return 'the controller has not seen the last change'
   if (spec?.replicas !== wanted.replicas)
-    return `spec.replicas is ${spec?.replicas}, asked for ${wanted.replicas}`
+    return `spec.replicas is ${spec?.replicas}, expected ${wanted.replicas}`
   const counts = [status?.replicas, status?.updatedReplicas, status?.readyReplicas, status?.availableReplicas]
   if (counts.some((count) => count !== wanted.replicas)) {
     return `replicas, updated, ready, available are ${counts.map((count) => count ?? 0).join(', ')}; ${wanted.replicas} are wanted`

@@ -19,7 +19,7 @@ export function gateWatches(
     return {
       read: async () => {
         const batch = await watch.read()
-        // Nothing is promised between the caches of two kinds, so they run a little apart at all times.
+        // There is no ordering guarantee between the caches of two kinds, so always skew them slightly.
         if (batch?.events.length && lags.int(3) === 0) await sleep(clock, lagMs)
         while (batch && gate.isClosed) await sleep(clock, pollMs)
         return batch

@@ -1,7 +1,4 @@
-/**
- * The store's members in one simulation: it starts them, also those that are added later, and fires their
- * triggers.
- */
+/** Starts the store members of a simulation, including those added later, and fires their triggers. */
 import type { GrpcChannel } from '../../../platform/grpc.ts'
 import type { Address } from '../../../platform/network.ts'
 import type { Platform } from '../../../platform/platform.ts'
@@ -23,7 +20,7 @@ export const peerAddress = (host: string): Address => ({ host, port: 2380 })
 const clientAddress = (host: string): Address => ({ host, port: 2379 })
 
 export class StoreCluster {
-  /** All that ever ran, removed ones too. */
+  /** Includes removed members. */
   readonly members = new Map<string, SimMember>()
   readonly samples: MemberSample[] = []
   readonly replicas: Replicas
@@ -32,7 +29,7 @@ export class StoreCluster {
   readonly #safety: RaftSafety
   readonly #refinement: Refinement
   readonly #joinListeners: ((name: string) => void)[] = []
-  /** The membership as the foremost member has applied it. */
+  /** The membership according to the most advanced member. */
   #membership: { readonly index: number; readonly ids: ReadonlyMap<string, MemberId> } | undefined
 
   constructor(simulation: Simulation, settings: Settings) {
@@ -46,7 +43,7 @@ export class StoreCluster {
 
   start(): void {
     const { roles, world } = this.#simulation
-    // Between two leaders the next is most likely the member with the highest term.
+    // Without a leader, the member with the highest term is most likely the next one.
     roles.set('leader', () => this.#ranked().slice(0, 1))
     roles.set('follower', () => this.#ranked().slice(1, 2))
     roles.set('members', () => this.names)
@@ -58,7 +55,7 @@ export class StoreCluster {
     for (const name of this.names) this.#add(name, 'new')
   }
 
-  /** The present members, learners included. */
+  /** The current members, including learners. */
   get names(): readonly string[] {
     return this.#membership ? [...this.#membership.ids.keys()].sort() : memberNames(this.#settings.members)
   }
@@ -80,17 +77,17 @@ export class StoreCluster {
     this.#joinListeners.push(listener)
   }
 
-  /** It goes to the leader, whichever member it reaches first. */
+  /** A client that follows redirects to the leader. */
   nativeClient(platform: Platform): StoreClient {
     return createStoreClient(platform, { endpoints: this.names.map(clientAddress), tls })
   }
 
-  /** It speaks etcd's protocol, and to the named members only. */
+  /** A gRPC client that uses only the named members. */
   etcdClient(platform: Platform, names: readonly string[]): StoreClient {
     return createEtcdClient(platform, { endpoints: names.map(clientAddress), tls })
   }
 
-  /** Gives `call` a connection of its own to one member, as one command of etcdctl has. */
+  /** Runs `call` on a new connection to one member, like an etcdctl command. */
   async withChannel<T>(name: string, call: (channel: GrpcChannel) => Promise<T>): Promise<T> {
     const { network } = this.#simulation.outside
     const channel = network.grpcChannel({
@@ -106,19 +103,16 @@ export class StoreCluster {
     }
   }
 
-  /**
-   * What keeps the store from being whole: a leader, every member a voter, and all of them at `index` or
-   * beyond.
-   */
+  /** Reports a problem unless there is a leader, and every member is a voter that has applied `index`. */
   findLag(index: number): Problem {
     const leader = this.leader?.status
-    if (!leader) return 'no member leads'
+    if (!leader) return 'there is no leader'
     const { learners, votersOutgoing } = leader.confState
     const replacement = this.leader?.running?.inspect.machine.state.members.replacement
-    if (replacement || learners.length + votersOutgoing.length > 0) return 'a membership change has not ended'
+    if (replacement || learners.length + votersOutgoing.length > 0) return 'a membership change is in progress'
     for (const name of this.names) {
       const status = this.members.get(name)?.status
-      if (!status) return `${name} does not run`
+      if (!status) return `${name} is not running`
       if (status.leaderId !== leader.id) return `${name} does not follow the leader`
       if (status.appliedIndex < index) return `${name} has applied ${status.appliedIndex} of ${index} entries`
     }
@@ -148,7 +142,7 @@ export class StoreCluster {
         peerTls: tls,
         raftTuning: tuning,
         progressEveryMs: 1000,
-        // The check wants five calm seconds before a change, and safety must not depend on it.
+        // The check requires five stable seconds before a change, and safety must not depend on it.
         strictReconfigCheck: false,
       },
       checkpointMs,
@@ -184,7 +178,7 @@ export class StoreCluster {
       })
     if (appliedIndex <= (this.#membership?.index ?? 0)) return
     const { members } = member.running.inspect.machine.peers()
-    // At first the log tells of the initial members one by one.
+    // The initial members appear in the log one by one.
     if (!this.#membership && members.length < this.#settings.members) return
     this.#membership = {
       index: appliedIndex,

@@ -1,7 +1,7 @@
 /**
- * How a run of the store ends, after it has recovered from its schedule. Healing everything before asking for
- * progress would hide a cluster that works only when it is whole (TigerBeetle's liveness mode), so one last
- * fault stays in force until the store has served through it.
+ * The final fault of a store run, after recovery from its schedule. Removing all faults before requiring
+ * progress would hide a cluster that works only when fully healthy (TigerBeetle's liveness mode), so this
+ * fault stays active until the store has served requests.
  */
 import type { Nemesis } from '../faults/nemesis.ts'
 import { type Ending, endings } from '../scenario.ts'
@@ -21,7 +21,7 @@ export async function playEnding(
     nemesis,
   }: { readonly simulation: Simulation; readonly store: StoreCluster; readonly nemesis: Nemesis },
 ): Promise<void> {
-  // Fewer than three members have none to spare.
+  // Fewer than three members tolerate no failure.
   const played = store.names.length < 3 ? 'blackout' : ending
   const term = store.leader?.status?.term
   const end = nemesis.begin({
@@ -46,5 +46,5 @@ export async function playEnding(
     store.findLag(commitIndex),
   )
   if (played === 'deaf follower' && store.leader?.status?.term !== term)
-    simulation.violate('stable leader', `one follower that heard no leader ended term ${term} for all`)
+    simulation.violate('stable leader', `a follower that could not receive from the leader disrupted term ${term}`)
 }

@@ -1,6 +1,6 @@
 /**
- * Keeps a lease alive at changing members. An acknowledged renewal gives it its whole time again, whoever
- * leads next.
+ * Renews a lease through different members. An acknowledged renewal must restore the full TTL, even across a
+ * leader change.
  */
 import { GrpcError } from '../../../platform/grpc.ts'
 import { pick } from '../../../platform/random.ts'
@@ -17,10 +17,7 @@ const ttlSeconds = 2
 /** The store counts whole milliseconds, and each new leader rounds again. */
 const roundingMs = 10
 
-/**
- * Runs as long as the simulation. `clockRateMax`: how many times faster than true time a member's clock may
- * run.
- */
+/** Runs until the simulation ends. `clockRateMax` is the highest rate of any member's clock. */
 export async function keepLease(
   simulation: Simulation,
   store: StoreCluster,
@@ -52,7 +49,7 @@ export async function keepLease(
       else
         simulation.violate(
           'leases',
-          `lease ${lease.id} ended ${Math.ceil(lease.safeUntilMs - world.nowMs)} ms before its renewed time was up`,
+          `lease ${lease.id} expired ${Math.ceil(lease.safeUntilMs - world.nowMs)} ms before its renewed TTL`,
         )
     } catch (error) {
       if (!(error instanceof GrpcError)) throw error

@@ -1,6 +1,5 @@
 /**
- * One store member in the simulation: production code on a machine of its own, shown to the oracles after
- * each event.
+ * One simulated store member: production code on its own machine, checked by the oracles after each event.
  */
 import { defined, messageOf } from '../../../platform/assert.ts'
 import type { Clock } from '../../../platform/clock.ts'
@@ -42,9 +41,9 @@ export class SimMember {
   readonly #options: MemberOptions
   readonly #wal: DurableLog
   readonly #frameFaults = new Map<string, FrameFaults>()
-  /** Of its latest process. */
+  /** The clock of its latest process. */
   #clock: Clock | undefined
-  /** Stays after the process has ended, because its last event must still be observed. */
+  /** Kept after the process exits, because its last event must still be observed. */
   #running: { readonly member: StoreMember; status: RaftStatus | undefined } | undefined
   #sent: WireMessage[] = []
   #diskRequests = 0
@@ -56,7 +55,7 @@ export class SimMember {
     this.#options = options
     this.name = options.config.name
     const random = world.random.fork(`backend ${this.name}`)
-    // The backend outlives processes, but its callbacks are events of the process that asked.
+    // The backend outlives processes, but its callbacks run as events of the calling process.
     const setTimer: Clock['setTimer'] = (delayMs, callback) =>
       defined(this.#clock, 'a process').setTimer(delayMs, callback)
     this.backend = new MemoryBackendHost({
@@ -95,7 +94,9 @@ export class SimMember {
     return faults
   }
 
-  /** Restarts it with a wrong bit in its WAL, which it must refuse. The result repairs the bit. */
+  /**
+   * Restarts it with a flipped bit in its WAL, which it must detect. The returned function repairs the bit.
+   */
   damageWal(): (() => void) | undefined {
     const place = this.#wal.confirmedByte
     if (!place || !this.running || this.#isDamaged) return undefined
@@ -146,7 +147,7 @@ export class SimMember {
       onMessages: (messages) => {
         if (process.isAlive) this.#sent.push(...messages)
       },
-      // A new leader's empty entry waits too, for a fault that its election sets off.
+      // A new leader's empty entry is delayed too, for faults that its election triggers.
       holdsBack: ({ kind }) => kind === 'empty' || this.#simulation.fire('appending', this.name),
       onSnapshotFrame: () => this.#simulation.fire('sending-snapshot', this.name),
     })
@@ -168,17 +169,14 @@ export class SimMember {
     return member
   }
 
-  /**
-   * A read index covers all that was committed when it was asked for. A client sees this only if it races a
-   * write.
-   */
+  /** A read index must cover everything committed before the request. Clients would notice only in a race. */
   #read({ inspect }: StoreMember): void {
     const { commitIndex } = this.#options.safety
     inspect.raft.readIndex((result) => {
       if (result.ok && result.index < commitIndex)
         this.#simulation.violate(
           'read index',
-          `${this.name} may read at entry ${result.index}, but ${commitIndex} was committed before it asked`,
+          `${this.name} may read at entry ${result.index}, but ${commitIndex} was committed before the request`,
         )
     })
   }

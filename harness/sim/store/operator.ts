@@ -1,6 +1,4 @@
-/**
- * An operator who changes the store at the worst times, through etcd's API. The store may refuse any of it.
- */
+/** Performs administrative operations through etcd's API during faults. The store may reject any of them. */
 import { type GrpcChannel, GrpcError } from '../../../platform/grpc.ts'
 import { formatAddress } from '../../../platform/network.ts'
 import { pick, type Random } from '../../../platform/random.ts'
@@ -32,7 +30,7 @@ export class Operator {
     return this.#inFlight === 0
   }
 
-  /** Each of these begins its change, and returns false when it makes no sense now. */
+  /** Each of these methods starts its operation, or returns false if it does not apply now. */
   addMember(via: string): boolean {
     if (this.#store.names.length >= membersMax) return false
     const request = MemberAddRequest.encode({

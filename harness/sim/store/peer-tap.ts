@@ -1,6 +1,6 @@
 /**
- * Stands between a member and its peers. It shows the oracles every Raft message that leaves, and it loses,
- * repeats and reorders frames, which the simulated TCP below never does and Raft must bear all the same.
+ * Intercepts a member's peer connections. It passes every outgoing Raft message to the oracles, and drops,
+ * duplicates and reorders frames. The simulated TCP never does that, but Raft must tolerate it.
  */
 import type { FrameConnection, Network } from '../../../platform/network.ts'
 import type { Platform } from '../../../platform/platform.ts'
@@ -11,7 +11,7 @@ import { decodeMessages } from '../../../raft/transport/codec.ts'
 import { decodeHello, type Hello } from '../../../raft/transport/handshake.ts'
 import { isDiscoveryRequest } from '../../../raft/transport/discovery.ts'
 
-/** Of one directed link: the percentage of frames that suffer each. */
+/** The percentage of frames on one directed link that each fault affects. */
 export interface FrameFaults {
   drop: number
   duplicate: number
@@ -22,8 +22,7 @@ interface TapOptions {
   readonly faultsTo: (host: string) => FrameFaults
   readonly onMessages: (messages: readonly WireMessage[]) => void
   /**
-   * Whether the frames of this instant, from the one that carries `entry` on, wait so that a fault can still
-   * hit them.
+   * Whether to delay the frame with `entry` and later frames of this instant, so that a fault can hit them.
    */
   readonly holdsBack: (entry: Entry) => boolean
   readonly onSnapshotFrame: () => void
@@ -33,7 +32,7 @@ interface TapOptions {
 const latenessesMs = [1, 5, 30, 150, 600]
 const holdMs = 0.001
 
-/** The network of `platform`, with every connection that it dials tapped. */
+/** Wraps the network so that every outgoing connection is intercepted. */
 export function tapPeers({ network, clock, random: parent }: Platform, options: TapOptions): Network {
   const random = parent.fork('frame faults')
   const strikes = (percent: number): boolean => percent > 0 && random.int(100) < percent

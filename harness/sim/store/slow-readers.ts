@@ -1,7 +1,6 @@
 /**
- * A member brakes a watcher whose connection holds a megabyte unread, which is more than a whole run writes.
- * So for a part of each second the connections of native clients claim such a backlog, and their watchers
- * fall behind and catch up.
+ * A member throttles a watcher with a megabyte of unread data, which is more than a whole run writes. To test
+ * that, native connections report such a backlog for part of each second, so their watchers lag and catch up.
  */
 import type { Clock } from '../../../platform/clock.ts'
 import type { Network } from '../../../platform/network.ts'
