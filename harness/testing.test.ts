@@ -44,7 +44,7 @@ t.test('a user-supplied register history is checked', async (t) => {
     { type: 'write', value: 2, callMs: 2 },
   ]
   t.ok(linearizable([...begun, read(1, 10), read(2, 20)]))
-  t.throws(() => linearizable([...begun, read(2, 10), read(1, 20)]), /violated.*answer to #3/s)
+  t.throws(() => linearizable([...begun, read(2, 10), read(1, 20)]), /violated.*response to #3/s)
   t.throws(() => linearizable([...begun, read(null, 10)]), /violated/)
   t.throws(() => linearizable([]), /inconclusive/)
 })

@@ -104,14 +104,14 @@ export async function simulate(
  * fast-check discards the case and generates another.
  */
 export function linearizable(subject: Run | readonly RegisterOperation[]): true {
-  const { verdict, history } = 'verdict' in subject ? subject : judge(parseRegisterHistory(subject))
+  const { verdict, history } = 'verdict' in subject ? subject : evaluate(parseRegisterHistory(subject))
   if (verdict.result === 'held') return true
   const findings = findingsText(verdict, history)
   if (verdict.result === 'violated') throw new Error(`violated\n${findings}`)
   throw Object.assign(new fc.PreconditionFailure(), { message: `inconclusive\n${findings}` })
 }
 
-function judge(operations: readonly Operation[]): {
+function evaluate(operations: readonly Operation[]): {
   readonly verdict: Verdict
   readonly history: { readonly operations: readonly Operation[] }
 } {

@@ -15,7 +15,7 @@ const leased = () =>
     .run(put('l/a', '5', 'L'))
     .run(put('l/b', '6', 'L'))
 const revoked = () => leased().note({ type: 'revoke', lease: 'L' }, done)
-const refusedAt = (revision: number) =>
+const rejectedAt = (revision: number) =>
   begun()
     .note({ type: 'compact', revision: 3 }, done)
     .note(
@@ -39,23 +39,23 @@ function watched(
 }
 
 const correct: Readonly<Record<string, Script | History>> = {
-  'an unknown write that took effect': begun().run(put('x', '4'), { heard: 'unknown' }).run(get('x')),
+  'an unknown write that took effect': begun().run(put('x', '4'), { observed: 'unknown' }).run(get('x')),
   'an unknown write that did not': begun()
-    .run(put('x', '4'), { heard: 'unknown', isLost: true })
+    .run(put('x', '4'), { observed: 'unknown', isLost: true })
     .run(get('x')),
   'unknown deletes of which only one fits the later commit': begun()
-    .run(remove('x'), { heard: 'unknown', isLost: true })
-    .run({ ...remove('x'), guards: [{ key: 'x', value: '3' }] }, { heard: 'unknown' })
+    .run(remove('x'), { observed: 'unknown', isLost: true })
+    .run({ ...remove('x'), guards: [{ key: 'x', value: '3' }] }, { observed: 'unknown' })
     .run(put('x', '4'))
-    .unasked(remove('x'))
+    .background(remove('x'))
     .run(get('x')),
-  'a read below the compact revision that is refused': refusedAt(2),
-  'a lease that expires in time': leased().wait(2000).unasked(remove('l/')),
-  'a lease that is revoked': revoked().unasked(remove('l/')),
+  'a read below the compact revision that is rejected': rejectedAt(2),
+  'a lease that expires in time': leased().wait(2000).background(remove('l/')),
+  'a lease that is revoked': revoked().background(remove('l/')),
   'two watches that agree': watched((delivery) => delivery),
   'lists that grow': begun()
     .run(put('a/1', '1'))
-    .run(put('a/1', '1,2'), { heard: 'unknown' })
+    .run(put('a/1', '1,2'), { observed: 'unknown' })
     .run(get('a/1')),
 }
 
@@ -64,7 +64,7 @@ const wrong: Readonly<Record<string, readonly [Script | History, RegExp]>> = {
     begun().run(put('x', '4'), { isLost: true }),
     /witness: an acknowledged write is not in the log/,
   ],
-  'a stale value': [begun().run(get('x'), { isStale: true }), /witness: an answer has x=2/],
+  'a stale value': [begun().run(get('x'), { isStale: true }), /witness: a response has x=2/],
   'a stale revision': [
     begun()
       .run(get('x'), { spanMs: [900, 901] })
@@ -74,22 +74,22 @@ const wrong: Readonly<Record<string, readonly [Script | History, RegExp]>> = {
   'a read behind a watch': [
     begun()
       .run(get('x'), { spanMs: [900, 901] })
-      .run(put('y', '4'), { heard: 'unknown' }),
+      .run(put('y', '4'), { observed: 'unknown' }),
     /witness: .* a watch had delivered/,
   ],
-  'a refused write that took effect': [
-    begun().run(put('x', '4'), { heard: 'failed' }),
+  'a rejected write that took effect': [
+    begun().run(put('x', '4'), { observed: 'failed' }),
     /witness: .* no request accounts for/,
   ],
   'a write applied twice': [
-    begun().run(put('x', '4'), { heard: 'unknown' }).unasked(put('x', '4')),
+    begun().run(put('x', '4'), { observed: 'unknown' }).background(put('x', '4')),
     /witness: revision 6 .* no request/,
   ],
   'a guard on old data': [
     begun().run({ ...put('z', '4'), guards: [{ key: 'x', value: '2' }] }, { isStale: true }),
     /witness: .* wrong branch/,
   ],
-  'a read at the compact revision that is refused': [refusedAt(3), /witness: revision 3 was refused/],
+  'a read at the compact revision that is rejected': [rejectedAt(3), /witness: revision 3 was rejected/],
   'a gap in a watch': [
     watched((each) => (each.revision === 3 ? [] : each)),
     /watches: .* skipped revision 3/,
@@ -118,13 +118,13 @@ const wrong: Readonly<Record<string, readonly [Script | History, RegExp]>> = {
     watched(() => [], { error: { code: 'compacted', atMs: 50 } }),
     /watches: .* ended as compacted/,
   ],
-  'an early expiry': [leased().wait(1500).unasked(remove('l/')), /leases: .* early/],
-  'a key that outlives its lease': [leased().wait(2000).unasked(remove('l/a')), /leases: .* l\/b outlived/],
+  'an early expiry': [leased().wait(1500).background(remove('l/')), /leases: .* early/],
+  'a key that outlives its lease': [leased().wait(2000).background(remove('l/a')), /leases: .* l\/b outlived/],
   'a revoke without effect': [revoked().run(get('l/a')), /leases: .* alive after/],
   'a lease that comes back': [
     leased()
       .wait(2000)
-      .unasked(remove('l/'))
+      .background(remove('l/'))
       .run(put('l/c', '7', 'L')),
     /leases: .* had ended/,
   ],
@@ -136,9 +136,9 @@ const wrong: Readonly<Record<string, readonly [Script | History, RegExp]>> = {
     begun().run(put('a/1', '1')).run(put('a/1', '2'), { isStale: true }),
     /list-append: .* was lost/,
   ],
-  'a read of a refused append': [
-    begun().run(put('a/1', '1'), { heard: 'failed' }).run(get('a/1')),
-    /list-append: .* refused/,
+  'a read of a rejected append': [
+    begun().run(put('a/1', '1'), { observed: 'failed' }).run(get('a/1')),
+    /list-append: .* rejected/,
   ],
   'a stale list': [
     begun().run(put('a/1', '1')).run(get('a/1'), { isStale: true }),
@@ -172,7 +172,7 @@ t.test('each anomaly is found by the intended checker', async (t) => {
 
 t.test('a fast clock excuses an early expiry', async (t) => {
   t.equal(
-    checkHistory(leased().wait(1500).unasked(remove('l/')).history(), { clockRateMax: 2 }).result,
+    checkHistory(leased().wait(1500).background(remove('l/')).history(), { clockRateMax: 2 }).result,
     'held',
   )
 })
@@ -190,5 +190,5 @@ t.test('a run that tested too little is inconclusive', async (t) => {
   t.equal(checkHistory(stalled).result, 'unknown')
   t.equal(checkHistory(stalled, { isTimeVirtual: true }).result, 'violated')
   t.equal(checkStrikes(['kill'], [strike]).result, 'unknown')
-  t.equal(checkStrikes(['kill'], [{ ...strike, evidence: 'it fell silent' }]).result, 'held')
+  t.equal(checkStrikes(['kill'], [{ ...strike, evidence: 'it stopped responding' }]).result, 'held')
 })

@@ -26,7 +26,7 @@ export function crowd(operations: number): Script {
     script.run(write ?? get(key), {
       client: `c${index % 100}`,
       spanMs: [script.nowMs - random.int(490), script.nowMs + 20 + random.int(490)],
-      heard: isUnknown ? 'unknown' : undefined,
+      observed: isUnknown ? 'unknown' : undefined,
       isLost: isUnknown && random.int(2) === 0,
     })
   }

@@ -34,7 +34,7 @@ export function* checkLeases(history: History, log: StoreLog, clockRateMax: numb
     leases.set(outcome.lease, { grant: operation, safeUntilMs, revokes: [] })
   }
   if (leases.size === 0) return
-  yield* checkAnswers(history, leases)
+  yield* checkResponses(history, leases)
   yield* checkLog(history, log, leases)
 }
 
@@ -46,7 +46,7 @@ function mustLive(lease: Lease, atMs: number): boolean {
   return atMs < lease.safeUntilMs && !lease.revokes.some(({ callMs }) => callMs < atMs)
 }
 
-function* checkAnswers(history: History, leases: ReadonlyMap<string, Lease>): Generator<Violation> {
+function* checkResponses(history: History, leases: ReadonlyMap<string, Lease>): Generator<Violation> {
   for (const operation of history.operations) {
     const { outcome, callMs, returnMs } = operation
     const ids = leasesNamedBy(operation)

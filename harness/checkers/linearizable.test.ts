@@ -47,12 +47,12 @@ function bruteForce(left: readonly Operation[], cells: Cells = {}, revision = 0)
         return step.type === 'put' && step.isBlind ? [] : found
       })
       if (outcome.type === 'ok') {
-        const told = outcome.results.map((entries) =>
+        const reported = outcome.results.map((entries) =>
           entries.map(({ key, value, modRevision }) => [key, value, at && modRevision]),
         )
         const hasWritten = after['a'] !== cells['a'] || after['b'] !== cells['b']
         if (at > 0 && at < revision + Number(hasWritten)) return false
-        if (succeeded !== outcome.succeeded || JSON.stringify(told) !== JSON.stringify(results)) return false
+        if (succeeded !== outcome.succeeded || JSON.stringify(reported) !== JSON.stringify(results)) return false
       }
       return bruteForce(
         left.filter((other) => other !== next),
@@ -107,19 +107,19 @@ function historyOf(given: Turns, hasRevisions: boolean): History {
     const failure =
       guards.length === 0 ? [] : [read, { ...write, value: `w${index}` }].slice(otherwise, otherwise + 1)
     const atMs = script.nowMs + (lie === 'late' ? 45 : 10)
-    const heard = lie === 'failed' ? lie : fate === 'ok' ? undefined : 'unknown'
+    const observed = lie === 'failed' ? lie : fate === 'ok' ? undefined : 'unknown'
     script.revision += gap
     const before = script.revision
     script.run(
       { type: 'txn', guards, success: bodies[body] ?? [], failure },
       {
         spanMs: [atMs - earlyMs, atMs + lateMs],
-        heard,
+        observed,
         isLost: fate === 'never' || lie === 'lost',
         isStale: lie === 'stale',
       },
     )
-    if (hasRevisions && !heard && script.revision > before) shown = script.revision
+    if (hasRevisions && !observed && script.revision > before) shown = script.revision
   })
   return script.history()
 }

@@ -12,7 +12,7 @@ import { addTo, countBefore } from './sorted.ts'
 import type { Violation } from './verdict.ts'
 
 /** A list of comma-separated elements that an operation read or successfully wrote. */
-interface Sighting {
+interface ListObservation {
   readonly operation: Operation
   readonly value: string
   readonly isRead: boolean
@@ -73,8 +73,8 @@ function writersOf(operations: readonly Operation[]): ReadonlyMap<string, Operat
   return writers
 }
 
-function sightingsOf(operations: readonly Operation[]): ReadonlyMap<string, readonly Sighting[]> {
-  const sightings = new Map<string, Sighting[]>()
+function sightingsOf(operations: readonly Operation[]): ReadonlyMap<string, readonly ListObservation[]> {
+  const sightings = new Map<string, ListObservation[]>()
   for (const operation of operations.filter(isAnswered)) {
     const { request, outcome } = operation
     branchOf(request, outcome.succeeded).forEach((step, index) => {
@@ -90,7 +90,7 @@ function sightingsOf(operations: readonly Operation[]): ReadonlyMap<string, read
 }
 
 /** `order` holds the writers of one list's elements. */
-function addDependencies(graph: Graph, order: readonly Operation[], sightings: readonly Sighting[]): void {
+function addDependencies(graph: Graph, order: readonly Operation[], sightings: readonly ListObservation[]): void {
   const link = (from: Operation | undefined, label: string, to: Operation | undefined): void => {
     if (!from || !to || from === to) return
     addTo(graph, from, { to, label })

@@ -18,7 +18,7 @@ interface Twist {
   /** By default it starts after the previous request has returned. */
   readonly spanMs?: readonly [number, number]
   /** The outcome that the client sees instead of the response. */
-  readonly heard?: 'unknown' | 'failed' | undefined
+  readonly observed?: 'unknown' | 'failed' | undefined
   /** Its changes are not stored. */
   readonly isLost?: boolean
   /** It runs on the state before the last write. */
@@ -48,7 +48,7 @@ export class Script {
     const revision = this.revision + Math.sign(changes.length)
     this.note(
       request,
-      twist.heard ? { type: twist.heard, code: 'timeout' } : { type: 'ok', revision, succeeded, results },
+      twist.observed ? { type: twist.observed, code: 'timeout' } : { type: 'ok', revision, succeeded, results },
       twist,
     )
     return changes.length === 0 || twist.isLost ? this : this.#commit(changes)
@@ -63,7 +63,7 @@ export class Script {
   }
 
   /** Changes keys without a client request. */
-  unasked(request: Transaction): this {
+  background(request: Transaction): this {
     this.run(request).#operations.pop()
     return this
   }

@@ -59,10 +59,10 @@ function transactionProblem(operation: Answered, log: StoreLog): string | undefi
   const { request, outcome } = operation
   const { revision } = outcome
   if (!hasWritten(operation))
-    return answerProblem(outcome, execute(request, log.stateAt(revision), revision), revision)
+    return responseProblem(outcome, execute(request, log.stateAt(revision), revision), revision)
   const effect = execute(request, log.stateAt(revision - 1), revision)
   const logged = log.commitAt(revision)?.changes ?? []
-  const problem = answerProblem(outcome, effect, revision - 1)
+  const problem = responseProblem(outcome, effect, revision - 1)
   if (problem || areSameChanges(effect.changes, logged)) return problem
   return `an acknowledged write is not in the log: revision ${revision} should hold ${describeChanges(effect.changes)}, and holds ${describeChanges(logged)}`
 }
@@ -77,7 +77,7 @@ function localReadProblem({ request, outcome, returnMs }: Operation, log: StoreL
   }
   const revision = request.revision ?? outcome.revision
   if (revision > log.endRevision) return undefined
-  return answerProblem(outcome, execute(steps(request.get), log.stateAt(revision), revision), revision)
+  return responseProblem(outcome, execute(steps(request.get), log.stateAt(revision), revision), revision)
 }
 
 function pageProblem({ request, outcome }: Operation, log: StoreLog): string | undefined {
@@ -92,7 +92,7 @@ function pageProblem({ request, outcome }: Operation, log: StoreLog): string | u
   return `a response has count ${count} and more ${more} where the log at revision ${revision} has ${length} keys`
 }
 
-function answerProblem(answer: Answer, effect: Effect, revision: number): string | undefined {
+function responseProblem(answer: Answer, effect: Effect, revision: number): string | undefined {
   if (answer.succeeded !== effect.succeeded)
     return `a transaction took the wrong branch: at revision ${revision} its guards ${effect.succeeded ? 'hold' : 'do not hold'}`
   if (answer.results.length !== effect.results.length)

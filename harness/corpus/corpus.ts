@@ -6,7 +6,7 @@ import type { SimResult } from '../sim/run-scenario.ts'
 import type { Scenario } from '../sim/scenario.ts'
 
 /** Relative to the project root. */
-const folder = 'harness/corpus'
+const directory = 'harness/corpus'
 
 interface CorpusEntry {
   readonly name: string
@@ -16,9 +16,9 @@ interface CorpusEntry {
 }
 
 export function readCorpus(files: Files): readonly CorpusEntry[] {
-  const names = files.list(folder).filter((name) => name.endsWith('.json'))
+  const names = files.list(directory).filter((name) => name.endsWith('.json'))
   return names.map((name) => {
-    const { atMs, scenario } = JSON.parse(files.readText(`${folder}/${name}`))
+    const { atMs, scenario } = JSON.parse(files.readText(`${directory}/${name}`))
     return { name, atMs: Number(defined(atMs, `atMs in ${name}`)), scenario: parseScenario(scenario) }
   })
 }
@@ -26,5 +26,5 @@ export function readCorpus(files: Files): readonly CorpusEntry[] {
 export function addToCorpus(files: Files, name: string, { scenario, verdict }: SimResult['run']): void {
   const { checker, message, atMs } = defined(verdict.violations[0], 'the violation of a run for the corpus')
   const entry = { found: `${checker}: ${message.split('\n')[0]}`, atMs: Math.ceil(atMs), scenario }
-  files.write(`${folder}/${name}.json`, `${JSON.stringify(entry, undefined, 2)}\n`)
+  files.write(`${directory}/${name}.json`, `${JSON.stringify(entry, undefined, 2)}\n`)
 }

@@ -1,6 +1,4 @@
-/**
- * What a machine and its people get wrong: each time a clear error, a documented exit code, and nothing lost.
- */
+/** User errors and machine failures must cause a clear error, a documented exit code, and no data loss. */
 import { cpSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import t, { type Test } from 'tap'
@@ -20,7 +18,7 @@ t.teardown(async () => {
   await cluster.purge()
 })
 
-/** The Status that the API answers with. */
+/** The Status that the API returns. */
 async function statusOf(client: ApiClient, request: Parameters<ApiClient['raw']>[0]) {
   const { body } = await client.raw({ contentType: 'application/json', ...request })
   const chunks: Uint8Array[] = []
@@ -31,7 +29,7 @@ async function statusOf(client: ApiClient, request: Parameters<ApiClient['raw']>
   return status
 }
 
-/** The error has four parts and the code's own exit code. */
+/** Asserts the format of the error and its exit code. */
 function expectError(
   t: Test,
   result: CommandResult,
@@ -45,7 +43,7 @@ function expectError(
   t.match(result.stderr, expected.found)
 }
 
-void t.test('what the command does not know is named, with exit code 64', async (t) => {
+void t.test('unknown input is named, with exit code 64', async (t) => {
   for (const verb of ['up', 'status', 'kill', 'start', 'down', 'logs', 'ls', 'image', 'store', 'kubelet']) {
     const result = await cluster.run(process.execPath, ['bin/skedia.js', verb, '--wat'])
     expectError(t, result, { code: 'E_USAGE', exit: 64, found: /unknown option '--wat'/ })
@@ -55,7 +53,7 @@ void t.test('what the command does not know is named, with exit code 64', async 
   expectError(t, await cluster.skedia('image', 'load', 'nothing.tar'), absent)
 })
 
-void t.test('a directory that is somebody else’s, or no directory, is refused', async (t) => {
+void t.test('a foreign directory or a file is rejected as --dir', async (t) => {
   const foreign = `${cluster.stateHome}/foreign`
   mkdirSync(foreign, { recursive: true })
   writeFileSync(`${foreign}/thesis.tex`, 'years of work')
@@ -76,7 +74,7 @@ void t.test('a directory that is somebody else’s, or no directory, is refused'
   )
 })
 
-void t.test('a busy port of a range that was asked for is named together with its holder', async (t) => {
+void t.test('a busy port in the requested range is reported with its process', async (t) => {
   const server = createServer()
   await new Promise<void>((resolve) => server.listen(21811, '127.0.0.1', () => resolve()))
   const result = await cluster.skedia('up', '--base-port', '21800', '--runtime', 'fake')
@@ -85,7 +83,7 @@ void t.test('a busy port of a range that was asked for is named together with it
 })
 
 void t.test(
-  'a member whose log is corrupt refuses to start; the two others go on without it',
+  'a member with a corrupt WAL refuses to start, and the other two keep serving',
   { timeout: testTimeoutMs },
   async (t) => {
     t.equal((await cluster.create('--runtime', 'fake', '--nodes', '0')).type, 'ready')
@@ -99,12 +97,12 @@ void t.test(
     writeFileSync(`${wal}/${segment}`, bytes)
 
     const up = await cluster.skedia('up', '--detach', '--json')
-    t.equal(up.code, 1, 'up says that something is missing')
+    t.equal(up.code, 1, 'up reports the missing member')
     const last: { type: string; missing: readonly string[]; reasons: Record<string, string> } = parsed(
       up.stdout.trim().split('\n').at(-1) ?? '',
     )
     t.match(last, { type: 'degraded', missing: ['m2'], reasons: { m2: /damaged/ } })
-    t.same(readFileSync(`${wal}/${segment}`).equals(bytes), true, 'nothing was cut off')
+    t.same(readFileSync(`${wal}/${segment}`).equals(bytes), true, 'nothing was truncated')
     const status = await cluster.status()
     t.match(status, { quorum: true, toleratesLosing: 0 })
   },
@@ -130,7 +128,7 @@ void t.test('a second up, an unknown process and a broken image archive are refu
   })
 })
 
-void t.test('what the API cannot accept gets the status and reason that Kubernetes gives', async (t) => {
+void t.test("invalid requests get Kubernetes' status code and reason", async (t) => {
   const { client } = user
   const create = (body: unknown, contentType = 'application/json') =>
     statusOf(client, { method: 'POST', path: `${configMaps}?fieldValidation=Strict`, body, contentType })
@@ -181,7 +179,7 @@ void t.test('an expired client certificate is unauthorized, and the reason is na
 })
 
 void t.test(
-  'without a quorum a write fails with words, and status exits with 69',
+  'without a quorum a write fails with an explanation, and status exits with 69',
   { timeout: testTimeoutMs },
   async (t) => {
     const { leader } = await cluster.status()
@@ -195,7 +193,7 @@ void t.test(
     t.match(
       await statusOf(user.client, { ...write, timeoutMs: 20_000 }),
       { code: 503, reason: 'ServiceUnavailable', message: /no quorum, nothing was written, try again/ },
-      'kubectl’s address still answers, and says what is wrong',
+      'the API endpoint still responds and reports the problem',
     )
     expectError(t, await cluster.skedia('kill', 'leader'), {
       code: 'E_NO_LEADER',
@@ -209,7 +207,7 @@ void t.test(
 )
 
 void t.test(
-  'a directory of another member and a corrupt LevelDB are refused; the intact one is welcome again',
+  "another member's directory and a corrupt LevelDB are rejected, and the intact directory is accepted",
   { timeout: testTimeoutMs },
   async (t) => {
     swapDirectoryOfM2((directory) => cpSync(`${cluster.dir}/data/m3/identity`, `${directory}/identity`))
@@ -230,9 +228,9 @@ void t.test(
       async () => (await cluster.status()).toleratesLosing === 1,
     )
     const { code } = await statusOf(user.client, { method: 'GET', path: `${configMaps}/unwritten` })
-    t.equal(code, 404, 'what was refused was not written')
+    t.equal(code, 404, 'rejected writes were not stored')
     const kept = await user.client.raw({ method: 'GET', path: `${configMaps}/bad-input` })
-    t.equal(kept.status, 200, 'what was acknowledged is there')
+    t.equal(kept.status, 200, 'acknowledged writes were stored')
     kept.body.cancel()
     await cluster.mustSkedia('down')
     expectError(t, await cluster.skedia('status'), {
@@ -243,10 +241,7 @@ void t.test(
   },
 )
 
-/**
- * Puts an altered copy of m2's intact directory in its place at once; m2 itself tries again and again
- * meanwhile.
- */
+/** Replaces m2's directory with an altered copy in one step, because m2 keeps restarting. */
 function swapDirectoryOfM2(alter: (directory: string) => void): void {
   const data = `${cluster.dir}/data`
   cpSync(`${cluster.dir}/intact`, `${cluster.dir}/next`, { recursive: true })
@@ -256,7 +251,7 @@ function swapDirectoryOfM2(alter: (directory: string) => void): void {
   rmSync(`${cluster.dir}/before`, { recursive: true })
 }
 
-/** m2 says why it does not start, from now on. */
+/** Waits for m2 to log a new startup failure that matches `reason`. */
 async function refusal(reason: RegExp): Promise<void> {
   const log = () => readFileSync(`${cluster.dir}/logs/m2.log`, 'utf8')
   const seen = log().length

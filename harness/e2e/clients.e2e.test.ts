@@ -156,7 +156,7 @@ void t.test(
     await config.applyToHTTPSOptions(options)
     const url = `${cluster.endpoint.replace('https', 'wss')}/api/v1/namespaces/default/pods/web/log`
     const socket = new WebSocket(url, ['binary.k8s.io'], options)
-    const heard = await new Promise<string>((resolve, reject) => {
+    const received = await new Promise<string>((resolve, reject) => {
       let text = ''
       socket.on('message', (data) => {
         text += Buffer.isBuffer(data) ? data.toString() : ''
@@ -164,7 +164,7 @@ void t.test(
       socket.on('close', () => resolve(text))
       socket.on('error', reject)
     })
-    t.match(heard, /listening on port 8080/)
+    t.match(received, /listening on port 8080/)
   },
 )
 

@@ -108,16 +108,16 @@ export class E2eCluster {
   }
 
   /** The `skedia` command on this cluster. */
-  skedia(verb: string, ...args: readonly string[]): Promise<CommandResult> {
-    return this.run(process.execPath, ['bin/skedia.js', verb, ...args, '--name', this.name])
+  skedia(command: string, ...args: readonly string[]): Promise<CommandResult> {
+    return this.run(process.execPath, ['bin/skedia.js', command, ...args, '--name', this.name])
   }
 
   /** As `skedia`. @throws when it does not exit with 0 */
-  async mustSkedia(verb: string, ...args: readonly string[]): Promise<string> {
-    const result = await this.skedia(verb, ...args)
+  async mustSkedia(command: string, ...args: readonly string[]): Promise<string> {
+    const result = await this.skedia(command, ...args)
     if (result.code !== 0)
       throw new Error(
-        `skedia ${verb} ${args.join(' ')}: exit ${result.code}\n${result.stdout}${result.stderr}`,
+        `skedia ${command} ${args.join(' ')}: exit ${result.code}\n${result.stdout}${result.stderr}`,
       )
     return result.stdout
   }

@@ -34,11 +34,11 @@ void t.test('a rollout survives the loss of any one process', { timeout: testTim
     await user.setImage('web', image)
     await cluster.mustSkedia('kill', target, '--no-measure')
     // Kubelets and proxies have no standby, so their work resumes only after a restart.
-    const hasStandIn = 'afcs'.includes(letter)
-    if (!hasStandIn) await cluster.mustSkedia('start', target)
+    const hasStandby = 'afcs'.includes(letter)
+    if (!hasStandby) await cluster.mustSkedia('start', target)
     await user.rolledOut('web', 90_000)
     const images = (await user.readyPodsOf('web')).map((pod) => pod.spec?.containers?.[0]?.image)
     t.same(images, [image, image], `${target} killed: the rollout to version ${version} completed`)
-    if (hasStandIn) await cluster.mustSkedia('start', target)
+    if (hasStandby) await cluster.mustSkedia('start', target)
   }
 })

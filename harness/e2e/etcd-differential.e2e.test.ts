@@ -71,7 +71,7 @@ function listen(channel: GrpcChannel) {
     else answers.push(comparable(answer))
   }
   return {
-    said: { answers, events },
+    output: { answers, events },
     send: (request: Json) => stream.send(method.request.bytesFromJson(request)),
     cancel: () => stream.cancel(),
   }
@@ -88,7 +88,7 @@ async function watched(
   const { clock } = platform
   const theirs = listen(both.etcd)
   const own = listen(both.ours)
-  const lengthOf = ({ said }: typeof own) => said.answers.length + said.events.length
+  const lengthOf = ({ output }: typeof own) => output.answers.length + output.events.length
   for (const request of requests) {
     theirs.send(request)
     own.send(request)
@@ -101,7 +101,7 @@ async function watched(
   }
   theirs.cancel()
   own.cancel()
-  return { theirs: theirs.said, own: own.said }
+  return { theirs: theirs.output, own: own.output }
 }
 
 const put = (key: string, value: string, more: Json = {}): Step => [
@@ -263,7 +263,7 @@ const named: readonly Step[] = [
 ]
 
 /** Random requests on five keys, mostly valid. */
-class Draw {
+class RequestGenerator {
   readonly #random: Random
   constructor(random: Random) {
     this.#random = random
@@ -453,7 +453,7 @@ if (!hasEtcd()) {
 
   void t.test("3,000 random requests get etcd's responses", async (t) => {
     const { etcd, ours, close } = await both()
-    const draw = new Draw(seededRandom(20_261_128n))
+    const draw = new RequestGenerator(seededRandom(20_261_128n))
     const grant: Step = ['Lease/LeaseGrant', { ID: '900', TTL: '9000' }]
     t.same(await ask(ours, grant), await ask(etcd, grant))
     for (let i = 0; i < 3_000; i += 1) {

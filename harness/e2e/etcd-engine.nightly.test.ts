@@ -84,11 +84,11 @@ async function aClusterOnIt(etcd: StoreCluster, files: TlsFiles): Promise<void> 
     ]
     const urls = members.map((member) => etcd.clientUrl(member))
     await cluster.create('--etcd-servers', urls.join(','), ...tlsFlags, '--runtime', 'fake')
-    const heard: string[] = []
+    const received: string[] = []
     const watching = await cluster.spawn('kubectl', ['get', 'configmaps', '-w', '--output-watch-events'])
     watching.onLine = (line) => {
       const [, type, name] = /^(\w+) +(e2e-\d)/.exec(line) ?? []
-      if (type !== undefined) heard.push(`${type} ${name}`)
+      if (type !== undefined) received.push(`${type} ${name}`)
     }
     const kubectl = async (...args: readonly string[]) => {
       const { code, stderr } = await cluster.run('kubectl', args)
@@ -113,10 +113,10 @@ async function aClusterOnIt(etcd: StoreCluster, files: TlsFiles): Promise<void> 
     t.not(after.leader, before.leader)
     await restart(etcd, victim)
     const last = 'DELETED e2e-1'
-    await cluster.waitFor(`the watch to hear ${last}`, 60_000, () => Promise.resolve(heard.includes(last)))
+    await cluster.waitFor(`the watch to hear ${last}`, 60_000, () => Promise.resolve(received.includes(last)))
     watching.kill('SIGTERM')
     t.same(
-      heard,
+      received,
       ['ADDED e2e-1', 'ADDED e2e-2', 'ADDED e2e-3', 'DELETED e2e-1'],
       'the watch received each event once',
     )

@@ -259,10 +259,10 @@ if (etcdctlPath === undefined) {
     // etcdctl prints a leading zero in an id as a space.
     const id = /^Member +([0-9a-f]+) added to cluster/.exec(added)?.[1] ?? ''
     // A member lists what it has applied, and may lag briefly.
-    const listed = (line: string, isThere = true) =>
+    const listed = (line: string, isListed = true) =>
       until(
-        `${line} to be${isThere ? '' : ' no more'} in the list`,
-        async () => (await ctl.must(['member', 'list'])).includes(line) === isThere,
+        `${line} to be${isListed ? '' : ' no more'} in the list`,
+        async () => (await ctl.must(['member', 'list'])).includes(line) === isListed,
       )
     await listed(`${id}, unstarted, , ${store.peerUrl(3)}, , true`)
     t.match(

@@ -1,6 +1,6 @@
 /**
- * Kubernetes' own kube-apiserver as the process of a test, on any etcd, with kubectl and plain requests for
- * it. Controllers, a scheduler and kubelets are not there: what is written stays as it is.
+ * Runs upstream's kube-apiserver for a test, on any etcd, with helpers for kubectl and raw requests. There
+ * are no controllers, scheduler or kubelets, so objects stay as written.
  */
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { existsSync, mkdirSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -17,7 +17,7 @@ import { end } from '../processes/children.ts'
 const readyTimeoutMs = 120_000
 const commandTimeoutMs = 60_000
 
-/** `SKEDIA_KUBE_APISERVER`, or the first on the PATH; undefined: there is none. */
+/** `SKEDIA_KUBE_APISERVER`, or else the first on the PATH. */
 export function findKubeApiserver(): string | undefined {
   const named = process.env['SKEDIA_KUBE_APISERVER']
   if (named !== undefined) return named
@@ -27,7 +27,7 @@ export function findKubeApiserver(): string | undefined {
 
 export interface KubeApiserverOptions {
   readonly binary: string
-  /** Before the flags, for a twin that takes the same ones: `apiserver` after `skedia`. */
+  /** Arguments before the flags, such as `apiserver` for `skedia`. */
   readonly leadingArgs?: readonly string[]
 
   readonly dir: string
@@ -39,9 +39,9 @@ export interface KubeApiserverOptions {
 
 export interface Answer {
   readonly status: number
-  /** What the JSON was; a text that is none as it came. */
+  /** Parsed JSON, or the raw text if it is not JSON. */
   readonly body: unknown
-  /** The texts of its `Warning` headers. */
+  /** The values of the `Warning` headers. */
   readonly warnings: readonly string[]
 }
 
@@ -69,14 +69,14 @@ export class KubeApiserver {
     return connect(this.#url, { ...this.#tls, settings: { initialWindowSize: 4 * 1024 * 1024 } })
   }
 
-  /** Everything that it has said so far. */
+  /** Its output so far. */
   get log(): string {
     return readFileSync(`${this.#options.dir}/log`, 'utf8')
   }
 
   /**
-   * Makes its keys and starts it; resolves when `/readyz` is content.
-   * @throws with its log's end when that never is
+   * Creates keys, starts the server and waits for `/readyz`.
+   * @throws on timeout, with the end of the log
    */
   async start(): Promise<void> {
     const { binary, dir, port, etcdUrls, flags = [], leadingArgs = [] } = this.#options
@@ -89,7 +89,7 @@ export class KubeApiserver {
       `--etcd-servers=${etcdUrls.join(',')}`,
       '--bind-address=127.0.0.1',
       `--secure-port=${port}`,
-      // Only written down, as the endpoint of the Service `kubernetes`, which refuses loopback.
+      // Never dialled. The endpoint of the `kubernetes` Service must not be loopback.
       '--advertise-address=192.0.2.1',
       '--service-cluster-ip-range=10.96.0.0/16',
       `--tls-cert-file=${dir}/leaf.crt`,
@@ -98,7 +98,7 @@ export class KubeApiserver {
       '--service-account-issuer=https://kubernetes.default.svc',
       `--service-account-key-file=${dir}/tokens.key`,
       `--service-account-signing-key-file=${dir}/tokens.key`,
-      // It would wait for accounts that only controllers make.
+      // The plugin needs ServiceAccounts, which only controllers create.
       '--disable-admission-plugins=ServiceAccount',
       '--authorization-mode=RBAC',
       ...flags,
@@ -203,7 +203,7 @@ export class KubeApiserver {
     })
   }
 
-  /** A kubectl that runs on; the caller ends it. */
+  /** Starts kubectl in the background. The caller stops it. */
   spawnKubectl(args: readonly string[], onLine: (line: string) => void): ChildProcess {
     const child = spawn('kubectl', args, { env: this.#env, stdio: ['ignore', 'pipe', 'inherit'] })
     let rest = ''
@@ -219,7 +219,7 @@ export class KubeApiserver {
     return { ...process.env, KUBECONFIG: `${this.#options.dir}/kubeconfig` }
   }
 
-  /** Ends it and removes its files. */
+  /** Stops the server and removes its files. */
   async close(): Promise<void> {
     if (this.#child) await end(this.#child)
     rmSync(this.#options.dir, { recursive: true, force: true })

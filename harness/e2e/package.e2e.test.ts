@@ -19,16 +19,16 @@ import { E2eCluster, testTimeoutMs } from './cluster.ts'
 t.setTimeout(testTimeoutMs)
 
 const tarballBytesMax = 3_000_000
-const folder = mkdtempSync(`${tmpdir()}/skedia-package-`)
+const directory = mkdtempSync(`${tmpdir()}/skedia-package-`)
 const cluster = new E2eCluster('package', 28_900)
 t.teardown(async () => {
   await cluster.purge()
-  rmSync(folder, { recursive: true, force: true })
+  rmSync(directory, { recursive: true, force: true })
 })
 
 async function run(command: string, ...args: readonly string[]): Promise<string> {
   const env = { ...process.env, XDG_STATE_HOME: cluster.stateHome, NO_COLOR: '1' }
-  return (await promisify(execFile)(command, args, { cwd: folder, env, timeout: 120_000 })).stdout
+  return (await promisify(execFile)(command, args, { cwd: directory, env, timeout: 120_000 })).stdout
 }
 
 t.test('the package is packed and installed', async (t) => {
@@ -37,13 +37,13 @@ t.test('the package is packed and installed', async (t) => {
     '--silent',
     '--ignore-scripts',
     '--pack-destination',
-    folder,
+    directory,
   ])
-  const tarball = `${folder}/${stdout.trim()}`
+  const tarball = `${directory}/${stdout.trim()}`
   const { size } = statSync(tarball)
   t.comment(`note: the tarball has ${Math.round(size / 1000)} kB`)
   t.ok(size < tarballBytesMax)
-  writeFileSync(`${folder}/package.json`, '{"private":true,"type":"module"}')
+  writeFileSync(`${directory}/package.json`, '{"private":true,"type":"module"}')
   await run('npm', 'install', '--ignore-scripts', '--prefer-offline', '--no-audit', '--no-fund', tarball)
 })
 
@@ -56,11 +56,11 @@ t.test('the installed command starts a cluster and kills the leader', async (t) 
 })
 
 t.test("the examples pass, and the README's test is one of them", async (t) => {
-  cpSync('examples', folder, { recursive: true })
-  const installed = readdirSync(`${folder}/node_modules`)
+  cpSync('examples', directory, { recursive: true })
+  const installed = readdirSync(`${directory}/node_modules`)
   for (const name of ['tap', 'vitest', '@kubernetes', '@types', 'fast-check'])
     if (!installed.includes(name))
-      symlinkSync(resolve('node_modules', name), `${folder}/node_modules/${name}`)
+      symlinkSync(resolve('node_modules', name), `${directory}/node_modules/${name}`)
   const shown = /```js\n([^`]+)```/.exec(readFileSync('README.md', 'utf8'))?.[1] ?? 'no example'
   t.match(readFileSync('examples/node-test.mjs', 'utf8'), shown)
   t.match(await run(process.execPath, '--test', 'node-test.mjs'), /pass 1/)
@@ -81,7 +81,7 @@ t.test('the type declarations are complete', async (t) => {
     await cluster.apply(pod)
     // @ts-expect-error
     pod.spec?.contianers`
-  writeFileSync(`${folder}/typed.ts`, program)
+  writeFileSync(`${directory}/typed.ts`, program)
   const flags = ['--noEmit', '--strict', '--module', 'nodenext', '--types', 'node']
   t.equal(await run(process.execPath, resolve('node_modules/typescript7/bin/tsc'), ...flags, 'typed.ts'), '')
 })

@@ -89,12 +89,12 @@ if (hasClient()) {
       peerPort: port + 1,
     })
     await store.untilCapable(endpoint)
-    const said = await new Promise<string>((resolve) => {
+    const output = await new Promise<string>((resolve) => {
       execFile(python, ['-c', program, `${port}`], { timeout: 90_000 }, (_error, stdout, stderr) => {
         resolve(`${stdout}${stderr}`)
       })
     })
-    t.equal(said, 'done\n')
+    t.equal(output, 'done\n')
   })
 } else {
   skip(t, 'Python has no etcd3 on this machine (Debian package python3-etcd3)')

@@ -150,11 +150,11 @@ function tests(kube: KubeApiserver): void {
   })
 
   void t.test('a watch receives each event once across two leader kills', async (t) => {
-    const heard: string[] = []
+    const received: string[] = []
     const args = ['get', 'configmaps', '-n=harbour', '-w', '--output-watch-events', '--no-headers']
     const watching = kube.spawnKubectl(args, (line) => {
       const [, type, name] = /^(\w+) +(ship-\d+)/.exec(line) ?? []
-      if (type !== undefined) heard.push(`${type} ${name}`)
+      if (type !== undefined) received.push(`${type} ${name}`)
     })
     t.teardown(() => watching.kill('SIGKILL'))
     const path = '/api/v1/namespaces/harbour/configmaps'
@@ -166,7 +166,7 @@ function tests(kube: KubeApiserver): void {
       expected.push(`ADDED ${name}`)
     }
     await make('ship-0')
-    await until('the watch', () => heard.length === 1)
+    await until('the watch', () => received.length === 1)
     for (const round of [1, 2]) {
       const killed = await killLeader()
       for (let i = 0; i < 20; i++) await make(`ship-${round}${i}`)
@@ -174,8 +174,8 @@ function tests(kube: KubeApiserver): void {
       await store.untilListening(killed)
       await until('a leader', async () => (await store.metrics('etcd_server_is_leader', 3)).includes(1))
     }
-    await until('the watch to hear the last', () => heard.includes(expected.at(-1) ?? ''))
-    t.same(heard, expected)
+    await until('the watch to hear the last', () => received.includes(expected.at(-1) ?? ''))
+    t.same(received, expected)
     t.match(await kube.kubectl(['get', '--raw', '/readyz?verbose']), /\[\+\]etcd ok/)
   })
 }

@@ -54,7 +54,7 @@ async function serves(on: StoreClient = client): Promise<boolean> {
 }
 
 /** Sends bytes and returns whether the server closed the connection within three seconds. */
-function shout({ host, port }: Address, noise: Uint8Array): Promise<'closed' | 'left open'> {
+function sendGarbage({ host, port }: Address, noise: Uint8Array): Promise<'closed' | 'left open'> {
   return new Promise((resolve) => {
     const socket = connect(port, host, () => socket.write(noise))
     const timer = platform.clock.setTimer(3_000, () => {
@@ -108,7 +108,7 @@ void t.test('garbage on any port closes at most its own connection', async (t) =
     ['peer', store.peerAddress(0)],
   ] as const) {
     const outcomes = await Promise.all(
-      noises.map(async ([what, noise]) => `${what}: ${await shout(address, noise)}`),
+      noises.map(async ([what, noise]) => `${what}: ${await sendGarbage(address, noise)}`),
     )
     t.comment(`${door} port: ${outcomes.join(', ')}`)
     t.ok(await serves(), `the ${door} port`)

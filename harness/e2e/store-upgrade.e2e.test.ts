@@ -56,15 +56,15 @@ async function countKeys(port: number, login: boolean): Promise<number> {
 
 for (const [name, { members, initial, keys }] of Object.entries(directories)) {
   void t.test(`all data in "${name}" is readable`, async (t) => {
-    const folder = mkdtempSync(`${tmpdir()}/skedia-store-upgrade-`)
-    t.teardown(() => rmSync(folder, { recursive: true, force: true }))
-    execFileSync('tar', ['-xzf', `harness/e2e/upgrade/store-${name}.tar.gz`, '-C', folder])
+    const directory = mkdtempSync(`${tmpdir()}/skedia-store-upgrade-`)
+    t.teardown(() => rmSync(directory, { recursive: true, force: true }))
+    execFileSync('tar', ['-xzf', `harness/e2e/upgrade/store-${name}.tar.gz`, '-C', directory])
     const started = await Promise.all(
       Object.entries(members).map(([member, [client, peer]]) =>
         platform.processes.spawn({
           command: process.execPath,
           args: [
-            ...['bin/skedia.js', 'store', '--name', member, '--data-dir', `${folder}/${name}/${member}`],
+            ...['bin/skedia.js', 'store', '--name', member, '--data-dir', `${directory}/${name}/${member}`],
             ...['--listen-client-urls', `http://127.0.0.1:${client}`],
             ...['--advertise-client-urls', `http://127.0.0.1:${client}`],
             ...['--listen-peer-urls', `http://127.0.0.1:${peer}`],

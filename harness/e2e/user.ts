@@ -1,7 +1,4 @@
-/**
- * What a person does to a cluster: with real kubectl when it is on the machine, with the project's own
- * client otherwise. Both speak to the same address with the same kubeconfig.
- */
+/** User actions on a cluster, through kubectl if it is installed and Skedia's own client otherwise. */
 import { existsSync, readFileSync } from 'node:fs'
 import { deployments } from '../../api/apps/deployment.ts'
 import { nodes } from '../../api/core/node.ts'
@@ -30,7 +27,7 @@ export class User {
     this.#cluster = cluster
   }
 
-  /** The project's own client, for looking; also for doing where kubectl is missing. */
+  /** Used for reads, and for writes if kubectl is missing. */
   get client(): ApiClient {
     if (this.#client === undefined) {
       const read = (name: string) => readFileSync(`${this.#cluster.dir}/pki/${name}`, 'utf8')
@@ -136,7 +133,7 @@ export class User {
     return found.spec?.clusterIP ?? ''
   }
 
-  /** Addresses that the Service's EndpointSlices call ready. */
+  /** The ready addresses in the Service's EndpointSlices. */
   async readyEndpoints(service: string): Promise<readonly string[]> {
     const { items } = await this.client
       .resource(endpointSlices, namespace)
@@ -153,9 +150,7 @@ export class User {
   }
 }
 
-/**
- * A small program for a node's network namespace: asks `url` `count` times, each on a connection of its own.
- */
+/** A script that requests `url` `count` times, each on a new connection. */
 const asker = `
 const [url, count] = process.argv.slice(1)
 const ask = (left) => left > 0 && require('node:http')
@@ -171,9 +166,8 @@ ask(Number(count))
 `
 
 /**
- * What HTTP says `count` times, asked from inside node n1's network namespace, where Services are known.
- * @throws at the first failure; any status but 200 is one, for an address that no rule knows may lead to a
- * gateway that answers for strangers
+ * Requests `url` `count` times from n1's network namespace, where Services are reachable.
+ * @throws on the first error or status other than 200, which may come from a gateway if no rule matched
  */
 export async function answersOf(
   cluster: E2eCluster,
@@ -188,13 +182,13 @@ export async function answersOf(
   return result.stdout.trim().split('\n')
 }
 
-/** One answer. */
+/** Makes a single request. */
 export async function askFromNode(cluster: E2eCluster, url: string): Promise<string> {
   const [answer] = await answersOf(cluster, url, 1)
   return answer ?? ''
 }
 
-/** Ids of this cluster's containers that `runc list` calls running. */
+/** The ids of this cluster's running containers, according to `runc list`. */
 export async function runningContainers(cluster: E2eCluster): Promise<readonly string[]> {
   const { stdout } = await cluster.run('runc', ['list', '--format', 'json'])
   const all: unknown = JSON.parse(stdout || '[]')

@@ -6,7 +6,7 @@ import type { Strike } from '../history/run.ts'
 import { describeFault, type Fault, type Schedule, type Target } from '../schedule/fault.ts'
 import { linksOf } from '../schedule/links.ts'
 import type { Sampler } from './sampler.ts'
-import type { Harm, Subject, Undo } from './subject.ts'
+import type { LinkEffect, Subject, Undo } from './subject.ts'
 
 interface NemesisOptions {
   readonly clock: Clock
@@ -46,9 +46,9 @@ export class Nemesis {
       const earlier = begun.filter(({ endMs }) => endMs <= fault.atMs)
       const due = this.#wait(fault.atMs - lastMs)
       await Promise.all(earlier.map(({ ended }) => ended))
-      const calmFrom = operations.length
+      const quietFrom = operations.length
       await due
-      const isWriting = (): boolean => operations.slice(calmFrom).filter(isAnswered).some(hasWritten)
+      const isWriting = (): boolean => operations.slice(quietFrom).filter(isAnswered).some(hasWritten)
       if (earlier.length === begun.length)
         await this.#wait(readyWaitMs, () => isWriting() && this.#resolve(fault.target).length > 0)
       if (this.#options.signal.aborted) break
@@ -104,7 +104,7 @@ export class Nemesis {
     }
   }
 
-  #harmOf(fault: Fault, member: string): Harm {
+  #harmOf(fault: Fault, member: string): LinkEffect {
     const { members } = this.#options.subject
     const to = 'to' in fault ? this.#resolve(fault.to)[0] : undefined
     const links = linksOf(fault, { target: member, to, members, hosts: members })

@@ -19,16 +19,16 @@ async function check(flags: string, interruptAt?: RegExp) {
     args,
     env: { PATH: process.env['PATH'] ?? '', TMPDIR: dir },
   })
-  let told = ''
+  let reported = ''
   child.onLine = (line) => {
     t.comment(line)
-    told += `${line}\n`
+    reported += `${line}\n`
     if (interruptAt?.test(line)) child.kill('SIGINT')
   }
   const { code } = await child.exited
   const left = readdirSync(dir).length
   rmSync(dir, { recursive: true })
-  return { code, told, left }
+  return { code, reported, left }
 }
 
 t.test('five members pass under every fault that this machine supports', { timeout }, async (t) => {
@@ -46,7 +46,7 @@ t.test('as a control, the checkers accept a real etcd', { timeout }, async (t) =
 t.test('an interrupted check cleans up and is inconclusive', { timeout }, async (t) => {
   t.match(await check('--target skedia --no-namespaces', /frames lost/), {
     code: 2,
-    told: /was interrupted/,
+    reported: /was interrupted/,
     left: 0,
   })
 })

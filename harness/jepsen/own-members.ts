@@ -1,7 +1,7 @@
 /**
- * Store members that a check starts for itself in a temporary directory: Skedia's, or etcd's as a control.
- * Both take the same flags. Where the machine can do a fault for real (nftables, libfaketime, a full disk) it
- * does; the fault port does the rest.
+ * Store members that a check starts in a temporary directory: Skedia's, or etcd's as a control. Faults are
+ * real where the machine supports them (nftables, libfaketime, a full disk), and are injected through the
+ * fault port otherwise.
  */
 
 import { ImpairmentBoard } from '../../cluster/faults/impairment-board.ts'
@@ -24,7 +24,7 @@ interface OwnMembersOptions {
   readonly shell: Pick<Shell, 'env' | 'nodePath' | 'entry'>
   readonly program: 'skedia' | 'etcd'
   readonly count: number
-  /** Each member takes `portsPerMember` from here on. */
+  /** Each member uses `portsPerMember` ports, starting here. */
   readonly basePort: number
   readonly hasNamespaces: boolean
   readonly families: readonly FaultFamily[]
@@ -40,7 +40,7 @@ const ports = ['client', 'peer', 'health'] as const
 export const portsPerMember: number = ports.length
 
 /**
- * Resolves when the processes exist. Leaves nothing behind when it fails.
+ * Resolves when the processes have started. Cleans up on failure.
  * @throws ProcessError, FilesError
  */
 export async function startOwnMembers(platform: Platform, options: OwnMembersOptions): Promise<Subject> {
@@ -67,7 +67,7 @@ class OwnMembers implements Subject {
   readonly #namespaces: Namespaces | undefined
   readonly #started = new Map<string, Member>()
   readonly #crashes: string[] = []
-  /** By member: how often its log had spoken of a full disk when it last ended. */
+  /** For each member, the number of disk-full log lines at its last exit. */
   readonly #excused = new Map<string, number>()
   #board: ImpairmentBoard | undefined
 
@@ -174,7 +174,7 @@ class OwnMembers implements Subject {
       const shownMs = Number(await this.#askFaultPort(name, 'time'))
       time.shift(-offsetMs)
       const isOff = shownMs < askedMs || shownMs > clock.wallMs()
-      return isOff ? `libfaketime put its clock ${Math.round((shownMs - askedMs) / 1000)} s off` : undefined
+      return isOff ? `libfaketime shifted its clock by ${Math.round((shownMs - askedMs) / 1000)} s` : undefined
     }
   }
 
@@ -201,10 +201,10 @@ class OwnMembers implements Subject {
         lastPid = pid
       },
       onUnexpectedExit: (reason) => {
-        // To stop is a right answer to a full disk.
+        // Exiting is a valid response to a full disk.
         const complaints = this.#complaintsOfSpace(name)
         if (complaints === (this.#excused.get(name) ?? 0))
-          this.#crashes.push(`${name} ended by itself (${reason})`)
+          this.#crashes.push(`${name} exited unexpectedly (${reason})`)
         this.#excused.set(name, complaints)
       },
     })
@@ -223,7 +223,7 @@ class OwnMembers implements Subject {
       `--initial-cluster=${this.members.map((each) => `${each}=${this.#url(each, 'peer')}`).join(',')}`,
       '--snapshot-count=500',
     ]
-    // With its default timeouts etcd would sit out most faults without an election.
+    // With etcd's default timeouts, most faults would end before an election.
     if (program === 'etcd') return ['etcd', ...flags, '--heartbeat-interval=50', '--election-timeout=400']
     const faultPort = [
       `--fault-token-file=${this.#dir}/fault-token`,

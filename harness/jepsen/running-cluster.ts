@@ -1,4 +1,4 @@
-/** The store of a cluster that `skedia up` runs. Its supervisor does the breaking. */
+/** The store of a cluster that `skedia up` runs. Its supervisor injects the faults. */
 import { CliError } from '../../cluster/cli-error.ts'
 import { clusterPaths, portOf, processesOfKind } from '../../cluster/cluster-file.ts'
 import { nameFlag } from '../../cluster/hints.ts'
@@ -10,7 +10,7 @@ import type { Platform } from '../../platform/platform.ts'
 import { createEtcdClient, createStoreClient } from '../../store/client/index.ts'
 import { impairThrough, type Subject } from './subject.ts'
 
-/** @throws CliError when it does not run, or when a member is killed, paused or cut already */
+/** @throws CliError if the cluster is not running, or a member is already killed, paused or isolated */
 export async function openRunningCluster(platform: Platform, found: FoundCluster): Promise<Subject> {
   const { cluster, dir } = found
   const specs = processesOfKind(cluster, 'store')
@@ -21,7 +21,7 @@ export async function openRunningCluster(platform: Platform, found: FoundCluster
     control.close()
     throw new CliError({
       code: 'E_NOT_READY',
-      message: 'a check begins with all members',
+      message: 'a check needs all members',
       found: broken.map(({ name, role, cut }) => `${name} is ${cut ? 'cut off' : role}`).join(', '),
       fixes: broken.map(({ name, cut }) => ({
         command: `skedia ${cut ? 'heal' : 'start'} ${name}${nameFlag(found)}`,
@@ -49,7 +49,7 @@ export async function openRunningCluster(platform: Platform, found: FoundCluster
       const after = control.isAlive() ? (await control.status()).members : []
       return after
         .filter(({ restarts }, index) => restarts !== before[index]?.restarts)
-        .map(({ name }) => `${name} ended by itself`)
+        .map(({ name }) => `${name} exited unexpectedly`)
     },
     logFileOf: (member) => `${clusterPaths(dir).logs}/${member}.log`,
     close: async () => control.close(),

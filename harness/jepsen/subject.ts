@@ -1,16 +1,16 @@
-/** A store of real processes, as a check needs it. */
+/** The interface of the store under test. */
 import type { ActiveImpairment, Impairment } from '../../cluster/faults/impairment.ts'
 import type { StoreClient } from '../../store/client/index.ts'
 
 export type Harm = Impairment | { readonly kind: 'full-disk'; readonly member: string }
 
-/** Ends one fault. Resolves with what showed that it took effect, if anything did. */
+/** Removes one fault. Resolves with evidence that it took effect, if there is any. */
 export type Undo = () => Promise<string | undefined>
 
 export interface Subject {
   readonly title: string
   readonly members: readonly string[]
-  /** Whether others use it too. The check then removes its keys at the end. */
+  /** Whether other clients use it. If so, the check deletes its keys at the end. */
   readonly isShared: boolean
   /** Whether the check compacts it. */
   readonly isCompacted: boolean
@@ -18,7 +18,7 @@ export interface Subject {
   connect(member: string | undefined): StoreClient
   act(action: 'kill' | 'start' | 'pause' | 'resume', member: string): Promise<unknown>
   harm(harm: Harm): Promise<Undo>
-  /** A sentence for each member that ended though no fault told it to. */
+  /** A message for each member that exited unexpectedly. */
   crashes(): Promise<readonly string[]>
   logFileOf(member: string): string
   close(): Promise<void>
@@ -28,11 +28,11 @@ const hitNouns: Readonly<Record<Impairment['kind'], string>> = {
   cut: 'frames lost',
   delay: 'frames delayed',
   'slow-disk': 'syncs delayed',
-  'clock-jump': 'uses of the clock',
-  'clock-drift': 'uses of the clock',
+  'clock-jump': 'clock reads',
+  'clock-drift': 'clock reads',
 }
 
-/** Impairs through the members' fault ports, which count what it hits. */
+/** Injects an impairment through the members' fault ports, which count the affected operations. */
 export async function impairThrough(
   ports: {
     impair(impairment: Impairment): Promise<ActiveImpairment>

@@ -33,27 +33,27 @@ function pageOf(results: Results): string {
   const explained = Object.entries(survivors).filter(([name]) => results[name]?.detector === undefined)
   return `# Evidence that the simulation finds bugs
 
-Each bug below is a small patch in [\`harness/planted\`](../harness/planted). It is built into a scratch copy, and the
-[simulation](../harness/README.md) runs seeds 1, 2, 3 … on it until one is violated. No unit test and no stored schedule
-takes part. \`npm run planted -- --write\` generates this page.
+Each bug below is a small patch in [\`harness/planted\`](../harness/planted). It is built into a temporary copy, and the
+[simulation](../harness/README.md) runs seeds 1, 2, 3 … on it until one fails. Unit tests and saved schedules
+are not used. \`npm run planted -- --write\` generates this page.
 
-*Seconds* are the processor time of those seeds in a fresh process, on two shared cores of an AMD EPYC that ran other work
-too. *Faults* is the length of the schedule after shrinking; at 0 the bug shows without one, and an empty cell was not shrunk.
-The detector \`crash\` is an
-assertion or a refusal of the product itself. The model that wrote the oracles also chose the bugs, so expect a lower
-rate on bugs that nobody thought of.
+*Seconds* is the CPU time of those seeds in a fresh process, on two shared cores of an AMD EPYC that ran other work
+too. *Faults* is the length of the schedule after shrinking; 0 means that no fault is needed, and an empty cell that it was not shrunk.
+The detector \`crash\` is a failed assertion or startup check in Skedia itself.
+The language model that wrote the oracles also chose the bugs, so expect a lower
+detection rate for unanticipated bugs.
 
 ## Consensus and store
 
 ${tableOf('store', results)}
 
-## Above the store
+## Control plane
 
 ${tableOf('plane', results)}
 
 ## Survivors
 
-Each had only the seeds that its row shows. The reasons come from reading the code.
+Each was run only with the number of seeds in its row. The reasons come from reading the code.
 
 ${explained.map(([name, why]) => `- **${sentenceOf(name)}**: ${why}`).join('\n') || 'There are none.'}
 `

@@ -21,20 +21,20 @@ export async function hunt(
   { seconds, shrinks }: { readonly seconds: number; readonly shrinks: boolean },
 ): Promise<Hunt> {
   const { processes } = createNodePlatform({ component: 'planted', logLevel: 'error' })
-  const folder = mkdtempSync(resolve('dist/mutant-'))
+  const directory = mkdtempSync(resolve('dist/mutant-'))
   const outcomes: Outcome[] = []
   try {
-    const worker = { processes, node: process.execPath, script: await buildMutant(bug, folder) }
+    const worker = { processes, node: process.execPath, script: await buildMutant(bug, directory) }
     const items = Array.from({ length: seedsMax }, (_, index) => String(index + 1))
     await runBatch(worker, { scope: bug.scope, items, shrinks, huntMs: seconds * 1000 }, (outcome) =>
       outcomes.push(outcome),
     )
   } finally {
-    rmSync(folder, { recursive: true })
+    rmSync(directory, { recursive: true })
   }
   return {
     seeds: outcomes.length,
-    seconds: Math.ceil(outcomes.reduce((sum, { processorMs }) => sum + processorMs, 0) / 1000),
+    seconds: Math.ceil(outcomes.reduce((sum, { cpuMs }) => sum + cpuMs, 0) / 1000),
     caught: outcomes.find(({ result }) => result === 'violated')?.run,
   }
 }

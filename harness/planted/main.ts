@@ -13,10 +13,10 @@ import type { Bug } from './mutant.ts'
 const usage = `usage: npm run planted -- [--seconds S] [--jobs J] [--quick] [--write] [PATTERN…]
 
   PATTERN    only the bugs whose name or file contains it
-  --seconds  processor time for each bug (default 60)
-  --jobs     bugs at a time (default 2)
-  --quick    do not shrink, which takes longer than catching
-  --write    update docs/evidence.md, and keep each shrunk schedule in harness/corpus
+  --seconds  CPU time for each bug (default 60)
+  --jobs     bugs to test in parallel (default 2)
+  --quick    skip shrinking, which takes longer than detection
+  --write    update docs/evidence.md, and save each shrunk schedule in harness/corpus
 `
 
 interface Options {

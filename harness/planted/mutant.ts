@@ -32,7 +32,7 @@ export function patchedSource({ name, file, find, replace }: Patch): string {
 }
 
 /** The directory must be inside the project, so that packages resolve. @returns the worker's path */
-export async function buildMutant(bug: Bug, folder: string): Promise<string> {
+export async function buildMutant(bug: Bug, directory: string): Promise<string> {
   const [target, contents] = [resolve(bug.file), patchedSource(bug)]
   const plant: Plugin = {
     name: 'plant',
@@ -41,7 +41,7 @@ export async function buildMutant(bug: Bug, folder: string): Promise<string> {
         path === target ? { contents, loader: 'ts' } : undefined,
       ),
   }
-  const outfile = `${folder}/worker.js`
+  const outfile = `${directory}/worker.js`
   const { metafile } = await build({
     entryPoints: ['harness/sim/worker.ts'],
     outfile,

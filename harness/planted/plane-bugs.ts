@@ -33,7 +33,7 @@ export const planeBugs: readonly Patch[] = [
     replace: 'bookmark(options.cacher.revision + 20)',
   },
   {
-    name: 'a-reflector-goes-on-after-410',
+    name: 'a-reflector-continues-after-410',
     file: 'client/reflector.ts',
     find: 'if (isGone(error)) resourceVersion = undefined',
     replace: "if (isGone(error)) resourceVersion = '0'",
@@ -52,7 +52,7 @@ export const planeBugs: readonly Patch[] = [
     replace: 'if (false)',
   },
   {
-    name: 'a-leader-outstays-its-lease',
+    name: 'a-leader-ignores-its-lease-expiry',
     file: 'client/leader-election.ts',
     find: 'this.#observedMs + this.#timings.renewDeadlineMs',
     replace: 'this.#observedMs + 10 * this.#timings.renewDeadlineMs',

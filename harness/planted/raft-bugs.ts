@@ -45,19 +45,19 @@ export const raftBugs: readonly Patch[] = [
     replace: '&& vote ? hardState : undefined',
   },
   {
-    name: 'a-vote-leaves-before-the-sync',
+    name: 'a-vote-is-sent-before-the-sync',
     file: 'raft/election.ts',
     find: 'else state.outbox.messagesAfterSync.push(response)',
     replace: 'else state.outbox.messages.push(response)',
   },
   {
-    name: 'a-vote-request-leaves-before-the-sync',
+    name: 'a-vote-request-is-sent-before-the-sync',
     file: 'raft/election.ts',
     find: 'else outbox.messagesAfterSync.push(request)',
     replace: 'else outbox.messages.push(request)',
   },
   {
-    name: 'an-acknowledgement-leaves-before-the-sync',
+    name: 'an-acknowledgement-is-sent-before-the-sync',
     file: 'raft/roles/follower.ts',
     find: 'outbox.messagesAfterSync.push(',
     replace: 'outbox.messages.push(',
@@ -81,7 +81,7 @@ export const raftBugs: readonly Patch[] = [
     replace: 'entry.index > this.lastIndex)',
   },
   {
-    name: 'an-append-is-taken-after-any-term',
+    name: 'an-append-ignores-the-previous-term',
     file: 'raft/log.ts',
     find: 'if (!this.matches(prev)) return undefined',
     replace: 'if (prev.index > this.lastIndex) return undefined',
@@ -154,7 +154,7 @@ export const raftBugs: readonly Patch[] = [
       "if (message.term < state.term) message.type === 'append-accepted' ? this.#stepCurrentTerm(message) : this.#stepOlderTerm(message)",
   },
   {
-    name: 'a-leader-without-a-quorum-stays',
+    name: 'a-leader-without-a-quorum-keeps-leading',
     file: 'raft/roles/leader.ts',
     find: "if (!joint.hasQuorum(state.confState, isActive)) return 'no-quorum'",
     replace: '',
@@ -202,7 +202,7 @@ export const raftBugs: readonly Patch[] = [
     replace: '',
   },
   {
-    name: 'damage-passes-for-a-torn-tail',
+    name: 'corruption-is-treated-as-a-torn-tail',
     file: 'raft/wal/recovery.ts',
     find: 'if (follower !== undefined) {',
     replace: 'if (false) {',

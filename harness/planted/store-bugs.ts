@@ -70,13 +70,13 @@ export const storeBugs: readonly Patch[] = [
     replace: 'addPut(slot, fields.modRevision - 1)',
   },
   {
-    name: 'a-deleted-key-shows-in-the-past',
+    name: 'a-deleted-key-appears-in-a-historical-read',
     file: 'store/mvcc/mvcc.ts',
     find: 'if (stored === undefined || stored.isTombstone) return true',
     replace: 'if (stored === undefined) return true',
   },
   {
-    name: 'a-limit-cuts-the-count',
+    name: 'a-limit-truncates-the-count',
     file: 'store/mvcc/mvcc.ts',
     find: 'more: count > page.records.length, count }',
     replace: 'more: count > page.records.length, count: page.records.length }',
@@ -94,7 +94,7 @@ export const storeBugs: readonly Patch[] = [
     replace: 'this.#avoid = this.#at; this.#next += 1',
   },
   {
-    name: 'a-watch-skips-what-a-snapshot-brought',
+    name: 'a-watch-skips-changes-from-a-snapshot',
     file: 'store/watch/watch-hub.ts',
     find: 'if (watcher.isSynced) this.#fallBehind(watcher, next)',
     replace: ';',
@@ -149,7 +149,7 @@ export const storeBugs: readonly Patch[] = [
     replace: 'this.#noneBeforeMs = Infinity',
   },
   {
-    name: 'a-lease-deletes-a-key-that-left-it',
+    name: 'a-lease-deletes-a-detached-key',
     file: 'store/mvcc/lease-keys.ts',
     find: 'keys?.delete(key)',
     replace: '',

@@ -8,7 +8,7 @@ export const survivors: Readonly<Record<string, string>> = {
     'it needs an append that ends before the divergent part of a log.',
   'an-old-terms-acknowledgement-counts':
     'it needs an acknowledgement that is delayed until its recipient leads again with different entries.',
-  'a-leader-without-a-quorum-stays':
+  'a-leader-without-a-quorum-keeps-leading':
     'only the final fault in which the leader receives nothing exposes it, and one seed in seven has that.',
   'a-joint-commit-ignores-the-old-voters':
     'it needs the old majority to lag during the few milliseconds of a joint configuration.',

@@ -17,7 +17,7 @@ export function cpuMicroseconds(pid: number): number {
   try {
     text = readFileSync(`/proc/${pid}/stat`, 'utf8')
   } catch (cause) {
-    throw new Error(`process ${pid} ended while it was measured${lastWordsOf(pid)}`, { cause })
+    throw new Error(`process ${pid} ended while it was measured${outputTailOf(pid)}`, { cause })
   }
   const fields = text.slice(text.lastIndexOf(')') + 2).split(' ')
   return (Number(fields[11]) + Number(fields[12])) * (1_000_000 / ticksPerSecond)
@@ -34,13 +34,13 @@ export interface Command {
 
 const running = new Set<ChildProcess>()
 const outputs = new Map<number, string>()
-const lastWordsBytes = 2000
+const outputTailBytes = 2000
 
-function lastWordsOf(pid: number): string {
+function outputTailOf(pid: number): string {
   const path = outputs.get(pid)
   return path === undefined
     ? ''
-    : `; the end of its output:\n${readFileSync(path, 'utf8').slice(-lastWordsBytes)}`
+    : `; the end of its output:\n${readFileSync(path, 'utf8').slice(-outputTailBytes)}`
 }
 
 process.on('exit', () => {
@@ -82,19 +82,19 @@ export async function end(child: ChildProcess, signal: NodeJS.Signals = 'SIGKILL
  */
 export async function until(
   what: string,
-  isSo: () => Promise<boolean>,
+  condition: () => Promise<boolean>,
   { timeoutMs = 60_000, everyMs = 20 } = {},
 ): Promise<void> {
   const endMs = performance.now() + timeoutMs
-  while (!(await isSo())) {
+  while (!(await condition())) {
     if (performance.now() > endMs) throw new Error(`timed out after ${timeoutMs} ms waiting for: ${what}`)
     await delay(everyMs)
   }
 }
 
-const calmWindowMs = 300
+const idleWindowMs = 300
 /** A fraction of one core for all processes together. Ticks and heartbeats use less. */
-const calmShare = 0.4
+const idleShare = 0.4
 
 /** Waits until all child processes are nearly idle, so that compactions and flushes have finished. */
 export async function untilCalm(): Promise<void> {
@@ -102,11 +102,11 @@ export async function untilCalm(): Promise<void> {
     [...running].reduce((sum, { pid }) => sum + (pid === undefined ? 0 : cpuMicroseconds(pid)), 0)
   let before = used()
   await until('the benchmark processes are idle', async () => {
-    await delay(calmWindowMs)
+    await delay(idleWindowMs)
     const now = used()
-    const isCalm = now - before < calmShare * calmWindowMs * 1000
+    const isIdle = now - before < idleShare * idleWindowMs * 1000
     before = now
-    return isCalm
+    return isIdle
   })
 }
 
@@ -133,7 +133,7 @@ export async function untilListening(child: ChildProcess, port: number): Promise
       return isListening(port)
     })
   } catch (cause) {
-    throw new Error(`${messageOf(cause)}${lastWordsOf(pidOf(child))}`, { cause })
+    throw new Error(`${messageOf(cause)}${outputTailOf(pidOf(child))}`, { cause })
   }
 }
 

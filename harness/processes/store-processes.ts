@@ -10,7 +10,7 @@ const readyTimeoutMs = 30_000
 const commandTimeoutMs = 60_000
 
 /** A command's output and exit code. */
-export interface Ran {
+export interface CommandOutput {
   readonly code: number
   readonly stdout: string
   readonly stderr: string
@@ -83,12 +83,12 @@ export class StoreProcesses {
   }
 
   /** `etcdctl` with these arguments. */
-  etcdctl(endpoint: string, ...args: readonly string[]): Promise<Ran> {
+  etcdctl(endpoint: string, ...args: readonly string[]): Promise<CommandOutput> {
     return run('etcdctl', [`--endpoints=${endpoint}`, ...args])
   }
 
   /** `skedia` with these arguments. */
-  skedia(...args: readonly string[]): Promise<Ran> {
+  skedia(...args: readonly string[]): Promise<CommandOutput> {
     return run(process.execPath, ['bin/skedia.js', ...args])
   }
 
@@ -106,7 +106,7 @@ export class StoreProcesses {
   }
 }
 
-function run(program: string, args: readonly string[]): Promise<Ran> {
+function run(program: string, args: readonly string[]): Promise<CommandOutput> {
   const env = { ...process.env, ETCDCTL_API: '3' }
   return new Promise((resolve) => {
     execFile(program, args, { env, timeout: commandTimeoutMs }, (error, stdout, stderr) => {

@@ -18,7 +18,7 @@ interface Replay {
  * @throws RunDirectoryError
  */
 export async function replayRun(kept: Run, options: Pick<RunOptions, 'onStart'> = {}): Promise<Replay> {
-  if (kept.scenario === undefined) return judgeAgain(kept)
+  if (kept.scenario === undefined) return recheck(kept)
   const { parseScenario, runScenario } = await import('../sim/index.ts')
   let scenario: Scenario
   try {
@@ -32,7 +32,7 @@ export async function replayRun(kept: Run, options: Pick<RunOptions, 'onStart'> 
   return { run: { ...run, command: kept.command }, note }
 }
 
-function judgeAgain(kept: Run): Replay {
+function recheck(kept: Run): Replay {
   const { violations, doubts } = checkHistory(kept.history, kept.checkOptions)
   const observed = kept.verdict.violations.filter(({ checker }) => !historyCheckers.includes(checker))
   const verdict = verdictOf([...violations, ...observed], [...new Set([...doubts, ...kept.verdict.doubts])])

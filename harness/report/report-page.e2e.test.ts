@@ -15,14 +15,14 @@ t.test('a browser opens the report from disk and shows what went wrong', async (
     await browser.close()
     rmSync(runs, { recursive: true })
   })
-  const folder = writeRun(createNodeFiles(), runs, 'one', staleRun())
+  const directory = writeRun(createNodeFiles(), runs, 'one', staleRun())
   const { page } = browser
   const requests: string[] = []
   page.on('request', (request) => requests.push(request.url()))
   await page.goto(`file://${runs}/latest/report.html`)
   const texts = (selector: string) => page.locator(selector).allTextContents()
   t.same(await texts('h1'), ['✗ violated'])
-  t.match(await texts('#commands'), [`skedia replay ${folder}`])
+  t.match(await texts('#commands'), [`skedia replay ${directory}`])
   t.same(await texts('#overview [data-lane=m2] .bar text'), ['t1 follower', 't2 leader'])
   t.same(await texts('#overview .fault text'), ['partition m1'])
   t.match(await texts('#operations svg .conflict title'), [markupValue, 'c4@m1 get r/1 → ok [r/1=v49@51]'])

@@ -21,28 +21,28 @@ export class RunDirectoryError extends Error {
 
 /** @returns the directory `name` in `runsDir`. @throws FilesError */
 export function writeRun(files: Files, runsDir: string, name: string, run: Run): string {
-  const folder = `${runsDir}/${name}`
+  const directory = `${runsDir}/${name}`
   const { operations, watches, ...history } = run.history
   const lines = (items: readonly unknown[]): string =>
     items.map((item) => `${JSON.stringify(item)}\n`).join('')
   const counts = { operations: operations.length, watches: watches.length }
-  files.makeDirectory(folder)
-  files.write(`${folder}/operations.jsonl`, lines(operations))
-  files.write(`${folder}/watches.jsonl`, lines(watches))
-  files.write(`${folder}/run.json`, `${JSON.stringify({ format, counts, ...run, history }, undefined, 1)}\n`)
-  files.write(`${folder}/report.html`, reportPage(run, `skedia replay ${folder}`))
+  files.makeDirectory(directory)
+  files.write(`${directory}/operations.jsonl`, lines(operations))
+  files.write(`${directory}/watches.jsonl`, lines(watches))
+  files.write(`${directory}/run.json`, `${JSON.stringify({ format, counts, ...run, history }, undefined, 1)}\n`)
+  files.write(`${directory}/report.html`, reportPage(run, `skedia replay ${directory}`))
   files.symlink(name, `${runsDir}/latest`)
-  return folder
+  return directory
 }
 
 /**
  * Detects missing or truncated files and unknown formats, but does not validate fields.
  * @throws RunDirectoryError
  */
-export function readRun(files: Files, folder: string): Run {
+export function readRun(files: Files, directory: string): Run {
   const within = <T>(name: string, parse: (text: string) => T): T => {
     try {
-      return parse(files.readText(`${folder}/${name}`))
+      return parse(files.readText(`${directory}/${name}`))
     } catch (cause) {
       throw new RunDirectoryError(`${name}: ${messageOf(cause)}`, { cause })
     }

@@ -20,7 +20,7 @@ export interface Batch {
 export interface Outcome extends Omit<SimResult, 'run'> {
   readonly seed: string
   readonly result: Verdict['result']
-  readonly processorMs: number
+  readonly cpuMs: number
   readonly faults: number
   readonly operations: number
   readonly run: SimResult['run'] | undefined

@@ -1,4 +1,4 @@
-/** How the components above the store start in a simulated world, where each one's host has its name. */
+/** Starts the components above the store in a simulation. Each runs on a host with the same name. */
 import { type Apiserver, type ApiserverConfig, startApiserver } from '../../apiserver/index.ts'
 import { type ApiClient, createAccountClients, createApiClient } from '../../client/index.ts'
 import { startControllerManager } from '../../controllers/index.ts'
@@ -15,7 +15,7 @@ interface Placement {
   readonly apiservers: readonly string[]
 }
 
-/** Short Leases, so that a run of seconds sees leaders change hands. */
+/** Short Leases, so that leadership changes within a run of a few seconds. */
 const leaderElection = { leaseDurationMs: 3000, renewDeadlineMs: 2000, retryPeriodMs: 500 }
 const clusterCa = 'cluster-ca'
 const apiPort = 6443
@@ -34,7 +34,7 @@ export function simApiClient(
   return createApiClient(platform, { servers: apiservers.map(apiserverUrl), tls, userAgent })
 }
 
-/** `keyName` is the secret behind the ServiceAccounts' tokens. */
+/** `keyName` is the secret that signs ServiceAccount tokens. */
 export function startSimApiserver(
   platform: Platform,
   config: Pick<ApiserverConfig, 'name' | 'store'> & Partial<ApiserverConfig>,
@@ -44,7 +44,7 @@ export function startSimApiserver(
   const key = simTokenKey(keyName)
   return startApiserver(platform, {
     bindAddresses: [{ host: name, port: apiPort }],
-    // Endpoints must be IP addresses; nobody in the simulation goes through Service `kubernetes`.
+    // Endpoints must be IP addresses. No simulated client uses the `kubernetes` Service.
     advertiseAddress: { host: `10.0.0.${name.slice(1)}`, port: apiPort },
     tls: simIdentity(clusterCa, `apiserver ${name}`),
     clientCa: clusterCa,
@@ -87,7 +87,7 @@ export function startSimScheduler(placement: Placement): ReturnType<typeof start
   return startScheduler(placement.platform, { identity: placement.name, client, leaderElection })
 }
 
-/** The containers belong to the machine, not to the kubelet: give it powers that outlive the kubelet's. */
+/** Containers survive a kubelet restart, so pass a platform that outlives the kubelet's. */
 export function createSimNodeHost(hardware: Platform, nodeName: string): NodeHost {
   return createFakeNodeHost(hardware, { podCidr: podCidrOf(nodeName) })
 }

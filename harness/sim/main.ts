@@ -17,10 +17,10 @@ const usage = `usage: npm run sim -- [--store] [--seeds N] [--base B] [--jobs J]
 
   --store          the store alone, instead of the whole control plane
   --seeds, --base  run seeds B to B+N-1 (default: 1 to 100)
-  --jobs           worker processes at a time (default 2)
+  --jobs           number of worker processes (default 2)
   --scenario       run the scenario in a file of harness/corpus, or in a run's run.json
   --log            print what the simulated processes logged
-  --report         keep every run in runs/, not only those that did not hold
+  --report         save every run in runs/, not only those that did not pass
 `
 
 interface Options {
@@ -107,8 +107,8 @@ function show(outcome: Outcome, options: Options): void {
     )
   }
   if (!run || (result === 'held' && !options.keepsRuns)) return
-  const folder = writeRun(files, `${process.cwd()}/runs`, `sim-${run.scenario.scope}-${seed}`, run)
-  print(`  report  ${folder}/report.html\n  replay  npm run sim -- --scenario ${folder}/run.json --log\n`)
+  const directory = writeRun(files, `${process.cwd()}/runs`, `sim-${run.scenario.scope}-${seed}`, run)
+  print(`  report  ${directory}/report.html\n  replay  npm run sim -- --scenario ${directory}/run.json --log\n`)
 }
 
 function batchesOf(items: Batch['items'], jobs: number): readonly Batch['items'][] {
@@ -165,11 +165,11 @@ function conclude(
     print(
       `✗ seed ${seed} is not deterministic: trace ${traceHash} in one process, ${secondTraces.get(seed)} in another\n`,
     )
-  const sum = (field: 'faults' | 'operations' | 'virtualMs' | 'processorMs'): number =>
+  const sum = (field: 'faults' | 'operations' | 'virtualMs' | 'cpuMs'): number =>
     outcomes.reduce((total, outcome) => total + outcome[field], 0)
   const held = outcomes.filter((outcome) => outcome.result === 'held' && !different.includes(outcome)).length
   print(
-    `${sum('faults')} faults and ${sum('operations')} operations in ${Math.round(sum('virtualMs') / 1000)} virtual seconds, ${(sum('virtualMs') / sum('processorMs')).toFixed(1)} per CPU second\n`,
+    `${sum('faults')} faults and ${sum('operations')} operations in ${Math.round(sum('virtualMs') / 1000)} virtual seconds, ${(sum('virtualMs') / sum('cpuMs')).toFixed(1)} per CPU second\n`,
   )
   print(
     `${held} of ${count} seeds held; ${secondTraces.size} ran in a second process with ${different.length === 0 ? 'the same trace' : `${different.length} different traces`}\n`,

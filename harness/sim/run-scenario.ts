@@ -68,12 +68,12 @@ export async function runScenario(scenario: Scenario, options: RunOptions = {}):
   // Check periodically, to stop early after a violation.
   for (let atMs = firstCheckMs; atMs <= scenario.settings.faultsEndMs; atMs *= 2) {
     simulation.outside.clock.setTimer(atMs, () => {
-      if (judge(scenario, parts).verdict.result === 'violated') world.loop.stop()
+      if (evaluate(scenario, parts).verdict.result === 'violated') world.loop.stop()
     })
   }
   await world.run(options.untilMs ?? endMs).catch((error: unknown) => world.violate(messageOf(error)))
   return {
-    run: judge(scenario, parts),
+    run: evaluate(scenario, parts),
     traceHash: world.loop.traceHash,
     events: world.loop.eventCount,
     virtualMs: Math.round(world.nowMs),
@@ -125,7 +125,7 @@ async function play(scenario: Scenario, parts: Parts, { task }: RunOptions): Pro
   await (plane ? plane.settle() : playEnding(ending, parts))
 }
 
-function judge(scenario: Scenario, { simulation, store, nemesis, workload }: Parts): SimResult['run'] {
+function evaluate(scenario: Scenario, { simulation, store, nemesis, workload }: Parts): SimResult['run'] {
   const { scope, seed, settings } = scenario
   const history = workload.history()
   const checkOptions = { isTimeVirtual: true, clockRateMax: clockRateMaxOf(scenario) }

@@ -11,12 +11,12 @@ interface SlotOptions {
   readonly name: string
   readonly start: (process: SimProcess) => Promise<Component>
   /** Whether exiting with this error is expected. Any other error is a violation. */
-  readonly isExcused: (error: unknown, phase: 'start' | 'run') => boolean
+  readonly isExpected: (error: unknown, phase: 'start' | 'run') => boolean
   /** Called after the process exits, to simulate the effect on its hardware. */
   readonly onDeath?: (cause: 'kill' | 'power-cut') => void
 }
 
-interface Life {
+interface Incarnation {
   readonly process: SimProcess
   /** Set once it serves. */
   component: Component | undefined
@@ -28,7 +28,7 @@ export class Slot {
   readonly machine: SimMachine
   readonly #world: SimWorld
   readonly #options: SlotOptions
-  #life: Life | undefined
+  #incarnation: Incarnation | undefined
   /** The number of faults that keep it down. */
   #holds = 0
   #resumedMs = Number.NEGATIVE_INFINITY
@@ -41,36 +41,36 @@ export class Slot {
   }
 
   get isAlive(): boolean {
-    return this.#life !== undefined
+    return this.#incarnation !== undefined
   }
 
   /** The time since its last pause ended; 0 while it is paused. */
   get awakeMs(): number {
-    return this.#life?.process.isPaused ? 0 : this.#world.nowMs - this.#resumedMs
+    return this.#incarnation?.process.isPaused ? 0 : this.#world.nowMs - this.#resumedMs
   }
 
   start(): void {
-    if (this.#life || this.#holds > 0) return
+    if (this.#incarnation || this.#holds > 0) return
     const { name, machine } = this
     const process = this.#world.startProcess({
       name,
       machine,
-      onCrash: (error) => this.#fail(life, error, 'run'),
+      onCrash: (error) => this.#fail(incarnation, error, 'run'),
     })
-    const life: Life = { process, component: undefined, pauses: 0 }
-    this.#life = life
+    const incarnation: Incarnation = { process, component: undefined, pauses: 0 }
+    this.#incarnation = incarnation
     this.#options.start(process).then(
       (component) => {
-        life.component = component
+        incarnation.component = component
       },
-      (error: unknown) => this.#fail(life, error, 'start'),
+      (error: unknown) => this.#fail(incarnation, error, 'start'),
     )
   }
 
   /** Stops the process until the returned function is called. */
   takeDown(how: 'kill' | 'stop' | 'power-cut'): () => void {
     this.#holds += 1
-    if (how === 'stop' && this.#life?.component) this.#stop(this.#life, this.#life.component)
+    if (how === 'stop' && this.#incarnation?.component) this.#stop(this.#incarnation, this.#incarnation.component)
     else this.#end(how === 'power-cut' ? how : 'kill')
     return () => {
       this.#holds -= 1
@@ -80,41 +80,41 @@ export class Slot {
 
   /** Pauses the process until the returned function is called. Undefined if it is not running. */
   pause(): (() => void) | undefined {
-    const life = this.#life
-    if (!life) return undefined
-    life.pauses += 1
-    this.#world.pause(life.process)
+    const incarnation = this.#incarnation
+    if (!incarnation) return undefined
+    incarnation.pauses += 1
+    this.#world.pause(incarnation.process)
     return () => {
-      life.pauses -= 1
-      if (life.pauses > 0) return
+      incarnation.pauses -= 1
+      if (incarnation.pauses > 0) return
       this.#resumedMs = this.#world.nowMs
-      this.#world.resume(life.process)
+      this.#world.resume(incarnation.process)
     }
   }
 
   /** The signal is an event of the process, so a paused one handles it when it resumes. */
-  #stop(life: Life, component: Component): void {
+  #stop(incarnation: Incarnation, component: Component): void {
     const exit = (): void => {
-      if (this.#life !== life) return
+      if (this.#incarnation !== incarnation) return
       this.#end('kill')
       this.#startAfter(0)
     }
-    life.process.platform.clock.setTimer(0, () => {
-      component.close().then(exit, (error: unknown) => this.#fail(life, error, 'run'))
+    incarnation.process.platform.clock.setTimer(0, () => {
+      component.close().then(exit, (error: unknown) => this.#fail(incarnation, error, 'run'))
     })
   }
 
   #end(cause: 'kill' | 'power-cut'): void {
     if (cause === 'power-cut') this.#world.cutPower(this.machine)
-    else if (this.#life) this.#world.kill(this.#life.process)
-    this.#life = undefined
+    else if (this.#incarnation) this.#world.kill(this.#incarnation.process)
+    this.#incarnation = undefined
     this.#options.onDeath?.(cause)
   }
 
-  #fail(life: Life, error: unknown, phase: 'start' | 'run'): void {
-    if (this.#life !== life) return
+  #fail(incarnation: Incarnation, error: unknown, phase: 'start' | 'run'): void {
+    if (this.#incarnation !== incarnation) return
     const what = `${this.name} ${phase === 'start' ? 'cannot start' : 'ended'}: ${messageOf(error)}`
-    if (this.#options.isExcused(error, phase)) this.#world.log(this.name, 'warn', what)
+    if (this.#options.isExpected(error, phase)) this.#world.log(this.name, 'warn', what)
     else {
       if (error instanceof Error) this.#world.log(this.name, 'error', error.stack ?? '')
       this.#world.violate(what)

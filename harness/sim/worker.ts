@@ -9,7 +9,7 @@ import { runScenario } from './run-scenario.ts'
 import { type Runner, shrink } from './shrink.ts'
 import { scenarioOf } from './swarm.ts'
 
-function processorMs(): number {
+function cpuMs(): number {
   const { user, system } = process.cpuUsage()
   return Math.round((user + system) / 1000)
 }
@@ -30,9 +30,9 @@ async function work(batch: Batch): Promise<void> {
       typeof item === 'string'
         ? { scenario: scenarioOf(batch.scope, BigInt(item)), untilMs: undefined }
         : item
-    const startMs = processorMs()
+    const startMs = cpuMs()
     const result = await run(scenario, { untilMs })
-    const tookMs = processorMs() - startMs
+    const tookMs = cpuMs() - startMs
     const { verdict, strikes, history } = result.run
     const isViolated = verdict.result === 'violated'
     const shown = isViolated && mayShrink ? await shrink(result, run) : result
@@ -40,14 +40,14 @@ async function work(batch: Batch): Promise<void> {
       ...result,
       seed: scenario.seed,
       result: verdict.result,
-      processorMs: tookMs,
+      cpuMs: tookMs,
       faults: strikes.length,
       operations: history.operations.length,
       run: batch.keepsRuns || verdict.result !== 'held' ? shown.run : undefined,
     }
     process.stdout.write(`${JSON.stringify(outcome)}\n`)
     mayShrink &&= !isViolated
-    if (batch.huntMs !== undefined && (isViolated || processorMs() > batch.huntMs)) return
+    if (batch.huntMs !== undefined && (isViolated || cpuMs() > batch.huntMs)) return
   }
 }
 

@@ -1,5 +1,5 @@
-# After cert-manager: a webhook in a pod whose caBundle comes later, and a role that is aggregated into `view`.
-# The pod runs the machine's own Node.js, for no image can be pulled in a test.
+# Modelled on cert-manager: a webhook in a pod whose caBundle comes later, and a role that is aggregated into `view`.
+# The pod runs the machine's own Node.js, because no image can be pulled in a test.
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: webhook}
@@ -52,7 +52,7 @@ kind: ClusterRole
 metadata: {name: certificates-view, labels: {rbac.authorization.k8s.io/aggregate-to-view: 'true'}}
 rules: [{apiGroups: [operators.test], resources: [certificates], verbs: [get, list, watch]}]
 ---
-# After ingress-nginx: a default class, a Job that runs once, and a webhook for Ingresses, here on the host.
+# Modelled on ingress-nginx: a default class, a Job that runs once, and a webhook for Ingresses, here on the host.
 apiVersion: networking.k8s.io/v1
 kind: IngressClass
 metadata: {name: edge, annotations: {ingressclass.kubernetes.io/is-default-class: 'true'}}
@@ -78,7 +78,7 @@ webhooks:
   rules: [{apiGroups: [networking.k8s.io], apiVersions: [v1], operations: [CREATE, UPDATE], resources: [ingresses]}]
   clientConfig: {url: 'https://127.0.0.1:11399/validate'}
 ---
-# After argo-cd: a StatefulSet whose settings are all optional, behind a NetworkPolicy.
+# Modelled on argo-cd: a StatefulSet whose settings are all optional, behind a NetworkPolicy.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata: {name: delivery}

@@ -1,4 +1,4 @@
-# What a cluster of c2e009d accepted and never carried out, or accepted although Kubernetes 1.33 refuses it.
+# Objects that release 0.1.0 stored without implementing, or accepted although Kubernetes 1.33 refuses it.
 apiVersion: v1
 kind: Namespace
 metadata: {name: asleep, labels: {pod-security.kubernetes.io/enforce: restricted}}
@@ -123,7 +123,7 @@ spec:
   matchingPrecedence: 1500
   rules: [{subjects: [{kind: User, user: {name: nobody}}], resourceRules: [{verbs: ["*"], apiGroups: ["*"], resources: ["*"], namespaces: ["*"]}]}]
 ---
-# Kubernetes 1.33 refuses all that follow; they can still be changed and deleted.
+# Kubernetes 1.33 rejects the following objects; they can still be changed and deleted.
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: web, namespace: invalid}

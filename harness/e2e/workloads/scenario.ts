@@ -76,10 +76,10 @@ export class Scenario {
   }
 
   /** Polls until the output matches. @throws on timeout, with the cluster's pods and events */
-  async until(expected: RegExp, look: () => Promise<string>): Promise<string> {
+  async until(expected: RegExp, probe: () => Promise<string>): Promise<string> {
     try {
       return await this.cluster.waitFor(`output that matches ${expected}`, stepTimeoutMs, async () => {
-        const seen = await look()
+        const seen = await probe()
         if (!expected.test(seen)) throw new Error(seen)
         return seen
       })

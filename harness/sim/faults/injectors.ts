@@ -9,7 +9,7 @@ import type { Operator } from '../store/operator.ts'
 import type { Overrides } from './overrides.ts'
 
 /** What faults can act on. */
-export interface Victims {
+export interface FaultTargets {
   readonly simulation: Simulation
   readonly store: StoreCluster
   readonly operator: Operator
@@ -17,7 +17,7 @@ export interface Victims {
   readonly watchGates: ReadonlyMap<string, { isClosed: boolean }>
 }
 
-interface Aim extends Victims {
+interface Aim extends FaultTargets {
   readonly overrides: Overrides
   readonly slot: Slot
   /** The far end of a fault on one link. */
@@ -56,7 +56,7 @@ function begin(fault: FaultEffect, aim: Aim): Undo {
         members: store.names,
         hosts: [...aim.simulation.slots.keys()],
       }
-      return together(linksOf(fault, scope).map((link) => harmLink(fault, link, aim)))
+      return together(linksOf(fault, scope).map((link) => impairLink(fault, link, aim)))
     }
     case 'reset':
       return resetConnections(aim)
@@ -95,7 +95,7 @@ function begin(fault: FaultEffect, aim: Aim): Undo {
  * Between members, faults affect Raft frames. On other links TCP turns loss into delay, and a cut into a
  * stall.
  */
-function harmLink(fault: FaultEffect, [from, to]: Link, { simulation, store, overrides }: Aim): Undo {
+function impairLink(fault: FaultEffect, [from, to]: Link, { simulation, store, overrides }: Aim): Undo {
   const { links } = simulation.world.network
   const stream = links.faults(from, to)
   const frames = store.members.has(to) ? store.members.get(from)?.frameFaultsTo(to) : undefined
@@ -120,10 +120,10 @@ function resetConnections({ simulation, slot }: Aim): Undo {
 
 function fillDisk({ slot, store, overrides }: Aim): Undo {
   const { faults } = slot.machine.disk
-  const tellBackend = (): void => store.members.get(slot.name)?.backend.setFull(faults.freeBytes === 0)
+  const notifyBackend = (): void => store.members.get(slot.name)?.backend.setFull(faults.freeBytes === 0)
   const undo = overrides.set(faults, 'freeBytes', 0)
-  tellBackend()
-  return together([undo, tellBackend])
+  notifyBackend()
+  return together([undo, notifyBackend])
 }
 
 /** For one-time operations that are not undone. */

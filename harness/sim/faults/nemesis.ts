@@ -4,15 +4,15 @@
  */
 import type { Strike } from '../../history/run.ts'
 import type { Fault, Schedule, Target } from '../../schedule/fault.ts'
-import { injectorOf, type Victims } from './injectors.ts'
+import { injectorOf, type FaultTargets } from './injectors.ts'
 import { Overrides } from './overrides.ts'
 
 export class Nemesis {
-  readonly #victims: Victims
+  readonly #victims: FaultTargets
   readonly #overrides = new Overrides()
   readonly #strikes: Strike[] = []
 
-  constructor(victims: Victims) {
+  constructor(victims: FaultTargets) {
     this.#victims = victims
   }
 

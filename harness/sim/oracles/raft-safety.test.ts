@@ -3,7 +3,7 @@ import { initialConfState } from '../../../raft/conf-change.ts'
 import { type RaftRole, toLogIndex, toMemberId, toTerm } from '../../../raft/index.ts'
 import type { WireMessage } from '../../../raft/message.ts'
 import type { WalRecord } from '../../../raft/wal/records.ts'
-import { type Belief, RaftSafety } from './raft-safety.ts'
+import { type MemberState, RaftSafety } from './raft-safety.ts'
 
 const confState = initialConfState(['a', 'b', 'c'].map(toMemberId))
 const zero = { index: toLogIndex(0), term: toTerm(0) }
@@ -42,12 +42,12 @@ interface Event {
   readonly sent?: readonly WireMessage[]
 }
 
-type Story = readonly (readonly [member: string, event: Event])[]
+type Trace = readonly (readonly [member: string, event: Event])[]
 
-function detectorsOf(story: Story): readonly string[] {
+function detectorsOf(story: Trace): readonly string[] {
   const found = new Set<string>()
   const safety = new RaftSafety((checker) => found.add(checker))
-  const beliefs = new Map<string, Belief>()
+  const beliefs = new Map<string, MemberState>()
   for (const [
     name,
     { role = 'follower', term = 1, last = 1, commit = 0, applied = 0, records = [], sent = [] },
@@ -67,20 +67,20 @@ function detectorsOf(story: Story): readonly string[] {
   return [...found]
 }
 
-const elect = (name: string, term: number): Story => [
+const elect = (name: string, term: number): Trace => [
   ['b', { term, records: [voteRecord(term, name)], sent: [grant('b', name, term)] }],
   [name, { term, role: 'leader', records: [voteRecord(term, name)] }],
 ]
-const written: Story = [...elect('a', 1), ['a', { role: 'leader', records: [firstEntry(1)] }]]
-const replicated: Story = [...written, ['b', { records: [firstEntry(1)], sent: [ack] }]]
-const committed: Story = [...replicated, ['a', { role: 'leader', commit: 1, applied: 1 }]]
+const written: Trace = [...elect('a', 1), ['a', { role: 'leader', records: [firstEntry(1)] }]]
+const replicated: Trace = [...written, ['b', { records: [firstEntry(1)], sent: [ack] }]]
+const committed: Trace = [...replicated, ['a', { role: 'leader', commit: 1, applied: 1 }]]
 
 t.test('a valid election, replication and commit cause no violation', (t) => {
   t.same(detectorsOf(committed), [])
   t.end()
 })
 
-const wrongs: readonly (readonly [what: string, detector: string, story: Story])[] = [
+const wrongs: readonly (readonly [what: string, detector: string, story: Trace])[] = [
   ['a second leader of a term', 'election safety', [...written, ...elect('c', 1)]],
   ['a leader that shortens its log', 'leader append-only', [...written, ['a', { role: 'leader', last: 0 }]]],
   ['two entries of one index and term', 'log matching', [...written, ['b', { records: [firstEntry(1, 7)] }]]],

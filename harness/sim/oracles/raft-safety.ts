@@ -14,7 +14,7 @@ import type { VoteRequest, WireMessage } from '../../../raft/message.ts'
 import type { HardState } from '../../../raft/types.ts'
 import type { WalRecord } from '../../../raft/wal/records.ts'
 
-export type Belief = Pick<
+export type MemberState = Pick<
   RaftStatus,
   'id' | 'role' | 'term' | 'commitIndex' | 'appliedIndex' | 'lastIndex' | 'confState'
 >
@@ -23,8 +23,8 @@ export type Belief = Pick<
 export interface Step {
   readonly name: string
   /** Undefined at the first step after a start. */
-  readonly before: Belief | undefined
-  readonly after: Belief
+  readonly before: MemberState | undefined
+  readonly after: MemberState
   /** What has become durable in its WAL. */
   readonly records: readonly WalRecord[]
   /** The index up to which its state machine is durable. */

@@ -9,7 +9,7 @@ import type { PersistentVolume, PersistentVolumeClaim } from '../../../api/types
 import type { ApiClient } from '../../../client/index.ts'
 import { sleep } from '../../../platform/clock.ts'
 import type { Platform } from '../../../platform/platform.ts'
-import { insist } from './insist.ts'
+import { retry } from './retry.ts'
 
 const namespace = 'default'
 const storageClassName = 'by-hand'
@@ -37,9 +37,9 @@ export async function createClaims(
   for (let number = 1; platform.clock.monotonicMs() < untilMs; number += 1) {
     const name = `claim-${number}`
     const volume = volumeOf(`volume-${number}`)
-    await insist(platform, 'create a volume', () => api.resource(persistentVolumes).create(volume))
+    await retry(platform, 'create a volume', () => api.resource(persistentVolumes).create(volume))
     const resource = api.resource(persistentVolumeClaims, namespace)
-    await insist(platform, 'create a claim', () => resource.create(claimOf(name)))
+    await retry(platform, 'create a claim', () => resource.create(claimOf(name)))
     claims.push(name)
     await sleep(platform.clock, everyMs)
   }

@@ -66,7 +66,7 @@ export class PlaneCluster {
     const slot = new Slot(this.#simulation.world, {
       name,
       start,
-      isExcused: (_error, phase) => phase === 'start',
+      isExpected: (_error, phase) => phase === 'start',
     })
     this.#simulation.slots.set(name, slot)
     slot.start()

@@ -11,7 +11,7 @@ import type { CronJob, Job, Pod } from '../../../api/types.ts'
 import type { ApiClient } from '../../../client/index.ts'
 import { sleep } from '../../../platform/clock.ts'
 import type { Platform } from '../../../platform/platform.ts'
-import { insist } from './insist.ts'
+import { retry } from './retry.ts'
 import type { ObjectLog } from './object-log.ts'
 
 const namespace = 'limited'
@@ -84,7 +84,7 @@ function minutely(name: string): CronJob {
 /** Creates the CronJobs. */
 export async function scheduleRuns(platform: Platform, api: ApiClient): Promise<void> {
   const client = api.resource(cronJobs, 'default')
-  for (const name of cronNames) await insist(platform, `create ${name}`, () => client.create(minutely(name)))
+  for (const name of cronNames) await retry(platform, `create ${name}`, () => client.create(minutely(name)))
 }
 
 /** Describes a missing Job of any CronJob. */
@@ -104,14 +104,14 @@ export async function crowd(
   untilMs: number,
 ): Promise<void> {
   const hard = { pods: String(quotaPods) }
-  await insist(platform, 'create a namespace', () =>
+  await retry(platform, 'create a namespace', () =>
     api.resource(namespaces).create({ apiVersion: 'v1', kind: 'Namespace', metadata: { name: namespace } }),
   )
   const quotas = api.resource(resourceQuotas, namespace)
-  await insist(platform, 'create a quota', () =>
+  await retry(platform, 'create a quota', () =>
     quotas.create({ apiVersion: 'v1', kind: 'ResourceQuota', metadata: { name: 'q' }, spec: { hard } }),
   )
-  await insist(platform, 'wait for the quota status', async () => {
+  await retry(platform, 'wait for the quota status', async () => {
     if ((await quotas.get('q')).status?.used?.['pods'] === undefined) throw new Error('the quota has no status yet')
   })
   watch.limit()

@@ -6,7 +6,7 @@ import { configMaps } from '../../../api/core/config-map.ts'
 import { isConflict, isNotFound } from '../../../api/meta/status.ts'
 import type { ApiClient, ApiObject } from '../../../client/index.ts'
 import type { Problem, Simulation } from '../simulation.ts'
-import { insist } from './insist.ts'
+import { retry } from './retry.ts'
 import type { ObjectLog } from './object-log.ts'
 
 const namespace = 'kube-public'
@@ -29,18 +29,18 @@ export async function replaceOwners(
       simulation.violate('garbage collection', `${key} was deleted while its owner exists`)
   })
   const createDependent = (name: string, uid: string): Promise<void> =>
-    insist(outside, 'create a dependent', () =>
+    retry(outside, 'create a dependent', () =>
       client.create({ ...type, metadata: { name, ownerReferences: [{ ...type, name: 'owner', uid }] } }),
     )
   for (let number = 1; ; number += 1) {
-    await insist(outside, 'create an owner', () => client.create({ ...type, metadata: { name: 'owner' } }))
+    await retry(outside, 'create an owner', () => client.create({ ...type, metadata: { name: 'owner' } }))
     const uid = ownerUid(objects)
     await createDependent(`dependent-${number}`, uid)
     // An orphan as after a restore: there is no deletion event for its owner.
     if (number === 1) await createDependent('dependent-restored', 'an-earlier-uid')
     if (world.nowMs + everyMs > untilMs) return
     await simulation.sleep(everyMs)
-    await insist(outside, 'delete an owner', () =>
+    await retry(outside, 'delete an owner', () =>
       client.delete('owner', { preconditions: { uid } }).catch((error: unknown) => {
         if (!isNotFound(error) && !isConflict(error)) throw error
       }),

@@ -11,7 +11,7 @@ import type { Pod, ReplicaSet } from '../../../api/types.ts'
 import type { ApiClient } from '../../../client/index.ts'
 import type { Problem, Simulation } from '../simulation.ts'
 import type { PlaneCluster } from './cluster.ts'
-import { insist } from './insist.ts'
+import { retry } from './retry.ts'
 import type { ObjectLog } from './object-log.ts'
 
 const labels = { app: 'db' }
@@ -72,7 +72,7 @@ export async function runStatefulSet(simulation: Simulation, api: ApiClient): Pr
     selector: { matchLabels: labels },
     template: templateOf('skedia.local/web:1'),
   }
-  await insist(outside, 'create a StatefulSet', () =>
+  await retry(outside, 'create a StatefulSet', () =>
     sets.create({ apiVersion: 'apps/v1', kind: 'StatefulSet', metadata: { name: 'db' }, spec }),
   )
   await simulation.sleep(7000)
@@ -83,7 +83,7 @@ export async function runStatefulSet(simulation: Simulation, api: ApiClient): Pr
       metadata: { name: 'db-0' },
       target: { kind: 'Node', name },
     }
-    await insist(outside, 'bind a pod again', () =>
+    await retry(outside, 'bind a pod again', () =>
       api
         .resource(pods, 'default')
         .createSubresource('db-0', 'binding', binding)
@@ -92,7 +92,7 @@ export async function runStatefulSet(simulation: Simulation, api: ApiClient): Pr
         }),
     )
   }
-  await insist(outside, 'update the StatefulSet', () =>
+  await retry(outside, 'update the StatefulSet', () =>
     sets.patch('db', { spec: { template: templateOf(lastImage) } }, { type: 'merge' }),
   )
 }

@@ -6,7 +6,7 @@ import type { Deployment, Pod } from '../../../api/types.ts'
 import type { ApiClient } from '../../../client/index.ts'
 import { sleep } from '../../../platform/clock.ts'
 import type { Platform } from '../../../platform/platform.ts'
-import { insist } from './insist.ts'
+import { retry } from './retry.ts'
 
 const times = { createAtMs: 2000, scaleAtMs: 6000, updateAtMs: 9500 }
 const wanted = { replicas: 5, image: 'skedia.local/web:2' }
@@ -16,14 +16,14 @@ export async function rollOut(platform: Platform, api: ApiClient): Promise<void>
   const { clock } = platform
   const client = api.resource(deployments, 'default')
   await sleep(clock, Math.max(0, times.createAtMs - clock.monotonicMs()))
-  await insist(platform, 'create the Deployment', () => client.create(webDeployment(3, 'skedia.local/web:1')))
+  await retry(platform, 'create the Deployment', () => client.create(webDeployment(3, 'skedia.local/web:1')))
   await sleep(clock, Math.max(0, times.scaleAtMs - clock.monotonicMs()))
-  await insist(platform, 'scale the Deployment', () =>
+  await retry(platform, 'scale the Deployment', () =>
     client.patch('web', { spec: { replicas: wanted.replicas } }, { type: 'merge' }),
   )
   await sleep(clock, Math.max(0, times.updateAtMs - clock.monotonicMs()))
   const template = { spec: { containers: [{ name: 'web', image: wanted.image }] } }
-  await insist(platform, 'update the Deployment', () =>
+  await retry(platform, 'update the Deployment', () =>
     client.patch('web', { spec: { template } }, { type: 'strategic' }),
   )
 }

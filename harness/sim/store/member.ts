@@ -65,7 +65,7 @@ export class SimMember {
     this.slot = new Slot(world, {
       name: this.name,
       start: (process) => this.#start(process),
-      isExcused: (error) =>
+      isExpected: (error) =>
         error instanceof JoinError ||
         /ENOSPC|EIO|no space left/.test(messageOf(error)) ||
         (this.#isDamaged && error instanceof WalError),

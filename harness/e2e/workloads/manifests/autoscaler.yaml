@@ -1,4 +1,4 @@
-# Each request costs processor time. The limit keeps three busy replicas below a sixth of a core.
+# Each request costs CPU time. The limit keeps three busy replicas below a sixth of a core.
 apiVersion: v1
 kind: ConfigMap
 metadata: {name: worker}

@@ -4,7 +4,7 @@ import { sleep } from '../../../platform/clock.ts'
 import type { Platform } from '../../../platform/platform.ts'
 
 /** Repeats `attempt` until it succeeds. */
-export async function insist(
+export async function retry(
   platform: Platform,
   what: string,
   attempt: () => Promise<unknown>,
