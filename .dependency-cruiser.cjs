@@ -1,14 +1,14 @@
 /** The module dependencies in ARCHITECTURE.md, as rules. Each comment says how to fix a violation. */
-const rooms = ['platform', 'raft', 'store', 'api', 'client', 'apiserver', 'controllers', 'scheduler', 'kubelet', 'proxy', 'dns', 'cloud', 'cluster', 'cli', 'dashboard', 'harness', 'library']
+const modules = ['platform', 'raft', 'store', 'api', 'client', 'apiserver', 'controllers', 'scheduler', 'kubelet', 'proxy', 'dns', 'cloud', 'cluster', 'cli', 'dashboard', 'harness', 'library']
 
 /** A module may import itself, npm packages and the allowed modules. */
-function only(room, allowed, comment, options = {}) {
-  const forbidden = rooms.filter((other) => other !== room && !allowed.includes(other))
+function only(name, allowed, comment, options = {}) {
+  const forbidden = modules.filter((other) => other !== name && !allowed.includes(other))
   return {
-    name: `${room}-reaches-only-down`,
+    name: `${name}-reaches-only-down`,
     severity: 'error',
     comment,
-    from: { path: `^${room}/`, pathNot: options.exceptFrom },
+    from: { path: `^${name}/`, pathNot: options.exceptFrom },
     to: { path: `^(${forbidden.join('|')})/`, pathNot: options.exceptTo },
   }
 }
@@ -29,18 +29,18 @@ module.exports = {
     only('dashboard', ['platform', 'api', 'client'], 'Code that needs the supervisor or the store belongs in cluster/observer.'),
     only('apiserver', ['platform', 'api', 'store'], 'The apiserver must not depend on its clients.', { exceptFrom: test }),
     { name: 'apiserver-store-client-only', severity: 'error', comment: 'The apiserver reaches the store only through store/client.', from: { path: '^apiserver/', pathNot: test }, to: { path: '^(store|raft)/', pathNot: '^store/client/' } },
-    ...['controllers', 'scheduler', 'kubelet', 'proxy', 'dns', 'cloud'].map((room) =>
-      only(room, ['platform', 'api', 'client'], 'Components communicate only through the API. Use client/.', { exceptFrom: test }),
+    ...['controllers', 'scheduler', 'kubelet', 'proxy', 'dns', 'cloud'].map((name) =>
+      only(name, ['platform', 'api', 'client'], 'Components communicate only through the API. Use client/.', { exceptFrom: test }),
     ),
     { name: 'cluster-below-its-users', severity: 'error', comment: 'cluster/ is used by the CLI, the harness and the library. Pass in what it needs from them.', from: { path: '^cluster/', pathNot: test }, to: { path: '^(cli|harness|library)/' } },
     { name: 'nothing-imports-cli', severity: 'error', comment: 'cli/ only parses and prints. Move shared code into cluster/.', from: { pathNot: `^(cli|tools)/|${test}` }, to: { path: '^cli/' } },
     { name: 'component-entry-points', severity: 'error', comment: 'Import a component through its entry point, index.ts.', from: { path: '^(cli|cluster)/', pathNot: test }, to: { path: '^(raft|store|apiserver|controllers|scheduler|kubelet|proxy|dns|cloud)/', pathNot: '^(store/index\\.ts|store/client/index\\.ts|raft/index\\.ts|(apiserver|controllers|scheduler|kubelet|proxy|dns|cloud)/index\\.ts|kubelet/images/index\\.ts)$' } },
     { name: 'light-start', severity: 'error', comment: "Every process loads this file. Move what one component needs into that component's command.", from: { path: '^(cli/(main|catalog|components/run-component|components/component-flags)|cluster/(cli-error|health/.*))\\.ts$', pathNot: test }, to: { path: '^(raft|store|apiserver|controllers|scheduler|kubelet|proxy|dns|cloud|harness)/', dependencyTypesNot: ['type-only'] } },
     { name: 'cli-alone-imports-harness', severity: 'error', comment: 'Only cli/, library/ and tools/ may import the harness.', from: { pathNot: `^(cli|library|harness|tools)/|^cluster/.*(${test})` }, to: { path: '^harness/' } },
-    { name: 'powers-only-in-platform', severity: 'error', comment: 'Use platform/ for sockets, files, processes and other Node APIs.', from: { pathNot: `^(platform|library|tools|bin|store/backend/level|kubelet/runtime/oci|harness/(conformance|differential|e2e|bench|processes|jepsen|planted|upstream))/|${test}` }, to: { dependencyTypes: ['core'] } },
-    { name: 'libraries-behind-powers', severity: 'error', comment: 'ws and level are reached through platform/ and store/backend/level.', from: { pathNot: `^(platform|store/backend/level|harness/bench)/|${test}` }, to: { path: 'node_modules/(ws|level|classic-level)/' } },
+    { name: 'node-apis-only-in-platform', severity: 'error', comment: 'Use platform/ for sockets, files, processes and other Node APIs.', from: { pathNot: `^(platform|library|tools|bin|store/backend/level|kubelet/runtime/oci|harness/(conformance|differential|e2e|bench|processes|jepsen|planted|upstream))/|${test}` }, to: { dependencyTypes: ['core'] } },
+    { name: 'libraries-behind-platform', severity: 'error', comment: 'ws and level are reached through platform/ and store/backend/level.', from: { pathNot: `^(platform|store/backend/level|harness/bench)/|${test}` }, to: { path: 'node_modules/(ws|level|classic-level)/' } },
     { name: 'no-simulation-in-production', severity: 'error', comment: 'Production code must not depend on the simulation.', from: { pathNot: `^(platform/sim|library|harness|tools)/|${test}` }, to: { path: simulated } },
-    { name: 'no-node-bodies-above-platform', severity: 'error', comment: 'Only entry points create the real platform. Other modules receive it as an argument.', from: { pathNot: `^(platform|cluster|cli|library|tools|harness|bin)/|${test}` }, to: { path: '^platform/node/' } },
+    { name: 'real-platform-only-in-entry-points', severity: 'error', comment: 'Only entry points create the real platform. Other modules receive it as an argument.', from: { pathNot: `^(platform|cluster|cli|library|tools|harness|bin)/|${test}` }, to: { path: '^platform/node/' } },
   ],
   options: {
     doNotFollow: { path: 'node_modules' },

@@ -17,7 +17,7 @@ import { messageOf } from '../../platform/assert.ts'
 import { type SignMethod, signMethods } from '../../platform/crypto.ts'
 import type { Files } from '../../platform/files.ts'
 import { readKubeconfig } from './api-access.ts'
-import { parseBoolean, wrong, parseDurationFlag } from './component-flags.ts'
+import { parseBoolean, invalidFlag, parseDurationFlag } from './component-flags.ts'
 
 const authorizationModes = [...plainModes, 'ABAC', 'Webhook'] as const
 type AuthorizationMode = (typeof authorizationModes)[number]
@@ -204,7 +204,7 @@ async function readAuthentication(
     path === undefined ? undefined : readFlagFile(files, flag, path)
   const configText = read('--authentication-config', flags.authenticationConfig)
   if (configText !== undefined && flags.oidcIssuerUrl !== undefined)
-    throw wrong('--authentication-config', 'cannot be set together with --oidc-issuer-url')
+    throw invalidFlag('--authentication-config', 'cannot be set together with --oidc-issuer-url')
   const config =
     configText === undefined
       ? undefined
@@ -245,7 +245,7 @@ async function readAuthorization(files: Files, flags: AccessFlags): Promise<read
   const { authorizationMode, authorizationWebhookConfigFile: webhookFile } = flags
   if (authorizationConfig !== undefined) {
     if (authorizationMode ?? policyFile ?? webhookFile)
-      throw wrong('--authorization-config', 'cannot be combined with other authorization flags')
+      throw invalidFlag('--authorization-config', 'cannot be combined with other authorization flags')
     return await readAuthorizers(files, authorizationConfig)
   }
   const chosen = authorizationMode ?? ['Node', 'RBAC']
@@ -254,7 +254,7 @@ async function readAuthorization(files: Files, flags: AccessFlags): Promise<read
     ['ABAC', policyFlag, policyFile],
   ] as const)
     if (chosen.includes(mode) !== (path !== undefined))
-      throw wrong(flag, `must be set together with --authorization-mode=…,${mode}`)
+      throw invalidFlag(flag, `must be set together with --authorization-mode=…,${mode}`)
   const authorizers: AuthorizerConfig[] = []
   for (const type of chosen) {
     if (type === 'ABAC') {
@@ -301,7 +301,7 @@ export async function readWebhook(
     const { server, tls, token } = await readKubeconfig(files, flag, path)
     return { url: server, tls, bearerToken: token, version: reviewVersion }
   } catch (error) {
-    if (error instanceof KubeconfigError) throw wrong(flag, error.message)
+    if (error instanceof KubeconfigError) throw invalidFlag(flag, error.message)
     throw error
   }
 }
@@ -310,13 +310,14 @@ function oidcIssuers(flags: AccessFlags, certificateAuthority: string | undefine
   const { oidcIssuerUrl: url, oidcClientId: clientId, oidcUsernameClaim: claim, oidcUsernamePrefix } = flags
   if (url === undefined && clientId === undefined) return []
   if (url === undefined || clientId === undefined)
-    throw wrong('--oidc-issuer-url', 'must be set together with --oidc-client-id')
-  if (!url.startsWith('https://')) throw wrong('--oidc-issuer-url', `must be an https URL, found ${url}`)
+    throw invalidFlag('--oidc-issuer-url', 'must be set together with --oidc-client-id')
+  if (!url.startsWith('https://'))
+    throw invalidFlag('--oidc-issuer-url', `must be an https URL, found ${url}`)
   const usual = claim === 'email' ? '' : `${url}#`
   const prefix = oidcUsernamePrefix === '-' ? '' : (oidcUsernamePrefix ?? usual)
   const rules = (flags.oidcRequiredClaim ?? []).map((pair) => {
     const at = pair.indexOf('=')
-    if (at < 1) throw wrong('--oidc-required-claim', `expected key=value, found ${pair}`)
+    if (at < 1) throw invalidFlag('--oidc-required-claim', `expected key=value, found ${pair}`)
     return { claim: pair.slice(0, at), requiredValue: pair.slice(at + 1) }
   })
   const groups = flags.oidcGroupsClaim
@@ -338,6 +339,6 @@ export function parsed<T>(flag: string, read: () => T): T {
   try {
     return read()
   } catch (error) {
-    throw error instanceof CliError ? error : wrong(flag, messageOf(error))
+    throw error instanceof CliError ? error : invalidFlag(flag, messageOf(error))
   }
 }

@@ -8,7 +8,7 @@ import {
 import { readFlagFile } from '../../cluster/flag-file.ts'
 import type { Files } from '../../platform/files.ts'
 import { parsed } from './access-flags.ts'
-import { wrong } from './component-flags.ts'
+import { invalidFlag } from './component-flags.ts'
 
 export interface AdmissionFlags {
   readonly admissionControlConfigFile?: string
@@ -44,7 +44,7 @@ function plugins(text: string, before: readonly string[] = []): readonly string[
 export function readAdmission(files: Files, flags: AdmissionFlags): AdmissionOptions {
   const { enableAdmissionPlugins: enabled, disableAdmissionPlugins: disabled } = flags
   const both = enabled.find((name) => disabled.includes(name))
-  if (both !== undefined) throw wrong('--disable-admission-plugins', `${both} is enabled as well`)
+  if (both !== undefined) throw invalidFlag('--disable-admission-plugins', `${both} is enabled as well`)
   const flag = '--admission-control-config-file'
   const path = flags.admissionControlConfigFile
   if (path === undefined) return { enabled, disabled }

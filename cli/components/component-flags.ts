@@ -79,7 +79,7 @@ export function parsePort(text: string): number {
 }
 
 /** The error for an invalid apiserver flag. */
-export function wrong(flag: string, found: string): CliError {
+export function invalidFlag(flag: string, found: string): CliError {
   return new CliError({
     code: 'E_COMPONENT',
     message: `cannot use ${flag}`,

@@ -1,6 +1,6 @@
 /** kube-apiserver's `--feature-gates` and `--runtime-config`. Unsupported keys are rejected. */
 import { type Command, InvalidArgumentError } from 'commander'
-import { parseBoolean, wrong } from './component-flags.ts'
+import { parseBoolean, invalidFlag } from './component-flags.ts'
 
 export type Switches = Readonly<Record<string, boolean>>
 
@@ -32,7 +32,7 @@ export function addFeatureFlags(command: Command): Command {
 export function hasMutatingPolicies({ featureGates = {}, runtimeConfig = {} }: FeatureFlags): boolean {
   const isOn = featureGates[gate] === true
   if (runtimeConfig[version] && !isOn)
-    throw wrong('--runtime-config', `${version} needs --feature-gates=${gate}=true`)
+    throw invalidFlag('--runtime-config', `${version} needs --feature-gates=${gate}=true`)
   return isOn && (runtimeConfig[version] ?? runtimeConfig['api/alpha'] ?? true)
 }
 

@@ -4,7 +4,7 @@ import { type ApiserverConfig, type AuditOptions, parseAuditPolicy } from '../..
 import { readFlagFile } from '../../cluster/flag-file.ts'
 import type { Files } from '../../platform/files.ts'
 import { parsed, readWebhook } from './access-flags.ts'
-import { wrong, parseDurationFlag } from './component-flags.ts'
+import { invalidFlag, parseDurationFlag } from './component-flags.ts'
 
 export interface ServingFlags {
   readonly maxRequestsInflight: number
@@ -85,10 +85,12 @@ async function readAudit(files: Files, flags: ServingFlags): Promise<AuditOption
   const { auditPolicyFile, auditLogPath: path, auditWebhookConfigFile } = flags
   const hasSink = path !== undefined || auditWebhookConfigFile !== undefined
   if (auditPolicyFile === undefined) {
-    if (hasSink) throw wrong('--audit-policy-file', 'is missing: without a policy, no event is recorded')
+    if (hasSink)
+      throw invalidFlag('--audit-policy-file', 'is missing: without a policy, no event is recorded')
     return undefined
   }
-  if (!hasSink) throw wrong('--audit-policy-file', 'needs --audit-log-path or --audit-webhook-config-file')
+  if (!hasSink)
+    throw invalidFlag('--audit-policy-file', 'needs --audit-log-path or --audit-webhook-config-file')
   const text = readFlagFile(files, '--audit-policy-file', auditPolicyFile)
   const webhook =
     auditWebhookConfigFile === undefined

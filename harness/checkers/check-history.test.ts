@@ -119,7 +119,10 @@ const wrong: Readonly<Record<string, readonly [Script | History, RegExp]>> = {
     /watches: .* ended as compacted/,
   ],
   'an early expiry': [leased().wait(1500).background(remove('l/')), /leases: .* early/],
-  'a key that outlives its lease': [leased().wait(2000).background(remove('l/a')), /leases: .* l\/b outlived/],
+  'a key that outlives its lease': [
+    leased().wait(2000).background(remove('l/a')),
+    /leases: .* l\/b outlived/,
+  ],
   'a revoke without effect': [revoked().run(get('l/a')), /leases: .* alive after/],
   'a lease that comes back': [
     leased()

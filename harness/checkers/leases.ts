@@ -62,7 +62,12 @@ function* checkResponses(history: History, leases: ReadonlyMap<string, Lease>): 
         ids.length === 1 &&
         mustLive(lease, returnMs)
       )
-        yield violation(`lease ${id} was not found before its TTL had passed`, returnMs, lease.grant, operation)
+        yield violation(
+          `lease ${id} was not found before its TTL had passed`,
+          returnMs,
+          lease.grant,
+          operation,
+        )
     }
   }
 }

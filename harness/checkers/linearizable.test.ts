@@ -52,7 +52,8 @@ function bruteForce(left: readonly Operation[], cells: Cells = {}, revision = 0)
         )
         const hasWritten = after['a'] !== cells['a'] || after['b'] !== cells['b']
         if (at > 0 && at < revision + Number(hasWritten)) return false
-        if (succeeded !== outcome.succeeded || JSON.stringify(reported) !== JSON.stringify(results)) return false
+        if (succeeded !== outcome.succeeded || JSON.stringify(reported) !== JSON.stringify(results))
+          return false
       }
       return bruteForce(
         left.filter((other) => other !== next),

@@ -90,7 +90,11 @@ function sightingsOf(operations: readonly Operation[]): ReadonlyMap<string, read
 }
 
 /** `order` holds the writers of one list's elements. */
-function addDependencies(graph: Graph, order: readonly Operation[], sightings: readonly ListObservation[]): void {
+function addDependencies(
+  graph: Graph,
+  order: readonly Operation[],
+  sightings: readonly ListObservation[],
+): void {
   const link = (from: Operation | undefined, label: string, to: Operation | undefined): void => {
     if (!from || !to || from === to) return
     addTo(graph, from, { to, label })

@@ -48,7 +48,9 @@ export class Script {
     const revision = this.revision + Math.sign(changes.length)
     this.note(
       request,
-      twist.observed ? { type: twist.observed, code: 'timeout' } : { type: 'ok', revision, succeeded, results },
+      twist.observed
+        ? { type: twist.observed, code: 'timeout' }
+        : { type: 'ok', revision, succeeded, results },
       twist,
     )
     return changes.length === 0 || twist.isLost ? this : this.#commit(changes)

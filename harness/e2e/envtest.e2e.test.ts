@@ -169,9 +169,7 @@ void t.test('a CRD larger than 818 kB is applied while 25 clients keep reading',
   })
   run.isOver = true
   await Promise.all(readers)
-  t.comment(
-    `note: the event loop ran for at most ${Math.round(run.longestMs)} ms between two responses`,
-  )
+  t.comment(`note: the event loop ran for at most ${Math.round(run.longestMs)} ms between two responses`)
   t.same([...run.statuses], [200])
   t.ok(run.longestMs < wholeMs / 5)
 })

@@ -120,7 +120,11 @@ async function aClusterOnIt(etcd: StoreCluster, files: TlsFiles): Promise<void> 
       ['ADDED e2e-1', 'ADDED e2e-2', 'ADDED e2e-3', 'DELETED e2e-1'],
       'the watch received each event once',
     )
-    t.notSame((await cluster.skedia('kill', 'leader')).code, 0, 'members of an external etcd cannot be killed')
+    t.notSame(
+      (await cluster.skedia('kill', 'leader')).code,
+      0,
+      'members of an external etcd cannot be killed',
+    )
     await cluster.mustSkedia('kill', 'a1', '--json')
     await cluster.mustSkedia('start', 'a1')
   })

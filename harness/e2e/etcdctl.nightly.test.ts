@@ -364,14 +364,10 @@ if (etcdctlPath === undefined) {
     await until('all to be healthy', async () => (await ctl.run(['endpoint', 'health'])).code === 0)
   })
 
-  void t.test(
-    'etcdctl check perf completes',
-    { timeout: 150_000 },
-    async (t) => {
-      const { stdout } = await ctl.run(['check', 'perf', '--load=s'], { timeoutMs: 120_000 })
-      // Its thresholds (150 writes/s, low latency) are too strict for a busy machine.
-      const perSecond = Number(/: Throughput (?:is|too low:) (\d+) writes\/s/.exec(stdout)?.[1])
-      t.ok(perSecond > 50, `${perSecond} writes/s`)
-    },
-  )
+  void t.test('etcdctl check perf completes', { timeout: 150_000 }, async (t) => {
+    const { stdout } = await ctl.run(['check', 'perf', '--load=s'], { timeoutMs: 120_000 })
+    // Its thresholds (150 writes/s, low latency) are too strict for a busy machine.
+    const perSecond = Number(/: Throughput (?:is|too low:) (\d+) writes\/s/.exec(stdout)?.[1])
+    t.ok(perSecond > 50, `${perSecond} writes/s`)
+  })
 }

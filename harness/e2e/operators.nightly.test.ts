@@ -122,23 +122,27 @@ void t.test('a webhook in a pod is reached through its Service', slow, async (t)
   await kubectl('delete mutatingwebhookconfiguration/certificates')
 })
 
-void t.test('an operator makes certificates ready, and their Secrets are deleted with them', slow, async (t) => {
-  const informer = k8s.makeInformer(config, '/apis/operators.test/v1/namespaces/default/certificates', () =>
-    config.makeApiClient(k8s.CustomObjectsApi).listNamespacedCustomObject(place),
-  )
-  informer.on('add', (certificate) => void issue(certificate).catch((error: unknown) => t.error(error)))
-  await informer.start()
-  t.teardown(() => informer.stop())
-  await requestCertificate('second')
-  await kubectl('wait certificates --all --for=condition=Ready')
-  t.match(await kubectl('get secrets -o name'), 'secret/second')
-  await kubectl('delete certificate/second')
-  await cluster.waitFor(
-    'the secret is collected',
-    90_000,
-    async () => !(await kubectl('get secrets -o name')).includes('second'),
-  )
-})
+void t.test(
+  'an operator makes certificates ready, and their Secrets are deleted with them',
+  slow,
+  async (t) => {
+    const informer = k8s.makeInformer(config, '/apis/operators.test/v1/namespaces/default/certificates', () =>
+      config.makeApiClient(k8s.CustomObjectsApi).listNamespacedCustomObject(place),
+    )
+    informer.on('add', (certificate) => void issue(certificate).catch((error: unknown) => t.error(error)))
+    await informer.start()
+    t.teardown(() => informer.stop())
+    await requestCertificate('second')
+    await kubectl('wait certificates --all --for=condition=Ready')
+    t.match(await kubectl('get secrets -o name'), 'secret/second')
+    await kubectl('delete certificate/second')
+    await cluster.waitFor(
+      'the secret is collected',
+      90_000,
+      async () => !(await kubectl('get secrets -o name')).includes('second'),
+    )
+  },
+)
 
 void t.test('a namespace can be deleted in a cluster with 500 CRDs', slow, async (t) => {
   const definitions = user.client.resource(anyKind(customResourceDefinitions))

@@ -82,30 +82,27 @@ function tests(kube: KubeApiserver): void {
     t.match(await kube.kubectl(['get', '--raw', '/healthz/etcd']), /ok/)
   })
 
-  void t.test(
-    'kubectl creates, patches, reads and deletes built-in and custom resources',
-    async (t) => {
-      await kube.kubectl(['create', 'namespace', 'harbour'])
-      await kube.kubectl(['create', 'deployment', 'web', '--image=web:1', '-n=harbour'])
-      await kube.kubectl(['scale', 'deployment/web', '--replicas=3', '-n=harbour'])
-      const replicas = ['get', 'deployment/web', '-n=harbour', '-o=jsonpath={.spec.replicas}']
-      t.equal(await kube.kubectl(replicas), '3')
-      await kube.kubectl(['create', '-f', '-'], JSON.stringify(crd))
-      await kube.kubectl(['wait', '--for=condition=Established', 'crd/boats.e2e.skedia.dev'])
-      const boat = {
-        apiVersion: 'e2e.skedia.dev/v1',
-        kind: 'Boat',
-        metadata: { name: 'ida' },
-        spec: { length: 7 },
-      }
-      const boats = '/apis/e2e.skedia.dev/v1/namespaces/harbour/boats'
-      await until('boats to be served', async () => (await kube.request('POST', boats, boat)).status === 201)
-      await kube.kubectl(['patch', 'boat/ida', '-n=harbour', '--type=merge', '-p={"spec":{"length":8}}'])
-      t.equal(await kube.kubectl(['get', 'boats', '-n=harbour', '-o=jsonpath={.items[*].spec.length}']), '8')
-      await kube.kubectl(['delete', 'boat/ida', 'deployment/web', '-n=harbour'])
-      t.equal(await kube.kubectl(['get', 'boats,deployments', '-n=harbour', '-o=name']), '')
-    },
-  )
+  void t.test('kubectl creates, patches, reads and deletes built-in and custom resources', async (t) => {
+    await kube.kubectl(['create', 'namespace', 'harbour'])
+    await kube.kubectl(['create', 'deployment', 'web', '--image=web:1', '-n=harbour'])
+    await kube.kubectl(['scale', 'deployment/web', '--replicas=3', '-n=harbour'])
+    const replicas = ['get', 'deployment/web', '-n=harbour', '-o=jsonpath={.spec.replicas}']
+    t.equal(await kube.kubectl(replicas), '3')
+    await kube.kubectl(['create', '-f', '-'], JSON.stringify(crd))
+    await kube.kubectl(['wait', '--for=condition=Established', 'crd/boats.e2e.skedia.dev'])
+    const boat = {
+      apiVersion: 'e2e.skedia.dev/v1',
+      kind: 'Boat',
+      metadata: { name: 'ida' },
+      spec: { length: 7 },
+    }
+    const boats = '/apis/e2e.skedia.dev/v1/namespaces/harbour/boats'
+    await until('boats to be served', async () => (await kube.request('POST', boats, boat)).status === 201)
+    await kube.kubectl(['patch', 'boat/ida', '-n=harbour', '--type=merge', '-p={"spec":{"length":8}}'])
+    t.equal(await kube.kubectl(['get', 'boats', '-n=harbour', '-o=jsonpath={.items[*].spec.length}']), '8')
+    await kube.kubectl(['delete', 'boat/ida', 'deployment/web', '-n=harbour'])
+    t.equal(await kube.kubectl(['get', 'boats,deployments', '-n=harbour', '-o=name']), '')
+  })
 
   void t.test('a paginated list stays at one revision until that is compacted', async (t) => {
     const path = '/api/v1/namespaces/default/configmaps'

@@ -62,53 +62,50 @@ void t.test('a JWT is accepted until it expires, then rejected as in etcd', asyn
 if (!hasEtcd()) {
   skip(t, 'needs etcdctl (Debian package etcd-client)')
 } else {
-  void t.test(
-    'etcdctl manages users and roles, and permissions apply while auth is enabled',
-    async (t) => {
-      const store = new StoreProcesses(platform, `${tmpdir()}/skedia-e2e-auth`)
-      t.teardown(() => store.close())
-      const { endpoint } = await store.start({
-        program: 'skedia',
-        name: 'm1',
-        dataDir: `${store.dir}/m1`,
-        clientPort: 28_231,
-        peerPort: 28_232,
-      })
-      const says = async (args: string, expected: string | RegExp, user?: string) => {
-        const flags = user === undefined ? [] : ['--user', user]
-        const { stdout, stderr } = await store.etcdctl(endpoint, ...flags, ...args.split(' '))
-        t.match(`${stdout}${stderr}`, expected, args)
-      }
-      const root = 'root:rootpw'
-      const joe = 'joe:joepw'
-      await store.untilCapable(endpoint)
-      await says('auth enable', 'root user does not exist')
-      await says('user add root:rootpw', 'User root created')
-      await says('user add root:again', 'user name already exists')
-      await says('user add joe:joepw', 'User joe created')
-      await says('role add reader', 'Role reader created')
-      await says('role grant-permission reader read a', 'Role reader updated')
-      await says('role grant-permission reader readwrite b c', 'Role reader updated')
-      await says('user grant-role joe reader', 'Role reader is granted to user joe')
-      await says('auth enable', 'Authentication Enabled')
-      await says('put a 1', 'user name is empty')
-      await says('put a 1', 'OK', root)
-      await says('get a', /a\n1/, joe)
-      await says('put a 2', 'permission denied', joe)
-      await says('put b 2', 'OK', joe)
-      await says('get a --prefix', 'permission denied', joe)
-      await says('get b', 'authentication failed, invalid user ID or password', 'joe:wrong')
-      await says('get b', 'authentication failed', 'nobody:x')
-      await says('user list', 'permission denied', joe)
-      await says('user get joe', 'Roles: reader', joe)
-      await says('member list', 'started', joe)
-      await says('snapshot save /dev/null', 'permission denied', joe)
-      await says('role revoke-permission reader b c', 'is revoked from role reader', root)
-      await says('put b 3', 'permission denied', joe)
-      await says('user delete root', 'invalid auth management', root)
-      await says('role list', /reader\nroot/, root)
-      await says('auth disable', 'Authentication Disabled', root)
-      await says('put a 4', 'OK')
-    },
-  )
+  void t.test('etcdctl manages users and roles, and permissions apply while auth is enabled', async (t) => {
+    const store = new StoreProcesses(platform, `${tmpdir()}/skedia-e2e-auth`)
+    t.teardown(() => store.close())
+    const { endpoint } = await store.start({
+      program: 'skedia',
+      name: 'm1',
+      dataDir: `${store.dir}/m1`,
+      clientPort: 28_231,
+      peerPort: 28_232,
+    })
+    const says = async (args: string, expected: string | RegExp, user?: string) => {
+      const flags = user === undefined ? [] : ['--user', user]
+      const { stdout, stderr } = await store.etcdctl(endpoint, ...flags, ...args.split(' '))
+      t.match(`${stdout}${stderr}`, expected, args)
+    }
+    const root = 'root:rootpw'
+    const joe = 'joe:joepw'
+    await store.untilCapable(endpoint)
+    await says('auth enable', 'root user does not exist')
+    await says('user add root:rootpw', 'User root created')
+    await says('user add root:again', 'user name already exists')
+    await says('user add joe:joepw', 'User joe created')
+    await says('role add reader', 'Role reader created')
+    await says('role grant-permission reader read a', 'Role reader updated')
+    await says('role grant-permission reader readwrite b c', 'Role reader updated')
+    await says('user grant-role joe reader', 'Role reader is granted to user joe')
+    await says('auth enable', 'Authentication Enabled')
+    await says('put a 1', 'user name is empty')
+    await says('put a 1', 'OK', root)
+    await says('get a', /a\n1/, joe)
+    await says('put a 2', 'permission denied', joe)
+    await says('put b 2', 'OK', joe)
+    await says('get a --prefix', 'permission denied', joe)
+    await says('get b', 'authentication failed, invalid user ID or password', 'joe:wrong')
+    await says('get b', 'authentication failed', 'nobody:x')
+    await says('user list', 'permission denied', joe)
+    await says('user get joe', 'Roles: reader', joe)
+    await says('member list', 'started', joe)
+    await says('snapshot save /dev/null', 'permission denied', joe)
+    await says('role revoke-permission reader b c', 'is revoked from role reader', root)
+    await says('put b 3', 'permission denied', joe)
+    await says('user delete root', 'invalid auth management', root)
+    await says('role list', /reader\nroot/, root)
+    await says('auth disable', 'Authentication Disabled', root)
+    await says('put a 4', 'OK')
+  })
 }

@@ -237,42 +237,45 @@ void t.test('a second member cannot use the same directory', async (t) => {
   t.ok(await serves(), 'the first keeps serving')
 })
 
-void t.test('a member with a full disk rejects writes, serves reads, and recovers when space is freed', async (t) => {
-  const place = `${tmpdir()}/skedia-e2e-full`
-  mkdirSync(place, { recursive: true })
-  const mounted = spawnSync('mount', ['-t', 'tmpfs', '-o', 'size=160m', 'tmpfs', place])
-  if (mounted.status !== 0) {
-    skip(t, 'needs root to mount a tmpfs')
-    return
-  }
-  const small = new StoreCluster({ dir: `${place}/store`, basePort: 27_720 })
-  const user = createEtcdClient(platform, { endpoints: [small.clientAddress(0)] })
-  t.teardown(async () => {
-    await user.close()
-    await small.close()
-    spawnSync('umount', ['-l', place])
-    rmSync(place, { recursive: true, force: true })
-  })
-  await small.start(1)
-  t.ok(await serves(user))
-  await user.txn(putOf('kept', bytes('safe')))
-  // Almost all free space.
-  const free = Number(
-    spawnSync('df', ['--output=avail', '-B1', place], { encoding: 'utf8' }).stdout.split('\n')[1],
-  )
-  writeFileSync(`${place}/ballast`, Buffer.alloc(free - 20 * 1024 * 1024, 1))
-  const value = randomBytes(100_000)
-  let refusal: unknown
-  await until('writes to be refused', async () => {
-    await user.txn(putOf('more', value)).catch((error: unknown) => {
-      refusal = error
+void t.test(
+  'a member with a full disk rejects writes, serves reads, and recovers when space is freed',
+  async (t) => {
+    const place = `${tmpdir()}/skedia-e2e-full`
+    mkdirSync(place, { recursive: true })
+    const mounted = spawnSync('mount', ['-t', 'tmpfs', '-o', 'size=160m', 'tmpfs', place])
+    if (mounted.status !== 0) {
+      skip(t, 'needs root to mount a tmpfs')
+      return
+    }
+    const small = new StoreCluster({ dir: `${place}/store`, basePort: 27_720 })
+    const user = createEtcdClient(platform, { endpoints: [small.clientAddress(0)] })
+    t.teardown(async () => {
+      await user.close()
+      await small.close()
+      spawnSync('umount', ['-l', place])
+      rmSync(place, { recursive: true, force: true })
     })
-    return refusal !== undefined
-  })
-  t.match(refusal, { code: 'no-space' })
-  const { kvs } = await user.range({ key: bytes('kept') })
-  t.equal(Buffer.from(kvs[0]?.value ?? []).toString(), 'safe')
-  rmSync(`${place}/ballast`)
-  await until('writes to be taken again', () => serves(user).catch(() => false))
-  t.notMatch(small.log(0), /fatal/i)
-})
+    await small.start(1)
+    t.ok(await serves(user))
+    await user.txn(putOf('kept', bytes('safe')))
+    // Almost all free space.
+    const free = Number(
+      spawnSync('df', ['--output=avail', '-B1', place], { encoding: 'utf8' }).stdout.split('\n')[1],
+    )
+    writeFileSync(`${place}/ballast`, Buffer.alloc(free - 20 * 1024 * 1024, 1))
+    const value = randomBytes(100_000)
+    let refusal: unknown
+    await until('writes to be refused', async () => {
+      await user.txn(putOf('more', value)).catch((error: unknown) => {
+        refusal = error
+      })
+      return refusal !== undefined
+    })
+    t.match(refusal, { code: 'no-space' })
+    const { kvs } = await user.range({ key: bytes('kept') })
+    t.equal(Buffer.from(kvs[0]?.value ?? []).toString(), 'safe')
+    rmSync(`${place}/ballast`)
+    await until('writes to be taken again', () => serves(user).catch(() => false))
+    t.notMatch(small.log(0), /fatal/i)
+  },
+)

@@ -85,49 +85,46 @@ async function call(
   }
 }
 
-void t.test(
-  'three members switch to certificates of a new CA without a restart',
-  async (t) => {
-    const store = new StoreProcesses(platform, `${tmpdir()}/skedia-e2e-tls`)
-    t.teardown(() => store.close())
-    const pki = `${store.dir}/pki`
-    mkdirSync(pki)
-    const first = await writeCertificates(pki)
-    const start = (index: number) =>
-      store.start({
-        program: 'skedia',
-        name: names[index] ?? '',
-        dataDir: `${store.dir}/${names[index]}`,
-        clientPort: clientPort(index),
-        peerPort: peerPort(index),
-        flags: flags(pki, index),
-      })
-    const [m1] = await Promise.all([start(0), start(1), start(2)])
-    await call(clientPort(0), first, '/etcdserverpb.KV/Put', put)
-    const nobody = { certificateAuthority: first.certificateAuthority }
-    await t.rejects(call(clientPort(0), nobody, '/etcdserverpb.KV/Range', range, 0), { code: 14 })
+void t.test('three members switch to certificates of a new CA without a restart', async (t) => {
+  const store = new StoreProcesses(platform, `${tmpdir()}/skedia-e2e-tls`)
+  t.teardown(() => store.close())
+  const pki = `${store.dir}/pki`
+  mkdirSync(pki)
+  const first = await writeCertificates(pki)
+  const start = (index: number) =>
+    store.start({
+      program: 'skedia',
+      name: names[index] ?? '',
+      dataDir: `${store.dir}/${names[index]}`,
+      clientPort: clientPort(index),
+      peerPort: peerPort(index),
+      flags: flags(pki, index),
+    })
+  const [m1] = await Promise.all([start(0), start(1), start(2)])
+  await call(clientPort(0), first, '/etcdserverpb.KV/Put', put)
+  const nobody = { certificateAuthority: first.certificateAuthority }
+  await t.rejects(call(clientPort(0), nobody, '/etcdserverpb.KV/Range', range, 0), { code: 14 })
 
-    const second = await writeCertificates(pki)
-    await sleep(platform.clock, 1_200) // certificate files are cached for a second
-    t.ok((await call(clientPort(1), second, '/etcdserverpb.KV/Range', range)).length > 40)
-    await t.rejects(call(clientPort(1), first, '/etcdserverpb.KV/Range', range, 0), { code: 14 })
+  const second = await writeCertificates(pki)
+  await sleep(platform.clock, 1_200) // certificate files are cached for a second
+  t.ok((await call(clientPort(1), second, '/etcdserverpb.KV/Range', range)).length > 40)
+  await t.rejects(call(clientPort(1), first, '/etcdserverpb.KV/Range', range, 0), { code: 14 })
 
-    await m1.stop()
-    await start(0)
-    const answer = await call(clientPort(0), second, '/etcdserverpb.KV/Range', range)
-    t.ok(answer.length > 40, 'its peers trust the new CA without a restart')
-    const http = platform.network.httpClient({ tls: second, connectTimeoutMs: 2_000 })
-    const health = await http.request({ method: 'GET', url: `https://127.0.0.1:${clientPort(0)}/health` })
-    t.equal(health.status, 200)
-    health.body.cancel()
-    http.close()
-    if (!hasEtcd()) return skip(t, 'needs etcdctl')
-    const endpoints = names.map((_, index) => `https://127.0.0.1:${clientPort(index)}`).join()
-    const tls = [`--cacert=${pki}/ca.crt`, `--cert=${pki}/client.crt`, `--key=${pki}/client.key`]
-    t.match(await store.etcdctl(endpoints, ...tls, 'get', 'a'), { code: 0, stdout: 'a\n1\n' })
-    t.match(await store.etcdctl(endpoints, ...tls, 'endpoint', 'health'), { code: 0 })
-  },
-)
+  await m1.stop()
+  await start(0)
+  const answer = await call(clientPort(0), second, '/etcdserverpb.KV/Range', range)
+  t.ok(answer.length > 40, 'its peers trust the new CA without a restart')
+  const http = platform.network.httpClient({ tls: second, connectTimeoutMs: 2_000 })
+  const health = await http.request({ method: 'GET', url: `https://127.0.0.1:${clientPort(0)}/health` })
+  t.equal(health.status, 200)
+  health.body.cancel()
+  http.close()
+  if (!hasEtcd()) return skip(t, 'needs etcdctl')
+  const endpoints = names.map((_, index) => `https://127.0.0.1:${clientPort(index)}`).join()
+  const tls = [`--cacert=${pki}/ca.crt`, `--cert=${pki}/client.crt`, `--key=${pki}/client.key`]
+  t.match(await store.etcdctl(endpoints, ...tls, 'get', 'a'), { code: 0, stdout: 'a\n1\n' })
+  t.match(await store.etcdctl(endpoints, ...tls, 'endpoint', 'health'), { code: 0 })
+})
 
 void t.test('a member with --auto-tls generates a certificate and reuses it', async (t) => {
   const store = new StoreProcesses(platform, `${tmpdir()}/skedia-e2e-auto-tls`)

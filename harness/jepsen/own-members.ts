@@ -174,7 +174,9 @@ class OwnMembers implements Subject {
       const shownMs = Number(await this.#askFaultPort(name, 'time'))
       time.shift(-offsetMs)
       const isOff = shownMs < askedMs || shownMs > clock.wallMs()
-      return isOff ? `libfaketime shifted its clock by ${Math.round((shownMs - askedMs) / 1000)} s` : undefined
+      return isOff
+        ? `libfaketime shifted its clock by ${Math.round((shownMs - askedMs) / 1000)} s`
+        : undefined
     }
   }
 

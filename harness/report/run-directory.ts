@@ -29,7 +29,10 @@ export function writeRun(files: Files, runsDir: string, name: string, run: Run):
   files.makeDirectory(directory)
   files.write(`${directory}/operations.jsonl`, lines(operations))
   files.write(`${directory}/watches.jsonl`, lines(watches))
-  files.write(`${directory}/run.json`, `${JSON.stringify({ format, counts, ...run, history }, undefined, 1)}\n`)
+  files.write(
+    `${directory}/run.json`,
+    `${JSON.stringify({ format, counts, ...run, history }, undefined, 1)}\n`,
+  )
   files.write(`${directory}/report.html`, reportPage(run, `skedia replay ${directory}`))
   files.symlink(name, `${runsDir}/latest`)
   return directory

@@ -69,8 +69,7 @@ function parseOptions(args: readonly string[]): Options {
   if (length < 1 || length > seedsMax)
     throw new Error(`--seeds must be from 1 to ${seedsMax}, found ${length}`)
   const surplus = ['--store', '--seeds', '--base'].find((flag) => given.has(flag))
-  if (path !== undefined && surplus)
-    throw new Error(`${surplus} cannot be combined with --scenario`)
+  if (path !== undefined && surplus) throw new Error(`${surplus} cannot be combined with --scenario`)
   return {
     scope: given.has('--store') ? 'store' : 'plane',
     items:
@@ -108,7 +107,9 @@ function show(outcome: Outcome, options: Options): void {
   }
   if (!run || (result === 'held' && !options.keepsRuns)) return
   const directory = writeRun(files, `${process.cwd()}/runs`, `sim-${run.scenario.scope}-${seed}`, run)
-  print(`  report  ${directory}/report.html\n  replay  npm run sim -- --scenario ${directory}/run.json --log\n`)
+  print(
+    `  report  ${directory}/report.html\n  replay  npm run sim -- --scenario ${directory}/run.json --log\n`,
+  )
 }
 
 function batchesOf(items: Batch['items'], jobs: number): readonly Batch['items'][] {

@@ -70,7 +70,8 @@ export class Slot {
   /** Stops the process until the returned function is called. */
   takeDown(how: 'kill' | 'stop' | 'power-cut'): () => void {
     this.#holds += 1
-    if (how === 'stop' && this.#incarnation?.component) this.#stop(this.#incarnation, this.#incarnation.component)
+    if (how === 'stop' && this.#incarnation?.component)
+      this.#stop(this.#incarnation, this.#incarnation.component)
     else this.#end(how === 'power-cut' ? how : 'kill')
     return () => {
       this.#holds -= 1

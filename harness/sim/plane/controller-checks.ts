@@ -112,7 +112,8 @@ export async function crowd(
     quotas.create({ apiVersion: 'v1', kind: 'ResourceQuota', metadata: { name: 'q' }, spec: { hard } }),
   )
   await retry(platform, 'wait for the quota status', async () => {
-    if ((await quotas.get('q')).status?.used?.['pods'] === undefined) throw new Error('the quota has no status yet')
+    if ((await quotas.get('q')).status?.used?.['pods'] === undefined)
+      throw new Error('the quota has no status yet')
   })
   watch.limit()
   const client = api.resource(podResource, namespace)

@@ -109,7 +109,8 @@ export class StoreCluster {
     if (!leader) return 'there is no leader'
     const { learners, votersOutgoing } = leader.confState
     const replacement = this.leader?.running?.inspect.machine.state.members.replacement
-    if (replacement || learners.length + votersOutgoing.length > 0) return 'a membership change is in progress'
+    if (replacement || learners.length + votersOutgoing.length > 0)
+      return 'a membership change is in progress'
     for (const name of this.names) {
       const status = this.members.get(name)?.status
       if (!status) return `${name} is not running`

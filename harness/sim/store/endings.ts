@@ -46,5 +46,8 @@ export async function playEnding(
     store.findLag(commitIndex),
   )
   if (played === 'deaf follower' && store.leader?.status?.term !== term)
-    simulation.violate('stable leader', `a follower that could not receive from the leader disrupted term ${term}`)
+    simulation.violate(
+      'stable leader',
+      `a follower that could not receive from the leader disrupted term ${term}`,
+    )
 }
