@@ -6,7 +6,7 @@ import type { Strike } from '../history/run.ts'
 import { describeFault, type Fault, type Schedule, type Target } from '../schedule/fault.ts'
 import { linksOf } from '../schedule/links.ts'
 import type { Sampler } from './sampler.ts'
-import type { LinkEffect, Subject, Undo } from './subject.ts'
+import type { MemberImpairment, Subject, Undo } from './subject.ts'
 
 interface NemesisOptions {
   readonly clock: Clock
@@ -104,7 +104,7 @@ export class Nemesis {
     }
   }
 
-  #harmOf(fault: Fault, member: string): LinkEffect {
+  #harmOf(fault: Fault, member: string): MemberImpairment {
     const { members } = this.#options.subject
     const to = 'to' in fault ? this.#resolve(fault.to)[0] : undefined
     const links = linksOf(fault, { target: member, to, members, hosts: members })

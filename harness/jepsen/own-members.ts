@@ -18,7 +18,7 @@ import { FakeTime, findFakeTime } from './fake-time.ts'
 import { Namespaces } from './namespaces.ts'
 import type { FaultFamily } from './plan.ts'
 import { mountSmallDisk, type SmallDisk } from './small-disk.ts'
-import { type Harm, impairThrough, type Subject, type Undo } from './subject.ts'
+import { type MemberImpairment, impairThrough, type Subject, type Undo } from './subject.ts'
 
 interface OwnMembersOptions {
   readonly shell: Pick<Shell, 'env' | 'nodePath' | 'entry'>
@@ -126,7 +126,7 @@ class OwnMembers implements Subject {
     await this.#member(member).process[action]()
   }
 
-  async harm(harm: Harm): Promise<Undo> {
+  async harm(harm: MemberImpairment): Promise<Undo> {
     if (harm.kind === 'full-disk') return this.#fillDisk(harm.member)
     if (harm.kind === 'cut' && this.#namespaces) return this.#namespaces.cut(harm.links)
     if (harm.kind === 'clock-jump' && this.#member(harm.member).time)

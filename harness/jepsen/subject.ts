@@ -2,7 +2,7 @@
 import type { ActiveImpairment, Impairment } from '../../cluster/faults/impairment.ts'
 import type { StoreClient } from '../../store/client/index.ts'
 
-export type Harm = Impairment | { readonly kind: 'full-disk'; readonly member: string }
+export type MemberImpairment = Impairment | { readonly kind: 'full-disk'; readonly member: string }
 
 /** Removes one fault. Resolves with evidence that it took effect, if there is any. */
 export type Undo = () => Promise<string | undefined>
@@ -17,7 +17,7 @@ export interface Subject {
   /** A client of one member, or of all. */
   connect(member: string | undefined): StoreClient
   act(action: 'kill' | 'start' | 'pause' | 'resume', member: string): Promise<unknown>
-  harm(harm: Harm): Promise<Undo>
+  harm(harm: MemberImpairment): Promise<Undo>
   /** A message for each member that exited unexpectedly. */
   crashes(): Promise<readonly string[]>
   logFileOf(member: string): string
