@@ -1,4 +1,4 @@
-/** Runs all checkers on one history, and doubts a history that has tested too little. */
+/** Runs all checkers on one history. A history that exercised too little is inconclusive. */
 import { type History, hasWritten, isAnswered } from '../history/history.ts'
 import { checkLeases } from './leases.ts'
 import { checkLinearizable } from './linearizable.ts'
@@ -9,13 +9,13 @@ import { checkWatches } from './watches.ts'
 import { checkWitness } from './witness.ts'
 
 export interface CheckOptions {
-  /** How many times faster than the history's clock that of a member may have run. Default 1. */
+  /** The highest rate of any member's clock, relative to the history's clock. Default 1. */
   readonly clockRateMax?: number
-  /** In virtual time a stall is a violation. In real time the machine may be to blame, and it is a doubt. */
+  /** A stall is a violation in virtual time, but only inconclusive in real time. */
   readonly isTimeVirtual?: boolean
 }
 
-/** The checkers that judge a history alone, by their names in violations. */
+/** The names of the checkers that need only the history. */
 export const historyCheckers: readonly string[] = [
   'witness',
   'watches',
@@ -24,10 +24,10 @@ export const historyCheckers: readonly string[] = [
   'linearizable',
 ]
 
-/** One bug breaks many operations; a checker stops after so many. */
+/** The limit per checker, because one bug breaks many operations. */
 const violationsMax = 3
 
-/** For the history of a workload that has finished. */
+/** The workload must have finished. */
 export function checkHistory(
   history: History,
   { clockRateMax = 1, isTimeVirtual = false }: CheckOptions = {},
@@ -43,7 +43,7 @@ export function checkHistory(
   const atMs = operations.at(-1)?.returnMs ?? 0
   return mergeVerdicts([
     verdictOf(violations, doubtsOf(history, log)),
-    // A search for an order that does not exist is long, and adds little once a violation is known.
+    // A failing search is slow, and adds little once a violation is known.
     checkLinearizable(operations, violations.length > 0 ? { deadEndsMax: 5_000 } : {}),
     isTimeVirtual
       ? verdictOf(stalls.map((message) => ({ checker: 'liveness', message, atMs, operations: [] })))
@@ -57,7 +57,7 @@ function firstOf(violations: Iterable<Violation>): readonly Violation[] {
   return first
 }
 
-/** Fewer than these are what a workload does by itself to begin and to finish. */
+/** Setup and teardown of a workload alone make fewer writes than this. */
 const writesMin = 3
 
 function doubtsOf({ operations }: History, log: StoreLog): readonly string[] {
@@ -68,7 +68,7 @@ function doubtsOf({ operations }: History, log: StoreLog): readonly string[] {
     ...(writes < writesMin ? [`only ${writes} writes succeeded`] : []),
     ...(writes === answered.length ? ['no read succeeded'] : []),
     ...(unwitnessed > 0
-      ? [`${unwitnessed} operations lie beyond revision ${log.endRevision}, where the watched log ends`]
+      ? [`${unwitnessed} operations are beyond revision ${log.endRevision}, where the watched log ends`]
       : []),
   ]
 }

@@ -1,13 +1,12 @@
 /**
- * What clients asked of a store and what they were told, as plain JSON. Simulated and real runs record the
- * same format, and the checkers read nothing else.
+ * The requests that clients sent to a store and their outcomes, as plain JSON. Simulated and real runs record
+ * the same format, which is the only input of the checkers.
  *
- * Keys are relative to the run's prefix, below which the store is empty at the start. Others may write
- * elsewhere in the store, so the revisions of a history can have gaps. Times are milliseconds of one
- * monotonic clock.
+ * Keys are relative to the run's prefix, which is initially empty. Other writers may use the rest of the
+ * store, so revisions can have gaps. Times are milliseconds on one monotonic clock.
  */
 
-/** A key as the store holds it. */
+/** A stored key with its value and metadata. */
 export interface Entry {
   readonly key: string
   readonly value: string
@@ -35,7 +34,7 @@ export interface Put {
   readonly key: string
   readonly value: string
   readonly lease?: string
-  /** The put does not ask for the entry that it replaces. */
+  /** The put does not request the previous value. */
   readonly isBlind?: boolean
 }
 
@@ -51,7 +50,7 @@ export interface Transaction {
 
 export type Request =
   | Transaction
-  /** Read from one member's own state, at `revision` or at whichever the member has reached. */
+  /** A serializable read from one member, at `revision` or at its current one. */
   | { readonly type: 'local-read'; readonly get: Get; readonly revision?: number }
   | { readonly type: 'grant'; readonly ttlSeconds: number }
   | { readonly type: 'revoke'; readonly lease: string }
@@ -59,13 +58,13 @@ export type Request =
 
 export interface Answer {
   readonly type: 'ok'
-  /** The store's revision after the request; 0 where the answer names none. */
+  /** The store's revision after the request; 0 if the response has none. */
   readonly revision: number
   /** Whether all guards held. */
   readonly succeeded: boolean
   /** For each step of the branch that ran, the entries that it read, replaced or deleted. */
   readonly results: readonly (readonly Entry[])[]
-  /** Of a lone `get`: the number of its keys whatever the limit, and whether the limit cut some off. */
+  /** For a single `get`: the key count before the limit, and whether the limit truncated the result. */
   readonly page?: { readonly count: number; readonly more: boolean }
   /** The lease that was granted. */
   readonly lease?: string
@@ -81,7 +80,7 @@ export type Outcome =
 export interface Operation {
   /** Its index in `History.operations`, which are in the order of their calls. */
   readonly id: number
-  /** `c3`, or `c3@m2` for a client that stays at one member. */
+  /** `c3`, or `c3@m2` for a client that is pinned to one member. */
   readonly client: string
   readonly callMs: number
   readonly returnMs: number
@@ -120,9 +119,9 @@ export interface History {
   readonly watches: readonly WatchRecord[]
   /** A revision at which nothing of this history had been written. */
   readonly startRevision: number
-  /** Whether others use the store as well: they take revisions and may compact. */
+  /** Whether other clients use the store. They consume revisions and may compact. */
   readonly isShared: boolean
-  /** What did not happen in time after all faults had ended. */
+  /** Liveness conditions that timed out after all faults had ended. */
   readonly stalls: readonly string[]
 }
 
@@ -147,21 +146,21 @@ export function mayWrite(request: Request): boolean {
   return request.success.some(isWrite) || request.failure.some(isWrite)
 }
 
-/** A transaction that was answered. */
+/** A transaction that received a response. */
 export type Answered = Operation & { readonly request: Transaction; readonly outcome: Answer }
 
 export function isAnswered(operation: Operation): operation is Answered {
   return operation.request.type === 'txn' && operation.outcome.type === 'ok'
 }
 
-/** Whether the answer says that the transaction changed a key, and so took a revision of its own. */
+/** Whether the response shows that the transaction changed a key and so created a revision. */
 export function hasWritten({ request, outcome }: Answered): boolean {
   return branchOf(request, outcome.succeeded).some(
     ({ type }, index) => type === 'put' || (type === 'delete' && (outcome.results[index]?.length ?? 0) > 0),
   )
 }
 
-/** Its place in the order that revisions claim: the write of a revision comes before the reads of it. */
+/** The position in revision order. The write of a revision precedes the reads at that revision. */
 export function rankOf(operation: Answered): number {
   return operation.outcome.revision * 2 + (hasWritten(operation) ? 0 : 1)
 }

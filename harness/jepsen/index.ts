@@ -1,4 +1,4 @@
-/** The front door for `skedia check`. */
+/** The entry point for `skedia check`. */
 export { portsPerMember, startOwnMembers } from './own-members.ts'
 export { type FaultFamily, faultFamilies, timeMsMin } from './plan.ts'
 export { runCheck } from './run-check.ts'

@@ -1,6 +1,5 @@
 /**
- * One check of real processes, from start to verdict: clients work, faults strike, all heals, the checkers
- * judge.
+ * Runs one check on real processes: starts the clients, injects and removes faults, then runs the checkers.
  */
 import { CliError } from '../../cluster/cli-error.ts'
 import { lastLines } from '../../cluster/supervisor/log-files.ts'
@@ -25,10 +24,10 @@ interface CheckPlan {
   readonly families: readonly FaultFamily[]
   readonly timeMs: number
   readonly clients: number
-  /** Decides the faults and what the clients ask; timing is up to the machine. */
+  /** Determines the faults and requests, but not their timing. */
   readonly seed: number
   readonly command: string
-  /** Ends the run early; it still heals and judges. */
+  /** Ends the run early. Faults are still removed and the history is still checked. */
   readonly signal: AbortSignal
   readonly onStrike: (strike: Strike) => void
   readonly onProgress: (done: { readonly fraction: number; readonly count: number }) => void
@@ -39,11 +38,11 @@ type CheckPlatform = Pick<Platform, 'clock' | 'random' | 'files'>
 
 const waitMsMax = 60_000
 const pollMs = 100
-/** The history is held in memory: long runs and many clients go slower to stay below this. */
+/** The history is kept in memory, so clients are slowed down to stay below this. */
 const turnsMax = 150_000
 const logLinesMax = 40
 
-/** @throws CliError E_NOT_READY when not all members come to follow a leader before the first fault */
+/** @throws CliError E_NOT_READY if some member does not follow a leader before the first fault */
 export async function runCheck(platform: CheckPlatform, subject: Subject, plan: CheckPlan): Promise<Run> {
   const zeroMs = platform.clock.monotonicMs()
   const clock: Clock = { ...platform.clock, monotonicMs: () => platform.clock.monotonicMs() - zeroMs }
@@ -89,7 +88,7 @@ export async function runCheck(platform: CheckPlatform, subject: Subject, plan: 
     ),
     verdictOf(crashes, [
       ...problems,
-      ...idleness(history, strikes),
+      ...checkProgress(history, strikes),
       ...(plan.signal.aborted ? ['the run was interrupted'] : []),
     ]),
   ])
@@ -134,7 +133,7 @@ async function record(
   const { operations } = workload.history()
   const striking = nemesis.run(schedule, operations)
   while (!signal.aborted) {
-    // The schedule may have stretched: the run is no further than the end of the next fault.
+    // The schedule may have stretched, so cap progress at the end of the next fault.
     const next = schedule[nemesis.strikes.length]
     const doneMs = Math.min(clock.monotonicMs() - startMs, next ? next.atMs + next.durationMs : timeMs)
     if (doneMs >= timeMs) break
@@ -163,8 +162,8 @@ async function removeKeys(
   }
 }
 
-/** Faults test nothing unless there is something to lose. */
-function idleness({ operations }: History, strikes: readonly Strike[]): readonly string[] {
+/** A run without successful writes cannot detect lost ones. */
+function checkProgress({ operations }: History, strikes: readonly Strike[]): readonly string[] {
   const last = strikes.at(-1)
   const hasWork =
     !last || operations.some((each) => isAnswered(each) && hasWritten(each) && each.returnMs < last.endMs)
@@ -176,5 +175,5 @@ function notReady(crash: string | undefined, log: readonly string[]): CliError {
     crash ?? `not all members follow a leader after ${waitMsMax / 1000} s`,
     ...log.slice(-5),
   ].join('\n    ')
-  return new CliError({ code: 'E_NOT_READY', message: 'cannot begin the check', found })
+  return new CliError({ code: 'E_NOT_READY', message: 'cannot start the check', found })
 }

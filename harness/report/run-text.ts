@@ -1,13 +1,13 @@
-/** A run in words, for a terminal; the page uses the same sentences. */
+/** Formats a run as text, for the terminal and the report. */
 import type { Verdict } from '../checkers/verdict.ts'
 import { describeOperation } from '../history/describe.ts'
 import type { History, Outcome } from '../history/history.ts'
 import type { MemberSample, Run, Strike } from '../history/run.ts'
 
 export const headlines: Readonly<Record<Verdict['result'], string>> = {
-  held: '✓ held: linearizable, and watches and leases kept their promises',
+  held: '✓ held: linearizable, and all watch and lease guarantees were met',
   violated: '✗ violated',
-  unknown: '? inconclusive: no violation was found, but the run does not prove much',
+  unknown: '? inconclusive: no violation was found, but the run tested too little',
 }
 
 export function seconds(ms: number): string {
@@ -22,8 +22,8 @@ export function countOutcomes({ operations }: History): Readonly<Record<Outcome[
 
 export function summaryOf({ history, strikes }: Run): string {
   const { ok, failed, unknown } = countOutcomes(history)
-  const bitten = strikes.filter(({ evidence }) => evidence !== undefined).length
-  return `${ok} operations answered, ${failed} failed, ${unknown} unknown · ${history.watches.length} watches · ${bitten} of ${strikes.length} faults took effect`
+  const effective = strikes.filter(({ evidence }) => evidence !== undefined).length
+  return `${ok} operations answered, ${failed} failed, ${unknown} unknown · ${history.watches.length} watches · ${effective} of ${strikes.length} faults took effect`
 }
 
 /** `isolate m2 (leader, direction both) for 1200 ms: 41 frames lost` */
@@ -41,7 +41,7 @@ export function describeSample({ member, role, term }: MemberSample): string {
   return `${member} is ${role}${term === undefined ? '' : ` in term ${term}`}`
 }
 
-/** The samples at which a member's role or term is new. */
+/** The samples at which a member's role or term changes. */
 export function roleChanges(samples: readonly MemberSample[]): readonly MemberSample[] {
   const last = new Map<string, MemberSample>()
   return samples.filter((sample) => {
@@ -55,7 +55,7 @@ export function timedLine(atMs: number, text: string): string {
   return `${seconds(atMs).padStart(11)}  ${text}\n`
 }
 
-/** Each violation with its operations, and each doubt. */
+/** Each violation with its operations, and each reason why the run is inconclusive. */
 export function findingsText(
   { violations, doubts }: Verdict,
   { operations }: Pick<History, 'operations'>,
@@ -76,10 +76,7 @@ export function verdictText(run: Run): string {
   return ` ${headlines[run.verdict.result]}\n${findingsText(run.verdict, run.history)}   ${summaryOf(run)}\n`
 }
 
-/**
- * Faults, changes of role and violations in order of time, with all operations or with those that violations
- * name.
- */
+/** Faults, role changes and violations in time order, with all operations or only the violating ones. */
 export function stepsText({ strikes, samples, history, verdict }: Run, shown: 'all' | 'conflicting'): string {
   const named = new Set(verdict.violations.flatMap(({ operations }) => operations))
   const operations = history.operations.filter(({ id }) => shown === 'all' || named.has(id))
