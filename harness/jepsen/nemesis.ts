@@ -91,8 +91,8 @@ export class Nemesis {
   async #begin(fault: Fault, member: string): Promise<Undo | undefined> {
     const { subject, sampler } = this.#options
     if (fault.kind !== 'kill' && fault.kind !== 'pause') {
-      const harm = this.#harmOf(fault, member)
-      return 'links' in harm && harm.links.length === 0 ? undefined : subject.harm(harm)
+      const impairment = this.#harmOf(fault, member)
+      return 'links' in impairment && impairment.links.length === 0 ? undefined : subject.inject(impairment)
     }
     this.#stopped.add(member)
     await subject.act(fault.kind, member)

@@ -126,12 +126,12 @@ class OwnMembers implements Subject {
     await this.#member(member).process[action]()
   }
 
-  async harm(harm: MemberImpairment): Promise<Undo> {
-    if (harm.kind === 'full-disk') return this.#fillDisk(harm.member)
-    if (harm.kind === 'cut' && this.#namespaces) return this.#namespaces.cut(harm.links)
-    if (harm.kind === 'clock-jump' && this.#member(harm.member).time)
-      return this.#shiftTime(harm.member, harm.offsetMs)
-    return impairThrough(defined(this.#board, 'board'), harm)
+  async inject(impairment: MemberImpairment): Promise<Undo> {
+    if (impairment.kind === 'full-disk') return this.#fillDisk(impairment.member)
+    if (impairment.kind === 'cut' && this.#namespaces) return this.#namespaces.cut(impairment.links)
+    if (impairment.kind === 'clock-jump' && this.#member(impairment.member).time)
+      return this.#shiftTime(impairment.member, impairment.offsetMs)
+    return impairThrough(defined(this.#board, 'board'), impairment)
   }
 
   async crashes(): Promise<readonly string[]> {

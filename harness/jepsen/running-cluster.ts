@@ -41,9 +41,9 @@ export async function openRunningCluster(platform: Platform, found: FoundCluster
       return (member === undefined ? createStoreClient : createEtcdClient)(platform, { endpoints, tls })
     },
     act: (action, member) => control.act(action, member),
-    harm: (harm) => {
-      assert(harm.kind !== 'full-disk', "a running cluster's disk is never filled")
-      return impairThrough(control, harm)
+    inject: (impairment) => {
+      assert(impairment.kind !== 'full-disk', "a running cluster's disk is never filled")
+      return impairThrough(control, impairment)
     },
     crashes: async () => {
       const after = control.isAlive() ? (await control.status()).members : []

@@ -17,7 +17,7 @@ export interface Subject {
   /** A client of one member, or of all. */
   connect(member: string | undefined): StoreClient
   act(action: 'kill' | 'start' | 'pause' | 'resume', member: string): Promise<unknown>
-  harm(harm: MemberImpairment): Promise<Undo>
+  inject(impairment: MemberImpairment): Promise<Undo>
   /** A message for each member that exited unexpectedly. */
   crashes(): Promise<readonly string[]>
   logFileOf(member: string): string
