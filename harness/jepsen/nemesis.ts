@@ -91,7 +91,7 @@ export class Nemesis {
   async #begin(fault: Fault, member: string): Promise<Undo | undefined> {
     const { subject, sampler } = this.#options
     if (fault.kind !== 'kill' && fault.kind !== 'pause') {
-      const impairment = this.#harmOf(fault, member)
+      const impairment = this.#impairmentOf(fault, member)
       return 'links' in impairment && impairment.links.length === 0 ? undefined : subject.inject(impairment)
     }
     this.#stopped.add(member)
@@ -104,7 +104,7 @@ export class Nemesis {
     }
   }
 
-  #harmOf(fault: Fault, member: string): MemberImpairment {
+  #impairmentOf(fault: Fault, member: string): MemberImpairment {
     const { members } = this.#options.subject
     const to = 'to' in fault ? this.#resolve(fault.to)[0] : undefined
     const links = linksOf(fault, { target: member, to, members, hosts: members })

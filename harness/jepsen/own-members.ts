@@ -68,7 +68,7 @@ class OwnMembers implements Subject {
   readonly #started = new Map<string, Member>()
   readonly #crashes: string[] = []
   /** For each member, the number of disk-full log lines at its last exit. */
-  readonly #excused = new Map<string, number>()
+  readonly #diskFullCounts = new Map<string, number>()
   #board: ImpairmentBoard | undefined
 
   constructor(platform: Platform, options: OwnMembersOptions) {
@@ -153,15 +153,15 @@ class OwnMembers implements Subject {
   }
 
   async #fillDisk(name: string): Promise<Undo> {
-    const before = this.#complaintsOfSpace(name)
+    const before = this.#countDiskFullLines(name)
     const free = await defined(this.#member(name).disk, 'small disk').fill()
     return async () => {
       free()
-      return this.#complaintsOfSpace(name) > before ? 'it logged that no space was left' : undefined
+      return this.#countDiskFullLines(name) > before ? 'it logged that no space was left' : undefined
     }
   }
 
-  #complaintsOfSpace(name: string): number {
+  #countDiskFullLines(name: string): number {
     return this.#platform.files.readText(this.logFileOf(name)).match(/ENOSPC|no space left/gi)?.length ?? 0
   }
 
@@ -204,10 +204,10 @@ class OwnMembers implements Subject {
       },
       onUnexpectedExit: (reason) => {
         // Exiting is a valid response to a full disk.
-        const complaints = this.#complaintsOfSpace(name)
-        if (complaints === (this.#excused.get(name) ?? 0))
+        const complaints = this.#countDiskFullLines(name)
+        if (complaints === (this.#diskFullCounts.get(name) ?? 0))
           this.#crashes.push(`${name} exited unexpectedly (${reason})`)
-        this.#excused.set(name, complaints)
+        this.#diskFullCounts.set(name, complaints)
       },
     })
     return supervised
