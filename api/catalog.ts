@@ -1,7 +1,8 @@
 /**
- * Every kind that the API serves, one line each, sorted by group, version and resource.
+ * All built-in kinds, sorted by group, version and resource.
  *
- * A new kind is a file in its group's folder and a line here; the conformance suite runs over all of them.
+ * To add a kind, create a file in its group's directory and list it here. The conformance suite covers every
+ * entry.
  */
 import { mutatingAdmissionPolicyBindings } from './admissionregistration/mutating-admission-policy-binding.ts'
 import { mutatingAdmissionPolicies } from './admissionregistration/mutating-admission-policy.ts'
@@ -69,7 +70,6 @@ import { csiStorageCapacities } from './storage/csi-storage-capacity.ts'
 import { storageClasses } from './storage/storage-class.ts'
 import { volumeAttachments } from './storage/volume-attachment.ts'
 
-/** All kinds, sorted by group, version and resource. */
 export const catalog: readonly Kind[] = [
   anyKind(bindings),
   anyKind(componentStatuses),
@@ -143,12 +143,12 @@ export const mutatingPolicyKinds: readonly Kind[] = [
 const byResource = new Map(catalog.map((kind) => [`${kind.group}/${kind.version}/${kind.resource}`, kind]))
 const byKind = new Map(catalog.map((kind) => [`${kind.group}/${kind.version}/${kind.kind}`, kind]))
 
-/** The kind served at group, version and resource ('pods'), or undefined. */
+/** Looks up a kind by its plural resource name, such as `pods`. */
 export function findKind(group: string, version: string, resource: string): Kind | undefined {
   return byResource.get(`${group}/${version}/${resource}`)
 }
 
-/** The kind of group, version and kind ('Pod'), or undefined. */
+/** Looks up a kind by its kind name, such as `Pod`. */
 export function findKindByGvk(group: string, version: string, kind: string): Kind | undefined {
   return byKind.get(`${group}/${version}/${kind}`)
 }

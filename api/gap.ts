@@ -1,11 +1,11 @@
-/** One line of the table in `gaps.ts`. */
+/** An entry in the table of unimplemented features in `gaps.ts`. */
 import type { KubeObject } from './kind.ts'
 
 export interface Gap {
-  /** The field or the feature, as a reader looks it up. */
+  /** The field or feature, as listed in the documentation. */
   readonly what: string
-  /** What does not happen, and what to do instead. */
+  /** The consequence and a workaround. */
   readonly instead: string
-  /** The field in the object, `spec.template.spec.resourceClaims`; undefined: the object does not use it. */
+  /** Returns the field's path, such as `spec.template.spec.resourceClaims`, if the object uses it. */
   readonly fieldIn: (object: KubeObject) => string | undefined
 }

@@ -1,6 +1,6 @@
 /**
- * Which group a short name belongs to first, and in which order discovery lists the groups: the larger number
- * comes first, equal ones by name.
+ * API group priorities, which determine discovery order and thus how ambiguous short names resolve. Higher
+ * values come first, and ties are sorted by name.
  *
  * Source: kubernetes cmd/kube-apiserver (aggregator's API service priorities), apiextensions-apiserver's
  * registration of custom resources.
@@ -28,7 +28,7 @@ const builtIn: Readonly<Record<string, number>> = {
   'flowcontrol.apiserver.k8s.io': 16_100,
   'resource.k8s.io': 15_900,
 }
-/** What every group of custom resources has. */
+/** The priority of all custom resource groups. */
 const customGroupPriority = 1_000
 
 /** The priority of a group: upstream's `groupPriorityMinimum`. */

@@ -1,14 +1,14 @@
 /**
- * A kind, as data plus pure functions: what the apiserver needs to serve a resource, and what clients need
- * to address it. One file per kind in `api/<group>/`, one line in `api/catalog.ts`.
+ * A Kind describes a resource with data and pure functions. The apiserver uses it to serve the resource, and
+ * clients use it to build requests. Each kind has a file in `api/<group>/` and an entry in `api/catalog.ts`.
  *
- * Pure: no clock, no randomness, no I/O. Objects are never changed in place; functions give new ones.
+ * The functions use no clock, randomness or I/O, and never mutate their arguments.
  */
 import type { Schema } from './apiextensions/json-schema.ts'
 import type { FieldError } from './meta/field-error.ts'
 import type { ObjectMeta } from './types.ts'
 
-/** Any Kubernetes object at rest: the fields that all share, the others unknown until a kind is known. */
+/** The fields common to all Kubernetes objects. */
 export interface KubeObject {
   readonly apiVersion: string
   readonly kind: string
@@ -16,70 +16,70 @@ export interface KubeObject {
   readonly [field: string]: unknown
 }
 
-/** What identifies a resource on the wire. Enough for a client. */
+/** Identifies a resource in API requests. Clients need nothing more. */
 export interface Resource<T = KubeObject> {
-  /** '' for core. */
+  /** Empty for the core group. */
   readonly group: string
   readonly version: string
   readonly kind: string
-  /** Plural, lower case: the path segment. */
+  /** The lowercase plural name used in URLs. */
   readonly resource: string
   readonly namespaced: boolean
-  /** Carries the object's type; never set. */
+  /** A phantom field that carries the object type. Never set. */
   readonly __type?: T
 }
 
-/** One column of `kubectl get` (Table). `cell` gets the object and the wall clock in milliseconds. */
+/** A column in `kubectl get` output. `cell` receives the object and the wall-clock time in milliseconds. */
 export interface Column<T> {
   readonly name: string
   readonly type: 'string' | 'integer' | 'number' | 'boolean' | 'date'
   readonly format?: string
   readonly description: string
-  /** 0: always shown; more: with `-o wide`. */
+  /** Columns with a priority above 0 appear only with `-o wide`. */
   readonly priority: number
   readonly cell: (object: T, nowMs: number) => string | number | boolean | null
 }
 
 export type Verb = 'create' | 'get' | 'list' | 'watch' | 'update' | 'patch' | 'delete' | 'deletecollection'
 
-/** Where `/scale` finds its three fields, as paths from the object's root. */
+/** The paths of the fields that back the `/scale` subresource. */
 export interface ScalePaths {
   readonly specReplicas: readonly string[]
   readonly statusReplicas: readonly string[]
-  /** A LabelSelector or a plain label map in the object, given as text in Scale's status. */
+  /** Points to a LabelSelector or label map, which is serialized into the Scale's status. */
   readonly selector: readonly string[]
 }
 
-/** How objects lie in the store where that is not how they are served: custom resources. */
+/** Converts custom resources between their stored and served versions. */
 export interface StoredForm {
   readonly apiVersion: string
-  /** The stored object in this kind's version; the very same reference where nothing differs. */
+  /** Converts to this kind's version. Returns the same object if nothing changes. */
   readonly read: (stored: KubeObject) => KubeObject
-  /** The object as it is to be stored. */
+  /** Converts to the storage version. */
   readonly write: (object: KubeObject) => KubeObject | Promise<KubeObject>
-  /** Where somebody else converts: all at once, in the same order. `read` is not called then. */
+  /** Converts a batch through a webhook, preserving order. If set, it replaces `read`. */
   readonly convert?: (stored: readonly KubeObject[]) => Promise<readonly KubeObject[]>
 }
 
-/** A path below an object besides `/status` and `/scale`, which `hasStatus` and `scale` state. */
+/** A subresource other than `/status` and `/scale`, which are declared by `hasStatus` and `scale`. */
 export interface Subresource {
   /** 'log', 'eviction', 'token'… */
   readonly name: string
-  /** As discovery lists them. */
+  /** The verbs listed in discovery. */
   readonly verbs: readonly Verb[]
-  /** What the body is: 'Eviction' of policy/v1, say. */
+  /** The group, version and kind of the body, such as policy/v1 Eviction. */
   readonly group: string
   readonly version: string
   readonly kind: string
 }
 
-/** The parts of metadata that a status strategy may leave as they were. */
+/** Metadata fields that can be protected from `/status` updates. */
 export type StatusKept = 'labels' | 'annotations' | 'finalizers' | 'ownerReferences'
 
-/** For `statusKeeps`: `/status` changes nothing of the metadata. */
+/** A `statusKeeps` value that protects all of these fields. */
 export const allMetadata: readonly StatusKept[] = ['labels', 'annotations', 'finalizers', 'ownerReferences']
 
-/** Hears the cost of each step of CEL. What it throws ends the evaluation and reaches the caller. */
+/** Called with the cost of each CEL step. If it throws, evaluation aborts and the error propagates. */
 export type CostListener = (cost: number) => void
 
 export interface Kind<T = KubeObject> extends Resource<T> {
@@ -88,79 +88,68 @@ export interface Kind<T = KubeObject> extends Resource<T> {
   readonly shortNames: readonly string[]
   readonly categories: readonly string[]
   readonly verbs: readonly Verb[]
-  /**
-   * Key of the type in `api/meta/schema` ("io.k8s.api.core.v1.Pod") and, with the first dots changed, in the
-   * protobuf table.
-   */
+  /** The OpenAPI definition name, such as `io.k8s.api.core.v1.Pod`. It is the key into `api/meta/schema`. */
   readonly definition: string
-  /** Custom resources: the schema that their definition states, in place of one in the schema table. */
+  /** For custom resources, the CRD's schema. It replaces the entry in the schema table. */
   readonly schema?: Schema
-  /** Changes whenever `schema` may have. */
+  /** Changes whenever `schema` may have changed. */
   readonly schemaRevision?: string
-  /** Path below `/registry/` at which upstream stores it: "pods", "services/specs", "minions"… */
+  /** The key prefix under `/registry/`, as upstream: "pods", "services/specs", "minions"… */
   readonly storagePath: string
   readonly storedForm?: StoredForm
   /** How `metadata.name` is checked. */
   readonly nameFormat: 'subdomain' | 'label' | 'service' | 'path-segment'
-  /** Has `/status`: the main endpoint keeps `.status`, `/status` keeps everything else. */
+  /** Enables `/status`. Regular updates then ignore `.status`, and status updates ignore the spec. */
   readonly hasStatus: boolean
-  /**
-   * Metadata that a write to `/status` leaves as it is; everything else of the metadata is taken. Default:
-   * nothing.
-   */
+  /** Metadata fields that a `/status` update cannot change. Defaults to none. */
   readonly statusKeeps?: readonly StatusKept[]
-  /** `metadata.generation` counts changes of `spec`. */
+  /** Whether `metadata.generation` is incremented when `spec` changes. */
   readonly hasGeneration: boolean
-  /** A part of the metadata whose changes count as well. */
+  /** A metadata field whose changes also increment the generation. */
   readonly generationCounts?: 'annotations' | 'labels'
   readonly scale?: ScalePaths
   readonly subresources: readonly Subresource[]
-  /** PUT of a missing object creates it (few kinds). */
+  /** Whether a PUT creates a missing object. */
   readonly createsOnUpdate?: boolean
   /** PUT without a resourceVersion is allowed. */
   readonly updatesUnconditionally: boolean
-  /** POST carries something out or answers a question, and nothing is stored (bindings, reviews). */
+  /** POST performs an action or query and stores no object (bindings, reviews). */
   readonly isAction?: boolean
-  /** DELETE answers with the object's last state instead of a Status. */
+  /** DELETE returns the object's final state instead of a Status. */
   readonly deletionReturnsObject?: boolean
-  /** A DELETE without a propagation policy leaves the dependents behind, perhaps with a warning. */
+  /** A DELETE without a propagation policy orphans dependents, optionally with a warning. */
   readonly orphansByDefault?: { readonly warning?: string }
-  /** How long the object gets to end unless the DELETE says otherwise; undefined: it has nothing to end. */
+  /** The default deletion grace period, or undefined to delete the object immediately. */
   readonly gracePeriodSeconds?: (object: T) => number | undefined
-  /** Finalizers outside of the metadata hold the object. */
+  /** Whether finalizers outside `metadata` block deletion. */
   readonly hasOwnFinalizers?: (object: T) => boolean
-  /** What else changes when the object gets its deletionTimestamp. */
+  /** Applies further changes when deletionTimestamp is set. */
   readonly prepareForDeletion?: (object: T) => T
-  /** What to use instead, for a `Warning` on every request. */
+  /** A deprecation notice, sent as a `Warning` header with every response. */
   readonly deprecation?: string
-  /** Objects vanish this long after their last write (Events). */
+  /** Objects expire this long after their last write (Events). */
   readonly ttlSeconds?: number
-  /** Fills defaults. Idempotent. */
+  /** Must be idempotent. */
   readonly setDefaults: (object: T) => T
-  /**
-   * Kind-specific cleaning on create (status reset and the like); generic metadata is done by the registry.
-   */
+  /** Normalizes a new object, for example by resetting its status. The registry handles common metadata. */
   readonly prepareForCreate: (object: T) => T
-  /**
-   * Kind-specific cleaning on update of the main endpoint; `status` and `generation` are done by the
-   * registry.
-   */
+  /** Normalizes a regular update. The registry handles `status` and `generation`. */
   readonly prepareForUpdate: (next: T, previous: T) => T
-  /** Problems of a new object; metadata is validated by the registry. */
+  /** Validates an object. The registry validates the metadata. */
   readonly validate: (object: T, onCost?: CostListener) => readonly FieldError[]
-  /** Further problems, of what an object may come to have but not begin with. */
+  /** Additional validation that applies only on create. */
   readonly validateCreate?: (object: T) => readonly FieldError[]
-  /** What the author of a valid object should hear; each text begins with its field. */
+  /** Warnings for a valid object. Each starts with a field path. */
   readonly warnings?: (object: T) => readonly string[]
-  /** Finalizers need a domain, as in `example.com/hold`. */
+  /** Finalizer names must be domain-qualified, as in `example.com/hold`. */
   readonly hasStrictFinalizers?: boolean
-  /** Problems of a change (immutable fields…); `validate(next)` is run as well. */
+  /** Validates an update, for example its immutable fields. `validate(next)` also runs. */
   readonly validateUpdate: (next: T, previous: T, onCost?: CostListener) => readonly FieldError[]
-  /** `validateUpdate` tells all problems of a change by itself: `validate` is for new objects only. */
+  /** If true, `validateUpdate` does all update validation and `validate` runs only on create. */
   readonly judgesChanges?: boolean
-  /** Problems of a change through /status. */
+  /** Validates an update through `/status`. */
   readonly validateStatusUpdate?: (next: T, previous: T, onCost?: CostListener) => readonly FieldError[]
   readonly columns: readonly Column<T>[]
-  /** Field selectors beyond metadata.name and metadata.namespace: label -> its text in the object. */
+  /** Getters for the supported field selectors, other than metadata.name and metadata.namespace. */
   readonly selectableFields: Readonly<Record<string, (object: T) => string>>
 }

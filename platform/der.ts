@@ -3,7 +3,7 @@
  * length is checked.
  */
 
-/** One element; `contents` are its bytes without tag and length, `bytes` all of them. */
+/** `contents` excludes the tag and length. `bytes` is the whole encoding. */
 export interface DerElement {
   readonly tag: number
   readonly contents: Uint8Array
@@ -52,7 +52,7 @@ export function derContents(element: DerElement | undefined, tag: number): Uint8
   return element.contents
 }
 
-/** `2.5.4.3` */
+/** Decodes an object identifier to dotted form, such as `2.5.4.3`. */
 export function objectIdText(element: DerElement | undefined): string {
   const parts: number[] = []
   let value = 0

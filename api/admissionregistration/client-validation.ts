@@ -1,6 +1,7 @@
 /**
- * Problems of how a webhook is reached, for admission and for conversion. Source: k8s.io/apiserver
- * pkg/util/webhook/validation.go.
+ * Validates the client configuration of admission and conversion webhooks.
+ *
+ * Source: k8s.io/apiserver pkg/util/webhook/validation.go.
  */
 import {
   checkEach,

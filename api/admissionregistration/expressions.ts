@@ -1,6 +1,5 @@
 /**
- * What the expressions of webhooks and admission policies may name, and with which types: for their
- * validation and for their evaluation.
+ * The CEL variables and types available to webhook match conditions and admission policies.
  *
  * Source: k8s.io/apiserver pkg/admission/plugin/cel/compile.go (mustBuildEnvs, BuildRequestType,
  * BuildNamespaceType).
@@ -48,7 +47,7 @@ export const requestType: CelType = objectOf('kubernetes.AdmissionRequest', {
   options: dyn,
 })
 
-/** The type of `namespaceObject`: what of a Namespace expressions may see. */
+/** The type of `namespaceObject`: the Namespace fields visible to expressions. */
 export const namespaceType: CelType = objectOf('kubernetes.Namespace', {
   metadata: objectOf('kubernetes.NamespaceMetadata', {
     name: string,
@@ -68,7 +67,7 @@ export const namespaceType: CelType = objectOf('kubernetes.Namespace', {
   status: objectOf('kubernetes.NamespaceStatus', { phase: string }),
 })
 
-/** What match conditions may name. */
+/** The variables available to match conditions. */
 export const requestVariableTypes: ReadonlyMap<string, CelType> = new Map([
   ['object', dyn],
   ['oldObject', dyn],
@@ -76,7 +75,7 @@ export const requestVariableTypes: ReadonlyMap<string, CelType> = new Map([
   ['authorizer', authorizerVariable],
 ])
 
-/** A condition as a program. @throws CompileError */
+/** @throws CompileError */
 export function compileCondition(
   expression: string,
   variables: ReadonlyMap<string, CelType> = requestVariableTypes,
@@ -84,7 +83,7 @@ export function compileCondition(
   return compile(expression, { variables, resultTypes: [bool] })
 }
 
-/** The problem of an expression that does not compile, in upstream's words. */
+/** Reports a compile error as a field error, with upstream's message. */
 export function expressionProblems(
   expression: string,
   field: string,
@@ -102,7 +101,7 @@ export function expressionProblems(
 
 const conditionsMax = 64
 
-/** Problems of match conditions: each has a name of its own and gives a bool. */
+/** Each match condition must have a unique name and evaluate to a bool. */
 export function validateMatchConditions(
   conditions: readonly MatchCondition[] | undefined,
   field: string,

@@ -1,5 +1,6 @@
 /**
- * Problems of what webhooks, policies and bindings say about the requests that they match.
+ * Validates the request matching rules of webhooks, policies and bindings.
+ *
  * Source: kubernetes pkg/apis/admissionregistration/validation/validation.go.
  */
 import {
@@ -49,7 +50,7 @@ export function validateMatchResources(at: string, match: MatchResources | undef
   )
 }
 
-/** A deletion has no object to change. */
+/** A DELETE request has no object to mutate. */
 export function forbidDeletions(at: string, match: MatchResources | undefined): Problems {
   const supported = operations.filter((operation) => operation !== 'DELETE')
   return checkEach(`${at}.resourceRules`, match?.resourceRules, (place, rule) =>
@@ -68,7 +69,7 @@ function listProblems(field: string, list: readonly string[] | undefined, what: 
   )
 }
 
-/** A wildcard may not stand beside what it covers. */
+/** A wildcard must not be listed together with a resource that it covers. */
 function resourceProblems(field: string, resources: readonly string[]): Problems {
   const earlier = new Set<string>()
   const lastWhole = resources.findLast((name) => !name.includes('/'))

@@ -1,4 +1,7 @@
-/** MutatingAdmissionPolicyBinding (admissionregistration.k8s.io/v1alpha1): where a mutating policy holds. */
+/**
+ * MutatingAdmissionPolicyBinding (admissionregistration.k8s.io/v1alpha1): applies a mutating policy to
+ * resources.
+ */
 import { collect } from '../meta/field-checks.ts'
 import { withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
@@ -12,7 +15,6 @@ function setDefaults(binding: MutatingAdmissionPolicyBinding): MutatingAdmission
   return setPolicyBindingDefaults(withFields(binding, { spec: withFields(binding.spec ?? {}, { paramRef }) }))
 }
 
-/** The resource `mutatingadmissionpolicybindings`. */
 export const mutatingAdmissionPolicyBindings = defineKind<MutatingAdmissionPolicyBinding>({
   group: 'admissionregistration.k8s.io',
   version: 'v1alpha1',

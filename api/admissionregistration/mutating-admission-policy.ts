@@ -1,6 +1,4 @@
-/**
- * MutatingAdmissionPolicy (admissionregistration.k8s.io/v1alpha1): expressions that change what is written.
- */
+/** MutatingAdmissionPolicy (admissionregistration.k8s.io/v1alpha1): mutates objects with CEL expressions. */
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
 import { checkEach, collect, type Problems, requireEnum } from '../meta/field-checks.ts'
 import { invalidValue, required } from '../meta/field-error.ts'
@@ -43,7 +41,6 @@ function validate({ spec = {} }: MutatingAdmissionPolicy): Problems {
   )
 }
 
-/** The resource `mutatingadmissionpolicies`. */
 export const mutatingAdmissionPolicies = defineKind<MutatingAdmissionPolicy>({
   group: 'admissionregistration.k8s.io',
   version: 'v1alpha1',

@@ -1,12 +1,9 @@
-/**
- * MutatingWebhookConfiguration (admissionregistration.k8s.io/v1): servers that may change what is written.
- */
+/** MutatingWebhookConfiguration (admissionregistration.k8s.io/v1): webhooks that can modify an object. */
 import { mapList, withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import type { MutatingWebhookConfiguration } from '../types.ts'
 import { setWebhookDefaults, validateWebhooks, webhookColumns } from './webhook-configuration.ts'
 
-/** The resource `mutatingwebhookconfigurations`. */
 export const mutatingWebhookConfigurations = defineKind<MutatingWebhookConfiguration>({
   group: 'admissionregistration.k8s.io',
   version: 'v1',

@@ -1,7 +1,8 @@
 /**
- * A MutatingAdmissionPolicy's expressions, compiled. A mutation gives a part of the object,
- * `Object{spec: Object.spec{…}}`, or a list of `JSONPatch{…}`. The fields of `Object` are checked when the
- * result is applied, for a policy may match many kinds.
+ * Compiles the expressions of a MutatingAdmissionPolicy. A mutation returns either a partial object,
+ * `Object{spec: Object.spec{…}}`, or a list of `JSONPatch{…}`. A policy can match many kinds, so the fields
+ * of `Object` are not checked until the result is applied.
+ *
  * Source: KEP-3962; k8s.io/apiserver pkg/cel/mutation.
  */
 import { compile, type Program } from '../cel/program.ts'

@@ -1,8 +1,10 @@
 /**
- * An admission policy's expressions, compiled: for its validation, its evaluation and its type check.
+ * Compiles the expressions of an admission policy for validation, evaluation and type checking.
  *
- * `variables.x` is what the expression named x gives; each may use those before it. Source: k8s.io/apiserver
- * pkg/admission/plugin/cel/composition.go, pkg/admission/plugin/policy/validating/plugin.go (compilePolicy).
+ * `variables.x` is the value of the expression named x. A variable can refer only to earlier variables.
+ *
+ * Source: k8s.io/apiserver pkg/admission/plugin/cel/composition.go,
+ * pkg/admission/plugin/policy/validating/plugin.go (compilePolicy).
  */
 import { compile, type Program } from '../cel/program.ts'
 import { bool, type CelType, dyn, nullType, objectOf, string } from '../cel/types.ts'
@@ -27,7 +29,7 @@ export interface ValidationProgram {
   readonly message: Program | undefined
 }
 
-/** What both sorts of policy evaluate before their own expressions. */
+/** The expressions that both validating and mutating policies evaluate first. */
 export interface PolicyPreamble {
   readonly conditions: readonly NamedProgram[]
   readonly variables: readonly NamedProgram[]
@@ -38,13 +40,13 @@ export interface PolicyProgram extends PolicyPreamble {
   readonly auditAnnotations: readonly NamedProgram[]
 }
 
-/** Types that are known of objects and parameters; `dyn` where they are not. */
+/** The types of the object and the params, or `dyn` if unknown. */
 export interface PolicyTypes {
   readonly object?: CelType | undefined
   readonly params?: CelType | undefined
 }
 
-/** What a policy's expressions may name, but for `variables`. */
+/** The variables available to a policy's expressions, except `variables`. */
 export function policyVariableTypes(
   spec: Pick<ValidatingAdmissionPolicySpec, 'paramKind'>,
   known: PolicyTypes = {},
@@ -56,13 +58,13 @@ export function policyVariableTypes(
   return types
 }
 
-/** The scope with `variables` as an object of the fields that are there so far. */
+/** Adds `variables` to the scope, with one field for each variable compiled so far. */
 function withVariables(types: VariableTypes, variables: readonly NamedProgram[]): VariableTypes {
   const fields = Object.fromEntries(variables.map(({ name, program }) => [name, program.type]))
   return new Map([...types, ['variables', objectOf('kubernetes.variables', fields)]])
 }
 
-/** Compiles variables in their order. @throws CompileError of the first that cannot be */
+/** Compiles variables in order. @throws CompileError for the first invalid one */
 export function compileVariables(
   variables: readonly Variable[] | undefined,
   types: VariableTypes,
@@ -74,18 +76,18 @@ export function compileVariables(
   return { programs, types: withVariables(types, programs) }
 }
 
-/** A messageExpression, which may not ask the authorizer. @throws CompileError */
+/** Compiles a messageExpression, which has no access to `authorizer`. @throws CompileError */
 export function compileMessage(expression: string, types: VariableTypes): Program {
   const variables = new Map([...types].filter(([name]) => name !== 'authorizer'))
   return compile(expression, { variables, resultTypes: [string] })
 }
 
-/** The value of an audit annotation: a text, or null for none. @throws CompileError */
+/** Compiles an audit annotation, which returns a string, or null to omit it. @throws CompileError */
 export function compileAnnotation(expression: string, types: VariableTypes): Program {
   return compile(expression, { variables: types, resultTypes: [string, nullType] })
 }
 
-/** `types` is what the policy's own expressions may name. @throws CompileError */
+/** The returned `types` is the scope for the policy's remaining expressions. @throws CompileError */
 export function compilePreamble(spec: PolicySpec): PolicyPreamble & { readonly types: VariableTypes } {
   const base = policyVariableTypes(spec)
   const { programs, types } = compileVariables(spec.variables, base)
@@ -96,7 +98,7 @@ export function compilePreamble(spec: PolicySpec): PolicyPreamble & { readonly t
   return { conditions, variables: programs, types }
 }
 
-/** Everything that a validating policy evaluates. @throws CompileError */
+/** Compiles all expressions of a validating policy. @throws CompileError */
 export function compilePolicy(spec: ValidatingAdmissionPolicySpec): PolicyProgram {
   const { types, ...preamble } = compilePreamble(spec)
   return {

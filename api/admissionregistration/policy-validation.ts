@@ -1,5 +1,6 @@
 /**
- * What validating and mutating policies, and their bindings, have in common: defaults and problems.
+ * Defaulting and validation shared by admission policies and their bindings.
+ *
  * Source: kubernetes pkg/apis/admissionregistration/validation/validation.go.
  */
 import type { Column } from '../kind.ts'
@@ -56,10 +57,7 @@ export function setPolicyBindingDefaults<B extends PolicyBinding>(binding: B): B
   )
 }
 
-/**
- * `checkOwn` judges the policy's other expressions, once the variables that they may name are known to
- * compile.
- */
+/** `checkOwn` validates the policy's remaining expressions. It runs only if the variables compile. */
 export function validatePolicy(spec: PolicySpec, checkOwn: (types: VariableTypes) => Problems): Problems {
   const { matchConstraints: match, paramKind } = spec
   const base = policyVariableTypes(spec)
@@ -86,7 +84,7 @@ export function validatePolicyBinding({ policyName, paramRef, matchResources }: 
 
 export const paramKindColumn: Column<AdmissionPolicy> = column(
   'ParamKind',
-  'Kind of its settings.',
+  'Kind of the parameter resource.',
   ({ spec }) => (spec?.paramKind ? `${spec.paramKind.apiVersion ?? ''}/${spec.paramKind.kind ?? ''}` : unset),
 )
 

@@ -1,6 +1,6 @@
 /**
- * Checks a policy's expressions against the types of the objects that it is about: what can never work is
- * said in its status, and changes nothing of what the policy does.
+ * Type-checks a policy's expressions against the kinds that it matches. Errors are reported as warnings in
+ * the policy's status and do not affect enforcement.
  *
  * Source: k8s.io/apiserver pkg/admission/plugin/policy/validating/typechecking.go.
  */
@@ -10,13 +10,13 @@ import type { CelType } from '../cel/types.ts'
 import type { ValidatingAdmissionPolicy, ValidatingAdmissionPolicySpec } from '../types.ts'
 import { compileVariables, policyVariableTypes } from './policy-program.ts'
 
-/** Types beyond this are left out. */
+/** At most this many types are checked. */
 const typesMax = 10
 
 export interface NamedResource {
   readonly group: string
   readonly version: string
-  /** Plural. */
+  /** The plural resource name. */
   readonly resource: string
 }
 
@@ -32,7 +32,7 @@ export interface ExpressionWarning {
 
 const isPlain = (text: string): boolean => !text.includes('*')
 
-/** The resources that a policy names one by one; a rule with a `*` names none. */
+/** The resources that a policy lists explicitly. Rules with wildcards are skipped. */
 export function namedResources({
   matchConstraints,
 }: ValidatingAdmissionPolicySpec): readonly NamedResource[] {
@@ -61,7 +61,7 @@ function problemOf(spec: ValidatingAdmissionPolicySpec, expression: string, obje
   }
 }
 
-/** What is wrong with a policy's validations, by field, for objects of these types. */
+/** Type-checks a policy's validations against the given types and returns warnings by field. */
 export function typeWarnings(
   { spec = {} }: ValidatingAdmissionPolicy,
   objects: readonly ResourceType[],

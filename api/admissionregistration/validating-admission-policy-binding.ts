@@ -1,6 +1,4 @@
-/**
- * ValidatingAdmissionPolicyBinding (admissionregistration.k8s.io/v1): where a policy holds, and what follows.
- */
+/** ValidatingAdmissionPolicyBinding (admissionregistration.k8s.io/v1): sets a policy's scope and actions. */
 import { duplicate, type FieldError, invalidValue, notSupported, required } from '../meta/field-error.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import type { ValidatingAdmissionPolicyBinding } from '../types.ts'
@@ -29,7 +27,6 @@ function validate({ spec }: ValidatingAdmissionPolicyBinding): readonly FieldErr
   return [...problems, ...validatePolicyBinding(spec ?? {})]
 }
 
-/** The resource `validatingadmissionpolicybindings`. */
 export const validatingAdmissionPolicyBindings = defineKind<ValidatingAdmissionPolicyBinding>({
   group: 'admissionregistration.k8s.io',
   version: 'v1',

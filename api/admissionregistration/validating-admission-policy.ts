@@ -1,6 +1,4 @@
-/**
- * ValidatingAdmissionPolicy (admissionregistration.k8s.io/v1): expressions that what is written must meet.
- */
+/** ValidatingAdmissionPolicy (admissionregistration.k8s.io/v1): validates requests with CEL expressions. */
 import { allMetadata, type Column } from '../kind.ts'
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
 import { checkEach, collect, type Problems } from '../meta/field-checks.ts'
@@ -76,7 +74,6 @@ const columns: readonly Column<ValidatingAdmissionPolicy>[] = [
   ageColumn(),
 ]
 
-/** The resource `validatingadmissionpolicies`. */
 export const validatingAdmissionPolicies = defineKind<ValidatingAdmissionPolicy>({
   group: 'admissionregistration.k8s.io',
   version: 'v1',

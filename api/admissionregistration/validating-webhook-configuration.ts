@@ -1,12 +1,9 @@
-/**
- * ValidatingWebhookConfiguration (admissionregistration.k8s.io/v1): servers that may refuse what is written.
- */
+/** ValidatingWebhookConfiguration (admissionregistration.k8s.io/v1): webhooks that can reject a request. */
 import { mapList, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import type { ValidatingWebhookConfiguration } from '../types.ts'
 import { setWebhookDefaults, validateWebhooks, webhookColumns } from './webhook-configuration.ts'
 
-/** The resource `validatingwebhookconfigurations`. */
 export const validatingWebhookConfigurations = defineKind<ValidatingWebhookConfiguration>({
   group: 'admissionregistration.k8s.io',
   version: 'v1',

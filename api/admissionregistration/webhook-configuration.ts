@@ -1,5 +1,5 @@
 /**
- * What both kinds of webhook configuration share: defaults, problems, columns.
+ * Defaulting, validation and printer columns shared by both kinds of webhook configuration.
  *
  * Source: kubernetes pkg/apis/admissionregistration/{v1/defaults,validation/validation}.go.
  */
@@ -38,7 +38,6 @@ function setRuleDefaults<R extends RuleWithOperations>(rule: R): R {
   return trusted<R>(withDefaults<RuleWithOperations>(rule, { scope: '*' }))
 }
 
-/** Defaults of what a policy matches. */
 export function setMatchDefaults(match: MatchResources): MatchResources {
   const base = withDefaults(match, { matchPolicy: 'Equivalent', namespaceSelector: {}, objectSelector: {} })
   return withFields(base, {
@@ -53,7 +52,6 @@ export function setClientDefaults(client: WebhookClientConfig): WebhookClientCon
     : withFields(client, { service: withDefaults(client.service, { port: 443 }) })
 }
 
-/** Defaults of one webhook. */
 export function setWebhookDefaults<W extends ValidatingWebhook | MutatingWebhook>(webhook: W): W {
   const base = withDefaults<ValidatingWebhook>(webhook, {
     failurePolicy: 'Fail',
@@ -90,7 +88,6 @@ function validateWebhook(at: string, webhook: MutatingWebhook): Problems {
   )
 }
 
-/** Problems of a configuration's webhooks. */
 export function validateWebhooks(webhooks: readonly MutatingWebhook[] | undefined): Problems {
   return collect(checkEach('webhooks', webhooks, validateWebhook), checkUnique('webhooks', webhooks, 'name'))
 }
@@ -100,7 +97,6 @@ interface Configuration {
   readonly webhooks?: readonly unknown[] | undefined
 }
 
-/** Columns of both kinds. */
 export function webhookColumns<C extends Configuration>(): readonly Column<C>[] {
   return [
     nameColumn(),

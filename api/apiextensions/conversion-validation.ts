@@ -1,5 +1,6 @@
 /**
- * How versions of a custom resource are converted: by their name alone, or by a webhook that can be reached.
+ * Validates a CRD's conversion strategy, `None` or `Webhook`.
+ *
  * Source: apiextensions-apiserver pkg/apis/apiextensions/validation/validation.go.
  */
 import { validateReviewVersions, validateWebhookClient } from '../admissionregistration/client-validation.ts'

@@ -6,7 +6,7 @@ import type { CustomResourceDefinition } from '../types.ts'
 import { customKind } from './custom-kind.ts'
 import type { Schema } from './json-schema.ts'
 
-/** The kind whose `spec` has this schema. */
+/** Builds a kind whose `spec` has this schema. */
 function kindOf(spec: Schema, version: Readonly<Record<string, unknown>> = {}) {
   const schema = { openAPIV3Schema: { type: 'object', properties: { spec, status: { type: 'object' } } } }
   const definition = trusted<CustomResourceDefinition>({
@@ -37,7 +37,7 @@ function problemsOf(schema: Schema, spec: unknown): readonly string[] {
     .map(({ field, message }) => `${field}: ${message}`)
 }
 
-void t.test('unknown fields go, unless their schema preserves them', (t) => {
+void t.test('unknown fields are pruned unless the schema preserves them', (t) => {
   const schema: Schema = {
     type: 'object',
     properties: {
@@ -78,7 +78,7 @@ void t.test('unknown fields go, unless their schema preserves them', (t) => {
 })
 
 void t.test(
-  'defaults fill what is missing, inside of other defaults too; a null that is not allowed is missing',
+  'defaults apply to missing fields, to non-nullable nulls and inside other defaults',
   (t) => {
     const schema: Schema = {
       type: 'object',
@@ -97,12 +97,12 @@ void t.test(
     })
     const kind = kindOf(schema)
     const once = kind.setDefaults(thing({}))
-    t.equal(kind.setDefaults(once), once, 'what is settled stays the very same')
+    t.equal(kind.setDefaults(once), once, 'an object that needs no pruning or defaulting keeps its identity')
     t.end()
   },
 )
 
-void t.test('every keyword is checked, in the words that Kubernetes uses', (t) => {
+void t.test('every schema keyword is validated, with the same message as in Kubernetes', (t) => {
   const check = (property: Schema, value: unknown) =>
     problemsOf({ type: 'object', properties: { f: property } }, { f: value })
   t.same(check({ type: 'integer' }, 'x'), [
@@ -145,7 +145,7 @@ void t.test('every keyword is checked, in the words that Kubernetes uses', (t) =
   t.end()
 })
 
-void t.test('alternatives: the nearest one says what is wrong', (t) => {
+void t.test('errors are reported for the closest matching alternative', (t) => {
   const schema: Schema = {
     type: 'object',
     properties: { a: { type: 'string' }, b: { type: 'string' } },
@@ -159,7 +159,7 @@ void t.test('alternatives: the nearest one says what is wrong', (t) => {
   t.end()
 })
 
-void t.test('formats: known ones are checked, others are not', (t) => {
+void t.test('known formats are validated and unknown formats are ignored', (t) => {
   const check = (format: string, text: string) =>
     problemsOf({ type: 'object', properties: { f: { type: 'string', format } } }, { f: text }).length === 0
   const good = [
@@ -193,7 +193,7 @@ void t.test('formats: known ones are checked, others are not', (t) => {
   t.end()
 })
 
-void t.test('sets hold nothing twice, map lists no key twice, embedded resources say what they are', (t) => {
+void t.test('duplicate set items, duplicate map keys and incomplete embedded resources are rejected', (t) => {
   const keyed: Schema = {
     type: 'array',
     'x-kubernetes-list-type': 'map',
@@ -221,7 +221,7 @@ void t.test('sets hold nothing twice, map lists no key twice, embedded resources
 })
 
 void t.test(
-  'rules see self and oldSelf, say their own words, and run only where there is something to compare',
+  'rules support self, oldSelf and custom messages, and transition rules need an old value',
   (t) => {
     const rules = [
       { rule: 'self.min <= self.max', messageExpression: '"min is " + string(self.min)', fieldPath: '.min' },
@@ -239,7 +239,7 @@ void t.test(
     const update = (next: unknown, previous: unknown) =>
       kind.validateUpdate(thing(next), thing(previous)).map(({ field, message }) => `${field}: ${message}`)
     t.same(update({ min: 1, max: 5 }, { min: 2, max: 5 }), ['spec: Forbidden: min only grows'])
-    t.same(update({ min: 3, max: 2 }, { min: 3, max: 2 }), [], 'what did not change is no problem')
+    t.same(update({ min: 3, max: 2 }, { min: 3, max: 2 }), [], 'unchanged values are not rejected')
     t.match(problemsOf(schema, { min: 'x', max: 2 }), [
       /must be of type integer/,
       /some validation rules were not checked/,
@@ -248,7 +248,7 @@ void t.test(
   },
 )
 
-void t.test('an update is refused for what it changes, not for what was wrong before', (t) => {
+void t.test('ratcheting rejects only the invalid values that an update changes', (t) => {
   const kind = kindOf({
     type: 'object',
     properties: { old: { type: 'integer', maximum: 1 }, next: { type: 'string' } },
@@ -258,7 +258,7 @@ void t.test('an update is refused for what it changes, not for what was wrong be
   t.end()
 })
 
-void t.test('printer columns read their paths', (t) => {
+void t.test('printer columns evaluate their JSONPath', (t) => {
   const kind = kindOf(
     { type: 'object', 'x-kubernetes-preserve-unknown-fields': true },
     {

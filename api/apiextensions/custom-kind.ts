@@ -1,8 +1,8 @@
 /**
- * A Kind from one version of a CustomResourceDefinition: what the catalogue's files are for built-in
- * resources.
+ * Builds a Kind from one version of a CustomResourceDefinition.
  *
- * Nothing is compiled until an object asks for it, so that hundreds of definitions cost little.
+ * Schemas are compiled on first use, so hundreds of idle CRDs cost little.
+ *
  * Source: apiextensions-apiserver pkg/registry/customresource ({strategy,status_strategy,validator}.go),
  * pkg/apiserver/customresource_handler.go.
  */
@@ -21,22 +21,22 @@ import { printerColumns } from './printer-columns.ts'
 import { pruneAndDefault } from './prune-and-default.ts'
 import { compareVersions } from './versions.ts'
 
-/** Converts objects of one definition to another version: what a webhook does. */
+/** Converts custom resources to another version by calling the conversion webhook. */
 export type ConvertObjects = (
   objects: readonly KubeObject[],
   apiVersion: string,
 ) => Promise<readonly KubeObject[]>
 
 export interface CustomKindOptions {
-  /** Absent: versions differ in nothing but their name. */
+  /** If unset, conversion changes only `apiVersion`. */
   readonly convert?: ConvertObjects | undefined
-  /** The definition is going away: nothing new is created. */
+  /** The CRD is being deleted, so creates are rejected. */
   readonly isTerminating: boolean
 }
 
 const everything: Schema = { type: 'object', 'x-kubernetes-preserve-unknown-fields': true }
 
-/** The schema of a version; one that keeps everything where there is none. */
+/** Returns a version's schema. A version without one preserves all fields. */
 export function schemaOfVersion(
   definition: CustomResourceDefinition,
   version: CustomResourceDefinitionVersion,
@@ -57,7 +57,7 @@ export function customKinds(
     .map((version) => customKind(definition, version, options))
 }
 
-/** The Kind of one version, served or not. */
+/** Builds the Kind for one version, even if that version is not served. */
 export function customKind(
   definition: CustomResourceDefinition,
   version: CustomResourceDefinitionVersion,
@@ -136,7 +136,10 @@ function selectableFields(version: CustomResourceDefinitionVersion): Kind['selec
   return Object.fromEntries(fields)
 }
 
-/** `example.com/v1beta1 Widget is deprecated; use example.com/v1 Widget`, or what the definition says. */
+/**
+ * The CRD's deprecation warning. Default: `example.com/v1beta1 Widget is deprecated; use example.com/v1
+ * Widget`.
+ */
 function deprecationOf(
   { spec }: CustomResourceDefinition,
   version: CustomResourceDefinitionVersion,
@@ -154,8 +157,9 @@ function deprecationOf(
 }
 
 /**
- * Reading: defaults of the version that the object was stored in, which need not be today's storage version;
- * then the other version's name, and what that one does not know goes. Writing is the way back.
+ * Converts between the stored and served versions. A read applies the defaults of the version that the object
+ * was stored in, which may not be the current storage version. It then converts the object and prunes fields
+ * unknown to the served version. A write converts in the other direction.
  */
 function storedFormOf(
   definition: CustomResourceDefinition,

@@ -1,8 +1,9 @@
 /**
- * CustomResourceDefinition (apiextensions.k8s.io/v1): a kind that users bring.
+ * CustomResourceDefinition (apiextensions.k8s.io/v1): a user-defined resource type.
  *
- * Everything but the schemas is checked here; those are large, and the apiserver checks them in steps
+ * Schemas are not validated here. They can be large, so the apiserver validates them incrementally
  * (`schema-validation.ts`).
+ *
  * Source: apiextensions-apiserver pkg/apis/apiextensions/v1/defaults.go,
  * pkg/registry/customresourcedefinition.
  */
@@ -39,7 +40,7 @@ function setConversionDefaults(
   })
 }
 
-/** The version in which objects are stored from now on is remembered: some may lie in it for ever. */
+/** Records the storage version in `status.storedVersions`. Objects can stay in that version indefinitely. */
 function withStoredVersion(definition: CustomResourceDefinition): CustomResourceDefinition {
   const stored = definition.spec?.versions?.find(({ storage }) => storage)?.name
   const known = definition.status?.storedVersions ?? []
@@ -47,7 +48,6 @@ function withStoredVersion(definition: CustomResourceDefinition): CustomResource
   return { ...definition, status: { ...definition.status, storedVersions: [...known, stored] } }
 }
 
-/** The resource `customresourcedefinitions`. */
 export const customResourceDefinitions = defineKind<CustomResourceDefinition>({
   group: 'apiextensions.k8s.io',
   version: 'v1',

@@ -1,8 +1,9 @@
 /**
- * What is wrong with a custom resource, or with a change of one.
+ * Validates custom resources on create and update.
  *
- * Order, as upstream: the schema, the scale subresource's fields, embedded resources, list sets and maps,
- * rules. Rules are left out when a value has not the form that they are written for.
+ * The order matches upstream: schema, scale subresource fields, embedded resources, list types, CEL rules.
+ * CEL rules are skipped after an error that could make them misbehave, such as a wrong type.
+ *
  * Source: apiextensions-apiserver pkg/registry/customresource/{strategy,status_strategy,validator}.go.
  */
 import type { CostListener, KubeObject } from '../kind.ts'
@@ -20,12 +21,11 @@ import { valueProblems } from './value-validation.ts'
 export interface CustomRules {
   readonly schema: Schema
   readonly scale: CustomResourceSubresourceScale | undefined
-  /** Only this part was changed, and only it is held against the schema. */
+  /** Validate only this part against the schema, because nothing else changed. */
   readonly part?: 'status'
   readonly onCost?: CostListener | undefined
 }
 
-/** Problems of a new object. */
 export function resourceProblems(object: KubeObject, rules: CustomRules): readonly FieldError[] {
   const { schema, scale } = rules
   const problems = [
@@ -37,7 +37,7 @@ export function resourceProblems(object: KubeObject, rules: CustomRules): readon
   return withRules(problems, schema, () => ruleProblems(object, schema, undefined, rules.onCost))
 }
 
-/** Problems of a change; what did not change is no problem. */
+/** Validates an update with ratcheting: errors in unchanged values are ignored. */
 export function updateProblems(
   next: KubeObject,
   previous: KubeObject,
@@ -71,7 +71,7 @@ function partProblems(
   return valueProblems(next[part], own, part, part in previous ? { value: previous[part] } : undefined)
 }
 
-/** Errors that tell that a value has another form than rules may count on. */
+/** Error types that prevent CEL rules from running, because rules assume a well-formed value. */
 const blocking: ReadonlySet<FieldErrorType> = new Set<FieldErrorType>([
   'FieldValueNotSupported',
   'FieldValueRequired',

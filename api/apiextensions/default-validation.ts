@@ -1,5 +1,6 @@
 /**
- * That a schema's defaults fit it: of the right form, without fields that would go again.
+ * Checks that a schema's defaults are valid and contain no fields that would be pruned.
+ *
  * Source: apiextensions-apiserver pkg/apiserver/schema/defaulting/validation.go.
  */
 import type { FieldError } from '../meta/field-error.ts'
@@ -13,7 +14,7 @@ import { valueProblems } from './value-validation.ts'
 
 const reachesDefaults = reaching(({ default: value }) => value !== undefined && value !== null)
 
-/** Problems of the defaults at and below a schema. */
+/** Validates the defaults of a schema and its descendants. */
 export function defaultProblems(schema: Schema, path: string): readonly FieldError[] {
   if (!reachesDefaults(schema)) return []
   const items = schema.items === undefined ? [] : defaultProblems(schema.items, `${path}.items`)

@@ -1,9 +1,9 @@
 /**
- * What is wrong with a CustomResourceDefinition, its schemas aside: names, versions, columns, subresources,
- * conversion.
+ * Validates a CustomResourceDefinition's names, versions, columns, subresources and conversion.
  *
- * Paths are upstream's, which keeps what all versions have in common in one place: `spec.validation`,
- * `spec.subresources`.
+ * Error paths follow upstream's internal type, which moves settings shared by all versions to
+ * `spec.validation` and `spec.subresources`.
+ *
  * Source: apiextensions-apiserver pkg/apis/apiextensions/validation/validation.go.
  */
 import { isConditionTrue } from '../meta/conditions.ts'
@@ -36,7 +36,7 @@ const columnTypes = ['boolean', 'date', 'integer', 'number', 'string']
 const columnFormats = ['byte', 'date', 'date-time', 'double', 'float', 'int32', 'int64', 'password']
 const selectableFieldsMax = 8
 
-/** Where errors say that a part of a version stands: `spec.validation` when all versions have the same. */
+/** The error path for a per-version field. It is top-level (`spec.validation`) if all versions agree. */
 export function partPath(
   { versions }: CustomResourceDefinitionSpec,
   index: number,
@@ -47,7 +47,7 @@ export function partPath(
   return `spec.versions[${index}].${part}`
 }
 
-/** Problems of a definition; its schemas are checked by `schemaProblems`. */
+/** Validates everything except the schemas. See `schemaProblems` for those. */
 export function definitionProblems(definition: CustomResourceDefinition): readonly FieldError[] {
   const { metadata, spec, status } = definition
   if (spec === undefined) return [required('spec')]
@@ -84,7 +84,7 @@ function groupProblems(group: string): readonly FieldError[] {
     : [invalidValue('spec.group', group, 'should be a domain with at least one dot')]
 }
 
-/** A label, in mixed case where it names a kind. */
+/** Validates a DNS label. Kind names may use mixed case. */
 function labelProblem(path: string, text: string, isKind: boolean): readonly FieldError[] {
   const problems = text === '' ? [] : dns1035LabelProblems(isKind ? text.toLowerCase() : text)
   if (problems.length === 0) return []
@@ -238,7 +238,7 @@ function selectableFieldProblems(
 
 const approvalAnnotation = 'api-approved.kubernetes.io'
 
-/** `unapproved` bypasses the policy, a URL fulfils it; `missing` where nothing is said. */
+/** Classifies the approval annotation: a URL satisfies the policy, and `unapproved` bypasses it. */
 export function approvalOf({ metadata, spec }: CustomResourceDefinition): {
   readonly state: 'unneeded' | 'missing' | 'unapproved' | 'approved' | 'invalid'
   readonly text: string
@@ -250,9 +250,9 @@ export function approvalOf({ metadata, spec }: CustomResourceDefinition): {
   return { state: /^https?:\/\/[^/]+./.test(text) ? 'approved' : 'invalid', text }
 }
 
-/** Why a definition in a group of the Kubernetes project does not conform, in upstream's words. */
+/** Upstream's message for a CRD in a protected group that has no approval annotation. */
 export const missingApproval = `protected groups must have approval annotation "${approvalAnnotation}", see https://github.com/kubernetes/enhancements/pull/1111`
-/** The same for an annotation that is neither. */
+/** Upstream's message for a malformed approval annotation. */
 export const invalidApproval = `protected groups must have approval annotation "${approvalAnnotation}" with either a URL or a reason starting with "unapproved", see https://github.com/kubernetes/enhancements/pull/1111`
 
 function approvalProblems(definition: CustomResourceDefinition): readonly FieldError[] {
@@ -273,7 +273,7 @@ function storedVersionProblems(
   })
 }
 
-/** Problems of a change: what the stored objects depend on stays. */
+/** Fields that stored objects depend on are immutable. */
 export function definitionUpdateProblems(
   next: CustomResourceDefinition,
   previous: CustomResourceDefinition,

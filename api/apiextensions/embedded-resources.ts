@@ -1,6 +1,6 @@
 /**
- * Resources inside of resources (`x-kubernetes-embedded-resource`): apiVersion, kind and metadata are there
- * and have the form that every object's have.
+ * Validates the apiVersion, kind and metadata of embedded resources (`x-kubernetes-embedded-resource`).
+ *
  * Source: apiextensions-apiserver pkg/apiserver/schema/objectmeta/validation.go.
  */
 import type { FieldError } from '../meta/field-error.ts'
@@ -14,9 +14,7 @@ import { fieldSchema, ownProperty, reaching, type Schema } from './json-schema.t
 
 const reachesResources = reaching((schema) => schema['x-kubernetes-embedded-resource'] === true)
 
-/**
- * Problems of the resources below a value; the value itself is checked only where its schema says it is one.
- */
+/** Validates all embedded resources in a value, including the value itself if its schema marks it as one. */
 export function embeddedProblems(
   value: unknown,
   schema: Schema | undefined,
@@ -35,7 +33,7 @@ export function embeddedProblems(
   return [...own, ...inner]
 }
 
-/** Problems of one resource's apiVersion, kind and metadata. */
+/** Validates one resource's apiVersion, kind and metadata. */
 export function resourceProblems(object: JsonObject, path: string): readonly FieldError[] {
   const at = (name: string) => (path === '' ? name : `${path}.${name}`)
   return [
@@ -63,7 +61,7 @@ function textProblems(
 }
 
 type Form = 'string' | 'number' | 'object' | 'array'
-/** The fields of metadata and what JSON they are. */
+/** The JSON type of each metadata field. */
 const forms: ReadonlyMap<string, Form> = new Map([
   ['name', 'string'],
   ['generateName', 'string'],

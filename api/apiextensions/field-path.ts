@@ -1,5 +1,6 @@
 /**
- * The simple paths by which definitions point into their schema: `.spec.color`, `.spec.map['a key']`.
+ * Resolves the simple field paths used in CRDs, such as `.spec.color` and `.spec.map['a key']`.
+ *
  * Source: apiextensions-apiserver pkg/apiserver/schema/cel/validation.go (ValidFieldPath).
  */
 import { ownProperty, type Schema, valueSchema } from './json-schema.ts'
@@ -8,7 +9,7 @@ export type FoundField = { readonly schema: Schema } | { readonly problem: strin
 
 const step = /^(?:\.([^.[\]]+)|\['((?:\\.|[^'\\])*)'\])/
 
-/** The schema that a path leads to, or why it leads nowhere. */
+/** Returns the schema at a path, or the reason why the path is invalid. */
 export function fieldPathSchema(path: string, schema: Schema): FoundField {
   let rest = path
   let at = schema

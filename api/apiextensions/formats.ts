@@ -1,5 +1,6 @@
 /**
- * The string formats that schemas may name. One that is not listed is not checked, as upstream has it.
+ * Validates OpenAPI string formats. As upstream, unknown formats are ignored.
+ *
  * Source: kube-openapi pkg/validation/strfmt; apiextensions-apiserver pkg/apiserver/validation/formats.go.
  */
 import { parseSchemaDuration } from '../cel/time.ts'
@@ -38,7 +39,7 @@ function isEmail(text: string): boolean {
   return at > 0 && isLocal && (atom.test(host) || /^\[[^\]]+\]$/.test(host))
 }
 
-/** An absolute URI or an absolute path: what a request line may hold. */
+/** An absolute URI or absolute path, as allowed in an HTTP request line. */
 function isRequestUri(text: string): boolean {
   const isText = !/\p{Cc}|^[^/]*\/\/[^/?]* /u.test(text)
   const hasEscapes = !/%(?![0-9a-f]{2})/i.test(text)
@@ -78,7 +79,7 @@ function isIsbn13(text: string): boolean {
   return digitsOf(text).reduce((sum, digit, index) => sum + digit * (index % 2 === 0 ? 1 : 3), 0) % 10 === 0
 }
 
-/** Luhn's checksum over the numbers of the known issuers. */
+/** Checks for a known issuer prefix and a valid Luhn checksum. */
 function isCreditCard(text: string): boolean {
   const digits = text.replace(/\D/g, '')
   const issuers =
@@ -116,14 +117,13 @@ const checks: Readonly<Record<string, (text: string) => boolean>> = {
   uri: isRequestUri,
 }
 
-/** False when the text is not of this format; formats that nobody knows hold every text. */
+/** An unknown format accepts any string. */
 export function hasFormat(text: string, format: string): boolean {
   const name = format.replaceAll('-', '')
   if (Object.hasOwn(patterns, name)) return patterns[name]?.test(text) ?? true
   return Object.hasOwn(checks, name) ? (checks[name]?.(text) ?? true) : true
 }
 
-/** True for a format that is checked. */
 export function isKnownFormat(format: string): boolean {
   const name = format.replaceAll('-', '')
   return Object.hasOwn(patterns, name) || Object.hasOwn(checks, name)

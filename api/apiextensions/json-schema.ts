@@ -1,10 +1,11 @@
 /**
- * OpenAPI v3 schemas as CustomResourceDefinitions carry them, with what the generated types leave open (a
- * schema or a flag) said. A schema is used as it was sent: nothing is converted, so that a large one costs
- * nothing until a value is held against it.
+ * Types and accessors for the OpenAPI v3 schemas in CRDs. They refine unions (schema or boolean) that the
+ * generated types leave untyped. Schemas are used as submitted, without conversion, so a large one costs
+ * nothing until a value is validated against it.
  *
- * Words: a schema *preserves* when unknown fields below it stay; an *embedded resource* has apiVersion, kind
- * and metadata although its schema does not name them.
+ * A schema *preserves* if it sets `x-kubernetes-preserve-unknown-fields`. An *embedded resource* implicitly
+ * has apiVersion, kind and metadata.
+ *
  * Source: apiextensions-apiserver pkg/apis/apiextensions/v1/types_jsonschema.go,
  * pkg/apiserver/schema/structural.go.
  */
@@ -28,58 +29,56 @@ export interface Schema extends Simple {
 
 export type { ValidationRule }
 
-/** Where a schema stands. */
+/** The position of a subschema within the root schema. */
 export interface SchemaLocation {
   readonly path: string
   readonly level: 'root' | 'item' | 'field'
-  /** Inside of apiVersion, kind or metadata of a resource. */
+  /** True inside a resource's apiVersion, kind or metadata. */
   readonly isInsideMeta: boolean
-  /** Why a default may not stand here. */
+  /** If set, the reason why defaults are forbidden here. */
   readonly noDefaults: string | undefined
-  /** The nearest list or map above whose parts cannot be told apart from one state to the next. */
+  /** The path of the enclosing collection whose old and new items cannot be correlated, if any. */
   readonly uncorrelatable: string | undefined
-  /** How many values one object can have here; not finite below a list or map without a bound. */
+  /**
+   * The maximum number of values at this position in one object. Not finite inside an unbounded collection.
+   */
   readonly occurrences: number
 }
 
-/** A published schema as one whose parts have types. The decoder has checked it. */
+/** Narrows the API type to `Schema`. The decoder has already checked the structure. */
 export function asSchema(schema: JSONSchemaProps): Schema {
   return trusted<Schema>(schema)
 }
 
-/** True where unknown fields stay. */
 export function preserves(schema: Schema | undefined): boolean {
   return schema?.['x-kubernetes-preserve-unknown-fields'] === true
 }
 
-/** Fields that every resource has, whatever its schema says. */
+/** Fields that every resource has, regardless of its schema. */
 export const metaFields: ReadonlySet<string> = new Set(['apiVersion', 'kind', 'metadata'])
 
-/** The schema of a property by its own name, or undefined. */
 export function ownProperty(schema: Schema | undefined, name: string): Schema | undefined {
   const { properties } = schema ?? {}
   return properties !== undefined && Object.hasOwn(properties, name) ? properties[name] : undefined
 }
 
-/** The schema of the values of a map, or undefined. */
 export function valueSchema(schema: Schema | undefined): Schema | undefined {
   const additional = schema?.additionalProperties
   return isObject(additional) ? trusted<Schema>(additional) : undefined
 }
 
-/** The schema of a field: its own, else that of the map's values. */
+/** Returns a field's schema from `properties`, falling back to `additionalProperties`. */
 export function fieldSchema(schema: Schema | undefined, name: string): Schema | undefined {
   return ownProperty(schema, name) ?? valueSchema(schema)
 }
 
-/** True for a value that may be a whole number or a text. */
 export function isIntOrString(schema: Schema): boolean {
   return schema['x-kubernetes-int-or-string'] === true
 }
 
 /**
- * Whether a schema or anything that values below it are held against fulfils a predicate; each schema is
- * looked at once. With it a walk over a value leaves out what does not concern it.
+ * Returns a memoized test for whether a schema or any descendant satisfies `predicate`. Traversals use it to
+ * skip irrelevant subtrees.
  */
 export function reaching(predicate: (schema: Schema) => boolean): (schema: Schema | undefined) => boolean {
   const known = new WeakMap<Schema, boolean>()

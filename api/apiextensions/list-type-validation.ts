@@ -1,5 +1,6 @@
 /**
- * `x-kubernetes-list-type`, `-list-map-keys` and `-map-type`: that they stand where they can work.
+ * Validates the use of `x-kubernetes-list-type`, `-list-map-keys` and `-map-type` in a schema.
+ *
  * Source: apiextensions-apiserver pkg/apis/apiextensions/validation/validation.go.
  */
 import type { FieldError } from '../meta/field-error.ts'
@@ -44,7 +45,7 @@ function nullableItems({ items, [listType]: list }: Schema, path: string): reado
   return [forbiddenField(`${path}.items.nullable`, `cannot be nullable when ${listType} is ${list ?? ''}`)]
 }
 
-/** The items of a set are compared whole: nothing in them may merge. */
+/** Set items are compared as whole values, so they must be atomic. */
 function setProblems(schema: Schema, path: string): readonly FieldError[] {
   const { items } = schema
   const text = `must be atomic as item of a list with ${listType}=set`

@@ -1,5 +1,6 @@
 /**
- * Lists that are sets or maps: no item twice, no key twice.
+ * Enforces uniqueness in lists of type `set` and `map`.
+ *
  * Source: apiextensions-apiserver pkg/apiserver/schema/listtype/validation.go.
  */
 import type { FieldError } from '../meta/field-error.ts'
@@ -9,7 +10,7 @@ import { fieldSchema, ownProperty, reaching, type Schema } from './json-schema.t
 
 const reachesLists = reaching(({ 'x-kubernetes-list-type': type }) => type === 'set' || type === 'map')
 
-/** Items that stand twice in a set, keys that stand twice in a map. */
+/** Reports duplicate set items and duplicate map keys. */
 export function listProblems(
   value: unknown,
   schema: Schema | undefined,
@@ -46,7 +47,7 @@ function ownProblems(list: readonly unknown[], schema: Schema, path: string): re
   )
 }
 
-/** The second appearance of each value. */
+/** Reports the second occurrence of each duplicated value. */
 function repeated(values: readonly unknown[], path: string): readonly FieldError[] {
   const times = new Map<string, number>()
   return values.flatMap((value, index) => {

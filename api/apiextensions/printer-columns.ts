@@ -1,5 +1,6 @@
 /**
- * The columns that a CustomResourceDefinition states, or Name and Age.
+ * Printer columns for custom resources. The default is Name and Age.
+ *
  * Source: apiextensions-apiserver pkg/registry/customresource/tableconvertor.
  */
 import type { Column, KubeObject } from '../kind.ts'
@@ -20,7 +21,7 @@ export function printerColumns(
   return [nameColumn(), ...definitions.flatMap(columnOf)]
 }
 
-/** A path that cannot be read leaves its column out. */
+/** A column with an invalid JSONPath is omitted. */
 function columnOf(definition: CustomResourceColumnDefinition): readonly Column<KubeObject>[] {
   const { name, jsonPath, format = '', priority = 0 } = definition
   const path = readPath(jsonPath)

@@ -1,10 +1,10 @@
 /**
- * A custom resource as it is stored and served. Unknown fields go, nulls that mean nothing go,
- * defaults come. One walk, which gives the same references wherever nothing changes.
+ * Prunes and defaults a custom resource in one pass. Unchanged subtrees keep their identity.
  *
- * What is unknown below a schema that preserves stays, and so does all of apiVersion, kind and metadata of a
- * resource. A null where the schema allows none counts as absent. Defaults are filled into what is there and
- * into other defaults.
+ * Unknown fields are removed unless the schema preserves them. A resource's apiVersion, kind and metadata are
+ * always kept. A null in a non-nullable field is treated as absent. Defaults are applied inside existing
+ * objects and inside other defaults.
+ *
  * Source: apiextensions-apiserver pkg/apiserver/schema/{pruning,defaulting}.
  */
 import { deepClone, isArray, isObject, setField } from '../meta/json.ts'
@@ -12,24 +12,24 @@ import type { JsonObject } from '../meta/json.ts'
 import { fieldSchema, metaFields, ownProperty, preserves, type Schema } from './json-schema.ts'
 
 export interface PruneOptions {
-  /** Collects the paths of fields that went because no schema knows them: `spec.list[0].typo`. */
+  /** Collects the paths of pruned fields, such as `spec.list[0].typo`. */
   readonly unknownFields?: string[]
-  /** Defaults are left out, for values that are defaults themselves. */
+  /** Skips defaulting. Used when the value is itself a default. */
   readonly withoutDefaults?: boolean
-  /** Leaves disallowed nulls, which an apply can produce, for validation to refuse. */
+  /** Keeps non-nullable nulls, which server-side apply can produce, so that validation rejects them. */
   readonly keepsNulls?: boolean
-  /** Skips everything below a preserving schema, where an apply may state unknown fields. */
+  /** Skips subtrees that preserve unknown fields, where an apply may set any field. */
   readonly skipsPreserved?: boolean
 }
 
 interface Location {
-  /** What is unknown here stays: the items of a preserving list. */
+  /** True for the items of a list that preserves unknown fields. */
   readonly keepsUnknown: boolean
   readonly isResource: boolean
   readonly path: string
 }
 
-/** @param isResource its apiVersion, kind and metadata stand outside of the schema */
+/** @param isResource whether the value implicitly has apiVersion, kind and metadata */
 export function pruneAndDefault(
   value: unknown,
   schema: Schema | undefined,
@@ -121,7 +121,7 @@ function isKnown(schema: Schema | undefined, name: string): boolean {
   return ownProperty(schema, name) !== undefined || schema?.additionalProperties !== undefined
 }
 
-/** Schemas with the names of their properties that have a default: most have none, and are asked often. */
+/** Caches, per schema, the names of the properties that have a default. */
 const defaulted = new WeakMap<Schema, readonly string[]>()
 
 function defaultedNames(schema: Schema): readonly string[] {

@@ -22,7 +22,7 @@ const self: Schema = {
   },
 }
 
-/** What kube-apiserver 1.33.4 estimates, worked out from the factors in its refusals. */
+/** The estimates of kube-apiserver 1.33.4, derived from the factors in its error messages. */
 const costs: readonly (readonly [rule: string, cost: number])[] = [
   ['self.n > 1', 3],
   ['self.n == 1', 2],
@@ -77,7 +77,7 @@ function problemsOf(items: Schema, bounds: Schema): Problems {
   }
 }
 
-void t.test('a rule is estimated as upstream estimates it', async (t) => {
+void t.test('rule cost estimates match upstream', async (t) => {
   const estimate = (rule: string) =>
     compiledRules({ ...self, 'x-kubernetes-validations': [{ rule }] }, false)[0]?.program?.estimateCost(
       schemaExtent(self),
@@ -89,7 +89,7 @@ void t.test('a rule is estimated as upstream estimates it', async (t) => {
 })
 
 void t.test(
-  'a rule counts once for every item that its list can hold, and all rules count together',
+  'rule cost is multiplied by the maximum list size and summed over the schema',
   async (t) => {
     const ruled = (count: number): Schema => ({
       ...text,

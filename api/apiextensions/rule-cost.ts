@@ -1,7 +1,8 @@
 /**
- * Refuses a schema whose rules could cost too much: each by its worst case times the number of values that it
- * can apply to, and all together. Source: apiextensions-apiserver
- * pkg/apis/apiextensions/validation/validation.go.
+ * Enforces the static CEL cost limits, per rule and per schema. The cost of a rule is its worst case times
+ * the number of values that it can apply to.
+ *
+ * Source: apiextensions-apiserver pkg/apis/apiextensions/validation/validation.go.
  */
 import { occurrencesMax, schemaExtent } from '../cel/schema-extent.ts'
 import { collect, type Problems } from '../meta/field-checks.ts'
@@ -11,7 +12,7 @@ import { compiledRules } from './rules.ts'
 
 const expressionCostMax = 10_000_000
 const schemaCostMax = 100_000_000
-/** How many of the dearest expressions are named when the total is too high. */
+/** How many of the most expensive expressions to report when the total exceeds the limit. */
 const blamedMax = 4
 
 export interface ExpressionCost {
@@ -20,7 +21,7 @@ export interface ExpressionCost {
   readonly cost: number
 }
 
-/** The worst cases of the expressions of one schema, those below it aside. */
+/** The worst-case costs of a schema's own expressions, excluding its descendants. */
 export function ruleCosts(schema: Schema, place: SchemaLocation): readonly ExpressionCost[] {
   const extent = schemaExtent(schema)
   const occurrences = Number.isFinite(place.occurrences) ? place.occurrences : occurrencesMax(schema)

@@ -1,5 +1,6 @@
 /**
- * That the rules of a schema can be run, and say what they mean in a way that errors can show.
+ * Validates the CEL rules in a schema, including their messages and field paths.
+ *
  * Source: apiextensions-apiserver pkg/apis/apiextensions/validation/validation.go.
  */
 import { type FieldError, invalidValue, notSupported, required } from '../meta/field-error.ts'
@@ -10,7 +11,7 @@ import { type CompiledRule, compiledRules } from './rules.ts'
 
 const reasons = ['FieldValueDuplicate', 'FieldValueForbidden', 'FieldValueInvalid', 'FieldValueRequired']
 
-/** @param isBroken something at or below the schema is wrong: a compiler would only say so again */
+/** @param isBroken the schema or a descendant is invalid, so compiling would only add redundant errors */
 export function ruleDefinitionProblems(
   schema: Schema,
   place: SchemaLocation,

@@ -1,10 +1,11 @@
 /**
- * `x-kubernetes-validations`: CEL rules held against a custom resource.
+ * Evaluates `x-kubernetes-validations` CEL rules against a custom resource.
  *
- * A rule sees its value as `self` and, on updates, the value that stood there before as `oldSelf`. A rule
- * that names `oldSelf` runs only where there is one, unless it asks for an optional. A rule that fails for a
- * value that did not change is no reason to refuse an update, but for rules about the change itself. All
- * rules of one object share a budget. Programs are made when first needed and kept with their schema.
+ * A rule sees the new value as `self` and, on update, the old value as `oldSelf`. A transition rule (one that
+ * uses `oldSelf`) runs only if there is an old value or `optionalOldSelf` is set. Failures of other rules are
+ * ignored for unchanged values (ratcheting). All rules for one object share a cost budget. Programs are
+ * compiled on first use and cached per schema.
+ *
  * Source: apiextensions-apiserver pkg/apiserver/schema/cel/validation.go.
  */
 import { CelError, CompileError, CostError } from '../cel/errors.ts'
@@ -21,13 +22,13 @@ import type { JsonObject } from '../meta/json.ts'
 import { ownProperty, reaching, type Schema, type ValidationRule, valueSchema } from './json-schema.ts'
 import { oldField, oldItems } from './value-validation.ts'
 
-/** A rule as it can be run, or why it cannot. */
+/** A compiled rule, or its compile error. */
 export interface CompiledRule {
   readonly rule: ValidationRule
   readonly program: Program | undefined
   readonly message: Program | undefined
   readonly usesOldSelf: boolean
-  /** In the words of the compiler. */
+  /** The compiler's error message. */
   readonly problem: string | undefined
   readonly messageProblem: string | undefined
 }
@@ -35,7 +36,7 @@ export interface CompiledRule {
 const messageBytesMax = 5 * 1024
 const known = new WeakMap<Schema, readonly CompiledRule[]>()
 
-/** True where the text names `oldSelf`, quotes and fields of that name aside. */
+/** Whether the expression uses the variable `oldSelf`. String literals and field names do not count. */
 function namesOldSelf(text: string): boolean {
   const withoutTexts = text.replace(/"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'/g, '""')
   return /(?<![\w.])oldSelf\b/.test(withoutTexts)
@@ -73,8 +74,8 @@ function compileRule(rule: ValidationRule, self: CelType): CompiledRule {
 }
 
 /**
- * The rules of a schema itself and of its `allOf`, not of what stands below it. `isRoot`: the schema of a
- * whole resource.
+ * Compiles the rules of a schema and its `allOf`, excluding descendants. `isRoot` marks the schema of a whole
+ * resource.
  */
 export function compiledRules(schema: Schema, isRoot: boolean): readonly CompiledRule[] {
   const found = known.get(schema)
@@ -94,7 +95,7 @@ function withoutType(rule: ValidationRule): CompiledRule {
   return { rule, ...nothing, usesOldSelf: false, problem }
 }
 
-/** True for a schema with rules in it. */
+/** Whether a schema or any descendant has rules. */
 export const reachesRules = reaching((schema) =>
   [schema, ...(schema.allOf ?? [])].some((part) => (part['x-kubernetes-validations'] ?? []).length > 0),
 )
@@ -103,17 +104,17 @@ interface Old {
   readonly value: unknown
 }
 
-/** Where a walk stands. */
+/** The current position in the traversal. */
 interface Location {
   readonly path: string
   readonly isRoot: boolean
-  /** What `oldSelf` is. */
+  /** The value of `oldSelf`. */
   readonly old: Old | undefined
-  /** True when the value, or the nearest one above that can be told, is as it was. */
+  /** Whether the value, or its nearest correlatable ancestor, is unchanged. */
   readonly isUnchanged: () => boolean
 }
 
-/** Ends a walk: the budget is spent. */
+/** Aborts the traversal when the cost budget is exhausted. */
 class BudgetSpent extends Error {}
 
 class Run {
@@ -125,7 +126,7 @@ class Run {
     this.#onCost = onCost
   }
 
-  /** Every rule at or below a value. */
+  /** Evaluates the rules for a value and its descendants. */
   walk(value: unknown, schema: Schema, place: Location): void {
     if (value === null || value === undefined || !reachesRules(schema)) return
     this.#runRules(value, schema, place)
@@ -194,7 +195,7 @@ class Run {
     this.problems.push(problemFor(rule.reason, { field, value: schema.type ?? '', text }))
   }
 
-  /** The value of a program; undefined when it has none, which was said. @throws BudgetSpent */
+  /** If evaluation fails, records the error and returns undefined. @throws BudgetSpent */
   #evaluate(
     program: Program,
     variables: Variables,
@@ -280,7 +281,7 @@ function problemFor(
   }
 }
 
-/** What the rules of a schema say of an object; with `previous`, of its change. */
+/** Evaluates a schema's rules against an object. Pass `previous` for an update. */
 export function ruleProblems(
   object: unknown,
   schema: Schema,

@@ -14,7 +14,7 @@ function withSpec(spec: Schema): Schema {
   return { type: 'object', properties: { spec } }
 }
 
-void t.test('a structural schema has no problems', (t) => {
+void t.test('a structural schema is valid', (t) => {
   const port: Schema = {
     anyOf: [{ type: 'integer' }, { type: 'string' }],
     'x-kubernetes-int-or-string': true,
@@ -24,7 +24,7 @@ void t.test('a structural schema has no problems', (t) => {
   t.end()
 })
 
-void t.test('every field is typed outside of alternatives', (t) => {
+void t.test('every field must have a type outside anyOf, oneOf and allOf', (t) => {
   t.same(problemsOf(withSpec({})), [
     's.properties[spec].type: Required value: must not be empty for specified object fields',
   ])
@@ -43,7 +43,7 @@ void t.test('every field is typed outside of alternatives', (t) => {
   t.end()
 })
 
-void t.test('what cannot work is refused where it stands', (t) => {
+void t.test('unsupported constructs are rejected with their path', (t) => {
   const at = 's.properties[spec]'
   const cases: readonly (readonly [Schema, string])[] = [
     [{ type: 'null' }, `${at}.type: Forbidden: type cannot be set to null, use nullable as an alternative`],
@@ -82,7 +82,7 @@ void t.test('what cannot work is refused where it stands', (t) => {
   t.end()
 })
 
-void t.test('with a status subresource the root keeps to what holds for the status too', (t) => {
+void t.test('the status subresource restricts the keywords allowed at the root', (t) => {
   t.match(problemsOf({ type: 'object', oneOf: [{ required: ['spec'] }] }, true), [
     /only \[.*are allowed at the root/,
   ])

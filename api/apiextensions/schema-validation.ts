@@ -1,10 +1,11 @@
 /**
- * Whether the schema of a CustomResourceDefinition can be used: it is structural (every field is typed
- * outside of `anyOf` and its like), names nothing that is not supported, and its lists, defaults and rules
- * fit their types.
+ * Validates the schema of a CustomResourceDefinition. It must be structural (every field has a type outside
+ * `anyOf`, `oneOf`, `allOf` and `not`) and use only supported keywords. Its list types, defaults and rules
+ * must be consistent with its types.
  *
- * A walk that stops at every schema, so that whoever runs it can let others have their turn: definitions of
- * several thousand fields are common.
+ * CRDs with thousands of fields are common, so validation is a generator that yields at every subschema. This
+ * lets the caller avoid blocking the event loop.
+ *
  * Source: apiextensions-apiserver pkg/apis/apiextensions/validation/validation.go,
  * pkg/apiserver/schema/{validation,complete}.go.
  */
@@ -26,7 +27,7 @@ import { listTypeProblems } from './list-type-validation.ts'
 import { costProblems, type ExpressionCost, ruleCosts } from './rule-cost.ts'
 import { ruleDefinitionProblems } from './rule-validation.ts'
 
-/** The fields at the root that stay meaningful when the status is checked by itself. */
+/** The root keywords that remain meaningful when the status is validated separately. */
 const rootFields: ReadonlySet<string> = new Set([
   ...['description', 'type', 'format', 'title', 'maximum', 'exclusiveMaximum', 'minimum', 'exclusiveMinimum'],
   ...['maxLength', 'minLength', 'pattern', 'maxItems', 'minItems', 'uniqueItems', 'multipleOf', 'required'],
@@ -35,7 +36,7 @@ const rootFields: ReadonlySet<string> = new Set([
 ])
 const types = ['array', 'boolean', 'integer', 'number', 'object', 'string']
 
-/** All problems of a version's schema, found step by step. */
+/** Validates a version's schema incrementally. */
 export function* schemaProblems(
   schema: Schema,
   path: string,
@@ -81,7 +82,7 @@ export function* schemaProblems(
   return problems
 }
 
-/** What is wrong with one schema, those below it aside. */
+/** Validates one schema node, excluding its descendants. */
 function problemsAt(schema: Schema, place: SchemaLocation): readonly FieldError[] {
   const { path } = place
   return [
@@ -139,7 +140,7 @@ const notThere = [
   '$ref',
 ] as const
 
-/** What OpenAPI knows and custom resources do not. */
+/** Rejects OpenAPI features that custom resources do not support. */
 function unsupported(
   schema: Schema,
   { path, noDefaults, isInsideMeta }: SchemaLocation,
@@ -177,7 +178,7 @@ const emptyTypeTexts: Readonly<Record<SchemaLocation['level'], string>> = {
   field: 'must not be empty for specified object fields',
 }
 
-/** That every value has one known form. */
+/** Checks that the schema specifies exactly one structure for its value. */
 function shapeProblems(schema: Schema, place: SchemaLocation): readonly FieldError[] {
   const { path, level } = place
   const { type = '', additionalProperties, properties = {} } = schema
@@ -233,7 +234,7 @@ function intOrStringProblems(schema: Schema, path: string): readonly FieldError[
     .map((name) => invalidValue(`${path}.${name}`, true, text))
 }
 
-/** apiVersion, kind and metadata of a resource have the types they have everywhere. */
+/** A schema must not change the types of apiVersion, kind or metadata. */
 function metaProblems(
   schema: Schema,
   { path, level }: SchemaLocation,
@@ -260,16 +261,15 @@ function metaProblems(
 const intOrStringTypes = [{ type: 'integer' }, { type: 'string' }]
 
 /**
- * The one place where alternatives may name types: `anyOf: [integer, string]`, alone or first under `allOf`.
+ * Detects the only case where a junctor may specify types: `anyOf: [integer, string]`, either directly or as
+ * the first item of `allOf`.
  */
 function isLooseIntOrString({ anyOf, allOf }: Schema): 'anyOf' | 'allOf' | undefined {
   if (deepEqual(anyOf, intOrStringTypes)) return 'anyOf'
   return deepEqual(allOf?.[0]?.anyOf, intOrStringTypes) ? 'allOf' : undefined
 }
 
-/**
- * What may stand under `allOf`, `anyOf`, `oneOf` and `not`: restrictions of values, nothing that gives form.
- */
+/** `allOf`, `anyOf`, `oneOf` and `not` may constrain values but must not define structure. */
 function junctorProblems(
   schema: Schema,
   path: string,
@@ -332,7 +332,7 @@ function nestedProblems(part: Schema, path: string, loose: 'anyOf' | undefined):
   return [...junctorProblems(part, path, loose), ...items, ...properties, ...problems]
 }
 
-/** Whatever a restriction names has to be there outside of it. */
+/** Every field used inside a junctor must also be declared outside it. */
 function incompleteness(
   restriction: Schema,
   structure: Schema | undefined,

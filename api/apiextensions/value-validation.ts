@@ -1,9 +1,10 @@
 /**
- * A value held against a schema: every validation keyword, in the words and with the choices of upstream.
+ * Validates a value against an OpenAPI schema, with upstream's error messages.
  *
- * For `anyOf` and `oneOf` the errors of the alternative that came nearest are told, which is why a result
- * counts what fitted. With an old value (an update) what is wrong with a part that did not change is no
- * error: rules may grow stricter while objects stay.
+ * For `anyOf` and `oneOf`, the errors of the closest alternative are reported, so each result counts its
+ * successful checks. On update, errors in unchanged values are ignored (ratcheting). This lets a schema
+ * become stricter without blocking updates to existing objects.
+ *
  * Source: kube-openapi pkg/validation/{validate,errors}; apiextensions-apiserver pkg/apiserver/validation
  * ({validation,ratcheting}.go).
  */
@@ -19,16 +20,16 @@ import { isIntOrString, ownProperty, type Schema, valueSchema } from './json-sch
 
 interface Result {
   readonly problems: readonly FieldError[]
-  /** How much fitted, to find the nearest of several alternatives. */
+  /** The number of successful checks, used to pick the closest alternative. */
   readonly matches: number
 }
 
-/** An old value that stands where the new one stands; `undefined` where none can be told. */
+/** The old value that corresponds to a new one. Callers pass `undefined` if it cannot be correlated. */
 interface Old {
   readonly value: unknown
 }
 
-/** Problems of a value; `old` on updates. `path` is '' for a whole object. */
+/** Validates a value. Pass `old` on update. `path` is empty for the root object. */
 export function valueProblems(
   value: unknown,
   schema: Schema,
@@ -68,7 +69,7 @@ function checkKind(value: unknown, schema: Schema, path: string, old: Old | unde
   return [junctors]
 }
 
-/** The name of a value's type as schemas write it. */
+/** The OpenAPI type name of a value. */
 function typeOf(value: unknown): string {
   if (value === null) return 'null'
   if (isArray(value)) return 'array'
@@ -176,7 +177,7 @@ export function oldItems(schema: Schema, old: Old | undefined): (item: unknown) 
   }
 }
 
-/** The old value of a field, where there was one. */
+/** The old value of a field, if any. */
 export function oldField(old: Old | undefined, name: string): Old | undefined {
   const object = old?.value
   return isObject(object) && Object.hasOwn(object, name) ? { value: object[name] } : undefined
@@ -211,7 +212,7 @@ function checkObject(object: JsonObject, schema: Schema, path: string, old: Old 
   return { problems, matches }
 }
 
-/** The alternative that came nearest. */
+/** Returns the closest matching alternative. */
 function nearest(results: readonly Result[]): Result {
   return results.reduce((best, result) => (result.matches > best.matches ? result : best))
 }
@@ -220,7 +221,7 @@ function checkJunctors(value: unknown, schema: Schema, path: string, old: Old | 
   const { allOf = [], anyOf = [], oneOf = [], not } = schema
   if (allOf.length + anyOf.length + oneOf.length === 0 && not === undefined) return fits()
   const problems: FieldError[] = []
-  // Upstream names no field here but in the text, and prints the missing one so.
+  // Upstream reports the field as `<nil>` and includes the path only in the message.
   const say = (text: string) => problems.push(invalidValue('<nil>', '', `${JSON.stringify(path)} ${text}`))
   let matches = 1
   const add = (result: Result) => {

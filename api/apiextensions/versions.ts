@@ -1,6 +1,6 @@
 /**
- * The order of API versions: `v2` before `v1` before `v1beta1` before `v1alpha1`, then all other names from a
- * to z.
+ * API version priority: `v2`, `v1`, `v1beta1`, `v1alpha1`, then all other names alphabetically.
+ *
  * Source: k8s.io/apimachinery pkg/version/helpers.go.
  */
 const pattern = /^v(\d+)(?:(alpha|beta)(\d+))?$/
@@ -12,7 +12,7 @@ function weightsOf(version: string): readonly number[] | undefined {
   return [stability, Number(match[1]), Number(match[3] ?? 0)]
 }
 
-/** Below zero when `a` comes first. */
+/** Negative if `a` has the higher priority. */
 export function compareVersions(a: string, b: string): number {
   const [ofA, ofB] = [weightsOf(a), weightsOf(b)]
   if (ofA === undefined || ofB === undefined) {

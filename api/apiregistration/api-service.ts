@@ -1,4 +1,4 @@
-/** APIService (apiregistration.k8s.io/v1): a group and version that this server, or another, answers for. */
+/** APIService (apiregistration.k8s.io/v1): a group version served locally or by an extension API server. */
 import { validateServiceReference } from '../admissionregistration/client-validation.ts'
 import { allMetadata, type Column } from '../kind.ts'
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
@@ -59,7 +59,7 @@ const columns: readonly Column<APIService>[] = [
   column('Service', 'Who answers.', ({ spec }) =>
     spec?.service === undefined ? 'Local' : `${spec.service.namespace ?? ''}/${spec.service.name ?? ''}`,
   ),
-  column('Available', 'Whether it does.', availableText),
+  column('Available', 'Whether the API is available.', availableText),
   ageColumn(),
 ]
 
@@ -86,7 +86,6 @@ function serverProblems({
   )
 }
 
-/** The resource `apiservices`. */
 export const apiServices = defineKind<APIService>({
   group: 'apiregistration.k8s.io',
   version: 'v1',

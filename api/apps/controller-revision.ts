@@ -1,5 +1,5 @@
 /**
- * ControllerRevision (apps/v1): one remembered state of a DaemonSet or StatefulSet.
+ * ControllerRevision (apps/v1): an immutable snapshot of a DaemonSet or StatefulSet template.
  *
  * Source: kubernetes pkg/apis/apps/validation/validation.go (ValidateControllerRevision).
  */
@@ -24,7 +24,6 @@ function controllerText(revision: ControllerRevision): string {
   return `${(owner.kind ?? '').toLowerCase()}${group === '' ? '' : `.${group}`}/${owner.name ?? ''}`
 }
 
-/** The resource `controllerrevisions`. */
 export const controllerRevisions = defineKind<ControllerRevision>({
   group: 'apps',
   version: 'v1',
@@ -38,7 +37,7 @@ export const controllerRevisions = defineKind<ControllerRevision>({
   columns: [
     nameColumn(),
     column('Controller', 'Controller of the object', controllerText),
-    column('Revision', 'Which state in the order of all of them.', ({ revision }) => revision ?? 0, {
+    column('Revision', 'Revision number.', ({ revision }) => revision ?? 0, {
       type: 'integer',
     }),
     ageColumn(),

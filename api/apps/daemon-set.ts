@@ -72,7 +72,7 @@ function validate({ spec }: DaemonSet): readonly FieldError[] {
 
 const integer = { type: 'integer' } as const
 
-/** Counts the changes of the template, for clients that are older than ControllerRevisions. */
+/** Counts template changes, for clients that predate ControllerRevisions. */
 const templateGeneration = 'deprecated.daemonset.template.generation'
 
 function templateGenerationOf({ metadata }: DaemonSet): number {
@@ -88,7 +88,6 @@ function prepareForUpdate(next: DaemonSet, previous: DaemonSet): DaemonSet {
   return withTemplateGeneration(next, templateGenerationOf(previous) + (isSame ? 0 : 1))
 }
 
-/** The resource `daemonsets`. */
 export const daemonSets = defineKind<DaemonSet>({
   group: 'apps',
   version: 'v1',
@@ -127,25 +126,25 @@ export const daemonSets = defineKind<DaemonSet>({
     nameColumn(),
     column(
       'Desired',
-      'Nodes that should run it.',
+      'Number of nodes that should run the pod.',
       ({ status }) => status?.desiredNumberScheduled ?? 0,
       integer,
     ),
-    column('Current', 'Nodes that do run it.', ({ status }) => status?.currentNumberScheduled ?? 0, integer),
-    column('Ready', 'Nodes where it is ready.', ({ status }) => status?.numberReady ?? 0, integer),
+    column('Current', 'Number of nodes that run the pod.', ({ status }) => status?.currentNumberScheduled ?? 0, integer),
+    column('Ready', 'Number of nodes with a ready pod.', ({ status }) => status?.numberReady ?? 0, integer),
     column(
       'Up-to-date',
-      'Nodes with the newest template.',
+      'Number of nodes with an updated pod.',
       ({ status }) => status?.updatedNumberScheduled ?? 0,
       integer,
     ),
     column(
       'Available',
-      'Nodes where it is ready long enough.',
+      'Number of nodes with an available pod.',
       ({ status }) => status?.numberAvailable ?? 0,
       integer,
     ),
-    column('Node Selector', 'Labels of the nodes that it is for.', ({ spec }) =>
+    column('Node Selector', 'Node selector of the pod template.', ({ spec }) =>
       formatLabels(spec?.template?.spec?.nodeSelector),
     ),
     ageColumn(),

@@ -24,7 +24,7 @@ function deploymentOf(fields: object): Deployment {
 const problemsOf = (fields: object) =>
   deployments.validate(deploymentOf(fields)).map(({ field, message }) => `${field}: ${message}`)
 
-void t.test('a deployment rolls by quarters unless it says otherwise', (t) => {
+void t.test('a Deployment defaults to a 25% rolling update', (t) => {
   t.match(deploymentOf(spec).spec, {
     replicas: 1,
     revisionHistoryLimit: 10,
@@ -38,7 +38,7 @@ void t.test('a deployment rolls by quarters unless it says otherwise', (t) => {
   t.end()
 })
 
-void t.test('what is wrong with a deployment is said by field', (t) => {
+void t.test('Deployment validation errors name the field', (t) => {
   t.same(problemsOf(spec), [])
   t.same(problemsOf({ template }), ['spec.selector: Required value'])
   t.same(problemsOf({ selector: {}, template }), [
@@ -63,7 +63,7 @@ void t.test('what is wrong with a deployment is said by field', (t) => {
   t.end()
 })
 
-void t.test('the selector of a deployment is fixed', (t) => {
+void t.test('the selector of a Deployment is immutable', (t) => {
   const next = deploymentOf({ ...spec, selector: { matchLabels: { app: 'db' } } })
   t.match(deployments.validateUpdate(next, deploymentOf(spec)), [
     {
@@ -75,7 +75,7 @@ void t.test('the selector of a deployment is fixed', (t) => {
   t.end()
 })
 
-void t.test('only some fields of a stateful set may change', (t) => {
+void t.test('only some fields of a StatefulSet are mutable', (t) => {
   const setOf = (fields: object) =>
     statefulSets.setDefaults(
       trusted<StatefulSet>({
@@ -109,7 +109,7 @@ void t.test('only some fields of a stateful set may change', (t) => {
 
 const once = { spec: { ...template.spec, restartPolicy: 'Never' } }
 
-void t.test('a job finds its pods by its own uid', (t) => {
+void t.test('a Job selects its pods by its UID', (t) => {
   const given = trusted<Job>({
     apiVersion: 'batch/v1',
     kind: 'Job',
@@ -146,7 +146,7 @@ void t.test('a job finds its pods by its own uid', (t) => {
   t.end()
 })
 
-void t.test('a cron job is refused for a schedule that is none', (t) => {
+void t.test('a CronJob with an invalid schedule is rejected', (t) => {
   const problems = (fields: object, name = 'c') =>
     cronJobs
       .validate(

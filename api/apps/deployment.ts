@@ -1,5 +1,5 @@
 /**
- * Deployment (apps/v1): ReplicaSets rolled from one template to the next.
+ * Deployment (apps/v1): declarative updates for pods and ReplicaSets.
  *
  * Source: kubernetes pkg/apis/apps/v1/defaults.go, validation, pkg/registry/apps/deployment/strategy.go.
  */
@@ -91,7 +91,6 @@ function validate(deployment: Deployment): readonly FieldError[] {
   ]
 }
 
-/** The resource `deployments`. */
 export const deployments = defineKind<Deployment>({
   group: 'apps',
   version: 'v1',
@@ -138,8 +137,8 @@ export const deployments = defineKind<Deployment>({
       'Number of the pod with ready state',
       ({ spec, status }) => `${status?.readyReplicas ?? 0}/${spec?.replicas ?? 0}`,
     ),
-    column('Up-to-date', 'Pods of the newest template.', ({ status }) => status?.updatedReplicas ?? 0),
-    column('Available', 'Pods that are ready long enough.', ({ status }) => status?.availableReplicas ?? 0),
+    column('Up-to-date', 'Number of pods with the current template.', ({ status }) => status?.updatedReplicas ?? 0),
+    column('Available', 'Number of pods ready for at least minReadySeconds.', ({ status }) => status?.availableReplicas ?? 0),
     ageColumn(),
     ...workloadColumns<Deployment>(
       ({ spec }) => spec?.template?.spec?.containers,

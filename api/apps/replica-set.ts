@@ -1,5 +1,5 @@
 /**
- * ReplicaSet (apps/v1): a number of pods of one template.
+ * ReplicaSet (apps/v1): keeps a given number of identical pods running.
  *
  * Source: kubernetes pkg/apis/apps/v1/defaults.go, validation, pkg/registry/apps/replicaset/strategy.go.
  */
@@ -31,7 +31,6 @@ function validate({ spec }: ReplicaSet): readonly FieldError[] {
 
 const integer = { type: 'integer' } as const
 
-/** The resource `replicasets`. */
 export const replicaSets = defineKind<ReplicaSet>({
   group: 'apps',
   version: 'v1',
@@ -70,8 +69,8 @@ export const replicaSets = defineKind<ReplicaSet>({
     immutableProblems(next.spec?.selector, previous.spec?.selector, 'spec.selector'),
   columns: [
     nameColumn(),
-    column('Desired', 'Number of pods wanted.', ({ spec }) => spec?.replicas ?? 0, integer),
-    column('Current', 'Number of pods there are.', ({ status }) => status?.replicas ?? 0, integer),
+    column('Desired', 'Desired number of pods.', ({ spec }) => spec?.replicas ?? 0, integer),
+    column('Current', 'Current number of pods.', ({ status }) => status?.replicas ?? 0, integer),
     column('Ready', 'Number of pods that are ready.', ({ status }) => status?.readyReplicas ?? 0, integer),
     ageColumn(),
     ...workloadColumns<ReplicaSet>(

@@ -1,5 +1,5 @@
 /**
- * StatefulSet (apps/v1): pods with names and volumes of their own.
+ * StatefulSet (apps/v1): pods with stable names and storage.
  *
  * Source: kubernetes pkg/apis/apps/v1/defaults.go, validation, pkg/registry/apps/statefulset/strategy.go.
  */
@@ -93,7 +93,7 @@ function validate({ spec }: StatefulSet): readonly FieldError[] {
   ]
 }
 
-/** The fields of a spec that may change after creation, taken from another. */
+/** Returns `spec` with its mutable fields copied from `other`. */
 function withMutableFieldsOf(spec: StatefulSetSpec, other: StatefulSetSpec): StatefulSetSpec {
   return withFields(spec, {
     replicas: other.replicas,
@@ -126,7 +126,6 @@ function warnings({ spec }: StatefulSet): readonly string[] {
   return texts
 }
 
-/** The resource `statefulsets`. */
 export const statefulSets = defineKind<StatefulSet>({
   group: 'apps',
   version: 'v1',

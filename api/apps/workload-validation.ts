@@ -1,5 +1,5 @@
 /**
- * What the workloads of this group check alike: selectors, counts, rolling updates.
+ * Validation shared by the apps workloads: selectors, counts and rolling updates.
  *
  * Source: kubernetes pkg/apis/apps/validation/validation.go.
  */
@@ -11,7 +11,7 @@ import { validateLabelSelector } from '../meta/label-selector-validation.ts'
 import type { LabelSelector, PersistentVolumeClaim, PodTemplateSpec } from '../types.ts'
 import { validateWorkloadTemplate } from '../core/pod-spec-validation.ts'
 
-/** True when the selector is there and asks for something. */
+/** Whether the selector is set and non-empty. */
 function isUsable(selector: LabelSelector | undefined): selector is LabelSelector {
   const count = Object.keys(selector?.matchLabels ?? {}).length + (selector?.matchExpressions ?? []).length
   return selector !== undefined && count > 0
@@ -23,7 +23,7 @@ interface Selecting {
   readonly volumeClaimTemplates?: readonly PersistentVolumeClaim[] | undefined
 }
 
-/** The template as its pods will have it: each claim template becomes a volume of that name. */
+/** Adds a volume to the pod template for each claim template, as the controller will. */
 function withClaimVolumes({ template, volumeClaimTemplates }: Selecting): PodTemplateSpec | undefined {
   const claims = volumeClaimTemplates ?? []
   if (claims.length === 0 || template?.spec === undefined) return template
@@ -33,7 +33,7 @@ function withClaimVolumes({ template, volumeClaimTemplates }: Selecting): PodTem
   return { ...template, spec: { ...template.spec, volumes: [...own, ...mounted] } }
 }
 
-/** Problems of `spec.selector` and of a template that it must match. */
+/** Validates `spec.selector` and the template, and checks that they match. */
 export function validateSelectorAndTemplate(spec: Selecting, kindWord: string): FieldError[] {
   const { selector } = spec
   const problems: FieldError[] = []
@@ -48,14 +48,12 @@ export function validateSelectorAndTemplate(spec: Selecting, kindWord: string): 
   return problems
 }
 
-/** A count that may not be negative. */
 export function countProblems(value: number | undefined, field: string): FieldError[] {
   return value !== undefined && value < 0
     ? [invalidValue(field, value, 'must be greater than or equal to 0')]
     : []
 }
 
-/** A count or a percentage. */
 export function countOrPercentProblems(value: number | string | undefined, field: string): FieldError[] {
   if (value === undefined) return []
   if (typeof value === 'number') return countProblems(value, field)
@@ -69,7 +67,7 @@ export function countOrPercentProblems(value: number | string | undefined, field
   ]
 }
 
-/** A count, or a percentage of at most 100. */
+/** Validates a count, or a percentage of at most 100. */
 export function shareProblems(value: number | string | undefined, field: string): FieldError[] {
   const isAboveAll = typeof value === 'string' && (parsePercent(value) ?? 0) > 100
   return isAboveAll
@@ -82,7 +80,6 @@ export function isZeroCount(value: number | string | undefined): boolean {
   return value === 0 || (typeof value === 'string' && parsePercent(value) === 0)
 }
 
-/** A field that keeps the value it was created with. */
 export function immutableProblems(next: unknown, previous: unknown, field: string): FieldError[] {
   return deepEqual(next, previous) ? [] : [invalidValue(field, next ?? null, 'field is immutable')]
 }

@@ -3,7 +3,6 @@ import { nameAndAge } from '../meta/columns.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import type { SelfSubjectReview } from '../types.ts'
 
-/** The resource `selfsubjectreviews`. */
 export const selfSubjectReviews = defineKind<SelfSubjectReview>({
   group: 'authentication.k8s.io',
   version: 'v1',

@@ -3,7 +3,6 @@ import { nameAndAge } from '../meta/columns.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import type { TokenReview } from '../types.ts'
 
-/** The resource `tokenreviews`. */
 export const tokenReviews = defineKind<TokenReview>({
   group: 'authentication.k8s.io',
   version: 'v1',

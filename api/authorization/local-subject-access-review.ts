@@ -4,7 +4,6 @@ import { defineKind } from '../meta/kind-definition.ts'
 import type { LocalSubjectAccessReview } from '../types.ts'
 import { validateLocalReview } from './review-validation.ts'
 
-/** The resource `localsubjectaccessreviews`. */
 export const localSubjectAccessReviews = defineKind<LocalSubjectAccessReview>({
   group: 'authorization.k8s.io',
   version: 'v1',

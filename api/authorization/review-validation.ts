@@ -1,5 +1,7 @@
 /**
- * Problems of a question about access. Source: kubernetes pkg/apis/authorization/validation/validation.go.
+ * Validates access reviews.
+ *
+ * Source: kubernetes pkg/apis/authorization/validation/validation.go.
  */
 import { collect, type Problems } from '../meta/field-checks.ts'
 import { invalidValue, required } from '../meta/field-error.ts'
@@ -24,7 +26,7 @@ export function validateSelfReview({ metadata, spec }: Review): Problems {
         other,
         'cannot be specified in combination with resourceAttributes',
       ),
-    // An operator that is not known here may be a newer client's.
+    // Unknown operators are allowed, because they may come from a newer client.
     validateLabelSelector(
       { matchExpressions: resource?.labelSelector?.requirements ?? [] },
       `${at}.labelSelector`,

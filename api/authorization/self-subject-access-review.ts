@@ -4,7 +4,6 @@ import { defineKind } from '../meta/kind-definition.ts'
 import type { SelfSubjectAccessReview } from '../types.ts'
 import { validateSelfReview } from './review-validation.ts'
 
-/** The resource `selfsubjectaccessreviews`. */
 export const selfSubjectAccessReviews = defineKind<SelfSubjectAccessReview>({
   group: 'authorization.k8s.io',
   version: 'v1',

@@ -3,7 +3,6 @@ import { nameAndAge } from '../meta/columns.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import type { SelfSubjectRulesReview } from '../types.ts'
 
-/** The resource `selfsubjectrulesreviews`. */
 export const selfSubjectRulesReviews = defineKind<SelfSubjectRulesReview>({
   group: 'authorization.k8s.io',
   version: 'v1',

@@ -4,7 +4,6 @@ import { defineKind } from '../meta/kind-definition.ts'
 import type { SubjectAccessReview } from '../types.ts'
 import { validateSubjectReview } from './review-validation.ts'
 
-/** The resource `subjectaccessreviews`. */
 export const subjectAccessReviews = defineKind<SubjectAccessReview>({
   group: 'authorization.k8s.io',
   version: 'v1',

@@ -1,4 +1,4 @@
-/** HorizontalPodAutoscaler (autoscaling/v1): the older shape, CPU only; stored as v2. */
+/** HorizontalPodAutoscaler (autoscaling/v1): the legacy, CPU-only version. It is stored as v2. */
 import type { Column } from '../kind.ts'
 import { ageColumn, column, nameColumn, unknownText, unset } from '../meta/columns.ts'
 import { checkRange, collect } from '../meta/field-checks.ts'
@@ -15,7 +15,7 @@ type Autoscaler = AutoscalingV1HorizontalPodAutoscaler
 
 function setDefaults(autoscaler: Autoscaler): Autoscaler {
   if (autoscaler.spec === undefined) return autoscaler
-  // Metrics that this version has no field for stand in an annotation.
+  // Metrics that v1 cannot represent are kept in an annotation.
   const hasOthers = autoscaler.metadata.annotations?.['autoscaling.alpha.kubernetes.io/metrics'] !== undefined
   const spec = withDefaults<AutoscalingV1HorizontalPodAutoscalerSpec>(autoscaler.spec, {
     minReplicas: 1,
@@ -33,15 +33,14 @@ function targetsText({ spec, status }: Autoscaler): string {
 
 const columns: readonly Column<Autoscaler>[] = [
   nameColumn(),
-  column('Reference', 'What it scales.', ({ spec }) => scaleTargetText(spec?.scaleTargetRef)),
-  column('Targets', 'CPU: now and wanted.', targetsText),
+  column('Reference', 'The scale target.', ({ spec }) => scaleTargetText(spec?.scaleTargetRef)),
+  column('Targets', 'Current and target CPU utilization.', targetsText),
   column('MinPods', 'Fewest pods.', ({ spec }) => String(spec?.minReplicas ?? unset)),
   column('MaxPods', 'Most pods.', ({ spec }) => spec?.maxReplicas ?? 0, { type: 'integer' }),
   column('Replicas', 'Pods now.', ({ status }) => status?.currentReplicas ?? 0, { type: 'integer' }),
   ageColumn(),
 ]
 
-/** The resource `horizontalpodautoscalers`, version 1. */
 export const autoscalingV1HorizontalPodAutoscalers = defineKind<Autoscaler>({
   group: 'autoscaling',
   version: 'v1',

@@ -1,5 +1,5 @@
 /**
- * HorizontalPodAutoscaler (autoscaling/v2): replicas that follow metrics.
+ * HorizontalPodAutoscaler (autoscaling/v2): scales a workload based on metrics.
  *
  * Source: kubernetes pkg/apis/autoscaling/{v2/defaults,validation/validation}.go, printers.go.
  */
@@ -66,7 +66,7 @@ interface Bounds {
   readonly scaleTargetRef?: { readonly kind?: string; readonly name?: string } | undefined
 }
 
-/** Problems that both versions check. */
+/** Validation shared by v1 and v2. */
 export function validateAutoscalerBounds(spec: Bounds | undefined): FieldError[] {
   const { minReplicas, maxReplicas = 0, scaleTargetRef } = spec ?? {}
   const problems: FieldError[] = []
@@ -133,15 +133,14 @@ function targetsText({ spec, status }: HorizontalPodAutoscaler): string {
 
 const columns: readonly Column<HorizontalPodAutoscaler>[] = [
   nameColumn(),
-  column('Reference', 'What it scales.', ({ spec }) => scaleTargetText(spec?.scaleTargetRef)),
-  column('Targets', 'Metrics: now and wanted.', targetsText),
+  column('Reference', 'The scale target.', ({ spec }) => scaleTargetText(spec?.scaleTargetRef)),
+  column('Targets', 'Current and target metric values.', targetsText),
   column('MinPods', 'Fewest pods.', ({ spec }) => String(spec?.minReplicas ?? unset)),
   column('MaxPods', 'Most pods.', ({ spec }) => spec?.maxReplicas ?? 0, { type: 'integer' }),
   column('Replicas', 'Pods now.', ({ status }) => status?.currentReplicas ?? 0, { type: 'integer' }),
   ageColumn(),
 ]
 
-/** The resource `horizontalpodautoscalers`, version 2. */
 export const horizontalPodAutoscalers = defineKind<HorizontalPodAutoscaler>({
   group: 'autoscaling',
   version: 'v2',

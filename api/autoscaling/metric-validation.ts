@@ -1,6 +1,7 @@
 /**
- * Problems of an autoscaler's metrics and behaviour. Source: kubernetes
- * pkg/apis/autoscaling/validation/validation.go.
+ * Validates an autoscaler's metrics and scaling behaviour.
+ *
+ * Source: kubernetes pkg/apis/autoscaling/validation/validation.go.
  */
 import { resourceNameProblems } from '../core/resource-validation.ts'
 import {
@@ -23,7 +24,7 @@ const sources = ['containerResource', 'external', 'object', 'pods', 'resource'] 
 type Source = (typeof sources)[number]
 type Amount = Exclude<keyof MetricTarget, 'type'>
 
-/** The ways in which each source can state its target. */
+/** The target fields that each metric source supports. */
 const amounts: Readonly<Record<Source, readonly Amount[]>> = {
   containerResource: ['averageUtilization', 'averageValue'],
   external: ['averageValue', 'value'],

@@ -1,5 +1,5 @@
 /**
- * CronJob (batch/v1): jobs made on a schedule.
+ * CronJob (batch/v1): creates Jobs on a schedule.
  *
  * Source: kubernetes pkg/apis/batch/v1/defaults.go, pkg/apis/batch/validation/validation.go.
  */
@@ -94,7 +94,6 @@ function validate({ spec, metadata }: CronJob): readonly FieldError[] {
   ]
 }
 
-/** The resource `cronjobs`. */
 export const cronJobs = defineKind<CronJob>({
   group: 'batch',
   version: 'v1',
@@ -111,15 +110,15 @@ export const cronJobs = defineKind<CronJob>({
   warnings: hostnameWarnings,
   columns: [
     nameColumn(),
-    column('Schedule', 'When it runs, in cron form.', ({ spec }) => spec?.schedule ?? ''),
-    column('Timezone', 'Where that time is.', ({ spec }) => spec?.timeZone ?? none),
-    column('Suspend', 'True while no jobs are made.', ({ spec }) =>
+    column('Schedule', 'The schedule in cron format.', ({ spec }) => spec?.schedule ?? ''),
+    column('Timezone', 'Time zone of the schedule.', ({ spec }) => spec?.timeZone ?? none),
+    column('Suspend', 'Whether scheduling is suspended.', ({ spec }) =>
       spec?.suspend === true ? 'True' : 'False',
     ),
-    column('Active', 'Jobs that run now.', ({ status }) => (status?.active ?? []).length, {
+    column('Active', 'Number of running jobs.', ({ status }) => (status?.active ?? []).length, {
       type: 'integer',
     }),
-    column('Last Schedule', 'Time since the last job was made.', ({ status }, nowMs) =>
+    column('Last Schedule', 'Time since a job was last scheduled.', ({ status }, nowMs) =>
       status?.lastScheduleTime === undefined ? none : age(status.lastScheduleTime, nowMs),
     ),
     ageColumn(),

@@ -10,7 +10,7 @@ const zone = (name: string) => {
   return found
 }
 
-t.test('schedules name the times that cron means', (t) => {
+t.test('schedules follow cron semantics', (t) => {
   const next = (text: string, after: string) => {
     const ms = nextCronTime(parseCron(text), Date.parse(after))
     return ms === undefined ? undefined : new Date(ms).toISOString()
@@ -20,11 +20,11 @@ t.test('schedules name the times that cron means', (t) => {
   t.equal(next('0 12 * * mon-fri', '2026-01-02T12:00:00Z'), '2026-01-05T12:00:00.000Z')
   const both = 'day or weekday, when both are given'
   t.equal(next('0 0 1 * 1', '2026-01-02T00:00:00Z'), '2026-01-05T00:00:00.000Z', both)
-  t.equal(next('0 0 */2 * 1', '2026-01-01T00:00:00Z'), '2026-01-03T00:00:00.000Z', 'a step is no "any"')
+  t.equal(next('0 0 */2 * 1', '2026-01-01T00:00:00Z'), '2026-01-03T00:00:00.000Z', 'a step does not count as a wildcard')
   t.equal(next('@hourly', '2026-01-01T00:00:30Z'), '2026-01-01T01:00:00.000Z')
   t.equal(next('@every 1h30m', '2026-01-01T00:00:00Z'), '2026-01-01T01:30:00.000Z')
   t.equal(next('@every 0.5m', '2026-01-01T00:00:00.7Z'), '2026-01-01T00:00:30.000Z')
-  t.equal(next('@every 10ms', '2026-01-01T00:00:00Z'), '2026-01-01T00:00:01.000Z', 'a second at least')
+  t.equal(next('@every 10ms', '2026-01-01T00:00:00Z'), '2026-01-01T00:00:01.000Z', 'the minimum interval is one second')
   t.equal(next('0 0 31 2 *', '2026-01-01T00:00:00Z'), undefined)
   const wrong = ['', '* * * *', '60 * * * *', '* * * * 8', '5-1 * * * *', '*/0 * * * *', '@noon', 'a * * * *']
   for (const text of [...wrong, '@every x', '@every 5', '@every 5m!']) {
@@ -33,8 +33,8 @@ t.test('schedules name the times that cron means', (t) => {
   t.end()
 })
 
-// The clocks of New York go from 2:00 to 3:00 on 2012-03-11 and from 2:00 to 1:00 on 2012-11-04. From the
-// tests of github.com/robfig/cron, which Kubernetes uses.
+// New York time jumps from 2:00 to 3:00 on 2012-03-11 and from 2:00 to 1:00 on 2012-11-04. The cases come
+// from the tests of github.com/robfig/cron, which Kubernetes uses.
 for (const [after, schedule, expected] of [
   ['2012-03-11T00:00:00-05:00', '30 2 11 3 *', '2013-03-11T02:30:00-04:00'],
   ['2012-03-11T01:00:00-05:00', '0 * * * *', '2012-03-11T03:00:00-04:00'],
@@ -48,21 +48,20 @@ for (const [after, schedule, expected] of [
   ['2012-11-04T01:00:00-04:00', '0 1 * * *', '2012-11-04T01:00:00-05:00'],
   ['2012-11-04T01:00:00-05:00', '0 1 * * *', '2012-11-05T01:00:00-05:00'],
 ] as const) {
-  t.test(`in New York "${schedule}" comes after ${after} at ${expected}`, (t) => {
+  t.test(`in New York, the next run of "${schedule}" after ${after} is ${expected}`, (t) => {
     const found = nextCronTime(parseCron(schedule), Date.parse(after), zone('America/New_York'))
     t.equal(found, Date.parse(expected))
     t.end()
   })
 }
 
-t.test('the next time is the first minute whose local time fits, whatever the clocks do', (t) => {
+t.test('the next run is the first matching local time, including across DST transitions', (t) => {
   const zones = ['UTC', 'America/New_York', 'Australia/Lord_Howe', 'America/Sao_Paulo', 'Asia/Kolkata']
   const fields = fc.record({
     minute: fc.constantFrom('*/20', '0', '30', '50'),
     hour: fc.constantFrom('*', '0', '1', '2', '3', '23'),
   })
-  // Every ten minutes are looked at. Around changes of the clocks in 2017, when each of the zones that have
-  // any had one.
+  // The reference scans in ten-minute steps, starting near each zone's DST transitions in 2017.
   const starts = [
     '2017-03-12T04:00Z',
     '2017-11-05T03:00Z',

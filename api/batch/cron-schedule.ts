@@ -1,13 +1,14 @@
 /**
- * Cron schedules as CronJobs take them: five fields, `@hourly` and its like, `@every 5m`.
+ * Parses CronJob schedules: five fields, macros such as `@hourly`, and `@every 5m`.
  *
- * Pure: the next time is computed for an instant and a time zone's offsets that the caller gives.
+ * The functions are pure. The caller supplies the current time and the time zone's offsets.
+ *
  * Source: github.com/robfig/cron/v3 (ParseStandard).
  */
 
 import { parseDuration } from '../meta/time.ts'
 
-/** A text that is no schedule. */
+/** Thrown for an invalid schedule. */
 export class CronError extends Error {
   constructor(message: string) {
     super(message)
@@ -24,7 +25,7 @@ export type CronSchedule =
       readonly days: ReadonlySet<number>
       readonly months: ReadonlySet<number>
       readonly weekdays: ReadonlySet<number>
-      /** `*` or `?` in the field: the other of the two decides alone. */
+      /** If one day field is `*` or `?`, only the other day field applies. */
       readonly anyDay: boolean
       readonly anyWeekday: boolean
     }
@@ -83,22 +84,19 @@ function parseField(text: string, range: FieldRange): ReadonlySet<number> {
   return new Set(text.split(',').flatMap((part) => parsePart(part, range)))
 }
 
-/** `1h30m`, `1.5h`, `90s`: cut to seconds, and at least one of them. */
+/** Parses `1h30m`, `1.5h` or `90s`. The result is truncated to seconds, with a minimum of one. */
 function parseEvery(text: string): CronSchedule {
   const ms = parseDuration(text)
   if (ms === undefined) throw new CronError(`failed to parse duration @every ${text}`)
   return { kind: 'every', periodMs: Math.max(1000, Math.floor(ms / 1000) * 1000) }
 }
 
-/** Whether a field says "any": `*` or `?`, also as one of a list, but not with a step. */
+/** Whether a field contains a wildcard (`*` or `?`) without a step. */
 function isAny(field: string): boolean {
   return field.split(',').some((part) => /^[*?](-|\/0*1$|$)/.test(part))
 }
 
-/**
- * Reads a schedule.
- * @throws CronError
- */
+/** @throws CronError */
 export function parseCron(text: string): CronSchedule {
   const trimmed = text.trim()
   if (trimmed.startsWith('@every ')) return parseEvery(trimmed.slice('@every '.length))
@@ -123,13 +121,13 @@ export function parseCron(text: string): CronSchedule {
 const yearsMax = 5
 const dayMs = 86_400_000
 
-/** The distance of a time zone's clocks from UTC at an instant, in milliseconds. */
+/** Returns a time zone's UTC offset at an instant, in milliseconds. */
 export type OffsetAt = (ms: number) => number
 
 /**
- * The first instant after `afterMs` at which the zone's clocks show a time that the schedule names, or
- * undefined when there is none in five years. So a time that the clocks skip in spring is left out, and one
- * that they show twice in autumn comes twice, as upstream has it.
+ * Returns the first instant after `afterMs` whose local time matches the schedule, or undefined if there is
+ * none within five years. As upstream, a time skipped by a DST transition never matches, and a repeated time
+ * matches twice.
  */
 export function nextCronTime(
   schedule: CronSchedule,
@@ -141,7 +139,7 @@ export function nextCronTime(
   for (let day = firstDay; day <= firstDay + yearsMax * 366; day += 1) {
     if (!isScheduledDay(schedule, day)) continue
     const startMs = day * dayMs
-    // A day on which the clocks are changed has two distances from UTC.
+    // A day with a DST transition has two UTC offsets.
     const offsets = new Set([startMs - dayMs, startMs + 2 * dayMs].map(offsetAt))
     const times = [...offsets].flatMap((offsetMs) => {
       const first = firstTimeOf(schedule, { startMs, offsetMs, afterMs, offsetAt })
@@ -154,9 +152,9 @@ export function nextCronTime(
 
 type Fields = Extract<CronSchedule, { kind: 'fields' }>
 
-/** `day`: days since 1970, by the calendar. */
+/** `day` counts calendar days since 1970-01-01. */
 function isScheduledDay({ months, days, weekdays, anyDay, anyWeekday }: Fields, day: number): boolean {
-  // A Date built from a given number reads no clock.
+  // Constructing a Date from a number does not read the clock.
   const date = new Date(day * dayMs)
   if (!months.has(date.getUTCMonth() + 1)) return false
   const isDay = days.has(date.getUTCDate())
@@ -164,7 +162,7 @@ function isScheduledDay({ months, days, weekdays, anyDay, anyWeekday }: Fields, 
   return anyDay || anyWeekday ? isDay && isWeekday : isDay || isWeekday
 }
 
-/** The first scheduled time of a day among those at which the clocks are `offsetMs` from UTC. */
+/** The first scheduled time of a day at which the UTC offset is `offsetMs`. */
 function firstTimeOf(
   { hours, minutes }: Fields,
   day: {

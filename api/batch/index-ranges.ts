@@ -1,9 +1,9 @@
-/** Completion indexes as a Job writes them: `1,3-5`. */
+/** Parses the completion index lists of a Job, such as `1,3-5`. */
 
 /** Both ends are inclusive. */
 export type IndexRange = readonly [first: number, last: number]
 
-/** Undefined where the text is not ascending indexes and ranges below `completions`. */
+/** Returns undefined unless the indexes and ranges are ascending and below `completions`. */
 export function parseIndexRanges(text: string, completions: number): readonly IndexRange[] | undefined {
   const ranges: IndexRange[] = []
   for (const part of text === '' ? [] : text.split(',')) {

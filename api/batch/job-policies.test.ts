@@ -5,7 +5,7 @@ import { setJobSpecDefaults, validateJobSpec } from './job-spec.ts'
 const container = { name: 'c', image: 'i:1' }
 const template = { spec: { restartPolicy: 'Never', containers: [container] } }
 
-/** Field and message of each problem. */
+/** Returns the field and message of each validation error. */
 function problemsOf(spec: Partial<JobSpec>): readonly string[] {
   const full = setJobSpecDefaults({ template, ...spec })
   return validateJobSpec(full, 'spec').map(({ field, message }) => `${field} ${message}`)
@@ -14,7 +14,7 @@ function problemsOf(spec: Partial<JobSpec>): readonly string[] {
 const rule = (fields: object) => ({ podFailurePolicy: { rules: [{ action: 'Ignore', ...fields }] } })
 const conditions = { onPodConditions: [{ type: 'DisruptionTarget' }] }
 
-t.test('failure policies are accepted as documented, conditions being true by default', (t) => {
+t.test('documented failure policies are accepted, and the condition status defaults to True', (t) => {
   const onExitCodes = { containerName: 'c', operator: 'In', values: [1, 42] }
   t.same(problemsOf(rule({ onExitCodes })), [])
   t.same(problemsOf(rule(conditions)), [])
@@ -26,7 +26,7 @@ t.test('failure policies are accepted as documented, conditions being true by de
   t.end()
 })
 
-t.test('what could not be carried out is refused', (t) => {
+t.test('invalid policies are rejected', (t) => {
   const refused = (spec: Partial<JobSpec>, pattern: RegExp) => {
     t.match(problemsOf(spec), [pattern], String(pattern))
   }

@@ -1,5 +1,6 @@
 /**
- * Problems of what a Job says about failure and success: podFailurePolicy, successPolicy, limits per index.
+ * Validates a Job's podFailurePolicy, successPolicy and per-index limits.
+ *
  * Source: kubernetes pkg/apis/batch/validation/validation.go.
  */
 import { countProblems } from '../apps/workload-validation.ts'
@@ -15,7 +16,6 @@ const actions = ['Count', 'FailIndex', 'FailJob', 'Ignore']
 const operators = ['In', 'NotIn']
 const conditionStatuses = ['False', 'True', 'Unknown']
 
-/** Problems of a job's spec that stands at `field`. */
 export function policyProblems(spec: JobSpec, field: string): FieldError[] {
   return [
     ...indexLimitProblems(spec, field),
@@ -101,7 +101,7 @@ function exitCodeProblems(
   names: readonly string[],
 ): FieldError[] {
   const { operator, containerName } = codes
-  // An empty list arrives as none.
+  // The decoder drops empty lists.
   const values = codes.values ?? []
   const problems: FieldError[] = []
   if (!operators.includes(operator)) problems.push(notSupported(`${at}.operator`, operator, operators))
@@ -158,7 +158,7 @@ function successRuleProblems(
   return problems
 }
 
-/** How many indexes `1,3-5` names; undefined where it is no such text, or reaches beyond the completions. */
+/** Counts the indexes in a list such as `1,3-5`. Returns undefined if it is malformed or out of range. */
 function countIndexes(text: string, completions: number): number | undefined {
   return parseIndexRanges(text, completions)?.reduce((total, [first, last]) => total + last - first + 1, 0)
 }

@@ -1,5 +1,5 @@
 /**
- * Defaults and problems of a job's spec, shared by Job and CronJob.
+ * Defaulting and validation of JobSpec, shared by Job and CronJob.
  *
  * Source: kubernetes pkg/apis/batch/v1/defaults.go, pkg/apis/batch/validation/validation.go.
  */
@@ -17,7 +17,6 @@ const completionModes = ['Indexed', 'NonIndexed']
 const managedByMax = 63
 const replacementPolicies = ['Failed', 'TerminatingOrFailed']
 
-/** Defaults of a job's spec. */
 export function setJobSpecDefaults(spec: JobSpec | undefined): JobSpec {
   const given: JobSpec = spec ?? { template: {} }
   const isPlain = given.completions === undefined && given.parallelism === undefined
@@ -33,7 +32,7 @@ export function setJobSpecDefaults(spec: JobSpec | undefined): JobSpec {
   return setJobTemplateDefaults(base)
 }
 
-/** A CronJob's template gets only these; the rest is filled in for each Job that is made of it. */
+/** A CronJob's template gets only these defaults. The rest are applied to each Job created from it. */
 export function setJobTemplateDefaults(base: JobSpec = { template: {} }): JobSpec {
   return withFields(base, {
     template: setPodTemplateDefaults(base.template),
@@ -51,7 +50,7 @@ function setPolicyDefaults(policy: PodFailurePolicy): PodFailurePolicy {
   return withFields(policy, { rules: rules ?? [] })
 }
 
-/** `example.com/controller`: who runs the job's pods. */
+/** Validates `managedBy`, a domain-prefixed path such as `example.com/controller`. */
 function managerProblems(name: string, field: string): FieldError[] {
   const problems: FieldError[] = []
   if (!/^[^/]+\/.+$/.test(name)) {
@@ -61,7 +60,6 @@ function managerProblems(name: string, field: string): FieldError[] {
   return problems
 }
 
-/** Problems of a job's spec that stands at `field`. */
 export function validateJobSpec(spec: JobSpec, field: string): FieldError[] {
   const policy = spec.template?.spec?.restartPolicy
   const mode = spec.completionMode ?? 'NonIndexed'

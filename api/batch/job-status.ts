@@ -1,6 +1,8 @@
 /**
- * What the status of a Job may say. Other controllers than ours can run a Job (`managedBy`), and its readers
- * rely on these rules whoever does. Source: kubernetes pkg/apis/batch/validation/validation.go; KEP-4368.
+ * Validates Job status. An external controller can manage a Job (`managedBy`), so the API enforces the
+ * invariants that clients rely on.
+ *
+ * Source: kubernetes pkg/apis/batch/validation/validation.go; KEP-4368.
  */
 import { isConditionTrue } from '../meta/conditions.ts'
 import { checkEach, checkText, collect, type Problems, requireText } from '../meta/field-checks.ts'

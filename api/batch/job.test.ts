@@ -4,7 +4,7 @@ import { jobs } from './job.ts'
 
 const template = { spec: { restartPolicy: 'Never', containers: [{ name: 'c', image: 'i:1' }] } }
 
-t.test('a Job that has not started may be steered elsewhere, and stays what it is', (t) => {
+t.test('a Job that has not started allows changes to scheduling directives only', (t) => {
   const suspended = { ...template, metadata: { labels: { a: 'b' } } }
   const job = (change: object, labels: object = { a: 'b' }, startTime?: string): Job => ({
     apiVersion: 'batch/v1',

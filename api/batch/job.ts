@@ -19,7 +19,7 @@ import type { Job, JobSpec, PodTemplateSpec } from '../types.ts'
 import { setJobSpecDefaults, validateJobSpec } from './job-spec.ts'
 import { validateJobStatus } from './job-status.ts'
 
-/** Label with the owning job's uid; the generated selector asks for it. */
+/** The label that holds the owning Job's UID. The generated selector matches on it. */
 const controllerUidLabel = 'batch.kubernetes.io/controller-uid'
 /** Label with the owning job's name. */
 const jobNameLabel = 'batch.kubernetes.io/job-name'
@@ -30,7 +30,7 @@ function setDefaults(job: Job): Job {
   return withFields(job, { spec, metadata: withDefaults(job.metadata, { labels }) })
 }
 
-/** The selector and labels that tie a job to its pods, unless the user made them. */
+/** Generates the selector and pod labels, unless the Job uses a manual selector. */
 function withGeneratedSelector(job: Pick<Job, 'metadata'>, spec: JobSpec): JobSpec {
   if (spec.manualSelector === true) return spec
   const uid = job.metadata.uid ?? ''
@@ -70,7 +70,7 @@ function validate({ spec }: Job): readonly FieldError[] {
 
 function validateUpdate(next: Job, previous: Job): readonly FieldError[] {
   const [after, before] = [next.spec, previous.spec]
-  // While suspended and not yet started, the pods may still be steered.
+  // Scheduling directives are mutable while the Job is suspended and has not started.
   const isSteerable = before?.suspend === true && previous.status?.startTime === undefined
   const template = isSteerable ? steeredAs(before?.template, after?.template) : before?.template
   const isElastic = before?.completionMode === 'Indexed' && after?.completions === after?.parallelism
@@ -90,7 +90,7 @@ function validateUpdate(next: Job, previous: Job): readonly FieldError[] {
   ]
 }
 
-/** `template` with what says where `other`'s pods go, and with its labels and annotations. */
+/** Returns `template` with the scheduling directives, labels and annotations of `other`. */
 function steeredAs(
   template: PodTemplateSpec | undefined,
   other: PodTemplateSpec | undefined,
@@ -149,7 +149,6 @@ function validateCreate({ metadata, spec }: Job): Problems {
   )
 }
 
-/** The resource `jobs`. */
 export const jobs = defineKind<Job>({
   group: 'batch',
   version: 'v1',
@@ -174,7 +173,7 @@ export const jobs = defineKind<Job>({
   columns: [
     nameColumn(),
     column('Status', 'Status of the job.', statusText),
-    column('Completions', 'Successful pods out of those wanted.', completionsText),
+    column('Completions', 'Succeeded pods out of the desired completions.', completionsText),
     column('Duration', 'Time from start to completion, or to now.', durationText),
     ageColumn(),
     ...workloadColumns<Job>(

@@ -1,12 +1,13 @@
 /**
- * Time zones by their IANA names. The rules are those of the runtime's ICU data.
+ * Looks up IANA time zones in the runtime's ICU data.
+ *
  * Source: https://www.iana.org/time-zones; Go's time.LoadLocation.
  */
 import type { OffsetAt } from './cron-schedule.ts'
 
-/** The offsets of a zone; undefined where the name is unknown. */
+/** Returns undefined for an unknown zone. */
 export function findTimeZone(name: string): OffsetAt | undefined {
-  // The runtime also takes offsets (`+01:00`), which are no names.
+  // Intl also accepts offsets such as `+01:00`, which are not zone names.
   if (!/^[A-Za-z]/.test(name)) return undefined
   try {
     const format = new Intl.DateTimeFormat('en-US', { timeZone: name, timeZoneName: 'longOffset' })

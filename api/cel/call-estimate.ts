@@ -1,15 +1,16 @@
 /**
- * What one call or operator can cost at most, its arguments aside, and how large its result can be. A
- * function that is not named here costs 1. Source: cel-go checker/cost.go (functionCost); k8s.io/apiserver
- * pkg/cel/library/cost.go.
+ * Estimates the worst-case cost and result size of one call or operator, excluding the cost of its arguments.
+ * Functions not listed here cost 1.
+ *
+ * Source: cel-go checker/cost.go (functionCost); k8s.io/apiserver pkg/cel/library/cost.go.
  */
 import type { LiteralValue } from './expression.ts'
 import { type CelType, dyn } from './types.ts'
 
-/** An upper bound of a value's size: bytes of a text, items of a list or map. */
+/** An upper bound on a value's size: bytes for a string, items for a list or map. */
 export interface Extent {
   readonly size: number
-  /** Of a field, or, without one, of any item. */
+  /** The extent of the given field, or of any item if `field` is omitted. */
   part(field?: string): Extent
 }
 
@@ -23,14 +24,12 @@ export interface Operand extends Estimate {
   readonly literal: LiteralValue | undefined
 }
 
-/**
- * Of a value that an expression makes. Its items count as empty: upstream does not follow their sizes either.
- */
+/** The extent of a computed value. Its items count as empty, because upstream does not track their sizes. */
 export function extentOf(size: number): Extent {
   return { size, part: () => extentOf(0) }
 }
 
-/** Also stands for a value whose size cannot be told: the evaluation's own limit catches those. */
+/** Also used for values of unknown size, which the runtime cost limit covers. */
 export const scalar: Extent = extentOf(1)
 
 export function larger(a: Extent, b: Extent): Extent {

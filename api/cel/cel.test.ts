@@ -1,4 +1,4 @@
-/** Expressions and what they mean: values, errors in upstream's words, types, costs. */
+/** Tests CEL values, error messages, types and costs against upstream's behaviour. */
 import t from 'tap'
 import { checkDamagedInput } from '../../platform/testing/damage.ts'
 import { CelError, CompileError, CostError } from './errors.ts'
@@ -22,7 +22,7 @@ function run(text: string): string {
   return displayValue(program.evaluate(new Map([['object', fromJson(object)]])))
 }
 
-/** Expressions that are true. */
+/** Expressions that must evaluate to true. */
 const truths = `
 1 + 2 * 3 == 7
 [1, 2].first().value() == 1 && [1, 2].last().value() == 2 && ![].last().hasValue()
@@ -86,14 +86,14 @@ type(timestamp(0)) == google.protobuf.Timestamp && .5 < 1.0 && 1 < 2 == true && 
 // a comment
 `
 
-t.test('expressions mean what they mean upstream', async (t) => {
+t.test('expressions evaluate as they do upstream', async (t) => {
   for (const line of truths.trim().split('\n')) {
     if (line.startsWith('//')) continue
     t.doesNotThrow(() => t.equal(run(line), 'true', line), line)
   }
 })
 
-t.test('what has no value is an error in the words of cel-go', async (t) => {
+t.test('evaluation errors use the messages of cel-go', async (t) => {
   const failures: readonly (readonly [string, string])[] = [
     ['1 / 0', 'division by zero'],
     ['1 % 0', 'modulus by zero'],
@@ -113,7 +113,7 @@ t.test('what has no value is an error in the words of cel-go', async (t) => {
   }
 })
 
-t.test('what can never work is found before', async (t) => {
+t.test('invalid expressions are rejected at compile time', async (t) => {
   const variables = new Map<string, CelType>([
     ['n', int],
     ['names', listOf(string)],
@@ -190,7 +190,7 @@ t.test('an object with a schema has the fields and types of its schema', async (
   )
 })
 
-t.test('an evaluation that costs too much is ended', async (t) => {
+t.test('evaluation stops at the cost limit', async (t) => {
   const list = Array.from({ length: 200 }, (_, index) => index)
   const program = compile('l.all(a, l.all(b, l.all(c, a + b + c >= 0)))', {
     variables: new Map([['l', dyn]]),
@@ -201,12 +201,12 @@ t.test('an evaluation that costs too much is ended', async (t) => {
   t.equal(meter.spent, 1)
 })
 
-t.test('no pattern can hold up the process', async (t) => {
+t.test('a pathological regular expression does not block the process', async (t) => {
   const text = `'${'a'.repeat(10_000)}b'.matches('^(a+)+$')`
   t.equal(run(text), 'false')
 })
 
-t.test('an authorizer is asked in full', async (t) => {
+t.test('the authorizer receives all request attributes', async (t) => {
   const asked: unknown[] = []
   const authorizer = authorizerValue((question) => {
     asked.push(question)
@@ -230,7 +230,7 @@ t.test('an authorizer is asked in full', async (t) => {
   ])
 })
 
-void t.test('a damaged expression is evaluated or refused', async (t) => {
+void t.test('a corrupted expression either evaluates or fails with a CEL error', async (t) => {
   const refused = checkDamagedInput({
     samples: truths
       .trim()

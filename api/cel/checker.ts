@@ -1,8 +1,9 @@
 /**
- * Infers an expression's type and finds what can never work: unknown names and fields, calls that no overload
- * takes. What is `dyn` is left to the evaluation.
+ * The CEL type checker. It infers types and reports unknown names, unknown fields and calls with no matching
+ * overload. Values of type `dyn` are checked at runtime.
  *
- * After an issue the checker goes on with `dyn`, so that one mistake is told once.
+ * After an error, checking continues with `dyn` to avoid cascading errors.
+ *
  * Source: cel-go checker/checker.go and checker/errors.go.
  */
 import { CompileError } from './errors.ts'
@@ -16,12 +17,12 @@ import { Uint } from './values.ts'
 /** Declared variables by name. */
 export type Scope = (name: string) => CelType | undefined
 
-/** The types that messages may be made of: `Object.spec{…}`. */
+/** Resolves the type name of a message literal, such as `Object.spec{…}`. */
 export type MessageTypes = (name: string) => ObjectType | undefined
 
 const { bool, dyn, int, string } = types
 
-/** Chains such as `a + b + …` are as deep as they are long, and every pass over the tree is recursive. */
+/** Prevents stack overflow: a chain such as `a + b + …` adds one tree level per operand. */
 const depthMax = 500
 
 function literalType(value: LiteralValue): CelType {
@@ -37,7 +38,7 @@ function withVariable(scope: Scope, name: string, type: CelType): Scope {
   return (wanted) => (wanted === name ? type : scope(wanted))
 }
 
-/** What nothing has bound yet, such as the items of `[]`, may be anything. */
+/** Replaces unbound type parameters, such as the element type of `[]`, with `dyn`. */
 function closed(type: CelType): CelType {
   return type.kind === 'parameter' ? dyn : type
 }
@@ -264,13 +265,13 @@ class Checker {
     return common ?? this.#noOverload(expression, '_?_:_', parts)
   }
 
-  /** What is to be formatted may be of any types: `'%s: %d'.format(['a', 1])`. */
+  /** The argument list of `format` may mix types: `'%s: %d'.format(['a', 1])`. */
   #mixedList(items: readonly Item[], scope: Scope): CelType {
     for (const item of items) this.#item(item, scope)
     return types.listOf(dyn)
   }
 
-  /** The type of an item, entry or field; of an optional one, of what it may hold. */
+  /** The type of a list item, map entry or field. Optional entries are unwrapped. */
   #item({ value, isOptional }: Item, scope: Scope): CelType {
     const type = this.check(value, scope)
     if (!isOptional || type.kind === 'dyn') return type
@@ -350,7 +351,7 @@ class Checker {
     return withVariable(withVariable(scope, first, key), second, value)
   }
 
-  /** The types of index or key, and of item or value. */
+  /** The types of the loop variables: index and item for a list, key and value for a map. */
   #rangeTypes(loop: Loop & Expression, range: CelType): readonly [CelType, CelType] {
     switch (range.kind) {
       case 'list':
@@ -411,8 +412,8 @@ export interface CheckRequest {
 }
 
 /**
- * The types of an expression and of all its parts.
- * @throws CompileError with every issue
+ * Infers the types of an expression and all its subexpressions.
+ * @throws CompileError listing all issues
  */
 export function checkExpression({
   text,

@@ -1,10 +1,11 @@
 /**
- * The most that an expression can cost, told without evaluating it: every loop runs over the largest list
- * that its variables allow, and every branch is the dearer one.
+ * Statically estimates an expression's worst-case cost. It assumes that every loop runs over the largest
+ * allowed list and that every conditional takes the more expensive branch.
  *
- * The figures are upstream's, so that a definition that it accepts is accepted here. Where upstream gives up
- * on a size and takes it for infinite, as for `string(1) + 'a'`, this estimate stays finite. Source: cel-go
- * checker/cost.go.
+ * The costs match upstream, so any CRD that it accepts is accepted here. Where upstream treats an unknown
+ * size as infinite, as in `string(1) + 'a'`, this estimate stays finite.
+ *
+ * Source: cel-go checker/cost.go.
  */
 import { type Estimate, estimateCall, type Extent, extentOf, larger, scalar } from './call-estimate.ts'
 import { listCost, mapCost, messageCost, sizeOf } from './evaluator.ts'
@@ -13,7 +14,7 @@ import { type CelType, dyn } from './types.ts'
 
 type Extents = (name: string) => Extent
 
-/** What cel-go's expansion of each macro adds to the body: once, and in every round. */
+/** The overhead of each macro's expansion in cel-go: a fixed cost and a cost per iteration. */
 const loopCosts: Readonly<Record<LoopKind, readonly [once: number, round: number]>> = {
   all: [1, 3],
   exists: [1, 4],
@@ -25,7 +26,7 @@ const loopCosts: Readonly<Record<LoopKind, readonly [once: number, round: number
   transformMapEntry: [31, 2],
 }
 
-/** `inferred` holds the checker's type of every part. All variables have the extent `variable`. */
+/** `inferred` holds the type of every subexpression. `variable` bounds the size of all variables. */
 export function estimateCost(
   expression: Expression,
   inferred: ReadonlyMap<Expression, CelType>,

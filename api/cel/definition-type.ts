@@ -1,10 +1,9 @@
 /**
- * The CEL type of a built-in kind, from the schema table: for checking expressions before any object is
- * there.
+ * Derives the CEL type of a built-in kind from the schema table, for static type checking.
  *
- * Reserved names are known both plain and escaped (`metadata.namespace`, `metadata.__namespace__`):
- * evaluation takes the plain one, schemas of custom resources teach the other. What a value may be in several
- * forms (quantities, times, IntOrString) is `dyn`, so that no working expression is doubted.
+ * Reserved words are accepted both plain (`metadata.namespace`), as in evaluation, and escaped
+ * (`metadata.__namespace__`), as in CRD rules. Types with several representations (quantities, times,
+ * IntOrString) are `dyn`, to avoid false warnings.
  */
 import { definitionOf } from '../meta/schema.ts'
 import type { Definition, TypeSchema } from '../meta/schema.ts'
@@ -37,7 +36,7 @@ function typeOf(schema: TypeSchema, known: Known): CelType {
   }
 }
 
-/** A type is known before its fields are: some definitions hold themselves. */
+/** Registers the type before resolving its fields, because definitions can be recursive. */
 function structType(definition: Definition, known: Known): CelType {
   const before = known.get(definition.name)
   if (before !== undefined) return before
@@ -52,7 +51,7 @@ function structType(definition: Definition, known: Known): CelType {
   return type
 }
 
-/** The type of objects of a definition (`io.k8s.api.apps.v1.Deployment`). */
+/** Returns the type for a definition name such as `io.k8s.api.apps.v1.Deployment`. */
 export function definitionType(name: string): CelType {
   return structType(definitionOf(name), new Map())
 }

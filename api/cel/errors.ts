@@ -1,15 +1,17 @@
 /**
- * What goes wrong in CEL, in upstream's words.
+ * CEL errors, with upstream's messages.
  *
- * `CompileError` is about an expression, whatever its input; `CelError` about one evaluation: `&&`, `||` and
- * the quantifiers pass over it where the other side decides. `CostError` ends an evaluation for good.
- * Source: cel-go common/errors.go (the frame with a caret), interpreter and common/types (the texts).
+ * `CompileError` means that the expression is invalid for any input. `CelError` is a runtime error, which
+ * `&&`, `||` and the quantifiers ignore if another operand determines the result. `CostError` always aborts
+ * the evaluation.
+ *
+ * Source: cel-go common/errors.go (source snippets), interpreter and common/types (messages).
  */
 
-/** A place in an expression and what is wrong there. */
+/** An error at a position in an expression. */
 export interface Issue {
   readonly message: string
-  /** Index of a UTF-16 unit. */
+  /** Offset in UTF-16 code units. */
   readonly position: number
 }
 
@@ -25,7 +27,7 @@ function frame(expression: string, issue: Issue): string {
   return `ERROR: <input>:${lineNumber}:${column + 1}: ${issue.message}\n | ${line}\n | ${'.'.repeat(column)}^`
 }
 
-/** An expression that cannot be used. The message holds each issue in a frame. */
+/** An invalid expression. The message shows each issue with a source snippet. */
 export class CompileError extends Error {
   readonly issues: readonly Issue[]
   constructor(expression: string, issues: readonly Issue[]) {
@@ -40,7 +42,7 @@ export class CompileError extends Error {
   }
 }
 
-/** An evaluation that has no value. */
+/** A runtime error in an expression. */
 export class CelError extends Error {
   constructor(message: string) {
     super(message)
@@ -48,7 +50,7 @@ export class CelError extends Error {
   }
 }
 
-/** An evaluation that was ended because it cost too much. */
+/** The evaluation exceeded its cost limit. */
 export class CostError extends Error {
   constructor() {
     super('operation cancelled: actual cost limit exceeded')
@@ -56,7 +58,7 @@ export class CostError extends Error {
   }
 }
 
-/** The error of a call whose arguments fit no overload. */
+/** The error for a call whose arguments match no overload. */
 export function noSuchOverload(): CelError {
   return new CelError('no such overload')
 }

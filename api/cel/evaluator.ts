@@ -1,9 +1,9 @@
 /**
- * Evaluates an expression: a walk over the tree that counts what it costs.
+ * A tree-walking CEL interpreter with cost accounting.
  *
- * Invariants: a failed side of `&&` or `||` does not matter where the other side decides, nor a failed item
- * where another decides a quantifier; `CostError` and what a variable or a check throws pass through all of
- * that. The same inputs cost the same. Costs follow cel-go's interpreter/runtimecost.go.
+ * `&&`, `||` and the quantifiers ignore a `CelError` if another operand determines the result. `CostError`
+ * and exceptions from variable lookups or the authorizer always propagate. Costs are deterministic and follow
+ * cel-go's interpreter/runtimecost.go.
  */
 import { CelError, CostError, noSuchOverload } from './errors.ts'
 import type { Entry, Expression, Field, Item, Loop } from './expression.ts'
@@ -13,7 +13,7 @@ import { calculate, checkedInt, compare, displayValue, isEqual, isIn } from './o
 import { CelList, CelMap, mapKeyOf, Opaque, Optional } from './values.ts'
 import type { CelValue, MapKey } from './values.ts'
 
-/** Counts what evaluations cost and ends the one that goes beyond `limit`. */
+/** Accumulates cost across evaluations and aborts the one that exceeds `limit`. */
 export class CostMeter {
   readonly limit: number
   readonly #onCost: ((cost: number) => void) | undefined
@@ -28,7 +28,7 @@ export class CostMeter {
     return this.#spent
   }
 
-  /** @throws CostError when the limit is passed */
+  /** @throws CostError if the limit is exceeded */
   charge(cost: number): void {
     this.#spent += cost
     if (this.#spent > this.limit) throw new CostError()
@@ -36,7 +36,7 @@ export class CostMeter {
   }
 }
 
-/** Variables by name; undefined for one that is not there. */
+/** Looks up a variable. Returns undefined if it is not bound. */
 export type Variables = (name: string) => CelValue | undefined
 
 export interface Run {
@@ -47,11 +47,11 @@ export interface Run {
 export const listCost = 10
 export const mapCost = 30
 export const messageCost = 40
-/** What one round of a loop costs beside its body: its condition and its accumulator. */
+/** The overhead of one loop iteration, for its condition and accumulator. */
 const roundCost = 3
 const traversalFactor = 0.1
 
-/** The length of a text, list or map; 1 for all else. */
+/** The length of a string, list or map, and 1 for other values. */
 export function sizeOf(value: CelValue | undefined): number {
   if (typeof value === 'string' || value instanceof Uint8Array) return value.length
   return value instanceof CelList || value instanceof CelMap ? value.size : 1
@@ -219,7 +219,7 @@ export class Evaluator {
     }
   }
 
-  /** The value, or the error that evaluating it gave. */
+  /** Evaluates an expression, returning a CelError instead of throwing it. */
   #attempt(expression: Expression, variables: Variables): CelValue | CelError {
     try {
       return this.run(expression, variables)
@@ -229,7 +229,7 @@ export class Evaluator {
     }
   }
 
-  /** `decisive` is the value that decides alone: true for `||`, false for `&&`. */
+  /** `decisive` is the short-circuit value: true for `||`, false for `&&`. */
   #logical(
     decisive: boolean,
     expression: { readonly left: Expression; readonly right: Expression },
@@ -253,7 +253,7 @@ export class Evaluator {
         values.every((value, index) => isOfType(value, parameters[index] ?? { kind: 'dyn' })),
     )
     if (overload === undefined) throw noSuchOverload()
-    // The cost of most calls is known before: what would cost too much is not begun.
+    // Charge up front where possible, so that an overly expensive call never starts.
     const before = overload.cost?.(values, null) ?? 1
     this.#meter.charge(before)
     const result = overload.run(...values)
@@ -262,7 +262,7 @@ export class Evaluator {
     return result
   }
 
-  /** The value of an item, entry or field; undefined for an optional one that is empty. */
+  /** Evaluates a list item, map entry or field. Returns undefined for an empty optional entry. */
   #item({ value: expression, isOptional }: Item, variables: Variables): CelValue | undefined {
     const value = this.run(expression, variables)
     if (!isOptional) return value
@@ -304,7 +304,7 @@ export class Evaluator {
     return CelMap.of(values, keys)
   }
 
-  /** What each round of a loop sees. */
+  /** Yields the variable bindings for each iteration. */
   *#rounds(loop: Loop, variables: Variables): Generator<Variables> {
     const range = this.run(loop.range, variables)
     const [first = '', second] = loop.variables

@@ -1,6 +1,6 @@
 /**
- * Expressions as a tree. Macros are nodes of their own, so that the checker and the evaluator each have one
- * case for them. Positions are indexes into the text, where upstream's messages point to.
+ * The CEL syntax tree. Macros have their own node types instead of being expanded. Positions are offsets into
+ * the source and match those in upstream's error messages.
  */
 import type { Uint } from './values.ts'
 
@@ -20,13 +20,13 @@ export interface Loop {
   readonly node: 'loop'
   readonly loop: LoopKind
   readonly range: Expression
-  /** One name: the item, or the map's key. Two: index or key, and value. */
+  /** One variable binds the list item or map key. Two bind the index or key, and the value. */
   readonly variables: readonly string[]
   readonly filter: Expression | undefined
   readonly body: Expression
 }
 
-/** `isOptional`: `[?x]`, `{?k: x}`, `T{?f: x}`: left out where the value is an empty optional. */
+/** `isOptional` marks `[?x]`, `{?k: x}` and `T{?f: x}`, which are omitted if `x` is an empty optional. */
 export interface Item {
   readonly value: Expression
   readonly isOptional: boolean
@@ -102,7 +102,7 @@ export type Node =
       readonly operand: Expression
       readonly variable: string
       readonly body: Expression
-      /** The body itself gives an optional. */
+      /** The body already returns an optional. */
       readonly isFlat: boolean
     }
 

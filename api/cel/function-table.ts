@@ -1,8 +1,8 @@
 /**
- * Functions by name: what the checker knows of their types, and what the evaluator runs.
+ * The CEL function registry: signatures for the checker and implementations for the evaluator.
  *
- * A library is a list of overloads, each with its types as text. An overload's function may trust that its
- * arguments have the kinds that it declared, but for the elements of lists and maps.
+ * A library is a list of overloads, with types written as strings. An implementation can assume that its
+ * arguments have the declared types, except for the elements of lists and maps.
  */
 import { Duration, Timestamp } from './time.ts'
 import { parseType, parseTypes } from './types.ts'
@@ -10,7 +10,7 @@ import type { CelType } from './types.ts'
 import { CelList, CelMap, Opaque, Optional, TypeValue, Uint } from './values.ts'
 import type { CelValue } from './values.ts'
 
-/** What a call costs, by its arguments and its result. */
+/** Computes the cost of a call from its arguments and result. */
 export type CallCost = (args: readonly CelValue[], result: CelValue) => number
 
 export interface Overload {
@@ -20,7 +20,7 @@ export interface Overload {
   readonly parameters: readonly CelType[]
   readonly result: CelType
   readonly run: (...args: CelValue[]) => CelValue
-  /** 1 where undefined. */
+  /** Defaults to 1. */
   readonly cost?: CallCost
 }
 
@@ -36,17 +36,17 @@ function overload(name: string, isMember: boolean, signature: Signature): Overlo
   return { name, isMember, parameters: parseTypes(parameters), result: parseType(result), ...rest }
 }
 
-/** `name(…)`; the name may have dots: `math.greatest`. */
+/** Declares `name(…)`. The name may be qualified, as in `math.greatest`. */
 export function globalFunction(name: string, signature: Signature): Overload {
   return overload(name, false, signature)
 }
 
-/** `receiver.name(…)`; the first parameter is the receiver. */
+/** Declares `receiver.name(…)`. The first parameter is the receiver. */
 export function memberFunction(name: string, signature: Signature): Overload {
   return overload(name, true, signature)
 }
 
-/** True where a value has the kind that a parameter declares. Elements are not looked at. */
+/** A shallow type check that does not inspect elements. */
 export function isOfType(value: CelValue, type: CelType): boolean {
   switch (type.kind) {
     case 'dyn':
@@ -84,7 +84,7 @@ export function isOfType(value: CelValue, type: CelType): boolean {
   }
 }
 
-/** All functions, by name and way of calling. */
+/** Indexes overloads by name and call style (global or member). */
 export class FunctionTable {
   readonly #globals = new Map<string, Overload[]>()
   readonly #members = new Map<string, Overload[]>()
@@ -96,7 +96,7 @@ export class FunctionTable {
     }
   }
 
-  /** The overloads of a name; none where nothing has it. */
+  /** Returns an empty list for an unknown function. */
   overloads(name: string, isMember: boolean): readonly Overload[] {
     return (isMember ? this.#members : this.#globals).get(name) ?? []
   }

@@ -1,5 +1,5 @@
 /**
- * Macros: calls whose arguments are names and expressions instead of values.
+ * CEL macros: calls that take identifiers and unevaluated expressions as arguments.
  *
  * Source: cel-spec langdef.md (macros); cel-go ext/comprehensions.go (loops with two variables),
  * ext/bindings.go.
@@ -24,7 +24,7 @@ interface LoopShape {
   readonly hasFilter: boolean
 }
 
-/** How a loop's arguments are laid out: names first, then perhaps a filter, then the body. */
+/** The argument layout of a comprehension: variable names, an optional filter, then the body. */
 function loopShape(kind: LoopKind, count: number): LoopShape | undefined {
   if (kind === 'map') return count === 2 || count === 3 ? { names: 1, hasFilter: count === 3 } : undefined
   if (kind === 'filter') return count === 2 ? { names: 1, hasFilter: false } : undefined
@@ -59,8 +59,8 @@ function expandLoop(kind: LoopKind, { receiver, args, position }: MethodCall): N
 }
 
 /**
- * What `receiver.name(…)` stands for where it is a macro.
- * @throws SyntaxIssue for arguments that are no names
+ * Expands `receiver.name(…)` if it is a macro.
+ * @throws SyntaxIssue if a variable is not a simple name
  */
 export function expandMethod(call: MethodCall): Node | undefined {
   const { name, receiver, args, position } = call
@@ -83,7 +83,7 @@ export function expandMethod(call: MethodCall): Node | undefined {
   return undefined
 }
 
-/** What `name(…)` stands for where it is a macro. @throws SyntaxIssue */
+/** Expands `name(…)` if it is a macro. @throws SyntaxIssue */
 export function expandCall(name: string, args: readonly Expression[], position: number): Node | undefined {
   const [first] = args
   if (name !== 'has' || args.length !== 1 || first === undefined) return undefined

@@ -1,8 +1,10 @@
 /**
- * What CEL's operators mean for values: equality, order, arithmetic, membership, and what type a value has.
+ * CEL operators: equality, ordering, arithmetic, membership and runtime types.
  *
- * Numbers of different types are compared by their amount; values of different kinds are unequal, never an
- * error. Integers that overflow are errors. Source: cel-spec langdef.md; cel-go common/types.
+ * Numbers of different types compare by value. Other values of different types are unequal rather than an
+ * error. Integer overflow is an error.
+ *
+ * Source: cel-spec langdef.md; cel-go common/types.
  */
 import { CelError, noSuchOverload } from './errors.ts'
 import { Duration, Timestamp } from './time.ts'
@@ -16,19 +18,19 @@ const uintMax = 18_446_744_073_709_551_615n
 const timestampMin = -62_135_596_800_000_000_000n
 const timestampMax = 253_402_300_799_999_999_999n
 
-/** An int within 64 bits. @throws CelError */
+/** @throws CelError on int64 overflow */
 export function checkedInt(value: bigint): bigint {
   if (value > intMax || value < intMin) throw new CelError('integer overflow')
   return value
 }
 
-/** A uint within 64 bits. @throws CelError */
+/** @throws CelError on uint64 overflow */
 export function checkedUint(value: bigint): Uint {
   if (value > uintMax || value < 0n) throw new CelError('unsigned integer overflow')
   return new Uint(value)
 }
 
-/** The name of a value's type as `type(x)` and messages give it. */
+/** The type name used by `type(x)` and in error messages. */
 export function runtimeTypeName(value: CelValue): string {
   switch (typeof value) {
     case 'string':
@@ -58,7 +60,7 @@ function numberOf(value: CelValue): number | bigint | undefined {
   return value instanceof Uint ? value.value : undefined
 }
 
-/** Two numbers as of one type: beside a double an integer counts as the nearest double. */
+/** Converts two numbers to a common type. If either is a double, both become doubles. */
 function asComparable(
   a: CelValue,
   b: CelValue,
@@ -77,7 +79,7 @@ function mapItemKey(item: CelValue, keys: readonly string[]): string {
   return JSON.stringify(keys.map((key) => displayValue(item.get(key) ?? null)))
 }
 
-/** Sets and maps (x-kubernetes-list-type) are equal whatever their order. */
+/** Lists with x-kubernetes-list-type `set` or `map` compare without regard to order. */
 function sameUnordered(a: CelList, b: CelList): boolean {
   const keys = a.type?.mapKeys
   if (keys === undefined) {
@@ -147,8 +149,8 @@ function order<T extends number | bigint | string | boolean>(a: T, b: T): number
 }
 
 /**
- * Negative, zero or positive; NaN where one side is no number at all.
- * @throws CelError for what has no order
+ * Returns a negative, zero or positive number, or NaN if an operand is NaN.
+ * @throws CelError if the values are not comparable
  */
 export function compare(a: CelValue, b: CelValue): number {
   const numbers = asComparable(a, b)
@@ -210,13 +212,13 @@ function floatArithmetic(operator: string, a: number, b: number): number {
   }
 }
 
-/** A point in time between the years 1 and 9999. @throws CelError */
+/** @throws CelError outside the years 1 to 9999 */
 export function checkedTimestamp(nanos: bigint): Timestamp {
   if (nanos < timestampMin || nanos > timestampMax) throw new CelError('timestamp overflow')
   return new Timestamp(nanos)
 }
 
-/** A span that fits into 64 bits of nanoseconds. @throws CelError */
+/** @throws CelError if the nanoseconds overflow int64 */
 export function checkedDuration(nanos: bigint): Duration {
   if (nanos > intMax || nanos < intMin) throw new CelError('duration overflow')
   return new Duration(nanos)
@@ -236,7 +238,9 @@ function timeArithmetic(operator: string, a: CelValue, b: CelValue): CelValue {
   throw noSuchOverload()
 }
 
-/** Adds lists. Of sets and maps, the right side's new items are appended and its known ones replace. */
+/**
+ * Concatenates lists. For set and map lists, items of `b` replace matching items and the rest are appended.
+ */
 function concatenate(a: CelList, b: CelList): CelList {
   const { type } = a
   if (type?.listType === undefined) return CelList.of([...a, ...b], type)
@@ -248,7 +252,7 @@ function concatenate(a: CelList, b: CelList): CelList {
   return CelList.of([...kept, ...others.filter((other) => !kept.some((item) => isSame(item, other)))], type)
 }
 
-/** `+ - * / %`. @throws CelError for overflow, division by zero and types that do not go together */
+/** `+ - * / %`. @throws CelError on overflow, division by zero or mismatched types */
 export function calculate(operator: string, a: CelValue, b: CelValue): CelValue {
   if (typeof a === 'bigint' && typeof b === 'bigint') return checkedInt(integerArithmetic(operator, a, b))
   if (typeof a === 'number' && typeof b === 'number') return floatArithmetic(operator, a, b)
@@ -263,7 +267,7 @@ export function calculate(operator: string, a: CelValue, b: CelValue): CelValue 
   return timeArithmetic(operator, a, b)
 }
 
-/** A value as text for messages: strings quoted, lists and maps in brackets. */
+/** Formats a value for error messages. */
 export function displayValue(value: CelValue): string {
   if (typeof value === 'string') return JSON.stringify(value)
   if (value instanceof CelList) return `[${Array.from(value, displayValue).join(', ')}]`

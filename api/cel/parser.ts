@@ -1,18 +1,18 @@
 /**
- * Reads expressions: CEL's whole grammar, with optional entries and message literals.
+ * A recursive descent parser for the full CEL grammar, including optional entries and message literals.
  *
  *     expression → or ? or : expression     or → and || and     and → relation && relation
  *     relation → sum (== != < <= > >= in) sum     sum → product + product     product → unary * unary
  *     unary → !… -… member     member → primary .name .?name .name(…) […] [?…]
  *
- * Source: cel-spec langdef.md; cel-go parser/gen/CEL.g4 and parser/parser.go (limits, positions, texts).
+ * Source: cel-spec langdef.md; cel-go parser/gen/CEL.g4 and parser/parser.go (limits, positions, messages).
  */
 import { CompileError } from './errors.ts'
 import type { Entry, Expression, Field, Item } from './expression.ts'
 import { expandCall, expandMethod } from './macros.ts'
 import { SyntaxIssue, type Token, tokensOf } from './tokens.ts'
 
-/** Nested deeper than this, an expression is refused. */
+/** The maximum nesting depth of an expression. */
 const depthMax = 250
 const charactersMax = 100_000
 const intMax = 9_223_372_036_854_775_807n
@@ -33,7 +33,7 @@ export interface KnownNames {
   readonly isType: (name: string) => boolean
 }
 
-/** The name of a chain of plain selections, by which functions and types may be known. */
+/** Joins a chain of field selections into a qualified name, which may refer to a function or type. */
 function dottedName(expression: Expression): string | undefined {
   if (expression.node === 'name') return expression.name
   if (expression.node !== 'select' || expression.isOptional) return undefined
@@ -64,7 +64,7 @@ class Parser {
     return token
   }
 
-  /** The token, taken, where it is this symbol. */
+  /** Consumes and returns the next token if it is one of these symbols. */
   #accept(...texts: readonly string[]): Token | undefined {
     const { kind, text } = this.#token
     return kind === 'symbol' && texts.includes(text) ? this.#take() : undefined
@@ -114,7 +114,7 @@ class Parser {
     return this.#logical('||', () => this.#logical('&&', () => this.#relation()))
   }
 
-  /** Builds a balanced tree, so that a long chain is not a deep one. */
+  /** Builds a balanced tree to keep long chains shallow. */
   #logical(operator: '&&' | '||', operand: () => Expression): Expression {
     const first = operand()
     const links: { readonly position: number; readonly operand: Expression }[] = []
@@ -146,7 +146,7 @@ class Parser {
     return this.#binary([...relations], () => this.#binary(['+', '-'], product))
   }
 
-  /** Pairs cancel one another out; a minus belongs to the number right after it. */
+  /** Repeated operators cancel in pairs. A minus directly before a number is part of the literal. */
   #unary(): Expression {
     const sign = this.#accept('!', '-')
     if (sign === undefined) return this.#member(this.#primary())
@@ -259,7 +259,7 @@ class Parser {
     if (this.#accept('{') !== undefined) {
       return { node: 'map', entries: this.#list('}', () => this.#entry()), position }
     }
-    // A leading dot names something from the outermost scope, which is the only one.
+    // A leading dot selects the root scope, which is the only scope.
     if (text === '.' && this.#accept('.') !== undefined) return this.#identifier()
     throw this.#mismatch(operandStart)
   }
@@ -276,10 +276,7 @@ class Parser {
   }
 }
 
-/**
- * Reads an expression.
- * @throws CompileError for a syntax error
- */
+/** @throws CompileError on a syntax error */
 export function parseExpression(text: string, known: KnownNames): Expression {
   try {
     if (text.length > charactersMax) {

@@ -1,6 +1,6 @@
 /**
- * Finds what Kubernetes 1.33 refuses in an expression that Skedia can evaluate. Only new expressions are
- * checked, so that those which earlier releases stored keep working.
+ * Detects constructs that Skedia can evaluate but Kubernetes 1.33 rejects. Only new expressions are checked,
+ * so expressions stored by earlier releases keep working.
  *
  * Source: k8s.io/apiserver pkg/cel/environment/base.go; cel-go cel/validator.go.
  */
@@ -17,7 +17,7 @@ const conversions = new Set(['bool', 'bytes', 'double', 'duration', 'int', 'stri
 const patternFunctions = new Set(['matches', 'find', 'findAll'])
 const inputs = new Set(['object', 'oldObject', 'params', 'self', 'oldSelf'])
 
-/** `types` holds every part of the expression; `evaluate` computes a constant one. */
+/** `types` holds the type of every subexpression. `evaluate` computes a constant subexpression. */
 export function portabilityIssues(
   types: Types,
   evaluate: (constant: Expression) => unknown,

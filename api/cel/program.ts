@@ -1,10 +1,10 @@
 /**
- * CEL as Kubernetes speaks it: compile an expression once, evaluate it with variables.
+ * The entry point to Kubernetes' CEL dialect: compile an expression once and evaluate it many times.
  *
- * Pure: variables are handed in, and so are the answers of an authorizer (`library/authorizer.ts`). An
- * evaluation that costs more than its meter allows ends with a `CostError`.
- * Source: k8s.io/apiserver pkg/cel/environment/base.go (which libraries), pkg/apis/cel/config.go (the
- * limits).
+ * Evaluation is pure. The caller supplies variables and authorization decisions (`library/authorizer.ts`).
+ * Exceeding the cost limit throws `CostError`.
+ *
+ * Source: k8s.io/apiserver pkg/cel/environment/base.go (libraries), pkg/apis/cel/config.go (limits).
  */
 import type { Extent } from './call-estimate.ts'
 import { checkExpression, type MessageTypes } from './checker.ts'
@@ -17,35 +17,32 @@ import { portabilityIssues } from './portability.ts'
 import { type CelType, dyn, isAssignable, typeName, typeType } from './types.ts'
 import { type CelValue, TypeValue } from './values.ts'
 
-/** What one evaluation may cost. */
+/** The cost limit for one evaluation. */
 export const costPerCallMax = 1_000_000
-/** What all expressions about one object may cost together. */
+/** The total cost budget for all expressions evaluated for one object. */
 export const costPerObjectMax = 10_000_000
 
 export interface Program {
   readonly text: string
   readonly type: CelType
-  /** The most that an evaluation can cost when every variable has this extent. */
+  /** The worst-case cost, given a size bound for all variables. */
   estimateCost(variable: Extent): number
-  /** Why Kubernetes would refuse to store the expression, if it would. */
+  /** The reason why Kubernetes would reject the expression, if any. */
   portabilityProblem(): string | undefined
-  /**
-   * The value for these variables.
-   * @throws CelError when it has none, CostError when it costs more than the meter allows
-   */
+  /** @throws CelError on a runtime error, CostError if the meter's limit is exceeded */
   evaluate(variables: Variables | ReadonlyMap<string, CelValue>, meter?: CostMeter): CelValue
 }
 
 export interface CompileOptions {
-  /** The variables that the expression may name, with their types. */
+  /** The declared variables and their types. */
   readonly variables: ReadonlyMap<string, CelType>
-  /** Types of messages that the expression may make, by name; none where absent. */
+  /** The message types that the expression can construct. Defaults to none. */
   readonly messageTypes?: MessageTypes
-  /** Types that the result may have; any where absent. `dyn` is always one. */
+  /** The allowed result types. Defaults to any type. `dyn` is always allowed. */
   readonly resultTypes?: readonly CelType[]
 }
 
-/** Names that stand for types: `type(x) == string`. */
+/** Identifiers that denote types, as in `type(x) == string`. */
 const typeNames: ReadonlyMap<string, CelValue> = new Map(
   [
     'bool',
@@ -73,8 +70,8 @@ function resultIssue(type: CelType, wanted: readonly CelType[]): string | undefi
 }
 
 /**
- * Reads and checks an expression.
- * @throws CompileError for bad syntax, for types that cannot work, and for a result of another type
+ * Parses and type-checks an expression.
+ * @throws CompileError on a syntax error, a type error or a disallowed result type
  */
 export function compile(text: string, options: CompileOptions): Program {
   const functions = kubernetesFunctions()

@@ -1,5 +1,6 @@
 /**
- * How large a value of a schema can be. Where the schema sets no bound, the size of a request does.
+ * Computes size bounds for the values of a schema. Unbounded values are limited by the maximum request size.
+ *
  * Source: k8s.io/apiserver pkg/cel/common/schemas.go, pkg/cel/limits.go.
  */
 import { isIntOrString, ownProperty, type Schema, valueSchema } from '../apiextensions/json-schema.ts'
@@ -7,10 +8,10 @@ import type { Extent } from './call-estimate.ts'
 import { escapeField } from './schema-type.ts'
 
 const requestBytesMax = 3 * 1024 * 1024
-/** Without the quotes or brackets around it. */
+/** Excludes the enclosing quotes or brackets. */
 const contentBytesMax = requestBytesMax - 2
 const characterBytesMax = 4
-/** The shortest and the longest JSON of texts that CEL reads as something else. */
+/** The minimum and maximum JSON size of string formats that CEL converts to other types. */
 const formatBytes: ReadonlyMap<unknown, readonly [min: number, max: number]> = new Map([
   ['duration', [3, 32]],
   ['date', [12, 12]],
@@ -24,7 +25,7 @@ export function schemaExtent(schema: Schema): Extent {
       const named = Object.entries(schema.properties ?? {}).find(
         ([name]) => name === field || escapeField(name) === field,
       )
-      // What compiled without a schema is apiVersion, kind or a name in metadata.
+      // The only fields without a schema are apiVersion, kind and the names in metadata.
       return schemaExtent(
         schema.items ??
           valueSchema(schema) ??

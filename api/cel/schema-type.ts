@@ -1,8 +1,10 @@
 /**
- * The CEL type of an OpenAPI schema: what `self`, `object` and `params` are.
+ * Derives a CEL type from an OpenAPI schema, for `self`, `object` and `params`.
  *
- * What a schema does not describe does not exist for expressions; a field is known by its escaped name
- * (`__namespace__`, `a__dash__b`). Source: k8s.io/apiserver pkg/cel/common/schemas.go, pkg/cel/escaping.go.
+ * Fields missing from the schema are invisible to expressions. Field names are escaped (`__namespace__`,
+ * `a__dash__b`).
+ *
+ * Source: k8s.io/apiserver pkg/cel/common/schemas.go, pkg/cel/escaping.go.
  */
 import { isObject } from '../meta/json.ts'
 import type { JsonObject } from '../meta/json.ts'
@@ -21,7 +23,7 @@ const escapes: ReadonlyMap<string, string> = new Map([
   ['/', '__slash__'],
 ])
 
-/** The name by which expressions know a field; undefined for one that they cannot name. */
+/** Escapes a field name for CEL. Returns undefined if the name cannot be escaped. */
 export function escapeField(name: string): string | undefined {
   if (reserved.has(name)) return `__${name}__`
   if (!/^[a-zA-Z_./-][a-zA-Z0-9_./-]*$/.test(name)) return undefined
@@ -79,7 +81,7 @@ function objectType(schema: JsonObject, isResource: boolean): CelType | undefine
     const type = childType(property)
     const escaped = escapeField(name)
     if (type !== undefined && escaped !== undefined) fields.set(escaped, { name, type })
-    // Since Kubernetes 1.31 a reserved word also names its field as it is: `self.namespace`.
+    // Since Kubernetes 1.31, reserved words also work unescaped: `self.namespace`.
     if (type !== undefined && reserved.has(name)) fields.set(name, { name, type })
   }
   if (isResource) {
@@ -90,8 +92,8 @@ function objectType(schema: JsonObject, isResource: boolean): CelType | undefine
 }
 
 /**
- * The type, or undefined for a schema that says too little to be used in expressions. `isResource`: the root
- * of a custom or embedded resource, of whose metadata expressions see the name alone.
+ * Returns undefined if the schema has too little type information. `isResource` marks the root of a custom or
+ * embedded resource, whose metadata exposes only the name fields.
  */
 export function schemaType(
   schema: JsonObject,

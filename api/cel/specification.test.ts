@@ -38,7 +38,7 @@ const inapplicable = /"(disableCheck|container|objectValue|a\.b[.\w]*)":|TestAll
 /** Kubernetes refuses list and map literals of mixed types, and field names in backquotes. */
 const refusedByKubernetes = /expected type '.*' but found|`/
 
-/** The specification spells infinity as a later version of the strings library than Kubernetes uses. */
+/** These cases expect infinity to be formatted as in a newer strings library than Kubernetes uses. */
 const newerFormatting = [
   '"%d".format([double("Infinity")])',
   '"%d".format([double("-Infinity")])',

@@ -1,5 +1,5 @@
 /**
- * Points in time and spans of time as CEL has them, exact to the nanosecond.
+ * CEL timestamps and durations, with nanosecond precision.
  *
  * Source: RFC 3339; Go's time.ParseDuration and Duration.String.
  */
@@ -9,7 +9,6 @@ import { isValidTime } from '../meta/time.ts'
 const nanosPerMs = 1_000_000n
 const nanosPerSecond = 1_000_000_000n
 
-/** A span of time. */
 export class Duration {
   readonly nanos: bigint
   constructor(nanos: bigint) {
@@ -17,7 +16,7 @@ export class Duration {
   }
 }
 
-/** A point in time: nanoseconds since 1970. */
+/** Nanoseconds since the Unix epoch. */
 export class Timestamp {
   readonly nanos: bigint
   constructor(nanos: bigint) {
@@ -25,7 +24,7 @@ export class Timestamp {
   }
 }
 
-/** Reads `1h30m`, `-1.5s`, `0`; undefined for anything else. */
+/** Parses a duration such as `1h30m`, `-1.5s` or `0`. Returns undefined if it is invalid. */
 export function parseDuration(text: string): Duration | undefined {
   const nanos = parseDurationNanos(text)
   return nanos === undefined ? undefined : new Duration(nanos)
@@ -42,7 +41,7 @@ const spelledUnits: readonly (readonly [RegExp, bigint])[] = [
   [/^(wk?$|week)/i, 604_800n * nanosPerSecond],
 ]
 
-/** Reads a field with `format: duration`, which also allows `2d` and `1 week 3 hours`. */
+/** Parses a field with `format: duration`, which also allows `2d` and `1 week 3 hours`. */
 export function parseSchemaDuration(text: string): Duration | undefined {
   const plain = parseDuration(text)
   if (plain) return plain
@@ -54,7 +53,7 @@ export function parseSchemaDuration(text: string): Duration | undefined {
 
 const timestampShape = /^(\d{4}-\d{2}-\d{2})[Tt](\d{2}:\d{2}:\d{2})(?:\.(\d{1,9})\d*)?([Zz]|[+-]\d{2}:\d{2})$/
 
-/** Reads RFC 3339; undefined for anything else. */
+/** Parses an RFC 3339 timestamp. Returns undefined if it is invalid. */
 export function parseTimestamp(text: string): Timestamp | undefined {
   const match =
     timestampShape.exec(text) ?? (/^\d{4}-\d{2}-\d{2}$/.test(text) ? ['', text, '00:00:00', '', 'Z'] : null)
@@ -70,7 +69,7 @@ function fractionText(nanos: bigint, digits: number): string {
   return text === '' ? '' : `.${text}`
 }
 
-/** RFC 3339 in UTC, with as many digits of the second as are needed. */
+/** Formats as RFC 3339 in UTC, with only the fractional digits needed. */
 export function formatTimestamp(value: Timestamp): string {
   const second = value.nanos / nanosPerSecond - (value.nanos % nanosPerSecond < 0n ? 1n : 0n)
   const rest = value.nanos - second * nanosPerSecond
@@ -78,7 +77,7 @@ export function formatTimestamp(value: Timestamp): string {
   return `${date.toISOString().slice(0, 19)}${fractionText(rest, 9)}Z`
 }
 
-/** As CEL's `string(duration)` writes it: seconds, `5400s`. */
+/** Formats in seconds (`5400s`), like CEL's `string(duration)`. */
 export function formatDuration(value: Duration): string {
   const magnitude = value.nanos < 0n ? -value.nanos : value.nanos
   const sign = value.nanos < 0n ? '-' : ''
@@ -96,7 +95,7 @@ export type TimePart =
   | 'second'
   | 'ms'
 
-/** The offset of a zone: `+05:30`, or a name of the IANA database; undefined for an unknown one. */
+/** Shifts a time into a zone, given as `+05:30` or an IANA name. Returns undefined for an unknown zone. */
 function inZone(ms: number, zone: string): Date | undefined {
   const offset = /^([+-]?)(\d{2}):(\d{2})$/.exec(zone)
   if (offset !== null) {
@@ -117,8 +116,8 @@ function inZone(ms: number, zone: string): Date | undefined {
 }
 
 /**
- * One part of a point in time in a zone; days and months count from 0, but for `day`. Undefined: unknown
- * zone.
+ * Returns one component of a timestamp, or undefined for an unknown zone. Days and months are zero-based,
+ * except for `day`.
  */
 export function timePart(value: Timestamp, part: TimePart, zone = 'UTC'): number | undefined {
   const ms = Number(value.nanos / nanosPerMs)

@@ -1,5 +1,5 @@
 /**
- * The words of an expression: names, literals with their values, and symbols.
+ * The CEL lexer.
  *
  * Source: cel-spec langdef.md (syntax); cel-go parser/unescape.go.
  */
@@ -8,14 +8,14 @@ import { Uint } from './values.ts'
 
 export interface Token {
   readonly kind: 'name' | 'literal' | 'symbol' | 'end'
-  /** As written; `<EOF>` at the end. */
+  /** The source text, or `<EOF>` for the last token. */
   readonly text: string
   readonly position: number
-  /** Of a literal. */
+  /** Set for literals. */
   readonly value?: LiteralValue
 }
 
-/** A text that is no expression. */
+/** A syntax error at a position in the source. */
 export class SyntaxIssue extends Error {
   readonly position: number
   constructor(message: string, position: number) {
@@ -44,7 +44,7 @@ const words: ReadonlyMap<string, LiteralValue> = new Map<string, LiteralValue>([
 const intMax = 9_223_372_036_854_775_807n
 const uintMax = 18_446_744_073_709_551_615n
 
-/** The smallest int is one beyond the largest: it is read here, and the minus before it makes it fit. */
+/** Accepts 2^63, which is valid only after a minus sign. The parser checks that. */
 function numberValue(text: string, position: number): LiteralValue {
   const isUnsigned = /[uU]$/.test(text)
   const digits = isUnsigned ? text.slice(0, -1) : text
@@ -82,7 +82,7 @@ interface Quoted {
   readonly position: number
 }
 
-/** Code points, or for bytes the bytes of plain characters and each escaped one as it is. */
+/** Resolves escapes. In a bytes literal, an escape is one byte and other characters are encoded as UTF-8. */
 function unescaped({ body, isBytes, isRaw, position }: Quoted): LiteralValue {
   const bytes: number[] = []
   let text = ''
@@ -152,7 +152,7 @@ function tokenAt(text: string, position: number): Token {
   throw new SyntaxIssue(`Syntax error: token recognition error at: '${char}'`, position)
 }
 
-/** The tokens of a text, with one for its end. @throws SyntaxIssue */
+/** Returns all tokens, ending with EOF. @throws SyntaxIssue */
 export function tokensOf(text: string): readonly Token[] {
   const tokens: Token[] = []
   let at = match(blank, text, 0)?.[0].length ?? 0

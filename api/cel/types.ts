@@ -1,12 +1,13 @@
 /**
- * CEL's types as data: what the checker infers, what values are read as, and how both are written in
- * messages.
+ * CEL types, used by the checker, for converting JSON values and in error messages.
  *
- * Types are compared by structure. `dyn` fits everything; a `parameter` (`A`, `B`) stands for any type, the
- * same one throughout one signature. Source: cel-spec langdef.md, cel-go checker.
+ * Types are compared structurally. `dyn` matches any type. A type parameter (`A`, `B`) binds to one type per
+ * signature.
+ *
+ * Source: cel-spec langdef.md, cel-go checker.
  */
 
-/** A field of an object type. `name` is the field's name in the JSON object; CEL may know it escaped. */
+/** `name` is the JSON field name, before CEL escaping. */
 export interface ObjectField {
   readonly name: string
   readonly type: CelType
@@ -15,21 +16,21 @@ export interface ObjectField {
 export interface ObjectType {
   readonly kind: 'object'
   readonly name: string
-  /** By the name that expressions use. */
+  /** Keyed by the name used in expressions. */
   readonly fields: ReadonlyMap<string, ObjectField>
-  /** The type of any field that is not named; absent: there are none. */
+  /** The type of undeclared fields. If unset, they are not allowed. */
   readonly otherFields?: CelType
 }
 
 export interface ListType {
   readonly kind: 'list'
   readonly element: CelType
-  /** x-kubernetes-list-type: sets and maps are equal whatever their order, and are merged by `+`. */
+  /** x-kubernetes-list-type. Set and map lists ignore order in comparisons, and `+` merges them. */
   readonly listType?: 'set' | 'map'
   readonly mapKeys?: readonly string[]
 }
 
-/** A type that only functions look into, but for fields that it may have. */
+/** A type that is accessible only through functions and any declared fields. */
 export interface OpaqueType {
   readonly kind: 'opaque'
   readonly name: string
@@ -74,27 +75,23 @@ export const timestamp = simple('timestamp')
 export const duration = simple('duration')
 export const typeType: CelType = { kind: 'type' }
 
-/** A list of some element. */
 export function listOf(element: CelType): CelType {
   return { kind: 'list', element }
 }
 
-/** A map. */
 export function mapOf(key: CelType, value: CelType): CelType {
   return { kind: 'map', key, value }
 }
 
-/** A value that may be missing. */
 export function optionalOf(value: CelType): CelType {
   return { kind: 'optional', value }
 }
 
-/** A type that only functions look into, such as `kubernetes.Quantity`. */
+/** Declares an opaque type, such as `kubernetes.Quantity`. */
 export function opaque(name: string, fields?: ReadonlyMap<string, CelType>): CelType {
   return fields === undefined ? { kind: 'opaque', name } : { kind: 'opaque', name, fields }
 }
 
-/** An object type with these fields. */
 export function objectOf(name: string, fields: Readonly<Record<string, CelType>>): ObjectType {
   const entries = Object.entries(fields).map(([field, type]) => [field, { name: field, type }] as const)
   return { kind: 'object', name, fields: new Map(entries) }
@@ -124,9 +121,7 @@ function splitTopLevel(text: string): string[] {
   return parts
 }
 
-/**
- * Reads a type as messages write it: `list(A)`, `map(string, int)`, `kubernetes.URL`. For signatures in code.
- */
+/** Parses a type in a function signature: `list(A)`, `map(string, int)`, `kubernetes.URL`. */
 export function parseType(text: string): CelType {
   const known = simpleByName.get(text)
   if (known !== undefined) return known
@@ -138,12 +133,12 @@ export function parseType(text: string): CelType {
   return match[1] === 'map' ? mapOf(first, second) : optionalOf(first)
 }
 
-/** Reads the parameter types of a signature. */
+/** Parses the parameter types of a signature. */
 export function parseTypes(text: string): readonly CelType[] {
   return splitTopLevel(text).map(parseType)
 }
 
-/** A type as upstream's messages write it. */
+/** Formats a type as in upstream's error messages. */
 export function typeName(type: CelType): string {
   switch (type.kind) {
     case 'list':
@@ -167,7 +162,7 @@ export function typeName(type: CelType): string {
   }
 }
 
-/** What the parameters of a signature stand for in one call. */
+/** The types bound to a signature's type parameters in one call. */
 export type Bindings = Map<string, CelType>
 
 function bindParameter(name: string, actual: CelType, bindings: Bindings): boolean {
@@ -182,7 +177,7 @@ function bindParameter(name: string, actual: CelType, bindings: Bindings): boole
   return true
 }
 
-/** True where a value of `actual` may be given for `wanted`; binds the signature's parameters. */
+/** Whether `actual` is assignable to `wanted`. Binds type parameters as a side effect. */
 export function isAssignable(wanted: CelType, actual: CelType, bindings: Bindings): boolean {
   if (wanted.kind === 'parameter') return bindParameter(wanted.name, actual, bindings)
   if (wanted.kind === 'dyn' || actual.kind === 'dyn' || actual.kind === 'parameter') return true
@@ -212,7 +207,7 @@ function isNullable(type: CelType): boolean {
   return ['null_type', 'opaque', 'object', 'optional', 'timestamp', 'duration'].includes(type.kind)
 }
 
-/** The type that both fit, or undefined. */
+/** Returns the common type of `a` and `b`, if any. */
 export function unify(a: CelType, b: CelType): CelType | undefined {
   if (a.kind === 'dyn' || b.kind === 'dyn') return dyn
   if (a.kind === 'parameter') return b
@@ -234,7 +229,7 @@ export function unify(a: CelType, b: CelType): CelType | undefined {
   return isAssignable(a, b, new Map()) ? a : undefined
 }
 
-/** A signature's result with its parameters replaced; one that nothing bound stays open. */
+/** Replaces bound type parameters and leaves unbound ones unchanged. */
 export function substitute(type: CelType, bindings: Bindings): CelType {
   switch (type.kind) {
     case 'parameter':

@@ -1,7 +1,7 @@
 /**
- * CEL's values at run time, and how JSON becomes them.
+ * CEL runtime values and their conversion from JSON.
  *
- * | CEL | here |
+ * | CEL | Representation |
  * | --- | --- |
  * | int | bigint |
  * | uint | Uint |
@@ -9,11 +9,11 @@
  * | string, bool, null, bytes | string, boolean, null, Uint8Array |
  * | list | CelList |
  * | map, object | CelMap |
- * | timestamp, duration | Timestamp, Duration, both exact to the nanosecond |
- * | optional, type, and what only functions look into | Optional, TypeValue, Opaque |
+ * | timestamp, duration | Timestamp, Duration (nanosecond precision) |
+ * | optional, type, opaque types | Optional, TypeValue, Opaque |
  *
- * JSON is converted when an expression reaches it, by its type where one is declared: a rule about one field
- * of a large object costs that field.
+ * JSON is converted lazily, using the declared type if there is one. A rule that reads one field of a large
+ * object converts only that field.
  */
 import { Int64, jsonInteger } from '../meta/int64.ts'
 import { isArray, isObject, type JsonObject } from '../meta/json.ts'
@@ -21,7 +21,6 @@ import { CelError } from './errors.ts'
 import { type Duration, parseSchemaDuration, parseTimestamp, type Timestamp } from './time.ts'
 import { type CelType, dyn, type ListType, type ObjectType } from './types.ts'
 
-/** An unsigned integer. */
 export class Uint {
   readonly value: bigint
   constructor(value: bigint) {
@@ -29,7 +28,6 @@ export class Uint {
   }
 }
 
-/** A value that may be missing. */
 export class Optional {
   readonly value: CelValue | undefined
   constructor(value?: CelValue) {
@@ -37,7 +35,7 @@ export class Optional {
   }
 }
 
-/** What `type(x)` gives: compared by name. */
+/** The result of `type(x)`. Compared by name. */
 export class TypeValue {
   readonly name: string
   constructor(name: string) {
@@ -48,8 +46,8 @@ export class TypeValue {
 const noFields: ReadonlyMap<string, CelValue> = new Map()
 
 /**
- * A value of a library's own type: a URL, a quantity, an authorizer. Only that library looks at `content`;
- * two values are equal when their types and keys are.
+ * A value of a library-defined type, such as a URL or quantity. Only that library reads `content`. Two values
+ * are equal if their types and keys are equal.
  */
 export class Opaque {
   readonly type: string
@@ -80,10 +78,10 @@ export type CelValue =
   | CelMap
   | Opaque
 
-/** What a map may be keyed by: whole numbers of any type share their keys. */
+/** A normalized map key. Equal integers of different numeric types map to the same key. */
 export type MapKey = string | boolean | bigint
 
-/** The key that a value is found under, or undefined for one that can be none. */
+/** Returns undefined if the value cannot be a map key. */
 export function mapKeyOf(value: CelValue): MapKey | undefined {
   if (typeof value === 'string' || typeof value === 'boolean' || typeof value === 'bigint') return value
   if (value instanceof Uint) return value.value
@@ -91,7 +89,7 @@ export function mapKeyOf(value: CelValue): MapKey | undefined {
   return undefined
 }
 
-/** A list: values, or JSON items that are converted when they are first read. */
+/** A list of CEL values, or of JSON items that are converted on first access. */
 export class CelList {
   readonly type: ListType | undefined
   readonly size: number
@@ -113,7 +111,7 @@ export class CelList {
     return new CelList([], raw, type)
   }
 
-  /** The item at an index; undefined beyond the end. */
+  /** Returns undefined if the index is out of range. */
   at(index: number): CelValue | undefined {
     const known = this.#values[index]
     if (known !== undefined || this.#raw === undefined || index < 0 || index >= this.size) return known
@@ -130,7 +128,7 @@ export class CelList {
   }
 }
 
-/** A map or an object. Its values may be made when they are first read. */
+/** A map or an object. Its values may be computed lazily. */
 export class CelMap {
   readonly #known: Map<MapKey, CelValue>
   readonly #read: (key: MapKey) => CelValue | undefined
@@ -147,12 +145,12 @@ export class CelMap {
     this.#read = read
   }
 
-  /** `keys` keeps the types that the keys were written with. */
+  /** `keys` preserves the original types of the keys. */
   static of(entries: Map<MapKey, CelValue>, keys: readonly CelValue[] = [...entries.keys()]): CelMap {
     return new CelMap(entries, () => keys)
   }
 
-  /** An object each of whose fields is computed when it is first read, once. */
+  /** Creates an object whose fields are computed on first access and then cached. */
   static lazy(fields: ReadonlyMap<string, () => CelValue>): CelMap {
     return new CelMap(
       new Map(),
@@ -227,7 +225,7 @@ function scalarFromJson(value: string | number, type: CelType): CelValue {
   }
 }
 
-/** A JSON value as CEL sees it. Whole numbers are int, but for a declared double. */
+/** Converts JSON to a CEL value. Whole numbers become int unless the declared type is double. */
 export function fromJson(value: unknown, type: CelType = dyn): CelValue {
   if (typeof value === 'string' || typeof value === 'number') return scalarFromJson(value, type)
   if (typeof value === 'boolean') return value
@@ -236,7 +234,7 @@ export function fromJson(value: unknown, type: CelType = dyn): CelValue {
   return isObject(value) ? CelMap.fromJson(value, type) : null
 }
 
-/** A value as JSON. @throws CelError for one that JSON cannot hold */
+/** @throws CelError if the value has no JSON representation */
 export function toJson(value: CelValue): unknown {
   if (typeof value === 'bigint') return jsonInteger(value)
   if (typeof value !== 'object' || value === null) return value
@@ -244,10 +242,10 @@ export function toJson(value: CelValue): unknown {
   if (value instanceof Uint8Array) return Buffer.from(value).toString('base64')
   if (value instanceof CelList) return Array.from(value, toJson)
   if (!(value instanceof CelMap))
-    throw new CelError('the result holds a value that JSON has no form for; convert it with string()')
+    throw new CelError('the result contains a value that cannot be represented in JSON; convert it with string()')
   return Object.fromEntries(
     value.keys().map((key) => {
-      if (typeof key !== 'string') throw new CelError('the result holds a map whose keys are not strings')
+      if (typeof key !== 'string') throw new CelError('the result contains a map whose keys are not strings')
       return [key, toJson(value.get(key) ?? null)]
     }),
   )

@@ -2,7 +2,7 @@ import t from 'tap'
 import { certificateRequest } from '../testing/certificate-requests.ts'
 import { parseCertificateRequest } from './certificate-request.ts'
 
-/** Made by openssl: `/O=system:nodes/CN=system:node:n1`, names n1, 10.0.0.1, fd00::1, a@b.c. */
+/** Generated with openssl: subject `/O=system:nodes/CN=system:node:n1`, SANs n1, 10.0.0.1, fd00::1, a@b.c. */
 const fromOpenssl = `-----BEGIN CERTIFICATE REQUEST-----
 MIIBKTCB0QIBADAwMRUwEwYDVQQKDAxzeXN0ZW06bm9kZXMxFzAVBgNVBAMMDnN5
 c3RlbTpub2RlOm4xMFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAE/aTH47XYKXM/
@@ -18,7 +18,7 @@ function base64(text: string): string {
   return Buffer.from(text).toString('base64')
 }
 
-void t.test('a request says who, for which names, and with which key', (t) => {
+void t.test('parsing a request yields its subject, SANs and public key', (t) => {
   const request = parseCertificateRequest(base64(fromOpenssl))
   t.match(request, {
     commonName: 'system:node:n1',
@@ -34,7 +34,7 @@ void t.test('a request says who, for which names, and with which key', (t) => {
   t.end()
 })
 
-void t.test('a name is found however it is written', (t) => {
+void t.test('subject names are decoded regardless of their encoding', (t) => {
   const wanted = { organizations: ['system:masters'], commonName: 'joe' }
   for (const more of [
     {},
@@ -47,7 +47,7 @@ void t.test('a name is found however it is written', (t) => {
   t.end()
 })
 
-void t.test('what is no request is refused, whatever is wrong with it', (t) => {
+void t.test('malformed requests are rejected', (t) => {
   const whole = certificateRequest({ commonName: 'joe' })
   const pem = Buffer.from(whole, 'base64').toString('latin1')
   const rows: readonly (readonly [string, string])[] = [

@@ -1,10 +1,10 @@
 /**
- * What a certificate request (PKCS #10) asks for. Everything that decides over requests reads them here, so
- * that what is admitted, what is approved and what is signed are the same names.
+ * Parses PKCS #10 certificate requests. Admission, approval and signing all use this parser, so they cannot
+ * disagree about the requested names. It is as strict as Go's crypto/x509.
  *
  *     CertificationRequest = { info = { version, subject, publicKey, [0] attributes }, algorithm, signature }
  *
- * Source: RFC 2986, RFC 5280 4.1.2.4 and 4.2.1.6, RFC 7468; as strict as Go's crypto/x509. Pure.
+ * Source: RFC 2986, RFC 5280 4.1.2.4 and 4.2.1.6, RFC 7468.
  */
 import {
   type DerElement,
@@ -18,7 +18,7 @@ import {
 import { pemBlocks, pemOf } from './pem.ts'
 
 export interface CertificateRequest {
-  /** '' where the subject has none; of several the last, as Go's readers have it. */
+  /** Empty if the subject has no CN. If it has several, the last one wins, as in Go. */
   readonly commonName: string
   readonly organizations: readonly string[]
   readonly dnsNames: readonly string[]
@@ -28,9 +28,14 @@ export interface CertificateRequest {
   readonly uris: readonly string[]
   /** SubjectPublicKeyInfo as PEM. */
   readonly publicKey: string
-  /** The request that was read, alone in a PEM block: to hand on, so that nobody else reads another one. */
+  /**
+   * The parsed request as a single PEM block. Pass this on, so that another parser cannot pick a different
+   * block.
+   */
   readonly pem: string
-  /** What `signature` is of; whoever signs checks it first, for it proves that the asker holds the key. */
+  /**
+   * The bytes covered by `signature`. A signer must verify them to prove that the requester holds the key.
+   */
   readonly signedBytes: Uint8Array
   /** Object identifier of the signature's algorithm: `1.2.840.10045.4.3.2`. */
   readonly signatureAlgorithm: string
@@ -46,13 +51,13 @@ const attributesTag = 0xa0
 const alternativeNameTags = { email: 0x81, dns: 0x82, uri: 0x86, ip: 0x87 } as const
 
 /**
- * @param base64 of the PEM text, as `spec.request` has it.
- * @throws DerError when it is no certificate request
+ * @param base64 the base64-encoded PEM from `spec.request`
+ * @throws DerError if the request is malformed
  */
 export function parseCertificateRequest(base64: string): CertificateRequest {
   const bytes = derOfPem(Buffer.from(base64, 'base64').toString('latin1'))
   const [outer, ...trailing] = derElements(bytes)
-  if (trailing.length > 0) throw new DerError('something follows the certificate request')
+  if (trailing.length > 0) throw new DerError('trailing data after the certificate request')
   const [info, algorithm, signature] = derInside(outer, derTags.sequence)
   const [, subject, publicKey, attributes] = derInside(info, derTags.sequence)
   const names = derInside(subject, derTags.sequence).flatMap((set) => derInside(set, derTags.set))
@@ -70,14 +75,12 @@ export function parseCertificateRequest(base64: string): CertificateRequest {
     pem: pemOf(pemType, bytes),
     signedBytes: info?.bytes ?? new Uint8Array(),
     signatureAlgorithm: objectIdText(derInside(algorithm, derTags.sequence)[0]),
-    // The first byte of a bit string says how many bits of the last do not count.
+    // The first byte of a BIT STRING is the number of unused bits.
     signature: derContents(signature, derTags.bitString).subarray(1),
   }
 }
 
-/**
- * The first PEM block, which has to be a certificate request; text before it and headers in it do not count.
- */
+/** Decodes the first PEM block, which must be a certificate request. Leading text and headers are ignored. */
 function derOfPem(text: string): Uint8Array {
   const [block] = pemBlocks(text)
   if (block?.type !== pemType) throw new DerError(`PEM block type must be ${pemType}`)
@@ -109,15 +112,12 @@ function alternativeNamesOf(attributes: DerElement | undefined): AlternativeName
 
 function addressText({ contents }: DerElement): string {
   if (contents.length === 4) return contents.join('.')
-  if (contents.length !== 16) throw new DerError(`an IP address of ${contents.length} bytes`)
+  if (contents.length !== 16) throw new DerError(`invalid IP address length: ${contents.length} bytes`)
   const words = Array.from({ length: 8 }, (_, i) => (contents[2 * i] ?? 0) * 256 + (contents[2 * i + 1] ?? 0))
   return words.map((word) => word.toString(16)).join(':')
 }
 
-/**
- * The string types in which subjects are written; a name in any other is refused, for nobody could compare
- * it.
- */
+/** Decodes a subject attribute. Unknown string types are rejected because they cannot be compared safely. */
 function textOf(value: DerElement | undefined): string {
   const bytes = Buffer.from(value?.contents ?? new Uint8Array())
   switch (value?.tag) {
@@ -128,10 +128,10 @@ function textOf(value: DerElement | undefined): string {
     case 0x14: // T61String
     case 0x16: // IA5String
       return bytes.toString('latin1')
-    case 0x1e: // BMPString: two bytes a letter, the high one first
-      if (bytes.length % 2 !== 0) throw new DerError('a BMPString of an odd number of bytes')
+    case 0x1e: // BMPString: big-endian, two bytes per character
+      if (bytes.length % 2 !== 0) throw new DerError('BMPString has an odd length')
       return Buffer.from(bytes).swap16().toString('utf16le')
     default:
-      throw new DerError('a name of the subject is of a string type that is not known')
+      throw new DerError('unsupported string type in the subject')
   }
 }

@@ -1,5 +1,5 @@
 /**
- * CertificateSigningRequest (certificates.k8s.io/v1): a wish for a certificate, to be approved and signed.
+ * CertificateSigningRequest (certificates.k8s.io/v1): a request for a signed certificate.
  *
  * Source: kubernetes pkg/apis/certificates/validation/validation.go, printers.go.
  */
@@ -84,15 +84,14 @@ function conditionText({ status }: CertificateSigningRequest): string {
 const columns: readonly Column<CertificateSigningRequest>[] = [
   nameColumn(),
   ageColumn(),
-  column('SignerName', 'Who is to sign.', ({ spec }) => spec?.signerName ?? none),
+  column('SignerName', 'The requested signer.', ({ spec }) => spec?.signerName ?? none),
   column('Requestor', 'Who asks.', ({ spec }) => spec?.username ?? ''),
-  column('RequestedDuration', 'For how long.', ({ spec }) =>
+  column('RequestedDuration', 'The requested validity period.', ({ spec }) =>
     spec?.expirationSeconds === undefined ? none : humanDuration(spec.expirationSeconds * 1000),
   ),
-  column('Condition', 'What became of it.', conditionText),
+  column('Condition', 'Approval and issuance status.', conditionText),
 ]
 
-/** The resource `certificatesigningrequests`. */
 export const certificateSigningRequests = defineKind<CertificateSigningRequest>({
   group: 'certificates.k8s.io',
   version: 'v1',
@@ -112,7 +111,7 @@ export const certificateSigningRequests = defineKind<CertificateSigningRequest>(
       kind: 'CertificateSigningRequest',
     },
   ],
-  // The request itself is fixed; who asked is written by the server on create.
+  // The spec is immutable. The server records the requesting user in it on create.
   prepareForUpdate: (next, previous) => withFields(next, { spec: previous.spec }),
   validate,
   validateStatusUpdate: signingProblems,

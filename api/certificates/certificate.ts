@@ -1,12 +1,10 @@
-/** What is read from certificates themselves (RFC 5280 4.1). Pure. */
+/** Reads the expiry time of X.509 certificates (RFC 5280 4.1). */
 import { type DerElement, derElements, DerError, derInside, derTags } from '../../platform/der.ts'
 import { pemBlocks } from './pem.ts'
 
 const utcTimeTag = 0x17
 
-/**
- * When the first certificate of a chain runs out; undefined when it is none. @param base64 of the PEM text
- */
+/** The expiry of the first certificate in a base64-encoded PEM chain, or undefined if it is malformed. */
 export function certificateEndMs(base64: string): number | undefined {
   try {
     const [block] = pemBlocks(Buffer.from(base64, 'base64').toString('latin1'))

@@ -1,6 +1,6 @@
 /**
- * PEM blocks in a text (RFC 7468), found as Go's encoding/pem finds them: text around them does not count,
- * headers are allowed. What is no base64 is an error here, and not skipped. Pure.
+ * PEM encoding (RFC 7468). As in Go's encoding/pem, surrounding text is ignored and headers are allowed.
+ * Unlike in Go, a block with invalid base64 is an error instead of being skipped.
  */
 import { DerError } from '../../platform/der.ts'
 
@@ -13,10 +13,10 @@ export interface PemBlock {
 
 const blocks = /(?:^|\n)-----BEGIN ([^\n]*?)-----[ \t\r]*\n([\s\S]*?)-----END ([^\n]*?)-----/g
 
-/** Every block, in order. @throws DerError */
+/** Returns all blocks in order. @throws DerError */
 export function pemBlocks(text: string): readonly PemBlock[] {
   return [...text.matchAll(blocks)].map(([, type = '', content = '', end = '']) => {
-    if (type !== end) throw new DerError(`a PEM block of type ${type} ends as ${end}`)
+    if (type !== end) throw new DerError(`PEM block begins with type ${type} but ends with type ${end}`)
     const lines = content.split('\n')
     const headersEnd = lines.findLastIndex((line) => line.includes(':')) + 1
     const base64 = lines.slice(headersEnd).join('').replace(/\s+/g, '')
@@ -26,7 +26,7 @@ export function pemBlocks(text: string): readonly PemBlock[] {
   })
 }
 
-/** One block. */
+/** Encodes one PEM block. */
 export function pemOf(type: string, bytes: Uint8Array): string {
   const lines =
     Buffer.from(bytes)

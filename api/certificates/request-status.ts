@@ -1,8 +1,9 @@
 /**
- * The rules of a certificate request's status. Two hands write it, and neither does the other's work: who
- * approves sets the conditions Approved and Denied through `/approval`; who signs sets the certificate,
- * Failed, and conditions of its own through `/status`. What was decided stays decided.
- * Source: kubernetes pkg/apis/certificates/validation/validation.go. Pure.
+ * Validates the status of a CertificateSigningRequest. The approver sets the Approved and Denied conditions
+ * through `/approval`. The signer sets the certificate and other conditions, such as Failed, through
+ * `/status`. A decision cannot be reverted.
+ *
+ * Source: kubernetes pkg/apis/certificates/validation/validation.go.
  */
 import {
   duplicate,
@@ -22,7 +23,7 @@ const finalTypes = [...decisions, 'Failed'] as const
 const conditionsField = 'status.conditions'
 const certificateField = 'status.certificate'
 
-/** Problems of a change through `/approval`: of conditions alone. */
+/** Validates an update through `/approval`, which changes only conditions. */
 export function approvalProblems(
   next: CertificateSigningRequest,
   previous: CertificateSigningRequest,
@@ -30,7 +31,9 @@ export function approvalProblems(
   return [...conditionProblems(next), ...lostProblems(next, previous)]
 }
 
-/** Problems of a change through `/status`: a certificate once, and nothing of the decision. */
+/**
+ * Validates an update through `/status`. It may set the certificate once and must not change the approval.
+ */
 export function signingProblems(
   next: CertificateSigningRequest,
   previous: CertificateSigningRequest,
@@ -73,7 +76,7 @@ function conditionProblems({ status }: CertificateSigningRequest): readonly Fiel
   ]
 }
 
-/** A decision that could be taken back would be a request that is signed after it was denied. */
+/** Final conditions cannot be removed. Otherwise a denied request could later be signed. */
 function lostProblems(
   next: CertificateSigningRequest,
   previous: CertificateSigningRequest,
@@ -100,7 +103,7 @@ function certificateProblems(next: string, previous: string): readonly FieldErro
   return problem === undefined ? [] : [invalidValue(certificateField, '<certificate data>', problem)]
 }
 
-/** Why base64 of a PEM text is no chain of certificates, or undefined. */
+/** Returns an error message unless the base64-encoded PEM is a certificate chain. */
 function chainProblem(base64: string): string | undefined {
   try {
     const blocks = pemBlocks(Buffer.from(base64, 'base64').toString('latin1'))

@@ -1,4 +1,8 @@
-/** Lease (coordination.k8s.io/v1): who leads, and until when. Source: pkg/apis/coordination/validation. */
+/**
+ * Lease (coordination.k8s.io/v1): used for leader election and heartbeats.
+ *
+ * Source: pkg/apis/coordination/validation.
+ */
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
 import type { FieldError } from '../meta/field-error.ts'
 import { invalidValue } from '../meta/field-error.ts'
@@ -18,7 +22,6 @@ function validate({ spec }: Lease): readonly FieldError[] {
   return problems
 }
 
-/** The resource `leases`. */
 export const leases = defineKind<Lease>({
   group: 'coordination.k8s.io',
   version: 'v1',
@@ -31,7 +34,7 @@ export const leases = defineKind<Lease>({
   validate,
   columns: [
     nameColumn(),
-    column('Holder', 'Who has it.', ({ spec }) => spec?.holderIdentity ?? ''),
+    column('Holder', 'Identity of the current holder.', ({ spec }) => spec?.holderIdentity ?? ''),
     ageColumn(),
   ],
 })

@@ -10,7 +10,7 @@ const shortModes: Readonly<Record<string, string>> = {
   ReadWriteOncePod: 'RWOP',
 }
 
-/** `RWO,ROX`, as tables show them. */
+/** Abbreviates access modes for table output: `RWO,ROX`. */
 export function accessModesText(accessModes: readonly string[] | undefined): string {
   const given = new Set(accessModes ?? [])
   return Object.keys(shortModes)
@@ -19,7 +19,7 @@ export function accessModesText(accessModes: readonly string[] | undefined): str
     .join(',')
 }
 
-/** Problems of a list of modes: at least one, all known, ReadWriteOncePod alone. */
+/** Requires at least one valid mode. ReadWriteOncePod cannot be combined with others. */
 export function validateAccessModes(accessModes: readonly string[] | undefined, field: string): FieldError[] {
   const given = accessModes ?? []
   if (given.length === 0)

@@ -3,7 +3,6 @@ import { nameAndAge } from '../meta/columns.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import type { Binding } from '../types.ts'
 
-/** The resource `bindings`. */
 export const bindings = defineKind<Binding>({
   group: '',
   version: 'v1',

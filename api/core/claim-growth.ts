@@ -1,6 +1,8 @@
 /**
- * How a claim's status tells that it grows: the controller that has the volume made larger writes it, and so
- * does the kubelet that makes the file system follow. Pure. Source: KEP-284, KEP-1790.
+ * The status of a claim during volume expansion. It is written by the controller, which expands the volume,
+ * and by the kubelet, which resizes the file system.
+ *
+ * Source: KEP-284, KEP-1790.
  */
 import { removeCondition, setCondition } from '../meta/conditions.ts'
 import { withFields } from '../meta/json.ts'
@@ -8,20 +10,20 @@ import { compareQuantities, formatQuantity } from '../meta/quantity.ts'
 import type { PersistentVolumeClaim, PersistentVolumeClaimStatus } from '../types.ts'
 import { isClaimBound, requestedStorage, storageOf } from './volume-binding.ts'
 
-/** What a claim's growing has come to. */
+/** The stage that an expansion has reached. */
 export type Growth =
   | { readonly state: 'asked' }
   | { readonly state: 'failed'; readonly message: string }
   | { readonly state: 'waits-for-node'; readonly storage: string }
   | { readonly state: 'done'; readonly storage: string }
 
-/** True for a bound claim that asks for more than it has. */
+/** Whether a bound claim requests more than its current capacity. */
 export function wantsToGrow(claim: PersistentVolumeClaim): boolean {
   if (!isClaimBound(claim) || claim.status?.phase !== 'Bound') return false
   return compareQuantities(requestedStorage(claim), storageOf(claim.status.capacity)) > 0
 }
 
-/** The claim's status as its growing goes on. Pure. */
+/** Returns the claim's status for a stage of the expansion. */
 export function grownStatus(
   claim: PersistentVolumeClaim,
   growth: Growth,
@@ -62,7 +64,7 @@ export function grownStatus(
   }
 }
 
-/** True when only the node that mounts the volume has to do its part. */
+/** Whether only the node-side resize remains. */
 export function waitsForNode({ status }: PersistentVolumeClaim): boolean {
   return status?.allocatedResourceStatuses?.['storage']?.startsWith('Node') === true
 }

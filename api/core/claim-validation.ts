@@ -1,5 +1,5 @@
 /**
- * Problems of a claim's spec: of a PersistentVolumeClaim, or of a template for one.
+ * Validates the spec of a PersistentVolumeClaim or claim template.
  *
  * Source: kubernetes pkg/apis/core/validation/validation.go (ValidatePersistentVolumeClaimSpec).
  */
@@ -13,12 +13,11 @@ import { validateAccessModes } from './access-modes.ts'
 
 const volumeModes = ['Block', 'Filesystem']
 
-/** Problems of a volume mode that is there. */
 export function volumeModeProblems(mode: string | undefined, field: string): readonly FieldError[] {
   return mode === undefined || volumeModes.includes(mode) ? [] : [notSupported(field, mode, volumeModes)]
 }
 
-/** Problems of a class's name; none for no class. */
+/** Validates a class name if one is set. */
 export function classNameProblems(name: string | undefined, field: string): readonly FieldError[] {
   return name === undefined || name === ''
     ? []

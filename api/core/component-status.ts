@@ -1,4 +1,4 @@
-/** ComponentStatus (v1): health of the control plane's parts; deprecated, read-only. */
+/** ComponentStatus (v1): the health of control plane components. Deprecated and read-only. */
 import type { Column } from '../kind.ts'
 import { column, nameColumn } from '../meta/columns.ts'
 import { findCondition } from '../meta/conditions.ts'
@@ -15,13 +15,12 @@ const columns: readonly Column<ComponentStatus>[] = [
   column('Status', 'Healthy, Unhealthy or Unknown.', statusText),
   column(
     'Message',
-    'What the component says.',
+    'Message from the health check.',
     ({ conditions }) => findCondition(conditions, 'Healthy')?.message ?? '',
   ),
-  column('Error', 'What went wrong.', ({ conditions }) => findCondition(conditions, 'Healthy')?.error ?? ''),
+  column('Error', 'Error from the health check.', ({ conditions }) => findCondition(conditions, 'Healthy')?.error ?? ''),
 ]
 
-/** The resource `componentstatuses`. */
 export const componentStatuses = defineKind<ComponentStatus>({
   group: '',
   version: 'v1',

@@ -1,5 +1,5 @@
 /**
- * What ConfigMap and Secret check alike: keys, size, immutability.
+ * Validation shared by ConfigMap and Secret: keys, size and immutability.
  *
  * Source: kubernetes pkg/apis/core/validation/validation.go.
  */
@@ -8,25 +8,23 @@ import { forbiddenField, invalidValue, tooLong } from '../meta/field-error.ts'
 import { deepEqual } from '../meta/json.ts'
 import { configMapKeyProblems } from '../meta/names.ts'
 
-/** Together the values may not be larger. */
+/** The maximum total size of all values. */
 const dataMaxBytes = 1024 * 1024
 
 type Data = { readonly [key: string]: string } | undefined
 
-/** Problems of the keys of a map at `field`. */
 export function validateKeys(data: Data, field: string): FieldError[] {
   return Object.keys(data ?? {}).flatMap((key) =>
     configMapKeyProblems(key).map((text) => invalidValue(`${field}[${key}]`, key, text)),
   )
 }
 
-/** Bytes that base64 text stands for. */
+/** The decoded length of a base64 string. */
 export function base64Bytes(text: string): number {
   const padding = text.endsWith('==') ? 2 : text.endsWith('=') ? 1 : 0
   return Math.floor((text.length * 3) / 4) - padding
 }
 
-/** The problem of too much data. */
 export function sizeProblems(bytes: number, field: string): FieldError[] {
   return bytes > dataMaxBytes ? [tooLong(field, dataMaxBytes)] : []
 }
@@ -39,7 +37,7 @@ interface ImmutableData {
 
 const immutableText = 'field is immutable when `immutable` is set'
 
-/** Problems of changing data that was declared immutable. */
+/** Rejects changes to an object that is marked `immutable`. */
 export function validateImmutable(next: ImmutableData, previous: ImmutableData): FieldError[] {
   if (previous.immutable !== true) return []
   const problems: FieldError[] = []

@@ -1,5 +1,5 @@
 /**
- * ConfigMap (v1): settings as keys and values.
+ * ConfigMap (v1): configuration data as key-value pairs.
  *
  * Source: kubernetes pkg/apis/core/validation/validation.go (ValidateConfigMap).
  */
@@ -23,7 +23,6 @@ function validate({ data, binaryData }: ConfigMap): readonly FieldError[] {
   ]
 }
 
-/** The resource `configmaps`. */
 export const configMaps = defineKind<ConfigMap>({
   group: '',
   version: 'v1',

@@ -1,5 +1,5 @@
 /**
- * Problems of containers: names, images, ports, probes and hooks.
+ * Validates containers: names, images, ports, probes and lifecycle hooks.
  *
  * Source: kubernetes pkg/apis/core/validation/validation.go (validateContainers and below).
  */
@@ -123,7 +123,7 @@ function validateProbe(probe: Probe | undefined, field: string, mustSucceedOnce:
 
 interface ContainerContext {
   readonly pod: PodSpec
-  /** Why probes and hooks may not be set; undefined for containers that stay. */
+  /** The error message if probes and hooks are forbidden. Undefined for long-running containers. */
   readonly probesForbidden: string | undefined
 }
 
@@ -144,7 +144,6 @@ function validateProbes(container: Container | EphemeralContainer, at: string, p
   )
 }
 
-/** Problems of one container's own fields. */
 export function validateContainer(
   container: Container | EphemeralContainer,
   at: string,
@@ -182,7 +181,7 @@ export function validateContainer(
   ]
 }
 
-/** Two containers of a pod may not bind the same port of the node. */
+/** Host ports must be unique within a pod. */
 export function validateHostPorts(containers: readonly Container[], field: string): FieldError[] {
   const taken = new Set<string>()
   return containers.flatMap((container, index) =>

@@ -1,4 +1,4 @@
-/** Endpoints (v1): the addresses behind a Service, in the form that EndpointSlice replaced. */
+/** Endpoints (v1): the backend addresses of a Service. Superseded by EndpointSlice. */
 import type { Column } from '../kind.ts'
 import { ageColumn, column, nameColumn, none } from '../meta/columns.ts'
 import {
@@ -66,7 +66,7 @@ const columns: readonly Column<Endpoints>[] = [
   ageColumn(),
 ]
 
-/** Also of the endpoints of a slice. */
+/** Shared with EndpointSlice. */
 export function endpointNameProblems(
   at: string,
   { hostname, nodeName }: Pick<EndpointAddress, 'hostname' | 'nodeName'>,
@@ -77,7 +77,7 @@ export function endpointNameProblems(
   )
 }
 
-/** Also of the ports of a slice. */
+/** Shared with EndpointSlice. */
 export function endpointPortProblems(
   at: string,
   { name, protocol, appProtocol }: Omit<EndpointPort, 'port'>,
@@ -89,7 +89,6 @@ export function endpointPortProblems(
   )
 }
 
-/** The resource `endpoints`. */
 export const endpoints = defineKind<Endpoints>({
   group: '',
   version: 'v1',

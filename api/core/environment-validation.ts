@@ -1,6 +1,6 @@
 /**
- * Problems of a container's environment, and of the references to its own pod that variables and files can
- * hold.
+ * Validates container environment variables and downward API references.
+ *
  * Source: kubernetes pkg/apis/core/validation/validation.go.
  */
 import {

@@ -1,5 +1,5 @@
 /**
- * Event (v1): what happened to an object. Vanishes after an hour; shares storage with events.k8s.io.
+ * Event (v1): a report about an object. Events expire after an hour and share storage with events.k8s.io.
  *
  * Source: kubernetes pkg/apis/core/validation/events.go, printers.go (printEvent).
  */
@@ -28,7 +28,7 @@ function validate(event: Event): Problems {
   return (involved || 'default') === event.metadata.namespace ? [] : [misplaced(involved)]
 }
 
-/** `pod/web-1`, as tables show what an event is about. */
+/** Formats the involved object for table output: `pod/web-1`. */
 export function referenceText(reference: ObjectReference | undefined): string {
   const kind = (reference?.kind ?? '').toLowerCase()
   return reference?.name === undefined ? kind : `${kind}/${reference.name}`
@@ -48,12 +48,12 @@ const wide = { wide: true }
 const columns: readonly Column<Event>[] = [
   column('Last Seen', 'Time since this was last seen.', lastSeen),
   column('Type', 'Normal or Warning.', ({ type }) => type ?? ''),
-  column('Reason', 'Why, in one word.', ({ reason }) => reason ?? ''),
-  column('Object', 'What the event is about.', ({ involvedObject }) => referenceText(involvedObject)),
-  column('Subobject', 'Which part of it.', ({ involvedObject }) => involvedObject?.fieldPath ?? '', wide),
+  column('Reason', 'Short, machine-readable reason for the event.', ({ reason }) => reason ?? ''),
+  column('Object', 'The object that the event is about.', ({ involvedObject }) => referenceText(involvedObject)),
+  column('Subobject', 'Field path within the object.', ({ involvedObject }) => involvedObject?.fieldPath ?? '', wide),
   column(
     'Source',
-    'Who reports it.',
+    'The reporting component.',
     (event) => sourceText(event.source) || (event.reportingComponent ?? ''),
     wide,
   ),
@@ -64,7 +64,7 @@ const columns: readonly Column<Event>[] = [
     (event, nowMs) => age(event.firstTimestamp ?? event.eventTime, nowMs),
     wide,
   ),
-  column('Count', 'How often it happened.', (event) => event.series?.count ?? event.count ?? 1, {
+  column('Count', 'Number of occurrences.', (event) => event.series?.count ?? event.count ?? 1, {
     wide: true,
     type: 'string',
   }),
@@ -74,7 +74,10 @@ const columns: readonly Column<Event>[] = [
   }),
 ]
 
-/** What an event with an `eventTime` must say, in either API. `involved` is the namespace of its object. */
+/**
+ * Validates an event that has an `eventTime`, in either API group. `involved` is the namespace of the
+ * involved object.
+ */
 export function reportProblems(
   event: Pick<Event, 'metadata' | 'reportingInstance' | 'action' | 'reason'>,
   involved: string | undefined,

@@ -3,7 +3,7 @@ import type { LimitRange } from '../types.ts'
 import { limitRanges } from './limit-range.ts'
 
 function problems(...limits: readonly object[]): readonly string[] {
-  const range = { metadata: { name: 'r' }, spec: { limits } } as unknown as LimitRange // unsafe: a test's own
+  const range = { metadata: { name: 'r' }, spec: { limits } } as unknown as LimitRange // unsafe: test fixture
   return (limitRanges.validate?.(range) ?? []).map(({ field, message }) => `${field}: ${message}`)
 }
 
@@ -46,7 +46,7 @@ const wrong: readonly (readonly [item: object, problem: string])[] = [
   ],
 ]
 
-void t.test('the fields of a limit agree with each other', async (t) => {
+void t.test('the fields of a limit must be consistent', async (t) => {
   for (const [item, problem] of wrong) t.same(problems(item), [problem])
   const fine = {
     type: 'Container',

@@ -1,5 +1,5 @@
 /**
- * LimitRange (v1): bounds and defaults of what one object in a namespace may ask for.
+ * LimitRange (v1): per-object resource bounds and defaults in a namespace.
  *
  * Source: kubernetes pkg/apis/core/v1/defaults.go (SetDefaults_LimitRangeItem), validation.go.
  */
@@ -43,7 +43,9 @@ const fieldsOfItem = ['max', 'min', 'default', 'defaultRequest', 'maxLimitReques
 /** The quantities of one resource in an item, by field. */
 type Bounds = { readonly [field in (typeof fieldsOfItem)[number]]: Quantity | undefined }
 
-/** What must not exceed what: the two fields, the field to blame, the value to show, and words for both. */
+/**
+ * Ordering constraints: the lower and upper fields, the field and value to report, and names for the message.
+ */
 const orders = [
   ['min', 'max', 'min', 'min', 'min value', 'max value'],
   ['min', 'defaultRequest', 'defaultRequest', 'defaultRequest', 'min value', 'default request value'],
@@ -134,7 +136,6 @@ function validate({ spec }: LimitRange): readonly FieldError[] {
   })
 }
 
-/** The resource `limitranges`. */
 export const limitRanges = defineKind<LimitRange>({
   group: '',
   version: 'v1',

@@ -1,5 +1,7 @@
 /**
- * Problems of where a container has its volumes. Source: kubernetes pkg/apis/core/validation/validation.go.
+ * Validates a container's volume mounts and devices.
+ *
+ * Source: kubernetes pkg/apis/core/validation/validation.go.
  */
 import {
   checkEach,

@@ -1,5 +1,5 @@
 /**
- * Namespace (v1): a scope for names, which goes with all that it holds.
+ * Namespace (v1): a scope for names. Deleting a namespace deletes its contents.
  *
  * Source: kubernetes pkg/registry/core/namespace/strategy.go, pkg/apis/core/v1/defaults.go.
  */
@@ -11,9 +11,9 @@ import { defineKind, fullVerbs } from '../meta/kind-definition.ts'
 import { finalizerProblems } from '../meta/metadata-validation.ts'
 import type { Namespace } from '../types.ts'
 
-/** Label by which selectors find a namespace by its name. */
+/** Lets label selectors match a namespace by name. */
 export const namespaceNameLabel = 'kubernetes.io/metadata.name'
-/** Finalizer that the namespace controller removes when nothing is left inside. */
+/** The namespace controller removes this finalizer once the namespace is empty. */
 export const namespaceFinalizer = 'kubernetes'
 
 function setDefaults(namespace: Namespace): Namespace {
@@ -42,7 +42,6 @@ function validateStatusUpdate({ metadata, status }: Namespace): Problems {
       ]
 }
 
-/** The resource `namespaces`. */
 export const namespaces = defineKind<Namespace>({
   group: '',
   version: 'v1',

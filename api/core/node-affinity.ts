@@ -1,5 +1,5 @@
 /**
- * Which nodes a pod asks for: nodeSelector and node affinity.
+ * Matches nodes against a pod's nodeSelector and node affinity.
  *
  * Source: kubernetes staging/src/k8s.io/component-helpers/scheduling/corev1/nodeaffinity.
  */
@@ -57,7 +57,7 @@ export function matchesNodeSelector(selector: NodeSelector, node: Node): boolean
   return selector.nodeSelectorTerms.some((term) => matchesTerm(term, node))
 }
 
-/** True when the node has what the pod demands by `nodeSelector` and required node affinity. */
+/** Whether the node satisfies the pod's `nodeSelector` and required node affinity. */
 export function matchesRequiredNodeAffinity(pod: Pick<Pod, 'spec'>, node: Node): boolean {
   const labels = node.metadata.labels ?? {}
   const wanted = Object.entries(pod.spec?.nodeSelector ?? {})

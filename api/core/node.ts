@@ -26,8 +26,7 @@ const effects = ['NoExecute', 'NoSchedule', 'PreferNoSchedule']
 const rolePrefix = 'node-role.kubernetes.io/'
 
 /**
- * Capacity that nobody restricts is allocatable whole. `podCIDR` is the first of `podCIDRs`, and wins where
- * they disagree.
+ * `allocatable` defaults to `capacity`. `podCIDR` mirrors `podCIDRs[0]` and takes precedence on a mismatch.
  */
 function setDefaults(node: Node): Node {
   const { spec, status } = node
@@ -125,7 +124,7 @@ const columns: readonly Column<Node>[] = [
   ),
   column(
     'Container-Runtime',
-    'What runs its containers.',
+    'Container runtime and version.',
     ({ status }) => status?.nodeInfo?.containerRuntimeVersion || unknownText,
     wide,
   ),
@@ -163,7 +162,6 @@ function warnings({ spec }: Node): readonly string[] {
     : ranges
 }
 
-/** The resource `nodes`. */
 export const nodes = defineKind<Node>({
   group: '',
   version: 'v1',
@@ -184,7 +182,7 @@ export const nodes = defineKind<Node>({
     },
   ],
   setDefaults,
-  // A kubelet registers its node together with the status.
+  // The status is kept on create, because the kubelet sends it when it registers the node.
   prepareForCreate: withoutConfigSource,
   prepareForUpdate: (next, previous) => (previous.spec?.configSource ? next : withoutConfigSource(next)),
   validate,

@@ -1,6 +1,7 @@
 /**
- * Rules for paths that must not lead out of their volume. Source: kubernetes
- * pkg/apis/core/validation/validation.go.
+ * Validates paths that must not escape their volume.
+ *
+ * Source: kubernetes pkg/apis/core/validation/validation.go.
  */
 
 export function backstepProblems(path: string): readonly string[] {
@@ -11,7 +12,7 @@ export function localPathProblems(path: string): readonly string[] {
   return path.startsWith('/') ? ['must be a relative path'] : backstepProblems(path)
 }
 
-/** Names that begin with two dots are the kubelet's, which swaps a volume's files through `..data`. */
+/** Names that start with `..` are reserved: the kubelet uses `..data` to update a volume atomically. */
 export function filePathProblems(path: string): readonly string[] {
   return /^\.\.[^/]/.test(path) ? ["must not start with '..'"] : localPathProblems(path)
 }

@@ -19,14 +19,14 @@ function claimOf(
 const problems = (previous: PersistentVolumeClaim, next: PersistentVolumeClaim) =>
   persistentVolumeClaims.validateUpdate(next, previous).map(({ field }) => field)
 
-t.test('a bound claim may grow, and take that back as far as its volume has not grown', (t) => {
+t.test('a bound claim can be expanded, and the request can be lowered while it exceeds the capacity', (t) => {
   t.same(problems(claimOf('5Gi', 'Bound'), claimOf('9Gi', 'Bound')), [])
   t.same(problems(claimOf('9Gi', 'Bound'), claimOf('6Gi', 'Bound')), [])
   t.same(problems(claimOf('9Gi', 'Bound'), claimOf('5Gi', 'Bound')), ['spec.resources.requests.storage'])
   t.end()
 })
 
-t.test('an unbound claim keeps its size; volume and class are filled in once', (t) => {
+t.test('an unbound claim cannot be resized, and its volume and class can be set only once', (t) => {
   const unbound = claimOf('5Gi', 'Pending')
   t.same(problems(unbound, claimOf('9Gi', 'Pending')), ['spec'])
   const filled = claimOf('5Gi', 'Pending', { volumeName: 'v', storageClassName: 's' })

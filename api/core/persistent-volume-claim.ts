@@ -1,5 +1,5 @@
 /**
- * PersistentVolumeClaim (v1): a wish for storage.
+ * PersistentVolumeClaim (v1): a request for storage.
  *
  * Source: kubernetes pkg/apis/core/validation/validation.go (ValidatePersistentVolumeClaim*), printers.go.
  */
@@ -33,10 +33,7 @@ function setDefaults(claim: PersistentVolumeClaim): PersistentVolumeClaim {
   return base.status?.phase === undefined ? { ...base, status: { phase: 'Pending', ...base.status } } : base
 }
 
-/**
- * The spec with what may change after creation taken from another: storage only of a claim that has its
- * volume.
- */
+/** Copies the mutable fields from another spec. The storage request is mutable only for a bound claim. */
 function withMutableFieldsOf(
   spec: PersistentVolumeClaimSpec,
   other: PersistentVolumeClaimSpec,
@@ -58,7 +55,7 @@ function validateUpdate(next: PersistentVolumeClaim, previous: PersistentVolumeC
   const isChanged = !deepEqual(withMutableFieldsOf(next.spec, previous.spec, isBound), previous.spec)
   const before = storageOf(previous.spec.resources?.requests)
   const after = storageOf(next.spec.resources?.requests)
-  // A wish to grow may be taken back as far as the volume has not grown yet.
+  // An expansion request can be lowered, but must stay above the current capacity.
   const isTooSmall = compareQuantities(after, storageOf(previous.status?.capacity)) <= 0
   return collect(
     isChanged &&
@@ -83,17 +80,17 @@ function isBound({ spec }: PersistentVolumeClaim): boolean {
 const columns: readonly Column<PersistentVolumeClaim>[] = [
   nameColumn(),
   column('Status', 'Phase of the claim.', phaseText),
-  column('Volume', 'Volume that it got.', ({ spec }) => spec?.volumeName ?? ''),
-  column('Capacity', 'How much that holds.', (claim) =>
+  column('Volume', 'Name of the bound volume.', ({ spec }) => spec?.volumeName ?? ''),
+  column('Capacity', 'Capacity of the bound volume.', (claim) =>
     isBound(claim) ? String(claim.status?.capacity?.['storage'] ?? '') : '',
   ),
-  column('Access Modes', 'How it may be mounted.', (claim) =>
+  column('Access Modes', 'Access modes of the bound volume.', (claim) =>
     isBound(claim) ? accessModesText(claim.status?.accessModes) : '',
   ),
-  column('StorageClass', 'Class that was asked for.', ({ spec }) => spec?.storageClassName ?? ''),
+  column('StorageClass', 'StorageClass of the claim.', ({ spec }) => spec?.storageClassName ?? ''),
   column(
     'VolumeAttributesClass',
-    'Attributes that were asked for.',
+    'VolumeAttributesClass of the claim.',
     ({ spec }) => spec?.volumeAttributesClassName || unset,
   ),
   ageColumn(),
@@ -125,7 +122,6 @@ function warnings({ metadata, spec }: PersistentVolumeClaim): readonly string[] 
   ]
 }
 
-/** The resource `persistentvolumeclaims`. */
 export const persistentVolumeClaims = defineKind<PersistentVolumeClaim>({
   group: '',
   version: 'v1',

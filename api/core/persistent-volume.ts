@@ -43,7 +43,7 @@ function setDefaults(volume: PersistentVolume): PersistentVolume {
   return withFields(volume, { spec, status: withDefaults(volume.status ?? {}, { phase: 'Pending' }) })
 }
 
-/** The fields of a spec that say what the volume is made of: one of a valid volume. */
+/** The volume source fields that are set. A valid spec has exactly one. */
 export function sourcesOf(spec: PersistentVolumeSpec): { readonly [field: string]: unknown } {
   return Object.fromEntries(
     Object.entries(spec).filter(([field, value]) => !plainFields.has(field) && value !== undefined),
@@ -130,22 +130,22 @@ function phaseText({ metadata, status }: PersistentVolume): string {
 
 const columns: readonly Column<PersistentVolume>[] = [
   nameColumn(),
-  column('Capacity', 'How much it holds.', ({ spec }) => String(spec?.capacity?.['storage'] ?? '')),
-  column('Access Modes', 'How it may be mounted.', ({ spec }) => accessModesText(spec?.accessModes)),
+  column('Capacity', 'Capacity of the volume.', ({ spec }) => String(spec?.capacity?.['storage'] ?? '')),
+  column('Access Modes', 'Access modes of the volume.', ({ spec }) => accessModesText(spec?.accessModes)),
   column(
     'Reclaim Policy',
-    'What happens when its claim goes.',
+    'What happens to the volume when its claim is deleted.',
     ({ spec }) => spec?.persistentVolumeReclaimPolicy ?? '',
   ),
   column('Status', 'Phase of the volume.', phaseText),
-  column('Claim', 'Who has it.', claimText),
-  column('StorageClass', 'Class that it belongs to.', ({ spec }) => spec?.storageClassName ?? ''),
+  column('Claim', 'The claim bound to the volume.', claimText),
+  column('StorageClass', 'StorageClass of the volume.', ({ spec }) => spec?.storageClassName ?? ''),
   column(
     'VolumeAttributesClass',
-    'Attributes that it has.',
+    'VolumeAttributesClass of the volume.',
     ({ spec }) => spec?.volumeAttributesClassName || unset,
   ),
-  column('Reason', 'Why it is in this phase.', ({ status }) => status?.reason ?? ''),
+  column('Reason', 'Reason for the current phase.', ({ status }) => status?.reason ?? ''),
   ageColumn(),
   column('VolumeMode', 'Filesystem or Block.', ({ spec }) => spec?.volumeMode || unset, { wide: true }),
 ]
@@ -180,7 +180,6 @@ function warnings({ spec = {} }: PersistentVolume): readonly string[] {
   ]
 }
 
-/** The resource `persistentvolumes`. */
 export const persistentVolumes = defineKind<PersistentVolume>({
   group: '',
   version: 'v1',

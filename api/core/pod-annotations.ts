@@ -1,5 +1,6 @@
 /**
- * Annotations of a pod that mean something: their problems, and the AppArmor ones, which become fields.
+ * Validates well-known pod annotations and converts AppArmor annotations to fields.
+ *
  * Source: kubernetes pkg/apis/core/validation/validation.go (ValidatePodSpecificAnnotations),
  * pkg/registry/core/pod/strategy.go.
  */
@@ -20,7 +21,7 @@ export function podAnnotationProblems(field: string, { metadata, spec }: PodTemp
   })
 }
 
-/** The profile of a container is fixed, however it was named. */
+/** AppArmor annotations are immutable, like the corresponding fields. */
 export function appArmorChangeProblems(next: Pod, previous: Pod): Problems {
   const [after = {}, before = {}] = [next.metadata.annotations, previous.metadata.annotations]
   return Object.keys({ ...after, ...before })
@@ -33,7 +34,7 @@ export function appArmorChangeProblems(next: Pod, previous: Pod): Problems {
     )
 }
 
-/** The spec with the AppArmor profiles that annotations name, for containers that name none themselves. */
+/** Copies AppArmor profiles from annotations to containers that do not set one. */
 export function withAnnotatedProfiles({ annotations }: ObjectMeta, spec: PodSpec): PodSpec {
   if (annotations === undefined || spec.os?.name === 'windows') return spec
   const profiled = (container: Container): Container => {

@@ -42,7 +42,7 @@ function isRestartable(container: Container | undefined): boolean {
 }
 
 interface InitSummary {
-  /** Why the pod is not past its init containers, or undefined when it is. */
+  /** Why initialization is incomplete, or undefined once it has finished. */
   readonly reason: string | undefined
   readonly ready: number
   readonly all: Restarts
@@ -157,7 +157,7 @@ export const podColumns: readonly Column<Pod>[] = [
   column('Node', 'The node that the pod runs on.', (pod) => pod.spec?.nodeName || none, wide),
   column(
     'Nominated Node',
-    'The node that preemption made room on.',
+    'The node nominated for the pod by preemption.',
     (pod) => pod.status?.nominatedNodeName || none,
     wide,
   ),

@@ -1,7 +1,7 @@
-/** The containers of a pod, of all three sorts. */
+/** Lists a pod's init, regular and ephemeral containers. */
 import type { Container, PodSpec } from '../types.ts'
 
-/** Each with its field below the spec: `initContainers[0]`. */
+/** Pairs each container with its path in the spec, such as `initContainers[0]`. */
 export function containersByField(
   spec: PodSpec,
 ): readonly (readonly [field: string, container: Container])[] {

@@ -1,5 +1,6 @@
 /**
- * Fields of a pod that belong to one operating system, and the options of Windows.
+ * Validates OS-specific pod fields and Windows options.
+ *
  * Source: kubernetes pkg/apis/core/validation/validation.go (validateLinux, validateWindows,
  * validateWindowsHostProcessPod).
  */

@@ -1,6 +1,6 @@
 /**
- * What may change in a running pod through its two side doors: the cpu and memory of containers (`/resize`),
- * and more ephemeral containers (`/ephemeralcontainers`). The pod as a whole is validated beside this.
+ * Validates updates through the `/resize` and `/ephemeralcontainers` subresources. General pod validation
+ * runs in addition to these checks.
  *
  * Source: kubernetes pkg/apis/core/validation/validation.go (ValidatePodResize,
  * ValidatePodEphemeralContainersUpdate, validateEphemeralContainers); KEP-1287, KEP-277.
@@ -12,7 +12,7 @@ import type { Container, EphemeralContainer, Pod, ResourceRequirements } from '.
 import { isMirrorPod } from './pod-conditions.ts'
 import { qosClass } from './pod-resources.ts'
 
-/** Problems of other resources for the containers of a pod. */
+/** Validates an in-place resize. */
 export function resizeProblems(next: Pod, previous: Pod): readonly FieldError[] {
   if (isMirrorPod(previous)) return [forbiddenField('', 'static pods cannot be resized')]
   const containers = { next: next.spec?.containers ?? [], previous: previous.spec?.containers ?? [] }
@@ -47,7 +47,7 @@ function orderProblems(field: string, { next, previous }: Change<Container>): re
   )
 }
 
-/** A kubelet that can resize says which resources a container has now. */
+/** A kubelet that supports resizing reports resources in the container status. */
 function supportProblems({ status }: Pod): readonly FieldError[] {
   const isBlind = (status?.containerStatuses ?? []).some((container) => container.resources === undefined)
   if (status?.phase !== 'Running' || !isBlind) return []
@@ -88,7 +88,7 @@ function resourceProblems(
   })
 }
 
-/** Memory that a process holds cannot be taken from it, unless it may be started anew. */
+/** Lowering a memory limit requires a restart, because memory in use cannot be reclaimed. */
 function shrinkProblems(field: string, next: Container, previous: Container): readonly FieldError[] {
   const after = next.resources?.limits?.['memory']
   const before = previous.resources?.limits?.['memory']
@@ -103,11 +103,11 @@ function isLess(a: string | number, b: string | number): boolean {
   try {
     return compareQuantities(parseQuantity(a), parseQuantity(b)) < 0
   } catch {
-    return false // What is no quantity is told of by who validates resources.
+    return false // Resource validation reports invalid quantities.
   }
 }
 
-/** Problems of other ephemeral containers for a pod: they are only ever added. */
+/** Ephemeral containers can be added, but not changed or removed. */
 export function ephemeralProblems(next: Pod, previous: Pod): readonly FieldError[] {
   if (isMirrorPod(previous)) return [forbiddenField('', 'static pods do not support ephemeral containers')]
   const field = 'spec.ephemeralContainers'
@@ -129,7 +129,7 @@ export function ephemeralProblems(next: Pod, previous: Pod): readonly FieldError
   return [...lost, ...added]
 }
 
-/** What a container needs that is scheduled, restarted or served; an ephemeral one is none of these. */
+/** Fields forbidden in ephemeral containers, which are not scheduled, restarted or sent traffic. */
 const notEphemeral = [
   'lifecycle',
   'livenessProbe',

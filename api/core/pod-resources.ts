@@ -1,9 +1,10 @@
 /**
- * What a pod asks of a node: requests and limits summed as the scheduler and the kubelet count them, and the
- * class of service that follows from them.
+ * Computes a pod's effective requests, limits and QoS class, for the scheduler and the kubelet.
  *
- * Init containers run one after another, so the pod needs the largest of them or the sum of the others;
- * restartable ones (sidecars) stay and count into both. Overhead is added last.
+ * Init containers run sequentially, so a pod needs the larger of two amounts: its largest init container, and
+ * the sum of its regular containers. Sidecars keep running and count towards both. Pod overhead is added
+ * last.
+ *
  * Source: kubernetes staging/src/k8s.io/component-helpers/resource/helpers.go; pkg/apis/core/v1/helper/qos.
  */
 import type { Quantity } from '../meta/quantity.ts'
@@ -15,7 +16,7 @@ export type Resources = ReadonlyMap<string, Quantity>
 
 type ResourceTexts = { readonly [name: string]: string | number } | undefined
 
-/** Reads a map of quantities; what is no quantity is left out. */
+/** Skips invalid quantities. */
 export function parseResources(texts: ResourceTexts): Resources {
   const resources = new Map<string, Quantity>()
   for (const [name, text] of Object.entries(texts ?? {})) {
@@ -25,14 +26,12 @@ export function parseResources(texts: ResourceTexts): Resources {
   return resources
 }
 
-/** The sum per resource. */
 export function addResources(a: Resources, b: Resources): Resources {
   const sum = new Map(a)
   for (const [name, quantity] of b) sum.set(name, addQuantities(sum.get(name) ?? zeroQuantity, quantity))
   return sum
 }
 
-/** The larger per resource. */
 export function maxResources(a: Resources, b: Resources): Resources {
   const larger = new Map(a)
   for (const [name, quantity] of b) larger.set(name, maxQuantity(larger.get(name) ?? quantity, quantity))
@@ -69,12 +68,12 @@ function aggregate(spec: PodSpec | undefined, side: ResourceSide): Resources {
   return merged
 }
 
-/** What the pod requests in all. Pod-level resources win over the containers' sum. */
+/** The pod's total requests. Pod-level resources override the sum over containers. */
 export function podRequests(pod: Pick<Pod, 'spec'>): Resources {
   return addResources(aggregate(pod.spec, 'requests'), parseResources(pod.spec?.overhead))
 }
 
-/** What the pod is limited to in all; a resource that nobody limits is absent. */
+/** The pod's total limits. Resources without any limit are omitted. */
 export function podLimits(pod: Pick<Pod, 'spec'>): Resources {
   const limits = new Map(aggregate(pod.spec, 'limits'))
   for (const [name, overhead] of parseResources(pod.spec?.overhead)) {
@@ -93,7 +92,8 @@ function amount(texts: ResourceTexts, name: string): bigint {
 }
 
 /**
- * Guaranteed: every container limits cpu and memory and requests as much; BestEffort: none asks for either.
+ * A pod is Guaranteed if every container has CPU and memory requests equal to its limits, and BestEffort if
+ * no container sets any.
  */
 export function qosClass(pod: Pick<Pod, 'spec'>): QosClass {
   const spec = pod.spec

@@ -7,7 +7,7 @@ const container = (more: object) => ({ containers: [{ name: 'c', image: 'x', ...
 const context = (securityContext: object) => container({ securityContext })
 const spread = { topologyKey: 'zone', whenUnsatisfiable: 'ScheduleAnyway', maxSkew: 1 }
 
-/** What is refused, by the field that the refusal names. */
+/** Invalid specs, each with the field that the error must name. */
 const refused: readonly (readonly [field: string, spec: object])[] = [
   [
     'spec.securityContext.seccompProfile.type',
@@ -65,7 +65,7 @@ for (const [field, spec] of refused) {
   })
 }
 
-void t.test('what Kubernetes takes is taken', async (t) => {
+void t.test('specs that Kubernetes accepts are accepted', async (t) => {
   const spec = {
     ...context({
       privileged: true,

@@ -1,8 +1,8 @@
 /**
- * Fields of a pod whose author relies on them for safety, or that would mean something else than they say:
- * security profiles, privileges, mount propagation, host namespaces, DNS settings, host aliases. After
- * defaulting. Pure.
- * Source: Kubernetes pkg/apis/core/validation/validation.go, whose texts are kept.
+ * Validates security-sensitive and easily misconfigured pod fields: security profiles, privileges, mount
+ * propagation, host namespaces, DNS settings and host aliases. Runs after defaulting.
+ *
+ * Source: kubernetes pkg/apis/core/validation/validation.go, including the messages.
  */
 import {
   checkEach,
@@ -31,7 +31,7 @@ const groupChangePolicies = ['Always', 'OnRootMismatch'] as const
 
 const sysctlName = /^([a-z0-9]([-_a-z0-9]*[a-z0-9])?[./])*[a-z0-9]([-_a-z0-9]*[a-z0-9])?$/
 
-/** Problems of a pod's spec besides those of `pod-spec-validation`. */
+/** Complements the checks in `pod-spec-validation.ts`. */
 export function podSafetyProblems(spec: PodSpec, field: string): readonly FieldError[] {
   const context = spec.securityContext ?? {}
   const at = `${field}.securityContext`
@@ -53,7 +53,7 @@ export function podSafetyProblems(spec: PodSpec, field: string): readonly FieldE
   ]
 }
 
-/** Seccomp and AppArmor profiles are told alike. */
+/** Seccomp and AppArmor profiles share the same rules. */
 function profileProblems(
   profile: Partial<SeccompProfile> | undefined,
   at: string,
@@ -199,7 +199,7 @@ function contextProblems(context: SecurityContext, at: string): readonly FieldEr
   ]
 }
 
-/** In a namespace that the pod shares with its node, a sysctl would be the node's. */
+/** A sysctl in a host namespace would affect the whole node. */
 function sysctlProblems({ securityContext, hostNetwork, hostIPC }: PodSpec, field: string): Problems {
   const rule: TextRule = (name) => {
     if (name.length > 253 || !sysctlName.test(name))

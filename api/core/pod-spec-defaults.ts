@@ -1,7 +1,9 @@
 /**
- * Defaults of everything that stands in a pod spec, shared by Pod, PodTemplate and all workloads.
+ * PodSpec defaulting, shared by Pod, PodTemplate and all workloads.
  *
- * Idempotent. What only pods get (requests from limits, service links) is in pod.ts.
+ * Defaulting is idempotent. Defaults that apply only to Pods (requests from limits, service links) are in
+ * pod.ts.
+ *
  * Source: kubernetes pkg/apis/core/v1/defaults.go.
  */
 import { mapList, trusted, withDefaults, withFields } from '../meta/json.ts'
@@ -19,7 +21,7 @@ import type {
 } from '../types.ts'
 import { setVolumeDefaults } from './volume-defaults.ts'
 
-/** The tag of an image reference: `latest` when it has neither tag nor digest, '' with a digest only. */
+/** The tag of an image reference. It defaults to `latest`, or is empty if there is only a digest. */
 export function imageTag(image: string): string {
   const at = image.indexOf('@')
   const name = at < 0 ? image : image.slice(0, at)
@@ -97,7 +99,6 @@ function setContainerDefaults<C extends Container | EphemeralContainer>(
   return trusted<C>(next)
 }
 
-/** Defaults of a pod spec, wherever it stands. */
 export function setPodSpecDefaults(spec: PodSpec): PodSpec {
   const isHostNetwork = spec.hostNetwork === true
   const account = spec.serviceAccountName ?? spec.serviceAccount
@@ -123,7 +124,6 @@ export function setPodSpecDefaults(spec: PodSpec): PodSpec {
   })
 }
 
-/** Defaults of a pod template. */
 export function setPodTemplateDefaults(template: PodTemplateSpec | undefined): PodTemplateSpec {
   const base = withDefaults<PodTemplateSpec>(template ?? {}, { metadata: {} })
   return base.spec === undefined ? base : withFields(base, { spec: setPodSpecDefaults(base.spec) })

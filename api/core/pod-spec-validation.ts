@@ -1,5 +1,5 @@
 /**
- * Problems of a pod spec, and of the template around it.
+ * Validates pod specs and pod templates.
  *
  * Source: kubernetes pkg/apis/core/validation/validation.go (ValidatePodSpec, ValidatePodTemplateSpec).
  */
@@ -132,7 +132,7 @@ function validateGates(spec: PodSpec, field: string): FieldError[] {
   return problems
 }
 
-/** Problems of a pod spec after defaulting. */
+/** Expects a defaulted spec. */
 export function validatePodSpec(spec: PodSpec | undefined, field: string): FieldError[] {
   if (spec === undefined) return [required(`${field}.containers`)]
   const problems = [...validateVolumes(spec.volumes, `${field}.volumes`), ...validateContainers(spec, field)]
@@ -166,7 +166,6 @@ export function validatePodSpec(spec: PodSpec | undefined, field: string): Field
   ]
 }
 
-/** Problems of a pod template. */
 export function validatePodTemplate(template: PodTemplateSpec | undefined, field: string): FieldError[] {
   return [
     ...labelProblems(template?.metadata?.labels, `${field}.labels`),
@@ -182,7 +181,7 @@ export function validatePodTemplate(template: PodTemplateSpec | undefined, field
   ]
 }
 
-/** Problems of a template whose pods a controller keeps up: it must match the selector and always restart. */
+/** The template of a long-running workload must match the selector and have restartPolicy Always. */
 export function validateWorkloadTemplate(
   template: PodTemplateSpec | undefined,
   selector: LabelSelector,
@@ -191,7 +190,7 @@ export function validateWorkloadTemplate(
   const problems: FieldError[] = []
   const labels = template?.metadata?.labels
   const compiled = tryLabelSelectorFrom(selector)
-  // A malformed selector is told of by who holds it.
+  // The caller reports a malformed selector.
   if (compiled !== undefined && !matchesLabels(compiled, labels)) {
     problems.push(
       invalidValue(`${field}.metadata.labels`, labels ?? null, '`selector` does not match template `labels`'),

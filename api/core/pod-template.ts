@@ -1,4 +1,4 @@
-/** PodTemplate (v1): a template that stands alone. */
+/** PodTemplate (v1): a standalone pod template. */
 import { ageColumn, column, formatLabels, nameColumn } from '../meta/columns.ts'
 import { withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
@@ -6,7 +6,6 @@ import type { PodTemplate } from '../types.ts'
 import { setPodTemplateDefaults } from './pod-spec-defaults.ts'
 import { validatePodTemplate } from './pod-spec-validation.ts'
 
-/** The resource `podtemplates`. */
 export const podTemplates = defineKind<PodTemplate>({
   group: '',
   version: 'v1',
@@ -26,7 +25,7 @@ export const podTemplates = defineKind<PodTemplate>({
     column('Images', 'Images of the containers.', ({ template }) =>
       (template?.spec?.containers ?? []).map((container) => container.image ?? '').join(','),
     ),
-    column('Pod Labels', 'Labels that the pods get.', ({ template }) =>
+    column('Pod Labels', 'Labels of the pod template.', ({ template }) =>
       formatLabels(template?.metadata?.labels),
     ),
     ageColumn(),

@@ -1,6 +1,7 @@
 /**
- * What may change in a pod that exists: images, an earlier deadline, more tolerations, fewer scheduling
- * gates, a negative grace period to one second. Everything else is fixed.
+ * Validates pod updates. An update may change images, shorten the deadline, add tolerations, remove
+ * scheduling gates, narrow a gated pod's node selection, and change a negative grace period to one second.
+ * The rest of the spec is immutable.
  *
  * Source: kubernetes pkg/apis/core/validation/validation.go (ValidatePodUpdate).
  */
@@ -23,7 +24,7 @@ function withImagesOf(
   return mapList(containers, (container, index) => withFields(container, { image: previous?.[index]?.image }))
 }
 
-/** `next` with everything that may change set back to what `previous` has. */
+/** Returns `next` with all mutable fields reset to their values in `previous`. */
 function withoutAllowedChanges(next: PodSpec, previous: PodSpec): PodSpec {
   const wasNegative = (previous.terminationGracePeriodSeconds ?? 0) < 0
   const isGated = (previous.schedulingGates ?? []).length > 0
@@ -36,7 +37,7 @@ function withoutAllowedChanges(next: PodSpec, previous: PodSpec): PodSpec {
     ...(wasNegative && next.terminationGracePeriodSeconds === 1
       ? { terminationGracePeriodSeconds: previous.terminationGracePeriodSeconds }
       : {}),
-    // While gated, a pod may still be steered to fewer nodes.
+    // A gated pod's node selection may still be narrowed.
     ...(isGated ? { nodeSelector: previous.nodeSelector, affinity: withNodeAffinityOf(next, previous) } : {}),
   })
 }
@@ -85,7 +86,7 @@ function changedFields(a: PodSpec, b: PodSpec): string {
     .join(', ')
 }
 
-/** A pod is a mirror from the beginning or never: the mark frees it of checks, and of rights. */
+/** The mirror annotation is immutable, because it affects admission and authorization. */
 export function validateMirrorMark(next: Pod, previous: Pod): readonly FieldError[] {
   const [after, before] = [next, previous].map(({ metadata }) => metadata?.annotations?.[mirrorAnnotation])
   if (after === before) return []
@@ -95,7 +96,6 @@ export function validateMirrorMark(next: Pod, previous: Pod): readonly FieldErro
   ]
 }
 
-/** Problems of a change of a pod's status. */
 export function validatePodStatusUpdate(next: Pod, previous: Pod): Problems {
   const { status = {} } = next
   const [host] = status.hostIPs ?? []
@@ -121,7 +121,7 @@ export function validatePodStatusUpdate(next: Pod, previous: Pod): Problems {
   )
 }
 
-/** Problems of a change of a pod through the main endpoint. */
+/** Validates an update of the pod itself, as opposed to a subresource. */
 export function validatePodUpdate(next: Pod, previous: Pod): readonly FieldError[] {
   const before = previous.spec
   const after = next.spec
@@ -148,9 +148,7 @@ function withNodeAffinityOf(next: PodSpec, previous: PodSpec): Affinity | undefi
   return deepEqual(affinity, previous.affinity ?? {}) ? previous.affinity : affinity
 }
 
-/**
- * A gated pod may be held to fewer nodes, never let onto more: admission has seen what it asked for first.
- */
+/** Node selection may only be narrowed. Widening it would bypass admission, which checked the original. */
 function steeringProblems(next: PodSpec, previous: PodSpec): Problems {
   const field = 'spec.affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms'
   const [after = [], before = []] = [next, previous].map(

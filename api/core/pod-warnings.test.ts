@@ -63,7 +63,7 @@ for (const [spec, warning] of cases) {
   })
 }
 
-void t.test('an ordinary pod has no warning, nor a variable that builds on the one before', async (t) => {
+void t.test('an ordinary pod has no warnings, even if a variable extends its earlier definition', async (t) => {
   t.same(warningsOf(pod({})), [])
   const env = [
     { name: 'PATH', value: '/bin' },
@@ -73,7 +73,7 @@ void t.test('an ordinary pod has no warning, nor a variable that builds on the o
 })
 
 void t.test(
-  'templates are looked at as pods are, and the warning names the field in its object',
+  'templates get the same warnings as pods, with the full field path',
   async (t) => {
     const { spec } = pod({ terminationGracePeriodSeconds: -1, resourceClaims: [{ name: 'gpu' }] })
     const job = trusted<KubeObject>({

@@ -1,7 +1,8 @@
 /**
- * What a pod's author should hear although the pod is accepted: fields that mean something else than they
- * seem to, and names that are going away. Pure. Source: Kubernetes pkg/api/pod/warnings.go, whose texts
- * clients look for.
+ * Warnings for valid pods that use deprecated or misleading fields. The messages match upstream's, because
+ * clients search for them.
+ *
+ * Source: kubernetes pkg/api/pod/warnings.go.
  */
 import type { KubeObject } from '../kind.ts'
 import { fieldOf, trusted, valueAt } from '../meta/json.ts'
@@ -12,9 +13,9 @@ import { containersByField } from './pod-containers.ts'
 import { fractionWarnings } from './resource-validation.ts'
 import { volumeWarnings } from './volume-warnings.ts'
 
-/** A pod, or the template of one, and where in its object it stands. */
+/** A pod or pod template, with its path in the enclosing object. */
 export interface PodInObject {
-  /** '' for a pod, `spec.template.` for a Deployment's. */
+  /** Empty for a Pod, `spec.template.` for a Deployment. */
   readonly path: string
   readonly metadata: ObjectMeta
   readonly spec: PodSpec
@@ -26,7 +27,7 @@ const templatePaths = [
   ['spec', 'jobTemplate', 'spec', 'template'],
 ] as const
 
-/** The pod that an object is or holds; undefined for all other objects. */
+/** Returns the pod or pod template in an object, if any. */
 export function podIn(object: KubeObject): PodInObject | undefined {
   if (object.kind === 'Pod')
     return { path: '', metadata: object.metadata, spec: trusted<PodSpec>(object['spec'] ?? {}) }
@@ -61,7 +62,7 @@ const annotations: Readonly<Record<string, string>> = {
 const noSeccomp = 'non-functional in v1.27+; use the "seccompProfile" field instead'
 const nullSelector = 'a null labelSelector results in matching no pod'
 
-/** One sentence each, beginning with the field. */
+/** Each warning starts with a field path. */
 export function podWarnings({ path, metadata, spec }: PodInObject): readonly string[] {
   const at = `${path}spec`
   return [
@@ -165,7 +166,7 @@ function containerWarnings({ resources, env = [] }: Container, at: string): read
   return [
     ...fractionWarnings(resources?.limits, `${at}.resources.limits`),
     ...fractionWarnings(resources?.requests, `${at}.resources.requests`),
-    // `PATH=$(PATH):/more` builds on the one before; everything else hides it.
+    // A redefinition hides the earlier value unless it refers to it, as in `PATH=$(PATH):/more`.
     ...repeated(env, ({ name }) => name).flatMap(([index, name]) =>
       env[index]?.value?.includes(`$(${name})`) === true && env[index]?.value !== `$(${name})`
         ? []
@@ -176,7 +177,7 @@ function containerWarnings({ resources, env = [] }: Container, at: string): read
   ]
 }
 
-/** Items whose key an earlier one has, with their places. */
+/** Returns the index and key of each duplicate item. */
 function repeated<T>(
   items: readonly T[],
   keyOf: (item: T) => string,
@@ -190,7 +191,7 @@ function repeated<T>(
   })
 }
 
-/** Patches tell ports apart by number and protocol alone. */
+/** Patches identify ports only by number and protocol. */
 function portWarnings(spec: PodSpec, at: string): readonly string[] {
   const seen = new Map<string, { readonly field: string; readonly host: string }>()
   return containersByField(spec).flatMap(([place, { ports = [] }]) =>
@@ -211,7 +212,7 @@ function portWarnings(spec: PodSpec, at: string): readonly string[] {
   )
 }
 
-/** For pods and for the workloads whose name becomes a part of their pods'. */
+/** Applies to pods, and to workloads whose name is used in pod names. */
 export function hostnameWarnings(
   { metadata }: { readonly metadata: ObjectMeta },
   use = 'Pod names and hostnames',

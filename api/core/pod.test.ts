@@ -20,7 +20,7 @@ function problemsOf(spec: unknown): string[] {
   return pods.validate(pod).map(({ field, message }) => `${field}: ${message}`)
 }
 
-void t.test('a pod gets every default that upstream gives it', (t) => {
+void t.test('a pod gets the same defaults as upstream', (t) => {
   const pod = pods.setDefaults(
     deepFreeze(podOf({ containers: [{ name: 'c', image: 'busybox', ports: [{ containerPort: 80 }] }] })),
   )
@@ -46,7 +46,7 @@ void t.test('a pod gets every default that upstream gives it', (t) => {
   t.end()
 })
 
-void t.test('an image is pulled always when its tag is latest or missing', (t) => {
+void t.test('imagePullPolicy defaults to Always if the tag is latest or missing', (t) => {
   t.equal(imageTag('busybox'), 'latest')
   t.equal(imageTag('localhost:5000/busybox'), 'latest')
   t.equal(imageTag('localhost:5000/busybox:1.2'), '1.2')
@@ -56,7 +56,7 @@ void t.test('an image is pulled always when its tag is latest or missing', (t) =
 })
 
 void t.test(
-  'a limit without a request requests as much, in pods only; host networking takes host ports',
+  'requests default to limits in pods only, and hostNetwork defaults the host ports',
   (t) => {
     const pod = pods.setDefaults(
       podOf({
@@ -77,7 +77,7 @@ void t.test(
   },
 )
 
-void t.test('a new pod is Pending, whatever the client says of its status', (t) => {
+void t.test('a new pod is Pending regardless of the submitted status', (t) => {
   t.strictSame(pods.prepareForCreate(podOf(small, { phase: 'Running', podIP: '1.2.3.4' })).status, {
     phase: 'Pending',
     qosClass: 'BestEffort',
@@ -85,7 +85,7 @@ void t.test('a new pod is Pending, whatever the client says of its status', (t) 
   t.end()
 })
 
-void t.test('what is wrong with a pod is said by field, in upstream words', (t) => {
+void t.test('pod validation errors have the same fields and messages as upstream', (t) => {
   t.same(problemsOf({ containers: [] }), ['spec.containers: Required value'])
   t.same(problemsOf({ containers: [{ name: 'c' }] }), ['spec.containers[0].image: Required value'])
   t.match(problemsOf({ containers: [{ name: 'C_', image: 'i' }] }), [
@@ -160,7 +160,7 @@ const running = (name: string, more: object = {}): ContainerStatus =>
 const statusOf = (status: PodStatus | object, spec: object = small, metadata: object = { name: 'web' }) =>
   podStatusText(podOf(spec, status, metadata))
 
-void t.test('the status of a pod is the word that kubectl shows', (t) => {
+void t.test('the Status column matches kubectl', (t) => {
   const init = {
     ...small,
     initContainers: [
@@ -220,7 +220,7 @@ void t.test('the status of a pod is the word that kubectl shows', (t) => {
   t.end()
 })
 
-void t.test('the row of a pod counts ready containers and tells of restarts', (t) => {
+void t.test('the table row of a pod shows ready containers and restarts', (t) => {
   const last = { terminated: { exitCode: 1, finishedAt: '2026-01-02T00:05:00Z' } }
   const pod = podOf(
     { ...small, initContainers: [{ name: 's', image: 'i', restartPolicy: 'Always' }], nodeName: 'n1' },
@@ -239,7 +239,7 @@ void t.test('the row of a pod counts ready containers and tells of restarts', (t
   t.end()
 })
 
-void t.test('requests are the sum of what runs, or the largest of what runs before', (t) => {
+void t.test('pod requests are the larger of the container sum and the largest init container', (t) => {
   const cpu = (amount: string, limit = amount) => ({
     resources: { requests: { cpu: amount }, limits: { cpu: limit } },
   })
@@ -257,7 +257,7 @@ void t.test('requests are the sum of what runs, or the largest of what runs befo
   })
   const text = (resources: ReturnType<typeof podRequests>) =>
     formatQuantity(resources.get('cpu') ?? { nano: 0n, format: 'DecimalSI' })
-  t.equal(text(podRequests(pod)), '1010m', 'the first init container alone needs more than all that follows')
+  t.equal(text(podRequests(pod)), '1010m', 'the first init container needs more than all later containers')
   t.equal(text(podLimits(pod)), '1010m')
   const later = deepClone(pod)
   t.equal(
@@ -275,7 +275,7 @@ void t.test('requests are the sum of what runs, or the largest of what runs befo
   t.end()
 })
 
-void t.test('the class of service follows from requests and limits', (t) => {
+void t.test('the QoS class is derived from requests and limits', (t) => {
   const both = { cpu: '1', memory: '1Gi' }
   t.equal(qosClass(podOf(small)), 'BestEffort')
   t.equal(

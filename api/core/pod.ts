@@ -1,5 +1,5 @@
 /**
- * Pod (v1): one or more containers that live and die together on one node.
+ * Pod (v1): a group of containers that run together on one node.
  *
  * Source: kubernetes pkg/apis/core/v1/defaults.go (SetDefaults_Pod), pkg/registry/core/pod/strategy.go.
  */
@@ -16,7 +16,7 @@ import { validatePodSpec } from './pod-spec-validation.ts'
 import { validateMirrorMark, validatePodStatusUpdate, validatePodUpdate } from './pod-update-validation.ts'
 import { hostnameWarnings } from './pod-warnings.ts'
 
-/** A limit without a request requests as much. */
+/** A missing request defaults to the limit. */
 function requestsFromLimits(container: Container): Container {
   const limits = container.resources?.limits
   if (container.resources === undefined || limits === undefined) return container
@@ -25,7 +25,7 @@ function requestsFromLimits(container: Container): Container {
   return isSame ? container : withFields(container, { resources: { ...container.resources, requests } })
 }
 
-/** `podIP` is the first of `podIPs`, and wins where they disagree: older clients know only it. */
+/** `podIP` mirrors `podIPs[0]`. It takes precedence on a mismatch, because older clients set only `podIP`. */
 function setStatusDefaults(pod: Pod, status: PodStatus): PodStatus {
   const first = status.podIPs?.[0]?.ip
   const podIP = status.podIP ?? first
@@ -49,7 +49,7 @@ function setDefaults(pod: Pod): Pod {
   })
 }
 
-/** No scheduler looks at a gated pod, so the API server says why it waits. */
+/** The scheduler ignores gated pods, so the API server sets this condition. */
 const gatedCondition: PodCondition = {
   type: 'PodScheduled',
   status: 'False',
@@ -75,7 +75,7 @@ function validateCreate({ spec }: Pod): Problems {
   )
 }
 
-/** A pod that no kubelet runs goes at once. */
+/** A pod that is unscheduled or has terminated is deleted immediately. */
 function gracePeriodSeconds({ spec, status }: Pod): number | undefined {
   if (!spec?.nodeName || status?.phase === 'Succeeded' || status?.phase === 'Failed') return undefined
   return spec.terminationGracePeriodSeconds ?? 30
@@ -85,7 +85,6 @@ function boolText(value: boolean | undefined): string {
   return value === true ? 'true' : 'false'
 }
 
-/** The resource `pods`. */
 export const pods = defineKind<Pod>({
   group: '',
   version: 'v1',
@@ -144,7 +143,7 @@ export const pods = defineKind<Pod>({
     'spec.hostNetwork': (pod) => boolText(pod.spec?.hostNetwork),
     'status.phase': (pod) => pod.status?.phase ?? '',
     'status.podIP': (pod) => pod.status?.podIP ?? '',
-    // Accepted, but upstream projects nothing for it.
+    // Upstream accepts this selector but never populates its value.
     'status.podIPs': () => '',
     'status.nominatedNodeName': (pod) => pod.status?.nominatedNodeName ?? '',
   },

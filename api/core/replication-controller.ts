@@ -1,5 +1,5 @@
 /**
- * ReplicationController (v1): what ReplicaSet was before it had set-based selectors.
+ * ReplicationController (v1): the predecessor of ReplicaSet, without set-based selectors.
  *
  * Source: kubernetes pkg/apis/core/v1/defaults.go (SetDefaults_ReplicationController), validation.go.
  */
@@ -40,7 +40,6 @@ function validate({ spec }: ReplicationController): readonly FieldError[] {
 
 const integer = { type: 'integer' } as const
 
-/** The resource `replicationcontrollers`. */
 export const replicationControllers = defineKind<ReplicationController>({
   group: '',
   version: 'v1',
@@ -72,8 +71,8 @@ export const replicationControllers = defineKind<ReplicationController>({
   validate,
   columns: [
     nameColumn(),
-    column('Desired', 'Number of pods wanted.', ({ spec }) => spec?.replicas ?? 0, integer),
-    column('Current', 'Number of pods there are.', ({ status }) => status?.replicas ?? 0, integer),
+    column('Desired', 'Desired number of pods.', ({ spec }) => spec?.replicas ?? 0, integer),
+    column('Current', 'Current number of pods.', ({ status }) => status?.replicas ?? 0, integer),
     column('Ready', 'Number of pods that are ready.', ({ status }) => status?.readyReplicas ?? 0, integer),
     ageColumn(),
     ...workloadColumns<ReplicationController>(({ spec }) => spec?.template?.spec?.containers),

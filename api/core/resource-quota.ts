@@ -1,4 +1,4 @@
-/** ResourceQuota (v1): how much a namespace may use. */
+/** ResourceQuota (v1): limits total resource usage in a namespace. */
 import type { Column } from '../kind.ts'
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
 import { collect } from '../meta/field-checks.ts'
@@ -22,7 +22,7 @@ const scopeNames = [
   'VolumeAttributesClass',
 ]
 const operators = ['DoesNotExist', 'Exists', 'In', 'NotIn']
-/** Scopes that no object can have both of. */
+/** Mutually exclusive scopes. */
 const opposites = [
   ['BestEffort', 'NotBestEffort'],
   ['Terminating', 'NotTerminating'],
@@ -35,7 +35,7 @@ function quotaNameProblems(name: string): readonly string[] {
     : ['must be a standard resource for quota']
 }
 
-/** What a scope cannot be about: pods alone have scopes, and those without requests use none. */
+/** Whether a scope can track a resource. For example, BestEffort pods have no compute resources to track. */
 function isForScope(name: string, scope: string): boolean {
   const subject = subjectOf(name)
   if (scope === 'VolumeAttributesClass') return subject?.resource === 'persistentvolumeclaims'
@@ -104,12 +104,11 @@ function usageText({ status }: ResourceQuota, wantsLimits: boolean): string {
 
 const columns: readonly Column<ResourceQuota>[] = [
   nameColumn(),
-  column('Request', 'Used and allowed, of all but limits.', (quota) => usageText(quota, false)),
-  column('Limit', 'Used and allowed, of limits.', (quota) => usageText(quota, true)),
+  column('Request', 'Used and hard amounts of requests and object counts.', (quota) => usageText(quota, false)),
+  column('Limit', 'Used and hard amounts of limits.', (quota) => usageText(quota, true)),
   ageColumn(),
 ]
 
-/** The resource `resourcequotas`. */
 export const resourceQuotas = defineKind<ResourceQuota>({
   group: '',
   version: 'v1',

@@ -1,4 +1,8 @@
-/** Problems of resource names and amounts. Source: kubernetes pkg/apis/core/validation/validation.go. */
+/**
+ * Validates resource names and quantities.
+ *
+ * Source: kubernetes pkg/apis/core/validation/validation.go.
+ */
 import { checkText, collect, type Problems, type TextRule } from '../meta/field-checks.ts'
 import { forbiddenField, invalidValue, required } from '../meta/field-error.ts'
 import { qualifiedNameProblems } from '../meta/names.ts'
@@ -17,7 +21,7 @@ function isExtended(name: string): boolean {
   return name.includes('/') && !name.includes('kubernetes.io/')
 }
 
-/** Huge pages and extended resources cannot be promised twice. */
+/** Huge pages and extended resources cannot be overcommitted. */
 export function isOvercommitAllowed(name: string): boolean {
   return !isExtended(name) && !name.startsWith(hugePages)
 }
@@ -43,7 +47,7 @@ export function amountProblems(field: string, name: string, amount: string | num
   })
 }
 
-/** Problems of a list of amounts, and of its names where there is a rule for them. */
+/** Validates the quantities in a resource list, and its names if `nameRule` is given. */
 export function validateAmounts(field: string, amounts: Amounts | undefined, nameRule?: TextRule): Problems {
   return Object.entries(amounts ?? {}).flatMap(([name, amount]) =>
     collect(
@@ -53,7 +57,6 @@ export function validateAmounts(field: string, amounts: Amounts | undefined, nam
   )
 }
 
-/** Problems of requests and limits. */
 export function validateResources(resources: ResourceRequirements | undefined, field: string): Problems {
   const { limits = {}, requests = {} } = resources ?? {}
   const names = [...Object.keys(limits), ...Object.keys(requests)]
@@ -72,7 +75,7 @@ export function validateResources(resources: ResourceRequirements | undefined, f
   )
 }
 
-/** `100m` of memory is a tenth of a byte, and mostly meant as `100M`. */
+/** `100m` of memory is a tenth of a byte, and usually a typo for `100M`. */
 export function fractionWarnings(amounts: Amounts | undefined, at: string): readonly string[] {
   return ['memory', 'ephemeral-storage', 'storage']
     .filter((name) => (tryParseQuantity(amounts?.[name])?.nano ?? 0n) % nanoPerUnit !== 0n)

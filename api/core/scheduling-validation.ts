@@ -1,5 +1,5 @@
 /**
- * Problems of what a pod says about where it may run: tolerations, affinity, topology spread.
+ * Validates a pod's tolerations, affinity and topology spread constraints.
  *
  * Source: kubernetes pkg/apis/core/validation/validation.go.
  */
@@ -31,7 +31,6 @@ const nodeOperators = ['DoesNotExist', 'Exists', 'Gt', 'In', 'Lt', 'NotIn']
 const inclusionPolicies = ['Honor', 'Ignore']
 const spreadActions = ['DoNotSchedule', 'ScheduleAnyway']
 
-/** Problems of tolerations. */
 export function validateTolerations(
   tolerations: readonly Toleration[] | undefined,
   field: string,
@@ -103,7 +102,6 @@ function validateRequirement(requirement: NodeSelectorRequirement, at: string): 
   }
 }
 
-/** Problems of one term of a node selector. */
 function validateNodeSelectorTerm(term: NodeSelectorTerm, at: string): Problems {
   return collect(
     checkEach(`${at}.matchExpressions`, term.matchExpressions, (field, requirement) =>
@@ -126,7 +124,6 @@ function validateNodeSelectorTerm(term: NodeSelectorTerm, at: string): Problems 
   )
 }
 
-/** Problems of a node affinity. */
 export function validateNodeAffinity(affinity: NodeAffinity, at: string): FieldError[] {
   const problems: FieldError[] = []
   const requiredTerms = affinity.requiredDuringSchedulingIgnoredDuringExecution
@@ -187,7 +184,6 @@ function validatePodAffinity(affinity: PodAffinityLike | undefined, at: string):
   return [...hard, ...soft]
 }
 
-/** Problems of a pod's affinity. */
 export function validateAffinity(affinity: Affinity | undefined, field: string): FieldError[] {
   return [
     ...(affinity?.nodeAffinity === undefined
@@ -198,7 +194,6 @@ export function validateAffinity(affinity: Affinity | undefined, field: string):
   ]
 }
 
-/** Problems of topology spread constraints. */
 export function validateTopologySpread(
   constraints: readonly TopologySpreadConstraint[] | undefined,
   field: string,
@@ -231,7 +226,7 @@ export function validateTopologySpread(
   })
 }
 
-/** Problems of the nodes that a pod or a volume requires. */
+/** Validates the required node selector of a pod or volume. */
 export function validateNodeSelector(at: string, { nodeSelectorTerms: terms }: NodeSelector): Problems {
   const field = `${at}.nodeSelectorTerms`
   if (!terms?.length) return [required(field, 'must have at least one node selector term')]

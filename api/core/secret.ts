@@ -1,7 +1,8 @@
 /**
- * Secret (v1): keys and values that not everyone may read.
+ * Secret (v1): sensitive data as key-value pairs.
  *
- * `stringData` is only for writing: it is merged into `data` by defaulting and never stored.
+ * `stringData` is write-only. Defaulting merges it into `data`, and it is never stored.
+ *
  * Source: kubernetes pkg/apis/core/validation/validation.go (ValidateSecret), v1/conversion.go.
  */
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
@@ -76,7 +77,6 @@ function validateUpdate(next: Secret, previous: Secret): readonly FieldError[] {
   return [...type, ...validateImmutable(next, previous)]
 }
 
-/** The resource `secrets`. */
 export const secrets = defineKind<Secret>({
   group: '',
   version: 'v1',
@@ -90,7 +90,7 @@ export const secrets = defineKind<Secret>({
   validateUpdate,
   columns: [
     nameColumn(),
-    column('Type', 'What the secret is for.', ({ type }) => type ?? ''),
+    column('Type', 'Type of the secret.', ({ type }) => type ?? ''),
     column('Data', 'Number of keys.', ({ data }) => Object.keys(data ?? {}).length, { type: 'integer' }),
     ageColumn(),
   ],

@@ -6,12 +6,11 @@ import type { ServiceAccount } from '../types.ts'
 
 const enforcing = 'kubernetes.io/enforce-mountable-secrets'
 
-/** Of a reference to a secret only the name counts: it is always one of the account's own namespace. */
+/** Keeps only the name of each secret reference. The secret is always in the same namespace. */
 function withLocalSecrets(account: ServiceAccount): ServiceAccount {
   return withFields(account, { secrets: account.secrets?.map(({ name }) => ({ name })) })
 }
 
-/** The resource `serviceaccounts`. */
 export const serviceAccounts = defineKind<ServiceAccount>({
   group: '',
   version: 'v1',

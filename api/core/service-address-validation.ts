@@ -1,7 +1,8 @@
 /**
- * Problems of a Service's addresses and IP families, at rest and when it changes.
+ * Validates a Service's cluster IPs and IP families on create and update.
  *
- * A second address or family may come and go, the first never changes while the Service has one.
+ * A secondary IP or family can be added or removed. The primary one is immutable once set.
+ *
  * Source: kubernetes pkg/apis/core/validation (ValidateServiceClusterIPsRelatedFields,
  * validateUpgradeDowngrade…).
  */
@@ -99,7 +100,7 @@ function clusterAddressProblems(spec: ServiceSpec): FieldError[] {
   return problems
 }
 
-/** `clusterIP` is the first of `clusterIPs`; who sets only one of the two has the other filled in. */
+/** `clusterIP` must equal `clusterIPs[0]`. */
 function syncProblems({ clusterIP = '', clusterIPs = [] }: ServiceSpec): FieldError[] {
   if (clusterIP === '' && clusterIPs.length > 0)
     return [invalidValue(at, clusterIPs, 'must be empty when `clusterIP` is not specified')]

@@ -1,5 +1,5 @@
 /**
- * Problems of services.
+ * Validates Services.
  *
  * Source: kubernetes pkg/apis/core/validation/validation.go (ValidateService, ValidateServiceUpdate).
  */
@@ -118,7 +118,7 @@ function policyProblems(policy: string | undefined, field: string): FieldError[]
     : [notSupported(field, policy, trafficPolicies)]
 }
 
-/** Problems of a service after defaulting. */
+/** Expects a defaulted Service. */
 export function validateService({ spec }: Service): readonly FieldError[] {
   if (spec === undefined) return [required('spec.ports')]
   const type = spec.type ?? ''
@@ -137,7 +137,7 @@ export function validateService({ spec }: Service): readonly FieldError[] {
   ]
 }
 
-/** Problems of a service's change: what others rely on stays while the service needs it. */
+/** Fields that clients depend on are immutable for as long as the Service's type uses them. */
 export function validateServiceUpdate(next: Service, previous: Service): readonly FieldError[] {
   const [after, before] = [next.spec ?? {}, previous.spec ?? {}]
   const problems = [...addressChangeProblems(next, previous)]
@@ -174,7 +174,7 @@ function externalTrafficProblems(spec: ServiceSpec): readonly FieldError[] {
   return [...problems, ...texts.map((found) => invalidValue('spec.healthCheckNodePort', port, found))]
 }
 
-/** Fields that mean something for load balancers alone. */
+/** Validates fields that apply only to type LoadBalancer. */
 function balancerProblems(spec: ServiceSpec): readonly FieldError[] {
   const { loadBalancerSourceRanges: ranges = [], loadBalancerClass: name } = spec
   const text = "may only be used when `type` is 'LoadBalancer'"

@@ -14,7 +14,7 @@ function serviceOf(spec: object, status?: object): Service {
 const problemsOf = (spec: object) =>
   services.validate(services.setDefaults(serviceOf(spec))).map(({ field, message }) => `${field}: ${message}`)
 
-void t.test('a service gets its defaults, by type', (t) => {
+void t.test('Service defaults depend on the type', (t) => {
   t.strictSame(services.setDefaults(serviceOf({ ports: [{ port: 80 }] })).spec, {
     ports: [{ port: 80, protocol: 'TCP', targetPort: 80 }],
     sessionAffinity: 'None',
@@ -33,7 +33,7 @@ void t.test('a service gets its defaults, by type', (t) => {
   t.end()
 })
 
-void t.test('what is wrong with a service is said by field', (t) => {
+void t.test('Service validation errors name the field', (t) => {
   t.same(problemsOf({}), ['spec.ports: Required value'])
   t.same(problemsOf({ clusterIP: 'None' }), [])
   t.same(problemsOf({ ports: [{ port: 80 }, { port: 81 }] }), [
@@ -61,7 +61,7 @@ void t.test('what is wrong with a service is said by field', (t) => {
   t.end()
 })
 
-void t.test('what was allocated stays when an update leaves it out, and may not be changed', (t) => {
+void t.test('allocated values are immutable and survive an update that omits them', (t) => {
   const before = serviceOf({
     type: 'NodePort',
     clusterIP: '10.96.0.5',
@@ -88,7 +88,7 @@ void t.test('what was allocated stays when an update leaves it out, and may not 
   t.end()
 })
 
-void t.test('the row of a service shows addresses and ports as kubectl users know them', (t) => {
+void t.test('the table row of a Service shows addresses and ports as upstream does', (t) => {
   const row = (spec: object, status?: object) =>
     services.columns.map(({ cell }) => cell(serviceOf(spec, status), 0))
   const ports = [
@@ -113,7 +113,7 @@ void t.test('the row of a service shows addresses and ports as kubectl users kno
   t.end()
 })
 
-void t.test('addresses and families of a service fit one another', async (t) => {
+void t.test('cluster IPs must match the IP families', async (t) => {
   const ports = [{ port: 80 }]
   t.same(problemsOf({ ports, clusterIP: '10.96.0.9', clusterIPs: ['10.96.0.9', 'fd00::9'] }), [])
   t.match(problemsOf({ ports, clusterIP: '10.96.0.9', clusterIPs: ['10.96.0.8'] }), [
@@ -132,7 +132,7 @@ void t.test('addresses and families of a service fit one another', async (t) => 
   ])
 })
 
-void t.test('what only load balancers have is refused to others', async (t) => {
+void t.test('load balancer fields are rejected for other Service types', async (t) => {
   const ports = [{ port: 80 }]
   const fields = {
     loadBalancerSourceRanges: ['10.0.0.0/8'],
@@ -160,7 +160,7 @@ void t.test('session affinity can be switched back to None', async (t) => {
   t.notOk(services.setDefaults(serviceOf(spec)).spec?.sessionAffinityConfig)
 })
 
-void t.test('stringData is encoded into data and wins over it; a typed secret needs its keys', (t) => {
+void t.test('stringData overrides data, and a typed Secret requires its keys', (t) => {
   const secretOf = (fields: object) =>
     secrets.setDefaults(
       trusted<Secret>({ apiVersion: 'v1', kind: 'Secret', metadata: { name: 's' }, ...fields }),
@@ -181,7 +181,7 @@ void t.test('stringData is encoded into data and wins over it; a typed secret ne
   t.end()
 })
 
-void t.test('a toleration covers the taints that it names', (t) => {
+void t.test('tolerations match the taints that they specify', (t) => {
   const taint = { key: 'a', value: 'v', effect: 'NoSchedule' }
   t.ok(toleratesTaint({ operator: 'Exists' }, taint))
   t.ok(toleratesTaint({ key: 'a', value: 'v' }, taint))
@@ -202,7 +202,7 @@ const node = trusted<Node>({
 })
 
 void t.test(
-  'node affinity: terms are alternatives, requirements must all hold, an empty term selects nothing',
+  'node affinity ORs terms and ANDs requirements, and an empty term matches nothing',
   (t) => {
     const term = (key: string, operator: string, values?: string[]) => ({
       matchExpressions: [{ key, operator, ...(values && { values }) }],

@@ -1,8 +1,9 @@
 /**
- * Service (v1): one stable address for the pods that a selector finds.
+ * Service (v1): a stable address for a set of pods.
  *
- * Addresses and node ports are allocated by the apiserver; here are only defaults, rules and columns. What
- * was allocated stays when an update leaves it out.
+ * This file has defaulting, update preparation and columns. The apiserver allocates cluster IPs and node
+ * ports.
+ *
  * Source: kubernetes pkg/apis/core/v1/defaults.go, pkg/registry/core/service/{strategy,storage}.
  */
 import type { Column } from '../kind.ts'
@@ -73,7 +74,7 @@ function keepNodePorts(next: ServiceSpec, previous: ServiceSpec): ServiceSpec {
   })
 }
 
-/** What was allocated and is left out of the update stays (patchAllocatedValues). */
+/** Keeps allocated values that the update omits, like upstream's patchAllocatedValues. */
 function prepareForUpdate(next: Service, previous: Service): Service {
   if (next.spec === undefined || previous.spec === undefined) return next
   if (!hasClusterAddress(next.spec) || !hasClusterAddress(previous.spec)) return next
@@ -124,7 +125,7 @@ const columns: readonly Column<Service>[] = [
   column('External-IP', 'The addresses outside the cluster.', externalText),
   column('Port(s)', 'Ports, each with its node port and protocol.', portsText),
   ageColumn(),
-  column('Selector', 'Labels of the pods behind it.', ({ spec }) => formatLabels(spec?.selector), {
+  column('Selector', 'Label selector for the backend pods.', ({ spec }) => formatLabels(spec?.selector), {
     wide: true,
   }),
 ]
@@ -148,7 +149,6 @@ function warnings({ spec = {} }: Service): readonly string[] {
   return texts
 }
 
-/** The resource `services`. */
 export const services = defineKind<Service>({
   group: '',
   version: 'v1',

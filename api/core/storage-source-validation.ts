@@ -1,5 +1,6 @@
 /**
- * Problems of the sources that a pod's volume and a PersistentVolume have in common.
+ * Validates the volume sources shared by pod volumes and PersistentVolumes.
+ *
  * Source: kubernetes pkg/apis/core/validation/validation.go.
  */
 import {
@@ -106,7 +107,7 @@ export function validateStorageSource(at: string, volumeName: string, sources: S
   )
 }
 
-/** The name of a CSI driver: a short domain, in any case. */
+/** A CSI driver name is a short, case-insensitive DNS subdomain. */
 export function driverNameProblems(field: string, name: string | undefined): Problems {
   return collect(
     checkLength(field, name, 63),

@@ -6,9 +6,7 @@
  */
 import type { Taint, Toleration } from '../types.ts'
 
-/**
- * True when the toleration covers the taint. An empty key with Exists covers all; an empty effect any effect.
- */
+/** An empty key with operator Exists matches all keys. An empty effect matches all effects. */
 export function toleratesTaint(toleration: Toleration, taint: Taint): boolean {
   const { key = '', operator = 'Equal', value = '', effect = '' } = toleration
   if (effect !== '' && effect !== taint.effect) return false
@@ -17,12 +15,11 @@ export function toleratesTaint(toleration: Toleration, taint: Taint): boolean {
   return operator === 'Exists'
 }
 
-/** True when one of the tolerations covers the taint. */
 export function isTaintTolerated(tolerations: readonly Toleration[] | undefined, taint: Taint): boolean {
   return (tolerations ?? []).some((toleration) => toleratesTaint(toleration, taint))
 }
 
-/** The first taint with one of the effects that nothing tolerates, or undefined. */
+/** Returns the first untolerated taint that has one of the given effects, if any. */
 export function findUntoleratedTaint(
   taints: readonly Taint[] | undefined,
   tolerations: readonly Toleration[] | undefined,
@@ -39,7 +36,7 @@ export function formatTaint(taint: Taint): string {
   return `${taint.key}${value === '' ? '' : `=${value}`}:${taint.effect}`
 }
 
-/** Same key and effect: a node has at most one such taint. */
+/** A taint is identified by its key and effect. */
 export function isSameTaint(a: Taint, b: Taint): boolean {
   return a.key === b.key && a.effect === b.effect
 }

@@ -42,12 +42,12 @@ const found = (volumes: readonly PersistentVolume[], wanted = claim, on?: Node) 
 
 t.test('a claim gets the smallest volume that fits', (t) => {
   t.equal(found([volume('big', '100Gi'), volume('fits', '6Gi'), volume('small', '4Gi')]), 'fits')
-  t.equal(found([volume('b', '5Gi'), volume('a', '5Gi')]), 'a', 'equal ones by name')
+  t.equal(found([volume('b', '5Gi'), volume('a', '5Gi')]), 'a', 'ties are broken by name')
   t.equal(found([volume('small', '4Gi')]), undefined)
   t.end()
 })
 
-t.test('class, mode, access modes, selector, phase and deletion all count', (t) => {
+t.test('matching considers class, volume mode, access modes, selector, phase and deletion', (t) => {
   const fitting = volume('v', '5Gi')
   t.equal(found([fitting]), 'v')
   t.equal(found([volume('v', '5Gi', { storageClassName: 'fast' })]), undefined)
@@ -63,7 +63,7 @@ t.test('class, mode, access modes, selector, phase and deletion all count', (t) 
   t.end()
 })
 
-t.test('a volume that is reserved for the claim comes first, and is not given to a namesake', (t) => {
+t.test('a pre-bound volume is preferred, but not for a claim with the same name and another UID', (t) => {
   const reserved = volume('mine', '50Gi', { claimRef: { namespace: 'shop', name: 'data' } })
   t.equal(found([volume('free', '5Gi'), reserved]), 'mine')
   const former = volume('mine', '50Gi', { claimRef: { namespace: 'shop', name: 'data', uid: 'u0' } })
@@ -71,7 +71,7 @@ t.test('a volume that is reserved for the claim comes first, and is not given to
   t.end()
 })
 
-t.test('a claim that waits for its pod gets a free volume only for a node that reaches it', (t) => {
+t.test('with delayed binding, an available volume matches only for a node that can access it', (t) => {
   const local = volume('v', '5Gi', onlyOn('n1'))
   t.equal(findVolumeFor(claim, [local], { isDelayed: true }), undefined)
   t.equal(found([local], claim, node('n1')), 'v')
@@ -79,7 +79,7 @@ t.test('a claim that waits for its pod gets a free volume only for a node that r
   t.end()
 })
 
-t.test('why a volume that was asked for by name cannot be had', (t) => {
+t.test('a mismatch with an explicitly named volume is explained', (t) => {
   t.equal(mismatchOf(volume('v', '1Gi'), claim), 'requested PV is too small')
   t.equal(
     mismatchOf(volume('v', '5Gi', { storageClassName: 'fast' }), claim),
@@ -94,7 +94,7 @@ t.test('why a volume that was asked for by name cannot be had', (t) => {
 })
 
 t.test(
-  'tying is idempotent; untying frees what the controller chose and keeps what a person reserved',
+  'binding is idempotent, and unbinding keeps only a reservation made by a user',
   (t) => {
     const free = volume('v', '5Gi')
     const tied = volumeTiedTo(free, claim)
@@ -117,7 +117,7 @@ t.test(
   },
 )
 
-t.test('topologies: one term must match as a whole; none means anywhere', (t) => {
+t.test('one topology term must match fully, and an empty list matches every node', (t) => {
   const inZone = (zone: string) => [{ matchLabelExpressions: [{ key: 'zone', values: [zone] }] }]
   t.ok(matchesTopologies(undefined, node('n1')))
   t.ok(matchesTopologies(inZone('a'), node('n1')))

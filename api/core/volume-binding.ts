@@ -1,11 +1,12 @@
 /**
- * Which volume a claim may have, and how the two are tied together. The volume controller and the scheduler
- * decide by the same functions. Pure.
+ * Matches claims to volumes and binds them. The volume controller and the scheduler share these pure
+ * functions.
  *
  *   claim ──spec.volumeName──▶ volume
  *         ◀──spec.claimRef (with the uid)──
  *
- * The volume is written first: two claims that want it write the same resourceVersion, and one of them loses.
+ * The volume is updated first. If two claims race for it, one update fails with a resourceVersion conflict.
+ *
  * Source: k8s.io/component-helpers/storage/volume, pkg/controller/volume/persistentvolume.
  */
 import { withFields } from '../meta/json.ts'
@@ -21,30 +22,30 @@ import type {
 } from '../types.ts'
 import { matchesNodeSelector } from './node-affinity.ts'
 
-/** On a claim: it was bound once. Without its volume it is lost, not new. */
+/** Marks a claim that has been bound. If its volume disappears, the claim becomes Lost instead of Pending. */
 export const bindCompletedAnnotation = 'pv.kubernetes.io/bind-completed'
-/** On a claim or volume: the controller chose the other side, so it may undo that. */
+/** Marks a binding that the controller made and may therefore undo. */
 export const boundByControllerAnnotation = 'pv.kubernetes.io/bound-by-controller'
-/** On a volume: who made it. */
+/** Names the provisioner that created a volume. */
 export const provisionedByAnnotation = 'pv.kubernetes.io/provisioned-by'
-/** On a claim: the node for which the scheduler wants its volume made. */
+/** Set on a claim by the scheduler: the node to provision the volume for. */
 export const selectedNodeAnnotation = 'volume.kubernetes.io/selected-node'
-/** On a claim: who is to make its volume. The second is read by older provisioners. */
+/** These name the provisioner for a claim. Older provisioners read the second one. */
 export const provisionerAnnotations = [
   'volume.kubernetes.io/storage-provisioner',
   'volume.beta.kubernetes.io/storage-provisioner',
 ] as const
-/** The provisioner of classes whose volumes are made by hand. */
+/** The provisioner name for classes with statically provisioned volumes. */
 export const noProvisioner = 'kubernetes.io/no-provisioner'
 
 const classAnnotation = 'volume.beta.kubernetes.io/storage-class'
 
-/** The class that a claim asks for; '' for none. */
+/** The claim's StorageClass name, or an empty string. */
 export function claimClassOf(claim: PersistentVolumeClaim): string {
   return claim.metadata.annotations?.[classAnnotation] ?? claim.spec?.storageClassName ?? ''
 }
 
-/** The class that a volume belongs to; '' for none. */
+/** The volume's StorageClass name, or an empty string. */
 export function volumeClassOf(volume: PersistentVolume): string {
   return volume.metadata.annotations?.[classAnnotation] ?? volume.spec?.storageClassName ?? ''
 }
@@ -53,22 +54,21 @@ export function storageOf(amounts: Readonly<Record<string, string | number>> | u
   return tryParseQuantity(amounts?.['storage']) ?? zeroQuantity
 }
 
-/** How much a claim asks for. */
 export function requestedStorage(claim: PersistentVolumeClaim): Quantity {
   return storageOf(claim.spec?.resources?.requests)
 }
 
-/** True when volumes of the class wait for the pod that uses them. */
+/** Whether the class uses WaitForFirstConsumer binding. */
 export function waitsForConsumer(storageClass: StorageClass | undefined): boolean {
   return storageClass?.volumeBindingMode === 'WaitForFirstConsumer'
 }
 
-/** Both sides know of each other, and the claim has said so. */
+/** Whether the claim names a volume and its binding is complete. */
 export function isClaimBound(claim: PersistentVolumeClaim): boolean {
   return (claim.spec?.volumeName ?? '') !== '' && hasAnnotation(claim, bindCompletedAnnotation)
 }
 
-/** The volume is kept for this claim: by its name, and by its uid where one is noted. */
+/** Whether the volume's claimRef matches the claim by name, and by UID if it has one. */
 export function isReservedFor(volume: PersistentVolume, claim: PersistentVolumeClaim): boolean {
   const reference = volume.spec?.claimRef
   if (reference === undefined) return false
@@ -86,12 +86,12 @@ function volumeModeOf(object: PersistentVolume | PersistentVolumeClaim): string 
   return object.spec?.volumeMode ?? 'Filesystem'
 }
 
-/** True when one wants a file system and the other is a raw device. */
+/** Whether one uses Filesystem mode and the other Block mode. */
 export function isVolumeModeDifferent(claim: PersistentVolumeClaim, volume: PersistentVolume): boolean {
   return volumeModeOf(claim) !== volumeModeOf(volume)
 }
 
-/** Why a claim that names this volume cannot have it; undefined when it can. In upstream's words. */
+/** Returns upstream's message if the claim cannot bind to the volume that it names. */
 export function mismatchOf(volume: PersistentVolume, claim: PersistentVolumeClaim): string | undefined {
   if (volume.metadata.deletionTimestamp !== undefined)
     return `the volume is marked for deletion ${JSON.stringify(volume.metadata.name)}`
@@ -104,13 +104,13 @@ export function mismatchOf(volume: PersistentVolume, claim: PersistentVolumeClai
   return areModesContained(claim, volume) ? undefined : 'incompatible accessMode'
 }
 
-/** True when pods on the node can reach the volume. */
+/** Whether the node satisfies the volume's node affinity. */
 export function isVolumeReachable(volume: PersistentVolume, node: Node): boolean {
   const required = volume.spec?.nodeAffinity?.required
   return required === undefined || matchesNodeSelector(required, node)
 }
 
-/** True when volumes of a class with these topologies can be made for the node. No terms: anywhere. */
+/** Whether the node is within a class's allowed topologies. An empty list allows every node. */
 export function matchesTopologies(terms: readonly TopologySelectorTerm[] | undefined, node: Node): boolean {
   if (terms === undefined || terms.length === 0) return true
   const labels = node.metadata.labels ?? {}
@@ -120,18 +120,17 @@ export function matchesTopologies(terms: readonly TopologySelectorTerm[] | undef
 }
 
 export interface MatchOptions {
-  /** Only volumes that this node reaches: the scheduler's question. */
+  /** Set by the scheduler to consider only volumes accessible from this node. */
   readonly node?: Node | undefined
-  /** The claim waits for its pod: without a node only what is reserved for it counts. */
+  /** With delayed binding and no `node`, only pre-bound volumes match. */
   readonly isDelayed: boolean
-  /** Names of volumes that are spoken for. */
+  /** Names of volumes already chosen for other claims. */
   readonly taken?: ReadonlySet<string> | undefined
 }
 
 /**
- * The volume that a claim gets: the one that is reserved for it, else the smallest that fits, among equal
- * ones that with the fewest access modes, then the first by name. `volumes` may hold others than fitting
- * ones.
+ * Finds the best volume for a claim: a pre-bound volume if there is one, otherwise the smallest match. Ties
+ * are broken by fewest access modes, then by name. `volumes` need not be filtered.
  */
 export function findVolumeFor<V extends PersistentVolume>(
   claim: PersistentVolumeClaim,
@@ -159,7 +158,7 @@ export function findVolumeFor<V extends PersistentVolume>(
   return free.toSorted(bySize)[0]
 }
 
-/** Holds for reserved and for free volumes. */
+/** Checks that apply to both pre-bound and available volumes. */
 function isUsable(volume: PersistentVolume, claim: PersistentVolumeClaim): boolean {
   return (
     volume.metadata.deletionTimestamp === undefined &&
@@ -176,7 +175,7 @@ function bySize(a: PersistentVolume, b: PersistentVolume): number {
   )
 }
 
-/** The volume with its half of the tie; the same object when it has it. */
+/** Sets the volume's side of the binding. Returns the same object if it is already set. */
 export function volumeTiedTo<V extends PersistentVolume>(volume: V, claim: PersistentVolumeClaim): V {
   const { namespace, name, uid, resourceVersion } = claim.metadata
   const known = volume.spec?.claimRef
@@ -186,7 +185,7 @@ export function volumeTiedTo<V extends PersistentVolume>(volume: V, claim: Persi
   return isReservedFor(volume, claim) ? tied : withAnnotation(tied, boundByControllerAnnotation, 'yes')
 }
 
-/** The claim with its half of the tie; the same object when it has it. */
+/** Sets the claim's side of the binding. Returns the same object if it is already set. */
 export function claimTiedTo<C extends PersistentVolumeClaim>(claim: C, volume: PersistentVolume): C {
   const volumeName = volume.metadata.name ?? ''
   const named =
@@ -196,10 +195,7 @@ export function claimTiedTo<C extends PersistentVolumeClaim>(claim: C, volume: P
   return withAnnotation(named, bindCompletedAnnotation, 'yes')
 }
 
-/**
- * The volume without a claim: free where the controller had chosen, still reserved by name where a person
- * had.
- */
+/** Unbinds a volume. If a user pre-bound it, it stays reserved for the claim's name. */
 export function volumeUntied(volume: PersistentVolume): PersistentVolume {
   const { claimRef, ...spec } = volume.spec ?? {}
   if (hasAnnotation(volume, boundByControllerAnnotation))
@@ -216,7 +212,7 @@ export function hasAnnotation(object: Annotated, key: string): boolean {
   return object.metadata.annotations?.[key] !== undefined
 }
 
-/** A copy with one annotation set, or taken away with undefined; the same object when nothing changes. */
+/** Sets an annotation, or removes it if `value` is undefined. Returns the same object if nothing changes. */
 export function withAnnotation<T extends Annotated>(object: T, key: string, value: string | undefined): T {
   const known = object.metadata.annotations ?? {}
   if (known[key] === value) return object

@@ -1,5 +1,5 @@
 /**
- * Which claims a pod uses: those that it names, and those that are made for its ephemeral volumes.
+ * Finds the claims that a pod uses, including those created for its ephemeral volumes.
  *
  * Source: k8s.io/component-helpers/storage/ephemeral.
  */
@@ -8,7 +8,7 @@ import type { PersistentVolumeClaim, Pod, Volume } from '../types.ts'
 
 type Named = Pick<Pod, 'metadata' | 'spec'>
 
-/** The claim behind a volume of `pod`, or undefined where the volume needs none. */
+/** The name of the claim that backs a pod volume, if any. */
 export function claimNameOf(pod: Named, volume: Volume): string | undefined {
   if (volume.persistentVolumeClaim !== undefined) return volume.persistentVolumeClaim.claimName
   return volume.ephemeral === undefined ? undefined : `${pod.metadata.name ?? ''}-${volume.name}`
@@ -20,7 +20,7 @@ export function claimNamesOf(pod: Named): readonly string[] {
   return [...new Set(names.filter((name) => name !== undefined))]
 }
 
-/** Why an ephemeral volume's claim is not the pod's own, or undefined where it is. */
+/** Returns an error message if the pod does not own its ephemeral volume's claim. */
 export function foreignClaimProblem(pod: Named, claim: PersistentVolumeClaim): string | undefined {
   const { namespace, name } = claim.metadata
   if (isControlledBy(claim, pod)) return undefined

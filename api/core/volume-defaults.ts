@@ -1,5 +1,5 @@
 /**
- * Defaults of volumes.
+ * Defaulting for volumes.
  *
  * Source: kubernetes pkg/apis/core/v1/defaults.go, zz_generated.defaults.go.
  */
@@ -29,12 +29,11 @@ function setProjectedDefaults(projected: ProjectedVolumeSource): ProjectedVolume
   return withFields(base, { sources: mapList(base.sources, setProjectionDefaults) })
 }
 
-/** True when the volume says where its content comes from. */
 function hasSource(volume: Volume): boolean {
   return Object.entries(volume).some(([field, value]) => field !== 'name' && value !== undefined)
 }
 
-/** Defaults of one volume; without a source it is an emptyDir. */
+/** A volume without a source defaults to emptyDir. */
 export function setVolumeDefaults(volume: Volume): Volume {
   if (!hasSource(volume)) return { ...volume, emptyDir: {} }
   const { configMap, secret, downwardAPI, projected, image } = volume
@@ -67,7 +66,7 @@ export function setVolumeDefaults(volume: Volume): Volume {
 
 type StorageSources = Pick<Volume, 'hostPath' | 'iscsi' | 'rbd' | 'azureDisk' | 'scaleIO'>
 
-/** Defaults of the sources that a pod's volume and a PersistentVolume have in common. */
+/** Defaults the volume sources shared by pod volumes and PersistentVolumes. */
 export function setStorageSourceDefaults<S extends StorageSources>(sources: S): S {
   const { hostPath, iscsi, rbd, azureDisk, scaleIO } = sources
   return trusted<S>(

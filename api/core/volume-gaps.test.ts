@@ -7,7 +7,7 @@ const warned = (kind: string, spec: object) => {
   return gapWarnings(object).map((text) => text.slice(0, text.indexOf(':')))
 }
 
-t.test('who makes a volume that no node mounts, or that nothing empties, hears of it', (t) => {
+t.test('unsupported volume types and the Recycle policy produce warnings', (t) => {
   t.same(warned('PersistentVolume', { local: { path: '/x' }, persistentVolumeReclaimPolicy: 'Delete' }), [])
   t.same(
     warned('PersistentVolume', {

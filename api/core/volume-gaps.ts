@@ -1,4 +1,4 @@
-/** What of volumes and claims is accepted and not carried out: lines of `api/gaps.ts`. */
+/** Volume and claim features that are accepted but not implemented. See `api/gaps.ts`. */
 import type { Gap } from '../gap.ts'
 import type { KubeObject } from '../kind.ts'
 import { isArray, isObject, trusted, valueAt } from '../meta/json.ts'
@@ -42,18 +42,18 @@ function unmountableVolume(object: KubeObject): string | undefined {
 
 export const volumeGaps: readonly Gap[] = [
   {
-    what: 'pods: volumes of network storage (nfs, iscsi, cephfs, …) and of images',
-    instead: 'no node mounts it, so the pod will not start; use a claim, hostPath or csi',
+    what: 'pods: network storage volumes (nfs, iscsi, cephfs, …) and image volumes',
+    instead: 'the kubelet cannot mount this volume type, so the pod will not start; use a claim, hostPath or csi',
     fieldIn: unmountablePodVolume,
   },
   {
     what: 'persistentvolumes: types other than csi, hostPath and local',
-    instead: 'no node mounts it, so pods that claim it will not start; use csi, hostPath or local',
+    instead: 'the kubelet cannot mount this volume type, so pods that claim it will not start; use csi, hostPath or local',
     fieldIn: unmountableVolume,
   },
   {
     what: 'persistentvolumes: persistentVolumeReclaimPolicy Recycle',
-    instead: 'nothing empties the volume, and it is Failed when its claim goes; use Delete or Retain',
+    instead: 'the volume is not recycled and becomes Failed when its claim is deleted; use Delete or Retain',
     fieldIn: (object) =>
       volumeSpec(object)?.persistentVolumeReclaimPolicy === 'Recycle'
         ? 'spec.persistentVolumeReclaimPolicy'
@@ -61,7 +61,7 @@ export const volumeGaps: readonly Gap[] = [
   },
   {
     what: 'persistentvolumeclaims: dataSource, dataSourceRef',
-    instead: 'no volume is made from another one or from a snapshot, so the claim stays Pending',
+    instead: 'volumes cannot be cloned or restored from a snapshot, so the claim stays Pending',
     fieldIn: ({ kind, spec }) =>
       kind === 'PersistentVolumeClaim' && valueAt(spec, ['dataSourceRef']) !== undefined
         ? 'spec.dataSourceRef'

@@ -1,5 +1,7 @@
 /**
- * Problems of a pod's volumes. Source: kubernetes pkg/apis/core/validation/validation.go (ValidateVolumes).
+ * Validates a pod's volumes.
+ *
+ * Source: kubernetes pkg/apis/core/validation/validation.go (ValidateVolumes).
  */
 import {
   checkEach,
@@ -44,7 +46,7 @@ export function validateVolumes(volumes: readonly Volume[] | undefined, field: s
   )
 }
 
-/** How long a ServiceAccount token may be asked to live. */
+/** Validates the requested lifetime of a ServiceAccount token. */
 export function tokenLifeProblems(field: string, seconds: number | undefined): Problems {
   if (seconds === undefined) return []
   return collect(

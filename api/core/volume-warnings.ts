@@ -1,4 +1,4 @@
-/** What the author of a volume should hear. Source: kubernetes pkg/api/pod/warnings.go. Pure. */
+/** Warnings for deprecated or misconfigured volumes. Source: kubernetes pkg/api/pod/warnings.go. */
 import type { PersistentVolumeSpec, Volume } from '../types.ts'
 import { fractionWarnings } from './resource-validation.ts'
 
@@ -47,7 +47,7 @@ export function volumeWarnings(volume: Volume, at: string): readonly string[] {
   ]
 }
 
-/** Two files at one path, or one below the other. Sorted, such paths are neighbours. */
+/** Finds duplicate and nested paths, which are adjacent after sorting. */
 function overlaps(subject: string, files: readonly { readonly path: string }[] = []): readonly string[] {
   const paths = files.map(({ path }) => `${path}/`).sort()
   return paths.flatMap((path, index) => {

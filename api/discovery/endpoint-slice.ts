@@ -24,7 +24,7 @@ const shownMax = 3
 
 function setDefaults(slice: EndpointSlice): EndpointSlice {
   return withFields(slice, {
-    // Only v1beta1, which is gone, could write the topology.
+    // Only the removed v1beta1 API could set the topology.
     endpoints:
       mapList(slice.endpoints, (endpoint) => withFields(endpoint, { deprecatedTopology: undefined })) ?? [],
     ports: mapList(slice.ports, (port) => withDefaults(port, { name: '', protocol: 'TCP' })),
@@ -89,7 +89,6 @@ function hintProblems(at: string, { hints }: Endpoint): Problems {
   )
 }
 
-/** The resource `endpointslices`. */
 export const endpointSlices = defineKind<EndpointSlice>({
   group: 'discovery.k8s.io',
   version: 'v1',

@@ -1,5 +1,5 @@
 /**
- * Event (events.k8s.io/v1): the newer shape of core's Event, in the same storage.
+ * Event (events.k8s.io/v1): the successor of the core Event. Both share the same storage.
  *
  * Source: kubernetes pkg/apis/core/validation/events.go.
  */
@@ -31,7 +31,7 @@ const deprecatedFields = [
   'deprecatedLastTimestamp',
 ] as const
 
-/** All but the series. */
+/** Everything except `series` is immutable. */
 const fixedFields = [
   ...deprecatedFields,
   'regarding',
@@ -67,12 +67,12 @@ const wide = { wide: true }
 const columns: readonly Column<EventsV1Event>[] = [
   column('Last Seen', 'Time since this was last seen.', lastSeen),
   column('Type', 'Normal or Warning.', ({ type }) => type ?? ''),
-  column('Reason', 'Why, in one word.', ({ reason }) => reason ?? ''),
-  column('Object', 'What the event is about.', ({ regarding }) => referenceText(regarding)),
-  column('Subobject', 'Which part of it.', ({ regarding }) => regarding?.fieldPath ?? '', wide),
+  column('Reason', 'Short, machine-readable reason for the event.', ({ reason }) => reason ?? ''),
+  column('Object', 'The object that the event is about.', ({ regarding }) => referenceText(regarding)),
+  column('Subobject', 'Field path within the object.', ({ regarding }) => regarding?.fieldPath ?? '', wide),
   column(
     'Source',
-    'Who reports it.',
+    'The reporting component.',
     (event) => sourceText(event.deprecatedSource) || (event.reportingController ?? ''),
     wide,
   ),
@@ -85,7 +85,7 @@ const columns: readonly Column<EventsV1Event>[] = [
   ),
   column(
     'Count',
-    'How often it happened.',
+    'Number of occurrences.',
     (event) => event.series?.count ?? event.deprecatedCount ?? 1,
     wide,
   ),

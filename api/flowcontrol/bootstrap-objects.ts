@@ -1,7 +1,6 @@
 /**
- * The FlowSchemas and PriorityLevelConfigurations of a fresh cluster: which requests go to which level, and
- * what share of the server each level has. `exempt` and `catch-all` are mandatory: flow control works with
- * them also where somebody has deleted them.
+ * The default FlowSchemas and PriorityLevelConfigurations. `exempt` and `catch-all` are mandatory: flow
+ * control uses them even if they have been deleted.
  *
  * Source: k8s.io/apiserver/pkg/apis/flowcontrol/bootstrap/default.go of Kubernetes 1.33.
  */
@@ -16,11 +15,11 @@ import type {
 } from '../types.ts'
 
 const apiVersion = 'flowcontrol.apiserver.k8s.io/v1'
-/** `true`: the spec follows this file when an apiserver starts. */
+/** If `true`, the apiserver resets the spec to the default on startup. */
 export const autoUpdateAnnotation = 'apf.kubernetes.io/autoupdate-spec'
 const everyone = ['system:unauthenticated', 'system:authenticated']
 
-/** Objects that cannot be done without: an apiserver keeps their specs as they are here. */
+/** The apiserver always keeps these objects at their default spec. */
 export const mandatoryNames: ReadonlySet<string> = new Set(['exempt', 'catch-all'])
 
 function level(name: string, spec: PriorityLevelConfigurationSpec): PriorityLevelConfiguration {

@@ -1,5 +1,7 @@
 /**
- * Problems of a FlowSchema's rules. Source: pkg/apis/flowcontrol/validation.
+ * Validates the rules of a FlowSchema.
+ *
+ * Source: pkg/apis/flowcontrol/validation.
  */
 import type { NonResourcePolicyRule, PolicyRulesWithSubjects, ResourcePolicyRule, Subject } from '../types.ts'
 import type { FieldError } from '../meta/field-error.ts'
@@ -10,12 +12,11 @@ const any = '*'
 const verbs = ['get', 'list', 'create', 'update', 'delete', 'deletecollection', 'patch', 'watch', 'proxy']
 const subjectFields = { User: 'user', Group: 'group', ServiceAccount: 'serviceAccount' } as const
 
-/** A required list, which may be absent all the same until this file has looked. */
+/** A list that the types mark as required can still be missing before validation. */
 function given<T>(list: readonly T[] | undefined): readonly T[] {
   return list ?? []
 }
 
-/** Problems of one rule at `field`. */
 export function ruleProblems(rule: PolicyRulesWithSubjects, field: string): readonly FieldError[] {
   const { resourceRules = [], nonResourceRules = [] } = rule
   const subjects = given(rule.subjects)
@@ -61,7 +62,7 @@ function nameProblems(name: string, field: string, form: 'subdomain' | 'label'):
   return problems.map((problem) => invalidValue(field, name, problem))
 }
 
-/** A list that is not empty, and holds `*` only alone. */
+/** The list must not be empty. If it contains `*`, that must be the only item. */
 function listProblems(
   list: readonly string[] | undefined,
   field: string,

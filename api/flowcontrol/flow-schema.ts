@@ -1,4 +1,4 @@
-/** FlowSchema (flowcontrol.apiserver.k8s.io/v1): which requests belong to which priority level. */
+/** FlowSchema (flowcontrol.apiserver.k8s.io/v1): assigns requests to a priority level. */
 import { allMetadata, type Column } from '../kind.ts'
 import { ageColumn, column, nameColumn, none } from '../meta/columns.ts'
 import { requireEnum } from '../meta/field-checks.ts'
@@ -49,29 +49,28 @@ const columns: readonly Column<FlowSchema>[] = [
   nameColumn(),
   column(
     'PriorityLevel',
-    'Where its requests go.',
+    'Priority level for matching requests.',
     ({ spec }) => spec?.priorityLevelConfiguration?.name ?? '',
   ),
   column(
     'MatchingPrecedence',
-    'The lower, the earlier it is tried.',
+    'Schemas with lower values are matched first.',
     ({ spec }) => spec?.matchingPrecedence ?? 0,
     { type: 'integer' },
   ),
   column(
     'DistinguisherMethod',
-    'How its flows are told apart.',
+    'How requests are divided into flows.',
     ({ spec }) => spec?.distinguisherMethod?.type ?? none,
   ),
   ageColumn(),
   column(
     'MissingPL',
-    'True when that level is not there.',
+    'Whether the priority level is missing.',
     ({ status }) => status?.conditions?.find(({ type }) => type === 'Dangling')?.status ?? '?',
   ),
 ]
 
-/** The resource `flowschemas`. */
 export const flowSchemas = defineKind<FlowSchema>({
   group: 'flowcontrol.apiserver.k8s.io',
   version: 'v1',

@@ -7,7 +7,7 @@ import { priorityLevelConfigurations } from './priority-level-configuration.ts'
 
 const fields = (problems: readonly { readonly field: string }[]) => problems.map(({ field }) => field)
 
-void t.test('the objects of a fresh cluster are valid, and defaults change nothing of them', (t) => {
+void t.test('the bootstrap objects are valid and fully defaulted', (t) => {
   for (const schema of flowSchemaObjects) {
     t.same(flowSchemas.validate(schema), [])
     t.same(flowSchemas.setDefaults(schema), schema)
@@ -19,7 +19,7 @@ void t.test('the objects of a fresh cluster are valid, and defaults change nothi
   t.end()
 })
 
-void t.test('a FlowSchema that would match nothing, or everything first, is refused', (t) => {
+void t.test('a FlowSchema with invalid rules or a reserved precedence is rejected', (t) => {
   const problems = (spec: unknown, name = 'x') =>
     fields(flowSchemas.validate(trusted<FlowSchema>({ metadata: { name }, spec })))
   const level = { name: 'global-default' }
@@ -52,7 +52,7 @@ void t.test('a FlowSchema that would match nothing, or everything first, is refu
   t.end()
 })
 
-void t.test('a priority level has seats and queues that can be', (t) => {
+void t.test('the seats and queues of a priority level are validated', (t) => {
   const problems = (limited: unknown, name = 'x', type = 'Limited') =>
     fields(
       priorityLevelConfigurations.validate(

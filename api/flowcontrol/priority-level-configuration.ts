@@ -122,7 +122,7 @@ function queuingProblems(queuing: QueuingConfiguration, field: string): readonly
   return [invalidValue(`${field}.handSize`, handSize, text)]
 }
 
-/** Bits that tell all hands apart. */
+/** The number of hash bits that shuffle sharding needs to deal a hand. */
 function entropyBits(queues: number, handSize: number): number {
   let bits = 0
   for (let at = 0; at < handSize && bits <= entropyBitsMax; at += 1) bits += Math.log2(queues - at)
@@ -138,16 +138,15 @@ const columns: readonly Column<PriorityLevelConfiguration>[] = [
   column('Queues', 'Number of queues.', ({ spec }) =>
     String(spec?.limited?.limitResponse?.queuing?.queues ?? none),
   ),
-  column('HandSize', 'Queues that one flow is dealt.', ({ spec }) =>
+  column('HandSize', 'Number of queues assigned to each flow.', ({ spec }) =>
     String(spec?.limited?.limitResponse?.queuing?.handSize ?? none),
   ),
-  column('QueueLengthLimit', 'Requests that wait per queue.', ({ spec }) =>
+  column('QueueLengthLimit', 'Maximum number of waiting requests per queue.', ({ spec }) =>
     String(spec?.limited?.limitResponse?.queuing?.queueLengthLimit ?? none),
   ),
   ageColumn(),
 ]
 
-/** The resource `prioritylevelconfigurations`. */
 export const priorityLevelConfigurations = defineKind<PriorityLevelConfiguration>({
   group: 'flowcontrol.apiserver.k8s.io',
   version: 'v1',

@@ -27,7 +27,7 @@ function refusal(run: () => unknown): { code: number; message: string } {
 }
 
 for (const { command, base64, object } of kubectlBodies) {
-  void t.test(`what kubectl ${command} sends is read and survives being written again`, (t) => {
+  void t.test(`the request body of kubectl ${command} round-trips`, (t) => {
     const bytes = Buffer.from(base64, 'base64')
     const gvk = { ...parseApiVersion(String(object['apiVersion'])), kind: String(object['kind']) }
     const read = decode(bytes, protobufMediaType, gvk)
@@ -36,12 +36,12 @@ for (const { command, base64, object } of kubectlBodies) {
       deepClone(decode(encode(read.object, protobufMediaType), protobufMediaType, gvk).object),
       object,
     )
-    t.strictSame(decodeJson(JSON.stringify(object), gvk).object, object, 'and JSON says the same')
+    t.strictSame(decodeJson(JSON.stringify(object), gvk).object, object, 'JSON decodes to the same object')
     t.end()
   })
 }
 
-void t.test('an unknown field is refused by its path when asked, told when asked, and dropped', (t) => {
+void t.test('unknown fields are rejected, reported or dropped according to fieldValidation', (t) => {
   const body = '{"spec":{"foo":1,"template":{"spec":{"containers":[{"nam":"x"}]}}}}'
   t.same(
     refusal(() => decodeJson(body)),
@@ -61,7 +61,7 @@ void t.test('an unknown field is refused by its path when asked, told when asked
   t.end()
 })
 
-void t.test('a field that stands twice is found in JSON and in YAML', (t) => {
+void t.test('duplicate fields are detected in JSON and YAML', (t) => {
   const twice = '{"metadata":{"name":"a","name":"b"},"spec":{"replicas":1,"replicas":1}}'
   t.same(decodeJson(twice, deployment, 'Warn').warnings, [
     'duplicate field "metadata.name"',
@@ -74,7 +74,7 @@ void t.test('a field that stands twice is found in JSON and in YAML', (t) => {
   t.end()
 })
 
-void t.test('a value of the wrong type is refused in the words of Go', (t) => {
+void t.test('a value of the wrong type is rejected with the same message as in Go', (t) => {
   const cases: readonly (readonly [string, string])[] = [
     [
       '{"spec":{"replicas":"x"}}',
@@ -113,7 +113,7 @@ void t.test('a value of the wrong type is refused in the words of Go', (t) => {
   t.end()
 })
 
-void t.test('a body of another kind or version, no JSON, or an unknown media type is refused', (t) => {
+void t.test('a wrong kind, wrong version, malformed JSON or unknown media type is rejected', (t) => {
   t.match(
     refusal(() => decodeJson('{"apiVersion":"v1","kind":"Pod"}')),
     { code: 400, message: /does not match the expected API version \(apps\/v1\)/ },
@@ -136,7 +136,7 @@ void t.test('a body of another kind or version, no JSON, or an unknown media typ
   t.end()
 })
 
-void t.test('nulls, empty lists and meaningless zeros are not kept; zeros that mean something are', (t) => {
+void t.test('nulls, empty lists and zero values are dropped unless they are significant', (t) => {
   const body = {
     metadata: { name: 'web', creationTimestamp: null, labels: {} },
     spec: {
@@ -164,7 +164,7 @@ void t.test('nulls, empty lists and meaningless zeros are not kept; zeros that m
   t.end()
 })
 
-void t.test('quantities are made canonical, as the server would write them', (t) => {
+void t.test('quantities are canonicalized', (t) => {
   const body = {
     spec: { containers: [{ name: 'c', resources: { limits: { cpu: '1000m', memory: 1024 } } }] },
   }
@@ -173,7 +173,7 @@ void t.test('quantities are made canonical, as the server would write them', (t)
   t.end()
 })
 
-void t.test('times are made UTC, with the digits that their type has', (t) => {
+void t.test('times are converted to UTC with the precision of their type', (t) => {
   const lease = { group: 'coordination.k8s.io', version: 'v1', kind: 'Lease' }
   const body = {
     metadata: { creationTimestamp: '2026-01-02T03:04:05.678+02:00' },
@@ -208,7 +208,7 @@ void t.test('YAML is read as version 1.1: yes is true, 0644 is octal, times stay
   t.end()
 })
 
-void t.test('a body that is nested without end is refused', (t) => {
+void t.test('an excessively nested body is rejected', (t) => {
   const body = `{"data":${'['.repeat(200_000)}${']'.repeat(200_000)}}`
   t.match(
     refusal(() => decodeJson(body, { group: 'apps', version: 'v1', kind: 'ControllerRevision' })),
@@ -217,7 +217,7 @@ void t.test('a body that is nested without end is refused', (t) => {
   t.end()
 })
 
-void t.test('a bomb of aliases is refused', (t) => {
+void t.test('a YAML alias bomb is rejected', (t) => {
   const lines = ['a0: &a0 [x, x, x, x, x, x, x, x, x, x]']
   for (let i = 1; i < 9; i += 1)
     lines.push(`a${i}: &a${i} [${Array.from({ length: 10 }, () => `*a${i - 1}`).join(', ')}]`)
@@ -281,7 +281,7 @@ const anyJson = fc.letrec((tie) => ({
   ),
 })).value
 
-void t.test('any JSON is read as an object or refused with 400, and what was read reads as itself', (t) => {
+void t.test('arbitrary JSON either decodes idempotently or fails with 400', (t) => {
   const property = fc.property(anyJson, fc.constantFrom(deployment, pod), (value, gvk) => {
     const text = JSON.stringify(value)
     try {
@@ -295,7 +295,7 @@ void t.test('any JSON is read as an object or refused with 400, and what was rea
   t.end()
 })
 
-void t.test('what stands too deep is refused before it is worked with, in JSON and in YAML', (t) => {
+void t.test('the nesting limit is enforced before processing, in JSON and YAML', (t) => {
   const cm = { group: '', version: 'v1', kind: 'ConfigMap' }
   const read = (text: string, type: string) => refusal(() => decode(bytesOf(text), type, cm, 'Warn'))
   const deep = (depth: number) => `{"x":${'['.repeat(depth)}${']'.repeat(depth)}}`
@@ -306,11 +306,11 @@ void t.test('what stands too deep is refused before it is worked with, in JSON a
   const blocks = Array.from({ length: 1_100 }, (_, at) => `${' '.repeat(at)}a:`).join('\n')
   t.equal(read(blocks, yamlMediaType).code, 400)
   const text = `data:\n  a: |\n    ${'[ - '.repeat(2_000)}\n`
-  t.equal(read(text, yamlMediaType).code, 0, 'brackets in a text are a text')
+  t.equal(read(text, yamlMediaType).code, 0, 'brackets inside strings do not count as nesting')
   t.end()
 })
 
-void t.test('of many unknown fields the first hundred are told', (t) => {
+void t.test('at most 100 unknown fields are reported', (t) => {
   const fields = Array.from({ length: 5_000 }, (_, at) => `"f${at}":0`)
   t.equal(decodeJson(`{${fields.join()}}`, deployment, 'Warn').warnings.length, 100)
   t.equal(decodeJson(`{${[...fields, ...fields].join()}}`, deployment, 'Warn').warnings.length, 100)

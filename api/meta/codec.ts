@@ -1,8 +1,9 @@
 /**
- * Bodies to objects and back: JSON, YAML and Kubernetes' protobuf envelope, checked against the schema.
+ * Decodes and encodes JSON, YAML and Kubernetes protobuf bodies, checking them against the schema.
  *
- * `decode` reads what a client sent and says, as the request's `fieldValidation` asks, what it found that the
- * schema does not know. Errors are the Status errors that Kubernetes answers with.
+ * Unknown and duplicate fields are handled according to the request's `fieldValidation`. Failures are the
+ * same Status errors that Kubernetes returns.
+ *
  * Source: k8s.io/apimachinery pkg/runtime/serializer; apiserver pkg/endpoints/handlers.
  */
 import { decodeText } from '../../platform/text-encoding.ts'
@@ -30,10 +31,10 @@ import { YamlError, formatYaml, parseYaml } from './yaml.ts'
 export const jsonMediaType = 'application/json'
 export const yamlMediaType = 'application/yaml'
 export const protobufMediaType = 'application/vnd.kubernetes.protobuf'
-/** What `decode` reads and `encode` writes. */
+/** The media types that `decode` and `encode` support. */
 export const mediaTypes: readonly string[] = [jsonMediaType, yamlMediaType, protobufMediaType]
 
-/** What to do about unknown and duplicate fields: nothing, tell, or refuse. */
+/** How to handle unknown and duplicate fields. */
 export type FieldValidation = 'Ignore' | 'Warn' | 'Strict'
 
 export interface Decoded {
@@ -44,7 +45,7 @@ export interface Decoded {
 
 interface Parsed {
   readonly value: unknown
-  /** Problems of the text itself, in the words of its format. */
+  /** Format-specific error messages for duplicate fields. */
   readonly duplicates: readonly string[]
   readonly hasFloats?: boolean
 }
@@ -54,15 +55,15 @@ export function mediaTypeOf(contentType: string): string {
   return (contentType.split(';')[0] ?? '').trim().toLowerCase()
 }
 
-/** Deeper bodies are refused: every walk over an object here is recursive. (Upstream stops at 10,000.) */
+/** Deeper bodies are rejected because object traversals are recursive. Upstream's limit is 10,000. */
 const nestingMax = 1000
 const openingBrace = 0x7b
 const utf8 = new TextDecoder()
 const encoder = new TextEncoder()
 
 /**
- * The value of a JSON text from outside.
- * @throws SyntaxError, also for one that is nested too deeply to be worked with
+ * Parses untrusted JSON.
+ * @throws SyntaxError if it is malformed or nested too deeply
  */
 export function parseJson(bytes: Uint8Array): unknown {
   return parseJsonBytes(bytes, false).value
@@ -84,13 +85,13 @@ function duplicateFieldText(path: string): string {
   return `duplicate field ${JSON.stringify(path)}`
 }
 
-/** Parsing turns `1.0` into 1, so the check for it decodes a second copy that keeps such literals. */
+/** JSON.parse turns `1.0` into 1, so this check decodes a second copy that preserves such literals. */
 function refuseFloatsAsIntegers(bytes: Uint8Array, expected: ExpectedKind): void {
   const read = (literal: string) => (/[.eE]/.test(literal) ? new FloatLiteral(literal) : readNumber(literal))
   decodeObject(parseWith(utf8.decode(bytes), read), expected)
 }
 
-/** Go's decoder reports unknown and duplicate fields in the order in which it meets them. */
+/** Go's decoder reports unknown and duplicate fields in document order. */
 function inDocumentOrder(bytes: Uint8Array, unknownFields: readonly string[]): readonly string[] {
   const unknown = new Set(unknownFields)
   return findDuplicateFields(utf8.decode(bytes), unknown).flatMap((path) =>
@@ -98,7 +99,7 @@ function inDocumentOrder(bytes: Uint8Array, unknownFields: readonly string[]): r
   )
 }
 
-/** YAML that is JSON, as kubectl sends it, is read as such: thirty times faster. Undefined when it is not. */
+/** kubectl sends JSON as YAML, and the JSON parser is 30 times faster. Returns undefined for other YAML. */
 function parseJsonInYaml(bytes: Uint8Array, wantsDuplicates: boolean): Parsed | undefined {
   if (bytes[0] !== openingBrace) return undefined
   try {
@@ -108,7 +109,7 @@ function parseJsonInYaml(bytes: Uint8Array, wantsDuplicates: boolean): Parsed | 
   }
 }
 
-/** True for a body that is read as JSON whatever its media type says. */
+/** Whether a body is parsed as JSON regardless of its media type. */
 export function isJson(bytes: Uint8Array): boolean {
   return parseJsonInYaml(bytes, false) !== undefined
 }
@@ -137,7 +138,7 @@ function textOf(value: unknown): string {
   return typeof value === 'string' ? value : ''
 }
 
-/** The body's own apiVersion and kind, or the expected ones where it says none. */
+/** The body's apiVersion and kind, defaulting to the expected ones. */
 function gvkOf(body: { readonly [field: string]: unknown }, expected: GroupVersionKind): GroupVersionKind {
   const apiVersion = textOf(body['apiVersion'])
   const kind = textOf(body['kind']) || expected.kind
@@ -194,7 +195,7 @@ function withMetadata(fields: Record<string, unknown>, definition: Definition): 
   return fields
 }
 
-/** Fields of an object that the table does not know (custom resources): only metadata is checked. */
+/** Decodes a kind that is not in the schema table (a custom resource). Only metadata is checked. */
 function decodeUntyped(body: Record<string, unknown>): readonly string[] {
   const metadata = body['metadata']
   if (metadata === undefined || metadata === null) {
@@ -209,7 +210,7 @@ function decodeUntyped(body: Record<string, unknown>): readonly string[] {
   return decodePart(trusted<Record<string, unknown>>(metadata), definitionOf(name), 'metadata')
 }
 
-/** What a body stands for, and for a custom resource its schema. */
+/** The expected type of a body, including the schema for a custom resource. */
 export interface ExpectedKind extends GroupVersionKind {
   readonly schema?: Schema | undefined
   /** The object that the body updates; see `DecodeOptions`. */
@@ -221,7 +222,7 @@ interface FieldsResult {
   readonly unknownFields: readonly string[]
 }
 
-/** A custom resource by its schema: unknown fields go, defaults come. */
+/** Prunes and defaults a custom resource. */
 function settleCustom(body: Record<string, unknown>, schema: Schema, unknownOfMetadata: readonly string[]) {
   const unknownFields: string[] = []
   const object = trusted<KubeObject>(pruneAndDefault(body, schema, true, { unknownFields }))
@@ -254,7 +255,7 @@ function decodeObject(value: unknown, expected: ExpectedKind): FieldsResult {
 }
 
 /**
- * Decodes an object that JSON gave, in place, as `decode` does: for patches' results and stored objects.
+ * Like `decode`, but works in place on parsed JSON, such as a patch result or stored object.
  * @throws ApiError 400
  */
 export function decodeValue(
@@ -286,12 +287,12 @@ function judged(
 }
 
 /**
- * Reads a body.
+ * Decodes a request body.
  *
- * `expected` is what the path stands for; a body that says nothing is taken for that, one that says something
- * else is refused. Custom resources (kinds without a definition) are read with only their metadata checked.
- * @throws ApiError 415 for another media type, 400 for a body that is malformed, of wrong types, or, when
- * `fieldValidation` is Strict, with unknown or duplicate fields
+ * `expected` is the kind implied by the URL. A body without a kind defaults to it, and a body of another kind
+ * is rejected. For custom resources, only the metadata is type-checked here.
+ * @throws ApiError 415 for an unsupported media type; 400 for malformed input, wrong types, or unknown or
+ * duplicate fields under Strict validation
  */
 export function decode(
   bytes: Uint8Array,
@@ -314,8 +315,9 @@ export function decode(
 }
 
 /**
- * Reads the intent of a server-side apply. It must name its type, stays as written, and is refused for a
- * field that its schema does not know, whatever `fieldValidation` says. @throws ApiError 400
+ * Decodes a server-side apply configuration without normalizing it. It must specify apiVersion and kind.
+ * Unknown fields are rejected regardless of `fieldValidation`.
+ * @throws ApiError 400
  */
 export function decodeIntent(
   bytes: Uint8Array,
@@ -354,15 +356,12 @@ function envelopeOf(value: unknown): Omit<Envelope, 'contentType'> {
   return { apiVersion, kind, raw: encodeMessage(body, definition) }
 }
 
-/** An object in protobuf, without its envelope. @throws ApiError 406 for a kind that has no message */
+/** Encodes an object as protobuf, without the envelope. @throws ApiError 406 if the kind has no message */
 export function protobufMessage(value: unknown): Uint8Array {
   return envelopeOf(value).raw
 }
 
-/**
- * Writes an object in a media type.
- * @throws ApiError 406 for a media type that is not written, or a kind that has no protobuf message
- */
+/** @throws ApiError 406 for an unsupported media type, or a kind that has no protobuf message */
 export function encode(value: unknown, mediaType: string): Uint8Array {
   switch (mediaTypeOf(mediaType)) {
     case jsonMediaType:

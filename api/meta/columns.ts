@@ -1,5 +1,5 @@
 /**
- * Columns that many kinds share, and the texts that tables use for what is not there.
+ * Common printer columns and placeholders for missing values.
  *
  * Source: kubernetes pkg/printers/internalversion/printers.go.
  */
@@ -11,11 +11,8 @@ import { age } from './time.ts'
 
 type Cell<T> = (object: T, nowMs: number) => string | number | boolean | null
 
-/** What tables print for nothing. */
 export const none = '<none>'
-/** What tables print for what was never set. */
 export const unset = '<unset>'
-/** What tables print for what cannot be known. */
 export const unknownText = '<unknown>'
 
 interface ColumnOptions {
@@ -24,7 +21,7 @@ interface ColumnOptions {
   readonly wide?: boolean
 }
 
-/** A column; a string one, always shown, unless the options say otherwise. */
+/** Defines a column. By default it has type string and is always shown. */
 export function column<T>(
   name: string,
   description: string,
@@ -47,7 +44,6 @@ export function nameColumn<T extends HasMetadata>(): Column<T> {
   return column('Name', description, (object) => object.metadata?.name ?? '', { format: 'name' })
 }
 
-/** `Age`, since creation. */
 export function ageColumn<T extends HasMetadata>(): Column<T> {
   const description =
     'CreationTimestamp is a timestamp representing the server time when this object was created.'
@@ -64,7 +60,6 @@ export function createdAtColumn<T extends HasMetadata>(): Column<T> {
   })
 }
 
-/** Name and Age, for kinds with nothing more to tell. */
 export function nameAndAge<T extends HasMetadata>(): readonly Column<T>[] {
   return [nameColumn<T>(), ageColumn<T>()]
 }

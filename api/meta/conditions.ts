@@ -1,6 +1,6 @@
-/** Conditions: the list of typed, dated flags that a status carries. One entry per type. */
+/** Helpers for status conditions. A list has at most one condition of each type. */
 
-/** What every kind's condition has in common. */
+/** The fields shared by all condition types. */
 export interface ConditionLike {
   readonly type: string
   readonly status: string
@@ -9,7 +9,6 @@ export interface ConditionLike {
   readonly lastTransitionTime?: string | undefined
 }
 
-/** The condition of a type, or undefined. */
 export function findCondition<C extends ConditionLike>(
   conditions: readonly C[] | undefined,
   type: string,
@@ -17,14 +16,13 @@ export function findCondition<C extends ConditionLike>(
   return conditions?.find((condition) => condition.type === type)
 }
 
-/** True when the condition of that type is there and "True". */
 export function isConditionTrue(conditions: readonly ConditionLike[] | undefined, type: string): boolean {
   return findCondition(conditions, type)?.status === 'True'
 }
 
 /**
- * A new list with `next` in place of the condition of its type, at its place, or at the end.
- * `lastTransitionTime` becomes `nowText` (RFC 3339) when the status changes and else stays what it was.
+ * Returns a new list in which `next` replaces the condition of the same type, or is appended.
+ * `lastTransitionTime` is set to `nowText` (RFC 3339) only if the status changes.
  */
 export function setCondition<C extends ConditionLike>(
   conditions: readonly C[] | undefined,
@@ -39,7 +37,6 @@ export function setCondition<C extends ConditionLike>(
   return (conditions ?? []).map((condition) => (condition === previous ? dated : condition))
 }
 
-/** A new list without the condition of that type. */
 export function removeCondition<C extends ConditionLike>(
   conditions: readonly C[] | undefined,
   type: string,

@@ -27,7 +27,7 @@ const pod = {
 }
 
 for (const mediaType of mediaTypes) {
-  void t.test(`a damaged ${mediaType} body is refused with 400, or can be served`, async (t) => {
+  void t.test(`a corrupted ${mediaType} body either fails with 400 or yields a servable object`, async (t) => {
     const refused = checkDamagedInput({
       samples: [encode(pod, mediaType)],
       parse: (bytes) =>

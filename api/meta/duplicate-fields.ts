@@ -1,8 +1,8 @@
 /**
- * Finds fields that stand twice in one JSON object, which JSON.parse silently merges.
+ * Finds duplicate keys in JSON objects, which JSON.parse silently overwrites. The input must be valid JSON.
+ * Runs in linear time.
  *
- * The text must be valid JSON (it has been parsed already). Linear in its length.
- * Source: sigs.k8s.io/json strict decoding, for the form of the paths.
+ * Source: sigs.k8s.io/json strict decoding, for the path format.
  */
 import { isArray, isObject } from './json.ts'
 
@@ -23,7 +23,7 @@ function childPath(frame: Frame | undefined): string {
   return frame.path === '' ? frame.key : `${frame.path}.${frame.key}`
 }
 
-/** More than these are not told; so does upstream's decoder. */
+/** The maximum number of fields reported, as in upstream's decoder. */
 export const fieldProblemsMax = 100
 
 function readKey(frame: Frame, token: string, found: Set<string>, also?: ReadonlySet<string>): void {
@@ -57,13 +57,10 @@ export function findDuplicateFields(json: string, also?: ReadonlySet<string>): r
 const quote = 0x22
 const colon = 0x3a
 const backslash = 0x5c
-/** `[` and `{`; their closing ones are two further. */
+/** `[` and `{`. The code of each closing bracket is 2 higher. */
 const openings = new Set([0x5b, 0x7b])
 
-/**
- * True when objects and lists of a JSON text (UTF-8) stand more than `max` deep in one another. Linear, and
- * not recursive.
- */
+/** Whether UTF-8 JSON is nested deeper than `max`. Runs in linear time without recursion. */
 export function isNestedDeeper(json: Uint8Array, max: number): boolean {
   // Each level costs at least an opening and a closing bracket.
   if (json.length < 2 * max) return false
@@ -80,7 +77,9 @@ export function isNestedDeeper(json: Uint8Array, max: number): boolean {
   return false
 }
 
-/** A fast check before `findDuplicateFields`: parsing dropped a field if the text has more than its value. */
+/**
+ * A cheap precheck for `findDuplicateFields`: compares the number of keys in the source and the parsed value.
+ */
 export function hasDuplicateFields(json: Uint8Array, parsed: unknown): boolean {
   let fields = 0
   for (let at = 0; at < json.length; at += 1) {

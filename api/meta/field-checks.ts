@@ -1,6 +1,6 @@
 /**
- * The checks that validation is made of. Each takes the field's path first and gives its problems in
- * upstream's words. `check…` lets an absent value pass, `require…` does not.
+ * Validation helpers. Each takes a field path and returns errors with upstream's messages. `check…` functions
+ * accept a missing value, and `require…` functions do not.
  */
 import {
   duplicate,
@@ -14,10 +14,10 @@ import {
 import { canonicalJson } from './json.ts'
 
 export type Problems = readonly FieldError[]
-/** Says what is wrong with a text, as the functions of `names.ts` do. */
+/** Returns error messages for a string, like the validators in `names.ts`. */
 export type TextRule = (text: string) => readonly string[]
 
-/** One list of all findings, so that a rule reads `isWrong && invalidValue(…)`. */
+/** Flattens errors and drops falsy entries, so that a rule can be written `isWrong && invalidValue(…)`. */
 export function collect(...findings: readonly (FieldError | Problems | false | undefined)[]): FieldError[] {
   const problems: FieldError[] = []
   for (const finding of findings) {
@@ -67,7 +67,7 @@ export function checkPort(field: string, port: number | undefined): Problems {
   return checkRange(field, port, 1, 65_535)
 }
 
-/** The problems of every item; `at` is `field[index]`. */
+/** Validates each item. `at` is `field[index]`. */
 export function checkEach<T>(
   field: string,
   items: readonly T[] | undefined,
@@ -76,9 +76,7 @@ export function checkEach<T>(
   return items?.flatMap((item, index) => check(`${field}[${index}]`, item)) ?? []
 }
 
-/**
- * Items that repeat an earlier one, as a whole or in the field `key`. Those that lack the key repeat nothing.
- */
+/** Reports duplicates, comparing whole items or the field `key`. Items without that field are skipped. */
 export function checkUnique<T>(
   field: string,
   items: readonly T[] | undefined,
@@ -96,7 +94,7 @@ export function checkUnique<T>(
   })
 }
 
-/** Those of the named fields of `object` that are set. */
+/** Reports a Forbidden error for each of the named fields that is set. */
 export function forbidFields<T>(
   at: string,
   object: T | undefined,

@@ -1,9 +1,10 @@
 /**
- * From JSON as parsed to an object of a definition: types checked in Go's words, unknown fields found, and
- * the form made the one that Go would write back: no nulls, no empty lists or maps where absence says the
- * same, no zeros where they mean nothing.
+ * Decodes parsed JSON against a definition. It checks types (with Go's error messages), collects unknown
+ * fields, and normalizes the value as a round trip through Go would: nulls, empty collections and
+ * insignificant zero values are dropped.
  *
- * `decodeFields` changes the value in place; it belongs to the caller, who has just parsed it.
+ * `decodeFields` mutates its input, so the caller must own the value.
+ *
  * Source: encoding/json, sigs.k8s.io/json (strict errors), apimachinery's UnmarshalJSON methods.
  */
 import { fieldProblemsMax } from './duplicate-fields.ts'
@@ -15,7 +16,7 @@ import type { Definition, FieldSchema, ScalarKind, TypeSchema } from './schema.t
 import { definitionOf } from './schema.ts'
 import { formatTime, isValidTime, parseTime } from './time.ts'
 
-/** A value of the wrong type: the whole object is refused. The message is what Go's decoder says. */
+/** A type mismatch, which rejects the whole object. The message matches Go's decoder. */
 export class FieldTypeError extends Error {
   constructor(message: string) {
     super(message)
@@ -37,7 +38,7 @@ interface Context extends DecodeOptions {
   readonly unknownFields: string[]
 }
 
-/** Stands for a number such as `1.0`, which Go does not decode into an integer field. */
+/** Represents a number such as `1.0`, which Go does not decode into an integer field. */
 export class FloatLiteral {
   readonly text: string
 
@@ -46,7 +47,9 @@ export class FloatLiteral {
   }
 }
 
-/** Where a value stands: `path` with indexes for strict errors, `goPath` without for type errors. */
+/**
+ * `path` includes list indexes and is used in strict errors. `goPath` omits them and is used in type errors.
+ */
 interface Location {
   readonly path: string
   readonly goPath: string
@@ -66,7 +69,7 @@ function shortName(definition: string): string {
   return definition.slice(definition.lastIndexOf('.') + 1)
 }
 
-/** A definition as Go names the type: `v1.Container`. */
+/** The Go type name of a definition, such as `v1.Container`. */
 function goStruct(definition: string): string {
   return definition.split('.').slice(-2).join('.')
 }
@@ -138,12 +141,12 @@ function decodeTimeText(value: unknown, type: TypeSchema, place: Location): stri
 const timeForm = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ$/
 const microTimeForm = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}Z$/
 
-/** A time as it is written back: in UTC, without fractions. */
+/** Normalizes a Time to UTC with whole seconds. */
 function wholeSeconds(text: string): string {
   return timeForm.test(text) ? text : formatTime(parseTime(text) ?? 0)
 }
 
-/** A MicroTime as it is written back: in UTC, with six digits. */
+/** Normalizes a MicroTime to UTC with six fractional digits. */
 function wholeMicroseconds(text: string): string {
   if (microTimeForm.test(text)) return text
   const digits = (/\.(\d+)/.exec(text)?.[1] ?? '').padEnd(6, '0').slice(0, 6)
@@ -269,7 +272,7 @@ function contains(tree: unknown, leaf: unknown): boolean {
     : tree === leaf
 }
 
-/** True for a value that Go would not write back. */
+/** Whether Go would omit the value when serializing. */
 function isAbsent(value: unknown, field: FieldSchema): boolean {
   if (field.zeroIsAbsent) return value === '' || value === 0 || value === false
   if (field.isRequired) return false
@@ -307,9 +310,8 @@ function decodeStruct(
 }
 
 /**
- * Checks and tidies an object of `definition` in place, and gives the paths of its unknown fields (the first
- * hundred), which are removed.
- * @throws FieldTypeError at the first value of a wrong type
+ * Type-checks and normalizes an object in place. Removes unknown fields and returns up to 100 of their paths.
+ * @throws FieldTypeError at the first type mismatch
  */
 export function decodeFields(
   object: Record<string, unknown>,
@@ -321,7 +323,7 @@ export function decodeFields(
   return context.unknownFields
 }
 
-/** As `decodeFields`, for a part of an object (`metadata` of a custom resource) that stands at `path`. */
+/** Like `decodeFields`, for the subtree at `path`, such as a custom resource's `metadata`. */
 export function decodePart(
   object: Record<string, unknown>,
   definition: Definition,

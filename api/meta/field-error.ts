@@ -1,4 +1,4 @@
-/** A problem with one field of an object, in the words of apimachinery's `field.Error`. */
+/** Field validation errors, equivalent to apimachinery's `field.Error`. */
 import { stringifyJson } from './json-text.ts'
 export type FieldErrorType =
   | 'FieldValueRequired'

@@ -1,5 +1,5 @@
 /**
- * Field selectors: `status.phase!=Failed,spec.nodeName=n1`. Which fields a kind knows stands in its
+ * Field selectors, such as `status.phase!=Failed,spec.nodeName=n1`. Each kind lists its supported fields in
  * `selectableFields`.
  *
  * Source: k8s.io/apimachinery pkg/fields; for the errors, pkg/runtime and each group's conversion.go.
@@ -56,19 +56,19 @@ function parseTerm(term: string): FieldRequirement {
 }
 
 /**
- * Reads a field selector; an empty text selects everything.
+ * An empty string selects everything.
  * @throws SelectorError
  */
 export function parseFieldSelector(text: string): FieldSelector {
   return splitTerms(text).map(parseTerm)
 }
 
-/** True when every requirement holds of the texts that `fieldText` gives. */
+/** Whether all requirements match the values returned by `fieldText`. */
 export function matchesFields(selector: FieldSelector, fieldText: (field: string) => string): boolean {
   return selector.every(({ field, operator, value }) => (fieldText(field) === value) === (operator === '='))
 }
 
-/** The text of one selectable field of an object; '' where the kind does not know the field. */
+/** The string value of a selectable field, or an empty string if the kind does not support it. */
 export function fieldText<T = KubeObject>(
   kind: Pick<Kind<T>, 'selectableFields'>,
   object: T & {
@@ -81,7 +81,7 @@ export function fieldText<T = KubeObject>(
   return kind.selectableFields[field]?.(object) ?? ''
 }
 
-/** Why a selector may not be used with a kind (the 400's text), or undefined when it may. */
+/** Returns the message for a 400 response if the selector uses a field that the kind does not support. */
 export function fieldSelectorProblem(
   kind: { readonly namespaced: boolean; readonly selectableFields: Readonly<Record<string, unknown>> },
   selector: FieldSelector,
@@ -98,7 +98,7 @@ export function fieldSelectorProblem(
   return undefined
 }
 
-/** The value that a selector fixes for a field by `=`, or undefined; lets a watch on one name be cheap. */
+/** The exact value that a selector requires for a field, if any. Used to optimize single-object watches. */
 export function requiredValue(selector: FieldSelector, field: string): string | undefined {
   return selector.find((requirement) => requirement.field === field && requirement.operator === '=')?.value
 }
@@ -107,7 +107,7 @@ function escapeValue(text: string): string {
   return text.replace(/[\\,=]/g, (letter) => `\\${letter}`)
 }
 
-/** The selector as text that `parseFieldSelector` reads again. */
+/** The inverse of `parseFieldSelector`. */
 export function formatFieldSelector(selector: FieldSelector): string {
   return selector.map(({ field, operator, value }) => `${field}${operator}${escapeValue(value)}`).join(',')
 }

@@ -1,9 +1,10 @@
 /**
- * Sets of field paths, as managed fields hold them: a trie whose edges are `f:name`, `k:{"name":"web"}`,
+ * Sets of field paths for managed fields, stored as a trie with edges such as `f:name`, `k:{"name":"web"}`,
  * `v:"value"` and `i:0`.
  *
- * Immutable: every operation gives a new set and may share parts. A node is a member (the path that ends
- * there is in the set), has children, or both; nodes that are neither do not exist.
+ * Sets are immutable and share structure. Every node below the root is a member (its path is in the set), has
+ * children, or both.
+ *
  * Source: sigs.k8s.io/structured-merge-diff fieldpath (serialize.go, set.go).
  */
 import { parseJsonText, stringifyJson } from './json-text.ts'
@@ -15,12 +16,10 @@ export interface FieldSet {
   readonly children: ReadonlyMap<string, FieldSet>
 }
 
-/** No paths at all. */
 export const emptySet: FieldSet = { isMember: false, children: new Map() }
-/** Just the path that leads here. */
+/** The set that contains only the empty path. */
 export const leafSet: FieldSet = { isMember: true, children: new Map() }
 
-/** True when the set has no path. */
 export function isEmptySet(set: FieldSet): boolean {
   return !set.isMember && set.children.size === 0
 }
@@ -39,14 +38,12 @@ function combine(a: FieldSet, b: FieldSet, isMember: (inA: boolean, inB: boolean
   return { isMember: isMember(a.isMember, b.isMember), children }
 }
 
-/** Paths in either. */
 export function unionSets(a: FieldSet, b: FieldSet): FieldSet {
   if (isEmptySet(b)) return a
   if (isEmptySet(a)) return b
   return combine(a, b, (inA, inB) => inA || inB)
 }
 
-/** Paths in both. */
 export function intersectSets(a: FieldSet, b: FieldSet): FieldSet {
   return combine(a, b, (inA, inB) => inA && inB)
 }
@@ -57,7 +54,7 @@ export function subtractSets(a: FieldSet, b: FieldSet): FieldSet {
   return combine(a, b, (inA, inB) => inA && !inB)
 }
 
-/** Paths of `a` that do not lie at or below a path of `b`. */
+/** Removes the paths in `b` and all their descendants from `a`. */
 export function subtractTrees(a: FieldSet, b: FieldSet): FieldSet {
   if (b.isMember) return emptySet
   const children = new Map<string, FieldSet>()
@@ -69,7 +66,6 @@ export function subtractTrees(a: FieldSet, b: FieldSet): FieldSet {
   return { isMember: a.isMember, children }
 }
 
-/** True when both hold the same paths. */
 export function equalSets(a: FieldSet, b: FieldSet): boolean {
   if (a === b) return true
   if (a.isMember !== b.isMember || a.children.size !== b.children.size) return false
@@ -80,7 +76,6 @@ export function equalSets(a: FieldSet, b: FieldSet): boolean {
   return true
 }
 
-/** A set with one more path. */
 function withPath(set: FieldSet, path: readonly string[]): FieldSet {
   const [first, ...rest] = path
   if (first === undefined) return set.isMember ? set : { ...set, isMember: true }
@@ -88,19 +83,18 @@ function withPath(set: FieldSet, path: readonly string[]): FieldSet {
   return { ...set, children: new Map([...set.children, [first, child]]) }
 }
 
-/** The set of these paths. */
 export function setOfPaths(paths: readonly (readonly string[])[]): FieldSet {
   return paths.reduce(withPath, emptySet)
 }
 
-/** Every path of the set, parents before children, in the order of the keys. */
+/** Lists all paths in key order, parents before children. */
 export function pathsOf(set: FieldSet, prefix: readonly string[] = []): readonly (readonly string[])[] {
   const own = set.isMember ? [prefix] : []
   const keys = [...set.children.keys()].sort()
   return [...own, ...keys.flatMap((key) => pathsOf(set.children.get(key) ?? emptySet, [...prefix, key]))]
 }
 
-/** A set from `fieldsV1`. */
+/** Parses the `fieldsV1` format. */
 export function parseFieldSet(fields: unknown): FieldSet {
   return parseNode(fields, false)
 }
@@ -117,7 +111,7 @@ function parseNode(fields: unknown, isLeafMember: boolean): FieldSet {
   return { isMember: hasDot || (isLeafMember && children.size === 0), children }
 }
 
-/** `fieldsV1` of a set: leaves are `{}`, `.` marks a member that has children. */
+/** Serializes to `fieldsV1`. Leaves are `{}`, and `.` marks a member that has children. */
 export function formatFieldSet(set: FieldSet): JsonObject {
   const fields: Record<string, JsonObject> = {}
   if (set.children.size === 0) return fields
@@ -128,7 +122,7 @@ export function formatFieldSet(set: FieldSet): JsonObject {
   return fields
 }
 
-/** A path as conflicts show it: `.spec.containers[name="web"].image`. */
+/** Formats a path for conflict messages: `.spec.containers[name="web"].image`. */
 export function formatPath(path: readonly string[]): string {
   return path
     .map((element) => {

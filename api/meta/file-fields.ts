@@ -1,10 +1,8 @@
-/**
- * Checks the values of a configuration file. `at` is the path of the field, with which every error starts.
- */
+/** Type checks for values in configuration files. Every error starts with the field path `at`. */
 import { fieldOf, isArray, isObject, type JsonObject } from './json.ts'
 import { parseDuration } from './time.ts'
 
-/** The fields that are allowed there. @throws Error for any other */
+/** @throws Error unless the value is an object with only `allowed` fields */
 export function objectAt(value: unknown, at: string, allowed: readonly string[]): JsonObject {
   if (!isObject(value)) throw new Error(`${at || 'the file'}: must be an object`)
   const unknown = Object.keys(value).find((field) => !allowed.includes(field))
@@ -12,7 +10,7 @@ export function objectAt(value: unknown, at: string, allowed: readonly string[])
   return Object.fromEntries(allowed.map((field) => [field, fieldOf(value, field) ?? undefined]))
 }
 
-/** Absent: empty. */
+/** A missing value counts as an empty list. */
 export function listAt(value: unknown, at: string): readonly unknown[] {
   if (value === undefined) return []
   if (!isArray(value)) throw new Error(`${at}: must be a list`)
@@ -21,10 +19,10 @@ export function listAt(value: unknown, at: string): readonly unknown[] {
 
 export function textAt(value: unknown, at: string, mayBeEmpty = false): string {
   if (typeof value === 'string' && (mayBeEmpty || value !== '')) return value
-  throw new Error(`${at}: must be a text`)
+  throw new Error(`${at}: must be a string`)
 }
 
-/** Milliseconds, more than none. */
+/** Parses a positive duration into milliseconds. */
 export function durationAt(value: unknown, at: string): number {
   const ms = typeof value === 'string' ? parseDuration(value) : undefined
   if (ms === undefined || ms <= 0) throw new Error(`${at}: must be a duration like 3s`)

@@ -5,7 +5,7 @@
 import { isArray, isObject, type JsonObject, mapList, withDefaults, withFields } from './json.ts'
 import { type Definition, type FieldSchema, findDefinition, type TypeSchema } from './schema.ts'
 
-/** What the published schema does not reveal, by `Type.field`; undefined: omitted when empty. */
+/** Zero values that cannot be derived from the OpenAPI schema, by `Type.field`. Undefined means omitted. */
 const exceptions = new Map<string, unknown>([
   ...`ClusterRole.rules ContainerImage.names CSINodeDriver.topologyKeys EndpointSlice.ports GRPCAction.service
   HorizontalPodAutoscalerStatus.currentMetrics ProjectedVolumeSource.sources ResourcePolicyRule.namespaces
@@ -31,7 +31,7 @@ function zeroOf(owner: string, field: FieldSchema): unknown {
   return field.type.kind === 'intOrString' ? 0 : (field.default ?? null)
 }
 
-/** Derived from constant data. */
+/** A cache derived from constant data, so it is safe to share. */
 const zeros = new WeakMap<Definition, JsonObject>()
 
 function zerosOf(definition: Definition): JsonObject {
@@ -44,13 +44,13 @@ function zerosOf(definition: Definition): JsonObject {
   return found
 }
 
-/** One struct with its always-serialized fields filled in; any other value as it is. */
+/** Fills in the always-serialized fields of one struct. Other values are returned unchanged. */
 export function withGoZeros(value: unknown, type: TypeSchema | undefined): unknown {
   const definition = type?.kind === 'struct' ? findDefinition(type.name) : undefined
   return definition && isObject(value) ? withDefaults(value, zerosOf(definition)) : value
 }
 
-/** `withGoZeros` at every depth. The result shares parts with its input and with other results. */
+/** Applies `withGoZeros` recursively. The result shares structure with its input and with other results. */
 export function inGoForm(value: unknown, type: TypeSchema | undefined): unknown {
   if (type?.kind === 'list' && isArray(value)) return mapList(value, (item) => inGoForm(item, type.item))
   const filled = withGoZeros(value, type)

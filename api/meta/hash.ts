@@ -1,9 +1,9 @@
 /**
- * The hashes by which controllers name what they make: fnv32a over deterministic JSON, spelled with the
- * letters that cannot form words.
+ * Hashes for controller-generated names: FNV-1a over canonical JSON, encoded without vowels.
  *
- * The text is not upstream's (which hashes a Go struct dump), only its shape: a hash names objects of this
- * control plane and is compared with nothing else.
+ * The format matches upstream but the values do not, because upstream hashes a Go struct dump. Hashes are
+ * never compared with those of another control plane.
+ *
  * Source: k8s.io/apimachinery pkg/util/rand (SafeEncodeString), Go's hash/fnv.
  */
 import { canonicalJson } from './json.ts'
@@ -27,14 +27,14 @@ export function fnv32(text: string): number {
   return hash >>> 0
 }
 
-/** Each character mapped to one of 27 that form no words. */
+/** Maps each character into a 27-character alphabet that cannot spell words. */
 export function safeEncode(text: string): string {
   return Array.from(new TextEncoder().encode(text), (byte) => safeLetters[byte % safeLetters.length]).join('')
 }
 
 /**
- * The hash of a value (a pod template, say) for a name or label. `collisionCount` changes the hash after a
- * name collided with another object.
+ * Hashes a value, such as a pod template, for use in a name or label. Increment `collisionCount` to get a
+ * different hash after a name collision.
  */
 export function hashOf(value: unknown, collisionCount?: number): string {
   const suffix = collisionCount === undefined ? '' : `:${collisionCount}`

@@ -4,15 +4,15 @@
  * Source: k8s.io/apimachinery pkg/util/intstr (GetScaledValueFromIntOrPercent).
  */
 
-/** The percentage that a text states (`"25%"` gives 25), or undefined when it is none. */
+/** Parses `"25%"` as 25. Returns undefined if the string is not a percentage. */
 export function parsePercent(text: string): number | undefined {
   const match = /^(\d+)%$/.exec(text)
   return match?.[1] === undefined ? undefined : Number(match[1])
 }
 
 /**
- * The number that a value stands for out of `total`: itself, or its percentage rounded up or down.
- * @throws RangeError when a text is no percentage
+ * Returns an integer unchanged, or resolves a percentage of `total`.
+ * @throws RangeError if a string is not a percentage
  */
 export function resolveIntOrPercent(value: number | string, total: number, roundUp: boolean): number {
   if (typeof value === 'number') return value

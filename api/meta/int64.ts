@@ -11,7 +11,9 @@ export const int64Min = -(2n ** 63n)
  * value can treat it as a `number`. Code that passes it on must use `json-text.ts` and `deepEqual`.
  */
 export class Int64 extends Number {
-  /** How often `JSON.stringify` has rounded an instance. Tells `stringifyJson` to take its exact path. */
+  /**
+   * Counts lossy conversions by `JSON.stringify`, so that `stringifyJson` knows when to use its exact path.
+   */
   static roundings = 0
   readonly exact: bigint
 

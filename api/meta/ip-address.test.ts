@@ -6,7 +6,7 @@ const canonical = (text: string) => {
   return address && formatIpAddress(address)
 }
 
-void t.test('every way to write an address leads to one text', async (t) => {
+void t.test('all notations of an address have the same canonical form', async (t) => {
   t.equal(canonical('10.0.255.1'), '10.0.255.1')
   t.equal(canonical('2001:0DB8:0:0:1:0:0:1'), '2001:db8::1:0:0:1')
   t.equal(canonical('::'), '::')
@@ -15,7 +15,7 @@ void t.test('every way to write an address leads to one text', async (t) => {
   t.equal(canonical('fd00::'), 'fd00::')
 })
 
-void t.test('what is no address is none', async (t) => {
+void t.test('invalid addresses are rejected', async (t) => {
   for (const text of [
     '',
     '10.0.0',
@@ -32,7 +32,7 @@ void t.test('what is no address is none', async (t) => {
     t.equal(parseIpBlock(text), undefined, text)
 })
 
-void t.test('a block holds what has its prefix, of its own family', async (t) => {
+void t.test('a CIDR contains the addresses of its family that match its prefix', async (t) => {
   const block = parseIpBlock('10.244.3.0/24')
   const wide = parseIpBlock('10.244.9.9/16')
   const six = parseIpBlock('fd00:10::/64')

@@ -1,6 +1,7 @@
 /**
- * IP addresses and ranges as numbers: parsing, the canonical text, and what lies in a range. Pure.
- * Source: RFC 4291 2.2, RFC 5952, RFC 4632; leading zeros are refused, as Go's netip does.
+ * Parses, formats and compares IP addresses and CIDRs. As in Go's netip, leading zeros in IPv4 are rejected.
+ *
+ * Source: RFC 4291 2.2, RFC 5952, RFC 4632.
  */
 
 export type IpFamily = 'IPv4' | 'IPv6'
@@ -10,18 +11,18 @@ export interface IpAddress {
   readonly value: bigint
 }
 
-/** `10.244.0.0/16`. What follows the prefix may be anything; `first` has it cleared. */
+/** A CIDR, such as `10.244.0.0/16`. Host bits are allowed in the input and cleared in `first`. */
 export interface IpBlock {
   readonly family: IpFamily
   readonly first: bigint
   readonly prefixLength: number
-  /** Whether the text had bits set behind the prefix. */
+  /** Whether the input had bits set after the prefix. */
   readonly hasHostBits: boolean
 }
 
 const bitsOf = { IPv4: 32, IPv6: 128 } as const
 
-/** Undefined for any other text. */
+/** Returns undefined for an invalid address. */
 export function parseIpAddress(text: string): IpAddress | undefined {
   const ipv4 = parseIpv4Number(text)
   if (ipv4 !== undefined) return { family: 'IPv4', value: BigInt(ipv4) }
@@ -29,7 +30,7 @@ export function parseIpAddress(text: string): IpAddress | undefined {
   return value === undefined ? undefined : { family: 'IPv6', value }
 }
 
-/** Undefined for any other text. */
+/** Returns undefined for an invalid CIDR. */
 export function parseIpBlock(text: string): IpBlock | undefined {
   const [head = '', length = '', ...rest] = text.split('/')
   const address = parseIpAddress(head)
@@ -42,7 +43,7 @@ export function parseIpBlock(text: string): IpBlock | undefined {
   return { family: address.family, first, prefixLength, hasHostBits: first !== address.value }
 }
 
-/** How many addresses are in it. */
+/** The number of addresses in the block. */
 export function sizeOfBlock({ family, prefixLength }: IpBlock): bigint {
   return 1n << BigInt(bitsOf[family] - prefixLength)
 }
@@ -51,12 +52,12 @@ export function isInBlock(block: IpBlock, { family, value }: IpAddress): boolean
   return family === block.family && value >= block.first && value < block.first + sizeOfBlock(block)
 }
 
-/** Whether `inner` is in `outer` and smaller. */
+/** Whether `inner` is a strict subset of `outer`. */
 export function isStrictlyInside(outer: IpBlock, inner: IpBlock): boolean {
   return inner.prefixLength > outer.prefixLength && isInBlock(outer, { ...inner, value: inner.first })
 }
 
-/** The one text that Kubernetes writes for it. */
+/** Formats an address in canonical form. */
 export function formatIpAddress({ family, value }: IpAddress): string {
   if (family === 'IPv4') return [24n, 16n, 8n, 0n].map((shift) => (value >> shift) & 255n).join('.')
   return formatIpv6(Array.from({ length: 8 }, (_, at) => Number((value >> BigInt(112 - 16 * at)) & 0xffffn)))
@@ -88,7 +89,7 @@ function parseIpv6Number(text: string): bigint | undefined {
   return groups.reduce((sum, group) => (sum << 16n) | BigInt(`0x${group}`), 0n)
 }
 
-/** The longest run of zeros is left out, the first of equals; a single zero stays. */
+/** Compresses the longest run of two or more zero groups. The first run wins a tie. */
 function formatIpv6(groups: readonly number[]): string {
   let best = { at: 0, length: 1 }
   for (let at = 0; at < 8; at += 1) {

@@ -1,5 +1,6 @@
 /**
- * Problems of addresses and ranges, in the words of kube-apiserver.
+ * Validates IP addresses and CIDRs, with upstream's messages.
+ *
  * Source: k8s.io/apimachinery pkg/util/validation/ip.go; pkg/apis/core/validation (ValidateNonSpecialIP).
  */
 import { type FieldError, invalidValue } from './field-error.ts'
@@ -27,7 +28,7 @@ const specialBlocks: readonly { readonly text: string; readonly blocks: readonly
   ([text, ranges]) => ({ text, blocks: ranges.map(parseIpBlock).filter((block) => block !== undefined) }),
 )
 
-/** Also of addresses that mean something else on every machine: nobody may lead traffic there. */
+/** Also rejects unspecified, loopback and link-local addresses, which are unsafe as traffic targets. */
 export function ordinaryAddressProblems(field: string, text: string): readonly FieldError[] {
   const address = parseIpAddress(text)
   if (address === undefined) return ipAddressProblems(field, text)
@@ -36,7 +37,7 @@ export function ordinaryAddressProblems(field: string, text: string): readonly F
     .map((found) => invalidValue(field, text, found.text))
 }
 
-/** A list of addresses or ranges holds at most one of each family. */
+/** Allows at most one address or CIDR per IP family. */
 export function dualStackProblems(
   field: string,
   texts: readonly string[],

@@ -1,14 +1,16 @@
 /**
- * JSONPath as kubectl and printer columns speak it: `.spec.replicas`,
+ * The JSONPath dialect of kubectl and printer columns: `.spec.replicas`,
  * `.status.conditions[?(@.type=="Ready")].status`, `.metadata.labels.app\.kubernetes\.io/name`.
  *
- * Fields, quoted fields, indexes, slices, wildcards, descent (`..`) and filters with one comparison. What is
- * not there gives nothing. Source: k8s.io/client-go util/jsonpath.
+ * Supports fields, quoted fields, indexes, slices, wildcards, recursive descent (`..`) and filters with one
+ * comparison. A missing field yields no results.
+ *
+ * Source: k8s.io/client-go util/jsonpath.
  */
 import { isNumber } from './int64.ts'
 import { deepEqual, isArray, isObject } from './json.ts'
 
-/** The text is no path. */
+/** Thrown for an invalid JSONPath. */
 export class JsonPathError extends Error {
   constructor(text: string, problem: string) {
     super(`${problem} in JSONPath ${JSON.stringify(text)}`)
@@ -19,7 +21,7 @@ export class JsonPathError extends Error {
 type Step = (value: unknown) => readonly unknown[]
 export type JsonPath = (value: unknown) => readonly unknown[]
 
-/** Reads a path, with or without braces around it. @throws JsonPathError */
+/** Parses a path. Enclosing braces are optional. @throws JsonPathError */
 export function parseJsonPath(text: string): JsonPath {
   const inner = /^\{(.*)\}$/s.exec(text.trim())?.[1] ?? text.trim()
   const steps = readSteps(inner, text)
@@ -53,7 +55,7 @@ function readStep(rest: string, whole: string): readonly [step: Step, length: nu
   return [field === '*' ? valuesOf : selectField(field), name[0].length]
 }
 
-/** Where the bracket that opens a text closes; quotes and inner brackets are passed over. */
+/** Finds the bracket that closes the leading one, skipping quoted strings and nested brackets. */
 function closingBracket(text: string): number {
   let depth = 0
   let quote = ''
@@ -117,7 +119,7 @@ function descend(value: unknown): readonly unknown[] {
   return [value, ...valuesOf(value).flatMap(descend)]
 }
 
-/** `@.type=="Ready"`, or `@.ready` for whatever has that field. */
+/** Parses a comparison (`@.type=="Ready"`) or an existence test (`@.ready`). */
 function readFilter(text: string, whole: string): Step {
   const comparison = /^(.+?)\s*(==|!=|<=|>=|<|>)\s*(.+)$/s.exec(text)
   if (comparison === null) {

@@ -8,7 +8,7 @@ import { deepClone, deepEqual } from './json.ts'
 const pod = { group: '', version: 'v1', kind: 'Pod' }
 const decodeSpec = (spec: string) => decode(Buffer.from(`{"spec":${spec}}`), jsonMediaType, pod).object
 
-void t.test('every int64 survives every media type', async (t) => {
+void t.test('every int64 round-trips in every media type', async (t) => {
   const survives = (value: bigint, mediaType: string): boolean => {
     const spec = `{"tolerations":[{"tolerationSeconds":${value}}]}`
     const sent = decodeSpec(spec)
@@ -19,7 +19,7 @@ void t.test('every int64 survives every media type', async (t) => {
   t.doesNotThrow(() => fc.assert(property, { seed: 1, numRuns: 500 }))
 })
 
-void t.test('a large integer does not change how the rest of a text is read and written', async (t) => {
+void t.test('a large integer does not affect the rest of the document', async (t) => {
   const survives = (json: string): boolean => {
     const text = `{"__proto__":9007199254740993,"a\\":9007199254740993":${json}}`
     return stringifyJson(parseJsonText(text)) === text
@@ -28,7 +28,7 @@ void t.test('a large integer does not change how the rest of a text is read and 
   t.notOk(deepEqual(parseJsonText('9007199254740993'), parseJsonText('9007199254740992')))
 })
 
-void t.test('numbers that Go refuses are refused', async (t) => {
+void t.test('numbers that Go rejects are rejected', async (t) => {
   for (const literal of ['9223372036854775808', '1.0', '1e2'])
     t.throws(() => decodeSpec(`{"activeDeadlineSeconds":${literal}}`), /cannot unmarshal number .* int64/)
   t.throws(() => parseJson(Buffer.from('{"a":1e999}')), /cannot unmarshal number 1e999/)

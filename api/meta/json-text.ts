@@ -1,11 +1,11 @@
 /**
- * `JSON.parse` and `JSON.stringify` for API objects: the same, except that every int64 stays exact. Both use
- * the native function, and do more only for a value that contains a large integer.
+ * Variants of `JSON.parse` and `JSON.stringify` that keep every int64 exact. They call the native functions
+ * and do extra work only if a large integer is present.
  */
 import { Int64, jsonInteger } from './int64.ts'
 import { isArray, isObject, trusted } from './json.ts'
 
-/** 2^53 has 16 digits. Spelled out, the pattern lets the engine skip most characters unread. */
+/** 2^53 has 16 digits. Repeating `\d` instead of using `{16}` lets the regex engine skip most characters. */
 const sixteenDigits = new RegExp('\\d'.repeat(16))
 const largeInteger = /(?:^|[:,[])\s*-?\d{16}/
 const floatLiteral = /[:,[]\s*-?\d+[.eE][\d.eE+-]*\s*[,}\]]/

@@ -1,8 +1,7 @@
 /**
- * JSON values as the API sees them: comparing, cloning, merging, and the one unsafe line by which a value
- * that has been parsed and checked against its schema is trusted to have its TypeScript type.
+ * Utilities for comparing, cloning and updating JSON values.
  *
- * Absent and `undefined` are the same thing here, as they are on the wire; `null` is not.
+ * As on the wire, an `undefined` field is the same as a missing one. `null` is a distinct value.
  */
 import { Int64 } from './int64.ts'
 
@@ -22,11 +21,11 @@ export function isArray(value: unknown): value is readonly unknown[] {
 }
 
 /**
- * Believes that a value has type T. Only for values that have been decoded against the schema, or whose
- * type TypeScript cannot follow (spreads of generic objects, erased catalogue entries).
+ * An unchecked cast. Use it only for values that were decoded against the schema, or where TypeScript loses
+ * the type (spreads of generic objects, type-erased catalog entries).
  */
 export function trusted<T>(value: unknown): T {
-  // The only cast of the room: generic code below the schema's check cannot be typed otherwise.
+  // Generic code that runs after schema validation cannot be typed without this cast.
   return value as T
 }
 
@@ -43,7 +42,7 @@ function isDeepEqualObject(a: JsonObject, b: JsonObject): boolean {
   return sizeA === sizeB
 }
 
-/** Structural equality of JSON values; key order and `undefined` members do not count. */
+/** Structural equality that ignores key order and `undefined` fields. */
 export function deepEqual(a: unknown, b: unknown): boolean {
   if (a === b) return true
   if (isArray(a)) {
@@ -55,7 +54,7 @@ export function deepEqual(a: unknown, b: unknown): boolean {
   return isObject(a) && isObject(b) && isDeepEqualObject(a, b)
 }
 
-/** A copy that shares nothing with the original; `undefined` members are dropped. */
+/** A deep copy that drops `undefined` fields. */
 export function deepClone<T>(value: T): T {
   return trusted<T>(cloneValue(value))
 }
@@ -70,7 +69,7 @@ function cloneValue(value: unknown): unknown {
   return copy
 }
 
-/** Freezes a value and all below it; gives the same value. For fixtures and caches that must not change. */
+/** Recursively freezes a value in place, to protect fixtures and caches. */
 export function deepFreeze<T>(value: T): T {
   if (typeof value === 'object' && value !== null && !Object.isFrozen(value)) {
     Object.freeze(value)
@@ -79,7 +78,7 @@ export function deepFreeze<T>(value: T): T {
   return value
 }
 
-/** Sets an own field, also one named `__proto__`, which plain assignment would swallow. */
+/** Sets an own property. Unlike assignment, this also works for `__proto__`. */
 export function setField(target: Record<string, unknown>, key: string, value: unknown): void {
   if (key === '__proto__') {
     Object.defineProperty(target, key, { value, enumerable: true, configurable: true, writable: true })
@@ -88,19 +87,19 @@ export function setField(target: Record<string, unknown>, key: string, value: un
   }
 }
 
-/** A field of an object, own fields only; undefined where the value is no object. */
+/** Reads an own property. Returns undefined if the value is not an object. */
 export function fieldOf(value: unknown, field: string): unknown {
   return isObject(value) && Object.hasOwn(value, field) ? value[field] : undefined
 }
 
-/** The value at a path of fields; undefined where the path ends early. */
+/** Reads a nested field. Returns undefined if any part of the path is missing. */
 export function valueAt(value: unknown, path: readonly string[]): unknown {
   let current = value
   for (const field of path) current = fieldOf(current, field)
   return current
 }
 
-/** A copy with the value at a path replaced (undefined removes it); objects on the way are made as needed. */
+/** Returns a copy with a nested field set, creating parents as needed. `undefined` removes the field. */
 export function withValueAt<T>(object: T, path: readonly string[], value: unknown): T {
   const [field, ...rest] = path
   if (field === undefined) return trusted<T>(value)
@@ -111,10 +110,7 @@ export function withValueAt<T>(object: T, path: readonly string[], value: unknow
   return trusted<T>(base)
 }
 
-/**
- * The object with each missing field (absent or undefined) filled in; the same object when none is missing.
- * Not deep.
- */
+/** Fills in missing top-level fields. Returns the same object if none is missing. */
 export function withDefaults<T extends object>(object: T, defaults: Partial<T>): T {
   let result: Record<string, unknown> | undefined
   for (const [field, value] of Object.entries(defaults)) {
@@ -126,7 +122,7 @@ export function withDefaults<T extends object>(object: T, defaults: Partial<T>):
 }
 
 /**
- * The object with some fields set; the same object when nothing changes. An undefined value removes the
+ * Returns a copy with the given fields set, or the same object if nothing changes. `undefined` removes a
  * field.
  */
 export function withFields<T extends object>(object: T, fields: Partial<T>): T {
@@ -140,7 +136,7 @@ export function withFields<T extends object>(object: T, fields: Partial<T>): T {
   return result === undefined ? object : trusted<T>(result)
 }
 
-/** `list.map(change)`, but the same list when no item changed, and undefined for no list. */
+/** Like `list?.map(change)`, but returns the same list if no item changes. */
 export function mapList<T>(
   list: readonly T[] | undefined,
   change: (item: T, index: number) => T,
@@ -155,7 +151,7 @@ export function mapList<T>(
   return changed ? next : list
 }
 
-/** JSON text with the keys of every object sorted: equal values give equal texts. */
+/** Serializes with sorted keys, so that equal values produce equal strings. */
 export function canonicalJson(value: unknown): string {
   if (isArray(value)) return `[${value.map((item) => canonicalJson(item ?? null)).join(',')}]`
   if (value instanceof Int64) return value.toString()
@@ -167,7 +163,7 @@ export function canonicalJson(value: unknown): string {
   return `{${fields.join(',')}}`
 }
 
-/** JSON text as Go writes it: `<`, `>`, `&` and two line separators escaped. Some clients compare bytes. */
+/** Escapes `<`, `>`, `&`, U+2028 and U+2029 as Go does, because some clients compare raw bytes. */
 export function escapeJson(text: string): string {
   return text.replace(
     /[<>&\u2028\u2029]/g,

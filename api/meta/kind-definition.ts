@@ -1,12 +1,12 @@
 /**
- * `defineKind`: a Kind from what is special about it, the rest as most kinds have it.
+ * `defineKind` builds a Kind from a partial description, with defaults for the rest.
  *
- * Loads no schema tables, so that clients pay nothing for importing a kind.
+ * This module must not load the schema table, so that importing a kind stays cheap for clients.
  */
 import type { Kind, KubeObject, Subresource, Verb } from '../kind.ts'
 import { fieldOf, type JsonObject, trusted, withDefaults, withFields } from './json.ts'
 
-/** What most resources can do. */
+/** The verbs that most resources support. */
 export const fullVerbs: readonly Verb[] = [
   'create',
   'delete',
@@ -27,7 +27,7 @@ function same<O>(object: O): O {
   return object
 }
 
-/** A new object's status is the server's to write. */
+/** Clients cannot set the status on create. */
 function withoutStatus<T>(object: T): T {
   return trusted<T>({ ...trusted<object>(object), status: {} })
 }
@@ -37,8 +37,8 @@ function noProblems(): readonly never[] {
 }
 
 /**
- * A kind with the usual answers for everything that is not given. `zeroStatus` names the fields that its
- * status has even before anybody wrote one: generated clients refuse an object that lacks them.
+ * `zeroStatus` lists the status fields that are present from creation. Generated clients reject an object
+ * without them.
  */
 export function defineKind<T>({
   zeroStatus,
@@ -76,12 +76,12 @@ function withStatusDefaults<T>(object: T, defaults: JsonObject): T {
   return trusted<T>(withFields(trusted<JsonObject>(object), { status }))
 }
 
-/** A kind as the catalogue holds it, its object's type forgotten: callers decode before they call. */
+/** Erases a kind's object type for the catalog. Callers must decode objects before passing them in. */
 export function anyKind<T>(kind: Kind<T>): Kind {
   return trusted<Kind<KubeObject>>(kind)
 }
 
-/** All paths below an object, `/status` and `/scale` included, sorted by name as discovery lists them. */
+/** All subresources, including `/status` and `/scale`, sorted by name for discovery. */
 export function subresourcesOf(kind: Kind): readonly Subresource[] {
   const all = [...kind.subresources]
   const verbs: readonly Verb[] = ['get', 'patch', 'update']

@@ -1,5 +1,5 @@
 /**
- * Problems of a LabelSelector object.
+ * Validates LabelSelector objects.
  *
  * Source: k8s.io/apimachinery pkg/apis/meta/v1/validation.
  */
@@ -9,7 +9,7 @@ import { forbiddenField, invalidValue, required } from './field-error.ts'
 import { labelProblems } from './labels.ts'
 import { labelValueProblems, qualifiedNameProblems } from './names.ts'
 
-/** Problems of the selector at `field`; an absent one has none. */
+/** A missing selector is valid. */
 export function validateLabelSelector(selector: LabelSelector | undefined, field: string): FieldError[] {
   const problems = labelProblems(selector?.matchLabels, `${field}.matchLabels`)
   ;(selector?.matchExpressions ?? []).forEach((expression, index) => {

@@ -1,4 +1,4 @@
-/** Label and annotation maps: checks and the well-known keys that several rooms share. */
+/** Validation and well-known keys for labels and annotations. */
 import type { FieldError } from './field-error.ts'
 import { invalidValue, tooLong } from './field-error.ts'
 import { labelValueProblems, qualifiedNameProblems } from './names.ts'
@@ -8,10 +8,9 @@ export const annotationsMaxBytes = 256 * 1024
 
 /** Label that ties EndpointSlices to their Service. */
 export const serviceNameLabel = 'kubernetes.io/service-name'
-/** Label by which a Deployment tells its ReplicaSets apart. */
+/** Distinguishes the ReplicaSets of a Deployment. */
 export const podTemplateHashLabel = 'pod-template-hash'
 
-/** Problems of a label map at `field`. */
 export function labelProblems(labels: Labels | undefined, field: string): FieldError[] {
   const errors: FieldError[] = []
   for (const [key, value] of Object.entries(labels ?? {})) {
@@ -21,7 +20,9 @@ export function labelProblems(labels: Labels | undefined, field: string): FieldE
   return errors
 }
 
-/** Problems of an annotation map at `field`: keys as labels' in lower case, any values, 256 KiB in all. */
+/**
+ * Keys follow the label key rules, ignoring case. Values are arbitrary. The total size is at most 256 KiB.
+ */
 export function annotationProblems(annotations: Labels | undefined, field: string): FieldError[] {
   const errors: FieldError[] = []
   let bytes = 0

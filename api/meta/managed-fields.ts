@@ -1,10 +1,13 @@
 /**
- * Managed fields: who set which field, by which operation, at which version. Kept by the server on every
- * write; server-side apply decides by them what conflicts and what to remove.
+ * Maintains `metadata.managedFields` on every write. Server-side apply uses it to detect conflicts and prune
+ * fields.
  *
- * Invariants: one entry per (manager, operation, apiVersion, subresource); no entry without fields; entries
- * sorted; a field changed by an update has no other owner afterwards. Fields that the server sets itself
- * (uid, resourceVersion, …) and names are never managed.
+ * Invariants:
+ * - There is at most one entry per manager, operation, apiVersion and subresource.
+ * - Entries are sorted and never empty.
+ * - An update becomes the sole owner of each field that it changes.
+ * - Names and server-set fields (uid, resourceVersion, …) are never managed.
+ *
  * Source: apimachinery pkg/util/managedfields; structured-merge-diff merge/update.go.
  */
 import type { Schema } from '../apiextensions/json-schema.ts'
@@ -29,18 +32,18 @@ import { compareValues, typedRoot } from './typed-value.ts'
 
 export type ManagerOperation = 'Apply' | 'Update'
 
-/** One owner of fields. */
+/** A parsed managedFields entry. */
 export interface Manager {
   readonly manager: string
   readonly operation: ManagerOperation
   readonly apiVersion: string
-  /** '' for the main endpoint. */
+  /** Empty for the main resource. */
   readonly subresource: string
   readonly time: string | undefined
   readonly fields: FieldSet
 }
 
-/** Update managers beyond this many are folded into one, the oldest first. */
+/** Above this limit, the oldest Update entries are merged into one. */
 export const updateManagersMax = 10
 const foldedManager = 'ancient-changes'
 
@@ -62,13 +65,13 @@ const signingRequest = 'io.k8s.api.certificates.v1.CertificateSigningRequest'
 const unmanagedInSigningRequest = unionSets(unmanaged, setOfPaths([['f:spec']]))
 const metadataItself = setOfPaths([['f:metadata']])
 
-/** The set without the fields that nobody manages. */
+/** Removes the fields that are never managed. */
 export function withoutUnmanaged(set: FieldSet, definition?: string): FieldSet {
   const ignored = definition === signingRequest ? unmanagedInSigningRequest : unmanaged
   return subtractSets(subtractTrees(set, ignored), metadataItself)
 }
 
-/** The managers that an object names. Entries that are malformed are left out. */
+/** Parses an object's managedFields, skipping malformed entries. */
 export function managersOf(object: { readonly metadata: ObjectMeta }): readonly Manager[] {
   return (object.metadata.managedFields ?? []).flatMap((entry) => {
     if (entry.operation !== 'Apply' && entry.operation !== 'Update') return []
@@ -125,7 +128,6 @@ function foldOldest(managers: readonly Manager[]): readonly Manager[] {
   return [...rest, { ...last, manager: foldedManager, subresource: '', fields }]
 }
 
-/** The object with these managers. */
 export function withManagers<T extends { readonly metadata: ObjectMeta }>(
   object: T,
   managers: readonly Manager[],
@@ -136,16 +138,16 @@ export function withManagers<T extends { readonly metadata: ObjectMeta }>(
   return trusted<T>({ ...object, metadata: withFields(object.metadata, { managedFields }) })
 }
 
-/** Who makes a write. */
+/** Identifies the field manager of a request. */
 export interface Writer {
   readonly manager: string
   readonly apiVersion: string
-  /** '' for the main endpoint. */
+  /** Empty for the main resource. */
   readonly subresource: string
   readonly nowMs: number
 }
 
-/** True for the same owner: time and fields do not count, nor does the version in which one applies. */
+/** Compares manager identity, ignoring the time, the fields and, for Apply, the API version. */
 export function isSameManager(
   a: Pick<Manager, 'manager' | 'operation' | 'apiVersion' | 'subresource'>,
   b: Pick<Manager, 'manager' | 'operation' | 'apiVersion' | 'subresource'>,
@@ -158,7 +160,7 @@ export function isSameManager(
   )
 }
 
-/** `[{}]`: how clients ask to forget all managers. */
+/** Clients clear managedFields by sending `[{}]`. */
 function asksForReset(object: KubeObject): boolean {
   const entries = object.metadata.managedFields
   return entries !== undefined && entries.length === 1 && Object.keys(entries[0] ?? {}).length === 0
@@ -173,7 +175,7 @@ function startingManagers(live: KubeObject | undefined, next: KubeObject): reado
 export interface UpdateOptions extends Writer {
   /** Undefined on create. */
   readonly live: KubeObject | undefined
-  /** As it will be stored, managedFields still as the client sent them. */
+  /** The object to store, with managedFields as the client sent them. */
   readonly next: KubeObject
   /** The kind's definition; undefined for custom resources. */
   readonly definition: string | undefined
@@ -182,8 +184,8 @@ export interface UpdateOptions extends Writer {
 }
 
 /**
- * The new object with its managed fields after a create, update or (non-apply) patch: the writer owns what
- * it added or changed, the others lose that and what is gone.
+ * Updates managedFields for a create, update or non-apply patch. The writer takes ownership of the fields
+ * that it adds or changes. Other managers lose those fields and any removed ones.
  */
 export function updateManagedFields({
   live,
@@ -194,7 +196,7 @@ export function updateManagedFields({
 }: UpdateOptions): KubeObject {
   if (asksForReset(next)) return withManagers(next, [])
   const managers = startingManagers(live, next)
-  // An existing object without managers is not tracked until somebody applies to it.
+  // An existing object without managers is not tracked until its first apply.
   if (live !== undefined && managers.length === 0) return withManagers(next, [])
   const empty = { apiVersion: next.apiVersion, kind: next.kind, metadata: {} }
   const comparison = compareValues(live ?? empty, next, typedRoot(definition, schema), true)

@@ -1,4 +1,8 @@
-/** Problems of an object's metadata. Source: k8s.io/apimachinery pkg/api/validation/objectmeta.go. */
+/**
+ * Validates object metadata.
+ *
+ * Source: k8s.io/apimachinery pkg/api/validation/objectmeta.go.
+ */
 import type { Kind, KubeObject } from '../kind.ts'
 import type { OwnerReference } from '../types.ts'
 import { checkEach, checkText, collect, type Problems, requireText } from './field-checks.ts'

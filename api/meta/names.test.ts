@@ -21,7 +21,7 @@ import { age, formatTime, humanDuration, parseTime } from './time.ts'
 
 const long = (length: number) => 'a'.repeat(length)
 
-void t.test('each check takes what it should, refuses the rest, and knows the step between', (t) => {
+void t.test('each name validator accepts valid names and rejects invalid ones, including boundary cases', (t) => {
   const checks: readonly (readonly [string, (text: string) => string[], string[], string[]])[] = [
     [
       'label',
@@ -65,7 +65,7 @@ void t.test('each check takes what it should, refuses the rest, and knows the st
   t.end()
 })
 
-void t.test('a generated name keeps 58 characters and gets five drawn ones', (t) => {
+void t.test('a generated name has a prefix of at most 58 characters and five random ones', (t) => {
   let next = 0
   const draw = { int: (bound: number) => next++ % bound }
   t.equal(generateName('web-', draw), 'web-bcdfg')
@@ -74,7 +74,7 @@ void t.test('a generated name keeps 58 characters and gets five drawn ones', (t)
 })
 
 void t.test(
-  'a template keeps its hash whatever the order of its fields, and changes it with a collision',
+  'a template hash ignores field order and depends on the collision count',
   (t) => {
     const a = podTemplateHash({ x: 1, y: [1, 2] })
     t.equal(podTemplateHash({ y: [1, 2], x: 1 }), a)
@@ -85,7 +85,7 @@ void t.test(
   },
 )
 
-void t.test('percentages round up or down; anything else is refused', (t) => {
+void t.test('percentages round up or down, and other strings are rejected', (t) => {
   t.equal(resolveIntOrPercent('25%', 10, true), 3)
   t.equal(resolveIntOrPercent('25%', 10, false), 2)
   t.equal(resolveIntOrPercent(7, 10, true), 7)
@@ -93,7 +93,7 @@ void t.test('percentages round up or down; anything else is refused', (t) => {
   t.end()
 })
 
-void t.test('a condition keeps its date while its status stays', (t) => {
+void t.test('lastTransitionTime changes only when the status does', (t) => {
   const first = setCondition<ConditionLike>(undefined, { type: 'Ready', status: 'False' }, 't1')
   const same = setCondition<ConditionLike>(
     first,
@@ -114,7 +114,7 @@ void t.test('a condition keeps its date while its status stays', (t) => {
   t.end()
 })
 
-void t.test('ages have at most three figures', (t) => {
+void t.test('ages have at most three significant digits', (t) => {
   const [second, minute, hour, day] = [1000, 60_000, 3_600_000, 86_400_000]
   const cases: readonly (readonly [number, string])[] = [
     [-2000, '<invalid>'],

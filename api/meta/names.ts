@@ -1,7 +1,8 @@
 /**
- * Names: which texts may name what, and how `generateName` is completed.
+ * Name validation and `generateName`.
  *
- * Each check gives the problems in upstream's words; an empty list means valid.
+ * Each validator returns upstream's error messages, or an empty list if the name is valid.
+ *
  * Source: k8s.io/apimachinery pkg/util/validation, pkg/api/validation/name.go; apiserver pkg/storage/names.
  */
 
@@ -10,7 +11,6 @@ const label1035 = /^[a-z]([-a-z0-9]*[a-z0-9])?$/
 const subdomain1123 = /^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$/
 const qualifiedNamePart = /^([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9]$/
 
-/** The text for what is too long. */
 function tooLongText(max: number): string {
   return `must be no more than ${max} characters`
 }
@@ -60,23 +60,23 @@ function check(text: string, { max, pattern, message }: { max: number; pattern: 
   return problems
 }
 
-/** DNS-1123 label: most short names, namespaces. */
+/** Used for namespaces and most short names. */
 export function dns1123LabelProblems(text: string): string[] {
   const message = text.includes('.') && subdomain1123.test(text) ? 'must not contain dots' : label1123Text
   return check(text, { max: 63, pattern: label1123, message })
 }
 
-/** DNS-1035 label: services. */
+/** Used for Service names. */
 export function dns1035LabelProblems(text: string): string[] {
   return check(text, { max: 63, pattern: label1035, message: label1035Text })
 }
 
-/** DNS-1123 subdomain: most names. */
+/** Used for most object names. */
 export function dns1123SubdomainProblems(text: string): string[] {
   return check(text, { max: 253, pattern: subdomain1123, message: subdomain1123Text })
 }
 
-/** A subdomain behind `*.`, which stands for one label. */
+/** Validates `*.` followed by a DNS subdomain. */
 export function wildcardProblems(text: string): string[] {
   return /^\*\.[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$/.test(text)
     ? []
@@ -85,7 +85,7 @@ export function wildcardProblems(text: string): string[] {
       ]
 }
 
-/** `example.com/controller`: who is responsible. */
+/** Validates a domain-prefixed path, such as `example.com/controller`. */
 export function domainPathProblems(text: string): string[] {
   const slash = text.indexOf('/')
   if (slash === -1) return ['must be a domain-prefixed path (such as "acme.io/foo")']
@@ -97,13 +97,13 @@ export function domainPathProblems(text: string): string[] {
   return problems
 }
 
-/** A name that may be a segment of a path (RBAC). */
+/** Validates a name that only has to be a safe URL path segment, as in RBAC. */
 export function pathSegmentProblems(text: string): string[] {
   if (text === '.' || text === '..') return [`may not be '${text}'`]
   return ['/', '%'].filter((part) => text.includes(part)).map((part) => `may not contain '${part}'`)
 }
 
-/** A key of labels, annotations, taints, resources: `[prefix/]name`. */
+/** Validates `[prefix/]name`, used for label, annotation and taint keys and for resource names. */
 export function qualifiedNameProblems(text: string): string[] {
   const parts = text.split('/')
   const [first = '', second] = parts
@@ -124,14 +124,13 @@ export function qualifiedNameProblems(text: string): string[] {
   return problems
 }
 
-/** The value of a label. */
 export function labelValueProblems(text: string): string[] {
   const problems = text.length > 63 ? [tooLongText(63)] : []
   if (text !== '' && !qualifiedNamePart.test(text)) problems.push(labelValueText)
   return problems
 }
 
-/** The name of a port: IANA service name. */
+/** A port name must be an IANA service name. */
 export function portNameProblems(text: string): string[] {
   const problems: string[] = []
   if (text.length > 15) problems.push(tooLongText(15))
@@ -143,21 +142,20 @@ export function portNameProblems(text: string): string[] {
   return problems
 }
 
-/** A port number. */
 export function portNumberProblems(port: number): string[] {
   return Number.isInteger(port) && port >= 1 && port <= 65535
     ? []
     : ['must be between 1 and 65535, inclusive']
 }
 
-/** The name of an environment variable (relaxed: any printable ASCII but "="). */
+/** Uses relaxed validation: any printable ASCII character except "=". */
 export function envVarNameProblems(text: string): string[] {
   if (text === '') return ['environment variable name must not be empty']
   if (/^[\x20-\x3c\x3e-\x7e]+$/.test(text)) return []
   return ["a valid environment variable name must consist only of printable ASCII characters other than '='"]
 }
 
-/** The key of a ConfigMap or Secret. */
+/** Validates a ConfigMap or Secret key. */
 export function configMapKeyProblems(text: string): string[] {
   const problems = text.length > 253 ? [tooLongText(253)] : []
   if (!/^[-._a-zA-Z0-9]+$/.test(text)) {
@@ -176,7 +174,7 @@ export function configMapKeyProblems(text: string): string[] {
   return problems
 }
 
-/** Ways in which `metadata.name` may be checked (see Kind.nameFormat). */
+/** The supported formats for `metadata.name`. See Kind.nameFormat. */
 export type NameFormat = 'subdomain' | 'label' | 'service' | 'path-segment'
 
 const formats: Readonly<Record<NameFormat, (text: string) => string[]>> = {
@@ -186,7 +184,7 @@ const formats: Readonly<Record<NameFormat, (text: string) => string[]>> = {
   'path-segment': pathSegmentProblems,
 }
 
-/** Problems of an object's name; a prefix (generateName) may end in what a name may not. */
+/** Validates an object name. A `generateName` prefix may also end in a dash. */
 export function nameProblems(format: NameFormat, text: string, isPrefix = false): string[] {
   const checked = isPrefix && text.endsWith('-') ? `${text.slice(0, -1)}a` : text
   return formats[format](checked)
@@ -196,17 +194,17 @@ const suffixLetters = 'bcdfghjklmnpqrstvwxz2456789'
 const suffixLength = 5
 const generatedBaseMax = 58
 
-/** A stream of integers in [0, bound), as `Random` in platform/ gives. */
+/** A source of random integers in [0, bound), such as the platform's `Random`. */
 export interface Draw {
   int(bound: number): number
 }
 
-/** A name from `generateName`: its first 58 characters and five drawn ones. */
+/** Truncates `base` to 58 characters and appends five random ones. */
 export function generateName(base: string, draw: Draw): string {
   return base.slice(0, generatedBaseMax) + nameSuffix(draw, suffixLength)
 }
 
-/** `length` characters that form no words and are unlike one another. */
+/** Returns random characters from an alphabet without vowels or lookalikes. */
 export function nameSuffix(draw: Draw, length: number): string {
   let text = ''
   for (let i = 0; i < length; i += 1) text += suffixLetters[draw.int(suffixLetters.length)] ?? ''

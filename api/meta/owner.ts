@@ -1,13 +1,12 @@
 /**
- * Owner references: who made an object, and which one of its owners controls it.
+ * Helpers for owner references. At most one reference has `controller: true`, which metadata-validation.ts
+ * enforces.
  *
- * Invariant: at most one reference has `controller: true` (validated in object-meta-validation.ts).
  * Source: k8s.io/apimachinery pkg/apis/meta/v1/controller_ref.go.
  */
 import type { Resource } from '../kind.ts'
 import type { ObjectMeta, OwnerReference } from '../types.ts'
 
-/** Anything that has metadata. */
 export interface HasMetadata {
   readonly metadata: ObjectMeta
 }
@@ -22,7 +21,7 @@ export function apiVersionOf(resource: { readonly group: string; readonly versio
   return resource.group === '' ? resource.version : `${resource.group}/${resource.version}`
 }
 
-/** A controlling, deletion-blocking reference to `owner`, an object of `resource`. */
+/** Creates a reference to `owner` with `controller` and `blockOwnerDeletion` set. */
 export function ownerReferenceFor<T>(owner: HasMetadata, resource: Resource<T>): OwnerReference {
   return {
     apiVersion: apiVersionOf(resource),
@@ -34,7 +33,7 @@ export function ownerReferenceFor<T>(owner: HasMetadata, resource: Resource<T>):
   }
 }
 
-/** True when `owner` controls `object`; by uid, so that a namesake does not count. */
+/** Compares UIDs, so a recreated owner with the same name does not match. */
 export function isControlledBy(object: HasMetadata, owner: HasMetadata): boolean {
   const uid = owner.metadata.uid
   return uid !== undefined && controllerOf(object)?.uid === uid

@@ -18,7 +18,7 @@ const others = [
   { group: 'meta.k8s.io', version: 'v1', kind: 'PartialObjectMetadataList' },
 ]
 
-void t.test('every object of every kind survives protobuf, and is left as it is by the JSON decoder', (t) => {
+void t.test('every kind round-trips through protobuf and the JSON decoder', (t) => {
   for (const gvk of [...catalog, ...others]) {
     const definition = definitionByGvk(gvk)
     if (definition === undefined) {
@@ -42,7 +42,7 @@ void t.test('every object of every kind survives protobuf, and is left as it is 
   t.end()
 })
 
-void t.test('bytes that are cut or changed are refused or read as something, never more', (t) => {
+void t.test('truncated or corrupted input either decodes or fails cleanly', (t) => {
   const definition = definitionOf('io.k8s.api.core.v1.Pod')
   fc.assert(
     fc.property(definitionArbitrary(definition), fc.nat(), fc.nat({ max: 255 }), (object, place, byte) => {
@@ -60,11 +60,11 @@ void t.test('bytes that are cut or changed are refused or read as something, nev
     }),
     { numRuns: runs(100) },
   )
-  t.pass('held for every drawn case')
+  t.pass('the property holds')
   t.end()
 })
 
-void t.test('an envelope says what is in it', (t) => {
+void t.test('an envelope records the type of its content', (t) => {
   const raw = new Uint8Array([1, 2, 3])
   const sealed = sealEnvelope({ apiVersion: 'apps/v1', kind: 'Deployment', raw })
   t.same([...sealed.subarray(0, 4)], [0x6b, 0x38, 0x73, 0])

@@ -1,10 +1,11 @@
 /**
- * Kubernetes protobuf, driven by the schema table: a message of a definition to a JSON object and back.
+ * Converts between Kubernetes protobuf messages and JSON objects, using the schema table.
  *
- * Invariants: unknown field numbers are skipped; what decodes is of the same form as decoded JSON (zeros
- * that mean nothing are dropped, a zero Time is absent); encoding writes only fields that are there.
- * Source: k8s.io/apimachinery pkg/runtime/serializer/protobuf, gogo/protobuf; special messages: Quantity,
- * Time, MicroTime, IntOrString, RawExtension, FieldsV1, JSON.
+ * Decoding skips unknown field numbers and normalizes like the JSON decoder: insignificant zero values and
+ * zero Times are dropped. Encoding writes only fields that are present. Quantity, Time, MicroTime,
+ * IntOrString, RawExtension, FieldsV1 and JSON have special encodings.
+ *
+ * Source: k8s.io/apimachinery pkg/runtime/serializer/protobuf, gogo/protobuf.
  */
 import protobuf from 'protobufjs/minimal.js'
 import { exactValue, int64Max, int64Min, isNumber, jsonInteger } from './int64.ts'
@@ -19,7 +20,7 @@ type Reader = protobuf.Reader
 type Writer = protobuf.Writer
 type MutableObject = Record<string, unknown>
 
-/** Bytes that are no message of the definition. */
+/** Thrown for a malformed message. */
 export class ProtobufError extends Error {
   constructor(message: string) {
     super(message)
@@ -33,7 +34,7 @@ const wireBytes = 2
 const nanosPerMs = 1_000_000
 const utf8 = new TextDecoder()
 
-/** How a definition looks on the wire: what each number means. Computed once per definition. */
+/** Maps field numbers to fields. Computed once per definition. */
 interface Layout {
   readonly byNumber: ReadonlyMap<number, FieldSchema>
   readonly embedded: readonly { readonly number: number; readonly layout: Layout }[]
@@ -64,7 +65,7 @@ function layoutOfEmbedded(
   }
 }
 
-/** Derived from constant data; entries go with their definitions. */
+/** A cache derived from constant data, so it is safe to share. */
 const layouts = new WeakMap<Definition, Layout>()
 
 function layoutOf(definition: Definition): Layout {
@@ -104,7 +105,7 @@ function readText(reader: Reader, number: number): string {
   return text
 }
 
-/** Seconds and nanoseconds as RFC 3339 text; undefined for the zero time, an empty message. */
+/** Returns an RFC 3339 string, or undefined for the zero time (an empty message). */
 function readTime(reader: Reader, withMicros: boolean): string | undefined {
   if (reader.len === reader.pos) return undefined
   let seconds = 0
@@ -146,7 +147,7 @@ function readJson(reader: Reader): unknown {
 
 const schemaType: TypeSchema = { kind: 'struct', name: jsonSchemaPropsName }
 
-/** JSONSchemaPropsOrArray, …OrBool and …OrStringArray: field 1 or field 2, whichever is there. */
+/** Decodes the unions JSONSchemaPropsOrArray, …OrBool and …OrStringArray from field 1 or 2. */
 function readSchemaChoice(reader: Reader, kind: ScalarKind): unknown {
   let schema: unknown
   let allows = false
@@ -204,7 +205,7 @@ function readValue(reader: Reader, type: TypeSchema): unknown {
     case 'struct':
       return readDelimited(reader, (inner) => readMessage(inner, layoutOf(definitionOf(type.name)), {}))
     case 'list':
-      // A list inside a map is a message of its own with the items as field 1 (authentication's ExtraValue).
+      // A list used as a map value is wrapped in a message with the items in field 1, as in ExtraValue.
       return readDelimited(reader, (inner) => {
         const items: unknown[] = []
         eachField(inner, (number) => number === 1 && items.push(readValue(inner, type.item)) > 0)
@@ -295,10 +296,7 @@ function readMessage(reader: Reader, layout: Layout, object: MutableObject): Mut
   return object
 }
 
-/**
- * Reads one message of a definition.
- * @throws ProtobufError when the bytes are cut short or of another shape
- */
+/** @throws ProtobufError if the input is truncated or does not match the definition */
 export function decodeMessage(bytes: Uint8Array, definition: Definition): Record<string, unknown> {
   try {
     return readMessage(protobuf.Reader.create(bytes), layoutOf(definition), {})
@@ -470,7 +468,7 @@ function writeMessage(writer: Writer, layout: Layout, object: { readonly [key: s
   }
 }
 
-/** Writes one message of a definition; fields that the definition does not know are left out. */
+/** Fields that are not in the definition are omitted. */
 export function encodeMessage(
   object: { readonly [key: string]: unknown },
   definition: Definition,
@@ -484,7 +482,7 @@ export function encodeMessage(
 
 const magic = [0x6b, 0x38, 0x73, 0x00]
 
-/** `runtime.Unknown`: what the raw bytes are. */
+/** `runtime.Unknown`: raw bytes and their type. */
 export interface Envelope {
   readonly apiVersion: string
   readonly kind: string
@@ -492,15 +490,12 @@ export interface Envelope {
   readonly contentType: string
 }
 
-/** True when the bytes begin with the mark of the storage and wire envelope. */
+/** Whether the bytes start with the Kubernetes protobuf magic number. */
 export function isEnvelope(bytes: Uint8Array): boolean {
   return magic.every((byte, index) => bytes[index] === byte)
 }
 
-/**
- * Opens an envelope.
- * @throws ProtobufError when it is none
- */
+/** @throws ProtobufError if the envelope is malformed */
 export function openEnvelope(bytes: Uint8Array): Envelope {
   if (!isEnvelope(bytes))
     throw new ProtobufError(
@@ -536,13 +531,13 @@ export function openEnvelope(bytes: Uint8Array): Envelope {
 /** In every list the metadata is field 1, and the items are field 2. */
 const itemsNumber = 2
 
-/** Puts a message into an envelope. `items`, each encoded already, are appended to the message of a list. */
+/** Wraps a message in an envelope. For a list, the pre-encoded `items` are appended to the message. */
 export function sealEnvelope(
   { apiVersion, kind, raw }: Omit<Envelope, 'contentType'>,
   items: readonly Uint8Array[] = [],
 ): Uint8Array {
   const writer = protobuf.Writer.create()
-  // A varint below 128 is that one byte.
+  // A varint below 128 encodes as a single identical byte.
   for (const byte of magic) writer.uint32(byte)
   writeDelimited(writer, 1, () => {
     tag(writer, 1, wireBytes).string(apiVersion)

@@ -14,7 +14,7 @@ import {
   toWhole,
 } from './quantity.ts'
 
-void t.test('texts become canonical as upstream has it', (t) => {
+void t.test('quantities have the same canonical form as upstream', (t) => {
   const cases: readonly (readonly [string | number, string])[] = [
     ['0', '0'],
     ['1000m', '1'],
@@ -39,7 +39,7 @@ void t.test('texts become canonical as upstream has it', (t) => {
   t.end()
 })
 
-void t.test('what is no quantity is refused', (t) => {
+void t.test('invalid quantities are rejected', (t) => {
   for (const text of ['', 'x', '1 ', '1Q', '1mm', '1e', '--1', '1.2.3', '1ki', '1Ki3', '1e99']) {
     t.throws(() => parseQuantity(text), QuantityError, text)
   }
@@ -59,7 +59,7 @@ const quantity = fc
   .tuple(fc.integer({ min: -1_000_000, max: 1_000_000 }), fc.nat({ max: 999 }), suffix)
   .map(([whole, fraction, unit]) => parseQuantity(`${whole}.${String(fraction).padStart(3, '0')}${unit}`))
 
-void t.test('adding is commutative and undone by subtracting; order agrees with differences', (t) => {
+void t.test('addition is commutative, subtraction inverts it, and comparison agrees with subtraction', (t) => {
   fc.assert(
     fc.property(quantity, quantity, (a, b) => {
       const isCommutative = addQuantities(a, b).nano === addQuantities(b, a).nano
@@ -69,23 +69,23 @@ void t.test('adding is commutative and undone by subtracting; order agrees with 
     }),
     { numRuns: runs(100) },
   )
-  t.pass('held for every drawn case')
+  t.pass('the property holds')
   t.end()
 })
 
-void t.test('the canonical text reads as the same amount, and is its own canonical text', (t) => {
+void t.test('canonicalization preserves the value and is idempotent', (t) => {
   fc.assert(
     fc.property(quantity, (a) => {
       const text = formatQuantity(a)
       const again = parseQuantity(text)
-      // Powers of 1024 have no fractions: the text may round up to the next whole unit.
+      // BinarySI has no fractions, so formatting may round up to a whole unit.
       const isExact = a.format !== 'BinarySI' || a.nano % 1_000_000_000n === 0n
       const isSame = again.nano === a.nano || (!isExact && toWhole(again) === toWhole(a))
-      // A whole number without a suffix no longer says that it was counted in powers of 1024.
+      // An integer printed without a suffix loses its BinarySI format.
       return isSame && (again.format !== a.format || formatQuantity(again) === text)
     }),
     { numRuns: runs(100) },
   )
-  t.pass('held for every drawn case')
+  t.pass('the property holds')
   t.end()
 })

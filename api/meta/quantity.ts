@@ -1,8 +1,9 @@
 /**
- * Quantities: `100m`, `1.5Gi`, `2e3`. Exact: a BigInt count of nano-units, never a float.
+ * Resource quantities such as `100m`, `1.5Gi` and `2e3`, stored exactly as a BigInt of nano-units.
  *
- * Invariants: what cannot be held in nano-units is rounded away from zero on parsing, as upstream does; the
- * format that the text was written in (powers of 1024, powers of 1000, or an exponent) is kept for printing.
+ * As upstream, parsing rounds finer values away from zero and remembers the format (binary, decimal or
+ * exponent) for printing.
+ *
  * Source: k8s.io/apimachinery pkg/api/resource (quantity.go, suffix.go).
  */
 
@@ -41,10 +42,10 @@ const binarySuffixes: ReadonlyMap<string, number> = new Map([
 ])
 const decimalNames = new Map(Array.from(decimalSuffixes, ([name, exponent]) => [exponent, name]))
 const binaryNames = new Map(Array.from(binarySuffixes, ([name, exponent]) => [exponent, name]))
-/** Exponents beyond this say nothing that a cluster could mean, and would cost memory. */
+/** Larger exponents have no practical use and would allocate huge integers. */
 const exponentMax = 40
 
-/** A text that is no quantity. The message is upstream's. */
+/** Thrown for an invalid quantity, with upstream's message. */
 export class QuantityError extends Error {
   constructor(message: string) {
     super(message)
@@ -81,10 +82,7 @@ function ceilDivide(dividend: bigint, divisor: bigint): bigint {
   return (dividend + divisor - 1n) / divisor
 }
 
-/**
- * Reads a quantity.
- * @throws QuantityError when the text is none
- */
+/** @throws QuantityError */
 export function parseQuantity(text: string | number): Quantity {
   const match = shape.exec(String(text))
   if (match === null || text === '') throw new QuantityError(formatText)
@@ -98,7 +96,6 @@ export function parseQuantity(text: string | number): Quantity {
   return { nano: sign === '-' ? -magnitude : magnitude, format }
 }
 
-/** The quantity, or undefined where the text is none. */
 export function tryParseQuantity(text: unknown): Quantity | undefined {
   if (typeof text !== 'string' && typeof text !== 'number') return undefined
   try {
@@ -109,15 +106,14 @@ export function tryParseQuantity(text: unknown): Quantity | undefined {
   }
 }
 
-/** No amount at all. */
 export const zeroQuantity: Quantity = { nano: 0n, format: 'DecimalSI' }
 
-/** A whole number of units; powers of 1024 where `format` is BinarySI. */
+/** Creates a quantity from whole units. `format` affects only printing. */
 export function quantityOf(value: number | bigint, format: QuantityFormat = 'DecimalSI'): Quantity {
   return { nano: BigInt(value) * nanoPerUnit, format }
 }
 
-/** A number of thousandths. */
+/** Creates a quantity from milli-units. */
 export function quantityOfMilli(value: number | bigint): Quantity {
   return { nano: BigInt(value) * nanoPerMilli, format: 'DecimalSI' }
 }
@@ -127,17 +123,16 @@ export function compareQuantities(a: Quantity, b: Quantity): number {
   return a.nano < b.nano ? -1 : a.nano > b.nano ? 1 : 0
 }
 
-/** The sum, in the format of the first that is not zero. */
+/** The result has the format of the first non-zero operand. */
 export function addQuantities(a: Quantity, b: Quantity): Quantity {
   return { nano: a.nano + b.nano, format: a.nano === 0n ? b.format : a.format }
 }
 
-/** The difference, in the format of the first that is not zero. */
+/** The result has the format of the first non-zero operand. */
 export function subtractQuantities(a: Quantity, b: Quantity): Quantity {
   return { nano: a.nano - b.nano, format: a.nano === 0n ? b.format : a.format }
 }
 
-/** The larger of two. */
 export function maxQuantity(a: Quantity, b: Quantity): Quantity {
   return compareQuantities(a, b) >= 0 ? a : b
 }
@@ -146,22 +141,22 @@ function ceilAwayFromZero(nano: bigint, unit: bigint): bigint {
   return nano < 0n ? -ceilDivide(-nano, unit) : ceilDivide(nano, unit)
 }
 
-/** Thousandths, rounded away from zero: `0.1` is 100. */
+/** Converts to milli-units, rounding away from zero: `0.1` becomes 100. */
 export function toMilli(quantity: Quantity): number {
   return Number(ceilAwayFromZero(quantity.nano, nanoPerMilli))
 }
 
-/** Thousandths, rounded away from zero, exactly: for sums that a number could not hold. */
+/** Like `toMilli`, but returns a bigint so that large sums stay exact. */
 export function milliOf(quantity: Quantity): bigint {
   return ceilAwayFromZero(quantity.nano, nanoPerMilli)
 }
 
-/** Whole units, rounded away from zero: bytes, counts. */
+/** Converts to whole units, rounding away from zero. */
 export function toWhole(quantity: Quantity): number {
   return Number(ceilAwayFromZero(quantity.nano, nanoPerUnit))
 }
 
-/** Units as a float; may lose digits. */
+/** Converts to a float, which may lose precision. */
 export function toNumber(quantity: Quantity): number {
   return Number(quantity.nano) / 1e9
 }
@@ -187,7 +182,7 @@ function formatBinary(quantity: Quantity): string {
   return `${whole}${binaryNames.get(exponent) ?? ''}`
 }
 
-/** The canonical text: no fraction, the largest suffix that loses nothing, the format it was written in. */
+/** The canonical form keeps the original format and uses the largest suffix that needs no fraction. */
 export function formatQuantity(quantity: Quantity): string {
   if (quantity.nano === 0n) return '0'
   const small = 1024n * nanoPerUnit
@@ -200,13 +195,13 @@ export function formatQuantity(quantity: Quantity): string {
   return formatDecimal(quantity)
 }
 
-/** The canonical text of a text; the text itself where it is no quantity. */
+/** Canonicalizes a quantity string. Invalid input is returned unchanged. */
 export function canonicalQuantity(text: string | number): string {
   const quantity = tryParseQuantity(text)
   return quantity === undefined ? String(text) : formatQuantity(quantity)
 }
 
-/** The canonical text of an amount in a resource list, which Kubernetes rounds up to thousandths. */
+/** Canonicalizes a quantity in a resource list, which Kubernetes rounds up to milli-units. */
 export function canonicalAmount(text: string): string {
   const quantity = tryParseQuantity(text)
   return quantity ? formatQuantity({ ...quantity, nano: milliOf(quantity) * nanoPerMilli }) : text

@@ -14,12 +14,12 @@ const pod = 'io.k8s.api.core.v1.Pod'
 const written = podWith({ valueFrom: { resourceFieldRef: { resource: 'limits.cpu' } } })
 const byGo = podWith({ value: '', valueFrom: { resourceFieldRef: { resource: 'limits.cpu', divisor: '0' } } })
 
-void t.test('the zeros that a Go client adds or leaves out are no change', async (t) => {
+void t.test('zero values that a Go client adds or omits do not count as changes', async (t) => {
   t.strictSame(inFormOf(pod, byGo, written), written)
   t.strictSame(inFormOf(pod, written, byGo), byGo)
 })
 
-void t.test('the zero of a pointer is a change, and so is a value that is emptied', async (t) => {
+void t.test('setting a pointer field to zero or clearing a value counts as a change', async (t) => {
   const next = podWith({ value: '' }, { automountServiceAccountToken: false, affinity: {} })
   t.strictSame(inFormOf(pod, next, podWith({ value: 'a' })), next)
 })

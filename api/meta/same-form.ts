@@ -1,8 +1,10 @@
 /**
- * Go cannot tell an absent field from its zero unless the field is a pointer, so a Go client sends back
- * `value: ""`, `divisor: "0"` or `metadata: {}` where it read nothing, and the other way round. That is no
- * change: it must not count a generation, roll out a workload, or break the rule that a pod's spec is fixed.
- * The same holds for a quantity or an integer that an earlier release stored in another form. Pure.
+ * Removes purely representational differences from an update.
+ *
+ * Go cannot distinguish a missing non-pointer field from its zero value, so Go clients add or drop values
+ * such as `value: ""`, `divisor: "0"` and `metadata: {}`. These must not increment the generation, trigger a
+ * rollout or violate immutability. The same applies to quantities and integers that an earlier release stored
+ * in a different form.
  */
 import type { KubeObject } from '../kind.ts'
 import { Int64 } from './int64.ts'
@@ -19,7 +21,7 @@ import {
 import { isLegacyFormOf } from './quantity.ts'
 import { type FieldSchema, findDefinition, type TypeSchema } from './schema.ts'
 
-/** Fields that are no pointers, though the schema does not say so. */
+/** Non-pointer fields that the schema does not mark as such. */
 const plainZeros: ReadonlyMap<string, string> = new Map([
   ['io.k8s.api.core.v1.EnvVar.value', ''],
   ['io.k8s.api.core.v1.EndpointPort.name', ''],
@@ -27,7 +29,10 @@ const plainZeros: ReadonlyMap<string, string> = new Map([
   ['io.k8s.api.core.v1.ResourceFieldSelector.divisor', '0'],
 ])
 
-/** `next`, but written as `previous` is wherever both mean the same. Custom resources have no such forms. */
+/**
+ * Returns `next`, using the representation in `previous` for equivalent values. Custom resources are
+ * unaffected.
+ */
 export function inFormOf(definition: string, next: KubeObject, previous: KubeObject): KubeObject {
   const { metadata, status } = next
   return trusted<KubeObject>(structInFormOf(definition, next, { ...previous, metadata, status }))

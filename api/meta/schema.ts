@@ -1,9 +1,8 @@
 /**
- * The schema table: for every served type its fields, how lists and maps merge, and its protobuf numbers.
+ * The schema table: the fields, merge strategies and protobuf field numbers of every built-in type.
  *
- * The table is text in `api/generated/schema.ts`; it is parsed when first asked, and each definition is
- * expanded when first asked. Only decoding, patching and OpenAPI import this module: kinds do not, so that
- * clients never load it.
+ * The table is stored as a string in `api/generated/schema.ts`. It is parsed on first use, and definitions
+ * are expanded lazily. Kinds must not import this module, so that clients never load it.
  *
  * Source: the Kubernetes OpenAPI document and protobuf descriptors, through tools/generate-api.ts.
  */
@@ -41,23 +40,23 @@ export type TypeSchema =
 export interface FieldSchema {
   readonly name: string
   readonly type: TypeSchema
-  /** Protobuf field number; 0 where the field stands in an embedded message, or has none. */
+  /** The protobuf field number, or 0 if the field has none or belongs to an embedded message. */
   readonly number: number
   readonly isRequired: boolean
-  /** A zero ('', 0, false) says the same as absence and is dropped. */
+  /** A zero value ('', 0, false) is equivalent to a missing field and is dropped. */
   readonly zeroIsAbsent: boolean
   readonly listType: 'map' | 'set' | 'atomic' | undefined
   readonly listMapKeys: readonly string[]
-  /** 'merge', 'replace', 'retainKeys' or several of them, by comma. */
+  /** Any of 'merge', 'replace' and 'retainKeys'. */
   readonly patchStrategies: readonly string[]
   readonly mergeKey: string | undefined
   readonly isAtomicMap: boolean
   readonly format: string | undefined
-  /** As published; `{}`, `''`, `0` and `false` only say that the field is no pointer. */
+  /** The OpenAPI default. `{}`, `''`, `0` and `false` only indicate a non-pointer field. */
   readonly default: unknown
 }
 
-/** A Go embedded struct: one message on the protobuf wire, its fields the outer object's in JSON. */
+/** A Go embedded struct, which is a nested message in protobuf but inlined in JSON. */
 export interface Embedded {
   readonly number: number
   readonly fields: ReadonlyMap<string, number>
@@ -154,7 +153,7 @@ function parseTable(): Table {
   return { names, rows, byGvk, definitions: new Map() }
 }
 
-/** Constant data, parsed once: the same for every cluster in the process. */
+/** Constant data, parsed once and shared by all clusters in the process. */
 let parsed: Table | undefined
 
 function table(): Table {
@@ -209,7 +208,6 @@ function expand(name: string, row: DefinitionRow, names: readonly string[]): Def
   }
 }
 
-/** The definition of that name, or undefined. */
 export function findDefinition(name: string): Definition | undefined {
   const { definitions, rows, names } = table()
   const known = definitions.get(name)
@@ -221,10 +219,7 @@ export function findDefinition(name: string): Definition | undefined {
   return definition
 }
 
-/**
- * The definition of that name.
- * @throws Error when the table has none: a bug, for names come from the table or from kinds
- */
+/** @throws Error for an unknown name, which indicates a bug in the caller */
 export function definitionOf(name: string): Definition {
   const definition = findDefinition(name)
   if (definition === undefined) throw new Error(`schema: no definition ${name}`)
@@ -239,7 +234,7 @@ export function definitionByGvk({ group, version, kind }: GroupVersionKind): Def
   return name === undefined ? undefined : findDefinition(name)
 }
 
-/** What a type refers to: the struct at the end of lists and maps, or undefined. */
+/** The struct that a type refers to, after unwrapping lists and maps, if any. */
 export function structOf(type: TypeSchema): string | undefined {
   switch (type.kind) {
     case 'struct':

@@ -19,7 +19,7 @@ import {
   selectorFromLabels,
 } from './selector.ts'
 
-void t.test('each operator selects what it says', (t) => {
+void t.test('each operator matches the expected labels', (t) => {
   const labels = { app: 'web', tier: 'front', size: '10', empty: '' }
   const yes = [
     '',
@@ -57,7 +57,7 @@ void t.test('each operator selects what it says', (t) => {
   t.end()
 })
 
-void t.test('what is no selector is refused', (t) => {
+void t.test('invalid selectors are rejected', (t) => {
   for (const text of [
     '=x',
     'a=b=c',
@@ -111,7 +111,7 @@ const requirement = fc.oneof(
 const selectorText = fc.array(requirement, { maxLength: 4 }).map((parts) => parts.join(','))
 const labels = fc.dictionary(key, value)
 
-void t.test('a printed selector reads as one that selects the same', (t) => {
+void t.test('formatting and parsing a selector preserves its meaning', (t) => {
   fc.assert(
     fc.property(selectorText, labels, (text, given) => {
       const selector = parseLabelSelector(text)
@@ -123,20 +123,20 @@ void t.test('a printed selector reads as one that selects the same', (t) => {
     }),
     { numRuns: runs(100) },
   )
-  t.pass('held for every drawn case')
+  t.pass('the property holds')
   t.end()
 })
 
-void t.test('labels are selected by the selector made of them, and more labels change nothing', (t) => {
+void t.test('a selector built from labels matches those labels and any superset', (t) => {
   fc.assert(
     fc.property(labels, labels, (own, more) => matchesLabels(selectorFromLabels(own), { ...more, ...own })),
     { numRuns: runs(100) },
   )
-  t.pass('held for every drawn case')
+  t.pass('the property holds')
   t.end()
 })
 
-void t.test('field selectors compare texts, with escapes', (t) => {
+void t.test('field selectors compare strings and support escapes', (t) => {
   const fields = new Map([
     ['status.phase', 'Running'],
     ['metadata.name', 'a,b=c'],
@@ -154,7 +154,7 @@ void t.test('field selectors compare texts, with escapes', (t) => {
   t.end()
 })
 
-void t.test('a field that a kind does not know is refused in upstream words', (t) => {
+void t.test('an unsupported field is rejected with the same message as upstream', (t) => {
   const pods = { namespaced: true, selectableFields: { 'status.phase': () => '' } }
   const nodes = { namespaced: false, selectableFields: {} }
   t.equal(fieldSelectorProblem(pods, parseFieldSelector('status.phase=x,metadata.namespace=y')), undefined)

@@ -1,9 +1,9 @@
 /**
- * Label selectors, as text (`app=web,tier in (a,b),!old`) and as `LabelSelector` objects, in one compiled
- * form.
+ * Compiles label selectors from strings (`app=web,tier in (a,b),!old`) and `LabelSelector` objects.
  *
- * Invariants: requirements are sorted by key and their values are sorted and distinct, so that equal
- * selectors print equally. A missing LabelSelector selects nothing, an empty one everything.
+ * Requirements are sorted by key, and values are sorted and deduplicated, so equal selectors print
+ * identically. A missing LabelSelector matches nothing, and an empty one matches everything.
+ *
  * Source: k8s.io/apimachinery pkg/labels, pkg/apis/meta/v1/helpers.go.
  */
 import type { LabelSelector } from '../types.ts'
@@ -18,7 +18,7 @@ export interface Requirement {
   readonly values: readonly string[]
 }
 
-/** A compiled selector: all requirements must hold; `nothing` matches no labels at all. */
+/** A compiled selector. All requirements must match. If `nothing` is set, it never matches. */
 export interface Selector {
   readonly requirements: readonly Requirement[]
   readonly nothing?: true
@@ -26,7 +26,7 @@ export interface Selector {
 
 export type Labels = { readonly [key: string]: string }
 
-/** A text or an object that is no selector. */
+/** Thrown for an invalid selector. */
 export class SelectorError extends Error {
   constructor(message: string) {
     super(message)
@@ -172,7 +172,7 @@ class Parser {
 }
 
 /**
- * Reads a selector such as `app=web,tier in (a,b),!old`; an empty text selects everything.
+ * Parses a selector such as `app=web,tier in (a,b),!old`. An empty string selects everything.
  * @throws SelectorError
  */
 export function parseLabelSelector(text: string): Selector {
@@ -210,7 +210,7 @@ export function labelSelectorFrom(selector: LabelSelector | undefined | null): S
   return newSelector(requirements)
 }
 
-/** The compiled selector, or undefined where the object is malformed. */
+/** Returns undefined for an invalid selector. */
 export function tryLabelSelectorFrom(selector: LabelSelector | undefined): Selector | undefined {
   try {
     return labelSelectorFrom(selector)
@@ -220,7 +220,7 @@ export function tryLabelSelectorFrom(selector: LabelSelector | undefined): Selec
   }
 }
 
-/** A selector that asks for exactly these label values; an empty map selects everything. */
+/** Builds an equality selector from labels. An empty map selects everything. */
 export function selectorFromLabels(labels: Labels | undefined): Selector {
   return newSelector(
     Object.entries(labels ?? {}).map(([key, value]) => ({ key, operator: '=', values: [value] })),
@@ -255,13 +255,12 @@ function holds({ key, operator, values }: Requirement, labels: Labels): boolean 
   }
 }
 
-/** True when the labels (none: `{}`) meet every requirement. */
+/** Missing labels are treated as an empty map. */
 export function matchesLabels(selector: Selector, labels: Labels | undefined): boolean {
   if (selector.nothing === true) return false
   return selector.requirements.every((requirement) => holds(requirement, labels ?? {}))
 }
 
-/** True when it selects every object. */
 export function isEverything(selector: Selector): boolean {
   return selector.nothing !== true && selector.requirements.length === 0
 }
@@ -286,12 +285,12 @@ function formatRequirement({ key, operator, values }: Requirement): string {
   }
 }
 
-/** The selector as text that `parseLabelSelector` reads again; '' for everything. */
+/** The inverse of `parseLabelSelector`. */
 export function formatSelector(selector: Selector): string {
   return selector.requirements.map(formatRequirement).join(',')
 }
 
-/** A `LabelSelector` as a table shows it: `<none>` when empty, `<error>` when it is malformed. */
+/** Formats a selector for table output: `<none>` if empty, `<error>` if invalid. */
 export function formatLabelSelector(selector: LabelSelector | undefined): string {
   const compiled = tryLabelSelectorFrom(selector)
   return compiled === undefined ? '<error>' : formatSelector(compiled) || '<none>'

@@ -2,14 +2,14 @@ import t from 'tap'
 import { findKind } from '../catalog.ts'
 import type { KubeObject } from '../kind.ts'
 
-/** Fields of a status that a kind refuses. */
+/** Returns the status fields that fail validation. */
 function refused(group: string, resource: string, status: object, spec: object = {}): readonly string[] {
   const kind = findKind(group, group === 'autoscaling' ? 'v2' : 'v1', resource)
   const object: KubeObject = { apiVersion: 'v1', kind: '', metadata: { name: 'x' }, spec, status }
   return (kind?.validateStatusUpdate?.(object, object) ?? []).map(({ field }) => field)
 }
 
-void t.test('counts are not negative, and parts no more than their whole', (t) => {
+void t.test('counts must be non-negative and must not exceed their total', (t) => {
   const good = { replicas: 3, updatedReplicas: 1, readyReplicas: 2, availableReplicas: 1 }
   t.same(refused('apps', 'deployments', good), [])
   t.same(refused('apps', 'deployments', { ...good, unavailableReplicas: -1 }), ['status.unavailableReplicas'])
@@ -27,7 +27,7 @@ void t.test('counts are not negative, and parts no more than their whole', (t) =
   t.end()
 })
 
-void t.test('addresses in a status are addresses', (t) => {
+void t.test('addresses in a status are validated', (t) => {
   const at = (ingress: object) => ({ loadBalancer: { ingress: [ingress] } })
   const balanced = { type: 'LoadBalancer' }
   t.same(refused('', 'services', at({ ip: '10.0.0.1', hostname: 'a.example.com' }), balanced), [])

@@ -1,6 +1,5 @@
 /**
- * What a status may say, whoever writes it: counts are whole numbers from 0, a part is no more than its
- * whole, and addresses are addresses.
+ * Shared status validation: counts, load balancer addresses and conditions.
  *
  * Source: kubernetes pkg/apis/{apps,batch,policy,core,networking}/validation (the …StatusUpdate functions).
  */
@@ -25,7 +24,7 @@ import { dns1123SubdomainProblems, qualifiedNameProblems } from './names.ts'
 
 interface CountRules {
   readonly counts: readonly string[]
-  /** Count → what is part of it. */
+  /** Maps each total to the counts that must not exceed it. */
   readonly parts?: Readonly<Record<string, readonly string[]>>
 }
 
@@ -57,7 +56,7 @@ export function validateCounts({
   }
 }
 
-/** Problems of where a load balancer is reached. */
+/** Validates a load balancer's ingress addresses. */
 export function validateBalancerStatus(ingress: readonly LoadBalancerIngress[] | undefined): Problems {
   return checkEach('status.loadBalancer.ingress', ingress, (at, { ip, ipMode, hostname }) =>
     collect(
@@ -73,7 +72,7 @@ export function validateBalancerStatus(ingress: readonly LoadBalancerIngress[] |
   )
 }
 
-/** Every condition has a type of its own. */
+/** Condition types must be unique. */
 export function validateConditionTypes(
   conditions: readonly { readonly type?: string | undefined }[] | undefined,
 ): Problems {
@@ -83,7 +82,7 @@ export function validateConditionTypes(
   )
 }
 
-/** Problems of conditions of the common type, `metav1.Condition`. */
+/** Validates a list of `metav1.Condition`. */
 export function validateConditions(conditions: readonly Condition[] | undefined): Problems {
   const reasonProblems: TextRule = (reason) =>
     /^[A-Za-z]([\w,:]*\w)?$/.test(reason)

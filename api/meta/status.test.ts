@@ -5,7 +5,7 @@ import * as status from './status.ts'
 const pods = { group: '', resource: 'pods' }
 const deployments = { group: 'apps', resource: 'deployments' }
 
-void t.test('each error has the code, the reason and the very words that clients compare', (t) => {
+void t.test('each error has the exact code, reason and message that clients expect', (t) => {
   const stale = status.conflict(deployments, 'web')
   const cases: readonly (readonly [status.ApiError, number, string, string])[] = [
     [status.notFound(pods, 'x'), 404, 'NotFound', 'pods "x" not found'],
@@ -38,13 +38,13 @@ void t.test('each error has the code, the reason and the very words that clients
   for (const [error, code, reason, message] of cases) {
     t.same([error.code, error.reason, error.message], [code, reason, message])
     t.match(error.status, { kind: 'Status', apiVersion: 'v1', status: 'Failure', code, reason, message })
-    t.strictSame(status.statusToError(error.status).status, error.status, 'it survives the wire')
+    t.strictSame(status.statusToError(error.status).status, error.status, 'it round-trips through JSON')
   }
   t.strictSame(stale.status.details, { name: 'web', group: 'apps', kind: 'deployments' })
   t.end()
 })
 
-void t.test('an invalid object is told of field by field', (t) => {
+void t.test('an Invalid error has one cause per field', (t) => {
   const kind = { group: 'apps', resource: 'Deployment' }
   const one = status.invalid(kind, 'web', [required('spec.selector')])
   t.equal(one.message, 'Deployment.apps "web" is invalid: spec.selector: Required value')
@@ -68,7 +68,7 @@ void t.test('an invalid object is told of field by field', (t) => {
   t.end()
 })
 
-void t.test('errors are told apart by reason, and other errors are none of them', (t) => {
+void t.test('error predicates match by reason and ignore other errors', (t) => {
   t.ok(status.isNotFound(status.notFound(pods, 'x')))
   t.ok(status.isConflict(status.conflict(pods, 'x')))
   t.ok(status.isAlreadyExists(status.alreadyExists(pods, 'x')))

@@ -1,6 +1,6 @@
 /**
- * API errors: `metav1.Status` with the codes, reasons and texts of apimachinery's `api/errors`. kubectl and
- * client-go compare reasons and some texts, so they are copied exactly.
+ * API errors as `metav1.Status`. Codes, reasons and messages match upstream exactly, because kubectl and
+ * client-go depend on them.
  *
  * Source: k8s.io/apimachinery pkg/api/errors, pkg/apis/meta/v1.
  */
@@ -8,7 +8,7 @@ import type { FieldError } from './field-error.ts'
 import { isObject, trusted } from './json.ts'
 import type { Status, StatusCause, StatusDetails } from '../types.ts'
 
-/** An error that the API answers with: what the server throws and what the client throws again. */
+/** An API error response. The server throws it, and the client rebuilds it from the Status. */
 export class ApiError extends Error {
   readonly status: Status
   readonly code: number
@@ -23,7 +23,7 @@ export class ApiError extends Error {
   }
 }
 
-/** What an error is about: a resource ("pods") or, for `invalid`, a kind ("Pod"), each with its group. */
+/** The group and resource ("pods") that an error refers to. `invalid` uses the kind ("Pod") instead. */
 export interface ErrorSubject {
   readonly group: string
   readonly resource: string
@@ -92,7 +92,7 @@ export function alreadyExists(subject: ErrorSubject, name: string): ApiError {
   })
 }
 
-/** 409 for a generated name that was taken eight times in a row. */
+/** 409 after a generated name has collided eight times in a row. */
 export function generatedNameTaken(subject: ErrorSubject, name: string): ApiError {
   return failure({
     code: 409,
@@ -102,11 +102,11 @@ export function generatedNameTaken(subject: ErrorSubject, name: string): ApiErro
   })
 }
 
-/** Text of the conflict that a stale resourceVersion gives. */
+/** The conflict message for a stale resourceVersion. */
 const modifiedText =
   'the object has been modified; please apply your changes to the latest version and try again'
 
-/** 409: `Operation cannot be fulfilled on pods "x": …`; without a message, the stale-resourceVersion text. */
+/** 409: `Operation cannot be fulfilled on pods "x": …`. */
 export function conflict(subject: ErrorSubject, name: string, message: string = modifiedText): ApiError {
   return failure({
     code: 409,
@@ -116,7 +116,7 @@ export function conflict(subject: ErrorSubject, name: string, message: string = 
   })
 }
 
-/** 409 of server-side apply, one cause per conflicting field. */
+/** 409 for server-side apply, with one cause per conflicting field. */
 export function applyConflict(causes: readonly StatusCause[], message: string): ApiError {
   return failure({ code: 409, reason: 'Conflict', message, details: { causes } })
 }
@@ -195,7 +195,7 @@ export function expired(message: string): ApiError {
   return failure({ code: 410, reason: 'Expired', message })
 }
 
-/** 410 with a continue token from which an inconsistent list may go on. */
+/** 410 with a token that lets the client continue with an inconsistent list. */
 export function expiredContinue(message: string, continueToken: string): ApiError {
   const error = expired(message)
   return new ApiError({ ...error.status, metadata: { continue: continueToken } })
@@ -244,7 +244,7 @@ export function serviceUnavailable(message: string, retryAfterSeconds?: number):
   })
 }
 
-/** 504: the server gave up waiting. */
+/** 504. */
 export function timeout(message: string, retryAfterSeconds?: number): ApiError {
   return failure({
     code: 504,
@@ -254,7 +254,7 @@ export function timeout(message: string, retryAfterSeconds?: number): ApiError {
   })
 }
 
-/** 504 for a resourceVersion that has not been reached yet; client-go looks for the cause and tries again. */
+/** 504 for a future resourceVersion. client-go recognizes the cause and retries. */
 export function tooLargeResourceVersion(
   wanted: string,
   current: string,
@@ -271,7 +271,7 @@ export function tooLargeResourceVersion(
   })
 }
 
-/** A Success status, as DELETE answers. */
+/** A Success status, as returned by DELETE. */
 export function success(details?: StatusDetails): Status {
   return {
     kind: 'Status',
@@ -282,7 +282,7 @@ export function success(details?: StatusDetails): Status {
   }
 }
 
-/** An error from a Status that came over the wire. */
+/** Converts a Status response to an error. */
 export function statusToError(status: Status): ApiError {
   return new ApiError(status)
 }
@@ -300,27 +300,24 @@ function codeOf(error: unknown): number | undefined {
   return error instanceof ApiError ? error.code : undefined
 }
 
-/** The object is not there. */
 export function isNotFound(error: unknown): boolean {
   return reasonOf(error) === 'NotFound' || (reasonOf(error) === '' && codeOf(error) === 404)
 }
 
-/** The object was changed by someone else meanwhile. */
+/** Whether a write failed because of a concurrent modification. */
 export function isConflict(error: unknown): boolean {
   return reasonOf(error) === 'Conflict'
 }
 
-/** The object is there already. */
 export function isAlreadyExists(error: unknown): boolean {
   return reasonOf(error) === 'AlreadyExists'
 }
 
-/** The resourceVersion (or continue token) is too old, whichever of the two reasons says so. */
+/** Whether the resourceVersion or continue token is too old (reason Gone or Expired). */
 export function isGone(error: unknown): boolean {
   return codeOf(error) === 410 || reasonOf(error) === 'Expired' || reasonOf(error) === 'Gone'
 }
 
-/** The object does not hold what the kind demands. */
 export function isInvalid(error: unknown): boolean {
   return reasonOf(error) === 'Invalid'
 }
@@ -331,7 +328,7 @@ export function isNamespaceTerminating(error: unknown): boolean {
   return (error.status.details?.causes ?? []).some((cause) => cause.reason === 'NamespaceTerminating')
 }
 
-/** 403 that a create into a terminating namespace gets. */
+/** 403 for a create in a terminating namespace. */
 export function namespaceTerminating(subject: ErrorSubject, name: string, namespace: string): ApiError {
   const message = `unable to create new content in namespace ${namespace} because it is being terminated`
   const error = forbidden(subject, name, message)

@@ -1,17 +1,14 @@
 /**
- * Times on the wire: RFC 3339 in UTC, seconds for Time, microseconds for MicroTime; and the ages that tables
- * show.
+ * Parses and formats API timestamps (RFC 3339 in UTC) and ages for table output.
  *
- * Pure: takes and gives milliseconds since 1970; the clock is the caller's.
+ * Times are Unix milliseconds. The caller supplies the current time.
+ *
  * Source: k8s.io/apimachinery pkg/apis/meta/v1/time.go, pkg/util/duration.
  */
 
 const pattern = /^(\d{4})-(\d{2})-(\d{2})[Tt](\d{2}):(\d{2}):(\d{2})(\.\d+)?([Zz]|[+-]\d{2}:\d{2})$/
 
-/**
- * Milliseconds since 1970 of an RFC 3339 text, or undefined where it is none. Fractions below a millisecond
- * are cut.
- */
+/** Parses RFC 3339, truncating to milliseconds. Returns undefined for invalid input. */
 export function parseTime(text: string | undefined): number | undefined {
   if (text === undefined || !pattern.test(text)) return undefined
   const ms = Date.parse(text.replace(/(\.\d{3})\d+/, '$1'))
@@ -26,7 +23,7 @@ export function isValidTime(text: string): boolean {
 }
 
 function isoText(ms: number): string {
-  // A Date built from a given number reads no clock.
+  // Constructing a Date from a number does not read the clock.
   return new Date(ms).toISOString()
 }
 
@@ -63,7 +60,7 @@ export function humanDuration(ms: number): string {
   return `${Math.floor(ms / (365 * dayMs))}y`
 }
 
-/** The age of something that began at `since`, or `<unknown>`. */
+/** Formats the time elapsed since a timestamp, or `<unknown>`. */
 export function age(since: string | undefined, nowMs: number): string {
   const ms = parseTime(since)
   return ms === undefined ? '<unknown>' : humanDuration(nowMs - ms)

@@ -1,10 +1,10 @@
 /**
- * Values seen through their schema, as server-side apply needs them: which fields an object sets, how two
- * objects differ field by field, one laid over another, and fields taken out.
+ * Schema-aware operations for server-side apply: list an object's fields, compare, merge and remove.
  *
- * A map (struct) is granular unless it is marked atomic; a list is associative (by its map keys), a set, or
- * atomic, which is also what an unmarked list is. Custom resources say the same in their OpenAPI schema. What
- * no schema describes is granular in its maps and atomic in its lists.
+ * Maps and structs are granular unless marked atomic. Lists are atomic unless marked as a set or an
+ * associative (keyed) list. Custom resources carry these markers in their OpenAPI schema. Values without a
+ * schema use the same defaults.
+ *
  * Source: sigs.k8s.io/structured-merge-diff typed (tofieldset.go, compare.go, merge.go, remove.go).
  */
 import { fieldSchema, metaFields, ownProperty, type Schema } from '../apiextensions/json-schema.ts'
@@ -16,27 +16,24 @@ import { canonicalJson, deepEqual, isArray, isObject, setField, trusted } from '
 import type { FieldSchema, TypeSchema } from './schema.ts'
 import { findDefinition, objectMetaName } from './schema.ts'
 
-/** How a value is divided: not at all, by field, by list key, or by set value. */
+/** The granularity of ownership in a value: atomic, per field, per list key or per set item. */
 type Shape =
   | { readonly kind: 'atomic' }
   | { readonly kind: 'map' }
   | { readonly kind: 'list'; readonly keys: readonly string[]; readonly item: Typed }
   | { readonly kind: 'set' }
 
-/** A type and what the field that holds it says about merging. */
+/** A type, together with the merge markers of the field that holds it. */
 export interface Typed {
   readonly type: TypeSchema | undefined
   readonly field: FieldSchema | undefined
-  /** What stands in place of a type in a custom resource. */
+  /** For custom resources, the schema to use instead of `type`. */
   readonly custom?: Schema | undefined
-  /** A whole resource, whose metadata has the type that all metadata has. */
+  /** True for a whole resource, whose metadata is implicitly ObjectMeta. */
   readonly isResource?: boolean
 }
 
-/**
- * The type of a whole object: a definition of the schema table, or the schema of a custom resource, or
- * neither.
- */
+/** The root type of an object, from a built-in definition or a CRD schema. Untyped if neither is given. */
 export function typedRoot(definition: string | undefined, custom?: Schema): Typed {
   if (custom !== undefined) return { ...customType(custom), isResource: true }
   return {
@@ -91,7 +88,7 @@ function childType({ type, custom, isResource }: Typed, name: string): Typed {
   if (type?.kind === 'map') return { type: type.value, field: undefined }
   if (type?.kind !== 'struct') return untyped
   const field = findDefinition(type.name)?.fields.get(name)
-  // A field that the schema does not know is kept whole.
+  // Unknown fields are atomic.
   return field === undefined ? { type: { kind: 'any' }, field: undefined } : { type: field.type, field }
 }
 
@@ -150,7 +147,7 @@ function isDeclared({ type, custom, isResource }: Typed, element: string): boole
   return custom === undefined ? type?.kind === 'struct' : ownProperty(custom, name) !== undefined
 }
 
-/** The key that an item leaves out although nothing stands in for it. */
+/** Returns a key field that the item omits and that has no default. */
 function omittedKey(item: unknown, shape: Shape): string | undefined {
   if (shape.kind !== 'list') return undefined
   const own = isObject(item) ? item : {}
@@ -172,7 +169,7 @@ function itemProblems(list: readonly unknown[], shape: Shape, path: readonly str
   })
 }
 
-/** Why an intent cannot be applied: list items that cannot be told apart. */
+/** Reports list items with missing or duplicate keys, which cannot be applied. */
 export function ambiguities(value: unknown, typed: Typed, path: readonly string[] = []): readonly string[] {
   const shape = shapeOf(value, typed)
   if (shape.kind === 'atomic') return []
@@ -183,7 +180,7 @@ export function ambiguities(value: unknown, typed: Typed, path: readonly string[
   return [...own, ...inner]
 }
 
-/** The paths of the lists, maps and structs in a value that a merge replaces whole. */
+/** The paths of all atomic lists, maps and structs in a value. */
 export function atomicParts(value: unknown, typed: Typed, path: readonly string[] = []): readonly string[] {
   const shape = shapeOf(value, typed)
   if (shape.kind === 'atomic') return isObject(value) || isArray(value) ? [formatPath(path)] : []
@@ -207,11 +204,11 @@ export function fieldsOf(value: unknown, typed: Typed): FieldSet {
 
 /** How one object differs from another. */
 export interface Comparison {
-  /** Paths only in the new one. */
+  /** Paths only in the new object. */
   readonly added: FieldSet
-  /** Paths in both, with other values. */
+  /** Paths in both objects, with different values. */
   readonly modified: FieldSet
-  /** Paths only in the old one. */
+  /** Paths only in the old object. */
   readonly removed: FieldSet
 }
 
@@ -260,7 +257,7 @@ export function compareValues(before: unknown, after: unknown, typed: Typed, add
   }
 }
 
-/** `over` merged into `base`: what `over` sets wins, and what only `base` has stays. */
+/** Merges `over` into `base`. Values in `over` take precedence. */
 export function mergeValues(base: unknown, over: unknown, typed: Typed): unknown {
   const shape = shapeOf(base, typed)
   if (shape.kind === 'atomic') return over
@@ -284,7 +281,7 @@ function elementOf(item: unknown, shape: Shape): string {
   return shape.kind === 'list' ? itemElement(item, shape.keys, shape.item) : `v:${canonicalJson(item)}`
 }
 
-/** The items of `over` keep their order. Before each come the items of `base` up to the next shared one. */
+/** Keeps the order of `over`. Each item is preceded by the `base`-only items up to the next shared item. */
 function mergeLists(
   base: readonly unknown[],
   over: readonly unknown[],
@@ -314,9 +311,9 @@ function mergeLists(
 }
 
 /**
- * The value without what an applier `released` and nobody has `kept`. A declared field goes when nothing in
- * it is kept, and with it the defaults inside. A map key or list item goes unless it is kept itself.
- * A container that loses its last part becomes null.
+ * Removes the fields that an applier has `released`, except those still owned (`kept`). A declared field is
+ * removed, along with any defaults inside it, if none of its descendants is kept. A map key or list item is
+ * removed unless it is itself kept. A container that becomes empty is set to null.
  */
 export function removeFields(
   value: unknown,

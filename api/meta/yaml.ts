@@ -1,6 +1,6 @@
 /**
- * The one YAML reader, for request bodies, manifests and configuration files. It yields the JSON value that
- * Kubernetes would see. Duplicate keys are reported rather than refused.
+ * The YAML parser for request bodies, manifests and configuration files. It produces the same JSON value as
+ * Kubernetes. Duplicate keys are returned to the caller instead of causing an error.
  *
  * Source: sigs.k8s.io/yaml on go-yaml v2 (decode.go).
  */
@@ -35,15 +35,15 @@ export interface ParsedYaml {
   readonly duplicates: readonly string[]
 }
 
-/** Aliases may multiply the size of a text by this factor, up to `aliasedSizeMax`. */
+/** Aliases may expand the input by this factor, up to `aliasedSizeMax`. */
 export const aliasesMax = 100
 const aliasedSizeMax = 3 * 1024 * 1024
-/** Aliases may always add this much, however short the text. */
+/** The expansion allowed even for very short inputs. */
 const aliasedSizeMin = 64 * 1024
 
 /**
- * Reads a text that holds one document; empty documents around it are ignored.
- * @throws YamlError, also for a second document, which Kubernetes would silently drop
+ * Parses a single document, ignoring empty documents around it.
+ * @throws YamlError for invalid input or a second document, which Kubernetes would silently drop
  */
 export function parseYaml(text: string, nestingMax: number): ParsedYaml {
   const [first, second] = parseYamlDocuments(text, nestingMax)

@@ -1,4 +1,4 @@
-/** IngressClass (networking.k8s.io/v1): who serves Ingresses. */
+/** IngressClass (networking.k8s.io/v1): names the controller that implements an Ingress. */
 import { immutableProblems } from '../apps/workload-validation.ts'
 import { ageColumn, column, nameColumn, none } from '../meta/columns.ts'
 import type { FieldError } from '../meta/field-error.ts'
@@ -54,7 +54,6 @@ function parametersText({ spec }: IngressClass): string {
   return `${parameters.kind}${parameters.apiGroup === undefined ? '' : `.${parameters.apiGroup}`}/${parameters.name}`
 }
 
-/** The resource `ingressclasses`. */
 export const ingressClasses = defineKind<IngressClass>({
   group: 'networking.k8s.io',
   version: 'v1',
@@ -69,8 +68,8 @@ export const ingressClasses = defineKind<IngressClass>({
     immutableProblems(next.spec?.controller, previous.spec?.controller, 'spec.controller'),
   columns: [
     nameColumn(),
-    column('Controller', 'Who serves its Ingresses.', ({ spec }) => spec?.controller ?? ''),
-    column('Parameters', 'Where its settings are.', parametersText),
+    column('Controller', 'The controller that implements this class.', ({ spec }) => spec?.controller ?? ''),
+    column('Parameters', 'Reference to the controller parameters.', parametersText),
     ageColumn(),
   ],
 })

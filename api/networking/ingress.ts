@@ -74,7 +74,7 @@ function validatePath(path: HTTPIngressPath, at: string): FieldError[] {
   return [...problems, ...validateBackend(path.backend, `${at}.backend`)]
 }
 
-/** `*.` stands for one label, and only in front. */
+/** A wildcard is allowed only as the first label. */
 function hostProblems(host: string, field: string): FieldError[] {
   const texts = host.includes('*') ? wildcardProblems(host) : dns1123SubdomainProblems(host)
   return texts.map((text) => invalidValue(field, host, text))
@@ -143,19 +143,18 @@ const columns: readonly Column<Ingress>[] = [
   nameColumn(),
   column(
     'Class',
-    'Who serves it.',
+    'Name of the IngressClass.',
     ({ spec, metadata }) =>
       spec?.ingressClassName ?? metadata?.annotations?.['kubernetes.io/ingress.class'] ?? none,
   ),
-  column('Hosts', 'Hosts that it answers for.', hostsText),
-  column('Address', 'Where it is reached.', addressText),
-  column('Ports', 'Ports that it listens on.', ({ spec }) =>
+  column('Hosts', 'Hosts matched by the rules.', hostsText),
+  column('Address', 'Addresses of the load balancer.', addressText),
+  column('Ports', 'Exposed ports.', ({ spec }) =>
     (spec?.tls ?? []).length > 0 ? '80, 443' : '80',
   ),
   ageColumn(),
 ]
 
-/** The resource `ingresses`. */
 export const ingresses = defineKind<Ingress>({
   group: 'networking.k8s.io',
   version: 'v1',

@@ -1,4 +1,4 @@
-/** IPAddress (networking.k8s.io/v1): one address that a Service holds. */
+/** IPAddress (networking.k8s.io/v1): records the allocation of one IP address. */
 import { immutableProblems } from '../apps/workload-validation.ts'
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
 import { checkText, collect, requireText } from '../meta/field-checks.ts'
@@ -9,10 +9,10 @@ import { dns1123SubdomainProblems, pathSegmentProblems } from '../meta/names.ts'
 import type { IPAddress } from '../types.ts'
 
 const managedByLabel = 'ipaddress.kubernetes.io/managed-by'
-/** Marks the IPAddresses that the cluster keeps for its Services. */
+/** Marks IPAddresses created by the Service IP allocator. */
 export const ofServiceLabels = { [managedByLabel]: 'ipallocator.k8s.io' } as const
 
-/** False for an IPAddress that somebody else has made. */
+/** Whether the Service IP allocator manages this IPAddress. */
 export function isOfService({ metadata }: Pick<IPAddress, 'metadata'>): boolean {
   return metadata.labels?.[managedByLabel] === ofServiceLabels[managedByLabel]
 }
@@ -42,7 +42,6 @@ function parentText({ spec }: IPAddress): string {
   return `${resource}/${(parent.namespace ?? '') === '' ? '' : `${parent.namespace}/`}${parent.name}`
 }
 
-/** The resource `ipaddresses`. */
 export const ipAddresses = defineKind<IPAddress>({
   group: 'networking.k8s.io',
   version: 'v1',
@@ -55,7 +54,7 @@ export const ipAddresses = defineKind<IPAddress>({
   validate,
   validateUpdate: (next, previous) =>
     immutableProblems(next.spec?.parentRef, previous.spec?.parentRef, 'spec.parentRef'),
-  columns: [nameColumn(), column('ParentRef', 'Who holds it.', parentText), ageColumn()],
+  columns: [nameColumn(), column('ParentRef', 'The object that the address is allocated to.', parentText), ageColumn()],
   selectableFields: {
     'spec.parentRef.name': ({ spec }) => spec?.parentRef?.name ?? '',
   },

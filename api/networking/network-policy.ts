@@ -1,4 +1,8 @@
-/** NetworkPolicy (networking.k8s.io/v1): who may talk to which pods. Source: pkg/apis/networking. */
+/**
+ * NetworkPolicy (networking.k8s.io/v1): restricts traffic to and from pods.
+ *
+ * Source: pkg/apis/networking.
+ */
 import { protocols } from '../core/container-validation.ts'
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
 import { type FieldError, forbiddenField, invalidValue, notSupported, required } from '../meta/field-error.ts'
@@ -121,7 +125,6 @@ function peerWarnings(field: string, peers: readonly NetworkPolicyPeer[] = []): 
   ])
 }
 
-/** The resource `networkpolicies`. */
 export const networkPolicies = defineKind<NetworkPolicy>({
   group: 'networking.k8s.io',
   version: 'v1',
@@ -139,7 +142,7 @@ export const networkPolicies = defineKind<NetworkPolicy>({
   ],
   columns: [
     nameColumn(),
-    column('Pod-Selector', 'Pods that it protects.', ({ spec }) => formatLabelSelector(spec?.podSelector)),
+    column('Pod-Selector', 'The pods that the policy applies to.', ({ spec }) => formatLabelSelector(spec?.podSelector)),
     ageColumn(),
   ],
 })

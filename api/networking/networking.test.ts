@@ -10,7 +10,7 @@ const texts = (problems: readonly FieldError[]) =>
   problems.map(({ field, message }) => `${field}: ${message}`)
 const object = <T>(spec: unknown): T => trusted<T>({ metadata: { name: 'a' }, spec })
 
-void t.test('a peer is a selector or a block, and a block has its holes inside', async (t) => {
+void t.test('a peer is either a selector or an ipBlock, whose exceptions must be inside its CIDR', async (t) => {
   const of = (...from: readonly NetworkPolicyPeer[]) =>
     texts(networkPolicies.validate(object<NetworkPolicy>({ podSelector: {}, ingress: [{ from }] })))
   t.same(of({ podSelector: {} }, { ipBlock: { cidr: '10.0.0.0/8', except: ['10.1.0.0/16'] } }), [])
@@ -27,7 +27,7 @@ void t.test('a peer is a selector or a block, and a block has its holes inside',
   t.match(of({ ipBlock: { cidr: '10.0.0.0/8', except: ['fd00::/8'] } }), [/strict subset/])
 })
 
-void t.test('an end needs a number to begin with', async (t) => {
+void t.test('endPort requires a numeric port', async (t) => {
   const of = (port: NetworkPolicyPort) =>
     texts(
       networkPolicies.validate(
@@ -42,7 +42,7 @@ void t.test('an end needs a number to begin with', async (t) => {
   t.match(of({ port: 0 }), [/port: Invalid value: 0: must be between 1 and 65535/])
 })
 
-void t.test('hosts and paths of an Ingress are what clients can ask for', async (t) => {
+void t.test('Ingress hosts and paths are validated', async (t) => {
   const backend = { service: { name: 'web', port: { number: 80 } } }
   const of = (host: string, path = '/', pathType = 'Prefix', more = {}) => {
     const rules = [{ host, http: { paths: [{ path, pathType, backend }] } }]
@@ -65,7 +65,7 @@ void t.test('hosts and paths of an Ingress are what clients can ask for', async 
   ])
 })
 
-void t.test('a class names who serves it by domain and path', async (t) => {
+void t.test('the controller of an IngressClass must be a domain-prefixed path', async (t) => {
   const of = (spec: unknown) =>
     texts(ingressClasses.validate(ingressClasses.setDefaults(object<IngressClass>(spec))))
   t.same(of({ controller: 'example.com/nginx' }), [])

@@ -1,4 +1,8 @@
-/** Problems of a reference to an object of any kind. Source: pkg/apis/networking/validation. */
+/**
+ * Validates typed object references.
+ *
+ * Source: pkg/apis/networking/validation.
+ */
 import { type FieldError, invalidValue, required } from '../meta/field-error.ts'
 import { dns1123SubdomainProblems, pathSegmentProblems } from '../meta/names.ts'
 

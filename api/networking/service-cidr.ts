@@ -1,4 +1,4 @@
-/** ServiceCIDR (networking.k8s.io/v1): a range that Services get their addresses from. */
+/** ServiceCIDR (networking.k8s.io/v1): a range from which cluster IPs are allocated. */
 import { immutableProblems } from '../apps/workload-validation.ts'
 import { allMetadata } from '../kind.ts'
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
@@ -9,7 +9,7 @@ import { dualStackProblems, ipBlockProblems } from '../meta/ip-validation.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import type { ServiceCIDR } from '../types.ts'
 
-/** The ServiceCIDR that shows the API servers' `--service-cluster-ip-range`. */
+/** The ServiceCIDR that mirrors `--service-cluster-ip-range`. */
 export const defaultServiceCidrName = 'kubernetes'
 
 function validate({ spec }: ServiceCIDR): readonly FieldError[] {
@@ -25,7 +25,6 @@ function validate({ spec }: ServiceCIDR): readonly FieldError[] {
   )
 }
 
-/** The resource `servicecidrs`. */
 export const serviceCIDRs = defineKind<ServiceCIDR>({
   group: 'networking.k8s.io',
   version: 'v1',

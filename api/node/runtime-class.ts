@@ -1,4 +1,8 @@
-/** RuntimeClass (node.k8s.io/v1): which runtime runs a pod. Source: pkg/apis/node/validation. */
+/**
+ * RuntimeClass (node.k8s.io/v1): selects the container runtime for a pod.
+ *
+ * Source: pkg/apis/node/validation.
+ */
 import { immutableProblems } from '../apps/workload-validation.ts'
 import { resourceNameProblems, validateAmounts } from '../core/resource-validation.ts'
 import { validateTolerations } from '../core/scheduling-validation.ts'
@@ -9,7 +13,6 @@ import { labelProblems } from '../meta/labels.ts'
 import { dns1123LabelProblems } from '../meta/names.ts'
 import type { RuntimeClass } from '../types.ts'
 
-/** The resource `runtimeclasses`. */
 export const runtimeClasses = defineKind<RuntimeClass>({
   group: 'node.k8s.io',
   version: 'v1',

@@ -34,15 +34,14 @@ function validate({ spec }: PodDisruptionBudget): readonly FieldError[] {
 
 const columns: readonly Column<PodDisruptionBudget>[] = [
   nameColumn(),
-  column('Min Available', 'Pods that must stay.', ({ spec }) => String(spec?.minAvailable ?? 'N/A')),
-  column('Max Unavailable', 'Pods that may go.', ({ spec }) => String(spec?.maxUnavailable ?? 'N/A')),
-  column('Allowed Disruptions', 'Pods that may go now.', ({ status }) => status?.disruptionsAllowed ?? 0, {
+  column('Min Available', 'Minimum number of available pods.', ({ spec }) => String(spec?.minAvailable ?? 'N/A')),
+  column('Max Unavailable', 'Maximum number of unavailable pods.', ({ spec }) => String(spec?.maxUnavailable ?? 'N/A')),
+  column('Allowed Disruptions', 'Number of disruptions currently allowed.', ({ status }) => status?.disruptionsAllowed ?? 0, {
     type: 'integer',
   }),
   ageColumn(),
 ]
 
-/** The resource `poddisruptionbudgets`. */
 export const podDisruptionBudgets = defineKind<PodDisruptionBudget>({
   group: 'policy',
   version: 'v1',

@@ -1,4 +1,4 @@
-/** ClusterRoleBinding (rbac.authorization.k8s.io/v1): who has a role everywhere. */
+/** ClusterRoleBinding (rbac.authorization.k8s.io/v1): grants a ClusterRole cluster-wide. */
 import { defineKind } from '../meta/kind-definition.ts'
 import type { ClusterRoleBinding } from '../types.ts'
 import {
@@ -8,7 +8,6 @@ import {
   validateBindingUpdate,
 } from './rbac-validation.ts'
 
-/** The resource `clusterrolebindings`. */
 export const clusterRoleBindings = defineKind<ClusterRoleBinding>({
   group: 'rbac.authorization.k8s.io',
   version: 'v1',

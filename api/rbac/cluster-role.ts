@@ -1,4 +1,4 @@
-/** ClusterRole (rbac.authorization.k8s.io/v1): what may be done in all namespaces, or outside of any. */
+/** ClusterRole (rbac.authorization.k8s.io/v1): a cluster-scoped set of permissions. */
 import { createdAtColumn, nameColumn } from '../meta/columns.ts'
 import { type FieldError, required } from '../meta/field-error.ts'
 import { defineKind } from '../meta/kind-definition.ts'
@@ -15,7 +15,6 @@ function validateAggregation({ clusterRoleSelectors = [] }: AggregationRule): re
   )
 }
 
-/** The resource `clusterroles`. */
 export const clusterRoles = defineKind<ClusterRole>({
   group: 'rbac.authorization.k8s.io',
   version: 'v1',

@@ -1,5 +1,5 @@
 /**
- * Rules, subjects and role references: defaults, problems and columns that the four RBAC kinds share.
+ * Defaulting, validation and printer columns shared by the four RBAC kinds.
  *
  * Source: kubernetes pkg/apis/rbac/{v1/defaults,validation/validation}.go.
  */
@@ -14,14 +14,14 @@ import type { ObjectMeta, PolicyRule, RbacV1Subject, RoleRef } from '../types.ts
 /** API group of roles, and of the users and groups that they are bound to. */
 export const rbacGroup = 'rbac.authorization.k8s.io'
 
-/** What both kinds of binding have. */
+/** The fields shared by RoleBinding and ClusterRoleBinding. */
 export interface BindingLike {
   readonly metadata: ObjectMeta
   readonly roleRef: RoleRef
   readonly subjects?: readonly RbacV1Subject[] | undefined
 }
 
-/** Problems of rules; `isCluster` allows URLs that belong to no resource. */
+/** Non-resource URLs are allowed only if `isCluster` is set. */
 export function validateRules(rules: readonly PolicyRule[] | undefined, isCluster: boolean): FieldError[] {
   return (rules ?? []).flatMap((rule, index) => {
     const at = `rules[${index}]`
@@ -59,7 +59,7 @@ function setSubjectDefaults(subject: RbacV1Subject): RbacV1Subject {
   return isNamed && (subject.apiGroup ?? '') === '' ? { ...subject, apiGroup: rbacGroup } : subject
 }
 
-/** API groups that a binding leaves out. */
+/** Defaults the API groups of the role reference and subjects. */
 export function setBindingDefaults<B extends BindingLike>(binding: B): B {
   const isUnset = (binding.roleRef?.apiGroup ?? '') === ''
   const next = withFields<BindingLike>(binding, {
@@ -93,7 +93,7 @@ function validateSubject(subject: RbacV1Subject, at: string, isNamespaced: boole
   }
 }
 
-/** Problems of a binding; a namespaced one may refer to both kinds of role. */
+/** A namespaced binding may refer to either a Role or a ClusterRole. */
 export function validateBinding(binding: BindingLike, isNamespaced: boolean): FieldError[] {
   const problems: FieldError[] = []
   const reference: Partial<RoleRef> = binding.roleRef ?? {}
@@ -109,7 +109,7 @@ export function validateBinding(binding: BindingLike, isNamespaced: boolean): Fi
   return problems
 }
 
-/** A binding's role is fixed. */
+/** `roleRef` is immutable. */
 export function validateBindingUpdate(next: BindingLike, previous: BindingLike): FieldError[] {
   if (deepEqual(next.roleRef, previous.roleRef)) return []
   return [invalidValue('roleRef', next.roleRef, 'cannot change roleRef')]
@@ -125,7 +125,6 @@ function subjectsText(kind: string): (binding: BindingLike) => string {
 
 const wide = { wide: true }
 
-/** Columns of both kinds of binding. */
 export function bindingColumns<B extends BindingLike>(): readonly Column<B>[] {
   return [
     nameColumn(),
@@ -135,8 +134,8 @@ export function bindingColumns<B extends BindingLike>(): readonly Column<B>[] {
       ({ roleRef }) => `${roleRef?.kind ?? ''}/${roleRef?.name ?? ''}`,
     ),
     ageColumn(),
-    column('Users', 'Users who get it.', subjectsText('User'), wide),
-    column('Groups', 'Groups that get it.', subjectsText('Group'), wide),
-    column('ServiceAccounts', 'ServiceAccounts that get it.', subjectsText('ServiceAccount'), wide),
+    column('Users', 'Users in the binding.', subjectsText('User'), wide),
+    column('Groups', 'Groups in the binding.', subjectsText('Group'), wide),
+    column('ServiceAccounts', 'ServiceAccounts in the binding.', subjectsText('ServiceAccount'), wide),
   ]
 }

@@ -1,4 +1,4 @@
-/** RoleBinding (rbac.authorization.k8s.io/v1): who has a role inside a namespace. */
+/** RoleBinding (rbac.authorization.k8s.io/v1): grants a role within a namespace. */
 import { defineKind } from '../meta/kind-definition.ts'
 import type { RoleBinding } from '../types.ts'
 import {
@@ -8,7 +8,6 @@ import {
   validateBindingUpdate,
 } from './rbac-validation.ts'
 
-/** The resource `rolebindings`. */
 export const roleBindings = defineKind<RoleBinding>({
   group: 'rbac.authorization.k8s.io',
   version: 'v1',

@@ -1,10 +1,9 @@
-/** Role (rbac.authorization.k8s.io/v1): what may be done inside a namespace. */
+/** Role (rbac.authorization.k8s.io/v1): a namespaced set of permissions. */
 import { createdAtColumn, nameColumn } from '../meta/columns.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import type { Role } from '../types.ts'
 import { validateRules } from './rbac-validation.ts'
 
-/** The resource `roles`. */
 export const roles = defineKind<Role>({
   group: 'rbac.authorization.k8s.io',
   version: 'v1',

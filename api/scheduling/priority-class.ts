@@ -1,4 +1,8 @@
-/** PriorityClass (scheduling.k8s.io/v1): a name for how important a pod is. Source: pkg/apis/scheduling. */
+/**
+ * PriorityClass (scheduling.k8s.io/v1): maps a name to a pod priority.
+ *
+ * Source: pkg/apis/scheduling.
+ */
 import type { Column } from '../kind.ts'
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
 import type { FieldError } from '../meta/field-error.ts'
@@ -7,9 +11,9 @@ import { withDefaults } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import type { PriorityClass } from '../types.ts'
 
-/** Users' classes may not be more important. */
+/** The highest priority allowed for user-defined classes. */
 const userPriorityMax = 1_000_000_000
-/** The classes that every cluster has, with their values. */
+/** The built-in priority classes. */
 export const systemPriorities: Readonly<Record<string, number>> = {
   'system-cluster-critical': 2_000_000_000,
   'system-node-critical': 2_000_001_000,
@@ -52,22 +56,21 @@ function validateUpdate(next: PriorityClass, previous: PriorityClass): readonly 
 
 const columns: readonly Column<PriorityClass>[] = [
   nameColumn(),
-  column('Value', 'The more, the more important.', ({ value }) => value ?? 0, { type: 'integer' }),
+  column('Value', 'Priority value. Higher values take precedence.', ({ value }) => value ?? 0, { type: 'integer' }),
   column(
     'Global-Default',
-    'True for pods that name no class.',
+    'Whether this is the default class for pods.',
     ({ globalDefault }) => globalDefault ?? false,
     { type: 'boolean' },
   ),
   ageColumn(),
   column(
     'PreemptionPolicy',
-    'Whether others are evicted for it.',
+    'Whether pods of this class can preempt others.',
     ({ preemptionPolicy }) => preemptionPolicy ?? '',
   ),
 ]
 
-/** The resource `priorityclasses`. */
 export const priorityClasses = defineKind<PriorityClass>({
   group: 'scheduling.k8s.io',
   version: 'v1',

@@ -1,16 +1,16 @@
 /**
- * What the controller manager asks of a storage driver, which only a node can reach:
- * `POST nodes/<name>/storage`, which the API server passes on to the node's kubelet. Messages are those of
- * the Container Storage Interface in proto3's JSON names, with numbers for int64. The kubelet's own driver
- * for local folders answers the same calls.
+ * The protocol for CSI controller calls. Drivers are reachable only from their node, so the controller
+ * manager sends `POST nodes/<name>/storage` and the API server proxies it to the kubelet. Messages use the
+ * proto3 JSON field names of CSI, with int64 as numbers. The kubelet's built-in local-path driver implements
+ * the same calls.
  *
  * Source: container-storage-interface/spec, csi.proto (service Controller).
  */
 
-/** The driver of local folders, which every kubelet has. */
+/** The local directory driver built into every kubelet. */
 export const localPathDriver = 'skedia.dev/local-path'
 
-/** The subresource of a node, and the path of its kubelet, that takes the calls. */
+/** The name of both the node subresource and the kubelet endpoint. */
 export const storagePath = 'storage'
 
 export interface CsiTopology {
@@ -37,7 +37,7 @@ export interface CreateVolumeRequest {
 export interface CreateVolumeResponse {
   readonly volume: {
     readonly volumeId: string
-    /** 0 or absent: as asked for. */
+    /** If 0 or unset, the requested capacity is assumed. */
     readonly capacityBytes?: number | undefined
     readonly volumeContext?: Readonly<Record<string, string>> | undefined
     readonly accessibleTopology?: readonly CsiTopology[] | undefined
@@ -73,7 +73,7 @@ export interface GetCapacityRequest {
 
 type Nothing = Readonly<Record<string, never>>
 
-/** Method → request and response. Zeros, false and empty texts are absent from responses. */
+/** Request and response types by method. Responses omit zero values. */
 export interface CsiCalls {
   readonly CreateVolume: { readonly request: CreateVolumeRequest; readonly response: CreateVolumeResponse }
   readonly DeleteVolume: {
@@ -122,7 +122,7 @@ const controllerMethods: readonly string[] = [
   'GetCapacity',
 ]
 
-/** True for what the controllers may ask for; the rest of a driver is its kubelet's business. */
+/** Whether controllers may call this method. All other methods are reserved for the kubelet. */
 export function isControllerMethod(method: string): method is CsiMethod {
   return controllerMethods.includes(method)
 }

@@ -1,4 +1,8 @@
-/** CSIDriver (storage.k8s.io/v1): what a storage driver can do. Source: pkg/apis/storage/v1/defaults.go. */
+/**
+ * CSIDriver (storage.k8s.io/v1): the capabilities of a CSI driver.
+ *
+ * Source: pkg/apis/storage/v1/defaults.go.
+ */
 import { immutableProblems } from '../apps/workload-validation.ts'
 import { tokenLifeProblems } from '../core/volume-validation.ts'
 import type { Column } from '../kind.ts'
@@ -22,30 +26,30 @@ const columns: readonly Column<CSIDriver>[] = [
   nameColumn(),
   column(
     'AttachRequired',
-    'Whether volumes are attached first.',
+    'Whether volumes must be attached before mounting.',
     ({ spec }) => spec?.attachRequired ?? true,
     { type: 'boolean' },
   ),
-  column('PodInfoOnMount', 'Whether it wants to know the pod.', ({ spec }) => spec?.podInfoOnMount ?? false, {
+  column('PodInfoOnMount', 'Whether the driver receives pod information on mount.', ({ spec }) => spec?.podInfoOnMount ?? false, {
     type: 'boolean',
   }),
-  column('StorageCapacity', 'Whether it reports capacity.', ({ spec }) => spec?.storageCapacity ?? false, {
+  column('StorageCapacity', 'Whether the driver reports storage capacity.', ({ spec }) => spec?.storageCapacity ?? false, {
     type: 'boolean',
   }),
   column(
     'TokenRequests',
-    'Audiences of the tokens that it gets.',
+    'Audiences of the requested ServiceAccount tokens.',
     ({ spec }) => (spec?.tokenRequests ?? []).map(({ audience }) => audience).join(',') || unset,
   ),
   column(
     'RequiresRepublish',
-    'Whether it is called again and again.',
+    'Whether volumes are republished periodically.',
     ({ spec }) => spec?.requiresRepublish ?? false,
     { type: 'boolean' },
   ),
   column(
     'Modes',
-    'Life spans of its volumes.',
+    'Supported volume lifecycle modes.',
     ({ spec }) => (spec?.volumeLifecycleModes ?? []).join(',') || '<none>',
   ),
   ageColumn(),
@@ -64,7 +68,6 @@ function validate({ spec }: CSIDriver): Problems {
   )
 }
 
-/** The resource `csidrivers`. */
 export const csiDrivers = defineKind<CSIDriver>({
   group: 'storage.k8s.io',
   version: 'v1',

@@ -34,7 +34,7 @@ function validate({ spec }: CSINode): Problems {
   )
 }
 
-/** A driver may come and go, but not change. */
+/** Driver entries can be added or removed, but not modified. */
 function validateUpdate(next: CSINode, previous: CSINode): Problems {
   return checkEach('spec.drivers', next.spec?.drivers, (at, driver) => {
     const before = previous.spec?.drivers?.find(({ name }) => name === driver.name)
@@ -42,7 +42,6 @@ function validateUpdate(next: CSINode, previous: CSINode): Problems {
   })
 }
 
-/** The resource `csinodes`. */
 export const csiNodes = defineKind<CSINode>({
   group: 'storage.k8s.io',
   version: 'v1',

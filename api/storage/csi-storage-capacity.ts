@@ -1,4 +1,4 @@
-/** CSIStorageCapacity (storage.k8s.io/v1): how much a driver can still give, where. */
+/** CSIStorageCapacity (storage.k8s.io/v1): the storage available in one topology segment. */
 import { immutableProblems } from '../apps/workload-validation.ts'
 import { amountProblems } from '../core/resource-validation.ts'
 import { column, nameColumn } from '../meta/columns.ts'
@@ -16,7 +16,6 @@ function validate({ storageClassName, nodeTopology, capacity = 0 }: CSIStorageCa
   )
 }
 
-/** The resource `csistoragecapacities`. */
 export const csiStorageCapacities = defineKind<CSIStorageCapacity>({
   group: 'storage.k8s.io',
   version: 'v1',
@@ -32,7 +31,7 @@ export const csiStorageCapacities = defineKind<CSIStorageCapacity>({
   ],
   columns: [
     nameColumn(),
-    column('StorageClassName', 'For which class.', ({ storageClassName }) => storageClassName ?? ''),
+    column('StorageClassName', 'Name of the StorageClass.', ({ storageClassName }) => storageClassName ?? ''),
     column('Capacity', 'How much.', ({ capacity }) => String(capacity ?? '<unset>')),
   ],
 })

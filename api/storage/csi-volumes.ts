@@ -1,6 +1,6 @@
 /**
- * What controllers and kubelets must say alike of a CSI volume: its name among a node's volumes, the name of
- * its attachment, and how it will be used.
+ * CSI volume names, attachment names and capabilities, which controllers and kubelets must compute
+ * identically.
  *
  * Source: kubelet `volume/csi` (getAttachmentName, csi_client.go), `volume/util` (GetUniqueVolumeName).
  */
@@ -12,12 +12,12 @@ export interface CsiVolume {
   readonly volumeHandle: string
 }
 
-/** As `status.volumesInUse` and `volumesAttached` of a Node name it. */
+/** The name used in a Node's `status.volumesInUse` and `status.volumesAttached`. */
 export function uniqueVolumeName({ driver, volumeHandle }: CsiVolume): string {
   return `kubernetes.io/csi/${driver}^${volumeHandle}`
 }
 
-/** The VolumeAttachment of a volume to a node. `sha256` gives hexadecimal digits. */
+/** The VolumeAttachment name for a volume and node. `sha256` must return a hex digest. */
 export function attachmentNameOf(
   { driver, volumeHandle }: CsiVolume,
   nodeName: string,
@@ -33,7 +33,7 @@ const accessModes: Readonly<Record<string, string>> = {
   ReadWriteOncePod: 'SINGLE_NODE_WRITER',
 }
 
-/** How a volume of these modes will be used: by the widest of them. */
+/** Derives the CSI volume capability from the most permissive access mode. */
 export function volumeCapabilityOf(
   spec: Pick<PersistentVolumeSpec, 'accessModes' | 'mountOptions' | 'volumeMode'> & {
     readonly fsType?: string | undefined

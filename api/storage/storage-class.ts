@@ -1,4 +1,8 @@
-/** StorageClass (storage.k8s.io/v1): how volumes are made on demand. Source: pkg/apis/storage. */
+/**
+ * StorageClass (storage.k8s.io/v1): parameters for dynamic volume provisioning.
+ *
+ * Source: pkg/apis/storage.
+ */
 import type { Column } from '../kind.ts'
 import { ageColumn, column } from '../meta/columns.ts'
 import {
@@ -22,12 +26,12 @@ const defaultAnnotations = [
 const reclaimPolicies = ['Delete', 'Retain']
 const bindingModes = ['Immediate', 'WaitForFirstConsumer']
 
-/** True for a class that claims without one get. */
+/** Whether the class is annotated as the default. */
 export function isDefaultStorageClass({ metadata }: StorageClass): boolean {
   return defaultAnnotations.some((key) => metadata?.annotations?.[key] === 'true')
 }
 
-/** The class that claims without one get: the newest default, the first by name among those of one age. */
+/** Returns the newest default class. Ties are broken by name. */
 export function defaultStorageClassOf(classes: readonly StorageClass[]): StorageClass | undefined {
   const age = ({ metadata }: StorageClass) => metadata.creationTimestamp ?? ''
   const name = ({ metadata }: StorageClass) => metadata.name ?? ''
@@ -66,14 +70,14 @@ const columns: readonly Column<StorageClass>[] = [
       `${storageClass.metadata?.name ?? ''}${isDefaultStorageClass(storageClass) ? ' (default)' : ''}`,
     { format: 'name' },
   ),
-  column('Provisioner', 'Who makes its volumes.', ({ provisioner }) => provisioner ?? ''),
-  column('ReclaimPolicy', 'What becomes of them.', ({ reclaimPolicy }) => reclaimPolicy ?? 'Delete'),
+  column('Provisioner', 'The volume provisioner.', ({ provisioner }) => provisioner ?? ''),
+  column('ReclaimPolicy', 'Reclaim policy of provisioned volumes.', ({ reclaimPolicy }) => reclaimPolicy ?? 'Delete'),
   column(
     'VolumeBindingMode',
-    'When they are made.',
+    'When volumes are provisioned and bound.',
     ({ volumeBindingMode }) => volumeBindingMode ?? 'Immediate',
   ),
-  column('AllowVolumeExpansion', 'Whether they may grow.', ({ allowVolumeExpansion }) =>
+  column('AllowVolumeExpansion', 'Whether volumes can be expanded.', ({ allowVolumeExpansion }) =>
     String(allowVolumeExpansion ?? false),
   ),
   ageColumn(),
@@ -96,7 +100,6 @@ function topologyProblems(
   )
 }
 
-/** The resource `storageclasses`. */
 export const storageClasses = defineKind<StorageClass>({
   group: 'storage.k8s.io',
   version: 'v1',

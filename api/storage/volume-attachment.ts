@@ -1,4 +1,4 @@
-/** VolumeAttachment (storage.k8s.io/v1): the wish that a volume be attached to a node. */
+/** VolumeAttachment (storage.k8s.io/v1): a request to attach a volume to a node. */
 import { immutableProblems } from '../apps/workload-validation.ts'
 import { driverNameProblems } from '../core/storage-source-validation.ts'
 import { allMetadata, type Column } from '../kind.ts'
@@ -22,14 +22,13 @@ function validate({ spec }: VolumeAttachment): Problems {
 
 const columns: readonly Column<VolumeAttachment>[] = [
   nameColumn(),
-  column('Attacher', 'Driver that attaches it.', ({ spec }) => spec?.attacher ?? ''),
+  column('Attacher', 'The driver that attaches the volume.', ({ spec }) => spec?.attacher ?? ''),
   column('PV', 'The volume.', ({ spec }) => spec?.source?.persistentVolumeName ?? ''),
   column('Node', 'The node.', ({ spec }) => spec?.nodeName ?? ''),
-  column('Attached', 'Whether it is.', ({ status }) => status?.attached ?? false, { type: 'boolean' }),
+  column('Attached', 'Whether the volume is attached.', ({ status }) => status?.attached ?? false, { type: 'boolean' }),
   ageColumn(),
 ]
 
-/** The resource `volumeattachments`. */
 export const volumeAttachments = defineKind<VolumeAttachment>({
   group: 'storage.k8s.io',
   version: 'v1',

@@ -1,21 +1,18 @@
-/**
- * Test-only: certificate requests (PKCS #10) of any subject, as `spec.request` has them. Their signatures are
- * none.
- */
+/** Builds PKCS #10 certificate requests for tests. The signatures are not valid. */
 export interface WantedRequest {
   readonly commonName?: string
   readonly organizations?: readonly string[]
   readonly dnsNames?: readonly string[]
   readonly ipAddresses?: readonly string[]
   readonly emailAddresses?: readonly string[]
-  /** Of the subject's names; UTF8String by default. */
+  /** The ASN.1 string type of subject attributes. Defaults to UTF8String. */
   readonly stringTag?: 0x0c | 0x13 | 0x1e | 0x1c
-  /** What stands around the PEM block. */
+  /** Text to put around the PEM block. */
   readonly before?: string
   readonly pemHeaders?: string
 }
 
-/** base64 of the PEM text. */
+/** Returns base64-encoded PEM, as in `spec.request`. */
 export function certificateRequest(wanted: WantedRequest): string {
   const name = (id: readonly number[], text: string) =>
     der(0x31, der(0x30, der(0x06, id), stringOf(wanted, text)))

@@ -1,6 +1,6 @@
 /**
- * What every kind promises, whatever it is: defaults fill once, the defaulted smallest object is valid and
- * survives every encoding, columns and selectable fields work on anything. Run over the whole catalogue.
+ * Contract tests for every kind in the catalog. Defaulting is idempotent, the defaulted minimal object is
+ * valid and round-trips in every encoding, and columns and selectable fields never throw.
  */
 import fc from 'fast-check'
 import type { Test } from 'tap'
@@ -16,7 +16,7 @@ import { sampleOf } from './samples.ts'
 const runsPerKind = 30
 const nowMs = Date.UTC(2026, 10, 21)
 
-/** The object as the server holds it after a create. */
+/** The object as it would be stored after a create. */
 function created(kind: Kind, object: KubeObject): KubeObject {
   const decoded = decodeValue(deepClone(object), kind, 'Strict').object
   return kind.setDefaults(kind.prepareForCreate(kind.setDefaults(decoded)))
@@ -26,9 +26,9 @@ function checkDefaults(t: Test, kind: Kind): void {
   const once = deepFreeze(created(kind, sampleOf(kind)))
   t.strictSame(kind.setDefaults(once), once, 'defaults are idempotent')
   const empty = { apiVersion: apiVersionOf(kind), kind: kind.kind, metadata: {} }
-  t.doesNotThrow(() => kind.setDefaults(deepFreeze(empty)), 'defaults cope with an empty object')
-  t.doesNotThrow(() => kind.validate(kind.setDefaults(empty)), 'validation copes with an empty object')
-  t.strictSame(kind.validate(once), [], 'the defaulted smallest object is valid')
+  t.doesNotThrow(() => kind.setDefaults(deepFreeze(empty)), 'defaulting handles an empty object')
+  t.doesNotThrow(() => kind.validate(kind.setDefaults(empty)), 'validation handles an empty object')
+  t.strictSame(kind.validate(once), [], 'the defaulted minimal object is valid')
   t.strictSame(kind.validateUpdate(once, once), [], 'an unchanged object is a valid update')
   t.strictSame(
     decodeValue(deepClone(once), kind, 'Strict').object,
@@ -68,7 +68,10 @@ function touchAll(kind: Kind, object: KubeObject): void {
   for (const text of Object.values(kind.selectableFields)) text(object)
 }
 
-/** Whatever fits the schema may be sent: nothing of the kind may throw on it, and defaults fill once. */
+/**
+ * Clients can send any schema-valid object, so no function may throw on one and defaulting must be
+ * idempotent.
+ */
 function checkAnything(t: Test, kind: Kind, definition: Definition): void {
   const body = definitionArbitrary(definition)
   const property = fc.property(body, body, (a, b) => {
@@ -85,11 +88,11 @@ function checkAnything(t: Test, kind: Kind, definition: Definition): void {
   })
   t.doesNotThrow(
     () => fc.assert(property, { numRuns: runsPerKind }),
-    'nothing that fits the schema makes it throw',
+    'no schema-valid object causes an exception',
   )
 }
 
-/** The promises of one kind. */
+/** Runs the contract tests for one kind. */
 export function checkKind(t: Test, kind: Kind): void {
   const definition = findDefinition(kind.definition)
   t.ok(definition !== undefined, 'its definition is in the schema table')

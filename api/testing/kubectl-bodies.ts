@@ -1,7 +1,4 @@
-/**
- * Request bodies that kubectl 1.33 really sent, captured on loopback, and what they say. Data; not to be
- * tidied.
- */
+/** Request bodies captured from kubectl 1.33, with their decoded values. Do not edit them by hand. */
 
 export interface KubectlBody {
   readonly command: string

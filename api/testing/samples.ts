@@ -1,6 +1,6 @@
 /**
- * The smallest valid object of every kind, for suites that run over the whole catalogue. What a kind does not
- * demand is left out; kinds that demand nothing need no line.
+ * A minimal valid object of each kind, for tests that cover the whole catalog. Kinds without required fields
+ * need no entry.
  */
 import { certificateRequest } from './certificate-requests.ts'
 import type { Kind, KubeObject } from '../kind.ts'
@@ -121,7 +121,7 @@ const names: Readonly<Record<string, string>> = {
   apiservices: 'v1.example.com',
 }
 
-/** The smallest object of a kind that a client could create, with the uid that the server would give. */
+/** Returns a minimal valid object of a kind, including a UID. */
 export function sampleOf(kind: Kind): KubeObject {
   return {
     apiVersion: apiVersionOf(kind),

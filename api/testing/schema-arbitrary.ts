@@ -1,8 +1,8 @@
 /**
- * Random objects that fit a definition of the schema table, for properties of codecs and patches.
+ * Generates random objects from the schema table, for property tests of codecs and patches.
  *
- * Values are in the form that decoding gives (no empty lists, canonical quantities), so that equality is
- * plain equality. Definitions that refer to themselves end after a few levels.
+ * Values are already normalized (no empty lists, canonical quantities), so tests can compare them directly.
+ * Recursive definitions are limited to a few levels.
  */
 import fc from 'fast-check'
 import type { Definition, FieldSchema, TypeSchema } from '../meta/schema.ts'
@@ -79,7 +79,7 @@ function isInProtobuf(field: FieldSchema, definition: Definition): boolean {
   return field.number > 0 || inEmbedded(definition.embedded)
 }
 
-/** Random objects of a definition, with the fields that protobuf knows. */
+/** Generates only fields that have a protobuf encoding. */
 export function definitionArbitrary(
   definition: Definition,
   depth = 0,
@@ -91,7 +91,7 @@ export function definitionArbitrary(
     if (!isDeep) model[field.name] = typeArbitrary(field.type, depth)
   }
   const names = Object.keys(model)
-  // A few fields at a time: objects stay small and, over many runs, every field comes up.
+  // Pick a few fields at a time. Objects stay small, and many runs still cover every field.
   return fc
     .subarray(names, { minLength: Math.min(names.length, 2), maxLength: Math.min(names.length, 4) })
     .chain((chosen) => {

@@ -1,6 +1,6 @@
 /**
- * The table of kube-apiserver's outcomes: a line for each field, and on it the label and the outcome of each
- * variation.
+ * The file format for recorded kube-apiserver outcomes: one line per field, listing the label and outcome of
+ * each variation.
  */
 import type { Subject } from './subjects.ts'
 import type { Trial } from './trials.ts'

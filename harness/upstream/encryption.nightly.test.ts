@@ -1,4 +1,7 @@
-/** kube-apiserver and Skedia's on one store: each reads the Secrets that the other has encrypted. */
+/**
+ * Runs kube-apiserver and Skedia's apiserver on one store. Each must read the Secrets that the other
+ * encrypted.
+ */
 import { tmpdir } from 'node:os'
 import { resolve } from 'node:path'
 import t from 'tap'

@@ -12,7 +12,9 @@ const { positionals } = parseArgs({ allowPositionals: true })
 const isWanted = (topic: string): boolean => positionals.length === 0 || positionals.includes(topic)
 
 await using server = await startUpstream()
-/** Its admission plugins read from informers, and no request reveals whether those have seen a write. */
+/**
+ * Upstream's admission plugins read from informers, and there is no way to tell when those have caught up.
+ */
 const sendPaced: Send = (...request) => server.wait(200).then(() => server.send(...request))
 if (isWanted('requests'))
   writeFileSync(answersPath('requests'), formatAnswers(await requestOutcomes(sendPaced)))

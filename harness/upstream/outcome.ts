@@ -1,14 +1,15 @@
 /**
- * What of a reply is compared between two servers, as one line: the status code; for a refusal, whether it
- * names the varied field; for an accepted object, what the server set or dropped, and its warnings. Pure.
+ * Summarizes a response as one line for comparison. It has the status code and, for a rejection, whether the
+ * error names the varied field. For an accepted object, it has the warnings and the fields that the server
+ * set or dropped.
  */
 import { fieldOf, isArray, valueAt } from '../../api/meta/json.ts'
 import type { Trial } from './trials.ts'
 
-/** Ends the outcome of a refusal that names the varied field. */
+/** The suffix for a rejection that names the varied field. */
 export const atField = ' here'
 
-/** What differs from one run, or one cluster, to the next. */
+/** Fields that vary between runs or clusters. */
 const volatile =
   /^metadata\.(uid|resourceVersion|managedFields)|(creationTimestamp|last\w+Time)$|^spec\.(username|groups|extra)|^status\.(\w*[rR]ules|reason|error|incomplete|allowed)\b/
 const drawn = /(clusterIP|clusterIPs\.0|[nN]odePort|controller-uid)$/
@@ -26,12 +27,12 @@ export function outcomeOf({ variation, expected, reply: { status, body, warnings
     .sort()
     .filter((path) => before.get(path) !== after.get(path))
     .map((path) => `${path}=${after.get(path) ?? ''}`)
-  // What Skedia does not carry out it says in warnings of its own.
+  // Ignore Skedia's own warnings about unimplemented features.
   const told = warnings.filter((text) => !text.includes(': accepted, but ')).map((text) => `! ${text}`)
   return [status, ...changes, ...told.sort()].join(' | ').replace(/a{64,}/g, 'a…')
 }
 
-/** An empty text, list or object counts as absent: Go writes them or not by the field's type. */
+/** Empty strings, lists and objects count as absent, because Go omits them depending on the field's type. */
 function* leavesOf(value: unknown, path: string): Generator<readonly [string, string]> {
   if (value === null || value === undefined || value === '' || volatile.test(path)) return
   if (typeof value !== 'object') yield [path, drawn.test(path) && value !== 'None' ? '*' : String(value)]

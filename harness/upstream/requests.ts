@@ -1,4 +1,6 @@
-/** Plays `requests.yaml`: requests in order, about verbs and options instead of one kind's fields. */
+/**
+ * Runs the request sequences in `requests.yaml`, which test verbs and options rather than individual fields.
+ */
 import { readFileSync } from 'node:fs'
 import { parse } from 'yaml'
 import { canonicalJson, fieldOf, isArray, trusted } from '../../api/meta/json.ts'
@@ -9,7 +11,7 @@ interface Step {
   readonly send: string
   readonly body?: unknown
   readonly headers?: Readonly<Record<string, string>>
-  /** Dotted paths into the answer that are compared; `*` is every item. */
+  /** Dotted paths of the response fields to compare. `*` matches every item. */
   readonly show?: readonly string[]
 }
 
@@ -20,7 +22,10 @@ export const patchTypes: Readonly<Record<string, string>> = {
   strategic: 'application/strategic-merge-patch+json',
 }
 
-/** The outcome of each step, keyed as `answers.ts` keeps them. Each story has a namespace of its name. */
+/**
+ * Returns the outcome of each step, keyed as in `answers.ts`. Each scenario runs in a namespace named after
+ * it.
+ */
 export async function requestOutcomes(send: Send): Promise<ReadonlyMap<string, string>> {
   const text = readFileSync('harness/upstream/requests.yaml', 'utf8')
   const stories = trusted<Record<string, Record<string, Step>>>(parse(text, { merge: true }))
@@ -43,7 +48,7 @@ function outcomeOf({ show = [] }: Step, { status, body, warnings }: Reply): stri
   return [status, ...shown, ...warnings.map((text) => `! ${text}`)].join(' | ')
 }
 
-/** Items are sorted: the order of field managers depends on the second in which they wrote. */
+/** Sorts items, because the order of field managers depends on their timestamps. */
 function shownAt(value: unknown, [step, ...rest]: readonly string[]): string {
   if (step === undefined) return canonicalJson(value)
   if (!isArray(value)) return shownAt(fieldOf(value, step), rest)

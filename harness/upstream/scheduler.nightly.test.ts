@@ -1,6 +1,6 @@
 /**
- * Kubernetes' own kube-scheduler places drawn pods on drawn nodes and logs each score. A dry run of ours,
- * with the same configuration file, must find the same nodes and give each the same score by every plugin.
+ * Compares the scheduler with kube-scheduler, which schedules random pods on random nodes and logs its
+ * scores. With the same configuration, Skedia's dry run must find the same feasible nodes and plugin scores.
  */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import t from 'tap'
@@ -80,7 +80,7 @@ const profiles = [
 
 t.setTimeout(timeout)
 
-void t.test("every plugin scores as kube-scheduler's does", { timeout }, async (t) => {
+void t.test('every plugin produces the same scores as kube-scheduler', { timeout }, async (t) => {
   if (binary === undefined || !existsSync(binary)) {
     skip(t, 'needs kube-scheduler beside a kube-apiserver')
     return
@@ -141,7 +141,7 @@ void t.test("every plugin scores as kube-scheduler's does", { timeout }, async (
     t.same(
       [winner?.node, winner?.total],
       [pod.spec?.nodeName, ours?.fitting[0]?.total],
-      'it went to one of our best',
+      "kube-scheduler chose one of Skedia's top-scoring nodes",
     )
     if (!pod.spec?.nodeName) await resource.delete(name)
     compared += logged.length
@@ -149,7 +149,7 @@ void t.test("every plugin scores as kube-scheduler's does", { timeout }, async (
   t.ok(compared > 1000, `${compared} scores were compared`)
 })
 
-/** `node plugin score`, weighted. Zeros are left out, since a plugin may skip in their place. */
+/** Weighted scores as `node plugin score`. Zeros are omitted, because a plugin may skip scoring instead. */
 function scoresOf({ plugins, fitting }: Explanation): readonly string[] {
   return withoutZeros(
     fitting.flatMap(({ node, scores }) =>

@@ -10,7 +10,7 @@ import { hasEtcd } from '../processes/store-member.ts'
 import type { Send } from './trials.ts'
 
 export interface Server extends AsyncDisposable {
-  /** The body of a watch is its whole text. */
+  /** For a watch, the response body is the entire stream as a string. */
   readonly send: Send
   readonly wait: (ms: number) => Promise<void>
 }

@@ -1,25 +1,25 @@
-/** The objects of the comparison with kube-apiserver, as `objects/*.yaml` states them. */
+/** Loads the test objects from `objects/*.yaml`. */
 import { readdirSync, readFileSync } from 'node:fs'
 import { parse } from 'yaml'
 import type { KubeObject } from '../../api/kind.ts'
 import { trusted } from '../../api/meta/json.ts'
 
-/** A valid object, and what to try with it. Paths are dotted: `spec.containers.0.name`. */
+/** A valid object and the variations to try. Paths are dotted: `spec.containers.0.name`. */
 export interface Subject {
-  /** Names the object, unless it has a name, and its namespace. */
+  /** The name of the namespace, and the default name of the object. */
   readonly name: string
   readonly object: KubeObject
-  /** Only these parts are varied; default: all. */
+  /** The paths to vary. Defaults to all. */
   readonly vary?: readonly string[]
-  /** Values to try besides those that `variations.ts` derives, by path. */
+  /** Extra values to try, by path, in addition to those from `variations.ts`. */
   readonly also?: Readonly<Record<string, readonly unknown[]>>
-  /** False: the variations are only created, not also sent as updates. */
+  /** If false, variations are sent only as creates. */
   readonly updates?: boolean
 }
 
 const folder = 'harness/upstream'
 
-/** The names of the files, without their ending. */
+/** The file names in `objects/`, without extensions. */
 export function topics(): readonly string[] {
   return readdirSync(`${folder}/objects`).map((file) => file.replace(/\.yaml$/, ''))
 }
@@ -28,7 +28,7 @@ export function subjectsOf(topic: string): readonly Subject[] {
   return trusted(parse(readFileSync(`${folder}/objects/${topic}.yaml`, 'utf8')))
 }
 
-/** Where kube-apiserver's answers to a topic are kept. */
+/** The path of the recorded outcomes for a topic. */
 export function answersPath(topic: string): string {
   return `${folder}/answers/${topic}.tsv`
 }

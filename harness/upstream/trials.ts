@@ -1,7 +1,4 @@
-/**
- * Sends every variation of a subject to an API server as a dry run: as a new object, an update, or a new
- * status.
- */
+/** Sends every variation of a subject to an API server as a dry-run create, update or status update. */
 import { catalog, mutatingPolicyKinds } from '../../api/catalog.ts'
 import type { Kind, KubeObject } from '../../api/kind.ts'
 import { fieldOf, withValueAt } from '../../api/meta/json.ts'
@@ -25,7 +22,7 @@ export type Send = (
 export interface Trial {
   readonly verb: 'create' | 'update' | 'status'
   readonly variation: Variation
-  /** What would come back if the variation had no consequences. */
+  /** The expected response if the server accepts the variation unchanged. */
   readonly expected: unknown
   readonly reply: Reply
 }
@@ -35,8 +32,8 @@ export const comparedKinds: readonly Kind[] = [...catalog, ...mutatingPolicyKind
 const unchanged: Variation = { path: ['unchanged'], label: 'valid', value: undefined, isPlausible: true }
 
 /**
- * Leaves the subject's namespace behind, and its object if updates are tried.
- * @throws when the subject is refused
+ * Does not clean up the namespace, or the object created for update trials.
+ * @throws if the unmodified subject is rejected
  */
 export async function* trialsOf(send: Send, subject: Subject): AsyncGenerator<Trial> {
   const { status } = subject.object
@@ -83,7 +80,7 @@ export async function* trialsOf(send: Send, subject: Subject): AsyncGenerator<Tr
   )
 }
 
-/** The subject's object without its status, and its collection. Creates its namespace. */
+/** Creates the subject's namespace. Returns the object without its status, and its collection path. */
 export async function placeOf(
   send: Send,
   subject: Subject,
@@ -103,6 +100,6 @@ export async function placeOf(
 
 function accepted({ status, body }: Reply): unknown {
   if (status !== 200 && status !== 201)
-    throw new Error(`a valid object was answered with ${status}: ${JSON.stringify(body)}`)
+    throw new Error(`a valid object was rejected with ${status}: ${JSON.stringify(body)}`)
   return body
 }

@@ -1,7 +1,4 @@
-/**
- * Defaults, validation and warnings of every kind, held against the recorded answers of kube-apiserver
- * 1.33.4.
- */
+/** Compares defaulting, validation and warnings with responses recorded from kube-apiserver 1.33.4. */
 
 import { readFileSync } from 'node:fs'
 import t from 'tap'
@@ -32,7 +29,7 @@ void t.test('every kind that can be updated has a subject', async (t) => {
 })
 
 void t.test(
-  'verbs and their options are answered as upstream does, or as the known differences say',
+  'verbs and options behave as upstream, except for known differences',
   async (t) => {
     const recorded = parseAnswers(readFileSync(answersPath('requests'), 'utf8'))
     await using server = await startSkedia()
@@ -44,9 +41,9 @@ void t.test(
 )
 
 void t.test(
-  'for every kind a server-side apply follows a client-side one, and a second changes nothing',
+  'every kind can migrate from client-side to server-side apply, and reapplying is a no-op',
   async (t) => {
-    // As upstream, a pod cannot lose the tolerations that admission adds to its own.
+    // Disable this plugin: as upstream, an apply cannot remove the tolerations that it adds to a pod.
     await using server = await startSkedia('DefaultTolerationSeconds')
     const headers = { 'content-type': 'application/apply-patch+yaml' }
     for (const subject of topics().flatMap(subjectsOf)) {
@@ -76,7 +73,7 @@ void t.test(
 t.setTimeout(600_000)
 for (const topic of topics()) {
   void t.test(
-    `${topic}: each variation is answered as upstream does, or as the known differences say`,
+    `${topic}: every variation behaves as upstream, except for known differences`,
     { timeout: 300_000 },
     async (t) => {
       const recorded = parseAnswers(readFileSync(answersPath(topic), 'utf8'))
@@ -86,7 +83,7 @@ for (const topic of topics()) {
         for await (const trial of trialsOf(server.send, subject)) {
           const key = keyOf(subject, trial)
           const [found, wanted] = [outcomeOf(trial), differences.get(key) ?? recorded.get(key)]
-          // To name the varied field where upstream names another is no difference.
+          // It is acceptable to name the varied field where upstream names a different one.
           if (found !== wanted && found !== `${wanted}${atField}`) surprises.push({ key, found, wanted })
         }
         t.same(surprises, [], subject.name)

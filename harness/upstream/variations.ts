@@ -1,4 +1,4 @@
-/** Derives from a valid object the objects that differ from it in one field. Pure. */
+/** Generates variations of a valid object, each differing in one field. */
 import { deepEqual, fieldOf, isArray, isObject, withValueAt } from '../../api/meta/json.ts'
 import type { Subject } from './subjects.ts'
 
@@ -7,13 +7,13 @@ export interface Variation {
   readonly label: string
   /** Undefined removes the field. */
   readonly value: unknown
-  /** The value is likely to be valid, so that an update to it shows whether the field may change. */
+  /** The value is probably valid, so an update to it tests whether the field is mutable. */
   readonly isPlausible: boolean
 }
 
 type Choice = Omit<Variation, 'path'>
 
-/** A value of one of these enumerations is also replaced by its siblings. */
+/** An enum value is also replaced by each of the other values in its enum. */
 const enumerations: readonly (readonly string[])[] = [
   'Always OnFailure Never',
   'In NotIn Exists Gt',
@@ -40,7 +40,7 @@ const enumerations: readonly (readonly string[])[] = [
   'True False',
 ].map((names) => names.split(' '))
 
-/** Fields whose keys are the author's to choose. */
+/** Map fields, whose keys are user-defined. */
 const maps =
   /^(labels|annotations|matchLabels|nodeSelector|data|binaryData|limits|requests|hard|capacity|max|podFixed|parameters)$/
 
@@ -61,7 +61,7 @@ export function variationsOf({ object, vary, also = {} }: Subject): readonly Var
   ]
 }
 
-/** A copy of `value` with the variation made. */
+/** Returns a copy of `value` with the variation applied. */
 export function varied(value: unknown, variation: Pick<Variation, 'path' | 'value'>): unknown {
   const [step, ...path] = variation.path
   if (step === undefined) return variation.value

@@ -123,7 +123,7 @@ export class ProtoReader {
     return length
   }
 
-  /** A view of the message's own bytes. */
+  /** Returns a view into the message, without copying. */
   bytes(): Uint8Array {
     const length = this.#length()
     const start = this.#at
@@ -139,7 +139,7 @@ export class ProtoReader {
     return Buffer.from(buffer, byteOffset + start, length).toString('utf8')
   }
 
-  /** A reader of the nested message that comes next. */
+  /** Returns a reader for the next nested message. */
   nested(): ProtoReader {
     const length = this.#length()
     if (this.#depth >= depthMax) throw new ProtoError('proto: message is nested too deeply')

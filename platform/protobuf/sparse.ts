@@ -39,5 +39,5 @@ export function map(number: number): Field<Readonly<Record<string, string>>> {
 }
 
 function sparse<T extends MessageTable>(table: T): Message<MessageOf<T>, MessageOf<T>> {
-  return message(table, { fillsZeros: false }) as Message<MessageOf<T>, MessageOf<T>> // unsafe: without zeros, what is read has the shape of what is written
+  return message(table, { fillsZeros: false }) as Message<MessageOf<T>, MessageOf<T>> // unsafe: without zero filling, the decoded type is the same as the input type
 }

@@ -54,7 +54,7 @@ function isReadable(read: () => unknown): boolean {
   }
 }
 
-/** The other side of a sum or comparison: a quantity or a whole number. */
+/** Converts an operand, either a quantity or an integer, to a quantity. */
 function quantityOfValue(value: CelValue | undefined): Quantity {
   return typeof value === 'bigint' ? quantityOf(value) : contentOf(value, Amount).quantity
 }
@@ -120,7 +120,7 @@ const quantities: readonly Overload[] = [
   ...sums,
 ]
 
-/** `isLessThan`, `isGreaterThan` and `compareTo` of a type. */
+/** Declares `isLessThan`, `isGreaterThan` and `compareTo` for a type. */
 function comparisons(
   type: string,
   order: (a: CelValue | undefined, b: CelValue | undefined) => number,
@@ -146,7 +146,7 @@ class Semver {
   }
 }
 
-/** Without a leading `v` and leading zeros, with all three numbers. */
+/** Strips a leading `v` and leading zeros, and fills in missing minor and patch numbers. */
 function normalizedVersion(text: string): string {
   const [, numbers = '', rest = ''] = /^v?([\d.]*)(.*)$/.exec(text) ?? []
   const parts = numbers.split('.').map((part) => part.replace(/^0+(?=\d)/, ''))
@@ -250,7 +250,7 @@ function extreme(values: readonly CelValue[], sign: 1 | -1): CelValue {
   return rest.reduce((best, value) => (compare(value, best) * sign > 0 ? value : best), first)
 }
 
-/** How many arguments `math.greatest` and `math.least` take at most. */
+/** The maximum number of arguments to `math.greatest` and `math.least`. */
 const extremeArgumentsMax = 8
 
 function extremes(name: string, sign: 1 | -1): readonly Overload[] {
@@ -315,7 +315,6 @@ const maths: readonly Overload[] = [
   ]),
 ]
 
-/** The library. */
 export const amountLibrary: readonly Overload[] = [
   ...quantities,
   ...comparisons(quantityType, (a, b) => compareQuantities(quantityOfValue(a), quantityOfValue(b))),

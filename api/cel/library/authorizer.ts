@@ -1,9 +1,10 @@
 /**
- * The variable `authorizer`: may somebody do something?
+ * The `authorizer` variable, which runs authorization checks from CEL.
  *
- * An expression builds a question step by step; `check` puts it to the function that was handed in. That
- * function answers at once or throws what its owner knows how to go on from: evaluation is synchronous, and a
- * CEL expression gives the same questions when it is evaluated again.
+ * An expression builds the request attributes with chained calls, and `check` passes them to a callback.
+ * Evaluation is synchronous, so the callback must either return a decision or throw. The caller can then
+ * fetch the decision and evaluate again, which repeats the same checks.
+ *
  * Source: k8s.io/apiserver pkg/cel/library/authz.go.
  */
 import { dns1123LabelProblems, nameProblems } from '../../meta/names.ts'
@@ -16,9 +17,9 @@ import { Opaque } from '../values.ts'
 import type { CelValue } from '../values.ts'
 import { contentOf, textOf } from './arguments.ts'
 
-/** A question: about a path where `path` is set, else about a resource. */
+/** The attributes of a check: a non-resource request if `path` is set, otherwise a resource request. */
 export interface AccessQuestion {
-  /** Another subject than the one of the request. */
+  /** Checks this service account instead of the requesting user. */
   readonly serviceAccount?: { readonly namespace: string; readonly name: string }
   readonly path?: string
   readonly group: string
@@ -59,7 +60,7 @@ const groupCheck = 'kubernetes.authorization.GroupCheck'
 const resourceCheckType = 'kubernetes.authorization.ResourceCheck'
 const decision = 'kubernetes.authorization.Decision'
 
-/** Each costs so much that an expression may ask twice. */
+/** High enough to limit an expression to two checks. */
 const checkCost = 350_000
 
 const anything: AccessQuestion = {
@@ -71,13 +72,13 @@ const anything: AccessQuestion = {
   verb: '',
 }
 
-/** The type of the variable `authorizer`; `requestResource` is a check that the request has filled in. */
+/** The type of `authorizer`. `requestResource` is a check prefilled from the admission request. */
 export const authorizerVariable: CelType = opaque(
   authorizerType,
   new Map([['requestResource', opaque(resourceCheckType)]]),
 )
 
-/** The value of the variable `authorizer`. `request`: what `requestResource` asks about. */
+/** The value of `authorizer`. `request` supplies the attributes for `requestResource`. */
 export function authorizerValue(ask: AskAccess, request: Partial<AccessQuestion> = {}): CelValue {
   const requested = new Opaque(resourceCheckType, '', new Check(ask, { ...anything, ...request }))
   return new Opaque(authorizerType, '', new Check(ask, anything), new Map([['requestResource', requested]]))
@@ -111,7 +112,7 @@ const steps: readonly (readonly [string, Step])[] = [
   ],
   ['namespace', { on: resourceCheckType, gives: resourceCheckType, change: (namespace) => ({ namespace }) }],
   ['name', { on: resourceCheckType, gives: resourceCheckType, change: (name) => ({ name }) }],
-  // RBAC decides without selectors, as upstream's does: they narrow the question and never the answer.
+  // As upstream, RBAC ignores selectors, so they cannot affect the decision.
   ['fieldSelector', { on: resourceCheckType, gives: resourceCheckType, change: () => ({}) }],
   ['labelSelector', { on: resourceCheckType, gives: resourceCheckType, change: () => ({}) }],
 ]
@@ -153,7 +154,6 @@ const answers: readonly Overload[] = [
   }),
 ]
 
-/** The library. */
 export const authorizerLibrary: readonly Overload[] = [
   ...steps.map(([name, { on, gives, change }]) =>
     memberFunction(name, {

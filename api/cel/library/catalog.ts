@@ -1,4 +1,4 @@
-/** The libraries that Kubernetes 1.33 gives every expression, one line each. */
+/** The function libraries available to CEL expressions. */
 import { FunctionTable } from '../function-table.ts'
 import { amountLibrary } from './amounts.ts'
 import { authorizerLibrary } from './authorizer.ts'
@@ -11,7 +11,7 @@ import { stringLibrary } from './strings.ts'
 
 let table: FunctionTable | undefined
 
-/** All functions; the table is built when first asked for and never changes. */
+/** Returns the immutable function table, building it on first use. */
 export function kubernetesFunctions(): FunctionTable {
   table ??= new FunctionTable([
     standardLibrary,

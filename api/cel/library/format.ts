@@ -1,5 +1,5 @@
 /**
- * `format.<name>()`: Kubernetes' named formats, as values that validate texts.
+ * `format.<name>()`: Kubernetes' named string formats.
  *
  * Source: k8s.io/apiserver pkg/cel/library/format.go.
  */
@@ -45,7 +45,6 @@ function formatValue(name: string): Opaque {
   return new Opaque(formatType, name, name)
 }
 
-/** The library. */
 export const formatLibrary: readonly Overload[] = [
   ...Array.from(formats.keys(), (name) =>
     globalFunction(`format.${name}`, { parameters: '', result: formatType, run: () => formatValue(name) }),

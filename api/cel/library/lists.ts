@@ -13,7 +13,7 @@ import type { CelValue } from '../values.ts'
 import { intOf, listOf } from './arguments.ts'
 
 const perItem: CallCost = ([list]) => Math.max(1, listOf(list).size)
-/** Each item of one side may be compared with each of the other. */
+/** In the worst case, every pair of items is compared. */
 const perPair: CallCost = ([a, b]) => Math.max(1, listOf(a).size * listOf(b).size)
 
 function isSorted(list: CelList): boolean {
@@ -38,7 +38,7 @@ const zeros: readonly (readonly [string, CelValue])[] = [
   ['duration', new Duration(0n)],
 ]
 
-/** An empty list's sum has the type that the checker knows; the evaluator, which does not, says int. */
+/** The sum of an empty list is an int, because the element type is unknown at runtime. */
 function sum(value: CelValue | undefined): CelValue {
   const [first, ...rest] = listOf(value)
   return rest.reduce((total, item) => calculate('+', total, item), first ?? 0n)
@@ -172,5 +172,4 @@ const sets: readonly Overload[] = [
   }),
 ]
 
-/** The library. */
 export const listLibrary: readonly Overload[] = [...kubernetes, ...general, ...sets]

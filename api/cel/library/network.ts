@@ -25,7 +25,7 @@ class Ip {
   }
 }
 
-/** A range as it was written: bits behind the prefix are kept in `address`. */
+/** A CIDR as written: `address` keeps its host bits. */
 class Cidr {
   readonly address: IpAddress
   readonly block: IpBlock
@@ -39,7 +39,7 @@ const mappedBlock = blockOf('::ffff:0:0/96')
 
 function blockOf(text: string): IpBlock {
   const block = parseIpBlock(text)
-  if (block === undefined) throw new Error(`${text} is no range`)
+  if (block === undefined) throw new Error(`${text} is not a CIDR`)
   return block
 }
 
@@ -192,10 +192,10 @@ const cidrs: readonly Overload[] = [
 ]
 
 const urlType = 'kubernetes.URL'
-/** What a path alone is read against; none of it is ever shown. */
+/** A placeholder base for parsing bare paths. It never appears in results. */
 const pathBase = 'http://path'
 
-/** An absolute URL or path, as Go's url.ParseRequestURI takes them. */
+/** Parses an absolute URL or path, like Go's url.ParseRequestURI. */
 function parseUrl(text: string): URL {
   const isAbsolute = text.startsWith('/') || /^[a-zA-Z][a-zA-Z0-9+.-]*:/.test(text)
   if (!isAbsolute || /[\s\u007f]/.test(text) || !URL.canParse(text, pathBase)) {
@@ -211,7 +211,7 @@ const urlOf = (value: CelValue | undefined): { readonly text: string; readonly u
   return { text: value instanceof Opaque ? value.key : '', url }
 }
 
-/** The port as written: the default port of a scheme is no less a port for having been written. */
+/** Extracts the port from the source, because `URL` drops an explicit default port. */
 function portText(text: string): string {
   return /^[^/]*\/\/[^/?#]*:(\d+)(?:[/?#]|$)/.exec(text)?.[1] ?? ''
 }
@@ -267,7 +267,7 @@ const urls: readonly Overload[] = [
   }),
 ]
 
-/** `string(x)` of addresses and ranges. */
+/** `string(x)` for IP addresses and CIDRs. */
 const texts: readonly Overload[] = [ipType, cidrType].map((parameters) =>
   globalFunction('string', {
     parameters,
@@ -276,5 +276,4 @@ const texts: readonly Overload[] = [ipType, cidrType].map((parameters) =>
   }),
 )
 
-/** The library. */
 export const networkLibrary: readonly Overload[] = [...ips, ...cidrs, ...urls, ...texts]

@@ -1,5 +1,5 @@
 /**
- * Regular expressions in RE2's syntax, matched in linear time: no pattern can hold up the process.
+ * RE2 regular expressions. Matching takes linear time, so no pattern can block the process.
  *
  * Source: k8s.io/apiserver pkg/cel/library/regex.go.
  */
@@ -12,15 +12,10 @@ import type { CelValue } from '../values.ts'
 import { intOf, textOf } from './arguments.ts'
 
 const patternsMax = 256
-/**
- * Compiled patterns, the oldest first. Only a pattern's text decides what it means, so that all may share it.
- */
+/** A process-wide cache of compiled patterns, oldest first. */
 const patterns = new Map<string, RE2JS>()
 
-/**
- * A compiled pattern.
- * @throws CelError for one that RE2 does not know
- */
+/** @throws CelError if the pattern is not valid RE2 */
 export function compilePattern(text: string): RE2JS {
   const known = patterns.get(text)
   if (known !== undefined) return known
@@ -36,12 +31,12 @@ export function compilePattern(text: string): RE2JS {
   }
 }
 
-/** `text.matches(pattern)`: anywhere in the text. */
+/** `text.matches(pattern)`. The match is unanchored. */
 export function matches(text: CelValue | undefined, pattern: CelValue | undefined): boolean {
   return compilePattern(textOf(pattern)).test(textOf(text))
 }
 
-/** Text times pattern: each part of a pattern is taken to be four characters long. */
+/** Proportional to string length times pattern size, assuming four characters per pattern element. */
 export const regexCost: CallCost = ([text, pattern]) =>
   Math.ceil((1 + textOf(text).length) * 0.1) * Math.ceil(textOf(pattern).length * 0.25)
 
@@ -52,7 +47,6 @@ function findAll(text: string, pattern: string, max: number): readonly string[] 
   return found
 }
 
-/** The library. */
 export const regexLibrary: readonly Overload[] = [
   memberFunction('find', {
     parameters: 'string, string',

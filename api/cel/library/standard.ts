@@ -1,5 +1,5 @@
 /**
- * The functions that every CEL has: sizes, conversions, string tests, parts of times, optional values.
+ * The CEL standard library: sizes, conversions, string predicates, time accessors and optionals.
  *
  * Source: cel-spec langdef.md (list of standard definitions); cel-go common/stdlib, common/types,
  * cel/library.go.
@@ -33,7 +33,7 @@ function toInt(value: CelValue | undefined): bigint {
   if (value instanceof time.Timestamp) return value.nanos / 1_000_000_000n
   if (value instanceof time.Duration) return value.nanos
   if (typeof value === 'number') {
-    // Doubles this large are no exact integers.
+    // The negated comparison also rejects NaN.
     if (!(Math.abs(value) < 2 ** 63)) throw new CelError('integer overflow')
     return checkedInt(BigInt(Math.trunc(value)))
   }
@@ -65,7 +65,7 @@ function toDouble(value: CelValue | undefined): number {
   return Number(text)
 }
 
-/** A double as Go's `%g` with the shortest digits. */
+/** Formats a double like Go's `%g`, with the fewest digits needed. */
 export function doubleText(value: number): string {
   if (Number.isNaN(value)) return 'NaN'
   if (!Number.isFinite(value)) return value > 0 ? '+Inf' : '-Inf'
@@ -289,7 +289,6 @@ const optionals: readonly Overload[] = [
   }),
 ]
 
-/** The library. */
 export const standardLibrary: readonly Overload[] = [
   ...sizes,
   ...conversions.flatMap(([name, result, { from, run }]) =>

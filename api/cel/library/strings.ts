@@ -66,7 +66,7 @@ function split(text: string, separator: string, max: number): readonly string[] 
   return [...parts.slice(0, max - 1), parts.slice(max - 1).join(separator)]
 }
 
-/** In double quotes, with the escapes that CEL reads. */
+/** Quotes a string using CEL escapes. */
 export function quote(text: string): string {
   return JSON.stringify(text)
     .replace(/\\u0007/g, '\\a')
@@ -77,7 +77,7 @@ function quotedText(value: CelValue): string {
   return typeof value === 'string' ? quote(value) : formattedText(value)
 }
 
-/** `%s`: lists and maps as literals, times as calls when they are inside of one. */
+/** Implements `%s`. Lists and maps print as literals, and times inside them print as function calls. */
 function formattedText(value: CelValue): string {
   if (value === null) return 'null'
   if (value instanceof CelList) return `[${Array.from(value, nestedText).join(', ')}]`
@@ -210,7 +210,7 @@ const search: readonly Overload[] = [
   }),
 ]
 
-/** What Unicode calls white space: JavaScript's own list differs by two. */
+/** Unicode white space, which differs from JavaScript's `\s` by two characters. */
 const outerSpace = /^\p{White_Space}+|\p{White_Space}+$/gu
 
 const change: readonly Overload[] = [
@@ -252,7 +252,6 @@ const change: readonly Overload[] = [
   }),
 ]
 
-/** The library. */
 export const stringLibrary: readonly Overload[] = [
   globalFunction('jsonpatch.escapeKey', {
     parameters: 'string',

@@ -1,4 +1,4 @@
-/** What quotas count, whom they are about, and what they refuse. */
+/** Tests quota usage, scopes and enforcement. */
 import t from 'tap'
 import type { KubeObject } from '../../kind.ts'
 import { trusted } from '../../meta/json.ts'
@@ -25,7 +25,7 @@ function used(given: ResourceQuota, objects: readonly QuotaObject[]): unknown {
   return measureQuota(given, objects, nowMs).used
 }
 
-void t.test('each kind is counted under its names', async (t) => {
+void t.test('each kind is counted under its quota resource names', async (t) => {
   t.same(
     used(quota({ pods: '9', 'count/pods': '9', cpu: '9', 'limits.memory': '1Gi', 'requests.a.b/gpu': '2' }), [
       pod({ cpu: '500m', memory: '1Mi', 'a.b/gpu': 1 }),
@@ -33,7 +33,7 @@ void t.test('each kind is counted under its names', async (t) => {
       pod({ cpu: '250m' }),
     ]),
     { pods: '2', 'count/pods': '3', cpu: '750m', 'limits.memory': '1Mi', 'requests.a.b/gpu': '1' },
-    'ended pods are objects still, and nothing else',
+    'terminated pods count only towards the object count',
   )
   t.same(
     used(quota({ services: '5', 'services.nodeports': '5', 'services.loadbalancers': '5' }), [
@@ -70,7 +70,7 @@ void t.test('each kind is counted under its names', async (t) => {
   )
 })
 
-void t.test('a quota says which kinds have to be listed', async (t) => {
+void t.test('a quota determines which kinds must be listed', async (t) => {
   const names = {
     cpu: '1',
     pods: '2',
@@ -85,7 +85,7 @@ void t.test('a quota says which kinds have to be listed', async (t) => {
   ])
 })
 
-void t.test('a quota with scopes is about the pods of all its scopes', async (t) => {
+void t.test('a scoped quota applies to pods that match all its scopes', async (t) => {
   const affinity = {
     podAffinity: { requiredDuringSchedulingIgnoredDuringExecution: [{ namespaces: ['other'] }] },
   }
@@ -118,7 +118,7 @@ function charge(
   return chargeQuota(given, { ...object, oldObject: oldObject?.object, nowMs })
 }
 
-void t.test('a write is charged for what it adds, and refused beyond the limit', async (t) => {
+void t.test('a write is charged for added usage and rejected if it exceeds the limit', async (t) => {
   t.same(charge({ pods: '2', cpu: '1' }, { pods: '1', cpu: '500m' }, pod({ cpu: '500m' })), {
     outcome: 'charged',
     status: { hard: { pods: '2', cpu: '1' }, used: { pods: '2', cpu: '1' } },

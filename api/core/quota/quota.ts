@@ -1,8 +1,9 @@
 /**
- * The arithmetic of ResourceQuota: what a quota's objects use in all (`measureQuota`, for the controller) and
- * what one more write would use (`chargeQuota`, for admission). Both count by the same rules.
+ * ResourceQuota accounting. The controller computes total usage with `measureQuota`, and admission charges a
+ * single write with `chargeQuota`. Both use the same rules.
  *
- * A quota limits by its status: until the controller has written one, nothing.
+ * Limits are read from the status, so a quota has no effect until the controller has populated it.
+ *
  * Source: k8s.io/apiserver pkg/admission/plugin/resourcequota/controller.go (CheckRequest), pkg/quota/v1;
  * kubernetes pkg/controller/resourcequota.
  */
@@ -24,7 +25,6 @@ import { isInScopes } from './scopes.ts'
 import { computeUsage, quotaUsage, subjectOf } from './usage.ts'
 import type { QuotaSubject } from './usage.ts'
 
-/** An object and its kind. */
 export interface QuotaObject {
   readonly subject: QuotaSubject
   readonly object: KubeObject
@@ -36,7 +36,7 @@ function textsOf(resources: Resources): Record<string, string> {
   return Object.fromEntries(Array.from(resources, ([name, quantity]) => [name, formatQuantity(quantity)]))
 }
 
-/** The kinds whose objects a quota counts, each once: what a controller has to list. */
+/** The distinct kinds that a quota tracks, which the controller must list. */
 export function quotaSubjects(quota: ResourceQuota): readonly QuotaSubject[] {
   const subjects = new Map<string, QuotaSubject>()
   for (const name of Object.keys(quota.spec?.hard ?? {})) {
@@ -47,8 +47,8 @@ export function quotaSubjects(quota: ResourceQuota): readonly QuotaSubject[] {
 }
 
 /**
- * The status that a quota should have. `objects` are those of its namespace, of the kinds of `quotaSubjects`;
- * others do no harm. `nowMs`: the wall clock, for pods whose grace period is over.
+ * Computes a quota's status from the objects in its namespace. Kinds outside `quotaSubjects` are ignored.
+ * `nowMs` is wall-clock time, used to exclude pods whose grace period has expired.
  */
 export function measureQuota(
   quota: ResourceQuota,
@@ -67,7 +67,7 @@ export function measureQuota(
 }
 
 export interface Charge extends QuotaObject {
-  /** The object before an update: only what is more is charged. */
+  /** The object before an update. Only the increase is charged. */
   readonly oldObject?: KubeObject | undefined
   readonly nowMs: number
 }
@@ -77,7 +77,7 @@ export type ChargeResult =
   | { readonly outcome: 'charged'; readonly status: ResourceQuotaStatus }
   | { readonly outcome: 'refused'; readonly message: string }
 
-/** What a quota of cpu or memory makes each container say; others count what they find. */
+/** If a quota covers one of these resources, every container must specify it. */
 const demanded = new Set(['cpu', 'memory'].flatMap((name) => [name, `requests.${name}`, `limits.${name}`]))
 
 function missingNames({ resources }: Container, wanted: readonly string[]): readonly string[] {
@@ -85,7 +85,7 @@ function missingNames({ resources }: Container, wanted: readonly string[]): read
   return wanted.filter((name) => !said.has(name))
 }
 
-/** What containers leave open although the quota counts it: `limits.cpu for: web,db`. */
+/** Lists the containers that omit a required resource: `limits.cpu for: web,db`. */
 function unsaidText({ spec }: Pod, names: readonly string[]): string {
   const wanted = names.filter((name) => demanded.has(name))
   const podLevel = computeUsage(
@@ -108,7 +108,7 @@ function amountOf(amounts: Amounts | undefined, name: string): Quantity {
   return tryParseQuantity(amounts?.[name]) ?? zeroQuantity
 }
 
-/** What a write adds, without what it does not. */
+/** The increase in usage caused by a write. Resources that do not increase are omitted. */
 function addedUsage({ subject, object, oldObject, nowMs }: Charge): Resources {
   const before: Resources = oldObject === undefined ? new Map() : quotaUsage(subject, oldObject, nowMs)
   const added = Array.from(
@@ -134,8 +134,8 @@ function exceededText(
 }
 
 /**
- * What a write does to a quota of its namespace: nothing, a new status that has to be written before the
- * object is (by compare with the revision that was read), or a refusal in upstream's words.
+ * Charges a write against a quota. The result is no change, a rejection, or a new quota status. The caller
+ * must store that status with a compare-and-swap before it writes the object.
  */
 export function chargeQuota(quota: ResourceQuota, charge: Charge): ChargeResult {
   const { subject, object } = charge

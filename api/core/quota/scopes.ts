@@ -1,6 +1,6 @@
 /**
- * Which objects a ResourceQuota with scopes is about. All scopes must hold; only pods have any, and claims
- * the class of their attributes.
+ * Matches objects against ResourceQuota scopes. An object must match every scope. Scopes apply to pods,
+ * except VolumeAttributesClass, which applies to claims.
  *
  * Source: kubernetes pkg/quota/v1/evaluator/core/pods.go (podMatchesScopeFunc), persistent_volume_claims.go.
  */
@@ -76,7 +76,7 @@ function claimHasScope(
   return (names.length === 0 ? [''] : names).some((name) => matchesName(requirement, name ?? ''))
 }
 
-/** True where an object is of all scopes of a quota, also where the quota has none. */
+/** A quota without scopes matches every object. */
 export function isInScopes(
   spec: ResourceQuotaSpec | undefined,
   { group, resource }: QuotaSubject,

@@ -1,15 +1,16 @@
 /**
- * What one object uses of a ResourceQuota, by the names that quotas know.
+ * Computes the quota usage of one object.
  *
- * | kind | names |
+ * | Kind | Quota resource names |
  * | --- | --- |
  * | any | `count/widgets.example.com`, `count/pods` |
  * | pods | `pods`, `cpu`, `memory`, `requests.…`, `limits.…`, `hugepages-…`, `requests.example.com/gpu` |
  * | services | `services`, `services.nodeports`, `services.loadbalancers` |
  * | claims | `persistentvolumeclaims`, `requests.storage`, both per class: `gold.storageclass.storage.k8s.io/…` |
- * | config maps, secrets, quotas, replication controllers | their own name |
+ * | config maps, secrets, quotas, replication controllers | the plural resource name |
  *
- * `count/pods` counts every pod, all else only pods that have not ended.
+ * `count/pods` includes terminated pods. All other pod resources exclude them.
+ *
  * Source: kubernetes pkg/quota/v1/evaluator/core.
  */
 import type { KubeObject } from '../../kind.ts'
@@ -20,7 +21,7 @@ import type { PersistentVolumeClaim, Pod, Service } from '../../types.ts'
 import { podLimits, podRequests } from '../pod-resources.ts'
 import type { Resources } from '../pod-resources.ts'
 
-/** A kind as quotas know it: the version does not matter. */
+/** A group and resource. Quotas ignore the API version. */
 export interface QuotaSubject {
   readonly group: string
   /** Plural: `pods`. */
@@ -29,7 +30,7 @@ export interface QuotaSubject {
 
 const one = quantityOf(1)
 const classSuffix = '.storageclass.storage.k8s.io/'
-/** Kinds that are counted under their own name too, for quotas older than `count/…`. */
+/** Resources that also have a legacy quota name without the `count/` prefix. */
 const namedKinds = new Set(['configmaps', 'secrets', 'resourcequotas', 'replicationcontrollers'])
 const nativeResources = ['cpu', 'memory', 'ephemeral-storage']
 const nativePodNames = new Set([
@@ -44,12 +45,12 @@ export function countName({ group, resource }: QuotaSubject): string {
   return group === '' ? `count/${resource}` : `count/${resource}.${group}`
 }
 
-/** A resource that is a cluster's own: `example.com/gpu`. */
+/** Whether this is an extended resource, such as `example.com/gpu`. */
 function isExtended(name: string): boolean {
   return name.includes('/') && !name.includes('kubernetes.io/') && !name.startsWith('requests.')
 }
 
-/** True while a pod holds what it asked for: it has not ended, and its grace period is not over. */
+/** A pod consumes resources until it terminates or its deletion grace period expires. */
 export function holdsResources(pod: Pod, nowMs: number): boolean {
   if (pod.status?.phase === 'Failed' || pod.status?.phase === 'Succeeded') return false
   const { deletionTimestamp, deletionGracePeriodSeconds } = pod.metadata ?? {}
@@ -57,7 +58,7 @@ export function holdsResources(pod: Pod, nowMs: number): boolean {
   return nowMs <= Date.parse(deletionTimestamp) + deletionGracePeriodSeconds * 1000
 }
 
-/** What requests and limits are counted as. */
+/** Maps requests and limits to quota resource names. */
 export function computeUsage(requests: Resources, limits: Resources): Resources {
   const usage = new Map<string, Quantity>()
   for (const [name, quantity] of requests) {
@@ -91,7 +92,7 @@ function serviceUsage({ spec }: Service): Resources {
   ])
 }
 
-/** Whole bytes; while a claim is resized, the larger of what is asked for and what is allocated. */
+/** Rounded to whole bytes. During a resize, the larger of the requested and allocated size counts. */
 function storageOf({ spec, status }: PersistentVolumeClaim): Quantity | undefined {
   const asked = tryParseQuantity(spec?.resources?.requests?.['storage'])
   if (asked === undefined) return undefined
@@ -115,7 +116,7 @@ function claimUsage(claim: PersistentVolumeClaim): Resources {
   ])
 }
 
-/** What an object uses, whatever a quota says of it. `nowMs`: the wall clock. */
+/** An object's full usage, independent of any particular quota. `nowMs` is wall-clock time. */
 export function quotaUsage(subject: QuotaSubject, object: KubeObject, nowMs: number): Resources {
   const count = [countName(subject), one] as const
   if (subject.group !== '') return new Map([count])
@@ -137,7 +138,7 @@ function isPodName(name: string): boolean {
   return name.startsWith('requests.') && isExtended(name.slice('requests.'.length))
 }
 
-/** The kind whose objects use a name of a quota; undefined for a name that nothing is counted under. */
+/** Maps a quota resource name to the kind that consumes it, if any. */
 export function subjectOf(name: string): QuotaSubject | undefined {
   const counted = /^count\/([^.]+)(?:\.(.+))?$/.exec(name)
   if (counted !== null) return { group: counted[2] ?? '', resource: counted[1] ?? '' }

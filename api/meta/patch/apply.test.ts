@@ -57,7 +57,7 @@ function fieldsOf(object: KubeObject, manager: string): unknown {
 const web = { name: 'web', image: 'web:1', ports: [{ containerPort: 80 }] }
 const template = (containers: readonly object[]) => ({ template: { spec: { containers } } })
 
-void t.test('the applier owns what it applies, item by item', (t) => {
+void t.test('the applier owns each field and list item that it applies', (t) => {
   const object = apply(deployment({ replicas: 1, ...template([web]) }, { name: 'web', labels: { a: 'b' } }))
   t.strictSame(fieldsOf(object, 'one'), {
     'f:metadata': { 'f:labels': { 'f:a': {} } },
@@ -89,7 +89,7 @@ void t.test('the applier owns what it applies, item by item', (t) => {
   t.end()
 })
 
-void t.test('what the applier leaves out goes; what others own stays', (t) => {
+void t.test('omitted fields are removed unless another manager owns them', (t) => {
   const first = apply(
     deployment(
       { replicas: 2, ...template([web, { name: 'side', image: 's:1' }]) },
@@ -104,7 +104,7 @@ void t.test('what the applier leaves out goes; what others own stays', (t) => {
 })
 
 void t.test(
-  "another's field with another value is a conflict that names field and manager; force takes it",
+  "changing another manager's field is a conflict, and force takes ownership",
   (t) => {
     const live = apply(deployment({ replicas: 1 }))
     const next = deployment({ replicas: 2 })
@@ -136,20 +136,20 @@ void t.test('several conflicts are listed by manager', (t) => {
   t.end()
 })
 
-void t.test('an intent that is already met gives the very same object', (t) => {
+void t.test('a no-op apply returns the same object', (t) => {
   const intent = deployment({ replicas: 1, ...template([web]) })
   const live = apply(intent)
   t.equal(apply(deepClone(intent), { live, nowMs: nowMs + 60_000 }), live)
   t.end()
 })
 
-void t.test('managed fields in an intent are refused', (t) => {
+void t.test('an apply that sets managedFields is rejected', (t) => {
   const intent = deployment({}, { name: 'web', managedFields: [{ manager: 'x' }] })
   t.throws(() => apply(intent), { code: 400 })
   t.end()
 })
 
-void t.test('a create is owned by its creator as upstream would write it', (t) => {
+void t.test('a create records the same ownership as upstream', (t) => {
   const created = update(
     undefined,
     deployment(
@@ -195,7 +195,7 @@ void t.test('a create is owned by its creator as upstream would write it', (t) =
   t.end()
 })
 
-void t.test('an update takes over what it changes, and only that', (t) => {
+void t.test('an update takes ownership of only the fields that it changes', (t) => {
   const live = update(undefined, deployment({ replicas: 1, paused: true }), 'creator')
   const next = update(live, deployment({ replicas: 2, paused: true }, live.metadata), 'scaler', nowMs + 1000)
   t.strictSame(fieldsOf(next, 'creator'), { 'f:spec': { 'f:paused': {} } })
@@ -204,14 +204,14 @@ void t.test('an update takes over what it changes, and only that', (t) => {
   t.strictSame(
     same.metadata.managedFields,
     next.metadata.managedFields,
-    'an update without a change leaves all times',
+    'a no-op update keeps all timestamps',
   )
   const gone = update(next, deployment({ replicas: 2 }, next.metadata), 'remover')
-  t.notOk(fieldsOf(gone, 'creator'), 'an owner of nothing is gone')
+  t.notOk(fieldsOf(gone, 'creator'), 'a manager without fields is removed')
   t.end()
 })
 
-void t.test('clients may forget all managers, and old ones are folded', (t) => {
+void t.test('clients can clear managedFields, and old entries are merged', (t) => {
   const live = update(undefined, deployment({ replicas: 1 }), 'creator')
   const reset = update(live, deployment({ replicas: 1 }, { name: 'web', managedFields: [{}] }), 'x')
   t.notOk(reset.metadata.managedFields)
@@ -266,7 +266,7 @@ const intent = fc
   )
 
 void t.test(
-  'after a forced apply the intent is met, applying it again changes nothing, and no field has two values',
+  'a forced apply takes effect, is idempotent and leaves no conflicting values',
   (t) => {
     fc.assert(
       fc.property(
@@ -288,12 +288,12 @@ void t.test(
       ),
       { numRuns: runs(100) },
     )
-    t.pass('held for every drawn case')
+    t.pass('the property holds')
     t.end()
   },
 )
 
-void t.test('kubectl takes over what its client-side apply set, while nobody else has changed it', (t) => {
+void t.test('kubectl takes over unmodified fields from client-side apply', (t) => {
   const key = 'kubectl.kubernetes.io/last-applied-configuration'
   const intent = (replicas: number) => deployment({ replicas, paused: true })
   const annotations = { [key]: JSON.stringify(intent(1)) }
@@ -301,17 +301,17 @@ void t.test('kubectl takes over what its client-side apply set, while nobody els
   const live = update(undefined, applied, 'kubectl-client-side-apply')
   const next = apply(intent(2), { live, manager: 'kubectl' })
   t.match(next, { spec: { replicas: 2 } })
-  t.match(JSON.parse(next.metadata.annotations?.[key] ?? ''), { spec: { replicas: 2 } }, 'for the next one')
+  t.match(JSON.parse(next.metadata.annotations?.[key] ?? ''), { spec: { replicas: 2 } }, 'the annotation is updated for the next apply')
   t.throws(() => apply(intent(2), { live, manager: 'another' }), /conflict with "kubectl-client-side-apply"/)
   const long = deployment({ replicas: 2 }, { name: 'web', annotations: { note: 'x'.repeat(256 * 1024) } })
   const large = apply(long, { live, manager: 'kubectl', force: true })
-  t.equal(large.metadata.annotations?.[key], '', 'what would be too long for an annotation is left out')
+  t.equal(large.metadata.annotations?.[key], '', 'an oversized last-applied configuration is omitted')
   const scaled = update(live, { ...live, spec: { replicas: 3, paused: true } }, 'kubectl-scale')
   t.throws(() => apply(intent(2), { live: scaled, manager: 'kubectl' }), /conflict with "kubectl-scale"/)
   t.end()
 })
 
-void t.test('once its only applier applies nothing, nothing of it is left', (t) => {
+void t.test('an empty apply by the only manager removes all its fields', (t) => {
   fc.assert(
     fc.property(intent, (applied) => {
       const live = apply(deepClone(applied))
@@ -321,11 +321,11 @@ void t.test('once its only applier applies nothing, nothing of it is left', (t) 
     }),
     { numRuns: runs(100) },
   )
-  t.pass('held for every drawn case')
+  t.pass('the property holds')
   t.end()
 })
 
-void t.test('items that cannot be told apart are refused, with the list and the key', (t) => {
+void t.test('list items with duplicate or missing keys are rejected', (t) => {
   const twice = deployment(template([web, { name: 'web', image: 'other' }]), {
     name: 'web',
     namespace: 'default',
@@ -369,7 +369,7 @@ function isAmbiguous(run: () => unknown): boolean {
 
 for (const name of ['apps.v1.Deployment', 'core.v1.Service', 'core.v1.Pod']) {
   const full = `io.k8s.api.${name}`
-  void t.test(`any ${name} that can be applied is applied whole, and only once`, (t) => {
+  void t.test(`applying any valid ${name} is complete and idempotent`, (t) => {
     const any = definitionArbitrary(definitionOf(full)).map((fields) =>
       trusted<KubeObject>({
         ...fields,

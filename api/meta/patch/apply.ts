@@ -1,7 +1,9 @@
 /**
- * Server-side apply: an intent merged into the live object. The applier owns what it applies; what it
- * applied before and leaves out now goes, unless someone else owns it; another's field with another value is
- * a conflict, unless forced.
+ * Server-side apply merges an applied configuration (the intent) into the live object.
+ *
+ * The applier owns the fields that it specifies. Fields that it previously applied and now omits are removed,
+ * unless another manager owns them. Changing another manager's field is a conflict unless the apply is
+ * forced.
  *
  * Source: structured-merge-diff merge/update.go (Apply, prune); apimachinery pkg/util/managedfields.
  */
@@ -40,18 +42,16 @@ import { ambiguities, compareValues, fieldsOf, mergeValues, removeFields, typedR
 import type { StatusCause } from '../../types.ts'
 
 export interface ApplyOptions extends Writer {
-  /** Undefined when the object is not there: apply creates it. */
+  /** Undefined if the apply creates the object. */
   readonly live: KubeObject | undefined
-  /** The intent, decoded. */
+  /** The decoded apply configuration. */
   readonly applied: KubeObject
   /** The kind's definition; undefined for custom resources. */
   readonly definition: string | undefined
   /** The schema of a custom resource. */
   readonly schema?: Schema | undefined
   readonly force: boolean
-  /**
-   * Fields that this endpoint does not write (`status` on the main one); they are neither merged nor owned.
-   */
+  /** Fields that this endpoint neither merges nor tracks, such as `status` on the main resource. */
   readonly ignoredFields?: readonly string[]
 }
 
@@ -110,7 +110,7 @@ function conflictText(conflicts: readonly Conflict[]): string {
   return `${count}: ${groups.join('\n')}`
 }
 
-/** An intent is merged and owned as it was written, and only the result is decoded. */
+/** Merging and ownership use the configuration as written. Only the result is normalized. */
 function canonical(merged: unknown, name: string | undefined): KubeObject {
   const definition = findDefinition(name ?? '')
   const copy = trusted<KubeObject>(deepClone(merged))
@@ -135,7 +135,7 @@ function refuseAmbiguous(applied: KubeObject, typed: Typed): void {
 }
 
 const lastAppliedAnnotation = 'kubectl.kubernetes.io/last-applied-configuration'
-/** Whose server-side apply takes over what `kubectl apply` without it has set. */
+/** The field manager that may take over fields from client-side apply. */
 const takingOver = 'kubectl'
 const clientSideManager = 'kubectl-client-side-apply'
 
@@ -144,8 +144,9 @@ function lastAppliedOf(manager: string, live: KubeObject | undefined): string | 
 }
 
 /**
- * Fields that client-side apply set and nobody has changed since: kubectl may change them without a conflict,
- * so that `kubectl apply --server-side` follows `kubectl apply`.
+ * Fields set by client-side apply and unmodified since. kubectl can change them without a conflict, which
+ * allows migrating to `kubectl apply --server-side`.
+ *
  * Source: apimachinery managedfields/internal/lastappliedmanager.go.
  */
 function lastAppliedFields(manager: string, live: KubeObject | undefined, typed: Typed): FieldSet {
@@ -160,18 +161,18 @@ function lastAppliedFields(manager: string, live: KubeObject | undefined, typed:
   if (typeof last !== 'object' || last === null) return emptySet
   const since = compareValues(last, live, typed)
   const changed = unionSets(unionSets(since.added, since.modified), since.removed)
-  // Defaults make an atomic list differ from what was applied. While kubectl owns it, nobody has changed it.
+  // Defaulting can make an atomic list differ from the annotation. It is unmodified if kubectl still owns it.
   const owned = (live ? managersOf(live) : []).find((known) => known.manager === clientSideManager)
   return subtractSets(fieldsOf(last, typed), subtractSets(changed, owned?.fields ?? emptySet))
 }
 
-/** Keeps the annotation of client-side apply up to date where the object has one. */
+/** Updates the last-applied-configuration annotation if the object has one. */
 function withLastApplied(options: ApplyOptions, next: KubeObject): KubeObject {
   if (lastAppliedOf(options.manager, options.live) === undefined) return next
   const { [lastAppliedAnnotation]: _, ...annotations } = options.applied.metadata.annotations ?? {}
   const intent = { ...options.applied, metadata: { ...options.applied.metadata, annotations } }
   const text = `${stringifyJson(intent)}\n`
-  // An object may have so much in all of its annotations; client-side apply then finds nothing and says so.
+  // Omit a configuration that exceeds the annotation size limit.
   const kept = text.length > annotationsMaxBytes ? '' : text
   const { metadata } = next
   return {
@@ -180,7 +181,7 @@ function withLastApplied(options: ApplyOptions, next: KubeObject): KubeObject {
   }
 }
 
-/** The fields of an object that names no manager are somebody's all the same. */
+/** If an object has no managers, its existing fields are assigned to a placeholder manager. */
 function managersBefore(options: ApplyOptions, live: KubeObject): readonly Manager[] {
   const named = managersOf(live)
   if (named.length > 0) return named
@@ -189,9 +190,8 @@ function managersBefore(options: ApplyOptions, live: KubeObject): readonly Manag
 }
 
 /**
- * The object after the intent was applied, its managed fields up to date. Gives `live` itself (the same
- * reference) when nothing changes.
- * @throws ApiError 409 with one cause per conflicting field, 400 for an intent that names managed fields
+ * Applies a configuration and updates managedFields. Returns `live` itself if nothing changes.
+ * @throws ApiError 409 with one cause per conflicting field, or 400 if the configuration sets managedFields
  */
 export function applyServerSide(options: ApplyOptions): KubeObject {
   const { live, definition, schema, force, manager, apiVersion, subresource, nowMs } = options
@@ -205,7 +205,7 @@ export function applyServerSide(options: ApplyOptions): KubeObject {
   const others = managers.filter((known) => !isSameManager(known, self))
   const stated = fieldsOf(applied, typed)
   const fields = withoutUnmanaged(stated, definition)
-  // Conflicts are judged on the object as Go serializes it. The stored result has none of those zeros.
+  // Conflict detection includes the zero values that Go would serialize. They are not stored.
   const base = inGoForm(live, typed.type)
   const kept = others.reduce((set, other) => unionSets(set, other.fields), unionSets(stated, identity))
   const applyTo = (object: unknown) =>

@@ -1,6 +1,6 @@
 /**
- * JSON Patch (RFC 6902) as the API takes it. Paths lead through own fields alone, and what all copies
- * together add is bounded: twenty operations of fifty bytes can otherwise double a document twenty times.
+ * JSON Patch (RFC 6902). Paths resolve only own properties. The total size of `copy` operations is limited,
+ * because each one can double the document.
  *
  * Source: RFC 6902, RFC 6901; apiserver pkg/endpoints/handlers/patch.go (limits, error forms).
  */
@@ -8,9 +8,9 @@ import { parseJsonText, stringifyJson } from '../json-text.ts'
 import { deepClone, deepEqual, isArray, isObject, setField, trusted } from '../json.ts'
 import { ApiError, badRequest } from '../status.ts'
 
-/** More operations than this are refused with 413. */
+/** Larger patches are rejected with 413. */
 export const jsonPatchOperationsMax = 10_000
-/** Characters that all copies together may add, as JSON. */
+/** The maximum total size of copied values, in JSON characters. */
 export const jsonPatchCopiedMax = 3 * 1024 * 1024
 
 interface Operation {
@@ -20,7 +20,7 @@ interface Operation {
   readonly value: unknown
 }
 
-/** The document below the field that the empty path names. */
+/** Wraps the document, so that the empty path can be handled like any other field. */
 interface Root {
   readonly '': unknown
 }
@@ -74,7 +74,7 @@ function rejected(cause: string): ApiError {
   })
 }
 
-/** The object or list that holds the last step of a path, and that step. */
+/** The parent container of a path and the key within it. */
 interface Location {
   readonly parent: Record<string, unknown> | unknown[]
   readonly key: string
@@ -95,7 +95,7 @@ function valueAt(parent: unknown, key: string): unknown {
   return isObject(parent) && Object.hasOwn(parent, key) ? parent[key] : undefined
 }
 
-/** A place in a list: `-` is behind its end, and negative numbers count from there. */
+/** Parses a list index. `-` is one past the end, and negative indexes count from the end. */
 function indexOf(key: string, length: number): number | undefined {
   if (key === '-') return length
   if (!/^-?\d{1,9}$/.test(key)) return undefined
@@ -124,7 +124,7 @@ function remove({ parent, key }: Location): boolean {
   return Object.hasOwn(parent, key) && delete parent[key]
 }
 
-/** Applies the operations one after the other to a document of its own. */
+/** Applies operations in order to a private copy of the document. */
 class Application {
   readonly #root: Root
   #copiedBytes = 0
@@ -187,7 +187,7 @@ class Application {
     if (!remove(this.#placeOf(op, path))) throw missing(op, path)
   }
 
-  /** As in Kubernetes, and against the RFC, an absent key reads as null: it can be replaced or copied. */
+  /** Kubernetes deviates from the RFC: a missing key reads as null, so it can be replaced or copied. */
   #valueOrNull(op: string, path: string): unknown {
     const { parent, key } = this.#placeOf(op, path)
     return isArray(parent) ? this.#valueOf(op, path) : (valueAt(parent, key) ?? null)
@@ -216,8 +216,8 @@ function missing(op: string, path: string): ApiError {
 }
 
 /**
- * A new document with the operations applied; the given one is not changed.
- * @throws ApiError 400 for a malformed patch, 413 for too many operations, 422 when one cannot be applied
+ * Returns a patched copy of the document.
+ * @throws ApiError 400 for a malformed patch, 413 for too many operations, 422 if an operation fails
  */
 export function applyJsonPatch<T>(document: T, patch: unknown): T {
   const application = new Application(deepClone(document))
@@ -225,7 +225,7 @@ export function applyJsonPatch<T>(document: T, patch: unknown): T {
   return trusted<T>(application.document)
 }
 
-/** True for the error of a `test` operation that did not hold. */
+/** Whether an error came from a failed `test` operation. */
 export function isFailedTest(error: unknown): boolean {
   return error instanceof ApiError && error.message.endsWith(testFailed)
 }

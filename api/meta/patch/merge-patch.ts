@@ -16,7 +16,7 @@ function merge(target: unknown, patch: unknown): unknown {
   return result
 }
 
-/** A new document with the patch merged in; neither argument is changed, parts of both are shared. */
+/** Does not mutate its arguments. The result shares structure with both. */
 export function applyMergePatch<T>(document: T, patch: unknown): T {
   return trusted<T>(merge(document, patch))
 }

@@ -22,7 +22,7 @@ function codeOf(run: () => unknown): number {
   return 0
 }
 
-void t.test('a JSON patch does what RFC 6902 says and leaves its document alone', (t) => {
+void t.test('a JSON patch follows RFC 6902 and does not mutate its input', (t) => {
   const document = deepFreeze({ a: { b: [1, 2] }, c: 'x' })
   const patch = [
     { op: 'test', path: '/c', value: 'x' },
@@ -36,7 +36,7 @@ void t.test('a JSON patch does what RFC 6902 says and leaves its document alone'
   t.end()
 })
 
-void t.test('a JSON patch that cannot be applied is refused with the code that says why', (t) => {
+void t.test('a failed JSON patch returns the appropriate status code', (t) => {
   const apply = (patch: unknown) => () => applyJsonPatch({ a: [1] }, patch)
   t.equal(codeOf(apply([{ op: 'test', path: '/a', value: 2 }])), 422)
   t.equal(codeOf(apply([{ op: 'remove', path: '/b' }])), 422)
@@ -53,7 +53,7 @@ void t.test('a JSON patch that cannot be applied is refused with the code that s
   t.end()
 })
 
-void t.test('a JSON patch grows a document by 3 MiB at most, however few operations it has', (t) => {
+void t.test('copy operations can add at most 3 MiB', (t) => {
   const doubling = Array.from({ length: 25 }, (_, at) => ({
     op: 'copy',
     from: '/data',
@@ -68,7 +68,7 @@ void t.test('a JSON patch grows a document by 3 MiB at most, however few operati
   t.end()
 })
 
-void t.test('a JSON patch leads through own fields alone', (t) => {
+void t.test('a JSON patch cannot reach inherited properties', (t) => {
   const apply = (patch: unknown) => () => applyJsonPatch({ a: [1, 2] }, patch)
   for (const path of ['/__proto__/x', '/constructor/prototype/x', '/a/length', '/a/1x'])
     t.equal(codeOf(apply([{ op: 'replace', path, value: 1 }])), 422, path)
@@ -88,7 +88,7 @@ void t.test('a JSON patch leads through own fields alone', (t) => {
   t.end()
 })
 
-/** RFC 7386, word for word. */
+/** A direct implementation of the pseudocode in RFC 7386. */
 function mergeByDefinition(target: unknown, patch: unknown): unknown {
   if (!isObject(patch)) return patch
   const result: Record<string, unknown> = isObject(target) ? { ...target } : {}
@@ -113,7 +113,7 @@ function hasNull(value: unknown): boolean {
   return value === null || (isObject(value) && Object.values(value).some(hasNull))
 }
 
-void t.test('a merge patch is what RFC 7386 defines', (t) => {
+void t.test('a merge patch follows RFC 7386', (t) => {
   fc.assert(
     fc.property(json, json, (document, patch) => {
       const frozen = deepFreeze(deepClone(document))
@@ -121,11 +121,11 @@ void t.test('a merge patch is what RFC 7386 defines', (t) => {
     }),
     { numRuns: runs(100) },
   )
-  t.pass('held for every drawn case')
+  t.pass('the property holds')
   t.end()
 })
 
-void t.test('the merge patch between two documents leads from one to the other', (t) => {
+void t.test('applying a generated merge patch yields the target document', (t) => {
   fc.assert(
     fc.property(json, json, (a, b) => {
       if (!isObject(a) || !isObject(b) || hasNull(b) || hasNull(a)) return true
@@ -133,7 +133,7 @@ void t.test('the merge patch between two documents leads from one to the other',
     }),
     { numRuns: runs(100) },
   )
-  t.pass('held for every drawn case')
+  t.pass('the property holds')
   t.end()
 })
 
@@ -187,7 +187,7 @@ void t.test('a strategic merge patch merges lists by their key and replaces the 
   t.end()
 })
 
-void t.test('an item that is new comes first, as kubectl users know it', (t) => {
+void t.test('a new item comes first, as upstream', (t) => {
   const patched = smp(inPod({ containers: [{ name: 'new', image: 'n:1' }] }))
   t.match(patched, inPod({ containers: [{ name: 'new' }, { name: 'a' }, { name: 'b' }] }))
   t.end()
@@ -238,7 +238,7 @@ void t.test('directives delete, replace, retain and order', (t) => {
   t.end()
 })
 
-void t.test('a patch that breaks the rules is refused', (t) => {
+void t.test('an invalid patch is rejected', (t) => {
   t.equal(
     codeOf(() => smp(inPod({ containers: [{ image: 'nameless' }] }))),
     400,
@@ -289,7 +289,7 @@ const podPatch = fc.record(
   { requiredKeys: [] },
 )
 
-void t.test('the same strategic merge patch twice changes nothing the second time', (t) => {
+void t.test('a strategic merge patch is idempotent', (t) => {
   fc.assert(
     fc.property(podPatch, podPatch, (base, patch) => {
       const pod = applyStrategicMergePatch<unknown>({}, base, podDefinition)
@@ -298,12 +298,12 @@ void t.test('the same strategic merge patch twice changes nothing the second tim
     }),
     { numRuns: runs(100) },
   )
-  t.pass('held for every drawn case')
+  t.pass('the property holds')
   t.end()
 })
 
 for (const name of ['apps.v1.Deployment', 'core.v1.Service', 'core.v1.Node', 'core.v1.Pod']) {
-  void t.test(`any two ${name} merge, and merging twice is merging once`, (t) => {
+  void t.test(`merging any two ${name} objects is idempotent`, (t) => {
     const definition = definitionOf(`io.k8s.api.${name}`)
     const any = definitionArbitrary(definition)
     const property = fc.property(any, any, (object, patch) => {

@@ -1,9 +1,9 @@
 /**
- * Strategic merge patch: a merge patch that knows, from the schema, which lists merge and by which key.
+ * Strategic merge patch: a merge patch that uses the schema to decide which lists merge and by which key.
  *
- * Directives: `$patch: replace|delete|merge` in an object or a list item, `$retainKeys`,
- * `$deleteFromPrimitiveList/f` and `$setElementOrder/f` beside a list `f`. Items of the patch come first
- * where the live list does not fix the order, as upstream has it.
+ * Supports `$patch: replace|delete|merge`, `$retainKeys`, `$deleteFromPrimitiveList/<field>` and
+ * `$setElementOrder/<field>`. As upstream, patch items come first unless the live list determines the order.
+ *
  * Source: k8s.io/apimachinery pkg/util/strategicpatch/patch.go.
  */
 import type { JsonObject } from '../json.ts'
@@ -54,7 +54,7 @@ function withoutDirective(patch: JsonObject, key: string): JsonObject {
   return rest
 }
 
-/** The patch as it stands where there is nothing to merge with: nulls and directives gone. */
+/** Strips nulls and directives from a patch that has no live value to merge into. */
 function settled(patch: unknown, rules: Rules): unknown {
   if (isObject(patch)) return mergeObject({}, patch, rules.type)
   if (!isArray(patch)) return patch
@@ -146,8 +146,8 @@ function indexIn(list: readonly unknown[], item: unknown, mergeKey: string | und
 }
 
 /**
- * `merged` with the items of `patchOrder` in that order and the others where the live list had them: a live
- * item goes before a patched one only when the live list knows both and had it first.
+ * Orders a merged list. Items in `patchOrder` follow that order, and the rest keep their live order. A
+ * live-only item precedes a patched item only if it did so in the live list.
  */
 function ordered(
   merged: readonly unknown[],
@@ -213,7 +213,7 @@ function mergeObjectList(
   const replacement = patch.filter((item) => item[patchDirective] !== 'replace')
   if (replacement.length < patch.length) return replacement.map((item) => mergeObject({}, item, itemType))
   if (mergeKey === undefined)
-    throw badRequest('invalid patch: a list of objects merges, but its schema names no merge key')
+    throw badRequest('invalid patch: cannot merge a list of objects whose schema has no merge key')
   let base = original
   for (const item of patch) {
     if (item[patchDirective] !== 'delete') continue
@@ -238,11 +238,11 @@ function mergeList(
 }
 
 /**
- * A new object with the patch merged in, by the rules of `definition`; neither argument is changed.
- * @throws ApiError 400 for a patch that breaks those rules
+ * Returns a patched copy, using the merge strategies in `definition`.
+ * @throws ApiError 400 for an invalid patch
  */
 export function applyStrategicMergePatch<T>(object: T, patch: unknown, definition: Definition): T {
-  if (!isObject(patch)) throw badRequest('invalid patch: a strategic merge patch is an object')
+  if (!isObject(patch)) throw badRequest('invalid patch: a strategic merge patch must be an object')
   const original = isObject(object) ? object : {}
   return trusted<T>(mergeObject(original, patch, { kind: 'struct', name: definition.name }))
 }
