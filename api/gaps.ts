@@ -1,7 +1,7 @@
 /**
- * What is accepted and not carried out, in one table: it drives the `Warning` headers and
- * `docs/compatibility.md`. A feature that arrives takes its line away. What an author relies on for safety is
- * refused elsewhere, not listed here.
+ * Features that the API accepts but Skedia does not implement. This table generates both the `Warning`
+ * headers and `docs/compatibility.md`. Remove an entry when its feature is implemented. Fields that would be
+ * unsafe to ignore must cause a rejection instead of only a warning.
  */
 import { podIn } from './core/pod-warnings.ts'
 import { volumeGaps } from './core/volume-gaps.ts'
@@ -10,8 +10,8 @@ import type { KubeObject } from './kind.ts'
 import { deepEqual, fieldOf, isArray } from './meta/json.ts'
 
 /**
- * A field of pods and of everything that holds a template of one. `*` in its path stands for any item, or at
- * the start for any container. With `only`, no other value counts.
+ * Declares a gap for a field of pods and pod templates. In `path`, `*` matches any item, and a leading `*`
+ * matches any container. If `only` is set, only that value triggers the warning.
  */
 function ofPods(path: string, instead: string, only?: string | boolean): Gap {
   const steps = path.split('.')
@@ -47,33 +47,37 @@ function findField(value: unknown, steps: readonly string[], at: string, only: u
     .find(Boolean)
 }
 
-const noSeLinux = 'no SELinux label is set; confine the container by seccomp and capabilities'
+const noSeLinux = 'SELinux labels are not applied; confine the container with seccomp and capabilities'
 
 export const gaps: readonly Gap[] = [
   ofPods(
     'resourceClaims',
-    'devices are not allocated, because resource.k8s.io is not served; ask for an extended resource of a device plugin',
+    'devices are not allocated, because resource.k8s.io is not served; request an extended resource from a device plugin',
   ),
   ofPods(
     'hostnameOverride',
     'it is newer than Kubernetes 1.33 and has no effect; use hostname and subdomain',
   ),
-  ofPods('hostUsers', 'no node makes user namespaces, so the pod will not start; use runAsNonRoot', false),
+  ofPods(
+    'hostUsers',
+    'the kubelet does not create user namespaces for pods, so the pod will not start; use runAsNonRoot',
+    false,
+  ),
   ofPods(
     '*.volumeMounts.*.recursiveReadOnly',
-    'no node can mount so, and the pod will not start; use IfPossible',
+    'the kubelet cannot make mounts recursively read-only, so the pod will not start; use IfPossible',
     'Enabled',
   ),
   ofPods('securityContext.seLinuxOptions', noSeLinux),
   ofPods('*.securityContext.seLinuxOptions', noSeLinux),
-  ofPods('workloadRef', 'pods are scheduled one by one; use schedulingGates to hold a group back'),
+  ofPods('workloadRef', 'pods are scheduled individually; use schedulingGates to delay a group'),
   ofPods(
     '*.restartPolicyRules',
-    "only the pod's restartPolicy decides; a Job's podFailurePolicy tells exit codes apart",
+    "only the pod's restartPolicy applies; use a Job's podFailurePolicy to act on exit codes",
   ),
   ofPods(
     '*.env.*.valueFrom.fileKeyRef',
-    'no variable is read from a file; use configMapKeyRef or secretKeyRef',
+    'variables are not read from files; use configMapKeyRef or secretKeyRef',
   ),
   ofPods(
     'volumes.*.projected.sources.*.clusterTrustBundle',
@@ -85,7 +89,11 @@ export const gaps: readonly Gap[] = [
     'volumeAttributesClassName',
     'VolumeAttributesClasses are not served; use the parameters of a StorageClass',
   ),
-  ofSpecs(['Lease'], 'preferredHolder', 'elections are not coordinated; have the holder give the Lease up'),
+  ofSpecs(
+    ['Lease'],
+    'preferredHolder',
+    'leader election is not coordinated; have the holder release the Lease',
+  ),
   ofSpecs(['CSIDriver'], 'seLinuxMount', 'volumes are mounted without an SELinux context; use mountOptions'),
   ofSpecs(
     ['CSIDriver'],
@@ -100,7 +108,7 @@ export const gaps: readonly Gap[] = [
   ...volumeGaps,
 ]
 
-/** One sentence for each gap that an object meets. */
+/** Returns one warning for each unimplemented feature that an object uses. */
 export function gapWarnings(object: KubeObject): readonly string[] {
   return gaps.flatMap(({ fieldIn, instead }) => {
     const field = fieldIn(object)

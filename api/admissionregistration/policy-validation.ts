@@ -90,8 +90,8 @@ export const paramKindColumn: Column<AdmissionPolicy> = column(
 
 export const policyBindingColumns: readonly Column<PolicyBinding>[] = [
   nameColumn(),
-  column('PolicyName', 'The policy.', ({ spec }) => spec?.policyName ?? ''),
-  column('ParamRef', 'Its settings.', ({ spec }) =>
+  column('PolicyName', 'Name of the bound policy.', ({ spec }) => spec?.policyName ?? ''),
+  column('ParamRef', 'Reference to the policy parameters.', ({ spec }) =>
     spec?.paramRef?.name === undefined ? unset : `${spec.paramRef.namespace ?? '*'}/${spec.paramRef.name}`,
   ),
   ageColumn(),

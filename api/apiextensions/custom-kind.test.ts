@@ -77,30 +77,27 @@ void t.test('unknown fields are pruned unless the schema preserves them', (t) =>
   t.end()
 })
 
-void t.test(
-  'defaults apply to missing fields, to non-nullable nulls and inside other defaults',
-  (t) => {
-    const schema: Schema = {
-      type: 'object',
-      properties: {
-        mode: { type: 'string', default: 'fast' },
-        nested: { type: 'object', default: {}, properties: { depth: { type: 'integer', default: 2 } } },
-        maybe: { type: 'string', nullable: true, default: 'x' },
-        plain: { type: 'string' },
-      },
-    }
-    t.same(settled(schema, {}), { mode: 'fast', nested: { depth: 2 }, maybe: 'x' })
-    t.same(settled(schema, { mode: null, maybe: null, plain: null }), {
-      mode: 'fast',
-      nested: { depth: 2 },
-      maybe: null,
-    })
-    const kind = kindOf(schema)
-    const once = kind.setDefaults(thing({}))
-    t.equal(kind.setDefaults(once), once, 'an object that needs no pruning or defaulting keeps its identity')
-    t.end()
-  },
-)
+void t.test('defaults apply to missing fields, to non-nullable nulls and inside other defaults', (t) => {
+  const schema: Schema = {
+    type: 'object',
+    properties: {
+      mode: { type: 'string', default: 'fast' },
+      nested: { type: 'object', default: {}, properties: { depth: { type: 'integer', default: 2 } } },
+      maybe: { type: 'string', nullable: true, default: 'x' },
+      plain: { type: 'string' },
+    },
+  }
+  t.same(settled(schema, {}), { mode: 'fast', nested: { depth: 2 }, maybe: 'x' })
+  t.same(settled(schema, { mode: null, maybe: null, plain: null }), {
+    mode: 'fast',
+    nested: { depth: 2 },
+    maybe: null,
+  })
+  const kind = kindOf(schema)
+  const once = kind.setDefaults(thing({}))
+  t.equal(kind.setDefaults(once), once, 'an object that needs no pruning or defaulting keeps its identity')
+  t.end()
+})
 
 void t.test('every schema keyword is validated, with the same message as in Kubernetes', (t) => {
   const check = (property: Schema, value: unknown) =>

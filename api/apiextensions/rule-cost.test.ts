@@ -88,18 +88,15 @@ void t.test('rule cost estimates match upstream', async (t) => {
   )
 })
 
-void t.test(
-  'rule cost is multiplied by the maximum list size and summed over the schema',
-  async (t) => {
-    const ruled = (count: number): Schema => ({
-      ...text,
-      'x-kubernetes-validations': Array.from({ length: count }, () => ({ rule: "self.matches('^a')" })),
-    })
-    t.match(problemsOf(ruled(1), {}), [{ message: /estimated rule cost exceeds budget by factor of 4.4x/ }])
-    t.same(problemsOf(ruled(1), { maxItems: 200_000 }), [])
-    t.match(problemsOf(ruled(12), { maxItems: 200_000 }).at(-1), {
-      field: 'schema',
-      message: /cost total .* 1.008000x/,
-    })
-  },
-)
+void t.test('rule cost is multiplied by the maximum list size and summed over the schema', async (t) => {
+  const ruled = (count: number): Schema => ({
+    ...text,
+    'x-kubernetes-validations': Array.from({ length: count }, () => ({ rule: "self.matches('^a')" })),
+  })
+  t.match(problemsOf(ruled(1), {}), [{ message: /estimated rule cost exceeds budget by factor of 4.4x/ }])
+  t.same(problemsOf(ruled(1), { maxItems: 200_000 }), [])
+  t.match(problemsOf(ruled(12), { maxItems: 200_000 }).at(-1), {
+    field: 'schema',
+    message: /cost total .* 1.008000x/,
+  })
+})

@@ -56,7 +56,7 @@ function availableText({ status }: APIService): string {
 
 const columns: readonly Column<APIService>[] = [
   nameColumn(),
-  column('Service', 'Who answers.', ({ spec }) =>
+  column('Service', 'The Service that hosts the API.', ({ spec }) =>
     spec?.service === undefined ? 'Local' : `${spec.service.namespace ?? ''}/${spec.service.name ?? ''}`,
   ),
   column('Available', 'Whether the API is available.', availableText),

@@ -130,7 +130,12 @@ export const daemonSets = defineKind<DaemonSet>({
       ({ status }) => status?.desiredNumberScheduled ?? 0,
       integer,
     ),
-    column('Current', 'Number of nodes that run the pod.', ({ status }) => status?.currentNumberScheduled ?? 0, integer),
+    column(
+      'Current',
+      'Number of nodes that run the pod.',
+      ({ status }) => status?.currentNumberScheduled ?? 0,
+      integer,
+    ),
     column('Ready', 'Number of nodes with a ready pod.', ({ status }) => status?.numberReady ?? 0, integer),
     column(
       'Up-to-date',

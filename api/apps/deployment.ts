@@ -137,8 +137,16 @@ export const deployments = defineKind<Deployment>({
       'Number of the pod with ready state',
       ({ spec, status }) => `${status?.readyReplicas ?? 0}/${spec?.replicas ?? 0}`,
     ),
-    column('Up-to-date', 'Number of pods with the current template.', ({ status }) => status?.updatedReplicas ?? 0),
-    column('Available', 'Number of pods ready for at least minReadySeconds.', ({ status }) => status?.availableReplicas ?? 0),
+    column(
+      'Up-to-date',
+      'Number of pods with the current template.',
+      ({ status }) => status?.updatedReplicas ?? 0,
+    ),
+    column(
+      'Available',
+      'Number of pods ready for at least minReadySeconds.',
+      ({ status }) => status?.availableReplicas ?? 0,
+    ),
     ageColumn(),
     ...workloadColumns<Deployment>(
       ({ spec }) => spec?.template?.spec?.containers,

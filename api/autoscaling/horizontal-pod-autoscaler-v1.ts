@@ -35,9 +35,11 @@ const columns: readonly Column<Autoscaler>[] = [
   nameColumn(),
   column('Reference', 'The scale target.', ({ spec }) => scaleTargetText(spec?.scaleTargetRef)),
   column('Targets', 'Current and target CPU utilization.', targetsText),
-  column('MinPods', 'Fewest pods.', ({ spec }) => String(spec?.minReplicas ?? unset)),
-  column('MaxPods', 'Most pods.', ({ spec }) => spec?.maxReplicas ?? 0, { type: 'integer' }),
-  column('Replicas', 'Pods now.', ({ status }) => status?.currentReplicas ?? 0, { type: 'integer' }),
+  column('MinPods', 'Minimum number of replicas.', ({ spec }) => String(spec?.minReplicas ?? unset)),
+  column('MaxPods', 'Maximum number of replicas.', ({ spec }) => spec?.maxReplicas ?? 0, { type: 'integer' }),
+  column('Replicas', 'Current number of replicas.', ({ status }) => status?.currentReplicas ?? 0, {
+    type: 'integer',
+  }),
   ageColumn(),
 ]
 

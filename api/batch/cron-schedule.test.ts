@@ -20,11 +20,19 @@ t.test('schedules follow cron semantics', (t) => {
   t.equal(next('0 12 * * mon-fri', '2026-01-02T12:00:00Z'), '2026-01-05T12:00:00.000Z')
   const both = 'day or weekday, when both are given'
   t.equal(next('0 0 1 * 1', '2026-01-02T00:00:00Z'), '2026-01-05T00:00:00.000Z', both)
-  t.equal(next('0 0 */2 * 1', '2026-01-01T00:00:00Z'), '2026-01-03T00:00:00.000Z', 'a step does not count as a wildcard')
+  t.equal(
+    next('0 0 */2 * 1', '2026-01-01T00:00:00Z'),
+    '2026-01-03T00:00:00.000Z',
+    'a step does not count as a wildcard',
+  )
   t.equal(next('@hourly', '2026-01-01T00:00:30Z'), '2026-01-01T01:00:00.000Z')
   t.equal(next('@every 1h30m', '2026-01-01T00:00:00Z'), '2026-01-01T01:30:00.000Z')
   t.equal(next('@every 0.5m', '2026-01-01T00:00:00.7Z'), '2026-01-01T00:00:30.000Z')
-  t.equal(next('@every 10ms', '2026-01-01T00:00:00Z'), '2026-01-01T00:00:01.000Z', 'the minimum interval is one second')
+  t.equal(
+    next('@every 10ms', '2026-01-01T00:00:00Z'),
+    '2026-01-01T00:00:01.000Z',
+    'the minimum interval is one second',
+  )
   t.equal(next('0 0 31 2 *', '2026-01-01T00:00:00Z'), undefined)
   const wrong = ['', '* * * *', '60 * * * *', '* * * * 8', '5-1 * * * *', '*/0 * * * *', '@noon', 'a * * * *']
   for (const text of [...wrong, '@every x', '@every 5', '@every 5m!']) {

@@ -242,7 +242,9 @@ export function toJson(value: CelValue): unknown {
   if (value instanceof Uint8Array) return Buffer.from(value).toString('base64')
   if (value instanceof CelList) return Array.from(value, toJson)
   if (!(value instanceof CelMap))
-    throw new CelError('the result contains a value that cannot be represented in JSON; convert it with string()')
+    throw new CelError(
+      'the result contains a value that cannot be represented in JSON; convert it with string()',
+    )
   return Object.fromEntries(
     value.keys().map((key) => {
       if (typeof key !== 'string') throw new CelError('the result contains a map whose keys are not strings')

@@ -54,9 +54,9 @@ void t.test('malformed requests are rejected', (t) => {
     ['nothing', ''],
     ['text', base64('hello')],
     ['another type', base64(pem.replaceAll('CERTIFICATE REQUEST', 'CERTIFICATE'))],
-    ['no base64', base64(pem.replace(/\nMI/, '\n!!'))],
-    ['torn', base64(pem.replace(/\n.+\n-----END/, '\n-----END'))],
-    ['a string type that nobody compares', certificateRequest({ commonName: 'joe', stringTag: 0x1c })],
+    ['invalid base64', base64(pem.replace(/\nMI/, '\n!!'))],
+    ['truncated', base64(pem.replace(/\n.+\n-----END/, '\n-----END'))],
+    ['unsupported string type', certificateRequest({ commonName: 'joe', stringTag: 0x1c })],
   ]
   for (const [name, text] of rows) t.throws(() => parseCertificateRequest(text), { name: 'DerError' }, name)
   t.end()

@@ -85,7 +85,7 @@ const columns: readonly Column<CertificateSigningRequest>[] = [
   nameColumn(),
   ageColumn(),
   column('SignerName', 'The requested signer.', ({ spec }) => spec?.signerName ?? none),
-  column('Requestor', 'Who asks.', ({ spec }) => spec?.username ?? ''),
+  column('Requestor', 'The requesting user.', ({ spec }) => spec?.username ?? ''),
   column('RequestedDuration', 'The requested validity period.', ({ spec }) =>
     spec?.expirationSeconds === undefined ? none : humanDuration(spec.expirationSeconds * 1000),
   ),

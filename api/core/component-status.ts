@@ -18,7 +18,11 @@ const columns: readonly Column<ComponentStatus>[] = [
     'Message from the health check.',
     ({ conditions }) => findCondition(conditions, 'Healthy')?.message ?? '',
   ),
-  column('Error', 'Error from the health check.', ({ conditions }) => findCondition(conditions, 'Healthy')?.error ?? ''),
+  column(
+    'Error',
+    'Error from the health check.',
+    ({ conditions }) => findCondition(conditions, 'Healthy')?.error ?? '',
+  ),
 ]
 
 export const componentStatuses = defineKind<ComponentStatus>({

@@ -49,15 +49,22 @@ const columns: readonly Column<Event>[] = [
   column('Last Seen', 'Time since this was last seen.', lastSeen),
   column('Type', 'Normal or Warning.', ({ type }) => type ?? ''),
   column('Reason', 'Short, machine-readable reason for the event.', ({ reason }) => reason ?? ''),
-  column('Object', 'The object that the event is about.', ({ involvedObject }) => referenceText(involvedObject)),
-  column('Subobject', 'Field path within the object.', ({ involvedObject }) => involvedObject?.fieldPath ?? '', wide),
+  column('Object', 'The object that the event is about.', ({ involvedObject }) =>
+    referenceText(involvedObject),
+  ),
+  column(
+    'Subobject',
+    'Field path within the object.',
+    ({ involvedObject }) => involvedObject?.fieldPath ?? '',
+    wide,
+  ),
   column(
     'Source',
     'The reporting component.',
     (event) => sourceText(event.source) || (event.reportingComponent ?? ''),
     wide,
   ),
-  column('Message', 'What happened.', ({ message }) => (message ?? '').trim()),
+  column('Message', 'Description of the event.', ({ message }) => (message ?? '').trim()),
   column(
     'First Seen',
     'Time since this was first seen.',

@@ -63,29 +63,29 @@ for (const [spec, warning] of cases) {
   })
 }
 
-void t.test('an ordinary pod has no warnings, even if a variable extends its earlier definition', async (t) => {
-  t.same(warningsOf(pod({})), [])
-  const env = [
-    { name: 'PATH', value: '/bin' },
-    { name: 'PATH', value: '$(PATH):/more' },
-  ]
-  t.same(warningsOf(pod({ containers: [{ name: 'c', env }] })), [])
-})
-
 void t.test(
-  'templates get the same warnings as pods, with the full field path',
+  'an ordinary pod has no warnings, even if a variable extends its earlier definition',
   async (t) => {
-    const { spec } = pod({ terminationGracePeriodSeconds: -1, resourceClaims: [{ name: 'gpu' }] })
-    const job = trusted<KubeObject>({
-      apiVersion: 'batch/v1',
-      kind: 'CronJob',
-      metadata: {},
-      spec: { jobTemplate: { spec: { template: { spec } } } },
-    })
-    t.match(warningsOf(job), [/^spec\.jobTemplate\.spec\.template\.spec\.terminationGracePeriodSeconds/])
-    t.match(gapWarnings(job), [
-      /^spec\.jobTemplate\.spec\.template\.spec\.resourceClaims: accepted, but devices/,
-    ])
-    t.same(gapWarnings(pod({})), [])
+    t.same(warningsOf(pod({})), [])
+    const env = [
+      { name: 'PATH', value: '/bin' },
+      { name: 'PATH', value: '$(PATH):/more' },
+    ]
+    t.same(warningsOf(pod({ containers: [{ name: 'c', env }] })), [])
   },
 )
+
+void t.test('templates get the same warnings as pods, with the full field path', async (t) => {
+  const { spec } = pod({ terminationGracePeriodSeconds: -1, resourceClaims: [{ name: 'gpu' }] })
+  const job = trusted<KubeObject>({
+    apiVersion: 'batch/v1',
+    kind: 'CronJob',
+    metadata: {},
+    spec: { jobTemplate: { spec: { template: { spec } } } },
+  })
+  t.match(warningsOf(job), [/^spec\.jobTemplate\.spec\.template\.spec\.terminationGracePeriodSeconds/])
+  t.match(gapWarnings(job), [
+    /^spec\.jobTemplate\.spec\.template\.spec\.resourceClaims: accepted, but devices/,
+  ])
+  t.same(gapWarnings(pod({})), [])
+})

@@ -55,27 +55,24 @@ void t.test('imagePullPolicy defaults to Always if the tag is latest or missing'
   t.end()
 })
 
-void t.test(
-  'requests default to limits in pods only, and hostNetwork defaults the host ports',
-  (t) => {
-    const pod = pods.setDefaults(
-      podOf({
-        hostNetwork: true,
-        containers: [
-          {
-            name: 'c',
-            image: 'i',
-            ports: [{ containerPort: 80 }],
-            resources: { limits: { cpu: '1', memory: '1Gi' }, requests: { cpu: '500m' } },
-          },
-        ],
-      }),
-    )
-    t.strictSame(pod.spec?.containers[0]?.resources?.requests, { cpu: '500m', memory: '1Gi' })
-    t.equal(pod.spec?.containers[0]?.ports?.[0]?.hostPort, 80)
-    t.end()
-  },
-)
+void t.test('requests default to limits in pods only, and hostNetwork defaults the host ports', (t) => {
+  const pod = pods.setDefaults(
+    podOf({
+      hostNetwork: true,
+      containers: [
+        {
+          name: 'c',
+          image: 'i',
+          ports: [{ containerPort: 80 }],
+          resources: { limits: { cpu: '1', memory: '1Gi' }, requests: { cpu: '500m' } },
+        },
+      ],
+    }),
+  )
+  t.strictSame(pod.spec?.containers[0]?.resources?.requests, { cpu: '500m', memory: '1Gi' })
+  t.equal(pod.spec?.containers[0]?.ports?.[0]?.hostPort, 80)
+  t.end()
+})
 
 void t.test('a new pod is Pending regardless of the submitted status', (t) => {
   t.strictSame(pods.prepareForCreate(podOf(small, { phase: 'Running', podIP: '1.2.3.4' })).status, {

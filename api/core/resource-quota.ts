@@ -104,7 +104,9 @@ function usageText({ status }: ResourceQuota, wantsLimits: boolean): string {
 
 const columns: readonly Column<ResourceQuota>[] = [
   nameColumn(),
-  column('Request', 'Used and hard amounts of requests and object counts.', (quota) => usageText(quota, false)),
+  column('Request', 'Used and hard amounts of requests and object counts.', (quota) =>
+    usageText(quota, false),
+  ),
   column('Limit', 'Used and hard amounts of limits.', (quota) => usageText(quota, true)),
   ageColumn(),
 ]

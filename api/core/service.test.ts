@@ -201,36 +201,33 @@ const node = trusted<Node>({
   metadata: { name: 'n1', labels: { zone: 'a', cores: '8' } },
 })
 
-void t.test(
-  'node affinity ORs terms and ANDs requirements, and an empty term matches nothing',
-  (t) => {
-    const term = (key: string, operator: string, values?: string[]) => ({
-      matchExpressions: [{ key, operator, ...(values && { values }) }],
-    })
-    const matches = (...nodeSelectorTerms: object[]) =>
-      matchesNodeSelector(trusted({ nodeSelectorTerms }), node)
-    t.ok(matches(term('zone', 'In', ['a', 'b'])))
-    t.ok(matches(term('zone', 'In', ['z']), term('cores', 'Gt', ['4'])))
-    t.ok(matches(term('gone', 'NotIn', ['x'])))
-    t.ok(matches({ matchFields: [{ key: 'metadata.name', operator: 'In', values: ['n1'] }] }))
-    t.notOk(matches({}))
-    t.notOk(matches())
-    t.notOk(matches(term('cores', 'Lt', ['8'])))
-    t.ok(matchesRequiredNodeAffinity({ spec: { containers: [], nodeSelector: { zone: 'a' } } }, node))
-    t.notOk(matchesRequiredNodeAffinity({ spec: { containers: [], nodeSelector: { zone: 'b' } } }, node))
-    t.equal(
-      preferredNodeWeight(
-        [
-          { weight: 5, preference: term('zone', 'Exists') },
-          { weight: 7, preference: term('gone', 'Exists') },
-        ],
-        node,
-      ),
-      5,
-    )
-    t.end()
-  },
-)
+void t.test('node affinity ORs terms and ANDs requirements, and an empty term matches nothing', (t) => {
+  const term = (key: string, operator: string, values?: string[]) => ({
+    matchExpressions: [{ key, operator, ...(values && { values }) }],
+  })
+  const matches = (...nodeSelectorTerms: object[]) =>
+    matchesNodeSelector(trusted({ nodeSelectorTerms }), node)
+  t.ok(matches(term('zone', 'In', ['a', 'b'])))
+  t.ok(matches(term('zone', 'In', ['z']), term('cores', 'Gt', ['4'])))
+  t.ok(matches(term('gone', 'NotIn', ['x'])))
+  t.ok(matches({ matchFields: [{ key: 'metadata.name', operator: 'In', values: ['n1'] }] }))
+  t.notOk(matches({}))
+  t.notOk(matches())
+  t.notOk(matches(term('cores', 'Lt', ['8'])))
+  t.ok(matchesRequiredNodeAffinity({ spec: { containers: [], nodeSelector: { zone: 'a' } } }, node))
+  t.notOk(matchesRequiredNodeAffinity({ spec: { containers: [], nodeSelector: { zone: 'b' } } }, node))
+  t.equal(
+    preferredNodeWeight(
+      [
+        { weight: 5, preference: term('zone', 'Exists') },
+        { weight: 7, preference: term('gone', 'Exists') },
+      ],
+      node,
+    ),
+    5,
+  )
+  t.end()
+})
 
 void t.test('the row of a node shows readiness, cordon and roles', (t) => {
   const ready = trusted<Node>({

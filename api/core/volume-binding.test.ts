@@ -93,29 +93,26 @@ t.test('a mismatch with an explicitly named volume is explained', (t) => {
   t.end()
 })
 
-t.test(
-  'binding is idempotent, and unbinding keeps only a reservation made by a user',
-  (t) => {
-    const free = volume('v', '5Gi')
-    const tied = volumeTiedTo(free, claim)
-    t.match(tied.spec?.claimRef, { namespace: 'shop', name: 'data', uid: 'u1' })
-    t.equal(volumeTiedTo(tied, claim), tied)
-    t.equal(volumeUntied(tied).spec?.claimRef, undefined)
-    t.notOk(volumeUntied(tied).metadata.annotations?.['pv.kubernetes.io/bound-by-controller'])
-    const bound = claimTiedTo(claim, tied)
-    t.ok(isClaimBound(bound))
-    t.notOk(isClaimBound(claim))
-    t.equal(claimTiedTo(bound, tied), bound)
-    const reserved = volume('v', '5Gi', { claimRef: { namespace: 'shop', name: 'data' } })
-    t.same(volumeUntied(volumeTiedTo(reserved, claim)).spec?.claimRef, {
-      apiVersion: 'v1',
-      kind: 'PersistentVolumeClaim',
-      namespace: 'shop',
-      name: 'data',
-    })
-    t.end()
-  },
-)
+t.test('binding is idempotent, and unbinding keeps only a reservation made by a user', (t) => {
+  const free = volume('v', '5Gi')
+  const tied = volumeTiedTo(free, claim)
+  t.match(tied.spec?.claimRef, { namespace: 'shop', name: 'data', uid: 'u1' })
+  t.equal(volumeTiedTo(tied, claim), tied)
+  t.equal(volumeUntied(tied).spec?.claimRef, undefined)
+  t.notOk(volumeUntied(tied).metadata.annotations?.['pv.kubernetes.io/bound-by-controller'])
+  const bound = claimTiedTo(claim, tied)
+  t.ok(isClaimBound(bound))
+  t.notOk(isClaimBound(claim))
+  t.equal(claimTiedTo(bound, tied), bound)
+  const reserved = volume('v', '5Gi', { claimRef: { namespace: 'shop', name: 'data' } })
+  t.same(volumeUntied(volumeTiedTo(reserved, claim)).spec?.claimRef, {
+    apiVersion: 'v1',
+    kind: 'PersistentVolumeClaim',
+    namespace: 'shop',
+    name: 'data',
+  })
+  t.end()
+})
 
 t.test('one topology term must match fully, and an empty list matches every node', (t) => {
   const inZone = (zone: string) => [{ matchLabelExpressions: [{ key: 'zone', values: [zone] }] }]

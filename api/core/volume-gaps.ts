@@ -43,12 +43,14 @@ function unmountableVolume(object: KubeObject): string | undefined {
 export const volumeGaps: readonly Gap[] = [
   {
     what: 'pods: network storage volumes (nfs, iscsi, cephfs, …) and image volumes',
-    instead: 'the kubelet cannot mount this volume type, so the pod will not start; use a claim, hostPath or csi',
+    instead:
+      'the kubelet cannot mount this volume type, so the pod will not start; use a claim, hostPath or csi',
     fieldIn: unmountablePodVolume,
   },
   {
     what: 'persistentvolumes: types other than csi, hostPath and local',
-    instead: 'the kubelet cannot mount this volume type, so pods that claim it will not start; use csi, hostPath or local',
+    instead:
+      'the kubelet cannot mount this volume type, so pods that claim it will not start; use csi, hostPath or local',
     fieldIn: unmountableVolume,
   },
   {

@@ -73,7 +73,7 @@ const columns: readonly Column<EndpointSlice>[] = [
   column('Ports', 'Ports of every endpoint.', ({ ports }) =>
     listText((ports ?? []).map(({ port, name }) => (port === undefined ? name || '*' : String(port)))),
   ),
-  column('Endpoints', 'Their addresses.', ({ endpoints }) =>
+  column('Endpoints', 'Endpoint addresses.', ({ endpoints }) =>
     listText((endpoints ?? []).flatMap(({ addresses }) => addresses ?? [])),
   ),
   ageColumn(),

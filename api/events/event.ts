@@ -76,7 +76,7 @@ const columns: readonly Column<EventsV1Event>[] = [
     (event) => sourceText(event.deprecatedSource) || (event.reportingController ?? ''),
     wide,
   ),
-  column('Message', 'What happened.', ({ note }) => (note ?? '').trim()),
+  column('Message', 'Description of the event.', ({ note }) => (note ?? '').trim()),
   column(
     'First Seen',
     'Time since this was first seen.',

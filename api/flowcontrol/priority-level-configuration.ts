@@ -132,7 +132,7 @@ function entropyBits(queues: number, handSize: number): number {
 const columns: readonly Column<PriorityLevelConfiguration>[] = [
   nameColumn(),
   column('Type', 'Exempt or Limited.', ({ spec }) => spec?.type ?? ''),
-  column('NominalConcurrencyShares', 'Its share.', ({ spec }) =>
+  column('NominalConcurrencyShares', 'Share of the concurrency limit.', ({ spec }) =>
     String(spec?.limited?.nominalConcurrencyShares ?? spec?.exempt?.nominalConcurrencyShares ?? none),
   ),
   column('Queues', 'Number of queues.', ({ spec }) =>

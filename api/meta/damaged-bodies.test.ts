@@ -27,14 +27,20 @@ const pod = {
 }
 
 for (const mediaType of mediaTypes) {
-  void t.test(`a corrupted ${mediaType} body either fails with 400 or yields a servable object`, async (t) => {
-    const refused = checkDamagedInput({
-      samples: [encode(pod, mediaType)],
-      parse: (bytes) =>
-        encode(decode(bytes, mediaType, { group: '', version: 'v1', kind: 'Pod' }, 'Warn').object, mediaType),
-      isRefusal: (error) => error instanceof ApiError && error.code === 400,
-      runs: 500,
-    })
-    t.ok(refused > 100, `${refused} refused`)
-  })
+  void t.test(
+    `a corrupted ${mediaType} body either fails with 400 or yields a servable object`,
+    async (t) => {
+      const refused = checkDamagedInput({
+        samples: [encode(pod, mediaType)],
+        parse: (bytes) =>
+          encode(
+            decode(bytes, mediaType, { group: '', version: 'v1', kind: 'Pod' }, 'Warn').object,
+            mediaType,
+          ),
+        isRefusal: (error) => error instanceof ApiError && error.code === 400,
+        runs: 500,
+      })
+      t.ok(refused > 100, `${refused} refused`)
+    },
+  )
 }

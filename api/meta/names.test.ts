@@ -21,49 +21,52 @@ import { age, formatTime, humanDuration, parseTime } from './time.ts'
 
 const long = (length: number) => 'a'.repeat(length)
 
-void t.test('each name validator accepts valid names and rejects invalid ones, including boundary cases', (t) => {
-  const checks: readonly (readonly [string, (text: string) => string[], string[], string[]])[] = [
-    [
-      'label',
-      dns1123LabelProblems,
-      ['a', '0', 'a-b', long(63)],
-      ['', '-a', 'a-', 'A', 'a.b', 'a_b', long(64)],
-    ],
-    ['service', dns1035LabelProblems, ['a', 'a0'], ['0a', '', 'A']],
-    [
-      'subdomain',
-      dns1123SubdomainProblems,
-      ['a', 'a.b', '0.0', long(253)],
-      ['', 'a..b', '.a', 'a.', long(254)],
-    ],
-    ['path segment', pathSegmentProblems, ['system:x', 'a b', '...'], ['.', '..', 'a/b', 'a%b']],
-    [
-      'qualified name',
-      qualifiedNameProblems,
-      ['a', 'A_b.c', 'x.io/a', long(63)],
-      ['', '/a', 'x.io/', 'a/b/c', 'X/a', '-a', long(64)],
-    ],
-    ['label value', labelValueProblems, ['', 'a', 'A_b.c-1'], ['-a', 'a b', 'a/b', long(64)]],
-    ['port name', portNameProblems, ['http', 'a-1'], ['', '80', 'Http', '-a', 'a-', 'a--b', long(16)]],
-    [
-      'key',
-      configMapKeyProblems,
-      ['a.b', '_x-Y', '.hidden'],
-      ['', '.', '..', '..x', 'a b', 'a/b', long(254)],
-    ],
-    ['variable', envVarNameProblems, ['A', 'a.b-c', '1x'], ['', 'a=b', 'a\nb']],
-  ]
-  for (const [name, check, valid, invalid] of checks) {
-    for (const text of valid) t.same(check(text), [], `${name} ${text}`)
-    for (const text of invalid) t.not(check(text).length, 0, `${name} ${JSON.stringify(text)}`)
-  }
-  t.same(nameProblems('label', 'web-', true), [], 'a prefix may end in a dash')
-  t.match(labelProblems({ 'a b': 'c' }, 'metadata.labels'), [{ field: 'metadata.labels' }])
-  t.match(annotationProblems({ a: 'x'.repeat(256 * 1024) }, 'metadata.annotations'), [
-    { type: 'FieldValueTooLong' },
-  ])
-  t.end()
-})
+void t.test(
+  'each name validator accepts valid names and rejects invalid ones, including boundary cases',
+  (t) => {
+    const checks: readonly (readonly [string, (text: string) => string[], string[], string[]])[] = [
+      [
+        'label',
+        dns1123LabelProblems,
+        ['a', '0', 'a-b', long(63)],
+        ['', '-a', 'a-', 'A', 'a.b', 'a_b', long(64)],
+      ],
+      ['service', dns1035LabelProblems, ['a', 'a0'], ['0a', '', 'A']],
+      [
+        'subdomain',
+        dns1123SubdomainProblems,
+        ['a', 'a.b', '0.0', long(253)],
+        ['', 'a..b', '.a', 'a.', long(254)],
+      ],
+      ['path segment', pathSegmentProblems, ['system:x', 'a b', '...'], ['.', '..', 'a/b', 'a%b']],
+      [
+        'qualified name',
+        qualifiedNameProblems,
+        ['a', 'A_b.c', 'x.io/a', long(63)],
+        ['', '/a', 'x.io/', 'a/b/c', 'X/a', '-a', long(64)],
+      ],
+      ['label value', labelValueProblems, ['', 'a', 'A_b.c-1'], ['-a', 'a b', 'a/b', long(64)]],
+      ['port name', portNameProblems, ['http', 'a-1'], ['', '80', 'Http', '-a', 'a-', 'a--b', long(16)]],
+      [
+        'key',
+        configMapKeyProblems,
+        ['a.b', '_x-Y', '.hidden'],
+        ['', '.', '..', '..x', 'a b', 'a/b', long(254)],
+      ],
+      ['variable', envVarNameProblems, ['A', 'a.b-c', '1x'], ['', 'a=b', 'a\nb']],
+    ]
+    for (const [name, check, valid, invalid] of checks) {
+      for (const text of valid) t.same(check(text), [], `${name} ${text}`)
+      for (const text of invalid) t.not(check(text).length, 0, `${name} ${JSON.stringify(text)}`)
+    }
+    t.same(nameProblems('label', 'web-', true), [], 'a prefix may end in a dash')
+    t.match(labelProblems({ 'a b': 'c' }, 'metadata.labels'), [{ field: 'metadata.labels' }])
+    t.match(annotationProblems({ a: 'x'.repeat(256 * 1024) }, 'metadata.annotations'), [
+      { type: 'FieldValueTooLong' },
+    ])
+    t.end()
+  },
+)
 
 void t.test('a generated name has a prefix of at most 58 characters and five random ones', (t) => {
   let next = 0
@@ -73,17 +76,14 @@ void t.test('a generated name has a prefix of at most 58 characters and five ran
   t.end()
 })
 
-void t.test(
-  'a template hash ignores field order and depends on the collision count',
-  (t) => {
-    const a = podTemplateHash({ x: 1, y: [1, 2] })
-    t.equal(podTemplateHash({ y: [1, 2], x: 1 }), a)
-    t.not(podTemplateHash({ x: 1, y: [2, 1] }), a)
-    t.not(podTemplateHash({ x: 1, y: [1, 2] }, 1), a)
-    t.match(a, /^[bcdfghjklmnpqrstvwxz2456789]+$/)
-    t.end()
-  },
-)
+void t.test('a template hash ignores field order and depends on the collision count', (t) => {
+  const a = podTemplateHash({ x: 1, y: [1, 2] })
+  t.equal(podTemplateHash({ y: [1, 2], x: 1 }), a)
+  t.not(podTemplateHash({ x: 1, y: [2, 1] }), a)
+  t.not(podTemplateHash({ x: 1, y: [1, 2] }, 1), a)
+  t.match(a, /^[bcdfghjklmnpqrstvwxz2456789]+$/)
+  t.end()
+})
 
 void t.test('percentages round up or down, and other strings are rejected', (t) => {
   t.equal(resolveIntOrPercent('25%', 10, true), 3)

@@ -59,19 +59,22 @@ const quantity = fc
   .tuple(fc.integer({ min: -1_000_000, max: 1_000_000 }), fc.nat({ max: 999 }), suffix)
   .map(([whole, fraction, unit]) => parseQuantity(`${whole}.${String(fraction).padStart(3, '0')}${unit}`))
 
-void t.test('addition is commutative, subtraction inverts it, and comparison agrees with subtraction', (t) => {
-  fc.assert(
-    fc.property(quantity, quantity, (a, b) => {
-      const isCommutative = addQuantities(a, b).nano === addQuantities(b, a).nano
-      const isUndone = subtractQuantities(addQuantities(a, b), b).nano === a.nano
-      const sign = Number(a.nano - b.nano > 0n) - Number(a.nano - b.nano < 0n)
-      return isCommutative && isUndone && compareQuantities(a, b) === sign
-    }),
-    { numRuns: runs(100) },
-  )
-  t.pass('the property holds')
-  t.end()
-})
+void t.test(
+  'addition is commutative, subtraction inverts it, and comparison agrees with subtraction',
+  (t) => {
+    fc.assert(
+      fc.property(quantity, quantity, (a, b) => {
+        const isCommutative = addQuantities(a, b).nano === addQuantities(b, a).nano
+        const isUndone = subtractQuantities(addQuantities(a, b), b).nano === a.nano
+        const sign = Number(a.nano - b.nano > 0n) - Number(a.nano - b.nano < 0n)
+        return isCommutative && isUndone && compareQuantities(a, b) === sign
+      }),
+      { numRuns: runs(100) },
+    )
+    t.pass('the property holds')
+    t.end()
+  },
+)
 
 void t.test('canonicalization preserves the value and is idempotent', (t) => {
   fc.assert(

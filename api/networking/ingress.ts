@@ -149,9 +149,7 @@ const columns: readonly Column<Ingress>[] = [
   ),
   column('Hosts', 'Hosts matched by the rules.', hostsText),
   column('Address', 'Addresses of the load balancer.', addressText),
-  column('Ports', 'Exposed ports.', ({ spec }) =>
-    (spec?.tls ?? []).length > 0 ? '80, 443' : '80',
-  ),
+  column('Ports', 'Exposed ports.', ({ spec }) => ((spec?.tls ?? []).length > 0 ? '80, 443' : '80')),
   ageColumn(),
 ]
 

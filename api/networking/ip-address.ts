@@ -54,7 +54,11 @@ export const ipAddresses = defineKind<IPAddress>({
   validate,
   validateUpdate: (next, previous) =>
     immutableProblems(next.spec?.parentRef, previous.spec?.parentRef, 'spec.parentRef'),
-  columns: [nameColumn(), column('ParentRef', 'The object that the address is allocated to.', parentText), ageColumn()],
+  columns: [
+    nameColumn(),
+    column('ParentRef', 'The object that the address is allocated to.', parentText),
+    ageColumn(),
+  ],
   selectableFields: {
     'spec.parentRef.name': ({ spec }) => spec?.parentRef?.name ?? '',
   },

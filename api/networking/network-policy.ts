@@ -142,7 +142,9 @@ export const networkPolicies = defineKind<NetworkPolicy>({
   ],
   columns: [
     nameColumn(),
-    column('Pod-Selector', 'The pods that the policy applies to.', ({ spec }) => formatLabelSelector(spec?.podSelector)),
+    column('Pod-Selector', 'The pods that the policy applies to.', ({ spec }) =>
+      formatLabelSelector(spec?.podSelector),
+    ),
     ageColumn(),
   ],
 })

@@ -10,22 +10,25 @@ const texts = (problems: readonly FieldError[]) =>
   problems.map(({ field, message }) => `${field}: ${message}`)
 const object = <T>(spec: unknown): T => trusted<T>({ metadata: { name: 'a' }, spec })
 
-void t.test('a peer is either a selector or an ipBlock, whose exceptions must be inside its CIDR', async (t) => {
-  const of = (...from: readonly NetworkPolicyPeer[]) =>
-    texts(networkPolicies.validate(object<NetworkPolicy>({ podSelector: {}, ingress: [{ from }] })))
-  t.same(of({ podSelector: {} }, { ipBlock: { cidr: '10.0.0.0/8', except: ['10.1.0.0/16'] } }), [])
-  t.same(of({}), ['spec.ingress[0].from[0]: Required value: must specify a peer'])
-  t.same(of({ podSelector: {}, ipBlock: { cidr: 'fd00::/8' } }), [
-    'spec.ingress[0].from[0]: Forbidden: may not specify both ipBlock and another peer',
-  ])
-  t.match(of({ ipBlock: { cidr: '10.0.0.0' } }), [
-    /ipBlock\.cidr: Invalid value: "10\.0\.0\.0": must be a valid CIDR/,
-  ])
-  t.match(of({ ipBlock: { cidr: '10.0.0.0/8', except: ['10.0.0.0/8'] } }), [
-    /except\[0\].*strict subset of `cidr`/,
-  ])
-  t.match(of({ ipBlock: { cidr: '10.0.0.0/8', except: ['fd00::/8'] } }), [/strict subset/])
-})
+void t.test(
+  'a peer is either a selector or an ipBlock, whose exceptions must be inside its CIDR',
+  async (t) => {
+    const of = (...from: readonly NetworkPolicyPeer[]) =>
+      texts(networkPolicies.validate(object<NetworkPolicy>({ podSelector: {}, ingress: [{ from }] })))
+    t.same(of({ podSelector: {} }, { ipBlock: { cidr: '10.0.0.0/8', except: ['10.1.0.0/16'] } }), [])
+    t.same(of({}), ['spec.ingress[0].from[0]: Required value: must specify a peer'])
+    t.same(of({ podSelector: {}, ipBlock: { cidr: 'fd00::/8' } }), [
+      'spec.ingress[0].from[0]: Forbidden: may not specify both ipBlock and another peer',
+    ])
+    t.match(of({ ipBlock: { cidr: '10.0.0.0' } }), [
+      /ipBlock\.cidr: Invalid value: "10\.0\.0\.0": must be a valid CIDR/,
+    ])
+    t.match(of({ ipBlock: { cidr: '10.0.0.0/8', except: ['10.0.0.0/8'] } }), [
+      /except\[0\].*strict subset of `cidr`/,
+    ])
+    t.match(of({ ipBlock: { cidr: '10.0.0.0/8', except: ['fd00::/8'] } }), [/strict subset/])
+  },
+)
 
 void t.test('endPort requires a numeric port', async (t) => {
   const of = (port: NetworkPolicyPort) =>

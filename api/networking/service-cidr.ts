@@ -44,7 +44,7 @@ export const serviceCIDRs = defineKind<ServiceCIDR>({
     ),
   columns: [
     nameColumn(),
-    column('CIDRs', 'The ranges.', ({ spec }) => (spec?.cidrs ?? []).join(',')),
+    column('CIDRs', 'Service IP ranges.', ({ spec }) => (spec?.cidrs ?? []).join(',')),
     ageColumn(),
   ],
 })

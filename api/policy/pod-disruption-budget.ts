@@ -34,11 +34,20 @@ function validate({ spec }: PodDisruptionBudget): readonly FieldError[] {
 
 const columns: readonly Column<PodDisruptionBudget>[] = [
   nameColumn(),
-  column('Min Available', 'Minimum number of available pods.', ({ spec }) => String(spec?.minAvailable ?? 'N/A')),
-  column('Max Unavailable', 'Maximum number of unavailable pods.', ({ spec }) => String(spec?.maxUnavailable ?? 'N/A')),
-  column('Allowed Disruptions', 'Number of disruptions currently allowed.', ({ status }) => status?.disruptionsAllowed ?? 0, {
-    type: 'integer',
-  }),
+  column('Min Available', 'Minimum number of available pods.', ({ spec }) =>
+    String(spec?.minAvailable ?? 'N/A'),
+  ),
+  column('Max Unavailable', 'Maximum number of unavailable pods.', ({ spec }) =>
+    String(spec?.maxUnavailable ?? 'N/A'),
+  ),
+  column(
+    'Allowed Disruptions',
+    'Number of disruptions currently allowed.',
+    ({ status }) => status?.disruptionsAllowed ?? 0,
+    {
+      type: 'integer',
+    },
+  ),
   ageColumn(),
 ]
 

@@ -56,7 +56,9 @@ function validateUpdate(next: PriorityClass, previous: PriorityClass): readonly 
 
 const columns: readonly Column<PriorityClass>[] = [
   nameColumn(),
-  column('Value', 'Priority value. Higher values take precedence.', ({ value }) => value ?? 0, { type: 'integer' }),
+  column('Value', 'Priority value. Higher values take precedence.', ({ value }) => value ?? 0, {
+    type: 'integer',
+  }),
   column(
     'Global-Default',
     'Whether this is the default class for pods.',

@@ -30,12 +30,22 @@ const columns: readonly Column<CSIDriver>[] = [
     ({ spec }) => spec?.attachRequired ?? true,
     { type: 'boolean' },
   ),
-  column('PodInfoOnMount', 'Whether the driver receives pod information on mount.', ({ spec }) => spec?.podInfoOnMount ?? false, {
-    type: 'boolean',
-  }),
-  column('StorageCapacity', 'Whether the driver reports storage capacity.', ({ spec }) => spec?.storageCapacity ?? false, {
-    type: 'boolean',
-  }),
+  column(
+    'PodInfoOnMount',
+    'Whether the driver receives pod information on mount.',
+    ({ spec }) => spec?.podInfoOnMount ?? false,
+    {
+      type: 'boolean',
+    },
+  ),
+  column(
+    'StorageCapacity',
+    'Whether the driver reports storage capacity.',
+    ({ spec }) => spec?.storageCapacity ?? false,
+    {
+      type: 'boolean',
+    },
+  ),
   column(
     'TokenRequests',
     'Audiences of the requested ServiceAccount tokens.',

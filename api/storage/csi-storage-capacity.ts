@@ -32,6 +32,6 @@ export const csiStorageCapacities = defineKind<CSIStorageCapacity>({
   columns: [
     nameColumn(),
     column('StorageClassName', 'Name of the StorageClass.', ({ storageClassName }) => storageClassName ?? ''),
-    column('Capacity', 'How much.', ({ capacity }) => String(capacity ?? '<unset>')),
+    column('Capacity', 'Available capacity.', ({ capacity }) => String(capacity ?? '<unset>')),
   ],
 })

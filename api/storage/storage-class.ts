@@ -71,7 +71,11 @@ const columns: readonly Column<StorageClass>[] = [
     { format: 'name' },
   ),
   column('Provisioner', 'The volume provisioner.', ({ provisioner }) => provisioner ?? ''),
-  column('ReclaimPolicy', 'Reclaim policy of provisioned volumes.', ({ reclaimPolicy }) => reclaimPolicy ?? 'Delete'),
+  column(
+    'ReclaimPolicy',
+    'Reclaim policy of provisioned volumes.',
+    ({ reclaimPolicy }) => reclaimPolicy ?? 'Delete',
+  ),
   column(
     'VolumeBindingMode',
     'When volumes are provisioned and bound.',

@@ -23,9 +23,11 @@ function validate({ spec }: VolumeAttachment): Problems {
 const columns: readonly Column<VolumeAttachment>[] = [
   nameColumn(),
   column('Attacher', 'The driver that attaches the volume.', ({ spec }) => spec?.attacher ?? ''),
-  column('PV', 'The volume.', ({ spec }) => spec?.source?.persistentVolumeName ?? ''),
-  column('Node', 'The node.', ({ spec }) => spec?.nodeName ?? ''),
-  column('Attached', 'Whether the volume is attached.', ({ status }) => status?.attached ?? false, { type: 'boolean' }),
+  column('PV', 'Name of the PersistentVolume.', ({ spec }) => spec?.source?.persistentVolumeName ?? ''),
+  column('Node', 'Name of the node.', ({ spec }) => spec?.nodeName ?? ''),
+  column('Attached', 'Whether the volume is attached.', ({ status }) => status?.attached ?? false, {
+    type: 'boolean',
+  }),
   ageColumn(),
 ]
 

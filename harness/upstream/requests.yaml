@@ -1,4 +1,4 @@
-# Stories of requests, by name. `requests.ts` says what a step consists of.
+# Request scenarios, by name. See `requests.ts` for the format of a step.
 applying:
   creates:
     send: apply /apis/apps/v1/~/deployments/web?fieldManager=author

@@ -28,17 +28,12 @@ void t.test('every kind that can be updated has a subject', async (t) => {
   )
 })
 
-void t.test(
-  'verbs and options behave as upstream, except for known differences',
-  async (t) => {
-    const recorded = parseAnswers(readFileSync(answersPath('requests'), 'utf8'))
-    await using server = await startSkedia()
-    const outcomes = await requestOutcomes((...request) =>
-      server.wait(200).then(() => server.send(...request)),
-    )
-    for (const [key, found] of outcomes) t.equal(found, differences.get(key) ?? recorded.get(key), key)
-  },
-)
+void t.test('verbs and options behave as upstream, except for known differences', async (t) => {
+  const recorded = parseAnswers(readFileSync(answersPath('requests'), 'utf8'))
+  await using server = await startSkedia()
+  const outcomes = await requestOutcomes((...request) => server.wait(200).then(() => server.send(...request)))
+  for (const [key, found] of outcomes) t.equal(found, differences.get(key) ?? recorded.get(key), key)
+})
 
 void t.test(
   'every kind can migrate from client-side to server-side apply, and reapplying is a no-op',

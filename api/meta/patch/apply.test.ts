@@ -103,30 +103,27 @@ void t.test('omitted fields are removed unless another manager owns them', (t) =
   t.end()
 })
 
-void t.test(
-  "changing another manager's field is a conflict, and force takes ownership",
-  (t) => {
-    const live = apply(deployment({ replicas: 1 }))
-    const next = deployment({ replicas: 2 })
-    try {
-      apply(next, { live, manager: 'two' })
-      t.fail('no conflict')
-    } catch (error) {
-      if (!(error instanceof ApiError)) throw error
-      t.equal(error.code, 409)
-      t.equal(error.message, 'Apply failed with 1 conflict: conflict with "one": .spec.replicas')
-      t.strictSame(error.status.details?.causes, [
-        { reason: 'FieldManagerConflict', message: 'conflict with "one"', field: '.spec.replicas' },
-      ])
-    }
-    const forced = apply(next, { live, manager: 'two', force: true })
-    t.match(forced['spec'], { replicas: 2 })
-    t.notOk(fieldsOf(forced, 'one'))
-    const shared = apply(deployment({ replicas: 1 }), { live, manager: 'two' })
-    t.equal(managersOf(shared).length, 2, 'the same value is shared without a conflict')
-    t.end()
-  },
-)
+void t.test("changing another manager's field is a conflict, and force takes ownership", (t) => {
+  const live = apply(deployment({ replicas: 1 }))
+  const next = deployment({ replicas: 2 })
+  try {
+    apply(next, { live, manager: 'two' })
+    t.fail('no conflict')
+  } catch (error) {
+    if (!(error instanceof ApiError)) throw error
+    t.equal(error.code, 409)
+    t.equal(error.message, 'Apply failed with 1 conflict: conflict with "one": .spec.replicas')
+    t.strictSame(error.status.details?.causes, [
+      { reason: 'FieldManagerConflict', message: 'conflict with "one"', field: '.spec.replicas' },
+    ])
+  }
+  const forced = apply(next, { live, manager: 'two', force: true })
+  t.match(forced['spec'], { replicas: 2 })
+  t.notOk(fieldsOf(forced, 'one'))
+  const shared = apply(deployment({ replicas: 1 }), { live, manager: 'two' })
+  t.equal(managersOf(shared).length, 2, 'the same value is shared without a conflict')
+  t.end()
+})
 
 void t.test('several conflicts are listed by manager', (t) => {
   const live = apply(deployment({ replicas: 1, paused: true }))
@@ -265,33 +262,30 @@ const intent = fc
     ),
   )
 
-void t.test(
-  'a forced apply takes effect, is idempotent and leaves no conflicting values',
-  (t) => {
-    fc.assert(
-      fc.property(
-        fc.array(fc.tuple(fc.constantFrom('one', 'two', 'three'), intent), { minLength: 1, maxLength: 6 }),
-        (steps) => {
-          let live: KubeObject | undefined
-          for (const [manager, applied] of steps) {
-            const next: KubeObject = apply(deepClone(applied), {
-              ...(live === undefined ? {} : { live }),
-              manager,
-              force: true,
-            })
-            const again = apply(deepClone(applied), { live: next, manager })
-            if (again !== next) return false
-            live = next
-          }
-          return true
-        },
-      ),
-      { numRuns: runs(100) },
-    )
-    t.pass('the property holds')
-    t.end()
-  },
-)
+void t.test('a forced apply takes effect, is idempotent and leaves no conflicting values', (t) => {
+  fc.assert(
+    fc.property(
+      fc.array(fc.tuple(fc.constantFrom('one', 'two', 'three'), intent), { minLength: 1, maxLength: 6 }),
+      (steps) => {
+        let live: KubeObject | undefined
+        for (const [manager, applied] of steps) {
+          const next: KubeObject = apply(deepClone(applied), {
+            ...(live === undefined ? {} : { live }),
+            manager,
+            force: true,
+          })
+          const again = apply(deepClone(applied), { live: next, manager })
+          if (again !== next) return false
+          live = next
+        }
+        return true
+      },
+    ),
+    { numRuns: runs(100) },
+  )
+  t.pass('the property holds')
+  t.end()
+})
 
 void t.test('kubectl takes over unmodified fields from client-side apply', (t) => {
   const key = 'kubectl.kubernetes.io/last-applied-configuration'
@@ -301,7 +295,11 @@ void t.test('kubectl takes over unmodified fields from client-side apply', (t) =
   const live = update(undefined, applied, 'kubectl-client-side-apply')
   const next = apply(intent(2), { live, manager: 'kubectl' })
   t.match(next, { spec: { replicas: 2 } })
-  t.match(JSON.parse(next.metadata.annotations?.[key] ?? ''), { spec: { replicas: 2 } }, 'the annotation is updated for the next apply')
+  t.match(
+    JSON.parse(next.metadata.annotations?.[key] ?? ''),
+    { spec: { replicas: 2 } },
+    'the annotation is updated for the next apply',
+  )
   t.throws(() => apply(intent(2), { live, manager: 'another' }), /conflict with "kubectl-client-side-apply"/)
   const long = deployment({ replicas: 2 }, { name: 'web', annotations: { note: 'x'.repeat(256 * 1024) } })
   const large = apply(long, { live, manager: 'kubectl', force: true })

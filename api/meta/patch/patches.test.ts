@@ -53,7 +53,7 @@ void t.test('a failed JSON patch returns the appropriate status code', (t) => {
   t.end()
 })
 
-void t.test('copy operations can add at most 3 MiB', (t) => {
+void t.test('a JSON patch grows a document by 3 MiB at most, however few operations it has', (t) => {
   const doubling = Array.from({ length: 25 }, (_, at) => ({
     op: 'copy',
     from: '/data',
