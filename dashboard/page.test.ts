@@ -6,11 +6,11 @@ import t from 'tap'
 import type { Command } from './protocol.ts'
 import { openPage } from './testing/browser.ts'
 import { frameAt, objectsWith } from './testing/fixtures.ts'
-import { serveMadeUp } from './testing/fake-server.ts'
+import { serveFixtures } from './testing/fake-server.ts'
 
 const timeout = 200_000
 t.setTimeout(timeout)
-const server = await serveMadeUp(
+const server = await serveFixtures(
   Array.from({ length: 110 }, (_, tick) => frameAt(tick)),
   objectsWith(2_000),
 )

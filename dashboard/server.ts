@@ -18,14 +18,14 @@ import { clusterActions, type Command, linkActions, memberActions, processAction
 export interface Subject {
   readonly observe: Observe
   /** @throws if the command fails; the error propagates from the request handler */
-  carryOut(command: Command): Promise<void>
+  executeCommand(command: Command): Promise<void>
   /** The tail of a process's log. @throws if there is no such process */
   logOf(process: string): string
 }
 
 export interface Dashboard {
   /** Undefined when the route is not the dashboard's. `json` reads the request's body. */
-  answer(request: {
+  handle(request: {
     readonly method: string
     readonly url: string
     json(): Promise<unknown>
@@ -45,7 +45,7 @@ export function createDashboard(
 ): Dashboard {
   const feed = new Feed(platform.clock, subject.observe)
   return {
-    answer: async (request) => {
+    handle: async (request) => {
       const { method } = request
       const url = new URL(`http://localhost${request.url}`)
       const file = method === 'GET' ? pageFiles.get(url.pathname) : undefined
@@ -66,7 +66,7 @@ export function createDashboard(
         case 'POST /command': {
           const command = parseCommand(await request.json())
           if (command === undefined) return json(400, { message: commandUsage })
-          await subject.carryOut(command)
+          await subject.executeCommand(command)
           return json(200, {})
         }
         default:

@@ -1,10 +1,10 @@
 import t from 'tap'
 import type { Frame } from './protocol.ts'
-import { tell } from './story.ts'
+import { describeChanges } from './story.ts'
 import { frameAt, killedTick } from './testing/fixtures.ts'
 
 const storyOf = (...frames: readonly Frame[]) =>
-  frames.flatMap((frame, index) => tell(frames[index - 1], frame)).map(({ text }) => text)
+  frames.flatMap((frame, index) => describeChanges(frames[index - 1], frame)).map(({ text }) => text)
 
 void t.test('a failover is described in order from cause to cost, without repetition', async (t) => {
   t.same(storyOf(...Array.from({ length: 120 }, (_, tick) => frameAt(tick))), [

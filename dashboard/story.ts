@@ -3,7 +3,7 @@ import { counted, duration, failoverCost, faultLabel, type Phrase, verdictPhrase
 import type { Fault, Frame, StoryLine } from './protocol.ts'
 
 /** `before` is undefined for the first frame. */
-export function tell(before: Frame | undefined, now: Frame): readonly StoryLine[] {
+export function describeChanges(before: Frame | undefined, now: Frame): readonly StoryLine[] {
   const phrases =
     before === undefined
       ? opening(now)

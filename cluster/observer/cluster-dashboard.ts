@@ -15,7 +15,7 @@ import { lastLines, renderLogLine } from '../supervisor/log-files.ts'
 import type { Supervisor } from '../supervisor/supervisor.ts'
 import { version } from '../version.ts'
 import { ClusterObserver, type ObserverClients } from './cluster-observer.ts'
-import { carryOut } from './commands.ts'
+import { executeCommand } from './commands.ts'
 import type { ConsistencyCheckClass } from './consistency-check.ts'
 
 const logLinesMax = 200
@@ -52,8 +52,8 @@ export function clusterDashboard(
       observer.start()
       return observer
     },
-    carryOut: async (command) => {
-      if ('target' in command || command.action === 'heal-all') await carryOut(supervisor, command)
+    executeCommand: async (command) => {
+      if ('target' in command || command.action === 'heal-all') await executeCommand(supervisor, command)
       else isTrafficOn = command.action === 'traffic-on'
     },
     logOf: (name) => {

@@ -8,7 +8,7 @@ import {
   ObjectWatch,
   type Observer,
   type StreamEvent,
-  tell,
+  describeChanges,
 } from '../../dashboard/index.ts'
 import { sleep, withDeadline } from '../../platform/clock.ts'
 import type { Platform } from '../../platform/platform.ts'
@@ -129,7 +129,7 @@ export class ClusterObserver implements Observer {
       }),
       verdict: this.#registers.verdict,
     }
-    for (const event of [...tell(this.#frame, frame), frame]) publish(event)
+    for (const event of [...describeChanges(this.#frame, frame), frame]) publish(event)
     this.#frame = frame
   }
 

@@ -8,7 +8,7 @@ import type { Supervisor } from '../supervisor/supervisor.ts'
 const slowDiskDelayMs = 100
 
 /** @throws CliError */
-export async function carryOut(supervisor: Supervisor, command: FaultCommand): Promise<unknown> {
+export async function executeCommand(supervisor: Supervisor, command: FaultCommand): Promise<unknown> {
   if (command.action === 'heal-all') return healAll(supervisor)
   const { impairments } = supervisor
   const { target } = command

@@ -4,29 +4,29 @@ import { createNodePlatform } from '../../platform/node/platform.ts'
 import { readAllText } from '../../platform/read-all.ts'
 import type { Command, Frame, ObjectRow, StreamEvent } from '../protocol.ts'
 import { createDashboard, type Subject } from '../server.ts'
-import { tell } from '../story.ts'
+import { describeChanges } from '../story.ts'
 import { hello } from './fixtures.ts'
 
-interface MadeUpServer {
+interface FixtureServer {
   readonly url: string
   readonly commands: Command[]
   publish(event: StreamEvent): void
   close(): Promise<void>
 }
 
-export async function serveMadeUp(
+export async function serveFixtures(
   frames: readonly Frame[],
   objects: readonly ObjectRow[],
-): Promise<MadeUpServer> {
+): Promise<FixtureServer> {
   const platform = createNodePlatform({ component: 'test', logLevel: 'silent' })
   const commands: Command[] = []
-  let publish: MadeUpServer['publish'] | undefined
+  let publish: FixtureServer['publish'] | undefined
   const subject: Subject = {
     observe: (given) => {
       publish = given
       given(hello)
       given({ type: 'objects', put: objects, removed: [] })
-      frames.flatMap((frame, index) => [...tell(frames[index - 1], frame), frame]).forEach(given)
+      frames.flatMap((frame, index) => [...describeChanges(frames[index - 1], frame), frame]).forEach(given)
       return {
         details: async ({ name }) => ({
           events: [],
@@ -35,14 +35,14 @@ export async function serveMadeUp(
         close: async () => {},
       }
     },
-    carryOut: async (command) => void commands.push(command),
+    executeCommand: async (command) => void commands.push(command),
     logOf: (name) => name,
   }
   const dashboard = createDashboard(platform, subject, `${process.cwd()}/dist/bundle/dashboard`)
   const request = async ({ method, url, body, signal }: HttpRequest) => {
     const text = await readAllText(body, { sizeBytesMax: 1024, signal })
     return (
-      (await dashboard.answer({ method, url, json: async () => JSON.parse(text) })) ?? {
+      (await dashboard.handle({ method, url, json: async () => JSON.parse(text) })) ?? {
         status: 404,
         headers: {},
       }

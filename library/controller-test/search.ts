@@ -96,6 +96,8 @@ export class Search {
     const hasWrites = steps.some(({ writes }) => writes.length > 0)
     if (!hasWrites)
       this.#doubts.add('the controller wrote nothing during the scenario, so nothing was tested')
+    if (!hasWrites && trace.some((entry) => entry.type === 'request' && entry.request.resource === 'leases'))
+      this.#notes.add('the controller uses leader election; check that no other process holds its Lease')
     return hasWrites
   }
 
