@@ -64,3 +64,11 @@ t.test('an extra object has leaked, and a replaced one was wrongly deleted', asy
     { type: 'leaked', subject: 'Thing b' },
   ])
 })
+
+t.test('the ServiceAccount of a built-in controller is not a leak', async (t) => {
+  const metadata = { name: 'generic-garbage-collector', namespace: 'kube-system' }
+  t.same(
+    new Expectation([state()]).compare(state({ apiVersion: 'v1', kind: 'ServiceAccount', metadata })),
+    [],
+  )
+})

@@ -50,7 +50,9 @@ export class Normalizer {
     this.#ignore = new Set(ignore)
   }
 
-  isCompared({ kind, metadata: { labels = {} } }: ApiObject): boolean {
+  isCompared({ kind, metadata: { namespace, labels = {} } }: ApiObject): boolean {
+    // A built-in controller gets its ServiceAccount when it first acts, which may be only after a fault.
+    if (kind === 'ServiceAccount' && namespace === 'kube-system') return false
     const isDerived =
       labels['endpointslice.kubernetes.io/managed-by']?.endsWith('.k8s.io') ||
       labels['endpoints.kubernetes.io/managed-by'] === 'endpoint-controller'
