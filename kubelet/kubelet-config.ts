@@ -1,4 +1,4 @@
-/** What a kubelet is told at its start. */
+/** The kubelet's configuration. */
 import type { ApiClient } from '../client/index.ts'
 import type { TlsIdentity } from '../platform/network.ts'
 
@@ -10,36 +10,36 @@ export interface KubeletConfig {
    * 0.
    */
   readonly pendingStatusDelayMs?: number | undefined
-  /** The node's own directory. */
+  /** The kubelet's state directory. */
   readonly rootDir: string
   /** The node's IP: its InternalIP, its pods' hostIP, where the kubelet's server listens. */
   readonly address: string
-  /** Its IP of the other family, on nodes with two. */
+  /** The secondary IP of a dual-stack node. */
   readonly otherAddress?: string | undefined
-  /** 10250; 0 lets the system choose. Undefined: no server. */
+  /** Usually 10250. 0 picks a free port, and undefined disables the server. */
   readonly port: number | undefined
-  /** One range, or one per IP family with a comma. */
+  /** One CIDR per IP family, comma-separated. */
   readonly podCidr: string
   readonly clusterDns?: readonly string[] | undefined
   readonly clusterDomain?: string | undefined
-  /** Certificate of the kubelet's server, and the authority of those who may call it. */
+  /** The serving certificate, and the CA for client certificates. */
   readonly serverTls: TlsIdentity
   readonly nodeLabels?: Readonly<Record<string, string>> | undefined
   readonly registerWithTaints?:
     | readonly { readonly key: string; readonly value?: string; readonly effect: string }[]
     | undefined
-  /** Overrides what the machine has: `cpu`, `memory`, `ephemeral-storage`, `pods`. */
+  /** Overrides the detected capacity: `cpu`, `memory`, `ephemeral-storage`, `pods`. */
   readonly capacity?: Readonly<Record<string, string>> | undefined
-  /** Held back from capacity. */
+  /** Subtracted from capacity to compute allocatable. */
   readonly reserved?: Readonly<Record<string, string>> | undefined
-  /** When pods are evicted, as upstream's flag; default Kubernetes' own thresholds. */
+  /** The value of `--eviction-hard`. Defaults to Kubernetes' thresholds. */
   readonly evictionHard?: string | undefined
-  /** A folder of static pods' manifests, or one such file. */
+  /** A static pod manifest, or a directory of them. */
   readonly podManifestPath?: string | undefined
-  /** A JSON list of `HostProcess`: processes of the machine that this node shows as mirror pods. */
+  /** A JSON file of `HostProcess` entries, which this node publishes as mirror pods. */
   readonly hostProcessesFile?: string | undefined
   readonly maxPods?: number | undefined
   readonly podPidsLimit?: number | undefined
-  /** Skedia's version, as nodeInfo shows it; default v1.33.0. */
+  /** Reported as `nodeInfo.kubeletVersion`. Defaults to v1.33.0. */
   readonly version?: string | undefined
 }

@@ -1,8 +1,8 @@
 /**
- * The kubelet: puts the parts together and lets them run.
+ * Assembles and runs the kubelet.
  *
- * It serves as soon as it has taken up what runs on the machine; that no apiserver answers yet is no reason
- * to wait. Closing it ends no container.
+ * Startup completes once existing pods have been adopted; it does not wait for the apiserver. Closing the
+ * kubelet leaves containers running.
  */
 import { nodes } from '../api/core/node.ts'
 import { pods } from '../api/core/pod.ts'
@@ -46,20 +46,17 @@ import type { KubeletPlatform } from './platform.ts'
 
 /** How often manifests and the list of host processes are read. */
 const filesPeriodMs = 1000
-/** A node that has neither only looks for mirrors that were left behind. */
+/** With neither source configured, the loop only removes orphaned mirror pods. */
 const idlePeriodMs = 60_000
 
 export interface Kubelet extends Component {
-  /** Where its server listens; undefined without one. */
+  /** The server's port; undefined if the server is disabled. */
   readonly port: number | undefined
-  /** Whether the node's object has been written since the start. */
+  /** Whether the Node's status has been written since startup. */
   isRegistered(): boolean
 }
 
-/**
- * Starts a kubelet on a machine.
- * @throws NetworkError when its port is taken; Error when the runtime does not answer
- */
+/** @throws NetworkError if the port is in use; Error if the runtime is unreachable */
 export async function startKubelet(
   platform: KubeletPlatform,
   config: KubeletConfig,
@@ -96,7 +93,7 @@ class RunningKubelet implements Kubelet {
   #server: Listener | undefined
   #subscription: { close(): void } | undefined
   #isRegistered = false
-  /** The first list has come. */
+  /** True once the informers have synced. */
   #mayStart = false
 
   constructor(parts: KubeletParts) {
@@ -104,7 +101,7 @@ class RunningKubelet implements Kubelet {
     const { client } = config
     this.#parts = parts
     this.#tasks = new TaskGroup((error, name) =>
-      platform.log.error('a task of the kubelet failed', { task: name, error: messageOf(error) }),
+      platform.log.error('kubelet task failed', { task: name, error: messageOf(error) }),
     )
     this.#events = createEventRecorder(platform, client, { component: 'kubelet', host: config.nodeName })
     this.#informers = createInformers(platform, client, this.#tasks)
@@ -208,7 +205,7 @@ class RunningKubelet implements Kubelet {
     await this.#events.close()
   }
 
-  /** Files and mirrors have a task each, so that an apiserver that does not answer holds up no static pod. */
+  /** Manifests and mirror pods have separate tasks, so an unreachable apiserver cannot delay static pods. */
   #followFiles(hostProcesses: HostProcesses | undefined): void {
     const { podManifestPath: path } = this.#parts.config
     const staticPods = path === undefined ? undefined : new StaticPods(this.#context, this.#manager, path)
@@ -226,7 +223,7 @@ class RunningKubelet implements Kubelet {
           problem = ''
         } catch (error) {
           if (problem !== messageOf(error))
-            log.error('pods cannot be read from files', { error: messageOf(error) })
+            log.error('failed to read static pods', { error: messageOf(error) })
           problem = messageOf(error)
         }
       }
@@ -234,7 +231,7 @@ class RunningKubelet implements Kubelet {
     this.#tasks.run('mirror pods', async (signal) => {
       await this.#informers.waitForSync(signal)
       for (;;) {
-        // Waiting first keeps these writes out of the way of a cluster that is coming up.
+        // Sleeping first keeps these writes from slowing down cluster startup.
         await sleep(clock, periodMs, signal)
         const { node } = this.#agent
         if (hasLooked && node !== undefined) await this.#mirrors.sync(node, signal)

@@ -1,7 +1,7 @@
 /**
- * One pod's worker. It looks (runtime, probes, what runs), lets `pod-plan` decide, does it, and reports the
- * status; again whenever something changes. Passes are serial; what takes time runs beside them, one
- * operation for the sandbox and one for each container, and the plan sees them, so nothing is started twice.
+ * The sync loop of one pod. Each pass observes the runtime and the probes, calls `planPod`, starts the
+ * planned actions and reports the status. Passes are serialized. Slow operations run in the background, at
+ * most one for the sandbox and one per container, and are visible to the plan so that none is started twice.
  *
  *     spec change ─┐                      ┌─ operations ─┐
  *     exit, probe ─┼─► pass: observe → plan              ├─► next pass
@@ -39,12 +39,12 @@ import type { WorkerContext } from './worker-context.ts'
 import { isStaticPod } from './static/local-pod.ts'
 import { sandboxRequestOf } from './sandbox-request.ts'
 
-/** Volumes' content is looked at again this often. */
+/** How often the contents of volumes are refreshed. */
 const refreshMs = 60_000
-/** Timers are never set further than this, so a wall clock that jumped back does no lasting harm. */
+/** Caps timer delays, which limits the effect of the wall clock jumping backwards. */
 const wakeMaxMs = 300_000
 
-/** What is not done before the API has been heard. */
+/** Actions that must wait for the first pod list. */
 const startActions: ReadonlySet<PodAction['kind']> = new Set([
   'create-sandbox',
   'remove-sandbox',
@@ -55,9 +55,9 @@ const startActions: ReadonlySet<PodAction['kind']> = new Set([
 export interface PodWorkerOptions {
   readonly context: WorkerContext
   readonly pod: Pod
-  /** The sandbox that an earlier kubelet made. */
+  /** The existing sandbox of an adopted pod. */
   readonly sandbox: Sandbox | undefined
-  /** Called once, when nothing of the pod is left to do. */
+  /** Called once, when the pod has fully terminated. */
   readonly onFinished: () => void
 }
 
@@ -84,7 +84,6 @@ export class PodWorker {
   #isDirty = false
   #isFinished = false
 
-  /** Does nothing before `notify`. */
   constructor(options: PodWorkerOptions) {
     const { context, pod } = options
     const { log, clock } = context.platform
@@ -130,7 +129,7 @@ export class PodWorker {
     return this.#sandbox
   }
 
-  /** Every container has ended and the sandbox is gone. */
+  /** All containers have exited and the sandbox has been removed. */
   get isFinished(): boolean {
     return this.#isFinished
   }
@@ -145,7 +144,7 @@ export class PodWorker {
     return this.#status
   }
 
-  /** The API's object changed. It comes with the resources that the node has given it. */
+  /** Sets a new version of the pod. Its resources are the allocated ones, which may lag behind a resize. */
   update(pod: Pod, resizePending?: ResizePending): void {
     this.#resizePending = resizePending
     const { labels, annotations } = this.#pod.metadata
@@ -159,7 +158,7 @@ export class PodWorker {
     this.notify()
   }
 
-  /** The pod must end. Asked again with less grace, it ends sooner. */
+  /** Starts termination. A later call can shorten the grace period, but not extend it. */
   terminate(options: { readonly graceSeconds: number; readonly failure?: Termination['failure'] }): void {
     const nowMs = this.#context.platform.clock.wallMs()
     const { graceSeconds, failure } = options
@@ -172,7 +171,7 @@ export class PodWorker {
     this.notify()
   }
 
-  /** Something may have changed: look. */
+  /** Requests a sync. */
   notify(): void {
     for (const worker of this.#workers.values()) worker.wake()
     if (this.#isPassing) {
@@ -192,7 +191,7 @@ export class PodWorker {
     })
   }
 
-  /** Stops working; containers go on. Resolves when all tasks have ended. */
+  /** Stops the worker and waits for its tasks. Containers keep running. */
   async close(): Promise<void> {
     this.#timer?.cancel()
     for (const worker of this.#workers.values()) worker.stop()
@@ -218,7 +217,7 @@ export class PodWorker {
     this.#schedule(plan, nowMs)
   }
 
-  /** Every container that is wanted or has a record gets a worker, and its running record is probed. */
+  /** Creates the container workers and updates their probes. */
   #tend(containers: readonly ContainerRecord[]): void {
     if (!this.#hasLooked) for (const record of containers) this.#workerOf(record.containerName).takeUp(record)
     this.#hasLooked = true
@@ -301,7 +300,7 @@ export class PodWorker {
     const nowMs = platform.clock.wallMs()
     const bytes = platform.crypto.digest(`${metadata.uid}/sandbox/${nowMs}`)
     const id = toHex(bytes).slice(0, 40)
-    // Beside the network; whoever starts a container waits for them and hears what went wrong.
+    // Runs concurrently with network setup. Starting a container awaits the result and reports any error.
     void this.#loadVolumes()
     const group = podGroup(this.#pod, this.#context.config.podPidsLimit)
     try {
@@ -313,7 +312,7 @@ export class PodWorker {
         policy === 'ClusterFirstWithHostNet' || (policy === 'ClusterFirst' && !spec?.hostNetwork)
       if (wantsClusterDns && !config.clusterDns?.length && !this.#context.isSimulated) {
         const message =
-          "the kubelet has no --cluster-dns: the pod asks the node's name servers and finds no Service"
+          "the kubelet has no --cluster-dns, so the pod uses the node's DNS servers and cannot resolve Services"
         events.eventFor(referenceTo(this.#pod), 'Warning', 'MissingClusterDNS', message)
       }
       this.#sandboxFailure = undefined
@@ -341,7 +340,7 @@ export class PodWorker {
     this.#sandbox = undefined
   }
 
-  /** Makes the volumes once; a failed try is forgotten, so the next start tries again. */
+  /** Sets the volumes up once. A failure is not cached, so the next container start retries. */
   #loadVolumes(): Promise<void> {
     if (this.#volumesReady === undefined) {
       const facts = this.#context.facts(this.#sandbox)
@@ -373,7 +372,7 @@ export class PodWorker {
 
   #report(observed: PodObservation, nowMs: number): void {
     const known = this.#status
-    // A finished pod whose records are gone (another machine directory): the API knows better than we.
+    // Keep the stored status of a terminal pod whose records are gone, as after a change of --root-dir.
     if (
       known?.phase !== undefined &&
       isPodTerminal({ ...this.#pod, status: known }) &&

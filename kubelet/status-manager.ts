@@ -1,9 +1,9 @@
 /**
- * Writes pod statuses to the API and finishes deletions.
+ * Writes pod statuses to the apiserver, and completes the deletion of terminated pods.
  *
- * One write per pod is under way at a time, always of the newest status; what was already told is not told
- * again. Written with the resourceVersion that was last seen, so nothing newer is overwritten; conditions
- * of other writers are kept. While no apiserver answers it goes on trying.
+ * Each pod has at most one write in flight, always with its newest status, and an unchanged status is
+ * skipped. Writes are conditional on the resourceVersion and preserve other writers' conditions. They are
+ * retried while the apiserver is unreachable.
  */
 import { pods } from '../api/core/pod.ts'
 import { isPodReady } from '../api/core/pod-conditions.ts'
@@ -18,7 +18,7 @@ import { TaskGroup } from '../platform/tasks.ts'
 import { ownConditions } from './pod-status.ts'
 
 interface Entry {
-  /** The newest object seen, by the informer or as the answer to a write. */
+  /** The newest known version, from the informer or from a write's response. */
   pod: Pod
   status: PodStatus
   isFinished: boolean
@@ -41,7 +41,6 @@ export class StatusManager {
   readonly #tasks: TaskGroup
   readonly #entries = new Map<string, Entry>()
 
-  /** Writes nothing before `set`. */
   constructor(options: {
     readonly client: ApiClient
     readonly clock: Clock
@@ -57,7 +56,7 @@ export class StatusManager {
     )
   }
 
-  /** The pod's status is now this. `isFinished`: nothing runs, so a deleted pod may go. */
+  /** Queues a status. With `isFinished`, a pod that is marked for deletion is then deleted. */
   set(pod: Pod, status: PodStatus, isFinished: boolean): void {
     const uid = pod.metadata.uid ?? ''
     const entry = this.#entries.get(uid)
@@ -76,8 +75,8 @@ export class StatusManager {
       })
     } else {
       if (isNewer(pod, entry.pod)) {
-        // The node controller marks the pods of a silent node as not ready, and only the kubelet takes that
-        // back.
+        // The node controller marks the pods of an unresponsive node as not ready. Only the kubelet can undo
+        // that.
         if (isPodReady(pod) !== isPodReady(entry.pod)) entry.written = undefined
         entry.pod = pod
       }
@@ -88,7 +87,7 @@ export class StatusManager {
     if (!isHeld) this.#wake(uid)
   }
 
-  /** The pod is gone from the API. */
+  /** Called when the pod has been deleted. */
   forget(uid: string): void {
     this.#entries.delete(uid)
   }
@@ -124,13 +123,13 @@ export class StatusManager {
       } catch (error) {
         if (signal.aborted) return
         if (isNotFound(error)) return
-        this.#log.debug('a pod status could not be written; it is tried again', {
+        this.#log.debug('failed to update a pod status; retrying', {
           pod: entry.pod.metadata.name,
           error: messageOf(error),
         })
         const isHopeless = error instanceof ApiError && (error.code === 422 || error.code === 403)
         if (isHopeless)
-          this.#log.error('the API refuses a pod status', {
+          this.#log.error('the apiserver rejected a pod status', {
             pod: entry.pod.metadata.name,
             error: messageOf(error),
           })
@@ -146,7 +145,7 @@ export class StatusManager {
     for (let tries = 0; tries < conflictsMax; tries += 1) {
       try {
         const next = withStatus(entry.pod, status)
-        // A restarted kubelet has nothing new to tell of most pods.
+        // After a kubelet restart, most statuses are already up to date.
         if (!deepEqual(next.status, entry.pod.status)) entry.pod = await client.updateStatus(next, { signal })
         entry.written = status
         return
@@ -154,7 +153,7 @@ export class StatusManager {
         if (!isConflict(error)) throw error
         const uid = entry.pod.metadata.uid
         const current = await client.get(entry.pod.metadata.name ?? '', { signal })
-        // Another pod of the same name: ours is gone, and this status is nobody's.
+        // The pod was deleted and recreated under the same name, so this status is obsolete.
         if (current.metadata.uid !== uid) {
           entry.written = status
           entry.isDeleted = true
@@ -163,7 +162,7 @@ export class StatusManager {
         entry.pod = current
       }
     }
-    throw new Error(`the status of pod ${entry.pod.metadata.name} met ${conflictsMax} conflicts in a row`)
+    throw new Error(`updating the status of pod ${entry.pod.metadata.name} failed with ${conflictsMax} consecutive conflicts`)
   }
 
   async #delete(entry: Entry, signal: AbortSignal): Promise<void> {
@@ -185,7 +184,7 @@ function isNewer(a: Pod, b: Pod): boolean {
   return version(a) > version(b)
 }
 
-/** The object with our status, and the conditions that others wrote. Each type stands there once. */
+/** Merges the status into the pod, preserving other writers' conditions. Each condition type appears once. */
 export function withStatus(pod: Pod, status: PodStatus): Pod {
   const own = new Set<string>([...ownConditions, ...(status.conditions ?? []).map(({ type }) => type)])
   const others = (pod.status?.conditions ?? []).filter((condition) => !own.has(condition.type))

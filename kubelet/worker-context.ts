@@ -1,4 +1,4 @@
-/** What all pod workers of a kubelet share. */
+/** The dependencies that all pod workers share. */
 import type { Pod, PodStatus, Service } from '../api/types.ts'
 import type { ApiClient, EventRecorder } from '../client/index.ts'
 import type { PodFacts } from './environment.ts'
@@ -17,20 +17,20 @@ export interface WorkerContext {
   readonly host: NodeHost
   readonly client: ApiClient
   readonly readConfigMap: ConfigMapReader
-  /** Claims, and the drivers behind them. */
+  /** Mounts persistent and CSI volumes. */
   readonly storage: NodeStorage
   /** Undefined where containers are simulated. */
   readonly devices: DeviceManager | undefined
   readonly events: EventRecorder
-  /** Appended to a pod's first event where containers are simulated. */
+  /** If true, the Started event says that the container is simulated. */
   readonly isSimulated: boolean
   readonly nodeMemoryBytes: number
   readonly hugePages: readonly HugePagePool[]
   readonly hasAppArmor: boolean
-  /** False until the API has been heard: what runs goes on, nothing is started from an old belief. */
+  /** False until the first pod list has arrived, so that nothing is started from a stale checkpoint. */
   readonly mayStart: () => boolean
   readonly services: () => readonly Service[]
   readonly facts: (sandbox: Sandbox | undefined) => PodFacts
-  /** Has a pod's status written; `isFinished`: nothing of it runs, it may be deleted for good. */
+  /** Queues a status update. `isFinished` means that the pod has fully terminated and may be deleted. */
   readonly report: (pod: Pod, status: PodStatus, isFinished: boolean) => void
 }

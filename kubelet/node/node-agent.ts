@@ -1,6 +1,6 @@
 /**
- * Keeps this node's object and Lease: registers, renews the Lease every 10 s, looks at the machine every
- * 10 s and tells the API when something changed, else every 5 minutes.
+ * Registers the Node and maintains its status and Lease. The Lease is renewed every 10 s. The status is
+ * computed every 10 s, and written when it changes or every 5 minutes.
  * Source: kubelet `kubelet_node_status.go`, `pkg/util/nodelease`.
  */
 import { leases } from '../../api/coordination/lease.ts'
@@ -46,7 +46,7 @@ export interface NodeAgentOptions {
   readonly pressures: () => ReadonlySet<Pressure>
   readonly devices: () => DeviceCounts | undefined
   readonly volumesInUse: () => readonly string[]
-  /** The node's object as a watch has it: others write capacity, labels and taints. */
+  /** The Node from the informer, which includes other writers' changes to capacity, labels and taints. */
   readonly watched: () => Node | undefined
   readonly onRegistered: () => void
 }
@@ -56,27 +56,26 @@ export class NodeAgent {
   readonly #random: Random
   #node: Node | undefined
   #lease: Lease | undefined
-  /** Ends the wait for the next status. */
+  /** Aborted to trigger a status update early. */
   #news = new AbortController()
   #reportedAtMs = 0
   /** The last status as it was sent, and as it was stored. */
   #reported: readonly unknown[] = []
   #isRegistered = false
 
-  /** Does nothing before `start`. */
   constructor(options: NodeAgentOptions) {
     this.#options = options
     this.#random = options.platform.random.fork(`node-agent/${options.config.nodeName}`)
   }
 
-  /** The object as last seen, written or watched. */
+  /** The newest known version of the Node. */
   get node(): Node | undefined {
     const watched = this.#options.watched()
     const version = (node: Node | undefined) => Number(node?.metadata.resourceVersion ?? 0)
     return this.#node !== undefined && version(watched) > version(this.#node) ? watched : this.#node
   }
 
-  /** The object as the API has it now; tries until it answers. @throws the signal's reason */
+  /** Reads the Node from the apiserver, retrying until it succeeds. @throws the signal's reason */
   async fetch(signal: AbortSignal): Promise<Node> {
     const { client, config, platform } = this.#options
     for (;;) {
@@ -85,13 +84,13 @@ export class NodeAgent {
         return this.#node
       } catch (error) {
         if (signal.aborted) throw error
-        platform.log.debug('the node could not be read; it is tried again', { error: messageOf(error) })
+        platform.log.debug('failed to get the node; retrying', { error: messageOf(error) })
         await sleep(platform.clock, retryMaxMs / 5, signal)
       }
     }
   }
 
-  /** The status has changed in a way that the scheduler should know at once. */
+  /** Triggers an immediate status update. */
   notify(): void {
     this.#news.abort()
   }
@@ -126,7 +125,7 @@ export class NodeAgent {
         retryMs = retryMinMs
       } catch (error) {
         if (signal.aborted) return
-        log.debug(`the ${what} could not be written; it is tried again`, { error: messageOf(error) })
+        log.debug(`failed to update the ${what}; retrying`, { error: messageOf(error) })
         await sleep(clock, jitter(this.#random, retryMs, 0.4), signal)
         retryMs = Math.min(retryMs * 2, retryMaxMs)
       }
@@ -146,7 +145,7 @@ export class NodeAgent {
     try {
       this.#node = await resource.updateStatus(next, { signal })
     } catch (error) {
-      // Somebody else wrote the node, or it was deleted: look again before the next try.
+      // The Node may have been modified or deleted, so the retry must not use the cached copy.
       this.#node = isConflict(error) ? await resource.get(config.nodeName, { signal }) : undefined
       throw error
     }
@@ -163,7 +162,7 @@ export class NodeAgent {
     const [facts, runtime, images] = await Promise.all([
       host.facts(),
       host.runtime.info(),
-      // A runtime that is down lists no images, and the node must still say that it is not ready.
+      // Listing images fails while the runtime is down, which must not prevent reporting NotReady.
       problem === undefined ? host.images.list() : [],
     ])
     return {

@@ -1,6 +1,6 @@
 /**
- * `POST /storage`: the controller manager calls a storage driver of this node (`api/storage/csi-calls.ts`).
- * Answers what the driver answers, or a Status that says why not.
+ * `POST /storage` lets the controller-manager call a storage driver on this node
+ * (`api/storage/csi-calls.ts`). The response is the driver's, or a Status on failure.
  */
 import { fieldOf, isObject, trusted } from '../../api/meta/json.ts'
 import { ApiError, badRequest, internalError, notFound } from '../../api/meta/status.ts'
@@ -13,13 +13,12 @@ import type { StorageHost } from './storage-host.ts'
 
 const bodyBytesMax = 1 << 20
 
-/** A driver's side of a call. @throws ApiError, Error */
+/** Handles a call in a driver. @throws ApiError, Error */
 export type DriverCall = (call: CsiCall, signal: AbortSignal) => Promise<unknown>
 
-/** Serves one request. */
 export async function answerDriverCall(request: HttpRequest, handle: DriverCall): Promise<HttpResponse> {
   try {
-    if (request.method !== 'POST') throw badRequest('storage drivers are called by POST')
+    if (request.method !== 'POST') throw badRequest('storage driver calls must use POST')
     return json(200, await handle(parseCall(await readText(request.body)), request.signal))
   } catch (error) {
     const refusal = error instanceof ApiError ? error : internalError(messageOf(error))
@@ -42,21 +41,21 @@ function parseCall(text: string): CsiCall {
   try {
     body = JSON.parse(text)
   } catch {
-    throw badRequest('the call of a storage driver is no JSON')
+    throw badRequest('the storage driver call is not valid JSON')
   }
   const isCall =
     typeof fieldOf(body, 'driver') === 'string' &&
     typeof fieldOf(body, 'method') === 'string' &&
     isObject(fieldOf(body, 'request'))
-  if (!isCall) throw badRequest('the call of a storage driver has driver, method and request')
-  // Checked as far as all calls are alike; the rest is for the driver to judge.
+  if (!isCall) throw badRequest('a storage driver call must have driver, method and request')
+  // Only the envelope is validated here. The driver validates the request.
   return trusted<CsiCall>(body)
 }
 
 const ownerParameters = ['csi.storage.k8s.io/pvc/namespace', 'csi.storage.k8s.io/pvc/name'] as const
 const nameLengthMax = 255
 
-/** The driver of local folders: a volume is a folder, its id is the path. Size is noted by nobody. */
+/** The local-path driver. A volume is a directory, and its id is the path. Capacity is not enforced. */
 export function localPathCall(host: StorageHost): DriverCall {
   return async (call) => {
     switch (call.method) {
@@ -70,7 +69,7 @@ export function localPathCall(host: StorageHost): DriverCall {
         await host.removeFolder(trusted<CsiCall<'DeleteVolume'>>(call).request.volumeId)
         return {}
       default:
-        throw badRequest(`the driver ${localPathDriver} does not know ${String(call.method)}`)
+        throw badRequest(`the driver ${localPathDriver} does not support ${String(call.method)}`)
     }
   }
 }

@@ -1,7 +1,6 @@
 /**
- * A pod's volumes from its spec: fetches what they are made of, has them made, and gives the mounts of each
- * container. Content is fetched again on `refresh`, so changed ConfigMaps and Secrets arrive, and tokens
- * are renewed after 80 % of their life.
+ * Sets up a pod's volumes and resolves each container's mounts. `refresh` picks up changes to ConfigMaps and
+ * Secrets, and renews tokens after 80% of their lifetime.
  */
 import { secrets } from '../../api/core/secret.ts'
 import { parseQuantity, toWhole } from '../../api/meta/quantity.ts'
@@ -26,7 +25,7 @@ interface Token {
   readonly renewAtMs: number
 }
 
-/** What a pod refers to, fetched. */
+/** The ConfigMaps and Secrets that a pod refers to. */
 export interface PodObjects {
   readonly configMap: (name: string) => ConfigMap | undefined
   readonly secret: (name: string) => Secret | undefined
@@ -49,14 +48,13 @@ export class PodVolumes {
   readonly #lastSecrets = new Map<string, Secret>()
   #paths: ReadonlyMap<string, string> = new Map()
 
-  /** Fetches nothing yet. */
   constructor(options: {
     readonly clock: Clock
     readonly client: ApiClient
     readonly readConfigMap: ConfigMapReader
     readonly host: VolumeHost
     readonly storage: NodeStorage
-    /** As it is at the moment: downward API volumes follow its labels and annotations. */
+    /** Returns the current pod, because downward API volumes track its labels and annotations. */
     readonly pod: () => Pod
   }) {
     this.#clock = options.clock
@@ -77,7 +75,7 @@ export class PodVolumes {
     return times.length === 0 ? undefined : Math.min(...times)
   }
 
-  /** The ConfigMaps and Secrets that volumes, or the containers' environments, name. */
+  /** Fetches the ConfigMaps and Secrets that the pod's volumes or environment variables refer to. */
   async fetchObjects(scope: 'volumes' | 'environment', signal: AbortSignal): Promise<PodObjects> {
     const names = scope === 'volumes' ? volumeReferences(this.#pod) : environmentReferences(this.#pod)
     const namespace = this.#pod.metadata.namespace
@@ -92,7 +90,7 @@ export class PodVolumes {
     return { configMap: (name) => found.get(name), secret: (name) => foundSecrets.get(name) }
   }
 
-  /** Fetches objects by name; while no apiserver answers, what was fetched last counts. */
+  /** Fetches objects by name, falling back to the cached copies while the apiserver is unreachable. */
   async #fetch<T>(
     names: ReadonlySet<string>,
     last: Map<string, T>,
@@ -115,8 +113,8 @@ export class PodVolumes {
   }
 
   /**
-   * Makes, or brings up to date, every volume. While no apiserver answers, volumes that were made before are
-   * used as they are. @throws VolumeError, ApiError, NetworkError
+   * Creates or updates every volume. While the apiserver is unreachable, existing volumes are used unchanged.
+   * @throws VolumeError, ApiError, NetworkError
    */
   async refresh(facts: PodFacts, signal: AbortSignal): Promise<void> {
     const volumes = this.#pod.spec?.volumes ?? []
@@ -155,7 +153,7 @@ export class PodVolumes {
     this.#paths = paths
   }
 
-  /** The container's mounts. After `refresh`. @throws ContainerConfigError */
+  /** Resolves a container's mounts. Call `refresh` first. @throws ContainerConfigError */
   async mountsOf(
     container: Container,
     environment: readonly EnvVariable[],
@@ -165,10 +163,10 @@ export class PodVolumes {
     for (const [index, mount] of (container.volumeMounts ?? []).entries()) {
       const path = this.#paths.get(mount.name)
       if (path === undefined)
-        throw new ContainerConfigError(`volumeMounts names "${mount.name}", which is no volume of the pod`)
+        throw new ContainerConfigError(`volumeMounts refers to "${mount.name}", which is not a volume of the pod`)
       if (mount.recursiveReadOnly === 'Enabled')
         throw new ContainerConfigError(
-          `volumeMount "${mount.name}" asks for recursiveReadOnly, which this node cannot give; use IfPossible`,
+          `volumeMount "${mount.name}" requires recursiveReadOnly, which this node does not support; use IfPossible`,
         )
       const subPath = subPathOf(mount, values)
       const view = this.#isHostPath(mount.name) ? this.#host.viewOf(path) : { source: path, inner: [] }
@@ -190,13 +188,13 @@ export class PodVolumes {
     return mounts
   }
 
-  /** The container's raw block volumes. After `refresh`. @throws ContainerConfigError */
+  /** Resolves a container's raw block volumes. Call `refresh` first. @throws ContainerConfigError */
   devicesOf(container: Container): readonly ContainerDevice[] {
     return (container.volumeDevices ?? []).map(({ name, devicePath }) => {
       const volume = this.#pod.spec?.volumes?.find((one) => one.name === name)
       const hostPath = this.#paths.get(name)
       if (hostPath === undefined || (volume?.persistentVolumeClaim ?? volume?.ephemeral) === undefined)
-        throw new ContainerConfigError(`volumeDevices names "${name}", which is no claim of the pod`)
+        throw new ContainerConfigError(`volumeDevices refers to "${name}", which is not a PersistentVolumeClaim volume of the pod`)
       return { hostPath, containerPath: devicePath, permissions: this.#isReadOnlyVolume(name) ? 'r' : 'rwm' }
     })
   }
@@ -297,7 +295,7 @@ export class PodVolumes {
   }
 }
 
-/** The mount's path below its volume, empty for all of it. @throws ContainerConfigError */
+/** The expanded subPath, or '' for the whole volume. @throws ContainerConfigError */
 function subPathOf(mount: VolumeMount, values: ReadonlyMap<string, string>): string {
   const missing = (name: string) => {
     throw new ContainerConfigError(`missing value for "${name}" in subPathExpr "${mount.subPathExpr}"`)
