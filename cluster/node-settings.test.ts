@@ -29,3 +29,9 @@ void t.test('a mirror without a URL and a file without a certificate are refused
   t.throws(() => settle(['--registry-mirror=docker.io=mirror']), /expected something like/)
   t.throws(() => settle(['--registry-ca-file=key.pem']), /key.pem as the authorities/)
 })
+
+void t.test('only namespaced sysctls can be allowed', async (t) => {
+  const flag = '--allowed-unsafe-sysctls=net.core.*,kernel.sem'
+  t.same(nodeSettingsFlags(settle([], settle([flag]))), [flag])
+  t.throws(() => settle(['--allowed-unsafe-sysctls=vm.swappiness']), /not namespaced/)
+})

@@ -13,6 +13,7 @@ export interface NodeSettings {
   readonly registryCaFile?: string
   /** Handler and program. */
   readonly runtimeHandler?: Pairs
+  readonly allowedUnsafeSysctls?: readonly string[]
 }
 
 /** An empty value stands for none, which is how `skedia up` takes back what an earlier start was given. */
@@ -29,6 +30,14 @@ export function addNodeSettingsFlags(command: Command): Command {
       'another OCI runtime, for RuntimeClasses with that handler; may be given again',
       collectPairs(/^([a-z0-9][a-z0-9-]*)=(.+)$/, 'crun=/usr/bin/crun'),
     )
+    .option('--allowed-unsafe-sysctls <name,…>', 'unsafe sysctls that pods may set; a name may end in *', parseSysctls)
+}
+
+function parseSysctls(text: string): readonly string[] {
+  const patterns = text.split(',').filter(Boolean)
+  const invalid = patterns.find((pattern) => !/^(net[./]|fs[./]mqueue[./]|kernel[./](shm|msg|sem))[\w./-]*\*?$/.test(pattern))
+  if (invalid === undefined) return patterns
+  throw new InvalidArgumentError(`${invalid} is not namespaced; use net.*, fs.mqueue.*, kernel.shm*, kernel.msg* or kernel.sem.`)
 }
 
 function collectPairs(pattern: RegExp, example: string): (text: string, before: Pairs | undefined) => Pairs {
@@ -55,6 +64,7 @@ export function resolveNodeSettings(
     registryMirror: asked.registryMirror ?? before?.registryMirror ?? [],
     registryCaFile: path === '' || path.startsWith('/') ? path : `${cwd}/${path}`,
     runtimeHandler: asked.runtimeHandler ?? before?.runtimeHandler ?? [],
+    allowedUnsafeSysctls: asked.allowedUnsafeSysctls ?? before?.allowedUnsafeSysctls ?? [],
   }
   readRegistryAuthorities(files, settings)
   return settings
@@ -79,10 +89,11 @@ export function readRegistryAuthorities(files: Files, { registryCaFile }: NodeSe
 
 /** The settings as a kubelet's arguments. */
 export function nodeSettingsFlags(settings: NodeSettings = {}): readonly string[] {
-  const { registryMirror = [], registryCaFile, runtimeHandler = [] } = settings
+  const { registryMirror = [], registryCaFile, runtimeHandler = [], allowedUnsafeSysctls = [] } = settings
   return [
     ...registryMirror.map((pair) => `--registry-mirror=${pair.join('=')}`),
     ...(registryCaFile ? [`--registry-ca-file=${registryCaFile}`] : []),
+    ...(allowedUnsafeSysctls.length > 0 ? [`--allowed-unsafe-sysctls=${allowedUnsafeSysctls.join(',')}`] : []),
     ...runtimeHandler.map((pair) => `--runtime-handler=${pair.join('=')}`),
   ]
 }

@@ -19,6 +19,7 @@ import type { Node, Pod } from '../api/types.ts'
 import type { Pressure } from './eviction/thresholds.ts'
 import { isExtendedResource } from './node/node-object.ts'
 import { isCriticalPod } from './pod-model.ts'
+import { forbiddenSysctl } from './sysctls.ts'
 
 export interface Rejection {
   readonly reason: string
@@ -32,6 +33,7 @@ export interface AdmissionInput {
   readonly node: Node | undefined
   readonly allocatable: Readonly<Record<string, string | number>>
   readonly hasAppArmor: boolean
+  readonly allowedUnsafeSysctls?: readonly string[] | undefined
   readonly pressures: ReadonlySet<Pressure>
   /** The pods that have already been admitted and have not finished. */
   readonly others: readonly Pod[]
@@ -59,7 +61,7 @@ export function admitPod(input: AdmissionInput): Rejection | undefined {
         "Pod was rejected: Predicate NodeAffinity failed: node(s) didn't match Pod's node affinity/selector",
     }
   }
-  return pressureProblem(input) ?? appArmorProblem(input) ?? resourceLack(input) ?? takenPort(pod, others)
+  return pressureProblem(input) ?? securityContextProblem(input) ?? appArmorProblem(input) ?? resourceLack(input) ?? takenPort(pod, others)
 }
 
 /**
@@ -113,6 +115,17 @@ export function resourceLack({ pod, others, allocatable, node }: AdmissionInput)
 function lack(name: string, requested: number, used: number, capacity: number): Rejection {
   const message = `Pod was rejected: Node didn't have enough resource: ${name}, requested: ${requested}, used: ${used}, capacity: ${capacity}`
   return { reason: `OutOf${name}`, message }
+}
+
+function securityContextProblem({ pod, node, allowedUnsafeSysctls = [] }: AdmissionInput): Rejection | undefined {
+  const sysctl = forbiddenSysctl(pod.spec, allowedUnsafeSysctls)
+  if (sysctl !== undefined) return { reason: 'SysctlForbidden', message: `Pod was rejected: forbidden sysctl: ${sysctl}` }
+  const isStrict = pod.spec?.securityContext?.supplementalGroupsPolicy === 'Strict'
+  if (!isStrict || node?.status?.features?.supplementalGroupsPolicy !== false) return undefined
+  return {
+    reason: 'SupplementalGroupsPolicyNotSupported',
+    message: 'Pod was rejected: SupplementalGroupsPolicy=Strict is not supported in this node',
+  }
 }
 
 interface HostPort {

@@ -5,6 +5,7 @@
 import type { Container, ObjectReference } from '../api/types.ts'
 import { messageOf } from '../platform/assert.ts'
 import type { Clock } from '../platform/clock.ts'
+import { withAnySignal } from '../platform/signals.ts'
 import { runHook } from './lifecycle-hooks.ts'
 import type { ContainerRecord } from './runtime/oci-runtime.ts'
 import type { WorkerContext } from './worker-context.ts'
@@ -85,7 +86,8 @@ export async function killContainer(context: WorkerContext, request: KillRequest
     return
   }
   if (grace.remainingMs > 0) await runPreStop(context, request)
-  await runtime.kill(record.id, await stopSignalOf(context, record, container))
+  const stopSignal = await stopSignalOf(context, record, container)
+  await context.metrics.runtime('stop_container', () => runtime.kill(record.id, stopSignal))
   grace.holdUntil(context.platform.clock.wallMs() + graceMinMs)
   while (grace.remainingMs > 0 && !(await hasEnded(context, record.id))) {
     if (signal.aborted) throw signal.reason
@@ -114,15 +116,16 @@ async function runPreStop(context: WorkerContext, request: KillRequest): Promise
   const { record, container, grace, signal, reference, podIP } = request
   const handler = container?.lifecycle?.preStop
   if (handler === undefined || container === undefined) return
+  // The grace period may be shortened while the hook runs, by an eviction or a forced deletion.
+  const over = new AbortController()
+  const watchGrace = async (): Promise<void> => {
+    while (grace.remainingMs > 0 && !over.signal.aborted) await grace.wait(grace.remainingMs, over.signal)
+    over.abort(new Error('the grace period expired'))
+  }
+  const watching = watchGrace()
   try {
-    await runHook(context, {
-      handler,
-      container,
-      containerId: record.id,
-      podIP,
-      timeoutMs: grace.remainingMs,
-      signal,
-    })
+    const hook = { handler, container, containerId: record.id, podIP, timeoutMs: grace.remainingMs }
+    await withAnySignal([signal, over.signal], (either) => runHook(context, { ...hook, signal: either }))
   } catch (error) {
     if (signal.aborted) throw error
     context.events.eventFor(
@@ -131,6 +134,9 @@ async function runPreStop(context: WorkerContext, request: KillRequest): Promise
       'FailedPreStopHook',
       `PreStopHook failed: ${messageOf(error)}`,
     )
+  } finally {
+    over.abort()
+    await watching
   }
 }
 

@@ -55,7 +55,8 @@ export async function startContainer(context: WorkerContext, request: StartReque
   }
   const id = containerIdOf(context, request.pod.metadata.uid ?? '', container.name, request.attempt)
   try {
-    for (const note of await host.runtime.create(await specFor(context, request, id)))
+    const spec = await specFor(context, request, id)
+    for (const note of await context.metrics.runtime('create_container', () => host.runtime.create(spec)))
       events.eventFor(reference, 'Warning', 'LimitedByNode', note)
   } catch (error) {
     if (signal.aborted) throw error
@@ -68,7 +69,7 @@ export async function startContainer(context: WorkerContext, request: StartReque
   }
   events.eventFor(reference, 'Normal', 'Created', `Created container: ${container.name}`)
   try {
-    await host.runtime.start(id)
+    await context.metrics.runtime('start_container', () => host.runtime.start(id))
   } catch (error) {
     if (signal.aborted) throw error
     events.eventFor(reference, 'Warning', 'Failed', `Error: ${messageOf(error)}`)

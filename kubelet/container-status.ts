@@ -15,7 +15,7 @@ import {
   shouldRestart,
   shownRecord,
 } from './pod-model.ts'
-import type { ContainerKind, ContainerRecord } from './runtime/oci-runtime.ts'
+import type { ContainerKind, ContainerRecord, ResolvedUser } from './runtime/oci-runtime.ts'
 
 /** How long a failed pull is shown as ErrImagePull before it is shown as a back-off. */
 export const pullErrorShownMs = 2000
@@ -50,9 +50,10 @@ export function containerStatusOf(
     ...(kind === 'ephemeral' ? {} : { started: findings?.isStarted ?? false }),
     state,
     lastState: last,
-    ...(record?.state === 'running' && record.resources !== undefined
+    ...(record?.resources !== undefined
       ? { resources: record.resources, allocatedResources: container.resources?.requests }
       : {}),
+    ...(record?.user === undefined ? {} : { user: userOf(record.user) }),
     ...(record === undefined ? {} : { containerID: containerIdText(record) }),
   }
 }
@@ -60,6 +61,10 @@ export function containerStatusOf(
 /** The status's `containerID`: `skedia://<id>`, or the CRI runtime's id. */
 export function containerIdText(record: Pick<ContainerRecord, 'id' | 'runtimeId'>): string {
   return record.runtimeId ?? `skedia://${record.id}`
+}
+
+function userOf({ uid, gid, additionalGids }: ResolvedUser): ContainerStatus['user'] {
+  return { linux: { uid, gid, supplementalGroups: additionalGids } }
 }
 
 function statesOf(

@@ -2,6 +2,7 @@
  * The per-container state of a pod worker: the operation in flight, the probes of the running container, and
  * the backoffs. `pod-plan.ts` reads this state to decide the next action.
  */
+import { deepEqual } from '../api/meta/json.ts'
 import type { Container, Pod, PodStatus } from '../api/types.ts'
 import { messageOf } from '../platform/assert.ts'
 import { sleep } from '../platform/clock.ts'
@@ -42,7 +43,16 @@ export interface PodSide {
   readonly notify: () => void
 }
 
+/** A sample of `prober_probe_total`, with its labels. */
+export interface ProbeCount {
+  readonly container: string
+  readonly probe_type: string
+  readonly result: string
+  readonly count: number
+}
+
 export class ContainerWorker implements ContainerWork {
+  readonly #probeCounts = new Map<string, ProbeCount>()
   readonly #side: PodSide
   #operation: ContainerOperation | undefined
   #probes: { readonly containerId: string; readonly running: ContainerProbes } | undefined
@@ -53,6 +63,8 @@ export class ContainerWorker implements ContainerWork {
   #hookFailure: string | undefined
   #imageReadyFor: number | undefined
   #crashBackoff: Backoff | undefined
+  /** The image and resources that the backoffs apply to. */
+  #backoffKey: Pick<ContainerRecord, 'image' | 'resources'> | undefined
   #failure: Failure | undefined
 
   constructor(side: PodSide) {
@@ -68,6 +80,10 @@ export class ContainerWorker implements ContainerWork {
     return { isStarted: false, isReady: false, failure: { probe: 'postStart', message: this.#hookFailure } }
   }
 
+  get probeCounts(): readonly ProbeCount[] {
+    return [...this.#probeCounts.values()]
+  }
+
   get imageReadyFor(): number | undefined {
     return this.#imageReadyFor
   }
@@ -81,16 +97,18 @@ export class ContainerWorker implements ContainerWork {
   }
 
   /** Restores the crash backoff from a container that an earlier kubelet created. */
-  takeUp({ attempt, createdAtMs }: ContainerRecord): void {
+  takeUp({ attempt, createdAtMs, image, resources = {} }: ContainerRecord): void {
     const earned = backoffAfterRestarts(attempt, createdAtMs)
-    if (earned !== undefined && earned.delayMs > (this.#crashBackoff?.delayMs ?? 0))
-      this.#crashBackoff = earned
+    if (earned === undefined || createdAtMs < (this.#crashBackoff?.sinceMs ?? 0)) return
+    this.#crashBackoff = earned
+    this.#backoffKey = { image, resources }
   }
 
   /**
    * Updates backoffs and probes for the current spec and container. Probes start after the postStart hook.
    */
   tend(container: Container | undefined, running: ContainerRecord | undefined): void {
+    if (container !== undefined && this.#operation === undefined) this.#resetBackoffOnChange(container)
     if (running === undefined) this.#hookFailure = undefined
     if (running?.id === this.#probes?.containerId) return
     this.#probes?.running.stop()
@@ -129,6 +147,16 @@ export class ContainerWorker implements ContainerWork {
   /** Stops the probes. */
   stop(): void {
     this.#probes?.running.stop()
+  }
+
+  /** A new image or new resources may be the fix, so they are tried immediately. */
+  #resetBackoffOnChange(container: Container): void {
+    const key = { image: container.image ?? '', resources: resourceTextsOf(container) }
+    if (deepEqual(key, this.#backoffKey)) return
+    this.#backoffKey = key
+    this.#crashBackoff = undefined
+    this.#failure = undefined
+    this.#imageReadyFor = undefined
   }
 
   #operate(operation: ContainerOperation, work: (signal: AbortSignal) => Promise<void>): void {
@@ -178,7 +206,12 @@ export class ContainerWorker implements ContainerWork {
         hookSignal,
       }),
     )
-    if ('waiting' in result) return this.#fail(result.waiting, result.isQuick ? quickBackoff : slowBackoff)
+    if ('waiting' in result) {
+      this.#fail(result.waiting, result.isQuick ? quickBackoff : slowBackoff)
+      // The image may have been garbage collected since it was pulled.
+      if ((await context.host.images.find(container.image ?? '')) === undefined) this.#imageReadyFor = undefined
+      return
+    }
     this.#failure = undefined
     this.#hookFailure = result.hookFailure
     if (attempt > 0) this.#crashBackoff = nextBackoff(this.#crashBackoff, context.platform.clock.wallMs())
@@ -251,8 +284,12 @@ export class ContainerWorker implements ContainerWork {
       wasReady: known?.ready === true,
       wasStarted: known?.started === true,
       onChange: notify,
-      onFailure: (probe, message) => {
+      onResult: (probe, { isSuccess, message }) => {
         const name = `${probe.charAt(0).toUpperCase()}${probe.slice(1)}`
+ const result = isSuccess ? 'successful' : 'failed'
+ const count = (this.#probeCounts.get(name + result)?.count ?? 0) + 1
+ this.#probeCounts.set(name + result, { container: container.name, probe_type: name, result, count })
+ if (isSuccess) return
         const reference = referenceTo(this.#side.pod(), container)
         context.events.eventFor(reference, 'Warning', 'Unhealthy', `${name} probe failed: ${message}`)
       },

@@ -1,5 +1,6 @@
 /** A node host that delegates containers, images and pod networking to a CRI runtime such as containerd. */
 import { messageOf } from '../platform/assert.ts'
+import { grpcCodes } from '../platform/grpc.ts'
 import {
   linuxMachineOf,
   type LinuxNodeHostOptions,
@@ -7,7 +8,7 @@ import {
   logDirDefault,
 } from './linux-node-host.ts'
 import type { NodeHost } from './node-host.ts'
-import { RpcClient } from './rpc/socket-rpc.ts'
+import { RpcClient, RpcError } from './rpc/socket-rpc.ts'
 import { createCriImages } from './runtime/cri/cri-images.ts'
 import { CriRuntime } from './runtime/cri/cri-runtime.ts'
 import { CriSandboxes } from './runtime/cri/cri-sandboxes.ts'
@@ -42,6 +43,7 @@ export async function createCriNodeHost(
   }
   try {
     const { name = 'cri', version = 'unknown' } = await client.call(cri.version, {})
+    await checkCgroupDriver(client)
     await client.call(cri.updateConfig, { config: { network: { podCidr } } })
     const { handlers = [] } = await client.call(cri.status, {})
     const info = {
@@ -56,9 +58,21 @@ export async function createCriNodeHost(
     return { ...machine, runtime, network: sandboxes, images: createCriImages(client) }
   } catch (error) {
     client.close()
+    const hint = error instanceof RpcError ? '; check that it is running with its CRI plugin enabled' : ''
     throw new Error(
-      `cannot use the container runtime at ${endpoint}: ${messageOf(error)}; start it, with its CRI plugin enabled`,
+      `cannot use the container runtime at ${endpoint}: ${messageOf(error)}${hint}`,
       { cause: error },
     )
   }
+}
+
+/** @throws Error if the runtime uses systemd, which rejects this kubelet's cgroup paths */
+async function checkCgroupDriver(client: RpcClient): Promise<void> {
+  const config = await client.call(cri.config, {}).catch((error: unknown) => {
+    // containerd 1.x does not report its driver.
+    if (error instanceof RpcError && error.code === grpcCodes.unimplemented) return undefined
+    throw error
+  })
+  if (config?.linux === undefined || config.linux.cgroupDriver === 'cgroupfs') return
+  throw new Error('the systemd cgroup driver is not supported; set SystemdCgroup = false (containerd) or cgroup_manager = "cgroupfs" (CRI-O)')
 }

@@ -90,17 +90,17 @@ export async function ensureImage(
 
 /** Tries each credential in turn, or pulls anonymously if there are none. */
 async function pullWith(
-  { host }: Pick<WorkerContext, 'host'>,
+  { host, metrics }: Pick<WorkerContext, 'host' | 'metrics'>,
   name: string,
   logins: readonly RegistryCredentials[],
   signal: AbortSignal,
 ): Promise<Image> {
   const [credentials, ...others] = logins
   try {
-    return await host.images.pull(name, { credentials, signal })
+    return await metrics.runtime('pull_image', () => host.images.pull(name, { credentials, signal }))
   } catch (error) {
     if (signal.aborted || others.length === 0) throw error
-    return await pullWith({ host }, name, others, signal)
+    return await pullWith({ host, metrics }, name, others, signal)
   }
 }
 

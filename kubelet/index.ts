@@ -1,4 +1,4 @@
-/** The front door of the kubelet. */
+/** The kubelet's entry point. */
 export { createCriNodeHost } from './cri-node-host.ts'
 export {
   buildWebImages,

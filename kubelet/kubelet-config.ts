@@ -38,6 +38,8 @@ export interface KubeletConfig {
   readonly podManifestPath?: string | undefined
   /** A JSON file of `HostProcess` entries, which this node publishes as mirror pods. */
   readonly hostProcessesFile?: string | undefined
+  /** Sysctl names, or prefixes that end in `*`. */
+  readonly allowedUnsafeSysctls?: readonly string[] | undefined
   readonly maxPods?: number | undefined
   readonly podPidsLimit?: number | undefined
   /** Reported as `nodeInfo.kubeletVersion`. Defaults to v1.33.0. */

@@ -2,10 +2,12 @@
 import t from 'tap'
 import { isPodReady } from '../api/core/pod-conditions.ts'
 import { runtimeClasses } from '../api/node/runtime-class.ts'
+import { writeLayout } from './images/image-build.ts'
 import {
   askContainersToEnd,
   buildWebImages,
   createLinuxNodeHost,
+  loadImages,
   machineArchitecture,
   type NodeHost,
 } from './index.ts'
@@ -99,6 +101,20 @@ t.test("a RuntimeClass's handler chooses the runtime", async (t) => {
   await node.create('other', { runtimeClassName: 'other' })
   await node.untilPod('other', 'to run', isPodReady)
   t.same(node.platform.files.list(`${node.dir}/skedia-second`), [await node.idOf('other')])
+})
+
+t.test('an image may have many layers and repeat one', async (t) => {
+  const { platform, dir, machine } = node
+  const architecture = machineArchitecture()
+  const layerOf = (path: string, content: string | Uint8Array) => [{ type: 'file', path, content, mode: 0o755 } as const]
+  const versions = Array.from({ length: 21 }, (_, index) => layerOf('version', `${index % 20}\n`))
+  const layers = [layerOf('cat', platform.files.readBytes('/bin/busybox')), ...versions]
+  const image = 'skedia.local/layers:1'
+  await writeLayout(platform, `${dir}/layout`, [{ name: image, architecture, layers, config: { Cmd: ['/cat', '/version'] } }])
+  await loadImages(platform, { directory: `${machine.rootDir}/images`, architecture }, { path: `${dir}/layout` })
+  await node.create('layers', { containers: [containerOf('c', { image })] })
+  await node.endOf('layers')
+  t.same(await node.linesOf('layers'), ['0'])
 })
 
 t.test('the mirror pod of a host process has its log, and no exec', async (t) => {

@@ -31,6 +31,7 @@ import { NodeAgent } from './node/node-agent.ts'
 import { allocatableOf, capacityOf } from './node/node-object.ts'
 import type { MachineFacts, NodeHost } from './node-host.ts'
 import { PodManager } from './pod-manager.ts'
+import { KubeletMetrics } from './stats/kubelet-metrics.ts'
 import { StatusManager } from './status-manager.ts'
 import type { RuntimeInfo } from './runtime/oci-runtime.ts'
 import { HostProcesses } from './static/host-processes.ts'
@@ -267,6 +268,7 @@ class RunningKubelet implements Kubelet {
             onChange: () => this.#agent.notify(),
           })
         : undefined,
+      metrics: new KubeletMetrics(platform),
       events: this.#events,
       isSimulated: !runtime.isReal,
       nodeMemoryBytes: facts.memoryBytes,

@@ -38,6 +38,7 @@ export interface MachineFacts {
 /** Current usage, for node conditions and image garbage collection. */
 export interface MachineUsage {
   readonly memoryAvailableBytes: number
+  readonly rssBytes?: number
   readonly diskAvailableBytes: number
   readonly diskCapacityBytes: number
   /** Free and total inodes. */

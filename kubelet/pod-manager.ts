@@ -213,7 +213,7 @@ export class PodManager {
       .map(({ pod }) => pod)
     const groups = classGroups(running, toMilli(parseQuantity(allocatable.cpu ?? 0)))
     tasks.run('update QoS cgroups', async () => {
-      for (const { path, resources } of groups) await context.host.runtime.setGroup(path, resources)
+      for (const { path, resources } of groups) await context.metrics.cgroup('update', () => context.host.runtime.setGroup(path, resources))
     })
   }
 
@@ -250,6 +250,7 @@ export class PodManager {
       nodeName: context.config.nodeName,
       node,
       allocatable: { ...allocatable, ...context.devices?.counts().allocatable },
+      allowedUnsafeSysctls: context.config.allowedUnsafeSysctls,
       hasAppArmor: context.hasAppArmor,
       pressures: this.#options.pressures(),
       others: others.filter((other) => !isPodTerminal(other)),

@@ -18,7 +18,7 @@ import { TaskGroup } from '../platform/tasks.ts'
 import { nextBackoff, retryAtMs } from './backoff.ts'
 import { pullErrorShownMs } from './container-status.ts'
 import { podGroup } from './control-groups.ts'
-import { ContainerWorker, type PodSide, quickBackoff } from './container-worker.ts'
+import { ContainerWorker, type PodSide, type ProbeCount, quickBackoff } from './container-worker.ts'
 import type { Sandbox } from './network/pod-network.ts'
 import { backoffsBegun, referenceTo } from './pod-events.ts'
 import {
@@ -65,6 +65,7 @@ export class PodWorker {
   readonly #context: WorkerContext
   readonly #tasks: TaskGroup
   readonly #volumes: PodVolumes
+  readonly #firstSeenAtMs: number
   readonly #onFinished: () => void
   readonly #side: PodSide
   /** By container name. */
@@ -91,6 +92,7 @@ export class PodWorker {
     this.#pod = pod
     this.#sandbox = options.sandbox
     this.#status = pod.status
+    this.#firstSeenAtMs = clock.monotonicMs()
     this.#onFinished = options.onFinished
     this.#refreshAtMs = clock.wallMs() + refreshMs
     this.#tasks = new TaskGroup((error, name) => {
@@ -125,6 +127,10 @@ export class PodWorker {
     return this.#pod
   }
 
+  get probeCounts(): readonly ProbeCount[] {
+    return [...this.#workers.values()].flatMap((worker) => worker.probeCounts)
+  }
+
   get sandbox(): Sandbox | undefined {
     return this.#sandbox
   }
@@ -132,11 +138,6 @@ export class PodWorker {
   /** All containers have exited and the sandbox has been removed. */
   get isFinished(): boolean {
     return this.#isFinished
-  }
-
-  /** It has been told to end. */
-  get isEnding(): boolean {
-    return this.#termination !== undefined
   }
 
   /** What was last reported. */
@@ -183,7 +184,7 @@ export class PodWorker {
       try {
         do {
           this.#isDirty = false
-          await this.#pass()
+          await this.#context.metrics.podSync(() => this.#pass())
         } while (this.#isDirty && !this.#tasks.isClosed)
       } finally {
         this.#isPassing = false
@@ -305,8 +306,8 @@ export class PodWorker {
     const group = podGroup(this.#pod, this.#context.config.podPidsLimit)
     try {
       const runtimeHandler = await runtimeHandlerOf(this.#context, this.#pod, this.#tasks.signal)
-      await host.runtime.setGroup(group.path, group.resources)
-      this.#sandbox = await host.network.setUp(sandboxRequestOf(this.#pod, config, { id, runtimeHandler }))
+      await this.#context.metrics.cgroup('create', () => host.runtime.setGroup(group.path, group.resources))
+      this.#sandbox = await this.#context.metrics.runtime('run_podsandbox', () => host.network.setUp(sandboxRequestOf(this.#pod, config, { id, runtimeHandler })))
       const policy = spec?.dnsPolicy
       const wantsClusterDns =
         policy === 'ClusterFirstWithHostNet' || (policy === 'ClusterFirst' && !spec?.hostNetwork)
@@ -344,7 +345,7 @@ export class PodWorker {
   #loadVolumes(): Promise<void> {
     if (this.#volumesReady === undefined) {
       const facts = this.#context.facts(this.#sandbox)
-      const loading = this.#volumes.refresh(facts, this.#tasks.signal)
+      const loading = this.#context.metrics.storage('volume_mount', () => this.#volumes.refresh(facts, this.#tasks.signal))
       this.#volumesReady = loading
       loading.catch(() => {
         this.#volumesReady = undefined
@@ -365,7 +366,7 @@ export class PodWorker {
 
   async #finish(): Promise<void> {
     if (this.#isFinished) return
-    await this.#context.storage.removePod(this.#pod.metadata.uid ?? '')
+    await this.#context.metrics.storage('volume_unmount', () => this.#context.storage.removePod(this.#pod.metadata.uid ?? ''))
     this.#isFinished = true
     this.#onFinished()
   }
@@ -394,6 +395,8 @@ export class PodWorker {
     })
     for (const { container, message } of backoffsBegun(this.#pod, this.#status, status))
       this.#context.events.eventFor(referenceTo(this.#pod, container), 'Warning', 'BackOff', message)
+    const { metrics, platform } = this.#context
+    if (status.phase === 'Running' && known?.phase !== 'Running') metrics.podStartSeconds.observe((platform.clock.monotonicMs() - this.#firstSeenAtMs) / 1000)
     this.#status = status
     this.#context.report(this.#pod, status, this.#isFinished)
   }

@@ -24,5 +24,5 @@ t.test('a RuntimeClass selects its handler, and an unknown one is an error', asy
   t.equal(await of({ runtimeClassName: 'usual' }), '')
   await t.rejects(of({ runtimeClassName: 'gvisor' }), /no runtime for "gvisor" is configured on this node/)
   await t.rejects(of({ runtimeClassName: 'none' }), /not found/)
-  await t.rejects(of({ hostUsers: false }), /user namespace, which this node cannot make/)
+  t.equal(await of({ hostUsers: false }), '', 'a simulated pod needs no user namespace')
 })

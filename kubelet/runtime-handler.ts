@@ -3,6 +3,7 @@
  */
 import { runtimeClasses } from '../api/node/runtime-class.ts'
 import type { Pod } from '../api/types.ts'
+import { hasFeature } from './runtime/oci-runtime.ts'
 import type { WorkerContext } from './worker-context.ts'
 
 /**
@@ -14,8 +15,8 @@ export async function runtimeHandlerOf(
   { spec }: Pick<Pod, 'spec'>,
   signal: AbortSignal,
 ): Promise<string> {
-  if (spec?.hostUsers === false)
-    throw new Error('hostUsers: false asks for a user namespace, which this node cannot make; leave it out')
+  if (spec?.hostUsers === false && !hasFeature(await host.runtime.info(), 'userNamespaces'))
+ throw new Error('this node does not support hostUsers: false')
   if (!spec?.runtimeClassName) return ''
   const { handler } = await client.resource(runtimeClasses).get(spec.runtimeClassName, { signal })
   const { handlers } = await host.runtime.info()
@@ -23,6 +24,6 @@ export async function runtimeHandlerOf(
   if (handlers.length === 0 || handlers.includes(handler)) return handler
   const known = handlers.filter((name) => name !== '').join(', ')
   throw new Error(
-    `no runtime for "${handler}" is configured on this node: it has ${known || 'only the usual one'}`,
+    `no runtime for "${handler}" is configured on this node: it has ${known || 'only the default runtime'}`,
   )
 }

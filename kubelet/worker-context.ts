@@ -4,6 +4,7 @@ import type { ApiClient, EventRecorder } from '../client/index.ts'
 import type { PodFacts } from './environment.ts'
 import type { KubeletConfig } from './kubelet-config.ts'
 import type { NodeHost } from './node-host.ts'
+import type { KubeletMetrics } from './stats/kubelet-metrics.ts'
 import type { ConfigMapReader } from './volumes/config-map-reader.ts'
 import type { NodeStorage } from './volumes/node-storage.ts'
 import type { DeviceManager } from './devices/device-manager.ts'
@@ -21,6 +22,7 @@ export interface WorkerContext {
   readonly storage: NodeStorage
   /** Undefined where containers are simulated. */
   readonly devices: DeviceManager | undefined
+  readonly metrics: KubeletMetrics
   readonly events: EventRecorder
   /** If true, the Started event says that the container is simulated. */
   readonly isSimulated: boolean

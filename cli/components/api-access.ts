@@ -80,7 +80,7 @@ export function clientOf(
   platform: Platform,
   { servers, context, rateLimit }: ApiAccess,
   userAgent: string,
-  tuning?: Pick<ApiClientConfig, 'inFlightMax' | 'probeAfterMs'>,
+  tuning?: Pick<ApiClientConfig, 'http' | 'inFlightMax' | 'probeAfterMs'>,
 ): ApiClient {
   return createApiClient(platform, {
     servers,

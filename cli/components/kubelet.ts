@@ -1,13 +1,10 @@
 /**
- * `skedia kubelet`: one node agent, with the kubelet's flags. With `--fake-nodes N` one process is the agent
- * of N nodes whose pods only pretend to run; their credentials are `<kubeconfig>/fake-<i>.kubeconfig`.
+ * `skedia kubelet` runs one node. With `--fake-nodes N`, one process runs N simulated nodes, whose
+ * credentials are `<kubeconfig>/fake-<i>.kubeconfig`.
  */
-import { InvalidArgumentError, Option } from 'commander'
-import {
-  addNodeSettingsFlags,
-  type NodeSettings,
-  readRegistryAuthorities,
-} from '../../cluster/node-settings.ts'
+import type { ApiClient } from '../../client/index.ts'
+import { readFlagFile } from '../../cluster/flag-file.ts'
+import { readRegistryAuthorities } from '../../cluster/node-settings.ts'
 import { readIdentity } from '../../cluster/pki.ts'
 import type { Shell } from '../../cluster/shell.ts'
 import { kubernetesVersion } from '../../cluster/version.ts'
@@ -25,9 +22,9 @@ import { createNodeFiles } from '../../platform/node/files.ts'
 import type { Component, Platform } from '../../platform/platform.ts'
 import { Semaphore } from '../../platform/semaphore.ts'
 import type { Subcommand } from '../subcommand.ts'
-import { type ApiAccessFlags, addApiAccessFlags, clientOf, readApiAccess } from './api-access.ts'
-import { addComponentFlags, type ComponentFlags, parsePort } from './component-flags.ts'
-import { addDnsFlags, type DnsFlags, dnsPort } from './dns-flags.ts'
+import { clientOf, readApiAccess } from './api-access.ts'
+import { dnsPort } from './dns-flags.ts'
+import { addKubeletFlags, type KubeletFlags, resolveKubeletFlags } from './kubelet-flags.ts'
 import { runComponent, startError } from './run-component.ts'
 
 /** The defaults of upstream's kubeAPIQPS and kubeAPIBurst. */
@@ -35,133 +32,13 @@ const rateLimit = { perSecond: 50, burst: 100 } as const
 /** Hundreds of simultaneous TLS handshakes in one process would all time out. */
 const fakeStartsMax = 32
 
-interface KubeletFlags extends ComponentFlags, ApiAccessFlags, DnsFlags, NodeSettings {
-  readonly hostnameOverride: string
-  readonly nodeIp: string
-  readonly port: number
-  readonly podCidr: string
-  readonly rootDir: string
-  readonly imageDir?: string
-  readonly clusterDns?: string
-  readonly clientCaFile: string
-  readonly tlsCertFile: string
-  readonly tlsPrivateKeyFile: string
-  readonly nodeLabels?: Readonly<Record<string, string>>
-  readonly registerWithTaints?: KubeletConfig['registerWithTaints']
-  readonly evictionHard?: string
-  readonly maxPods?: number
-  readonly containerRuntime: 'runc' | 'fake'
-  readonly containerRuntimeEndpoint?: string
-  readonly podMaxPids?: number
-  readonly runtimeRoot: string
-  readonly cgroupRoot: string
-  readonly podManifestPath?: string
-  readonly hostProcessesFile?: string
-  readonly cniBinDir?: string
-  readonly hostGateway?: string
-  readonly fakeNodes?: number
-}
-
-/** The verb. */
 export const kubelet: Subcommand = {
   define: (command, choose) => {
-    addApiAccessFlags(command)
-      .option('--hostname-override <name>', "the Node object's name", 'n1')
-      .option('--node-ip <ip,…>', "the node's address; one per IP family", '127.0.0.1')
-      .option('--port <port>', "the kubelet's server; 0 lets the system choose", parsePort, 10_250)
-      .option(
-        '--pod-cidr <cidr,…>',
-        "the pods' addresses on this node; one range per IP family",
-        '10.244.0.0/24',
-      )
-      .requiredOption('--root-dir <path>', "the node's own directory")
-      .option('--image-dir <path>', 'images; nodes of one machine may share it (default: <root-dir>/images)')
-      .option('--cluster-dns <ip,…>', "the pods' name servers")
-      .option('--cluster-domain <domain>', "the cluster's DNS domain", 'cluster.local')
-      .requiredOption('--client-ca-file <file>', 'who issues the certificates of those who may call it')
-      .option('--tls-cert-file <file>', "certificate of the kubelet's server")
-      .option('--tls-private-key-file <file>', 'its key')
-      .option('--node-labels <key=value,…>', 'labels of the Node object', parseLabels)
-      .option('--register-with-taints <key=value:effect,…>', 'taints of a new Node object', parseTaints)
-      .option(
-        '--eviction-hard <signal<amount,…>',
-        "when pods are ended for want of memory, disk or process ids; Kubernetes' default",
-      )
-      .option('--max-pods <n>', 'pods that may run here', parseCount)
-      .addOption(
-        new Option('--container-runtime <kind>', 'fake: pods only pretend to run')
-          .choices(['runc', 'fake'])
-          .default('runc'),
-      )
-      .addOption(
-        new Option(
-          '--container-runtime-endpoint <unix:///path>',
-          'run pods by this CRI runtime, such as containerd',
-        )
-          .argParser(parseEndpoint)
-          .conflicts([
-            'containerRuntime',
-            'fakeNodes',
-            'imageDir',
-            'registryCaFile',
-            'registryMirror',
-            'runtimeHandler',
-            'runtimeRoot',
-          ]),
-      )
-      .option('--pod-max-pids <n>', 'processes that one pod may have', parseCount)
-      .option('--cni-bin-dir <path,…>', 'directories with CNI plugins (default: the usual locations)')
-      .option('--host-gateway <ip>', "the host's address; a registry there may use plain HTTP")
-      .option('--runtime-root <path>', 'where runc keeps its state', '/run/runc')
-      .option('--cgroup-root <path>', "control group above all of this node's pods", '/skedia/node')
-      .option('--pod-manifest-path <path>', 'a folder of static pods, which run without an apiserver')
-      .option('--host-processes-file <file>', 'processes to show as pods of kube-system; skedia up writes it')
-      .option('--fake-nodes <n>', 'be the agent of so many pretended nodes', parseCount)
-    addComponentFlags(addDnsFlags(addNodeSettingsFlags(command))).action(() =>
-      choose((shell) => runKubelet(shell, command.opts<KubeletFlags>())),
-    )
+    addKubeletFlags(command).action(() => choose(async (shell) => runKubelet(shell, await resolveKubeletFlags(command, shell.cwd))))
   },
 }
 
-function parseLabels(text: string): Readonly<Record<string, string>> {
-  return Object.fromEntries(
-    text.split(',').map((entry) => {
-      const at = entry.indexOf('=')
-      if (at < 1) throw new InvalidArgumentError(`expected <key>=<value>, found ${entry}.`)
-      return [entry.slice(0, at), entry.slice(at + 1)]
-    }),
-  )
-}
-
-function parseTaints(text: string): KubeletConfig['registerWithTaints'] {
-  return text.split(',').map((entry) => {
-    const match = /^([^=:]+)(?:=([^:]*))?:(NoSchedule|PreferNoSchedule|NoExecute)$/.exec(entry)
-    const [, key, value, effect] = match ?? []
-    if (key === undefined || effect === undefined) {
-      throw new InvalidArgumentError(`expected <key>=<value>:<effect>, found ${entry}.`)
-    }
-    return { key, effect, ...(value === undefined ? {} : { value }) }
-  })
-}
-
-function parseCount(text: string): number {
-  const number = Number(text)
-  if (/^\d+$/.test(text) && number > 0) return number
-  throw new InvalidArgumentError('expected a whole number above 0.')
-}
-
-function parseEndpoint(text: string): string {
-  const path = text.replace(/^unix:\/\//, '')
-  if (path.startsWith('/')) return path
-  throw new InvalidArgumentError('expected a socket, such as unix:///run/containerd/containerd.sock.')
-}
-
-function runKubelet(shell: Shell, given: KubeletFlags): Promise<number> {
-  // Runtimes and plugins are told paths below it, and have working directories of their own.
-  const flags = {
-    ...given,
-    rootDir: given.rootDir.startsWith('/') ? given.rootDir : `${shell.cwd}/${given.rootDir}`,
-  }
+function runKubelet(shell: Shell, flags: KubeletFlags): Promise<number> {
   const isMany = flags.fakeNodes !== undefined
   return runComponent({
     shell,
@@ -172,16 +49,18 @@ function runKubelet(shell: Shell, given: KubeletFlags): Promise<number> {
 }
 
 async function startOne(platform: Platform, flags: KubeletFlags, shell: Shell): Promise<Component> {
-  const client = clientOf(platform, { ...(await readApiAccess(flags)), rateLimit }, 'skedia-kubelet')
+  const { ignoredFields, resolvConf } = flags
+  if (ignoredFields.length > 0) platform.log.warn('ignoring unsupported fields of --config', { fields: ignoredFields.join(', ') })
   const host = await hostOf(platform, flags, shell)
+  const { client, close: closeClient } = await openClient(platform, flags)
   const running = await startKubelet(
     platform,
     {
       ...configOf(flags),
       client,
-      serverTls: serverIdentity(flags, flags.tlsCertFile, flags.tlsPrivateKeyFile),
+      serverTls: await ownServerIdentity(platform, flags),
     },
-    host,
+    resolvConf === undefined ? host : { ...host, resolvConf: () => platform.files.readText(resolvConf) },
   )
   const standby = await standbyDns(platform, flags)
   return {
@@ -189,12 +68,31 @@ async function startOne(platform: Platform, flags: KubeletFlags, shell: Shell): 
       await standby?.close()
       await running.close()
       await host.runtime.close()
-      client.close()
+      await closeClient()
     },
   }
 }
 
-/** The node's name server is in another process; this one answers while that is gone. */
+async function openClient(platform: Platform, flags: KubeletFlags): Promise<{ readonly client: ApiClient; readonly close: () => Promise<void> }> {
+  // The X.509 library is slow to load, and the nodes of a managed cluster do not need it.
+  const load = () => import('./kubelet-credentials.ts')
+  if (flags.bootstrapKubeconfig !== undefined) await (await load()).bootstrapKubeconfig(platform, flags, flags.bootstrapKubeconfig)
+  const access = { ...(await readApiAccess(flags)), rateLimit }
+  if (flags.rotateCertificates) return (await load()).openRotatingClient(platform, flags, access)
+  const client = clientOf(platform, access, 'skedia-kubelet')
+  return { client, close: async () => client.close() }
+}
+
+/** Without a serving certificate the kubelet uses a self-signed one, as upstream does. */
+async function ownServerIdentity({ files }: Platform, flags: KubeletFlags): Promise<TlsIdentity> {
+  const { tlsCertFile, tlsPrivateKeyFile, hostnameOverride: name } = flags
+  if (tlsCertFile || tlsPrivateKeyFile || files.exists(`${flags.rootDir}/kubelet.crt`)) return serverIdentity(flags, tlsCertFile, tlsPrivateKeyFile)
+  const { createSelfSigned } = await import('../../platform/node/certificates.ts')
+  const pair = await createSelfSigned({ commonName: name, dnsNames: [name], ipAddresses: flags.nodeIp.split(','), days: 365 })
+  return { ...pair, certificateAuthority: readFlagFile(files, '--client-ca-file', flags.clientCaFile) }
+}
+
+/** Serves cluster DNS while the node's proxy, which normally does, is down. */
 async function standbyDns(platform: Platform, flags: KubeletFlags): Promise<Component | undefined> {
   const [host] = flags.clusterDns?.split(',') ?? []
   if (host === undefined || flags.dnsStateFile === undefined) return undefined
@@ -215,6 +113,7 @@ function configOf(flags: KubeletFlags): Omit<KubeletConfig, 'client' | 'serverTl
     nodeLabels: flags.nodeLabels,
     registerWithTaints: flags.registerWithTaints,
     evictionHard: flags.evictionHard,
+    allowedUnsafeSysctls: flags.allowedUnsafeSysctls,
     maxPods: flags.maxPods,
     podPidsLimit: flags.podMaxPids,
     podManifestPath: flags.podManifestPath,

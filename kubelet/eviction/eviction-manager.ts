@@ -25,12 +25,15 @@ const periodMs = 10_000
 const transitionMs = 300_000
 /** A hard eviction ignores the pod's own grace period. */
 const graceSeconds = 1
+/** How long an evicted pod may take to exit before the next one is evicted. */
+const cleanupTimeoutMs = 30_000
 
 export class EvictionManager {
   readonly #context: WorkerContext
   readonly #manager: PodManager
   readonly #thresholds: readonly Threshold[]
   readonly #seenAtMs = new Map<Pressure, number>()
+  readonly #evictedAtMs = new WeakMap<PodWorker, number>()
 
   /** @throws Error if the thresholds are invalid */
   constructor(context: WorkerContext, manager: PodManager) {
@@ -88,14 +91,19 @@ export class EvictionManager {
       if (await isRelieved()) return
     }
     const workers = this.#running()
-    // One is on its way out: what it frees may be enough.
-    if (workers.some((worker) => worker.isEnding)) return
+    // Wait only for this manager's own evictions. A pod that is being deleted may have hours of grace left, so it
+    // remains a candidate.
+    const nowMs = platform.clock.monotonicMs()
+    const evictionTimes = workers.flatMap((worker) => this.#evictedAtMs.get(worker) ?? [])
+    if (evictionTimes.some((atMs) => nowMs - atMs < cleanupTimeoutMs)) return
     const used: RankedPod[] = []
-    for (const worker of workers)
+    for (const worker of workers.filter((candidate) => !this.#evictedAtMs.has(candidate)))
       used.push({ pod: worker.pod, used: await this.#useOf(worker, shortage.pressure) })
     const [first] = evictionOrder(used, shortage)
     const worker = first && this.#manager.worker(first.pod.metadata.uid ?? '')
-    if (first !== undefined && worker !== undefined) this.#evict(worker, evictionMessage(first, shortage))
+    if (first === undefined || worker === undefined) return
+    this.#context.metrics.evictions.add(1, { eviction_signal: shortage.signal })
+    this.#evict(worker, evictionMessage(first, shortage))
   }
 
   #running(): readonly PodWorker[] {
@@ -143,7 +151,8 @@ export class EvictionManager {
   }
 
   #evict(worker: PodWorker, message: string): void {
-    if (worker.isEnding) return
+    if (this.#evictedAtMs.has(worker)) return
+    this.#evictedAtMs.set(worker, this.#context.platform.clock.monotonicMs())
     this.#context.events.event(worker.pod, 'Warning', 'Evicted', message)
     worker.terminate({ graceSeconds, failure: { reason: 'Evicted', message } })
   }

@@ -146,7 +146,8 @@ export class NodeAgent {
       this.#node = await resource.updateStatus(next, { signal })
     } catch (error) {
       // The Node may have been modified or deleted, so the retry must not use the cached copy.
-      this.#node = isConflict(error) ? await resource.get(config.nodeName, { signal }) : undefined
+      this.#node = undefined
+      if (isConflict(error)) this.#node = await resource.get(config.nodeName, { signal })
       throw error
     }
     this.#reportedAtMs = nowMs
@@ -206,29 +207,23 @@ export class NodeAgent {
       leaseDurationSeconds: leaseSeconds,
       renewTime: formatMicroTime(platform.clock.wallMs()),
     }
-    try {
-      this.#lease =
-        this.#lease === undefined
-          ? await resource.create(this.#newLease(spec), { signal })
-          : await resource.update({ ...this.#lease, spec: { ...this.#lease.spec, ...spec } }, { signal })
-    } catch (error) {
-      if (isAlreadyExists(error) || isConflict(error))
-        this.#lease = await resource.get(config.nodeName, { signal })
-      else if (isNotFound(error)) this.#lease = undefined
-      throw error
-    }
-  }
-
-  #newLease(spec: Lease['spec']): Lease {
-    const { nodeName } = this.#options.config
-    const uid = this.#node?.metadata.uid
-    const owner =
-      uid === undefined ? {} : { ownerReferences: [{ apiVersion: 'v1', kind: 'Node', name: nodeName, uid }] }
-    return {
+    const { nodeName: name } = config
+    // The Lease may be created before the Node, and the Node may be recreated, so every renewal sets the owner.
+    const uid = this.node?.metadata.uid
+    const owner = uid === undefined ? {} : { ownerReferences: [{ apiVersion: 'v1', kind: 'Node', name, uid }] }
+    const lease: Lease = {
       apiVersion: 'coordination.k8s.io/v1',
       kind: 'Lease',
-      metadata: { name: nodeName, namespace: leaseNamespace, ...owner },
-      spec,
+      metadata: { name, namespace: leaseNamespace, ...this.#lease?.metadata, ...owner },
+      spec: { ...this.#lease?.spec, ...spec },
+    }
+    try {
+      this.#lease = this.#lease === undefined ? await resource.create(lease, { signal }) : await resource.update(lease, { signal })
+    } catch (error) {
+      // Updating a deleted Lease is also a conflict, in which case the get fails and the retry creates it.
+      if (isConflict(error) || isNotFound(error)) this.#lease = undefined
+      if (isConflict(error) || isAlreadyExists(error)) this.#lease = await resource.get(name, { signal })
+      throw error
     }
   }
 }

@@ -16,7 +16,7 @@ import type { Pressure } from '../eviction/thresholds.ts'
 import type { ImageSummary } from '../images/image-service.ts'
 import type { KubeletConfig } from '../kubelet-config.ts'
 import type { MachineFacts } from '../node-host.ts'
-import type { RuntimeInfo } from '../runtime/oci-runtime.ts'
+import { hasFeature, type RuntimeInfo } from '../runtime/oci-runtime.ts'
 import { hugePageCapacity, isHugePageResource } from '../huge-pages.ts'
 
 export type ResourceMap = Readonly<Record<string, string>>
@@ -115,8 +115,7 @@ export function newNode(observation: NodeObservation): Node {
       annotations: { 'volumes.kubernetes.io/controller-managed-attach-detach': 'true' },
     },
     spec: {
-      podCIDR: config.podCidr.replace(/,.*$/, ''),
-      podCIDRs: config.podCidr.split(','),
+      ...(config.podCidr === '' ? {} : { podCIDR: config.podCidr.replace(/,.*$/, ''), podCIDRs: config.podCidr.split(',') }),
       ...(taints === undefined ? {} : { taints }),
     },
   }
@@ -155,8 +154,9 @@ export function withNodeStatus(node: Node, observation: NodeObservation): Node {
       },
       runtimeHandlers: runtime.handlers.map((name) => ({
         name,
-        features: { recursiveReadOnlyMounts: false, userNamespaces: false },
+        features: { recursiveReadOnlyMounts: false, userNamespaces: hasFeature(runtime, 'userNamespaces') },
       })),
+      features: { supplementalGroupsPolicy: hasFeature(runtime, 'supplementalGroupsPolicy') },
       images: imagesOf(observation.images),
       volumesInUse: observation.volumesInUse?.length ? observation.volumesInUse : undefined,
     },

@@ -35,7 +35,7 @@ function probed(more: Partial<Container>, wasReady = false) {
     onChange: () => {
       state.changes += 1
     },
-    onFailure: () => {},
+    onResult: () => {},
     signal: tasks.signal,
   })
   return { world, probes, state }

@@ -11,7 +11,7 @@ import { messageOf } from '../../platform/assert.ts'
 import type { Timer } from '../../platform/clock.ts'
 import type { ProbeFindings } from '../pod-model.ts'
 import type { WorkerContext } from '../worker-context.ts'
-import { runProbe } from './run-probe.ts'
+import { type ProbeResult, runProbe } from './run-probe.ts'
 
 export type ProbeName = 'startup' | 'liveness' | 'readiness'
 
@@ -25,8 +25,8 @@ export interface ContainerProbesOptions {
   readonly wasReady: boolean
   readonly wasStarted: boolean
   readonly onChange: () => void
-  /** Called for every failed attempt, to record an event. */
-  readonly onFailure: (probe: ProbeName, message: string) => void
+  /** Called for every attempt, to record metrics and events. */
+  readonly onResult: (probe: ProbeName, result: ProbeResult) => void
   readonly signal: AbortSignal
 }
 
@@ -102,8 +102,8 @@ export class ContainerProbes {
     } else {
       tally.failures += 1
       tally.successes = 0
-      this.#options.onFailure(name, result.message)
     }
+    this.#options.onResult(name, result)
     this.#judge(name, tally, result.message)
     const isOver = this.#tallies.get(name) !== tally || this.#failure !== undefined
     if (!isOver) this.#schedule(name, tally, (tally.probe.periodSeconds ?? 10) * 1000)

@@ -154,7 +154,15 @@ export interface SandboxNamespaces {
   readonly runtimeHandler: string
 }
 
+export interface ResolvedUser {
+  readonly uid: number
+  readonly gid: number
+  readonly additionalGids: readonly number[]
+}
+
 export interface ContainerRecord extends ContainerOwner {
+  /** The identity of the container's first process, if the runtime reports it. */
+  readonly user?: ResolvedUser | undefined
   readonly id: string
   /** The id assigned by a CRI runtime: `containerd://…`. */
   readonly runtimeId?: string
@@ -227,7 +235,7 @@ export interface ContainerStats {
 }
 
 export interface BlockDeviceStats {
-  /** `major:minor` */
+  /** `/dev/sda`, or `major:minor` if the name is unknown. */
   readonly device: string
   readonly reads: number
   readonly writes: number
@@ -250,6 +258,14 @@ export interface RuntimeInfo {
   readonly handlers: readonly string[]
   /** False if containers are simulated, which events and node conditions then mention. */
   readonly isReal: boolean
+  readonly features?: readonly RuntimeFeature[]
+}
+
+type RuntimeFeature = 'userNamespaces' | 'supplementalGroupsPolicy'
+
+/** A simulated runtime has nothing to isolate, so it accepts every feature. */
+export function hasFeature(runtime: RuntimeInfo, feature: RuntimeFeature): boolean {
+  return !runtime.isReal || runtime.features?.includes(feature) === true
 }
 
 interface ContainerRuntime {

@@ -1,6 +1,7 @@
 import t from 'tap'
+import { cadvisorMetrics, resourceMetrics } from './exposition.ts'
 import { CpuRates } from './stats.ts'
-import { cadvisorMetrics, type PodUsage, resourceMetrics, summaryOf, type Usage } from './summary.ts'
+import { type PodUsage, summaryOf, type Usage } from './summary.ts'
 
 const atMs = Date.UTC(2026, 0, 1)
 const usage: Usage = {
@@ -9,6 +10,7 @@ const usage: Usage = {
   cpuNanoCores: 250_000_000,
   memoryBytes: 3000,
   workingSetBytes: 2000,
+  rssBytes: 1500,
 }
 const container = { image: 'web:1', startedAtMs: atMs, usage }
 const pods: readonly PodUsage[] = [
@@ -47,7 +49,7 @@ void t.test('the summary reports each container and the pod total', async (t) =>
         podRef: { name: 'web', namespace: 'default', uid: 'u' },
         containers: [{ name: 'a', cpu: { usageNanoCores: 250_000_000 } }, { name: 'b' }],
         cpu: { usageNanoCores: 500_000_000, usageCoreNanoSeconds: 5_000_000_000 },
-        memory: { workingSetBytes: 4000 },
+        memory: { workingSetBytes: 4000, rssBytes: 3000 },
       },
     ],
   })

@@ -1,20 +1,19 @@
-/**
- * Reads what containers and the node use every ten seconds, so that each answer can tell a rate, and serves
- * the three forms of `summary`.
- */
+/** Samples resource usage every ten seconds, so that rates are available, and serves stats and metrics. */
+import { claimNameOf } from '../../api/core/volume-claims.ts'
+import type { Pod } from '../../api/types.ts'
 import { messageOf } from '../../platform/assert.ts'
-import { sleep } from '../../platform/clock.ts'
+import { formatTime, sleep } from '../../platform/clock.ts'
 import type { HttpResponse } from '../../platform/network.ts'
 import type { PodManager } from '../pod-manager.ts'
 import type { WorkerContext } from '../worker-context.ts'
+import { cadvisorMetrics, family, podLabels, resourceMetrics, volumeMetrics } from './exposition.ts'
 import {
-  cadvisorMetrics,
   type ContainerUsage,
   type NodeUsage,
   type PodUsage,
-  resourceMetrics,
   summaryOf,
   type Usage,
+  type VolumeUsage,
 } from './summary.ts'
 
 const readingMs = 10_000
@@ -74,35 +73,91 @@ export class Stats {
     }
   }
 
-  /**
-   * The response to `/stats/summary`, `/metrics/resource`, `/metrics/cadvisor`; undefined for other paths.
-   */
+  /** Returns undefined for a path that is not a stats or metrics endpoint. */
   async serve(path: string): Promise<HttpResponse | undefined> {
     switch (path) {
       case '/stats/summary': {
-        const body = JSON.stringify(summaryOf(await this.#node(), await this.#pods()))
+        const pods = (await this.#pods()).map(async (usage) => ({ ...usage, volumes: await this.#volumes(usage.pod) }))
+        const body = JSON.stringify(summaryOf(await this.#node(), await Promise.all(pods)))
         return { status: 200, headers: { 'content-type': 'application/json' }, body }
       }
+      case '/metrics':
+        return metricsText(await this.#kubeletMetrics())
+      case '/metrics/probes':
+        return metricsText(this.#probeMetrics())
+      case '/metrics/slis':
+        return metricsText(this.#healthMetrics())
       case '/metrics/resource':
         return metricsText(resourceMetrics(await this.#node(), await this.#pods()))
       case '/metrics/cadvisor':
-        return metricsText(cadvisorMetrics(await this.#pods()))
+        return metricsText(cadvisorMetrics(await this.#pods()) + (await this.#machineMetrics()))
       default:
         return undefined
     }
+  }
+
+  async #kubeletMetrics(): Promise<string> {
+    const { config, host, metrics, platform } = this.#context
+    const { pods } = this.#manager
+    const records = await host.runtime.list()
+    const running = pods.filter((pod) => this.#manager.worker(pod.metadata.uid ?? '')?.sandbox?.isReady)
+    const byState = ['created', 'running', 'exited'].map((state) => [{ container_state: state }, records.filter((record) => record.state === state).length] as const)
+    return [
+      await platform.metrics.expose(),
+      await metrics.registry.expose(),
+      family('kubelet_node_name', "The node's name.", [[{ node: config.nodeName }, 1]]),
+      family('kubelet_running_pods', 'Pods with a running sandbox.', [[{}, running.length]]),
+      family('kubelet_running_containers', 'Containers by state.', byState),
+      volumeMetrics((await Promise.all(running.map((pod) => this.#volumes(pod)))).flat()),
+    ].join('')
+  }
+
+  #probeMetrics(): string {
+    const samples = this.#manager.pods.flatMap((pod) => {
+      const uid = pod.metadata.uid ?? ''
+      return (this.#manager.worker(uid)?.probeCounts ?? []).map(({ count, ...labels }) => [{ ...podLabels(pod), pod_uid: uid, ...labels }, count] as const)
+    })
+    return family('prober_probe_total', 'Probe attempts by result.', samples)
+  }
+
+  #healthMetrics(): string {
+    const isReady = this.#context.host.network.problem() === undefined
+    return family('kubernetes_healthcheck', 'The result of a health check.', [
+      [{ name: 'ping', type: 'healthz' }, 1],
+      [{ name: 'runtime', type: 'readyz' }, isReady ? 1 : 0],
+    ])
+  }
+
+  async #machineMetrics(): Promise<string> {
+    const { cpuMillis, memoryBytes } = await this.#context.host.facts()
+    return family('machine_cpu_cores', 'Logical CPUs.', [[{}, cpuMillis / 1000]]) + family('machine_memory_bytes', 'Installed memory.', [[{}, memoryBytes]])
+  }
+
+  async #volumes(pod: Pod): Promise<readonly VolumeUsage[]> {
+    const { host, platform } = this.#context
+    const { namespace = '' } = pod.metadata
+    const time = formatTime(platform.clock.wallMs())
+    const volumes: VolumeUsage[] = []
+    for (const volume of pod.spec?.volumes ?? []) {
+      const name = claimNameOf(pod, volume)
+      if (name === undefined) continue
+      const stats = await host.volumes.filesystemStats?.(pod.metadata.uid ?? '', volume.name)
+      if (stats !== undefined) volumes.push({ ...stats, time, name: volume.name, pvcRef: { name, namespace } })
+    }
+    return volumes
   }
 
   async #node(): Promise<NodeUsage> {
     const { host, platform, config, nodeMemoryBytes } = this.#context
     const used = await host.usage()
     const atMs = platform.clock.wallMs()
-    const { cpuNanoseconds } = used
+    const { cpuNanoseconds, rssBytes } = used
     const workingSetBytes = Math.max(0, nodeMemoryBytes - used.memoryAvailableBytes)
     const cpuNanoCores = this.#rates.note('', { atMs, cpuNanoseconds })
     return {
       name: config.nodeName,
       startedAtMs: this.#startedAtMs,
-      usage: { atMs, cpuNanoseconds, cpuNanoCores, memoryBytes: workingSetBytes, workingSetBytes },
+      usage: { atMs, cpuNanoseconds, cpuNanoCores, memoryBytes: workingSetBytes, workingSetBytes, rssBytes },
       memoryAvailableBytes: used.memoryAvailableBytes,
       disk: { availableBytes: used.diskAvailableBytes, capacityBytes: used.diskCapacityBytes },
     }
@@ -119,7 +174,7 @@ export class Stats {
         const usage = usages[index]
         if (usage === undefined) return []
         seen.add(record.id)
-        const image = pod.spec?.containers.find(({ name }) => name === record.containerName)?.image ?? ''
+        const { image } = record
         const startedAtMs = record.startedAtMs ?? record.createdAtMs
         return [{ name: record.containerName, image, id: record.id, startedAtMs, usage }]
       })

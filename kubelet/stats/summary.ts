@@ -1,21 +1,14 @@
-/**
- * What pods use, in the three forms in which collectors ask a kubelet for it: the summary (JSON), resource
- * metrics and the container metrics that came from cAdvisor (both text). Pure.
- * Source: k8s.io/kubelet pkg/apis/stats/v1alpha1; Kubernetes
- * pkg/kubelet/metrics/collectors/resource_metrics.go.
- */
+/** Usage samples, and the Summary API built from them. Pure. Source: k8s.io/kubelet, apis/stats/v1alpha1. */
 import { formatTime } from '../../api/meta/time.ts'
 import type { Pod } from '../../api/types.ts'
+import type { ContainerStats } from '../runtime/oci-runtime.ts'
+import type { FilesystemStats } from '../volumes/volume-host.ts'
 
 /** A usage sample of a container or the node. */
-export interface Usage {
+export interface Usage extends Omit<ContainerStats, 'processes'> {
   readonly atMs: number
-  readonly cpuNanoseconds: number
   /** The rate since the previous sample; undefined for the first one. */
   readonly cpuNanoCores: number | undefined
-  readonly memoryBytes: number
-  /** Memory usage minus the inactive page cache. */
-  readonly workingSetBytes: number
 }
 
 export interface ContainerUsage {
@@ -26,9 +19,16 @@ export interface ContainerUsage {
   readonly usage: Usage
 }
 
+export interface VolumeUsage extends FilesystemStats {
+  readonly name: string
+  readonly time: string
+  readonly pvcRef: { readonly name: string; readonly namespace: string }
+}
+
 export interface PodUsage {
   readonly pod: Pod
   readonly containers: readonly ContainerUsage[]
+  readonly volumes?: readonly VolumeUsage[]
 }
 
 export interface NodeUsage {
@@ -47,8 +47,16 @@ function cpuOf({ atMs, cpuNanoseconds, cpuNanoCores }: Usage): object {
   }
 }
 
-function memoryOf({ atMs, memoryBytes, workingSetBytes }: Usage): object {
-  return { time: formatTime(atMs), usageBytes: memoryBytes, workingSetBytes }
+function memoryOf(usage: Usage): object {
+  // Go clients dereference these fields without a nil check.
+  const { workingSetBytes, rssBytes = 0, pageFaults = 0, majorPageFaults = 0 } = usage
+  return { time: formatTime(usage.atMs), usageBytes: usage.memoryBytes, workingSetBytes, rssBytes, pageFaults, majorPageFaults }
+}
+
+function networkOf({ atMs, interfaces: links = [] }: Usage): object | undefined {
+  const interfaces = links.map(({ name, receive, transmit }) => ({ name, rxBytes: receive.bytes, rxErrors: receive.errors, txBytes: transmit.bytes, txErrors: transmit.errors }))
+  if (interfaces.length === 0) return undefined
+  return { time: formatTime(atMs), ...interfaces.find(({ name }) => name === 'eth0'), interfaces }
 }
 
 /** Sums the usage of a pod's containers. */
@@ -63,6 +71,10 @@ export function totalOf(containers: readonly ContainerUsage[]): Usage | undefine
       cpuNanoCores: isRated ? (sum.cpuNanoCores ?? 0) + (usage.cpuNanoCores ?? 0) : undefined,
       memoryBytes: sum.memoryBytes + usage.memoryBytes,
       workingSetBytes: sum.workingSetBytes + usage.workingSetBytes,
+rssBytes: (sum.rssBytes ?? 0) + (usage.rssBytes ?? 0),
+pageFaults: (sum.pageFaults ?? 0) + (usage.pageFaults ?? 0),
+majorPageFaults: (sum.majorPageFaults ?? 0) + (usage.majorPageFaults ?? 0),
+interfaces: sum.interfaces ?? [],
     }
   }, first)
 }
@@ -78,7 +90,7 @@ export function summaryOf(node: NodeUsage, pods: readonly PodUsage[]): object {
       memory: { ...memoryOf(usage), availableBytes: node.memoryAvailableBytes },
       fs: { time: formatTime(usage.atMs), ...disk, usedBytes: disk.capacityBytes - disk.availableBytes },
     },
-    pods: pods.map(({ pod, containers }) => {
+    pods: pods.map(({ pod, containers, volumes = [] }) => {
       const { name = '', namespace = '', uid = '' } = pod.metadata
       const total = totalOf(containers)
       return {
@@ -90,108 +102,9 @@ export function summaryOf(node: NodeUsage, pods: readonly PodUsage[]): object {
           cpu: cpuOf(container.usage),
           memory: memoryOf(container.usage),
         })),
-        ...(total ? { cpu: cpuOf(total), memory: memoryOf(total) } : {}),
+        ...(total ? { cpu: cpuOf(total), memory: memoryOf(total), network: networkOf(total) } : {}),
+ ...(volumes.length > 0 ? { volume: volumes } : {}),
       }
     }),
   }
-}
-
-type Sample = readonly [labels: Readonly<Record<string, string>>, value: number]
-
-function family(name: string, type: 'counter' | 'gauge', help: string, samples: readonly Sample[]): string {
-  if (samples.length === 0) return ''
-  const lines = samples.map(([labels, value]) => {
-    const text = Object.entries(labels)
-      .map(([label, given]) => `${label}=${JSON.stringify(given)}`)
-      .join(',')
-    return `${name}${text === '' ? '' : `{${text}}`} ${value}\n`
-  })
-  return `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n${lines.join('')}`
-}
-
-/** `/metrics/resource`: what metrics-server reads. */
-export function resourceMetrics(node: NodeUsage, pods: readonly PodUsage[]): string {
-  const containers = pods.flatMap((one) =>
-    one.containers.map(
-      (container) => [{ container: container.name, ...podLabels(one.pod) }, container] as const,
-    ),
-  )
-  const totals = pods.flatMap(({ pod, containers: own }) => {
-    const total = totalOf(own)
-    return total ? [[podLabels(pod), total] as const] : []
-  })
-  const seconds = ({ cpuNanoseconds }: Usage) => cpuNanoseconds / 1e9
-  return [
-    family(
-      'container_cpu_usage_seconds_total',
-      'counter',
-      'Processor time of the container.',
-      containers.map(([labels, { usage }]) => [labels, seconds(usage)]),
-    ),
-    family(
-      'container_memory_working_set_bytes',
-      'gauge',
-      'Working set of the container.',
-      containers.map(([labels, { usage }]) => [labels, usage.workingSetBytes]),
-    ),
-    family(
-      'container_start_time_seconds',
-      'gauge',
-      'When the container started, since the epoch.',
-      containers.map(([labels, { startedAtMs }]) => [labels, startedAtMs / 1000]),
-    ),
-    family('node_cpu_usage_seconds_total', 'counter', 'Processor time of the node.', [
-      [{}, seconds(node.usage)],
-    ]),
-    family('node_memory_working_set_bytes', 'gauge', 'Working set of the node.', [
-      [{}, node.usage.workingSetBytes],
-    ]),
-    family(
-      'pod_cpu_usage_seconds_total',
-      'counter',
-      'Processor time of the pod.',
-      totals.map(([labels, usage]) => [labels, seconds(usage)]),
-    ),
-    family(
-      'pod_memory_working_set_bytes',
-      'gauge',
-      'Working set of the pod.',
-      totals.map(([labels, usage]) => [labels, usage.workingSetBytes]),
-    ),
-    family('resource_scrape_error', 'gauge', '1 if the container metrics could not be read.', [[{}, 0]]),
-  ].join('')
-}
-
-/** `/metrics/cadvisor`: the container families that dashboards ask for. */
-export function cadvisorMetrics(pods: readonly PodUsage[]): string {
-  const samples = pods.flatMap(({ pod, containers }) =>
-    containers.map(
-      ({ name, image, id, usage }) =>
-        [{ container: name, id: `/${id}`, image, name: id, ...podLabels(pod) }, usage] as const,
-    ),
-  )
-  return [
-    family(
-      'container_cpu_usage_seconds_total',
-      'counter',
-      'Processor time of the container.',
-      samples.map(([labels, usage]) => [{ ...labels, cpu: 'total' }, usage.cpuNanoseconds / 1e9]),
-    ),
-    family(
-      'container_memory_usage_bytes',
-      'gauge',
-      'Memory of the container.',
-      samples.map(([labels, usage]) => [labels, usage.memoryBytes]),
-    ),
-    family(
-      'container_memory_working_set_bytes',
-      'gauge',
-      'Working set of the container.',
-      samples.map(([labels, usage]) => [labels, usage.workingSetBytes]),
-    ),
-  ].join('')
-}
-
-function podLabels({ metadata }: Pod): Readonly<Record<'namespace' | 'pod', string>> {
-  return { namespace: metadata.namespace ?? '', pod: metadata.name ?? '' }
 }

@@ -17,6 +17,7 @@ import { waitingReasonOf } from '../pod-events.ts'
 import type { HostProcesses } from '../static/host-processes.ts'
 import type { Stats } from '../stats/stats.ts'
 import type { WorkerContext } from '../worker-context.ts'
+import { configz, nodeLogs, runningPods } from './introspection.ts'
 import { LogSource } from './logs.ts'
 import { isAsked, wantedStreams } from './command-streams.ts'
 import { permissionsFor } from './permissions.ts'
@@ -66,6 +67,14 @@ function text(status: number, body: string): HttpResponse {
   return { status, headers: { 'content-type': 'text/plain; charset=utf-8' }, body: `${body}\n` }
 }
 
+function json(value: object): HttpResponse {
+  return { status: 200, headers: { 'content-type': 'application/json' }, body: stringifyJson(value) }
+}
+
+function podList(items: readonly object[]): HttpResponse {
+  return json({ apiVersion: pods.version, kind: 'PodList', metadata: {}, items })
+}
+
 class KubeletServer {
   readonly #context: WorkerContext
   readonly #manager: PodManager
@@ -88,6 +97,7 @@ class KubeletServer {
     const refusal = await this.#authorize(request, url)
     if (refusal !== undefined) return refusal
     const [, verb, ...rest] = url.pathname.split('/')
+    const { config, host, platform } = this.#context
     switch (verb) {
       case 'containerLogs':
         return await this.#logs(rest.map(decodeURIComponent), url.searchParams, request.signal)
@@ -96,15 +106,13 @@ class KubeletServer {
       case 'healthz':
         return text(200, 'ok')
       case 'pods':
-        return this.#pods()
-      case 'metrics':
-        if (rest.length > 0)
-          return (await this.#stats.serve(url.pathname)) ?? text(404, `no such path: ${url.pathname}`)
-        return {
-          status: 200,
-          headers: { 'content-type': 'text/plain; version=0.0.4' },
-          body: await this.#context.platform.metrics.expose(),
-        }
+        return podList(this.#manager.pods)
+      case 'runningpods':
+        return podList(runningPods(await host.runtime.list()))
+      case 'configz':
+        return json(configz(config))
+      case 'logs':
+        return nodeLogs(platform.files, config.rootDir, rest) ?? text(404, `no such log: ${url.pathname}`)
       default:
         return (await this.#stats.serve(url.pathname)) ?? text(404, `no such path: ${url.pathname}`)
     }
@@ -255,15 +263,6 @@ class KubeletServer {
       request,
       permissionsFor(this.#context.config.nodeName, request.method, url.pathname),
     )
-  }
-
-  #pods(): HttpResponse {
-    const items = this.#manager.pods
-    return {
-      status: 200,
-      headers: { 'content-type': 'application/json' },
-      body: stringifyJson({ apiVersion: pods.version, kind: 'PodList', metadata: {}, items }),
-    }
   }
 
   async #logs(path: readonly string[], query: URLSearchParams, signal: AbortSignal): Promise<HttpResponse> {

@@ -9,8 +9,9 @@ import type { Files } from '../../platform/files.ts'
 import { isMountPoint, unmountUnder } from '../../platform/mounts.ts'
 import type { Processes } from '../../platform/processes.ts'
 import type { NodeView } from '../runtime/oci/container-logs.ts'
+import { readFilesystemStats } from '../runtime/oci/machine.ts'
 import { openInside } from '../runtime/oci/open-inside.ts'
-import type { VolumeFile, VolumeHost } from './volume-host.ts'
+import type { FilesystemStats, VolumeFile, VolumeHost } from './volume-host.ts'
 
 export interface LinuxVolumeHostOptions {
   readonly files: Files
@@ -103,6 +104,10 @@ export class LinuxVolumeHost implements VolumeHost {
       }),
     )
     return paths.map((path) => sizes.get(path) ?? 0)
+  }
+
+  filesystemStats(podUid: string, volume: string): Promise<FilesystemStats | undefined> {
+    return readFilesystemStats(this.#volume(podUid, volume))
   }
 
   async find(podUid: string, volume: string): Promise<string | undefined> {

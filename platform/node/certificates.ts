@@ -12,6 +12,7 @@ import {
   type Extension,
   KeyUsageFlags,
   KeyUsagesExtension,
+  Pkcs10CertificateRequestGenerator,
   SubjectAlternativeNameExtension,
   SubjectKeyIdentifierExtension,
   X509Certificate,
@@ -194,4 +195,17 @@ export function createTokenKey(): { readonly privateKey: string; readonly public
     publicKeyEncoding: { type: 'spki', format: 'pem' },
     privateKeyEncoding: { type: 'pkcs8', format: 'pem' },
   })
+}
+
+/** The start of a certificate's validity, in Unix milliseconds. */
+export function notBeforeMs(certificate: string): number {
+  return new X509Certificate(certificate).notBefore.getTime()
+}
+
+/** Generates a key and a PKCS #10 request for it, both as PEM. */
+export async function createSigningRequest(commonName: string, organization: string): Promise<{ readonly request: string; readonly privateKey: string }> {
+  const { keys, privateKey } = await generateKeys()
+  const name = `O=${escapeName(organization)}, CN=${escapeName(commonName)}`
+  const request = await Pkcs10CertificateRequestGenerator.create({ name, keys, signingAlgorithm: algorithm })
+  return { request: `${request.toString('pem')}\n`, privateKey }
 }

@@ -71,6 +71,7 @@ export function sandboxConfigOf(
 /** The inputs that depend on the node. */
 interface ContainerFacts {
   readonly sandbox: SandboxConfig
+  readonly cgroupVersion: 1 | 2
   readonly terminationFile: string
   /** The CRI id of the container whose PID namespace is joined. */
   readonly targetId: string | undefined
@@ -87,7 +88,7 @@ export function containerConfigOf(spec: ContainerSpec, facts: ContainerFacts): C
   const isCovered = mounts.some(({ destination }) => destination === terminationMessagePath)
   return {
     metadata: { name: owner.containerName, attempt: owner.attempt },
-    image: { image: owner.imageId },
+    image: { image: owner.imageId, userSpecifiedImage: owner.image },
     command: spec.arguments,
     workingDir: spec.workingDirectory,
     envs: spec.environment,
@@ -103,7 +104,7 @@ export function containerConfigOf(spec: ContainerSpec, facts: ContainerFacts): C
     stdinOnce: spec.isStdinOnce,
     tty: spec.hasTty,
     linux: {
-      resources: { ...criResourcesOf(spec.resources), hugePageLimits: spec.hugePageLimits },
+      resources: { ...criResourcesOf(spec.resources), hugePageLimits: spec.hugePageLimits, unified: facts.cgroupVersion === 2 ? { 'memory.oom.group': '1' } : {} },
       securityContext: securityContextOf(spec, facts),
     },
   }

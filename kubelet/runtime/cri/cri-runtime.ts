@@ -109,6 +109,7 @@ export class CriRuntime implements RemoteRuntime {
       const sandboxConfig = sandboxes.configOf(owner.sandboxId)
       const config = containerConfigOf(spec, {
         sandbox: sandboxConfig,
+        cgroupVersion: this.#options.cgroups.version,
         terminationFile,
         targetId: typeof others === 'object' ? this.#entry(others.containerId).criId : undefined,
         seccompPathOf: (name) => seccompPathOf(files, seccompDirsOf(rootDir), name),
@@ -241,6 +242,9 @@ export class CriRuntime implements RemoteRuntime {
         memoryBytes: memory.usageBytes?.value ?? 0,
         workingSetBytes: memory.workingSetBytes?.value ?? 0,
         cpuNanoseconds: cpu?.nanoseconds?.value ?? 0,
+        rssBytes: memory.rssBytes?.value,
+ pageFaults: memory.pageFaults?.value,
+ majorPageFaults: memory.majorPageFaults?.value,
         processes: 0,
       }
     )

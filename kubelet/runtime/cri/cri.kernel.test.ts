@@ -1,10 +1,14 @@
 /** Tests the kubelet with a real containerd. */
 import t from 'tap'
 import { isPodReady } from '../../../api/core/pod-conditions.ts'
+import { encodeMessage } from '../../../platform/protobuf/sparse.ts'
 import { createCriNodeHost } from '../../index.ts'
+import { listenRpc } from '../../rpc/socket-rpc.ts'
+import { runtimeHandlerOf } from '../../runtime-handler.ts'
 import { Containerd } from '../../testing/containerd.ts'
 import { RealNode } from '../../testing/real-node.ts'
 import { testCleanUp, testRuntime } from '../runtime.conformance.ts'
+import { cri } from './messages.ts'
 
 const open = () => createCriNodeHost(node.platform, { ...node.machine, endpoint: containerd.socket })
 const node: RealNode = new RealNode(open)
@@ -36,6 +40,27 @@ t.test('a pod whose sandbox dies gets a new one', async (t) => {
   t.match(pod.status?.containerStatuses, [
     { containerID: /^containerd:\/\/[0-9a-f]{64}$/, state: { running: {} } },
   ])
+})
+
+t.test('a runtime with the systemd cgroup driver is refused at startup', async (t) => {
+  const endpoint = `${node.dir}/systemd.sock`
+  const listener = await listenRpc(node.platform.network, endpoint, (call) => {
+    call.onMessage = () => {
+      const config = encodeMessage(cri.config.response, { linux: { cgroupDriver: 'systemd' } })
+      call.send(call.path === cri.config.path ? config : new Uint8Array())
+      call.finish({ code: 0, message: '' })
+    }
+  })
+  t.teardown(() => listener.close())
+  await t.rejects(createCriNodeHost(node.platform, { ...node.machine, endpoint }), /systemd cgroup driver/)
+})
+
+t.test('a pod that needs a feature that the runtime lacks is refused', async (t) => {
+  await node.create('strict', { securityContext: { supplementalGroupsPolicy: 'Strict' } })
+  const pod = await node.untilPod('strict', 'to fail', ({ status }) => status?.phase === 'Failed')
+  t.equal(pod.status?.reason, 'SupplementalGroupsPolicyNotSupported')
+  const spec = { containers: [], hostUsers: false }
+  await t.rejects(runtimeHandlerOf({ client: node.api, host: node.host }, { spec }, new AbortController().signal), /hostUsers/)
 })
 
 t.test('while containerd is down the node reports it, and containers keep running', async (t) => {

@@ -12,7 +12,7 @@ const images = 'runtime.v1.ImageService'
 const byId = { id: text(1) }
 const url = { url: text(1) }
 const boxed = { value: int(1) }
-const imageSpec = { image: text(1) }
+const imageSpec = { image: text(1), userSpecifiedImage: text(18) }
 const namespaceMode = { POD: 0, CONTAINER: 1, NODE: 2, TARGET: 3 }
 const namespaces = {
   network: enumField(1, namespaceMode),
@@ -55,6 +55,7 @@ const resources = {
   memoryLimitBytes: int(4),
   oomScoreAdj: int(5),
   hugePageLimits: many(8, { pageSize: text(1), limit: int(2) }),
+  unified: map(9),
   memorySwapLimitBytes: int(10),
 }
 
@@ -138,6 +139,7 @@ export const cri = {
       handlers: many(3, { name: text(1) }),
     },
   ),
+  config: method(runtime, 'RuntimeConfig', {}, { linux: one(1, { cgroupDriver: enumField(1, { systemd: 0, cgroupfs: 1 }) }) }),
   updateConfig: method(
     runtime,
     'UpdateRuntimeConfig',
@@ -196,7 +198,7 @@ export const cri = {
   stats: method(runtime, 'ContainerStats', byId, {
     stats: one(1, {
       cpu: one(2, { nanoseconds: one(2, boxed) }),
-      memory: one(3, { workingSetBytes: one(2, boxed), usageBytes: one(4, boxed) }),
+      memory: one(3, { workingSetBytes: one(2, boxed), usageBytes: one(4, boxed), rssBytes: one(5, boxed), pageFaults: one(6, boxed), majorPageFaults: one(7, boxed) }),
       writableLayer: one(4, { usedBytes: one(3, boxed) }),
     }),
   }),

@@ -5,7 +5,7 @@
 import type { Files } from '../../../platform/files.ts'
 import type { Processes } from '../../../platform/processes.ts'
 import { isInUserNamespace } from '../../../platform/user-namespace.ts'
-import type { ContainerMount, ContainerSpec } from '../oci-runtime.ts'
+import type { ContainerMount, ContainerSpec, ResolvedUser } from '../oci-runtime.ts'
 import { capabilitiesOf, type NodePrivileges } from './capabilities.ts'
 import type { Cgroups } from './cgroups.ts'
 import { configJson } from './config-json.ts'
@@ -28,16 +28,22 @@ export interface BundlePlatform {
 const mountTimeoutMs = 120_000
 const accountsBytesMax = 1_000_000
 
+interface Bundle {
+  readonly user: ResolvedUser
+  /** Settings that the node cannot honor. */
+  readonly warnings: readonly string[]
+}
+
 /**
- * Creates the bundle in `directory`. Returns warnings about settings that the node cannot honor.
+ * Creates the bundle in `directory`.
  * @throws Error if the user does not exist in the image or a mount fails
  */
 export async function makeBundle(
   platform: BundlePlatform,
   spec: ContainerSpec,
   paths: { readonly directory: string; readonly cgroupsPath: string },
-): Promise<readonly string[]> {
-  const { files, cgroups, privileges } = platform
+): Promise<Bundle> {
+  const { files, cgroups, privileges, rootDir, architecture } = platform
   const { directory, cgroupsPath } = paths
   if (spec.cdiDevices.length > 0)
     throw new Error(
@@ -79,15 +85,16 @@ export async function makeBundle(
       oomScoreAdj,
       seccomp: seccompOf(
         files,
-        seccompDirsOf(platform.rootDir),
+        seccompDirsOf(rootDir),
         spec.security,
         granted,
-        platform.architecture,
+        architecture,
       ),
     },
   )
   writeJson(files, `${directory}/config.json`, config)
-  return warningsOf(spec, { missing, oomScoreAdj, hasHugePageLimits: hugePageLimits.length > 0 })
+  const warnings = warningsOf(spec, { missing, oomScoreAdj, hasHugePageLimits: hugePageLimits.length > 0 })
+  return { user, warnings }
 }
 
 function warningsOf(

@@ -1,4 +1,5 @@
 /** Parses the accounting files of a cgroup, v1 or v2. The values are defined as in cAdvisor. */
+import type { Files } from '../../../platform/files.ts'
 import type { BlockDeviceStats, ContainerStats } from '../oci-runtime.ts'
 
 /** Returns a file of the cgroup, or undefined if it does not exist. cgroup v2 ignores `controller`. */
@@ -55,5 +56,13 @@ function blockDevicesV2(read: ReadFile): readonly BlockDeviceStats[] {
   return Array.from(lines, ([, device = '', ...counters]) => {
     const [readBytes = 0, writeBytes = 0, reads = 0, writes = 0] = counters.map(Number)
     return { device, reads, writes, readBytes, writeBytes }
+  })
+}
+
+/** Replaces device numbers with names, which dashboards filter on. */
+export function withDeviceNames(files: Files, disks: readonly BlockDeviceStats[]): readonly BlockDeviceStats[] {
+  return disks.map((disk) => {
+    const link = `/sys/dev/block/${disk.device}`
+    return files.exists(link) ? { ...disk, device: `/dev/${files.readLink(link).split('/').at(-1)}` } : disk
   })
 }

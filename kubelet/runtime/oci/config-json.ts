@@ -4,7 +4,7 @@
  * Source: OCI runtime-spec config.md and config-linux.md; the defaults follow containerd's
  * `oci.WithDefaultSpec`.
  */
-import type { ContainerMount, ContainerResources, ContainerSpec } from '../oci-runtime.ts'
+import type { ContainerMount, ContainerResources, ContainerSpec, ResolvedUser } from '../oci-runtime.ts'
 import type { OciDevice } from './host-devices.ts'
 
 /** The inputs that depend on the host. */
@@ -28,12 +28,6 @@ export interface BundleFacts {
   readonly oomScoreAdj: number
   /** `linux.seccomp`; undefined: every system call is allowed. */
   readonly seccomp: object | undefined
-}
-
-export interface ResolvedUser {
-  readonly uid: number
-  readonly gid: number
-  readonly additionalGids: readonly number[]
 }
 
 export const limitControllers = ['cpu', 'memory', 'pids'] as const

@@ -11,7 +11,7 @@
  *     exits/<id>                    written by the shim when the container exits
  */
 import type { Files } from '../../../platform/files.ts'
-import type { ContainerOwner, ContainerRecord } from '../oci-runtime.ts'
+import type { ContainerOwner, ContainerRecord, ResolvedUser } from '../oci-runtime.ts'
 
 export interface StoredRecord {
   readonly version: 1
@@ -27,6 +27,8 @@ export interface StoredRecord {
   /** This and `stopSignal` allow stopping the container without a kubelet. Absent in 0.1.0 records. */
   readonly runtime?: { readonly program: string; readonly root: string }
   readonly stopSignal?: string | undefined
+  /** Added once the bundle exists. Absent in records before 0.3.0. */
+  readonly user?: ResolvedUser
 }
 
 export interface StoredProcess {
@@ -86,6 +88,7 @@ export function toContainerRecord(stored: StoredContainer): ContainerRecord {
   const known = {
     ...record.owner,
     id: record.id,
+    user: record.user,
     createdAtMs: record.createdAtMs,
     ...(startedAtMs === undefined ? {} : { startedAtMs }),
   }

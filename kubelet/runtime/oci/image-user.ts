@@ -2,7 +2,7 @@
  * Resolves a container's uid and gids. Names are looked up in the image's /etc/passwd and /etc/group. Pure.
  * Source: OCI image-spec config.md, "User". SecurityContext overrides are always numeric.
  */
-import type { ResolvedUser } from './config-json.ts'
+import type { ResolvedUser } from '../oci-runtime.ts'
 
 export interface UserRequest {
   /** `user`, `uid`, `user:group`, `uid:gid`; empty is root. */

@@ -19,6 +19,7 @@ import {
 } from '../oci-runtime.ts'
 import { makeBundle } from './bundle.ts'
 import { type NodePrivileges, nodePrivileges } from './capabilities.ts'
+import { withDeviceNames } from './cgroup-stats.ts'
 import { groupLimits } from './config-json.ts'
 import { type StoredProcess, type StoredRecord, toContainerRecord } from './container-directory.ts'
 import { ContainerLogs } from './container-logs.ts'
@@ -75,7 +76,7 @@ class LinuxRuntime implements OciRuntime {
     })
     const [, name = 'runc', version = 'unknown'] = /^(\S+) version (\S+)/.exec(stdout) ?? []
     const handlers = Object.keys(this.#options.runtimes)
-    return { name, version: `${name}://${version}`, handlers, isReal: true }
+    return { name, version: `${name}://${version}`, handlers, isReal: true, features: ['supplementalGroupsPolicy'] }
   }
 
   async create(spec: ContainerSpec): Promise<readonly string[]> {
@@ -99,10 +100,12 @@ class LinuxRuntime implements OciRuntime {
     try {
       this.#containers.setRecord(record)
       const joined = { ...spec, namespaces: { ...spec.namespaces, pidPath: await this.#pidPathOf(spec) } }
-      return await makeBundle({ ...this.#options, privileges: this.#privileges }, joined, {
+      const { warnings, ...bundle } = await makeBundle({ ...this.#options, privileges: this.#privileges }, joined, {
         directory,
         cgroupsPath: record.cgroupsPath,
       })
+      this.#containers.setRecord({ ...record, ...bundle })
+      return warnings
     } catch (error) {
       await this.#containers.discard(spec.id)
       if (error instanceof RuntimeError) throw error
@@ -253,7 +256,8 @@ class LinuxRuntime implements OciRuntime {
     const stored = this.#containers.find(id)
     if (stored?.process === undefined) return undefined
     const usage = this.#options.cgroups.usage(stored.record.cgroupsPath)
-    return usage && { ...usage, interfaces: readNetworkStats(this.#options.files, stored.process.pid) }
+    const blockDevices = withDeviceNames(this.#options.files, usage?.blockDevices ?? [])
+    return usage && { ...usage, blockDevices, interfaces: readNetworkStats(this.#options.files, stored.process.pid) }
   }
 
   writablePaths(id: string): readonly string[] {

@@ -1,9 +1,11 @@
 /** Reads the machine's capacity and usage from /proc, /sys and /etc. */
 import { statfsSync } from 'node:fs'
+import { statfs } from 'node:fs/promises'
 import { arch, availableParallelism } from 'node:os'
 import type { Files } from '../../../platform/files.ts'
 import type { Processes } from '../../../platform/processes.ts'
 import type { MachineFacts, MachineUsage } from '../../node-host.ts'
+import type { FilesystemStats } from '../../volumes/volume-host.ts'
 
 type MachinePlatform = { readonly files: Files; readonly processes: Processes }
 
@@ -64,10 +66,12 @@ const nanosecondsPerTick = 10_000_000
 
 export async function machineUsage({ files }: MachinePlatform, directory: string): Promise<MachineUsage> {
   const disk = statfsSync(directory)
+  const meminfo = files.readText('/proc/meminfo')
   const processesCapacity = Number(files.readText('/proc/sys/kernel/pid_max'))
   const [, processes = '0'] = /\/(\d+) /.exec(files.readText('/proc/loadavg')) ?? []
   return {
-    memoryAvailableBytes: memory(files.readText('/proc/meminfo'), 'MemAvailable'),
+    memoryAvailableBytes: memory(meminfo, 'MemAvailable'),
+    rssBytes: memory(meminfo, 'AnonPages'),
     diskAvailableBytes: disk.bavail * disk.bsize,
     diskCapacityBytes: disk.blocks * disk.bsize,
     filesAvailable: disk.ffree,
@@ -88,4 +92,12 @@ function busyNanoseconds(stat: string): number {
 function memory(text: string, name: string): number {
   const [, kibibytes = '0'] = new RegExp(`^${name}:\\s+(\\d+) kB`, 'm').exec(text) ?? []
   return Number(kibibytes) * 1024
+}
+
+/** Returns undefined unless the path is a directory. */
+export async function readFilesystemStats(path: string): Promise<FilesystemStats | undefined> {
+  const stats = await statfs(`${path}/`).catch(() => undefined)
+  if (stats === undefined) return undefined
+  const { bsize, blocks, bavail, bfree, files, ffree } = stats
+  return { capacityBytes: blocks * bsize, availableBytes: bavail * bsize, usedBytes: (blocks - bfree) * bsize, inodes: files, inodesFree: ffree, inodesUsed: files - ffree }
 }

@@ -1,0 +1,167 @@
+/** The flags of `skedia kubelet`, and how they are merged with `--config`. */
+import { type Command, InvalidArgumentError, Option } from 'commander'
+import { CliError } from '../../cluster/cli-error.ts'
+import { readFlagFile } from '../../cluster/flag-file.ts'
+import { addNodeSettingsFlags, type NodeSettings } from '../../cluster/node-settings.ts'
+import type { KubeletConfig } from '../../kubelet/index.ts'
+import { messageOf } from '../../platform/assert.ts'
+import { createNodeFiles } from '../../platform/node/files.ts'
+import { readDefaultAddress, readHostname } from '../../platform/node/hostname.ts'
+import { type ApiAccessFlags, addApiAccessFlags } from './api-access.ts'
+import { addComponentFlags, type ComponentFlags, parseBoolean, parsePort } from './component-flags.ts'
+import { addDnsFlags, type DnsFlags } from './dns-flags.ts'
+
+export interface KubeletFlags extends ComponentFlags, ApiAccessFlags, DnsFlags, NodeSettings {
+  readonly hostnameOverride: string
+  readonly nodeIp: string
+  readonly port: number
+  readonly podCidr: string
+  readonly rootDir: string
+  readonly imageDir?: string
+  readonly clusterDns?: string
+  readonly clientCaFile: string
+  readonly tlsCertFile: string
+  readonly tlsPrivateKeyFile: string
+  readonly nodeLabels?: Readonly<Record<string, string>>
+  readonly registerWithTaints?: KubeletConfig['registerWithTaints']
+  readonly evictionHard?: string
+  readonly maxPods?: number
+  readonly containerRuntime: 'runc' | 'fake'
+  readonly containerRuntimeEndpoint?: string
+  readonly podMaxPids?: number
+  readonly runtimeRoot: string
+  readonly cgroupRoot: string
+  readonly podManifestPath?: string
+  readonly hostProcessesFile?: string
+  readonly cniBinDir?: string
+  readonly hostGateway?: string
+  readonly fakeNodes?: number
+  readonly config?: string
+  readonly bootstrapKubeconfig?: string
+  readonly rotateCertificates?: boolean
+  readonly resolvConf?: string
+  /** Fields of `--config` that have no effect. */
+  readonly ignoredFields: readonly string[]
+}
+
+export function addKubeletFlags(command: Command): Command {
+  addApiAccessFlags(command)
+    .option('--config <file>', 'KubeletConfiguration file; flags override it')
+    .option('--bootstrap-kubeconfig <file>', 'credentials for requesting a certificate if --kubeconfig is missing')
+    .option('--rotate-certificates [bool]', 'renew the client certificate before it expires', parseBoolean)
+    .option('--hostname-override <name>', 'node name; with --config, defaults to the hostname', 'n1')
+    .option('--node-ip <ip,…>', 'node IP, one per family; with --config, it is detected', '127.0.0.1')
+    .option('--port <port>', 'HTTPS port; 0 picks a free one', parsePort, 10_250)
+    .option('--pod-cidr <cidr,…>', 'pod CIDR, one per family; no default with --config', '10.244.0.0/24')
+    .option('--root-dir <path>', 'state directory (required; with --config, defaults to /var/lib/kubelet)')
+    .option('--image-dir <path>', 'image store, which nodes may share (default: <root-dir>/images)')
+    .option('--cluster-dns <ip,…>', 'DNS servers for pods')
+    .option('--cluster-domain <domain>', 'cluster DNS domain', 'cluster.local')
+    .option('--resolv-conf <file>', 'base resolver configuration for pods (default: detected)')
+    .option('--client-ca-file <file>', 'CA that verifies client certificates (required)')
+    .option('--tls-cert-file <file>', 'serving certificate (default: <root-dir>/kubelet.crt, or self-signed)')
+    .option('--tls-private-key-file <file>', 'private key for --tls-cert-file')
+    .option('--node-labels <key=value,…>', 'labels to add to the Node', parseLabels)
+    .option('--register-with-taints <key=value:effect,…>', 'taints to register the Node with', parseTaints)
+    .option('--eviction-hard <signal<amount,…>', "hard eviction thresholds (default: Kubernetes')")
+    .option('--max-pods <n>', 'maximum number of pods', parseCount)
+    .addOption(new Option('--container-runtime <kind>', 'fake simulates containers').choices(['runc', 'fake']).default('runc'))
+    .addOption(
+      new Option('--container-runtime-endpoint <unix:///path>', 'use a CRI runtime, such as containerd')
+        .argParser(parseEndpoint)
+        .conflicts(['cniBinDir', 'containerRuntime', 'fakeNodes', 'imageDir', 'registryCaFile', 'registryMirror', 'runtimeHandler', 'runtimeRoot']),
+    )
+    .option('--pod-infra-container-image <image>', 'ignored; a CRI runtime chooses its own sandbox image')
+    .option('--pod-max-pids <n>', 'maximum number of processes per pod', parseCount)
+    .option('--cni-bin-dir <path,…>', 'directories with CNI plugins (default: the usual locations)')
+    .option('--host-gateway <ip>', "the host's address; a registry there may use plain HTTP")
+    .option('--runtime-root <path>', "runc's state directory", '/run/runc')
+    .option('--cgroup-root <path>', "parent cgroup of the node's pods", '/skedia/node')
+    .option('--pod-manifest-path <path>', 'static pod manifest, or a directory of them')
+    .option('--host-processes-file <file>', 'host processes to publish as mirror pods; written by skedia up')
+    .option('--fake-nodes <n>', 'run this many simulated nodes in one process', parseCount)
+  return addComponentFlags(addDnsFlags(addNodeSettingsFlags(command)))
+}
+
+/** @throws CliError E_USAGE */
+export async function resolveKubeletFlags(command: Command, cwd: string): Promise<KubeletFlags> {
+  const absolute = (path: string): string => (path.startsWith('/') ? path : `${cwd}/${path}`)
+  const { config } = command.opts<KubeletFlags>()
+  const ignoredFields = config === undefined ? [] : await applyConfigFile(command, absolute(config))
+  const flags = command.opts<KubeletFlags>()
+  const required = {
+    '--root-dir': flags.rootDir,
+    '--client-ca-file': flags.clientCaFile,
+    '--node-ip': flags.nodeIp,
+    // A CRI runtime assigns pod IPs itself.
+    '--pod-cidr': flags.podCidr || flags.containerRuntimeEndpoint,
+  }
+  const missing = Object.entries(required).flatMap(([flag, value]) => (value ? [] : [flag]))
+  if (missing.length > 0) throw usageError('skedia kubelet: required option not specified', missing.join(', '))
+  // Runtimes and plugins receive paths under the root, and have their own working directories.
+  return { ...flags, ignoredFields, rootDir: absolute(flags.rootDir) }
+}
+
+/** Sets the options that are not on the command line from the file, or to upstream's defaults. */
+async function applyConfigFile(command: Command, path: string): Promise<readonly string[]> {
+  const { parseKubeletConfigFile } = await import('./kubelet-config-file.ts')
+  const text = readFlagFile(createNodeFiles(), '--config', path)
+  let context = ''
+  try {
+    const { flags, ignoredFields } = parseKubeletConfigFile(text, path.slice(0, path.lastIndexOf('/')))
+    const values = new Map([
+      ['--root-dir', '/var/lib/kubelet'],
+      ['--hostname-override', readHostname()],
+      ['--node-ip', readDefaultAddress() ?? ''],
+      ['--pod-cidr', ''],
+      ...flags,
+    ])
+    for (const option of command.options) {
+      const value = values.get(option.long ?? '')
+      if (value === undefined || command.getOptionValueSource(option.attributeName()) === 'cli') continue
+      context = `"${value}" (for ${option.long}): `
+      command.setOptionValue(option.attributeName(), option.parseArg?.<unknown>(value, undefined) ?? value)
+    }
+    return ignoredFields
+  } catch (error) {
+    throw usageError(`cannot use --config ${path}`, context + messageOf(error))
+  }
+}
+
+function usageError(message: string, found: string): CliError {
+  return new CliError({ code: 'E_USAGE', message, found, fixes: [{ command: 'skedia kubelet --help' }] })
+}
+
+function parseLabels(text: string): Readonly<Record<string, string>> {
+  return Object.fromEntries(
+    text.split(',').map((entry) => {
+      const at = entry.indexOf('=')
+      if (at < 1) throw new InvalidArgumentError(`expected <key>=<value>, found ${entry}.`)
+      return [entry.slice(0, at), entry.slice(at + 1)]
+    }),
+  )
+}
+
+function parseTaints(text: string): KubeletConfig['registerWithTaints'] {
+  return text.split(',').map((entry) => {
+    const match = /^([^=:]+)(?:=([^:]*))?:(NoSchedule|PreferNoSchedule|NoExecute)$/.exec(entry)
+    const [, key, value, effect] = match ?? []
+    if (key === undefined || effect === undefined) {
+      throw new InvalidArgumentError(`expected <key>=<value>:<effect>, found ${entry}.`)
+    }
+    return { key, effect, ...(value === undefined ? {} : { value }) }
+  })
+}
+
+function parseCount(text: string): number {
+  const number = Number(text)
+  if (/^\d+$/.test(text) && number > 0) return number
+  throw new InvalidArgumentError('expected a positive integer.')
+}
+
+function parseEndpoint(text: string): string {
+  const path = text.replace(/^unix:\/\//, '')
+  if (path.startsWith('/')) return path
+  throw new InvalidArgumentError('expected a socket, such as unix:///run/containerd/containerd.sock.')
+}
+

@@ -1,0 +1,69 @@
+/**
+ * The kubelet's operation metrics, under upstream's names. Each kubelet has its own registry, because one
+ * process can run many simulated nodes.
+ */
+import type { Clock } from '../../platform/clock.ts'
+import type { Counter, Histogram, Metrics } from '../../platform/metrics.ts'
+import type { KubeletPlatform } from '../platform.ts'
+
+const buckets = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 120, 300, 600] as const
+
+export class KubeletMetrics {
+  readonly registry: Metrics
+  readonly podStartSeconds: Histogram
+  readonly evictions: Counter
+  readonly #clock: Clock
+  readonly #runtimeOperations: Counter
+  readonly #runtimeErrors: Counter
+  readonly #runtimeSeconds: Histogram
+  readonly #syncSeconds: Histogram
+  readonly #cgroupSeconds: Histogram
+  readonly #storageSeconds: Histogram
+
+  constructor({ clock, metrics }: Pick<KubeletPlatform, 'clock' | 'metrics'>) {
+    const registry = metrics.another()
+    const counter = (name: string, help: string, labels = ['operation_type']): Counter => registry.counter({ name, help, labels })
+    const histogram = (name: string, help: string, labels = ['operation_type']): Histogram => registry.histogram({ name, help, labels, buckets })
+    this.registry = registry
+    this.#clock = clock
+    this.podStartSeconds = histogram('kubelet_pod_start_duration_seconds', 'Time from first seeing a pod until it runs.', [])
+    this.evictions = counter('kubelet_evictions', 'Node-pressure evictions.', ['eviction_signal'])
+    this.#runtimeOperations = counter('kubelet_runtime_operations_total', 'Runtime operations.')
+    this.#runtimeErrors = counter('kubelet_runtime_operations_errors_total', 'Failed runtime operations.')
+    this.#runtimeSeconds = histogram('kubelet_runtime_operations_duration_seconds', 'Runtime latency.')
+    this.#syncSeconds = histogram('kubelet_pod_worker_duration_seconds', 'Time to sync one pod.')
+    this.#cgroupSeconds = histogram('kubelet_cgroup_manager_duration_seconds', 'Cgroup operation latency.')
+    this.#storageSeconds = histogram('storage_operation_duration_seconds', "Time to set up or tear down a pod's volumes.", ['operation_name', 'status'])
+  }
+
+  runtime<T>(operation: string, work: () => Promise<T>): Promise<T> {
+    const labels = { operation_type: operation }
+    return this.#time(work, (seconds, hasFailed) => {
+      this.#runtimeOperations.add(1, labels)
+      this.#runtimeErrors.add(hasFailed ? 1 : 0, labels)
+      this.#runtimeSeconds.observe(seconds, labels)
+    })
+  }
+
+  podSync(work: () => Promise<void>): Promise<void> {
+    return this.#time(work, (seconds) => this.#syncSeconds.observe(seconds, { operation_type: 'sync' }))
+  }
+
+  cgroup(operation: 'create' | 'update', work: () => Promise<void>): Promise<void> {
+    return this.#time(work, (seconds) => this.#cgroupSeconds.observe(seconds, { operation_type: operation }))
+  }
+
+  storage(operation: 'volume_mount' | 'volume_unmount', work: () => Promise<void>): Promise<void> {
+    return this.#time(work, (seconds, hasFailed) =>
+      this.#storageSeconds.observe(seconds, { operation_name: operation, status: hasFailed ? 'fail-unknown' : 'success' }),
+    )
+  }
+
+  #time<T>(work: () => Promise<T>, record: (seconds: number, hasFailed: boolean) => void): Promise<T> {
+    const startMs = this.#clock.monotonicMs()
+    const finish = (hasFailed: boolean): void => record((this.#clock.monotonicMs() - startMs) / 1000, hasFailed)
+    const result = work()
+    result.then(() => finish(false), () => finish(true))
+    return result
+  }
+}
