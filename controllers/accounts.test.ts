@@ -24,7 +24,7 @@ const template = { metadata: { labels }, spec: { containers: [{ name: 'c', image
 const workload = { replicas: 1, selector: { matchLabels: labels }, template }
 const once = { template: { spec: { ...template.spec, restartPolicy: 'Never' } } }
 
-/** Something to do for each controller: path, kind, spec. */
+/** A workload for each controller: path, kind, spec. */
 const objects: readonly (readonly [string, string, object])[] = [
   ['/apis/apps/v1/namespaces/default/deployments', 'Deployment', workload],
   ['/apis/apps/v1/namespaces/default/statefulsets', 'StatefulSet', { ...workload, serviceName: 'web' }],
@@ -55,7 +55,7 @@ const objects: readonly (readonly [string, string, object])[] = [
   ['/api/v1/namespaces', 'Namespace', {}],
 ]
 
-void t.test('controllers do their work with the rights of their own accounts', async (t) => {
+void t.test('controllers work with only the permissions of their own ServiceAccounts', async (t) => {
   const sim = new SimWorld(51n)
   const world = await new ServerWorld({ world: sim, identity: simIdentity, tokenKey: simTokenKey }).start()
   const platform = world.platformOn('c1')

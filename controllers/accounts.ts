@@ -1,10 +1,10 @@
 /**
- * Which ServiceAccount of kube-system each controller acts as. Its rights are in the role
+ * Maps each controller to its ServiceAccount in kube-system, whose permissions come from the ClusterRole
  * `system:controller:<account>`.
  * Source: kubernetes cmd/kube-controller-manager/app (ClientOrDie), bootstrappolicy/controller_policy.go.
  */
 
-/** Controllers whose account has another name, or which have none and act as the manager itself. */
+/** Controllers whose account has a different name, or that use the manager's credentials. */
 const exceptions: Readonly<Record<string, string | undefined>> = {
   'bootstrap-signer-controller': 'bootstrap-signer',
   'certificatesigningrequest-approving-controller': 'certificate-controller',
@@ -33,13 +33,13 @@ const exceptions: Readonly<Record<string, string | undefined>> = {
   'service-cidr-controller': 'service-cidrs-controller',
   'service-lb-controller': 'service-controller',
   'serviceaccount-controller': 'service-account-controller',
-  // It writes the tokens by which the others would be known.
+  // It issues ServiceAccount tokens, so it cannot depend on one.
   'serviceaccount-token-controller': undefined,
   'taint-eviction-controller': 'node-controller',
   'token-cleaner-controller': 'token-cleaner',
 }
 
-/** The account of a controller, or undefined for one that acts as the manager. */
+/** Returns undefined for a controller that uses the manager's credentials. */
 export function accountOf(controller: string): string | undefined {
   return Object.hasOwn(exceptions, controller) ? exceptions[controller] : controller
 }

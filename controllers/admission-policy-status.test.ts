@@ -1,4 +1,4 @@
-/** What is said of policies' expressions. */
+/** Tests the type checking of ValidatingAdmissionPolicies. */
 import t from 'tap'
 import { trusted } from '../api/meta/json.ts'
 import type { CustomResourceDefinition, ValidatingAdmissionPolicy } from '../api/persisted.ts'
@@ -18,7 +18,7 @@ function policy(group: string, resource: string, expressions: readonly string[])
 }
 
 void t.test(
-  'an expression that can never work for the kinds of its policy is named, with the reason',
+  'an expression that fails type checking gets a warning with the reason',
   async (t) => {
     const given = policy('apps', 'deployments', [
       'variables.spec.replicas > 1',
@@ -35,11 +35,11 @@ void t.test(
     )
     t.match(warnings[0]?.warning, /^apps\/v1, Kind=Deployment: ERROR: .*found no matching overload for '_>_'/)
     t.match(warnings[1]?.warning, /undefined field 'replicaz'/)
-    t.equal(policyStatus({ ...given, status }, []), undefined, 'one look is enough')
+    t.equal(policyStatus({ ...given, status }, []), undefined, 'a second sync changes nothing')
   },
 )
 
-void t.test('custom resources are checked by their schema, and everything else is left alone', async (t) => {
+void t.test('custom resources are checked against their schema, and unknown resources are skipped', async (t) => {
   const schema = {
     type: 'object',
     properties: { spec: { type: 'object', properties: { size: { type: 'integer' } } } },

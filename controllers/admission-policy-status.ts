@@ -1,7 +1,6 @@
 /**
- * The status of ValidatingAdmissionPolicies: which generation was looked at, and which expressions can never
- * work for the objects that they are about. Types come from the schema table and from
- * CustomResourceDefinitions.
+ * Maintains the status of ValidatingAdmissionPolicies: `observedGeneration`, and warnings for expressions
+ * that fail type checking against the matched resources. Types come from the built-in schema and from CRDs.
  * Source: Kubernetes pkg/controller/validatingadmissionpolicystatus.
  */
 import { validatingAdmissionPolicies } from '../api/admissionregistration/validating-admission-policy.ts'
@@ -21,7 +20,7 @@ import { keyOf } from '../client/index.ts'
 import type { Controller, ControllerContext } from './framework/controller.ts'
 import { ignoreNotFound } from './framework/errors.ts'
 
-/** The types of the resources that a policy names, as far as anybody has declared them. Pure. */
+/** The types of the policy's matched resources, where a schema is known. Pure. */
 export function typesOf(
   policy: ValidatingAdmissionPolicy,
   definitions: readonly CustomResourceDefinition[],
@@ -43,7 +42,7 @@ export function typesOf(
   })
 }
 
-/** The status that a policy should have, or undefined where it has been looked at. Pure. */
+/** The desired status, or undefined if this generation has already been checked. Pure. */
 export function policyStatus(
   policy: ValidatingAdmissionPolicy,
   definitions: readonly CustomResourceDefinition[],
@@ -58,7 +57,6 @@ export function policyStatus(
   }
 }
 
-/** The controller. */
 export const admissionPolicyStatusController: Controller = {
   name: 'validatingadmissionpolicy-status-controller',
   start: (context) => {

@@ -3,17 +3,17 @@ import { controllers } from './catalog.ts'
 import { ClusterWorld } from './testing/cluster-world.ts'
 import { deploymentOf } from './testing/objects.ts'
 
-// Real seconds for the whole file, on a machine that is busy with other tests.
+// A wall-clock limit for the whole file, allowing for a busy machine.
 t.setTimeout(240_000)
 
-t.test('the catalogue is sorted and names nothing twice', (t) => {
+t.test('the catalog is sorted and has no duplicates', (t) => {
   const names = controllers.map(({ name }) => name)
   t.same(names, [...new Set(names)].sort())
   t.end()
 })
 
 for (const { name } of controllers) {
-  t.test(`${name} starts alone, writes nothing once all is well, and ends when it is told to`, async (t) => {
+  t.test(`${name} runs on its own, stops writing once converged, and shuts down`, async (t) => {
     const world = await ClusterWorld.start(1n, { controllers: [name] })
     world.createDeployment(deploymentOf('web'))
     await world.until(() => world.managers[0]?.manager.status().running === true, 'the controller to run')

@@ -12,7 +12,7 @@ function role(name: string, labels: Record<string, string>, resources: readonly 
   }
 }
 
-t.test('an aggregated role holds the rules of all that it selects, each once, whatever their order', (t) => {
+t.test('an aggregated role has the deduplicated rules of the selected roles, regardless of their order', (t) => {
   const labels = { 'aggregate-to-admin': 'true' }
   const admin: ClusterRole = {
     ...role('admin', labels, []),

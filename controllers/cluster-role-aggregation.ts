@@ -12,7 +12,7 @@ import { byName } from './framework/adoption.ts'
 import type { Controller, ControllerContext } from './framework/controller.ts'
 import { ignoreNotFound } from './framework/errors.ts'
 
-/** The rules that `role` must hold: those it selects, by role name, each once. Pure. */
+/** The deduplicated rules of the selected roles, ordered by role name. Pure. */
 export function aggregatedRules(role: ClusterRole, all: readonly ClusterRole[]): readonly PolicyRule[] {
   const selectors = (role.aggregationRule?.clusterRoleSelectors ?? []).map(labelSelectorFrom)
   const rules = new Map<string, PolicyRule>()
@@ -24,7 +24,6 @@ export function aggregatedRules(role: ClusterRole, all: readonly ClusterRole[]):
   return [...rules.values()]
 }
 
-/** The controller. */
 export const clusterRoleAggregationController: Controller = {
   name: 'clusterrole-aggregation-controller',
   start: (context) => {

@@ -1,4 +1,4 @@
-/** The front door of the controllers. */
+/** The entry point of the controllers module. */
 export { controllers as controllerCatalog } from './catalog.ts'
 export type { ControllerManagerConfig, ControllerPlatform } from './framework/controller.ts'
 export {

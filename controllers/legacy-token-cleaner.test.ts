@@ -23,7 +23,7 @@ function tokenWith(labels: Readonly<Record<string, string>> = {}): Secret {
   return { apiVersion: 'v1', kind: 'Secret', metadata, type: 'kubernetes.io/service-account-token' }
 }
 
-t.test('a token that nobody used for a year is marked, and deleted a year later', (t) => {
+t.test('a token that is unused for a year is invalidated, and deleted a year later', (t) => {
   const nowMs = epochMs + 3 * unusedMs
   const plan = (labels: Readonly<Record<string, string>>, more = {}) =>
     planToken({ secret: tokenWith(labels), account, pods: [], nowMs, ...more })
@@ -32,7 +32,7 @@ t.test('a token that nobody used for a year is marked, and deleted a year later'
   t.equal(plan({ [invalidSinceLabel]: formatTime(nowMs - unusedMs / 2).slice(0, 10) }), 'keep')
   t.equal(plan({ [invalidSinceLabel]: formatTime(epochMs + unusedMs).slice(0, 10) }), 'delete')
   t.equal(plan({}, { nowMs: epochMs + unusedMs / 2 }), 'keep', 'too young')
-  t.equal(plan({}, { account: { ...account, secrets: [] } }), 'keep', 'somebody made it')
+  t.equal(plan({}, { account: { ...account, secrets: [] } }), 'keep', 'it was created manually')
   const pods = [podOf({ name: 'p', spec: { volumes: [{ name: 'v', secret: { secretName: 'token' } }] } })]
   t.equal(plan({}, { pods }), 'keep', 'a pod mounts it')
   t.end()

@@ -1,6 +1,6 @@
 /**
- * Legacy token cleaner: tokens that old releases made for every ServiceAccount are marked when nobody has
- * used them for a year, and deleted a year later. Tokens that somebody made, or that a pod mounts, stay.
+ * Invalidates auto-generated legacy ServiceAccount tokens after a year without use, and deletes them a year
+ * later. Manually created and mounted tokens are kept.
  * Source: Kubernetes pkg/controller/serviceaccount/legacy_serviceaccount_token_cleaner.go; KEP-2799.
  */
 import { configMaps } from '../api/core/config-map.ts'
@@ -15,7 +15,7 @@ import { accountNameAnnotation, accountUidAnnotation, tokenSecretType } from './
 
 const dayMs = 86_400_000
 export const unusedMs = 365 * dayMs
-/** Since when uses are noted, as the API server writes it. */
+/** The ConfigMap in which the apiserver records when usage tracking began. */
 export const trackingMap = {
   namespace: 'kube-system',
   name: 'kube-apiserver-legacy-service-account-token-tracking',
@@ -23,7 +23,7 @@ export const trackingMap = {
 export const lastUsedLabel = 'kubernetes.io/legacy-token-last-used'
 export const invalidSinceLabel = 'kubernetes.io/legacy-token-invalid-since'
 
-/** A date is the whole day: its end counts. */
+/** Dates have no time, so the end of the day is assumed. */
 function endOfDay(date: string | undefined): number | undefined {
   const startMs = parseTime(`${date}T00:00:00Z`)
   return startMs === undefined ? undefined : startMs + dayMs
@@ -37,7 +37,7 @@ export interface ObservedToken {
   readonly nowMs: number
 }
 
-/** What becomes of a token Secret. Pure. */
+/** Decides whether to keep, invalidate or delete a token Secret. Pure. */
 export function planToken({ secret, account, pods, nowMs }: ObservedToken): 'keep' | 'mark' | 'delete' {
   const { name, creationTimestamp, labels, annotations } = secret.metadata
   const isOld = (ms: number | undefined) => ms !== undefined && ms + unusedMs <= nowMs
@@ -54,7 +54,6 @@ export function planToken({ secret, account, pods, nowMs }: ObservedToken): 'kee
   return isOld(endOfDay(invalidSince)) ? 'delete' : 'keep'
 }
 
-/** The controller. */
 export const legacyTokenCleanerController: Controller = {
   name: 'legacy-serviceaccount-token-cleaner-controller',
   start: (context) => {
@@ -71,7 +70,7 @@ function tracking(context: ControllerContext) {
   return context.informer(configMaps, { namespace, fieldSelector: `metadata.name=${name}` })
 }
 
-/** True once uses have been noted for as long as a token may be unused. */
+/** Whether usage has been tracked for at least the cleanup period. */
 function isTracked(map: ConfigMap | undefined, nowMs: number): boolean {
   const sinceMs = endOfDay(map?.data?.since)
   return sinceMs !== undefined && sinceMs + unusedMs <= nowMs

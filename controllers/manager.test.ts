@@ -18,7 +18,7 @@ import { chooseControllers } from './manager.ts'
 import { ClusterWorld } from './testing/cluster-world.ts'
 import { deploymentOf } from './testing/objects.ts'
 
-// Real seconds for the whole file, on a machine that is busy with other tests.
+// A wall-clock limit for the whole file, allowing for a busy machine.
 t.setTimeout(240_000)
 
 const web = { namespace: 'default', name: 'web' }
@@ -57,7 +57,7 @@ function isRolledOut(world: ClusterWorld, replicas: number, image: string): bool
   )
 }
 
-t.test('a deployment comes up, rolls out, scales and is taken away with all it owns', async (t) => {
+t.test('a Deployment starts, rolls out, scales, and is deleted with its dependents', async (t) => {
   const world = await ClusterWorld.start(1n)
   world.createDeployment(deploymentOf('web'))
   await world.until(() => isRolledOut(world, 3, 'web:1'), 'the first rollout')
@@ -74,7 +74,7 @@ t.test('a deployment comes up, rolls out, scales and is taken away with all it o
   t.same(world.base.world.violations, [])
 })
 
-t.test('an answer that is lost makes no second pod and no second set', async (t) => {
+t.test('a lost response causes no duplicate pod or ReplicaSet', async (t) => {
   const world = await ClusterWorld.start(2n)
   let lost = 0
   world.cluster.intercept = ({ method, target }) => {
@@ -178,7 +178,7 @@ t.test('every pod of a job is counted exactly once though the leader dies in bet
   t.ok(all.every(({ metadata }) => (metadata.finalizers ?? []).length === 0))
 })
 
-t.test('an indexed job runs each index once and a hopeless one fails at its backoff limit', async (t) => {
+t.test('an Indexed Job runs each index once, and a failing Job stops at its backoff limit', async (t) => {
   const world = await ClusterWorld.start(4n)
   world.outcomeOf = ({ metadata }) => (metadata.name?.startsWith('bad') ? 'Failed' : 'Succeeded')
   world.createJob(jobOf('indexed', { completions: 5, parallelism: 3, completionMode: 'Indexed' }))
@@ -190,7 +190,7 @@ t.test('an indexed job runs each index once and a hopeless one fails at its back
   t.equal(world.cluster.all(pods).filter(({ metadata }) => metadata.name?.startsWith('bad')).length, 3)
 })
 
-t.test('a node that falls silent is tainted and its pods are replaced elsewhere', async (t) => {
+t.test('an unresponsive node is tainted and its pods are replaced elsewhere', async (t) => {
   const world = await ClusterWorld.start(5n, { nodes: 3 })
   world.createDeployment(deploymentOf('web', { replicas: 6 }))
   await world.until(() => isRolledOut(world, 6, 'web:1'), 'the rollout')
@@ -233,7 +233,7 @@ t.test('each namespace gets its account and the root CA, and edits of the CA are
   t.pass('both are back')
 })
 
-t.test('slices follow pods, and a Service that goes takes them along', async (t) => {
+t.test('EndpointSlices track pods and are deleted with their Service', async (t) => {
   const world = await ClusterWorld.start(7n)
   world.cluster.set(services, {
     apiVersion: 'v1',
@@ -255,7 +255,7 @@ t.test('slices follow pods, and a Service that goes takes them along', async (t)
   await world.until(() => world.cluster.all(endpointSlices).length === 0, 'no slice')
 })
 
-t.test('Endpoints that somebody wrote without a Service stay; those of a Service go with it', async (t) => {
+t.test('user-created Endpoints are kept, and managed ones are deleted with their Service', async (t) => {
   const world = await ClusterWorld.start(14n, { controllers: ['endpoints-controller'] })
   const { cluster } = world
   const written = (name: string) => ({
@@ -289,11 +289,11 @@ t.test('controllers are chosen by name, and an unknown name is refused with the 
     /unknown controller "nope"; known are: .*job-controller/,
   )
   const names = controllers.map(({ name }) => name)
-  t.same(names, [...new Set(names)].sort(), 'the catalogue is sorted')
+  t.same(names, [...new Set(names)].sort(), 'the catalog is sorted')
   t.end()
 })
 
-t.test('when the manager was cut off for a minute nobody is evicted after it', async (t) => {
+t.test('no pod is evicted after the manager was partitioned for a minute', async (t) => {
   const world = await ClusterWorld.start(8n)
   world.createDeployment(deploymentOf('web'))
   await world.until(() => isRolledOut(world, 3, 'web:1'), 'the rollout')
@@ -317,7 +317,7 @@ t.test('when the manager was cut off for a minute nobody is evicted after it', a
 })
 
 t.test(
-  'a set that has the name already but is another one leads to another hash, not to a fight',
+  'a ReplicaSet name collision leads to a new hash',
   async (t) => {
     const world = await ClusterWorld.start(9n)
     world.createDeployment(deploymentOf('web'))
@@ -358,6 +358,6 @@ t.test('orphaned sets and pods are adopted by a Deployment that selects them', a
     metadata: persistedMeta({ name: 'web', namespace: 'default' }),
   })
   await world.until(() => isRolledOut(world, 3, 'web:1'), 'the new Deployment')
-  t.same(new Set(world.activePods().map(({ metadata }) => metadata.uid)), uids, 'the same pods go on')
+  t.same(new Set(world.activePods().map(({ metadata }) => metadata.uid)), uids, 'the same pods keep running')
   t.equal(world.replicaSetCount(), 1)
 })

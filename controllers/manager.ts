@@ -1,10 +1,10 @@
 /**
- * The controller manager: contends for the Lease, and runs every controller while it leads.
+ * The controller-manager. It competes for the Lease and runs all controllers while it leads.
  *
- *   standby ── wins ──► fresh caches, wait for them, start all ── loses or closes ──► stop all ──► standby
+ *   standby ── elected ──► sync new caches, start controllers ── Lease lost or closed ──► stop ──► standby
  *
- * Each term starts from nothing: caches and expectations of an earlier term are never used again, so a
- * manager that was paused through someone else's term cannot act on what it remembers.
+ * Caches and expectations are never reused across terms, so a manager that was paused during another's term
+ * cannot act on stale state.
  */
 import { runLeaderElection } from '../client/index.ts'
 import { messageOf } from '../platform/assert.ts'
@@ -21,9 +21,9 @@ export const leaseName = 'kube-controller-manager'
 
 export interface ControllerManagerStatus {
   readonly leading: boolean
-  /** Who leads, as last seen. */
+  /** The last observed leader. */
   readonly leader: string | undefined
-  /** True once the caches of this term are filled and the controllers run. */
+  /** True once this term's caches have synced and the controllers have started. */
   readonly running: boolean
   readonly controllers: readonly string[]
 }
@@ -33,7 +33,7 @@ export interface ControllerManager extends Component {
   status(): ControllerManagerStatus
 }
 
-/** The controllers that `names` choose; `*` is all, `-name` leaves one out. @throws on an unknown name */
+/** Applies `--controllers`: `*` enables all, and `-name` disables one. @throws on an unknown name */
 export function chooseControllers(
   all: readonly Controller[],
   names: readonly string[] | undefined,
@@ -50,13 +50,13 @@ export function chooseControllers(
   })
 }
 
-/** Starts a manager; it serves (stands by) when the promise resolves. */
+/** Starts a manager. It is a standby when the promise resolves. */
 export async function startControllerManager(
   platform: ControllerPlatform,
   config: ControllerManagerConfig,
 ): Promise<ControllerManager> {
   const chosen = chooseControllers([...controllers, ...(config.cloudControllers ?? [])], config.controllers)
-  poolsOf(config) // a wrong cluster CIDR is refused now, not when the lead is won
+  poolsOf(config) // validate the cluster CIDR at startup instead of on election
   let isRunning = false
   const lead = async (signal: AbortSignal): Promise<void> => {
     await runTerm(platform, config, { chosen, signal, onRunning: () => (isRunning = true) })
@@ -98,7 +98,7 @@ async function runTerm(
   try {
     for (const controller of term.chosen) controller.start(running.contextOf(controller.name))
     const started = running.start().then(term.onRunning)
-    // A term may end before its caches are filled; the start then rejects with the group's end.
+    // A term can end before its caches have synced, in which case startup rejects with the abort reason.
     started.catch((error: unknown) => {
       if (!tasks.isClosed) platform.fatal(error instanceof Error ? error : new Error(String(error)))
     })

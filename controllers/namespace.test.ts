@@ -9,7 +9,7 @@ import { namespaceConditions, namespacedContent } from './namespace.ts'
 import { ClusterWorld, namespaceOf } from './testing/cluster-world.ts'
 import { podOf, widgets } from './testing/objects.ts'
 
-t.test('the conditions say what is left and what holds it, in upstream words', (t) => {
+t.test("conditions report the remaining content and finalizers with upstream's messages", (t) => {
   const remains = {
     counts: new Map([
       ['pods.', 2],
@@ -41,7 +41,7 @@ t.test('each stored collection of a namespace is emptied once', (t) => {
   t.end()
 })
 
-t.test('a namespace goes after its content, and its pods go before the rest', async (t) => {
+t.test('pods are deleted first, then other content, then the namespace', async (t) => {
   const world = await ClusterWorld.start(1n, { controllers: ['namespace-controller'] })
   const { cluster } = world
   cluster.set(namespaces, namespaceOf('team'))
@@ -58,7 +58,7 @@ t.test('a namespace goes after its content, and its pods go before the rest', as
     kind: 'ConfigMap',
     metadata: { name: 'b', namespace: 'default' },
   })
-  // The server's part: a namespace's deletion only marks it, its spec's finalizers hold it.
+  // Act as the apiserver: deleting a namespace with `spec.finalizers` only marks it.
   cluster.change(namespaces, undefined, 'team', (namespace) => ({
     ...namespace,
     metadata: { ...namespace.metadata, deletionTimestamp: '2026-01-01T00:00:00Z' },
@@ -69,11 +69,11 @@ t.test('a namespace goes after its content, and its pods go before the rest', as
       'NamespaceFinalizersRemaining',
     )?.status === 'True'
   await world.until(isHeld, 'the condition about the pod')
-  t.ok(cluster.get(configMaps, 'team', 'a'), 'the map waits for the pod')
+  t.ok(cluster.get(configMaps, 'team', 'a'), 'the ConfigMap outlives the pod')
   cluster.change(pods, 'team', 'slow', (pod) => ({ ...pod, metadata: { ...pod.metadata, finalizers: [] } }))
   await world.until(() => cluster.get(namespaces, undefined, 'team') === undefined, 'the namespace to go')
   t.equal(cluster.get(configMaps, 'team', 'a'), undefined)
   t.same(cluster.all(widgets), [], 'custom resources too')
-  t.ok(cluster.get(configMaps, 'default', 'b'), 'its neighbour stays')
+  t.ok(cluster.get(configMaps, 'default', 'b'), 'another namespace is unaffected')
   t.ok(anyKind(configMaps).namespaced)
 })

@@ -1,9 +1,9 @@
 /**
- * Namespace: empties a namespace that is going away, pods first, then lets it go.
+ * Deletes the content of a terminating namespace, pods first, and then finalizes it.
  *
  *   Terminating ─► delete all pods ─► none left ─► delete everything else ─► none left ─► finalize
  *
- * Looks at the server, not at caches: what a cache does not show yet must not outlive its namespace.
+ * It uses live reads, because an object that is missing from a cache would outlive its namespace.
  * Source: Kubernetes pkg/controller/namespace/deletion; KEP-5080 (ordered deletion).
  */
 import { catalog } from '../api/catalog.ts'
@@ -23,21 +23,21 @@ import { discoverResources } from './framework/discovered-resources.ts'
 import { ignoreNotFound } from './framework/errors.ts'
 
 export const namespaceFinalizer = 'kubernetes'
-/** How soon a namespace that still has content is looked at again. */
+/** The requeue delay for a namespace that still has content. */
 const retryMs = 1000
 
-/** What is left in a namespace after its deletion was asked for. */
+/** The content that remains in a terminating namespace. */
 export interface Remains {
-  /** Objects by resource (`pods.`, `deployments.apps`), none with zero. */
+  /** Non-zero object counts by resource (`pods.`, `deployments.apps`). */
   readonly counts: ReadonlyMap<string, number>
-  /** Objects by finalizer that holds them. */
+  /** Object counts by finalizer. */
   readonly finalizers: ReadonlyMap<string, number>
   readonly failures: readonly string[]
-  /** `group/version` of APIs whose server does not answer: what they hold here is not known. */
+  /** The `group/version` of each unavailable API, whose content is unknown. */
   readonly unknown?: readonly string[]
 }
 
-/** The conditions that tell why a namespace is still there. Texts are upstream's. Pure. */
+/** The conditions that explain why a namespace is still terminating, with upstream's messages. Pure. */
 export function namespaceConditions(
   namespace: Unsaved<Namespace>,
   remains: Remains,
@@ -112,7 +112,7 @@ function yes(type: string, isTrue: boolean, reason: string, message: string): Na
   return { type, status: isTrue ? 'True' : 'False', reason, message }
 }
 
-/** The kinds that live in namespaces and can be deleted: each stored collection once. */
+/** The deletable namespaced kinds, with one entry per stored collection. */
 export function namespacedContent(kinds: readonly Kind[]): readonly Kind[] {
   const seen = new Set<string>()
   return kinds.filter((kind) => {
@@ -123,7 +123,6 @@ export function namespacedContent(kinds: readonly Kind[]): readonly Kind[] {
   })
 }
 
-/** The controller. */
 export const namespaceController: Controller = {
   name: 'namespace-controller',
   start: (context) => {
@@ -170,7 +169,7 @@ function isLeft({ counts, failures, unknown = [] }: Remains): boolean {
   return counts.size > 0 || failures.length > 0 || unknown.length > 0
 }
 
-/** Asks for the deletion of everything, pods before the rest, and counts what is still there. */
+/** Deletes all content, pods first, and counts what remains. */
 async function deleteContent(client: ApiClient, namespace: string, signal: AbortSignal): Promise<Remains> {
   const remains = {
     counts: new Map<string, number>(),
@@ -224,7 +223,7 @@ async function deleteCollection<T extends ApiObject>(
   }
 }
 
-/** Takes the finalizer off; the server then removes the namespace. */
+/** Removes the finalizer, after which the apiserver deletes the namespace. */
 async function finalize(client: ApiClient, namespace: Namespace, signal: AbortSignal): Promise<void> {
   const finalizers = (namespace.spec?.finalizers ?? []).filter(
     (finalizer) => finalizer !== namespaceFinalizer,
@@ -236,7 +235,7 @@ async function finalize(client: ApiClient, namespace: Namespace, signal: AbortSi
   try {
     await resource.delete(name, { preconditions: { uid: namespace.metadata.uid }, signal })
   } catch (error) {
-    // Gone already, or another namespace of that name: both fine.
+    // The namespace may already have been deleted or recreated.
     if (!isNotFound(error) && !isConflict(error)) throw error
   }
 }

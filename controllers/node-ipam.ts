@@ -1,6 +1,6 @@
 /**
- * Node IPAM: gives each node that brings no pod range of its own a free part of each of the cluster's ranges.
- * Kubelets of Skedia register with theirs; this is for nodes that were made by hand or by others.
+ * Allocates pod CIDRs to nodes that register without one, such as upstream kubelets. The nodes of a managed
+ * cluster set their own.
  * Source: Kubernetes pkg/controller/nodeipam (RangeAllocator).
  */
 import { nodes } from '../api/core/node.ts'
@@ -11,13 +11,13 @@ import { ignoreNotFound } from './framework/errors.ts'
 
 const maskSizes = { IPv4: { usual: 24, max: 32 }, IPv6: { usual: 64, max: 128 } } as const
 
-/** A range of the cluster, and the prefix length of a node's part of it. */
+/** A cluster CIDR and its node mask size. */
 interface Pool {
   readonly block: IpBlock
   readonly maskSize: number
 }
 
-/** None without a cluster CIDR. @throws Error when nodes cannot be given ranges of it */
+/** Empty without a cluster CIDR. @throws Error if the CIDR or mask size is invalid */
 export function poolsOf({
   clusterCidr,
   nodeCidrMaskSizes,
@@ -39,7 +39,7 @@ export function poolsOf({
   })
 }
 
-/** Of each pool the first part that overlaps nothing of `taken`; undefined when one pool has none. Pure. */
+/** The first range of each pool that does not overlap `taken`; undefined if a pool is exhausted. Pure. */
 export function freeRanges(pools: readonly Pool[], taken: readonly string[]): readonly string[] | undefined {
   const used = taken.flatMap((cidr) => parseIpBlock(cidr) ?? []).sort((a, b) => (a.first < b.first ? -1 : 1))
   const ranges = pools.flatMap(({ block, maskSize }) => {
@@ -55,13 +55,13 @@ export function freeRanges(pools: readonly Pool[], taken: readonly string[]): re
   return ranges.length === pools.length ? ranges : undefined
 }
 
-/** The controller; without a cluster CIDR it does nothing. */
+/** Does nothing without a cluster CIDR. */
 export const nodeIpamController: Controller = {
   name: 'node-ipam-controller',
   start: (context) => {
     const pools = poolsOf(context.config)
     if (pools.length === 0) return
-    /** Given out in this term, by node: the cache may not show it yet. */
+    /** This term's allocations by node, which the cache may not show yet. */
     const given = new Map<string, readonly string[]>()
     const queue = context.reconciler('node-ipam', {
       reconcile: (name, signal) => assign(context, { pools, given, name, signal }),

@@ -1,6 +1,5 @@
 /**
- * Node TTL: tells kubelets by an annotation for how many seconds they may keep Secrets and ConfigMaps without
- * asking again; the larger the cluster, the longer.
+ * Annotates nodes with how long kubelets may cache Secrets and ConfigMaps. The TTL grows with the cluster.
  * Source: Kubernetes pkg/controller/ttl/ttl_controller.go.
  */
 import { nodes } from '../api/core/node.ts'
@@ -11,7 +10,7 @@ import { ignoreNotFound } from './framework/errors.ts'
 
 export const ttlAnnotation = 'node.alpha.kubernetes.io/ttl'
 
-/** Steps overlap, so that a node more or less does not change every node. */
+/** The ranges overlap, so that adding and removing one node does not rewrite every node. */
 const steps = [
   { min: 0, max: 100, seconds: 0 },
   { min: 90, max: 500, seconds: 15 },
@@ -29,7 +28,6 @@ export function nextStep(step: number, count: number): number {
   return next
 }
 
-/** The controller. */
 export const nodeTtlController: Controller = {
   name: 'ttl-controller',
   start: (context) => {

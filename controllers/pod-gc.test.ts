@@ -5,7 +5,7 @@ import { planPodGc } from './pod-gc.ts'
 import { ClusterWorld } from './testing/cluster-world.ts'
 import { epochMs, podOf } from './testing/objects.ts'
 
-t.test('orphaned, abandoned and surplus ended pods go, others stay', (t) => {
+t.test('orphaned, stuck terminating and excess terminated pods are deleted', (t) => {
   const observed = [
     podOf({ name: 'fine', nodeName: 'n1' }),
     podOf({ name: 'lost', nodeName: 'gone' }),
@@ -31,7 +31,7 @@ t.test('orphaned, abandoned and surplus ended pods go, others stay', (t) => {
   t.end()
 })
 
-t.test('a node must be missing for the whole quarantine before its pods are given up', async (t) => {
+t.test('pods are deleted only after their node has been missing for the quarantine period', async (t) => {
   const world = await ClusterWorld.start(1n, { controllers: ['pod-garbage-collector-controller'] })
   world.cluster.set(pods, podOf({ name: 'lost', nodeName: 'n1' }))
   await world.base.world.run(5000)

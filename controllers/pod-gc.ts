@@ -1,7 +1,7 @@
 /**
- * Pod garbage collection: pods whose node is gone, pods that were deleted before they had one or on a node
- * that is out of service, and ended pods beyond a number. Source: Kubernetes
- * pkg/controller/podgc/gc_controller.go.
+ * Pod garbage collection. It deletes pods whose node no longer exists, terminating pods that are unscheduled
+ * or on an out-of-service node, and terminated pods above a threshold.
+ * Source: Kubernetes pkg/controller/podgc/gc_controller.go.
  */
 import { nodes } from '../api/core/node.ts'
 import { isPodScheduled, isPodTerminal, isPodTerminating } from '../api/core/pod-conditions.ts'
@@ -16,9 +16,9 @@ import { ignoreNotFound } from './framework/errors.ts'
 import { isNodeReady, isOutOfService } from './framework/node-state.ts'
 
 const periodMs = 20_000
-/** A missing node is believed missing only after this long. */
+/** How long a node must be missing before its pods are deleted. */
 const quarantineMs = 40_000
-/** Ended pods that may stay. */
+/** Upstream's `--terminated-pod-gc-threshold`. */
 export const terminatedMax = 12_500
 
 export interface ObservedPods {
@@ -33,13 +33,15 @@ export interface ObservedPods {
 export interface PodGcPlan {
   /** Their node is gone: marked failed, then deleted. */
   readonly orphaned: readonly Pod[]
-  /** Deleted, and no kubelet will finish that: they never had a node, or it is shut down. */
+  /**
+   * Terminating pods that no kubelet will finish, because they are unscheduled or their node is shut down.
+   */
   readonly abandoned: readonly Pod[]
-  /** The oldest ended ones beyond the number. */
+  /** The oldest terminated pods above the threshold. */
   readonly terminated: readonly Pod[]
 }
 
-/** Which pods go. Pure. */
+/** Selects the pods to delete. Pure. */
 export function planPodGc(observed: ObservedPods): PodGcPlan {
   const { pods, isNodeGone, shutDownNodes } = observed
   const orphaned = pods.filter((pod) => isPodScheduled(pod) && isNodeGone(pod.spec?.nodeName ?? ''))
@@ -58,7 +60,6 @@ export function planPodGc(observed: ObservedPods): PodGcPlan {
   }
 }
 
-/** The controller. */
 export const podGcController: Controller = {
   name: 'pod-garbage-collector-controller',
   start: (context) => {
@@ -91,7 +92,7 @@ async function collect(
     await failAndDelete(context, pod, undefined, signal)
 }
 
-/** Nodes that pods name and that have been missing throughout the quarantine, by the server's own word. */
+/** Finds the pods' nodes that have been missing for the quarantine period, confirmed by a live read. */
 async function findGoneNodes(
   context: ControllerContext,
   missingSinceMs: Map<string, number>,
@@ -113,7 +114,7 @@ async function findGoneNodes(
   return gone
 }
 
-/** Forces a pod away; one that has not ended is marked Failed first, so that its owner counts it so. */
+/** Force-deletes a pod. A non-terminal one is first marked Failed, so that its owner counts the failure. */
 async function failAndDelete(
   context: ControllerContext,
   pod: Pod,

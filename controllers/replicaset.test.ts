@@ -36,7 +36,7 @@ const observe = (replicaSet: ReplicaSet, owned = podsOf(0)) => ({
   nowMs: epochMs + 60_000,
 })
 
-t.test('the plan closes the distance exactly, at most a burst at once', (t) => {
+t.test('the plan creates or deletes exactly the difference, up to the burst limit', (t) => {
   fc.assert(
     fc.property(fc.integer({ min: 0, max: 1500 }), fc.integer({ min: 0, max: 700 }), (replicas, count) => {
       const action = planReplicaSet(observe(setOf(replicas), podsOf(count)))
@@ -52,14 +52,14 @@ t.test('the plan closes the distance exactly, at most a burst at once', (t) => {
   t.end()
 })
 
-t.test('a set that is going away makes and removes nothing', (t) => {
+t.test('a ReplicaSet that is being deleted creates and deletes no pods', (t) => {
   const set = setOf(3)
   const going = { ...set, metadata: { ...set.metadata, deletionTimestamp: now } }
   t.same(planReplicaSet(observe(going)), { type: 'none' })
   t.end()
 })
 
-t.test('the status counts pods, ready ones, and those ready for long enough', (t) => {
+t.test('the status counts total, ready and available pods', (t) => {
   const set = setOf(3, { minReadySeconds: 30 })
   const owned = [
     podOf({ name: 'a', labels: { app: 'web' }, readySinceMs: epochMs }),
@@ -76,7 +76,7 @@ t.test('the status counts pods, ready ones, and those ready for long enough', (t
   t.end()
 })
 
-t.test('a failure is said in a condition until it is over', (t) => {
+t.test('ReplicaFailure is set until the failure clears', (t) => {
   const set = setOf(3)
   const failed = replicaSetStatus(observe(set), new Error('no quota'), now)
   t.match(failed.conditions, [
@@ -88,7 +88,7 @@ t.test('a failure is said in a condition until it is over', (t) => {
 })
 
 t.test(
-  'a quota that refuses all is asked with one pod at a time, and all pods come when it is lifted',
+  'an exhausted quota sees one create at a time, and all pods are created once it is raised',
   async (t) => {
     const world = await ClusterWorld.start(1n, { controllers: ['replicaset-controller'] })
     let isClosed = true
@@ -109,7 +109,7 @@ t.test(
   },
 )
 
-t.test('in a namespace that is going away nothing is tried again and again', async (t) => {
+t.test('creates are not retried in a terminating namespace', async (t) => {
   const world = await ClusterWorld.start(2n, { controllers: ['replicaset-controller'] })
   let asked = 0
   world.cluster.intercept = ({ method, target }) => {

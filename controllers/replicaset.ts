@@ -1,11 +1,11 @@
 /**
- * ReplicaSet: keeps `spec.replicas` pods that match its selector. ReplicationControllers are kept by the same
- * controller (see replication-controller.ts).
+ * The ReplicaSet controller maintains `spec.replicas` pods that match the selector. It also implements
+ * ReplicationControllers (see `replication-controller.ts`).
  *
- *   observed (set, its pods) ──planReplicaSet──► create n | delete these | nothing;  and its status
+ *   ReplicaSet and its pods ──planReplicaSet──► create n | delete these | nothing;  and the status
  *
- * Safe with a stale cache: nothing is created or deleted until the cache shows what was done before
- * (expectations), deletions name uids, and each look starts from the caches, not from the event.
+ * A stale cache is safe: expectations block further writes until earlier ones are observed, deletions have
+ * uid preconditions, and each reconcile reads the caches instead of the event.
  * Source: Kubernetes pkg/controller/replicaset/replica_set.go.
  */
 import { replicaSets } from '../api/apps/replica-set.ts'
@@ -39,7 +39,9 @@ export interface ObservedReplicaSet {
   readonly replicaSet: ReplicaSet
   /** The active pods that it owns. */
   readonly pods: readonly Pod[]
-  /** Active pods of all sets with the same owner: their spread over nodes ranks deletions. */
+  /**
+   * The active pods of all ReplicaSets with the same owner. Their distribution affects the deletion order.
+   */
   readonly siblings: readonly Pod[]
   readonly nowMs: number
 }
@@ -49,7 +51,7 @@ export type ReplicaSetAction =
   | { readonly type: 'delete'; readonly pods: readonly Pod[] }
   | { readonly type: 'none' }
 
-/** What brings the number of pods to `spec.replicas`, at most a burst at once. */
+/** Plans the creations or deletions that reach `spec.replicas`, up to the burst limit. */
 export function planReplicaSet(observed: ObservedReplicaSet): ReplicaSetAction {
   const { replicaSet, pods, siblings, nowMs } = observed
   if (replicaSet.metadata.deletionTimestamp !== undefined) return { type: 'none' }
@@ -60,7 +62,7 @@ export function planReplicaSet(observed: ObservedReplicaSet): ReplicaSetAction {
   return { type: 'delete', pods: rankForDeletion(pods, siblings, nowMs).slice(0, count) }
 }
 
-/** The status that the observed pods give; `failure` is what managing them met. */
+/** Computes the status. `failure` is the error from creating or deleting pods, if any. */
 export function replicaSetStatus(
   observed: ObservedReplicaSet,
   failure: unknown,
@@ -98,18 +100,18 @@ function failureConditions(
   ]
 }
 
-/** What ReplicaSets and their predecessor, ReplicationControllers, differ in. */
+/** The differences between ReplicaSets and ReplicationControllers. */
 export interface ReplicaKind<O extends ApiObject> {
   /** Upstream's name of the controller. */
   readonly name: string
   /** Source of its events. */
   readonly component: string
   readonly resource: Resource<O>
-  /** The same object as a ReplicaSet: plans and status are those of ReplicaSets. */
+  /** Converts the object, so that the ReplicaSet logic applies. */
   readonly asReplicaSet: (object: Persisted<O>) => ReplicaSet
 }
 
-/** The controller of one of the two kinds. */
+/** Builds the controller for either kind. */
 export function replicaController<O extends ApiObject>(kind: ReplicaKind<O>): Controller {
   return {
     name: kind.name,
@@ -145,7 +147,6 @@ export function replicaController<O extends ApiObject>(kind: ReplicaKind<O>): Co
   }
 }
 
-/** The controller of ReplicaSets. */
 export const replicaSetController = replicaController({
   name: 'replicaset-controller',
   component: 'replicaset-controller',
@@ -153,7 +154,7 @@ export const replicaSetController = replicaController({
   asReplicaSet: (set) => set,
 })
 
-/** One look at one object. */
+/** The inputs of one reconcile. */
 interface Look<O extends ApiObject> {
   readonly context: ControllerContext
   readonly kind: ReplicaKind<O>
@@ -199,7 +200,7 @@ async function observe<O extends ApiObject>(
     candidates: candidatesFor(pods, object).filter(isPodActive),
     signal,
   })
-  // The sets of the same Deployment, this one among them.
+  // All ReplicaSets of the same Deployment, including this one.
   const owner = controllerOf(object)
   const sets = owner ? context.informer(kind.resource).byIndex(controllerIndex, owner.uid) : [object]
   const siblings = sets.flatMap(({ metadata }) => pods.byIndex(controllerIndex, metadata.uid))

@@ -23,7 +23,7 @@ function controllerWith(replicas: number): ReplicationController {
 
 const start = () => ClusterWorld.start(1n, { controllers: ['replicationcontroller-controller'] })
 
-t.test('it adopts what matches, makes the rest, and follows its size', async (t) => {
+t.test('a ReplicationController adopts matching pods, creates the rest, and scales', async (t) => {
   const world = await start()
   const { uid: _, resourceVersion: __, ...metadata } = podOf({ name: 'orphan', labels }).metadata
   world.cluster.set(pods, { ...podOf({ name: 'orphan', labels }), metadata })
@@ -43,7 +43,7 @@ t.test('it adopts what matches, makes the rest, and follows its size', async (t)
   t.equal(world.activePods().length, 1)
 })
 
-t.test('a refused creation is said in the condition ReplicaFailure', async (t) => {
+t.test('a rejected create sets the ReplicaFailure condition', async (t) => {
   const world = await start()
   world.cluster.intercept = ({ method, target }) =>
     method === 'POST' && target.kind.resource === 'pods'

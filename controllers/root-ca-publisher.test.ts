@@ -1,7 +1,7 @@
 import t from 'tap'
 import { planRootCa } from './root-ca-publisher.ts'
 
-t.test('a missing map is made, an edited one is restored with its labels, a right one is left alone', (t) => {
+t.test('the ConfigMap is created if missing, restored if edited, and otherwise left unchanged', (t) => {
   const made = planRootCa('default', 'CA', undefined)
   t.match(made, { metadata: { name: 'kube-root-ca.crt', namespace: 'default' }, data: { 'ca.crt': 'CA' } })
   if (!made) throw new Error('expected a map')

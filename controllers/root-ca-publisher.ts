@@ -1,6 +1,7 @@
 /**
- * Root CA publisher: ConfigMap `kube-root-ca.crt` in every active namespace, from which pods learn whom to
- * trust. Edits are undone. Source: Kubernetes pkg/controller/certificates/rootcacertpublisher.
+ * Publishes the cluster's CA bundle as the ConfigMap `kube-root-ca.crt` in every active namespace, and
+ * reverts edits to it.
+ * Source: Kubernetes pkg/controller/certificates/rootcacertpublisher.
  */
 import { configMaps } from '../api/core/config-map.ts'
 import { namespaces } from '../api/core/namespace.ts'
@@ -16,7 +17,7 @@ const descriptionAnnotation = 'kubernetes.io/description'
 const description =
   'Contains a CA bundle that can be used to verify the kube-apiserver when using internal endpoints such as the internal service IP or kubernetes.default.svc. No other usage is guaranteed across distributions of Kubernetes clusters.'
 
-/** The map as it must be, keeping the rest of `existing`; undefined when it is so already. Pure. */
+/** The desired ConfigMap, preserving other metadata; undefined if `existing` is up to date. Pure. */
 export function planRootCa(
   namespace: string,
   rootCa: string,
@@ -36,7 +37,6 @@ export function planRootCa(
   }
 }
 
-/** The controller. */
 export const rootCaPublisher: Controller = {
   name: 'root-ca-certificate-publisher-controller',
   start: (context) => {

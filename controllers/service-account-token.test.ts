@@ -21,7 +21,7 @@ const secret: Secret = {
 const plan = (options: { secret?: Secret; account?: ServiceAccount | undefined }) =>
   planTokenSecret({ secret, account, rootCa: 'CA', sign: (claims) => `signed ${claims.sub}`, ...options })
 
-t.test('a token Secret is filled once and goes with its account', (t) => {
+t.test('a token Secret is populated once and deleted with its ServiceAccount', (t) => {
   const filled = plan({})
   if (filled.type !== 'update') throw new Error('expected an update')
   t.equal(atob(filled.secret.data?.token ?? ''), 'signed system:serviceaccount:default:robot')

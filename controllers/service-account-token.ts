@@ -1,6 +1,6 @@
 /**
- * Tokens of old: a Secret of type `kubernetes.io/service-account-token` that names a ServiceAccount gets a
- * token, the CA and its namespace; it goes when its account goes.
+ * Populates legacy Secrets of type `kubernetes.io/service-account-token` with a token, the CA and the
+ * namespace, and deletes them with their ServiceAccount.
  * Source: Kubernetes pkg/controller/serviceaccount/tokens_controller.go, legacy claims.
  */
 import { secrets } from '../api/core/secret.ts'
@@ -28,7 +28,7 @@ export type TokenAction =
   | { readonly type: 'delete' }
   | { readonly type: 'update'; readonly secret: Secret }
 
-/** What a token Secret needs: to be filled, to go, or nothing. Pure but for the signature. */
+/** Decides whether to populate or delete a token Secret. Pure except for signing. */
 export function planTokenSecret({ secret, account, rootCa, sign }: ObservedTokenSecret): TokenAction {
   if (secret.type !== tokenSecretType || secret.metadata.deletionTimestamp !== undefined)
     return { type: 'none' }
@@ -60,7 +60,7 @@ function toBase64(text: string): string {
   return Buffer.from(text).toString('base64')
 }
 
-/** The controller; without a private key it does nothing. */
+/** Does nothing without a private key. */
 export const serviceAccountTokenController: Controller = {
   name: 'serviceaccount-token-controller',
   start: (context) => {
@@ -93,7 +93,7 @@ async function reconcile(
   const accountName = secret.metadata.annotations?.[accountNameAnnotation] ?? ''
   const cached = context.informer(serviceAccounts).get(namespace, accountName)
   const accounts = context.client.resource(serviceAccounts, namespace)
-  // A token is deleted only when its account is really gone, not when the cache is behind.
+  // Confirm a missing ServiceAccount with a live read before deleting its token.
   const account =
     cached ?? (accountName === '' ? undefined : await ignoreNotFound(accounts.get(accountName, { signal })))
   const { crypto } = context.platform

@@ -1,6 +1,6 @@
 /**
- * ServiceAccount: every active namespace has the account `default`, which pods run as unless they say
- * otherwise. Source: Kubernetes pkg/controller/serviceaccount/serviceaccounts_controller.go.
+ * Ensures that every active namespace has the `default` ServiceAccount.
+ * Source: Kubernetes pkg/controller/serviceaccount/serviceaccounts_controller.go.
  */
 import { namespaces } from '../api/core/namespace.ts'
 import { serviceAccounts } from '../api/core/service-account.ts'
@@ -11,12 +11,11 @@ import { createOnce } from './framework/errors.ts'
 
 const accountName = 'default'
 
-/** Takes objects. */
+/** Whether objects can be created in the namespace. */
 export function isActiveNamespace(namespace: Namespace | undefined): namespace is Namespace {
   return namespace !== undefined && namespace.metadata.deletionTimestamp === undefined
 }
 
-/** The controller. */
 export const serviceAccountController: Controller = {
   name: 'serviceaccount-controller',
   start: (context) => {

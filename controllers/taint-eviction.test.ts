@@ -13,7 +13,7 @@ const tolerating = (tolerationSeconds?: number) =>
     spec: { tolerations: [{ key: 'k', operator: 'Exists', effect: 'NoExecute', tolerationSeconds }] },
   })
 
-t.test('a pod goes at once, at the end of its patience, or never', (t) => {
+t.test('a pod is evicted immediately, after tolerationSeconds, or never', (t) => {
   t.equal(evictionMs(podOf({ name: 'p' }), [taint], nowMs), nowMs)
   t.equal(evictionMs(tolerating(300), [taint], nowMs), epochMs + 60_000 + 300_000)
   t.equal(evictionMs(tolerating(), [taint], nowMs), undefined)
@@ -22,7 +22,7 @@ t.test('a pod goes at once, at the end of its patience, or never', (t) => {
   t.end()
 })
 
-t.test('patience with several taints is the shortest, and none for one untolerated', (t) => {
+t.test('the shortest toleration applies, and any untolerated taint evicts immediately', (t) => {
   const pod = podOf({
     name: 'p',
     spec: {
@@ -38,13 +38,13 @@ t.test('patience with several taints is the shortest, and none for one untolerat
   t.end()
 })
 
-t.test('a pod that came after the taint has its whole patience', (t) => {
+t.test('a pod that arrives after the taint gets its full tolerationSeconds', (t) => {
   const late = { ...tolerating(300), status: { startTime: '2026-01-01T00:01:30Z' } }
   t.equal(evictionMs(late, [taint], nowMs), epochMs + 90_000 + 300_000)
   t.end()
 })
 
-t.test('a toleration runs out also under a taint that says not when it was added', async (t) => {
+t.test('a toleration also expires under a taint without timeAdded', async (t) => {
   const world = await ClusterWorld.start(1n, { controllers: ['taint-eviction-controller'] })
   const tolerations = [{ key: 'k', operator: 'Exists', tolerationSeconds: 10 }]
   world.cluster.set(pods, podOf({ name: 'p', nodeName: 'n3', spec: { tolerations } }))

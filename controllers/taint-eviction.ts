@@ -1,9 +1,9 @@
 /**
- * Taint eviction: pods go from nodes whose NoExecute taints they do not tolerate, or no longer.
+ * Evicts pods that do not tolerate their node's NoExecute taints, or whose toleration has expired.
  *
- * The moment is counted from when the taint was added (or the pod came, if later), so that a change of
- * leader neither hurries nor delays it. A taint without `timeAdded`, as `kubectl taint` writes it, counts
- * from when this leader first saw it.
+ * `tolerationSeconds` counts from when the taint was added or the pod arrived, whichever is later, so a
+ * leader change does not affect it. A taint without `timeAdded`, as from `kubectl taint`, counts from when
+ * this leader first saw it.
  *
  * Source: Kubernetes pkg/controller/tainteviction.
  */
@@ -21,7 +21,7 @@ import type { Controller, ControllerContext, ReconcileResult } from './framework
 import { ignoreNotFound } from './framework/errors.ts'
 import { addNodeNameIndex, nodeNameIndex } from './framework/pods-by-node.ts'
 
-/** When the taints drive the pod away, in milliseconds since 1970; undefined: never. Pure. */
+/** The eviction time in Unix milliseconds; undefined if the taints are tolerated forever. Pure. */
 export function evictionMs(pod: Pod, taints: readonly Taint[], nowMs: number): number | undefined {
   const cameMs = parseTime(pod.status?.startTime) ?? parseTime(pod.metadata.creationTimestamp) ?? nowMs
   let earliest: number | undefined
@@ -45,7 +45,6 @@ export function evictionMs(pod: Pod, taints: readonly Taint[], nowMs: number): n
 /** The NoExecute taints of the nodes that have some, each with a `timeAdded`. */
 type TaintsByNode = Map<string, readonly Taint[]>
 
-/** The controller. */
 export const taintEvictionController: Controller = {
   name: 'taint-eviction-controller',
   start: (context) => {

@@ -1,6 +1,6 @@
 /**
- * Deletes Jobs `ttlSecondsAfterFinished` after they ended. Source: Kubernetes
- * pkg/controller/ttlafterfinished.
+ * Deletes Jobs `ttlSecondsAfterFinished` after they finish.
+ * Source: Kubernetes pkg/controller/ttlafterfinished.
  */
 import { jobs } from '../api/batch/job.ts'
 import { parseTime } from '../api/meta/time.ts'
@@ -9,7 +9,7 @@ import { keyOf, splitKey } from '../client/index.ts'
 import type { Controller, ControllerContext, ReconcileResult } from './framework/controller.ts'
 import { ignoreNotFound } from './framework/errors.ts'
 
-/** When a Job is to go; undefined when it is not to, or has not ended. Pure. */
+/** When the Job expires; undefined if it has no TTL or has not finished. Pure. */
 export function expiryMs(job: Job): number | undefined {
   const seconds = job.spec?.ttlSecondsAfterFinished
   if (seconds === undefined || seconds === null || job.metadata.deletionTimestamp !== undefined)
@@ -21,7 +21,6 @@ export function expiryMs(job: Job): number | undefined {
   return endedMs === undefined ? undefined : endedMs + seconds * 1000
 }
 
-/** The controller. */
 export const ttlAfterFinishedController: Controller = {
   name: 'ttl-after-finished-controller',
   start: (context) => {
@@ -46,7 +45,7 @@ async function reconcile(
   const cachedExpiryMs = cached && expiryMs(cached)
   if (cachedExpiryMs === undefined) return undefined
   if (cachedExpiryMs > context.nowMs()) return { requeueAfterMs: cachedExpiryMs - context.nowMs() }
-  // The TTL may have been changed meanwhile: ask the server before deleting.
+  // The TTL may have changed, so check the live object before deleting.
   const live = await ignoreNotFound(resource.get(name, { signal }))
   const liveExpiryMs = live && expiryMs(live)
   if (!live || liveExpiryMs === undefined) return undefined

@@ -1,19 +1,19 @@
 /**
- * Carries out a decision: permit, preBind, bind, postBind; asynchronous, many pods at once. The pod is
- * assumed on its node all the while, so that nobody else is given its room.
+ * The binding cycle: permit, preBind, bind and postBind. It runs asynchronously for many pods at once. The
+ * pod stays assumed on its node throughout, which reserves its resources.
  *
- * When a bind fails it may still have happened (the answer was lost) or another may have bound the pod (a
- * leader that was cut off, another scheduler). So the server is asked what is true before anything is done:
+ * A failed bind may still have succeeded (a lost response), or another scheduler or a deposed leader may have
+ * bound the pod. After a failure, the pod is therefore read from the apiserver:
  *
  *   bind ──ok──▶ bound
- *     └─error─▶ get ──┬─ our node, same uid ─────▶ bound
- *                     ├─ another node ───────────▶ bound elsewhere: forget, never bind again
- *                     ├─ gone, or another uid ───▶ gone: forget
- *                     ├─ no node ────────────────▶ failed: forget, try the pod again
- *                     └─ no answer ──────────────▶ ask again; the room stays taken meanwhile
+ *     └─error─▶ get ──┬─ our node, same uid ──────▶ bound
+ *                     ├─ another node ────────────▶ bound elsewhere: forget, and do not retry
+ *                     ├─ deleted, or another uid ─▶ gone: forget
+ *                     ├─ no node ─────────────────▶ failed: forget and requeue
+ *                     └─ no response ─────────────▶ get again; the pod stays assumed
  *
- * The apiserver refuses a second binding, so "get says no node, and the first request arrives later" ends in
- * a Conflict for one of the two requests and never in two nodes.
+ * The apiserver rejects a second binding. If the first request arrives after the get, one of the two binds
+ * fails with a Conflict, so a pod is never bound twice.
  */
 import { isNotFound } from '../api/meta/status.ts'
 import { messageOf } from '../platform/assert.ts'
@@ -36,20 +36,17 @@ export interface Binding {
   readonly framework: Framework
   readonly extenders: Extenders
   readonly state: CycleState
-  /** Carries the node's name. */
+  /** Has `nodeName` set. */
   readonly pod: PodInfo
   readonly nodeName: string
   readonly api: SchedulerApi
   readonly clock: Clock
 }
 
-/** Between two questions about a pod whose binding had no answer. */
+/** The retry interval for reading a pod whose binding outcome is unknown. */
 const askAgainMs = 500
 
-/**
- * Runs the binding cycle.
- * @throws only the signal's reason: then it is not known whether the pod was bound
- */
+/** @throws only the signal's reason, in which case the outcome is unknown */
 export async function bindPod(binding: Binding, signal: AbortSignal): Promise<BindingOutcome> {
   const { framework, state, pod, nodeName } = binding
   try {

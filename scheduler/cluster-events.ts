@@ -1,8 +1,9 @@
 /**
- * From informers to cache and queue: who occupies a node goes to the cache, who waits for one goes to the
- * queue, and everything that may help a waiting pod is told to the queue.
+ * Informer event handlers. Bound pods go to the cache and pending pods to the queue, which is also notified
+ * of every change that could make a pod schedulable.
  *
- * A handler hears a filled informer's objects at once when it is registered, so a new core starts complete.
+ * A synced informer replays its objects to a new handler synchronously, so a new core starts with the full
+ * state.
  */
 import { deepEqual } from '../api/meta/json.ts'
 import { isPodTerminal } from '../api/core/pod-conditions.ts'
@@ -21,7 +22,7 @@ export interface Sources {
   readonly storage?: StorageInformers
 }
 
-/** Feeds a core until the result is called. Nodes first, so that pods find theirs. */
+/** Registers the handlers, nodes before pods, and returns a function that removes them. */
 export function feedCore(core: SchedulerCore, sources: Sources): () => void {
   const feeder = new CoreFeeder(core)
   const detachers = [
@@ -52,7 +53,7 @@ export function feedCore(core: SchedulerCore, sources: Sources): () => void {
   }
 }
 
-/** Pods wait for claims and volumes to come, and for what can make them. */
+/** Forwards the storage events that can make a pod schedulable. */
 function feedStorage({ queue }: SchedulerCore, storage: StorageInformers): readonly (() => void)[] {
   const { claims, volumes, classes, csiNodes, capacities } = storage
   const tell = <T>(
@@ -95,7 +96,7 @@ class CoreFeeder {
     this.#core.queue.move({ resource: 'node', action: 'delete', previous: node })
   }
 
-  /** `previous` undefined: new; `next` undefined: gone. Both have one uid. */
+  /** `previous` is undefined for an add, and `next` for a delete. Otherwise both have the same uid. */
   changePod(previous: Pod | undefined, next: Pod | undefined): void {
     const { cache, queue } = this.#core
     const pod = next ?? previous
@@ -124,13 +125,13 @@ class CoreFeeder {
   #changeWaiting(previous: Pod | undefined, next: Pod): void {
     const { cache, queue } = this.#core
     const info = podInfoOf(next)
-    // Our own decision about it is under way; what it was before is of no interest.
+    // The pod is being bound, so it must not be queued again.
     if (cache.isAssumed(info.uid)) return
     if (previous === undefined) queue.add(info)
     else queue.update(podInfoOf(previous), info)
   }
 
-  /** Gone, finished, or handed to another scheduler before it had a node. */
+  /** The pending pod was deleted, terminated, or assigned to another scheduler. */
   #dropWaiting(uid: string, pod: Pod): void {
     const { cache, queue } = this.#core
     const wasNominated = queue.nominator.nodeOf(uid) !== undefined

@@ -1,4 +1,4 @@
-/** The informers that scheduling reads, and cores that are fed by them. */
+/** The scheduler's informers, and a factory for cores that consume them. */
 import { nodes } from '../api/core/node.ts'
 import { pods } from '../api/core/pod.ts'
 import { type ApiClient, createInformers } from '../client/index.ts'

@@ -1,6 +1,6 @@
 /**
- * Why each node was taken for a pod or not, by plugin and score. The scheduler records it as an event of the
- * pod: a sentence for `kubectl describe pod`, and the same as JSON in an annotation for `skedia why`. Pure.
+ * Explains a scheduling decision per node, plugin and score. It is recorded as an event on the pod, with a
+ * message for `kubectl describe pod` and a JSON annotation for `skedia why`. Pure.
  */
 import { fieldOf, isArray } from '../api/meta/json.ts'
 import type { Event } from '../api/types.ts'
@@ -13,33 +13,33 @@ import type { Choice } from './scheduling-cycle.ts'
 export interface Explanation {
   /** Absent when no node fits. */
   readonly chosen?: string | undefined
-  /** Nodes of the cluster. Those that neither fit nor were refused were not looked at. */
+  /** Node counts. Nodes that are neither feasible nor rejected were not evaluated. */
   readonly counts: { readonly all: number; readonly fitting: number; readonly refused: number }
   /** The plugins that scored; none unless several nodes fit. */
   readonly plugins: readonly { readonly name: string; readonly weight: number }[]
-  /** The chosen one first, then by falling total. May be shorter than its count. */
+  /** The chosen node first, then by descending total. May be truncated. */
   readonly fitting: readonly FittingNode[]
-  /** May be shorter than its count. */
+  /** May be truncated. */
   readonly refused: readonly RefusedNode[]
 }
 
 interface FittingNode {
   readonly node: string
   readonly total: number
-  /** One for each of `plugins`, before its weight. */
+  /** The unweighted score from each of `plugins`. */
   readonly scores: readonly number[]
 }
 
 interface RefusedNode {
   readonly node: string
-  /** The first that refused it. */
+  /** The first plugin that rejected the node. */
   readonly plugin: string
   readonly reason: string
 }
 
 export const explanationReason = 'NodesConsidered'
 const annotation = 'skedia.dev/nodes-considered'
-/** An event lists this many fitting nodes, and as many refused ones. */
+/** An event lists at most this many feasible nodes, and as many rejected ones. */
 const recordedNodesMax = 20
 /** Leaves room for the closing sentence within an event's 1,024 characters. */
 const sentencesLengthMax = 900
@@ -94,13 +94,13 @@ export function explanationEvent(whole: Explanation): EventText {
   }
 }
 
-/** The explanation that an event holds. Others may write events too: what is malformed counts as none. */
+/** Parses an event's explanation. Anyone can write events, so a malformed one is ignored. */
 export function recordedExplanation({ metadata }: Pick<Event, 'metadata'>): Explanation | undefined {
   try {
     const value: unknown = JSON.parse(metadata.annotations?.[annotation] ?? 'null')
     return isExplanation(value) ? value : undefined
   } catch {
-    return undefined // it is no JSON
+    return undefined // invalid JSON
   }
 }
 
@@ -123,7 +123,7 @@ function isExplanation(value: unknown): value is Explanation {
   )
 }
 
-/** A sentence for each node while there is room. A plugin that gave every node the same score is left out. */
+/** One sentence per node, up to the length limit. Plugins that scored all nodes equally are omitted. */
 function summaryOf({ chosen, counts, plugins, fitting, refused }: Explanation): string {
   const differs = plugins.map((_, index) =>
     fitting.some(({ scores }) => scores[index] !== fitting[0]?.scores[index]),

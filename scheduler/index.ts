@@ -1,4 +1,4 @@
-/** The front door of the scheduler. */
+/** The scheduler's public API. */
 import type { Files } from '../platform/files.ts'
 import type { SchedulerConfiguration } from './configuration/configuration-file.ts'
 

@@ -1,4 +1,4 @@
-/** What plugins ask of the API besides pods and nodes, answered from informers. */
+/** Informer-backed listers for the objects other than pods and nodes that plugins read. */
 import { replicaSets } from '../api/apps/replica-set.ts'
 import { statefulSets } from '../api/apps/stateful-set.ts'
 import { namespaces } from '../api/core/namespace.ts'
@@ -13,12 +13,12 @@ import type { PodInfo } from './cache/pod-info.ts'
 import type { Listers } from './framework/handle.ts'
 import { storageInformers, StorageView } from './storage-view.ts'
 
-/** The listers, and the informer among them whose changes can wake pods. */
+/** The listers, plus the informer whose events can requeue pods. */
 export interface InformedListers extends Listers {
   readonly namespaces: Informer<Namespace>
 }
 
-/** Asks for the informers; call before they are waited for. */
+/** Registers the informers. Call it before waiting for cache sync. */
 export function createListers(informers: Informers): InformedListers {
   const budgets = informers.for(podDisruptionBudgets)
   const serviceInformer = informers.for(services)

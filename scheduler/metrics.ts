@@ -20,7 +20,7 @@ export function createSchedulerMetrics(metrics: Metrics): SchedulerMetrics {
   })
   const pendingPods = metrics.gauge({
     name: 'scheduler_pending_pods',
-    help: 'Pods that wait, by queue',
+    help: 'Number of pending pods, by queue',
     labels: ['queue'],
   })
   const cycle = metrics.histogram({
@@ -30,7 +30,7 @@ export function createSchedulerMetrics(metrics: Metrics): SchedulerMetrics {
   })
   const total = metrics.histogram({
     name: 'scheduler_pod_scheduling_sli_duration_seconds',
-    help: 'Time from the first sight of a pod to its binding',
+    help: 'Time from first queueing a pod to binding it',
     buckets: durationBuckets,
   })
   const attemptSeconds = metrics.histogram({

@@ -1,6 +1,6 @@
 /**
- * Records the scheduler's events under the name of each pod's profile. Explanations have recorders of their
- * own, so they never use up the queue or the allowance of `Scheduled` and `FailedScheduling`.
+ * Records events under each pod's profile name. Explanations use separate recorders, so they cannot exhaust
+ * the queue or rate limit of `Scheduled` and `FailedScheduling`.
  */
 import type { Pod } from '../api/persisted.ts'
 import {

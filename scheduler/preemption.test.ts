@@ -46,7 +46,7 @@ function budget(app: string, disruptionsAllowed: number): PodDisruptionBudget {
   }
 }
 
-void t.test('only as many go as must, the least important first', (t) => {
+void t.test('selects a minimal set of victims, lowest priority first', (t) => {
   const pods = [
     { name: 'a', cpu: '2', priority: 1 },
     { name: 'b', cpu: '1', priority: 5 },
@@ -57,7 +57,7 @@ void t.test('only as many go as must, the least important first', (t) => {
   t.end()
 })
 
-void t.test('pods that are as important stay, and if they are in the way nothing helps', (t) => {
+void t.test('pods of equal priority are never victims', (t) => {
   const pods = [
     { name: 'a', cpu: '3', priority: 10 },
     { name: 'b', cpu: '1', priority: 1 },
@@ -70,7 +70,7 @@ void t.test('pods that are as important stay, and if they are in the way nothing
   t.end()
 })
 
-void t.test('of equals the one that has run longest stays', (t) => {
+void t.test('at equal priority, the longest-running pod is spared', (t) => {
   const pods = [
     { name: 'young', cpu: '2', priority: 1, startTime: '2026-01-02T00:00:00Z' },
     { name: 'old', cpu: '2', priority: 1, startTime: '2026-01-01T00:00:00Z' },
@@ -79,7 +79,7 @@ void t.test('of equals the one that has run longest stays', (t) => {
   t.end()
 })
 
-void t.test('a pod whose budget is used up is spared before a more important one without a budget', (t) => {
+void t.test('a pod with an exhausted disruption budget is spared before a higher-priority pod without one', (t) => {
   const pods = [
     { name: 'guarded', cpu: '2', priority: 1, labels: { app: 'db' } },
     { name: 'free', cpu: '2', priority: 5 },
@@ -93,7 +93,7 @@ void t.test('a pod whose budget is used up is spared before a more important one
 })
 
 void t.test(
-  'the choice between nodes follows violations, priorities, sums, counts, then the latest start',
+  'nodes are ranked by budget violations, highest priority, priority sum, victim count and start time',
   (t) => {
     const candidate = (
       nodeName: string,

@@ -1,12 +1,11 @@
 /**
- * Which pods would have to go so that a more important one fits: pure, given what a node looks like.
+ * Selects preemption victims. Pure.
  *
- * On each node that preemption can help: take away every less important pod; if the pod then fits, give
- * them back one by one, those first whose disruption budget would be violated, then the most important
- * (reprieve), and keep out only those without whose going it does not fit. Of all nodes choose the one with
+ * On each candidate node, remove every lower-priority pod. If the preemptor then fits, add back as many as
+ * possible: first those whose disruption budget would be violated, then by priority. Rank the nodes by
  *
- *   fewest budget violations → lowest highest victim → lowest sum of victims → fewest victims → latest start
- *   of the most important victims → first
+ *   fewest budget violations → lowest maximum victim priority → lowest priority sum → fewest victims →
+ *   latest start time of the highest-priority victims
  *
  * Source: `pkg/scheduler/framework/preemption`, `…/plugins/defaultpreemption`.
  */
@@ -19,7 +18,7 @@ import type { CycleState } from './framework/cycle-state.ts'
 import type { FilterRunner } from './framework/framework.ts'
 import { type Rejection, unresolvable, unschedulable } from './framework/rejection.ts'
 
-/** A node and who would have to go, most important first. */
+/** A node and its victims, highest priority first. */
 export interface Candidate {
   readonly nodeName: string
   readonly victims: readonly PodInfo[]
@@ -28,7 +27,7 @@ export interface Candidate {
 
 export interface Trial {
   readonly filters: FilterRunner
-  /** As preFilter left it; not changed. */
+  /** The state after preFilter. Not modified. */
   readonly state: CycleState
   readonly pod: PodInfo
   readonly budgets: readonly PodDisruptionBudget[]
@@ -36,7 +35,7 @@ export interface Trial {
 
 const plugin = 'DefaultPreemption'
 
-/** The least set of victims on one node, or why there is none. */
+/** A minimal set of victims on one node, or the reason why there is none. */
 export function selectVictims(trial: Trial, node: NodeInfo): Candidate | Rejection {
   const { filters, pod } = trial
   const lesser = node.pods.filter((other) => other.priority < pod.priority)
@@ -77,7 +76,7 @@ export function pickCandidate(candidates: readonly Candidate[]): Candidate | und
   const criteria: readonly ((candidate: Candidate) => number)[] = [
     ({ budgetViolations }) => budgetViolations,
     ({ victims }) => victims[0]?.priority ?? 0,
-    // The offset keeps many negative priorities from counting less than few.
+    // The offset stops many negative priorities from summing to less than a few.
     ({ victims }) => victims.reduce((sum, { priority }) => sum + priority + offset, 0),
     ({ victims }) => victims.length,
     (candidate) => -earliestStartOfHighest(candidate),
@@ -91,7 +90,7 @@ export function pickCandidate(candidates: readonly Candidate[]): Candidate | und
   return best[0]
 }
 
-/** More important first: by priority, then by who has run longer. */
+/** Orders by descending priority, then by start time. */
 export function byImportance(a: PodInfo, b: PodInfo): number {
   if (a.priority !== b.priority) return b.priority - a.priority
   const byStart = startMs(a) - startMs(b)
@@ -124,7 +123,7 @@ function splitByBudget(
       const selector = selectors[index]
       if (budget.metadata.namespace !== pod.namespace || selector === undefined) return
       if (Object.keys(pod.labels).length === 0 || !matchesLabels(selector, pod.labels)) return
-      // It is being disrupted already: it has been counted.
+      // The budget already accounts for this pod.
       if (budget.status?.disruptedPods?.[pod.name] !== undefined) return
       left[index] = (left[index] ?? 0) - 1
       if ((left[index] ?? 0) < 0) isViolating = true

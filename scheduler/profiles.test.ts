@@ -5,7 +5,7 @@ import { configuredCluster } from './testing/configured-cluster.ts'
 import type { FakeCluster } from './testing/fake-cluster.ts'
 import { nodeOf, podOf, type PodShape } from './testing/objects.ts'
 
-/** Lets the scheduler decide about the pod, and gives the explanation that it recorded. */
+/** Schedules the pod and returns the recorded explanation. */
 async function decide(cluster: FakeCluster, shape: PodShape): Promise<Explanation | undefined> {
   cluster.setPod(podOf(shape))
   await cluster.runUntilAtRest()
@@ -63,7 +63,7 @@ void t.test('RequestedToCapacityRatio scores along its shape', async (t) => {
   )
 })
 
-void t.test("a profile's added affinity holds for a pod without any", async (t) => {
+void t.test("a profile's added affinity applies to a pod without affinity", async (t) => {
   const terms = 'nodeSelectorTerms: [{matchExpressions: [{key: pool, operator: Exists}]}]'
   const cluster = configuredCluster(
     t,
@@ -96,7 +96,7 @@ void t.test("a profile's default constraints keep a replica waiting until the sk
 })
 
 void t.test(
-  "a profile's percentageOfNodesToScore wins over the file's, and the record stays small",
+  "a profile's percentageOfNodesToScore overrides the global one, and the record stays small",
   async (t) => {
     const cluster = configuredCluster(
       t,
@@ -117,7 +117,7 @@ void t.test(
   },
 )
 
-void t.test('an event says for each node why it was taken or not', async (t) => {
+void t.test('an event explains why each node was selected or rejected', async (t) => {
   const cluster = configuredCluster(t, '')
   addBusyAndIdleNode(cluster)
   cluster.setNode(nodeOf({ name: 'small', cpu: '500m' }))
@@ -127,7 +127,7 @@ void t.test('an event says for each node why it was taken or not', async (t) => 
   ])
 })
 
-void t.test('a malformed record counts as none', async (t) => {
+void t.test('a malformed record is ignored', async (t) => {
   for (const text of ['{', '7', '{"counts":{},"plugins":[],"fitting":[null],"refused":[]}'])
     t.equal(
       recordedExplanation({ metadata: { annotations: { 'skedia.dev/nodes-considered': text } } }),
@@ -135,7 +135,7 @@ void t.test('a malformed record counts as none', async (t) => {
     )
 })
 
-void t.test('when a nominated pod is deleted, a pod that waited for its room is tried at once', async (t) => {
+void t.test('deleting a nominated pod immediately requeues a pod that it blocked', async (t) => {
   const cluster = configuredCluster(t, '')
   cluster.graceMs = 100_000
   cluster.setNode(nodeOf({ name: 'n1' }))

@@ -1,6 +1,6 @@
 /**
- * The few requests that a scheduler makes. An interface, so that tests and the binding cycle's many ways
- * to fail need no server; `createSchedulerApi` is its body over the client.
+ * The scheduler's API requests, behind an interface so that tests can inject failures without a server.
+ * `createSchedulerApi` implements it with the client.
  */
 import { persistentVolumeClaims } from '../api/core/persistent-volume-claim.ts'
 import { persistentVolumes } from '../api/core/persistent-volume.ts'
@@ -30,20 +30,20 @@ export interface SchedulerApi {
    * @throws Conflict when it has a node already, NotFound when it is gone
    */
   bind(pod: PodInfo, nodeName: string, signal: AbortSignal): Promise<void>
-  /** The pod as the server has it now. */
+  /** Reads the pod from the API server. */
   get(pod: PodInfo, signal: AbortSignal): Promise<Pod>
   patchStatus(pod: PodInfo, change: StatusChange, signal: AbortSignal): Promise<void>
   /** Deletes exactly this pod (by uid), with its own grace period. */
   remove(pod: PodInfo, signal: AbortSignal): Promise<void>
-  /** Writes a volume over the version that it names. @throws Conflict */
+  /** Updates a volume, conditional on its resourceVersion. @throws Conflict */
   updateVolume(volume: PersistentVolume, signal: AbortSignal): Promise<void>
   /** The same for a claim. @throws Conflict */
   updateClaim(claim: PersistentVolumeClaim, signal: AbortSignal): Promise<void>
-  /** Writes an event about the pod, some time. */
+  /** Records an event asynchronously. */
   event(pod: PodInfo, event: EventText): void
 }
 
-/** How long one request may take before the scheduler looks what became of it. */
+/** After this timeout, the scheduler reads the pod to find out whether the request succeeded. */
 export const requestTimeoutMs = 10_000
 
 export function createSchedulerApi(

@@ -24,7 +24,7 @@ async function withCluster(seed: bigint, work: (cluster: FakeCluster) => Promise
   t.same(world.violations, [])
 }
 
-void t.test('a pod is bound within milliseconds and the event says where', async (t) => {
+void t.test('a pod is bound within milliseconds, and the event names the node', async (t) => {
   await withCluster(1n, async (cluster) => {
     cluster.setNode(nodeOf({ name: 'n1' }))
     cluster.setPod(podOf({ name: 'web' }))
@@ -34,7 +34,7 @@ void t.test('a pod is bound within milliseconds and the event says where', async
   })
 })
 
-void t.test('the text about a pod that fits nowhere is the one that users know', async (t) => {
+void t.test('an unschedulable pod gets the upstream message', async (t) => {
   await withCluster(2n, async (cluster) => {
     const taints = [{ key: 'k', value: 'v', effect: 'NoSchedule' }]
     cluster.setNode(nodeOf({ name: 'n1', cpu: '2' }))
@@ -53,7 +53,7 @@ void t.test('the text about a pod that fits nowhere is the one that users know',
   })
 })
 
-void t.test('three full nodes read as users know it', async (t) => {
+void t.test('three full nodes produce the upstream message', async (t) => {
   await withCluster(3n, async (cluster) => {
     for (const name of ['n1', 'n2', 'n3']) {
       cluster.setNode(nodeOf({ name, cpu: '1' }))
@@ -68,7 +68,7 @@ void t.test('three full nodes read as users know it', async (t) => {
   })
 })
 
-void t.test('a pod created before any node is bound as soon as one comes', async (t) => {
+void t.test('a pod created before any node is bound as soon as one is added', async (t) => {
   await withCluster(4n, async (cluster) => {
     cluster.setPod(podOf({ name: 'web' }))
     await cluster.run(50)
@@ -107,7 +107,7 @@ void t.test('replicas of one owner spread evenly over equal nodes', async (t) =>
   })
 })
 
-void t.test('a pod that another has bound meanwhile is never bound a second time', async (t) => {
+void t.test('a pod that another scheduler has bound is not bound again', async (t) => {
   await withCluster(7n, async (cluster) => {
     cluster.informerDelayMs = 1000
     cluster.setNode(nodeOf({ name: 'n1' }))
@@ -122,7 +122,7 @@ void t.test('a pod that another has bound meanwhile is never bound a second time
   })
 })
 
-void t.test('a bind whose answer is lost is found out about, not repeated', async (t) => {
+void t.test('after a lost bind response, the pod is read back instead of bound again', async (t) => {
   await withCluster(8n, async (cluster) => {
     cluster.fateOf = () => 'lost after'
     cluster.setNode(nodeOf({ name: 'n1' }))
@@ -149,7 +149,7 @@ void t.test('a pod deleted while it is being bound leaves no trace', async (t) =
   })
 })
 
-void t.test('preemption deletes the less important pod and the room goes to the preemptor', async (t) => {
+void t.test('preemption deletes the lower-priority pod and schedules the preemptor', async (t) => {
   await withCluster(10n, async (cluster) => {
     cluster.setNode(nodeOf({ name: 'n1', cpu: '1' }))
     cluster.setPod(podOf({ name: 'low', cpu: '1', priority: 1, nodeName: 'n1' }))
@@ -163,7 +163,7 @@ void t.test('preemption deletes the less important pod and the room goes to the 
   })
 })
 
-void t.test('while its victims are on their way out a preemptor takes nobody else’s place', async (t) => {
+void t.test('a preemptor does not preempt again while its victims terminate', async (t) => {
   for (const informerDelayMs of [0, 5, 700]) {
     await withCluster(12n, async (cluster) => {
       cluster.graceMs = 3000
@@ -185,7 +185,7 @@ void t.test('while its victims are on their way out a preemptor takes nobody els
 })
 
 void t.test(
-  'bindings without an answer are bounded, and do not keep the scheduler from ending',
+  'hung bindings are limited in number and do not block shutdown',
   async (t) => {
     await withCluster(13n, async (cluster) => {
       cluster.fateOf = () => 'hangs'
@@ -200,7 +200,7 @@ void t.test(
   },
 )
 
-void t.test('a pod with preemptionPolicy Never says so and deletes nobody', async (t) => {
+void t.test('a pod with preemptionPolicy Never preempts nothing and reports why', async (t) => {
   await withCluster(11n, async (cluster) => {
     cluster.setNode(nodeOf({ name: 'n1', cpu: '1' }))
     cluster.setPod(podOf({ name: 'low', cpu: '1', priority: 1, nodeName: 'n1' }))
@@ -225,11 +225,11 @@ const fates = fc.array(fc.constantFrom<BindFate[]>('ok', 'ok', 'refused', 'lost 
   maxLength: 30,
 })
 const smallPod = { cpu: 1, atMs: 0, livesMs: undefined, priority: 0 } as const
-/** Of four pods the last one is refused so often that it backs off for 45 s in all. */
+/** The fourth pod's binding fails often enough for 45 s of total backoff. */
 const sevenRefusals: BindFate[] = ['ok', 'ok', 'ok', ...Array<BindFate>(7).fill('refused')]
 
 void t.test(
-  'whatever fails, no node is overcommitted, no pod is bound twice, and what fits is bound',
+  'under any failures, no node is overcommitted, no pod is bound twice, and every pod that fits is bound',
   async (t) => {
     const property = fc.asyncProperty(
       fc.array(podPlan, { minLength: 1, maxLength: 25 }),
@@ -293,7 +293,7 @@ function assertNotOvercommitted(cluster: FakeCluster): void {
   }
 }
 
-/** At rest: no waiting pod fits beside the others, nor in the place of less important ones. */
+/** Asserts that no pending pod fits, even with preemption. */
 function assertNothingFits(cluster: FakeCluster): void {
   for (const pod of cluster.pods()) {
     if (pod.spec?.nodeName) continue
@@ -312,7 +312,7 @@ function assertNothingFits(cluster: FakeCluster): void {
 }
 
 void t.test(
-  'a pod that is resized holds its room until it has shrunk, and none that it cannot get',
+  'a resized pod keeps its allocation until it has shrunk, and an infeasible resize reserves nothing',
   async (t) => {
     await withCluster(1n, async (cluster) => {
       const resize = async ({

@@ -1,11 +1,11 @@
 /**
- * One term of a leading scheduler: queue, cache and profiles, and the loop that takes pods from the first
- * to a node. Built when leadership is won, from what the informers know then; thrown away when it is lost.
+ * The queue, cache, profiles and scheduling loop for one leadership term. Built from the informers when
+ * leadership is acquired, and discarded when it is lost.
  *
- *   pop → choose a node → assume → reserve → bind (in the background) → next pod at once
+ *   pop → select a node → assume → reserve → bind in the background → next pod
  *
- * Invariants: between the snapshot and `assume` no other pod is assumed, so no two decisions overlook each
- * other; a popped pod ends in exactly one of: bound, requeued, or let go because it is gone or has a node.
+ * Invariants: no other pod is assumed between the snapshot and `assume`, so each decision sees all earlier
+ * ones. A popped pod is bound, requeued, or dropped because it was deleted or assigned.
  */
 import { deepEqual } from '../api/meta/json.ts'
 import type { Pod } from '../api/persisted.ts'
@@ -46,24 +46,22 @@ export interface CoreOptions {
   readonly api: SchedulerApi
   readonly listers: Listers
   readonly settings: SchedulerSettings
-  /** The pod as the informer has it now. */
+  /** Looks up a pod in the informer cache. */
   readonly findPod: (namespace: string, name: string) => Pod | undefined
 }
 
-/**
- * Bindings under way at once, without those that wait for others; beyond it the loop waits for one to end.
- */
+/** The limit on concurrent bindings, excluding those that wait for volumes. At the limit, the loop blocks. */
 export const bindingsMax = 256
-/** Pods scheduled in a row before timers and sockets get their turn. */
+/** The number of pods scheduled before yielding to the event loop. */
 const burst = 16
 const expiryCheckMs = 30_000
 const eventMessageMax = 1024
 /** Each explanation is a write to the store; decisions beyond this rate go unexplained. */
 const explanationRate: RateLimit = { perSecond: 5, burst: 100 }
 
-/** Names the plugin that stands for "there is no node at all". */
+/** The pseudo-plugin that rejects pods when the cluster has no nodes. */
 const noNodes = 'NoNodes'
-/** For the rejections that come from no plugin. */
+/** Hints for rejections that do not come from a plugin. */
 const otherHints = new Map<string, readonly QueueingHint[]>([
   [noNodes, [{ resource: 'node', actions: ['add'] }]],
   [extenderName, extenderHints],
@@ -142,18 +140,18 @@ export class SchedulerCore {
     )
   }
 
-  /** Whether the pod is this scheduler's to place. */
+  /** Whether this scheduler is responsible for the pod. */
   hasProfileFor(pod: Pod): boolean {
     return this.#profiles.has(schedulerNameOf(pod))
   }
 
-  /** One cycle without its consequences: nothing is assumed, preempted or written. Not while `run` runs. */
+  /** Runs one cycle without assuming, preempting or writing anything. Must not overlap with `run`. */
   async dryRun(pod: PodInfo, signal: AbortSignal): Promise<Explanation> {
     const choice = await this.#choose(pod, new CycleState(), signal)
     return explainChoice(choice, this.#snapshot.nodes)
   }
 
-  /** Schedules until `signal` aborts; then ends what is under way. */
+  /** Schedules until `signal` aborts, then stops in-flight work. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock } = this.#options.platform
     this.#tasks.run('expire assumed pods', (ending) => this.#expireLoop(ending))
@@ -191,7 +189,7 @@ export class SchedulerCore {
     const state = new CycleState()
     const decision = await this.#decide(info, state, signal).catch(errorFailure)
     this.#metrics.cycleMs(this.#options.platform.clock.monotonicMs() - startedMs)
-    // While extenders answered, the term may have ended, and the pod may have gone or been bound by another.
+    // During the extender calls, leadership may have been lost, or the pod deleted or bound.
     if (signal.aborted || this.#isNotOurs(info)) this.queue.done(info.uid)
     else if ('nodeName' in decision) this.#commit(queued, state, decision.nodeName)
     else this.#park(queued, decision)
@@ -286,7 +284,7 @@ export class SchedulerCore {
     }
   }
 
-  /** Undoes reserve and assume, and tells waiting pods of the room. */
+  /** Undoes reserve and assume, and requeues pods that may now fit. */
   #giveBack(state: CycleState, pod: PodInfo): void {
     this.#frameworkOf(pod).unreserve(state, pod, pod.pod.spec?.nodeName ?? '')
     if (!this.cache.forget(pod.uid)) return
@@ -335,7 +333,7 @@ export class SchedulerCore {
     })
   }
 
-  /** The pod as it is now, if it still is the same one and has no node. */
+  /** The latest version of the pod, if it has the same uid and is still unassigned. */
   #stillWaiting(info: PodInfo): PodInfo | undefined {
     const pod = this.#podNow(info)
     if (pod === undefined || (pod.spec?.nodeName ?? '') !== '') return undefined
@@ -347,7 +345,7 @@ export class SchedulerCore {
     return pod?.metadata.uid === info.uid ? pod : undefined
   }
 
-  /** Already on a node by our decision, gone, or on its way out. */
+  /** Whether the pod is already assumed, deleted or terminating. */
   #isNotOurs(info: PodInfo): boolean {
     if (this.cache.nodeOf(info.uid) !== undefined || this.#stillWaiting(info) === undefined) return true
     if (info.pod.metadata.deletionTimestamp === undefined) return false
@@ -375,7 +373,7 @@ export class SchedulerCore {
       await sleep(this.#options.platform.clock, expiryCheckMs, signal)
       for (const pod of this.cache.expireAssumed()) {
         this.#options.platform.log.warn(
-          `no informer ever confirmed that pod ${pod.key} was bound; its room is free again`,
+          `assumed pod ${pod.key} expired before its binding was observed`,
         )
         this.queue.move({ resource: 'assignedPod', action: 'delete', previous: pod.pod })
         const waiting = this.#stillWaiting(pod)
@@ -411,7 +409,7 @@ function rejectionFailure(rejection: Rejection): Failure {
   }
 }
 
-/** @throws the error itself when it is a bug of ours */
+/** @throws the error if it is a failed assertion */
 function errorFailure(error: unknown): Failure {
   if (error instanceof AssertionFailed) throw error
   return { reason: 'SchedulerError', message: messageOf(error), rejectedBy: new Set(), pendingOn: new Set() }

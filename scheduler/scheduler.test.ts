@@ -21,7 +21,7 @@ async function replica(world: TestWorld, identity: string): Promise<Replica> {
   return { process, scheduler: await startScheduler(process.platform, { identity, client }) }
 }
 
-/** Binds to n1 whoever asks, and loses the answer in a conflict, as a proxy between the two may. */
+/** Binds every pod to n1 but responds with a Conflict, as a retrying proxy might. */
 function bindAnswersAreLost(world: TestWorld): string[] {
   const bound: string[] = []
   world.cluster.intercept = ({ method, target }) => {
@@ -40,7 +40,7 @@ function bindAnswersAreLost(world: TestWorld): string[] {
   return bound
 }
 
-void t.test('of two schedulers one binds; when it is killed the other goes on', async (t) => {
+void t.test('only the leader binds, and the standby takes over when it is killed', async (t) => {
   const world = await testWorld(1n)
   const bound = bindAnswersAreLost(world)
   world.cluster.set(nodes, nodeOf({ name: 'n1' }))
@@ -57,7 +57,7 @@ void t.test('of two schedulers one binds; when it is killed the other goes on', 
 })
 
 void t.test(
-  'a scheduler that is closed gives the lead away within seconds and binds nothing more',
+  'a closed scheduler releases its Lease within seconds and stops binding',
   async (t) => {
     const world = await testWorld(2n)
     const bound = bindAnswersAreLost(world)
@@ -102,7 +102,7 @@ void t.test('without leader election it schedules and takes no Lease', async (t)
   t.same([world.cluster.all(leases), world.world.violations], [[], []])
 })
 
-void t.test('a dry run does not count a placed pod against itself, and preempts nobody', async (t) => {
+void t.test('a dry run does not count a scheduled pod against itself, and does not preempt', async (t) => {
   const world = await testWorld(5n)
   const { process, client } = world.client('cli')
   world.cluster.set(nodes, nodeOf({ name: 'n1' }))

@@ -1,6 +1,6 @@
 /**
- * The scheduler as a component: informers always warm, and a `SchedulerCore` for as long as this replica
- * holds its Lease. Replicas that do not lead do nothing else.
+ * The scheduler component. Every replica keeps its informers running, and only the Lease holder runs a
+ * `SchedulerCore`.
  */
 import { type ApiClient, type LeaderElectionTimings, runLeaderElection } from '../client/index.ts'
 import type { Component } from '../platform/platform.ts'
@@ -13,7 +13,7 @@ import { createSchedulerApi } from './scheduler-api.ts'
 import type { SchedulerPlatform } from './scheduler-core.ts'
 
 export interface SchedulerConfig {
-  /** Unique among replicas: the Lease names it. */
+  /** The Lease holder identity, unique among replicas. */
   readonly identity: string
   readonly client: ApiClient
   /** Pods that name none of its profiles are left alone. Default: `defaultSettings()`. */
@@ -30,7 +30,7 @@ export interface Scheduler extends Component {
   isLeading(): boolean
 }
 
-/** Starts to contend for leadership. Needs no reachable apiserver to start; it waits for one. */
+/** Starts leader election. If the API server is unreachable, it keeps retrying. */
 export async function startScheduler(
   platform: SchedulerPlatform,
   config: SchedulerConfig,

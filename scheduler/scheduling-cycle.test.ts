@@ -50,7 +50,7 @@ async function choose(
   return { choice, looked }
 }
 
-void t.test('of few nodes all are looked at, of many a part', async (t) => {
+void t.test('small clusters are evaluated in full, and large ones are sampled', async (t) => {
   t.same(
     [1, 99, 100, 250, 1000, 5000, 20_000].map((nodesTotal) => nodesToFind({ nodesTotal, percentage: 0 })),
     [1, 99, 100, 120, 420, 500, 1000],
@@ -66,7 +66,7 @@ void t.test('each cycle starts where the last one ended, so that every node gets
   t.equal((await choose([], 240, { rotation })).looked[0], 'n111')
 })
 
-void t.test('of equally good nodes each has its chance, of unequal ones the best wins', async (t) => {
+void t.test('the highest score wins, and ties are broken randomly', async (t) => {
   const winners = new Map<string, number>()
   for (let seed = 0n; seed < 300n; seed += 1n) {
     const { choice } = await choose([], 3, { seed })
@@ -79,7 +79,7 @@ void t.test('of equally good nodes each has its chance, of unequal ones the best
   t.match((await choose([best], 3)).choice, { nodeName: 'n2', feasible: { length: 3 } })
 })
 
-void t.test('a nominated node that still fits is taken without looking at others', async (t) => {
+void t.test('a nominated node that still fits is selected without evaluating others', async (t) => {
   const { choice, looked } = await choose([], 5, { nominated: 'n3' })
   t.match(choice, { nodeName: 'n3' })
   t.same(looked, ['n3'])
@@ -91,7 +91,7 @@ void t.test('a nominated node that still fits is taken without looking at others
 })
 
 void t.test(
-  'only nodes that preFilter names are looked at, and the text says who left the others out',
+  'only the nodes from preFilter are evaluated, and the message names the plugin',
   async (t) => {
     const narrow: Plugin = {
       name: 'only',

@@ -1,7 +1,7 @@
 /**
- * Chooses a node for one pod over one snapshot. It waits for nothing but extenders, and has no effect but the
- * plugins' notes in the cycle's state. Of many nodes only a part is looked at (`nodesToFind`), each time
- * starting where the last cycle ended, so that all nodes get their turn; of equally good ones one is drawn.
+ * Selects a node for one pod from one snapshot. It awaits only extenders and modifies only the cycle state.
+ * Large clusters are sampled (`nodesToFind`), starting where the last cycle stopped. Ties are broken
+ * randomly.
  *
  * Source: `pkg/scheduler/schedule_one.go`.
  */
@@ -15,7 +15,7 @@ import type { Diagnosis } from './framework/diagnosis.ts'
 import { type Framework, type PluginScores, totalAt } from './framework/framework.ts'
 import type { Rejection } from './framework/rejection.ts'
 
-/** Where the next cycle starts to look. Kept from cycle to cycle by the scheduler. */
+/** The node index at which the next cycle starts. */
 export interface Rotation {
   nextIndex: number
 }
@@ -34,31 +34,29 @@ export interface Cycle {
 
 interface Found {
   readonly feasible: readonly NodeInfo[]
-  /** Why the others were refused. */
+  /** Why the other nodes were rejected. */
   readonly diagnosis: Diagnosis
 }
 
 export interface Choice extends Found {
   /** Undefined when no node fits. */
   readonly nodeName: string | undefined
-  /** Of the feasible nodes; empty unless there were several to choose from. */
+  /** The scores of the feasible nodes. Empty if there were fewer than two. */
   readonly scores: readonly PluginScores[]
 }
 
-/** Up to this many nodes, all are looked at. */
+/** Clusters up to this size are evaluated in full. */
 const nodesToFindMin = 100
 const percentMin = 5
 
-/**
- * How many feasible nodes are enough. With `percentage` 0: all of few, half of hundreds, a twentieth of many.
- */
+/** The number of feasible nodes to find. A `percentage` of 0 adapts to cluster size, from 50% down to 5%. */
 export function nodesToFind({ nodesTotal, percentage }: { nodesTotal: number; percentage: number }): number {
   if (nodesTotal < nodesToFindMin) return nodesTotal
   const percent = percentage || Math.max(percentMin, 50 - Math.floor(nodesTotal / 125))
   return Math.max(nodesToFindMin, Math.floor((nodesTotal * percent) / 100))
 }
 
-/** Chooses a node for `pod`, or says why none fits. @throws what a plugin or an extender threw */
+/** Selects a node for the pod, or explains why none fits. @throws errors from plugins and extenders */
 export async function chooseNode(cycle: Cycle): Promise<Choice> {
   const { framework, extenders, state, pod, random, signal } = cycle
   const { feasible, diagnosis } = await findFeasible(cycle)
@@ -85,7 +83,7 @@ async function findFeasible(cycle: Cycle): Promise<Found> {
     }
   }
   const { nodeNames, absent } = outcome
-  // A node that preemption has promised is taken if it fits, before others are looked at.
+  // Try the nominated node first.
   const nominated = snapshot.get(pod.pod.status?.nominatedNodeName ?? '')
   if (nominated && nodeNames?.has(nominated.name) !== false) {
     const feasible = await filterNodes(cycle, [nominated], new Map())
@@ -98,8 +96,8 @@ async function findFeasible(cycle: Cycle): Promise<Found> {
 }
 
 /**
- * Gives the candidates that fit and notes the others in `rejections`. It goes on while extenders refuse all
- * it found.
+ * Returns the feasible candidates and records the others in `rejections`. The search continues while
+ * extenders reject every node found.
  */
 async function filterNodes(
   cycle: Cycle,
@@ -127,7 +125,7 @@ async function filterNodes(
   return feasible
 }
 
-/** Of the best, each with the same chance. */
+/** Picks uniformly among the highest-scoring nodes. */
 function pickBest(
   nodes: readonly NodeInfo[],
   scores: readonly PluginScores[],

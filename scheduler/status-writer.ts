@@ -1,7 +1,8 @@
 /**
- * Writes what became of pods into their status, in the background. Per pod one request at a time, so that an
- * older verdict never overwrites a newer one; a verdict that is overtaken before it was sent is dropped. A
- * write that fails is not repeated: the pod's next attempt writes again.
+ * Writes pod status updates in the background, one request per pod at a time, so that an old result never
+ * overwrites a newer one. Superseded updates are dropped. A failed write is not retried, because the pod's
+ * next
+ * attempt writes again.
  */
 import { isNotFound } from '../api/meta/status.ts'
 import { messageOf } from '../platform/assert.ts'
@@ -14,7 +15,7 @@ export class StatusWriter {
   readonly #api: SchedulerApi
   readonly #tasks: TaskGroup
   readonly #log: Log
-  /** By uid: what to send when the request under way has ended. */
+  /** By uid, the update to send after the in-flight request. */
   readonly #next = new Map<string, StatusChange | undefined>()
 
   constructor(options: { api: SchedulerApi; tasks: TaskGroup; log: Log }) {

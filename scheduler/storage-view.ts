@@ -1,7 +1,6 @@
 /**
- * Claims, volumes and their classes as the scheduler sees them: what the informers said, plus what it has
- * decided and the server has not confirmed yet. An assumed object counts as long as the informer shows the
- * very version that it was made from.
+ * The assume cache for storage: informer state overlaid with the scheduler's unconfirmed bindings. An assumed
+ * object applies until the informer reports a newer version.
  *
  * Source: kube-scheduler `util/assumecache`.
  */
@@ -22,7 +21,7 @@ import type {
 } from '../api/persisted.ts'
 import { type ApiObject, type Informer, type Informers, keyOf, objectKey } from '../client/index.ts'
 
-/** Where the view comes from. */
+/** The informers behind the view. */
 export interface StorageInformers {
   readonly claims: Informer<PersistentVolumeClaim>
   readonly volumes: Informer<PersistentVolume>
@@ -32,7 +31,7 @@ export interface StorageInformers {
   readonly capacities: Informer<CSIStorageCapacity>
 }
 
-/** Asks for the informers; call before they are waited for. */
+/** Registers the informers. Call it before waiting for cache sync. */
 export function storageInformers(informers: Informers): StorageInformers {
   return {
     claims: informers.for(persistentVolumeClaims),
@@ -75,7 +74,7 @@ export class StorageView {
     return this.informers.classes.get(undefined, name)
   }
 
-  /** `claim` is what the informer has, changed. */
+  /** `claim` is a modified copy of the cached claim. */
   assumeClaim(claim: PersistentVolumeClaim): void {
     this.#claims.set(keyOf(claim), claim)
   }
@@ -84,7 +83,7 @@ export class StorageView {
     this.#volumes.set(keyOf(volume), volume)
   }
 
-  /** Nothing is assumed of this claim any more. */
+  /** Drops the assumed version of the claim. */
   forgetClaim(claim: PersistentVolumeClaim): void {
     this.#claims.delete(keyOf(claim))
   }

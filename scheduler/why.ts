@@ -1,7 +1,4 @@
-/**
- * The two answers to "why is this pod there, or nowhere?": what the scheduler recorded, and a dry run. Both
- * only read.
- */
+/** Explains a pod's placement for `skedia why`, from the recorded decision or a dry run. Read-only. */
 import { events } from '../api/core/event.ts'
 import type { Pod } from '../api/persisted.ts'
 import type { Event } from '../api/types.ts'
@@ -15,7 +12,7 @@ import { createSchedulerApi } from './scheduler-api.ts'
 import type { SchedulerPlatform } from './scheduler-core.ts'
 
 /**
- * The newest record of a decision about the pod, if it agrees with where the pod is.
+ * The latest recorded decision, if it matches the pod's current node.
  * @throws ApiError, NetworkError
  */
 export async function findRecordedDecision(
@@ -24,7 +21,7 @@ export async function findRecordedDecision(
 ): Promise<{ readonly explanation: Explanation; readonly time: string | undefined } | undefined> {
   const fieldSelector = `involvedObject.uid=${pod.metadata.uid},reason=${explanationReason}`
   const { items } = await client.resource(events, pod.metadata.namespace).list({ fieldSelector })
-  // Timestamps have whole seconds, which cannot order two attempts.
+  // Timestamps have one-second resolution, which is too coarse to order attempts.
   const version = ({ metadata }: Event): bigint => BigInt(metadata.resourceVersion ?? 0)
   const [newest] = items.toSorted((a, b) => (version(a) > version(b) ? -1 : 1))
   const explanation = newest && recordedExplanation(newest)
@@ -34,8 +31,8 @@ export async function findRecordedDecision(
 }
 
 /**
- * Runs the pod's profile over every node, as if the pod had none yet. Extenders are not asked, because some
- * reserve devices when they are. Undefined when `settings` have no profile for the pod.
+ * Runs the pod's profile on every node, as if the pod were unscheduled. Skips extenders, because some reserve
+ * devices when called. Returns undefined if `settings` has no profile for the pod.
  * @throws the signal's reason
  */
 export async function decideAgain(

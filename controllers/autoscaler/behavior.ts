@@ -1,13 +1,13 @@
 /**
- * How fast the number of pods may follow what metrics ask for. Pure: the past goes in and comes out.
+ * Applies an HPA's scaling behavior to a recommendation. Pure: the history is passed in and returned.
  *
- *   asked ─► stabilized (the highest, or lowest, of the recent past) ─► limited by policies and bounds ─► wanted
+ *   recommendation ─► stabilization window ─► rate policies and min/max ─► desired replicas
  *
  * Source: Kubernetes pkg/controller/podautoscaler/horizontal.go (normalizeDesiredReplicas…); KEP-853.
  */
 import type { HPAScalingRules, HorizontalPodAutoscalerBehavior } from '../../api/types.ts'
 
-/** Where no behaviour says else, fewer pods come only after this long (…-downscale-stabilization). */
+/** The default scale-down stabilization window (`--horizontal-pod-autoscaler-downscale-stabilization`). */
 const downscaleWindowSeconds = 300
 
 export interface Moment {
@@ -15,7 +15,7 @@ export interface Moment {
   readonly replicas: number
 }
 
-/** What an autoscaler remembers: what was asked for, and by how much it scaled up and down. */
+/** An HPA's recent recommendations and scale events. */
 export interface ScaleHistory {
   readonly asked: readonly Moment[]
   readonly up: readonly Moment[]
@@ -27,7 +27,7 @@ export const emptyHistory: ScaleHistory = { asked: [], up: [], down: [] }
 export interface Request {
   readonly behavior: HorizontalPodAutoscalerBehavior | undefined
   readonly currentReplicas: number
-  /** What the metrics ask for. */
+  /** The recommendation from the metrics. */
   readonly askedReplicas: number
   readonly minReplicas: number
   readonly maxReplicas: number
@@ -48,7 +48,7 @@ export interface Decision {
   readonly history: ScaleHistory
 }
 
-/** The number of pods that is wanted now. */
+/** Computes the desired replica count. */
 export function decide(request: Request, history: ScaleHistory): Decision {
   const { askedReplicas, nowMs } = request
   const { replicas: steady, stabilized, windowSeconds } = stabilize(request, history)
@@ -62,7 +62,7 @@ export function decide(request: Request, history: ScaleHistory): Decision {
   }
 }
 
-/** The history with a change of size in it. */
+/** Adds a scale event to the history. */
 export function withChange(
   history: ScaleHistory,
   change: { readonly from: number; readonly to: number; readonly nowMs: number },
@@ -91,7 +91,7 @@ const heldDown: Reason = {
   message: 'recent recommendations were higher than current one, applying the highest recent recommendation',
 }
 
-/** The most careful of what was asked for within the direction's window. */
+/** The most conservative recommendation within the stabilization window. */
 function stabilize(
   { behavior, askedReplicas, currentReplicas, nowMs }: Request,
   { asked }: ScaleHistory,
@@ -132,7 +132,7 @@ const tooFastDown: Reason = {
   message: 'the desired replica count is decreasing faster than the maximum scale rate',
 }
 
-/** Without a behaviour: at most twice as many at once, or four. */
+/** Without `behavior`, one step scales up to at most max(2 × current, 4). */
 function limitByDefault({ currentReplicas, minReplicas, maxReplicas }: Request, replicas: number): Allowed {
   const highest = Math.max(2 * currentReplicas, 4)
   if (replicas < minReplicas) return { replicas: minReplicas, reason: tooFew }
@@ -171,7 +171,7 @@ function limitByRules(request: Request, replicas: number, history: ScaleHistory)
   return { replicas, reason: inRange }
 }
 
-/** How far policies let the size go in a direction (1: up, -1: down), counted from each period's start. */
+/** The bound that the policies set in a direction (1 is up, -1 is down), relative to each period's start. */
 function limitOf(
   rules: HPAScalingRules | undefined,
   direction: 1 | -1,
@@ -185,7 +185,7 @@ function limitOf(
     const start = currentReplicas - changed(history.up) + changed(history.down)
     if (type === 'Pods') return start + direction * value
     const limit = start * (1 + (direction * value) / 100)
-    // Upwards at least one pod must come; downwards Go cuts the fraction off.
+    // Scaling up rounds up, so that it always makes progress. Scaling down truncates, as upstream does.
     return direction === 1 ? Math.ceil(limit) : Math.trunc(limit)
   })
   if (limits.length === 0) return currentReplicas

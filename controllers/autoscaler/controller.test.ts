@@ -55,7 +55,7 @@ t.test('a Deployment follows its metric up, waits five minutes, and follows it d
   await world.until(() => count() === 1, 'one pod', 90_000)
 })
 
-t.test('without a metrics API the condition says so, and the size stays', async (t) => {
+t.test('without a metrics API, the condition reports the failure and the scale is unchanged', async (t) => {
   const world = await ClusterWorld.start(2n, { controllers: ['horizontal-pod-autoscaler-controller'] })
   world.createDeployment(deploymentOf('web', { replicas: 2 }))
   world.cluster.set(horizontalPodAutoscalers, autoscaler)

@@ -1,6 +1,6 @@
 /**
- * HorizontalPodAutoscaler: every fifteen seconds reads each target's size and metrics, plans, and resizes.
- * What it remembers (recent wishes and changes) is a term's: a new leader begins with the present size.
+ * The HorizontalPodAutoscaler controller. Every 15 seconds it reads each target's scale and metrics, and
+ * rescales it. The history is kept in memory, so a new leader starts from the current scale.
  * Source: Kubernetes pkg/controller/podautoscaler/horizontal.go.
  */
 import { horizontalPodAutoscalers } from '../../api/autoscaling/horizontal-pod-autoscaler.ts'
@@ -31,7 +31,7 @@ const component = 'horizontal-pod-autoscaler'
 
 interface Memory {
   readonly history: ScaleHistory
-  /** The selector of its target, by which two autoscalers of the same pods are noticed. */
+  /** The target's selector, used to detect HPAs that control the same pods. */
   readonly selector: string
 }
 
@@ -40,7 +40,6 @@ interface State {
   readonly memories: Map<string, Memory>
 }
 
-/** The controller. */
 export const horizontalPodAutoscalerController: Controller = {
   name: 'horizontal-pod-autoscaler-controller',
   start: (context) => {
@@ -59,7 +58,7 @@ export const horizontalPodAutoscalerController: Controller = {
   },
 }
 
-/** One look at one autoscaler. */
+/** The inputs of one reconcile. */
 interface Look {
   readonly state: State
   readonly key: string
@@ -84,7 +83,7 @@ async function reconcile(
   return { requeueAfterMs: syncPeriodMs }
 }
 
-/** Resizes the target if need be. Gives the status; what fails is in it, and in events. */
+/** Rescales the target if necessary and returns the status. Failures become conditions and events. */
 async function follow(look: Look): Promise<HorizontalPodAutoscalerStatus> {
   const { state, key, autoscaler, signal } = look
   const { context, memories } = state
@@ -139,7 +138,7 @@ async function readTarget({
   }
 }
 
-/** The status of a look that could not be finished; an event says it too. */
+/** Records a failed reconcile in the status and as an event. */
 function withFailure(
   { state: { context }, autoscaler }: Look,
   type: 'AbleToScale' | 'ScalingActive',
@@ -155,7 +154,7 @@ function withFailure(
   return withStatusCondition(status, type, { isTrue: false, reason, message: text }, context.nowMs())
 }
 
-/** The target's pods, unless its selector is none, or another autoscaler has some of them too. */
+/** Selects the target's pods. Fails if the selector is invalid or overlaps with another HPA's. */
 function selectPods(
   { state: { context, memories }, key, autoscaler }: Look,
   text: string,
@@ -209,7 +208,7 @@ function podsReading(readings: Awaited<ReturnType<typeof readResourceMetric>>): 
   return { type: 'pods', readings }
 }
 
-/** Writes the new size; gives the status that tells how it went. */
+/** Updates the scale and returns the resulting status. */
 async function rescale(
   { state: { context, memories }, key, autoscaler, signal }: Look,
   { resource, scale }: Target,

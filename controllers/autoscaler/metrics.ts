@@ -1,6 +1,5 @@
 /**
- * Reads metrics from the three metrics APIs, which others serve: metrics.k8s.io (a metrics server),
- * custom.metrics.k8s.io and external.metrics.k8s.io (adapters).
+ * A client for metrics.k8s.io, custom.metrics.k8s.io and external.metrics.k8s.io.
  * Source: k8s.io/metrics; Kubernetes pkg/controller/podautoscaler/metrics/client.go.
  */
 import { isArray, valueAt } from '../../api/meta/json.ts'
@@ -17,12 +16,12 @@ import { MetricError, type PodReading, type PodReadings } from './replicas.ts'
 export interface MetricsScope {
   readonly client: ApiClient
   readonly namespace: string
-  /** The pods of the target, as text. */
+  /** The label selector of the target's pods. */
   readonly selector: string
   readonly signal: AbortSignal
 }
 
-/** What custom metrics cover when they do not say. */
+/** The window of a custom metric that does not specify one. */
 const windowMsDefault = 60_000
 
 function query(parameters: Readonly<Record<string, string>>): string {
@@ -65,7 +64,7 @@ export async function readResourceMetric(
   return readings
 }
 
-/** Undefined when a container does not say: the pod counts as one without a metric. */
+/** Undefined if any container lacks the metric, in which case the pod counts as missing. */
 function usageOf(
   item: unknown,
   { name, resource, container }: { name: string; resource: string; container: string | undefined },
@@ -147,7 +146,7 @@ async function resourceNameOf(
   return found.group === '' ? found.resource : `${found.resource}.${found.group}`
 }
 
-/** Asks the newer version of the API, and the older where it is not served. */
+/** Queries the newer API version, and falls back to the older one if it is not served. */
 async function askCustom({ client, signal }: MetricsScope, path: string): Promise<unknown> {
   const failed = 'unable to fetch metrics from custom metrics API'
   try {

@@ -44,7 +44,7 @@ function podAt(index: number, more: Partial<Parameters<typeof podOf>[0]> = {}): 
 
 const podsOf = (count: number) => Array.from({ length: count }, (_, index) => podAt(index))
 
-/** CPU in thousandths by pod; undefined: the pod has no metric. */
+/** CPU usage in millicores per pod; undefined for a pod without a metric. */
 function usage(...millis: readonly (number | undefined)[]): Reading {
   const readings = millis.flatMap((milli, index) =>
     milli === undefined
@@ -67,7 +67,7 @@ function plan(
 const reasonOf = ({ status }: ReturnType<typeof plan>, type: string) =>
   findCondition(status.conditions, type)?.reason
 
-t.test('usage above the target brings more pods, within the tolerance none, below it fewer', (t) => {
+t.test('usage above the target scales up, below it scales down, and within the tolerance does nothing', (t) => {
   const up = plan(podsOf(2), [usage(900, 700)])
   t.same(up.rescale, {
     replicas: 4,
@@ -86,7 +86,7 @@ t.test('usage above the target brings more pods, within the tolerance none, belo
   t.end()
 })
 
-t.test('a target at zero is left alone, one out of bounds is brought back without any metric', (t) => {
+t.test('a target at zero is not scaled, and one out of bounds is clamped without reading metrics', (t) => {
   const off = plan([], [], { replicas: 0 })
   t.same([off.rescale, reasonOf(off, 'ScalingActive')], [undefined, 'ScalingDisabled'])
   t.equal(plan([], [], { replicas: 200 }).rescale?.replicas, 100)
@@ -94,13 +94,13 @@ t.test('a target at zero is left alone, one out of bounds is brought back withou
   t.end()
 })
 
-t.test('pods without a metric count as idle on the way up and as busy on the way down', (t) => {
+t.test('pods without a metric count as idle for scale-up and as busy for scale-down', (t) => {
   t.equal(plan(podsOf(3), [usage(1000, 1000, undefined)]).rescale?.replicas, 4, '2000m over 3 pods of 500m')
   t.equal(plan(podsOf(3), [usage(100, 100, undefined)]).rescale, undefined, '(100 + 100 + 1000)m is enough')
   t.end()
 })
 
-t.test('pods that start do not bring more of their kind', (t) => {
+t.test('the CPU usage of starting pods does not cause a scale-up', (t) => {
   const fresh = podAt(1, { createdMs: nowMs - 20_000, ready: false })
   const found = plan([podAt(0), fresh], [usage(700, 5000)])
   t.equal(found.rescale, undefined, '700m by one pod, and the other counts as idle')
@@ -109,7 +109,7 @@ t.test('pods that start do not bring more of their kind', (t) => {
 })
 
 t.test(
-  'of several metrics the one that asks for the most decides; an unknown one forbids fewer pods',
+  'the highest recommendation wins, and an unavailable metric prevents scale-down',
   (t) => {
     const queue: MetricSpec = {
       type: 'External',
@@ -120,7 +120,7 @@ t.test(
     t.match(
       both.rescale,
       { replicas: 4, reason: /^external metric queue/ },
-      'six are asked for, four are allowed',
+      'six are recommended, four are allowed',
     )
     t.equal(reasonOf(both, 'ScalingLimited'), 'ScaleUpLimit')
     const unknown: Reading = { type: 'error', message: 'no adapter' }
@@ -136,7 +136,7 @@ t.test(
   },
 )
 
-t.test('object and pods metrics, containers and plain values are followed too', (t) => {
+t.test('Object, Pods and ContainerResource metrics and value targets are supported', (t) => {
   const pods = podsOf(2)
   const wanted = (metric: MetricSpec, reading: Reading) =>
     plan(pods, [reading], { spec: { metrics: [metric] } }).rescale?.replicas
@@ -151,7 +151,7 @@ t.test('object and pods metrics, containers and plain values are followed too', 
   t.end()
 })
 
-t.test('without requests there is no utilization, and the condition says for which container', (t) => {
+t.test('utilization requires requests, and the condition names the container that lacks them', (t) => {
   const found = plan([podOf({ name: 'p0' })], [usage(100)])
   t.match(findCondition(found.status.conditions, 'ScalingActive'), {
     status: 'False',
@@ -171,7 +171,7 @@ const request = (askedReplicas: number, currentReplicas: number, more = {}) => (
   ...more,
 })
 
-t.test('fewer pods come only when nobody has asked for more for five minutes', (t) => {
+t.test('scale-down waits for the five-minute stabilization window', (t) => {
   const history = { ...emptyHistory, asked: [{ atMs: nowMs - 299_000, replicas: 8 }] }
   const held = decide(request(2, 10), history)
   t.same([held.replicas, held.stabilized.reason], [8, 'ScaleDownStabilized'])
@@ -179,7 +179,7 @@ t.test('fewer pods come only when nobody has asked for more for five minutes', (
   t.end()
 })
 
-t.test('policies limit the change of each period, changes already made in it included', (t) => {
+t.test('policies limit the change per period, including earlier changes in that period', (t) => {
   const behavior = {
     scaleUp: {
       selectPolicy: 'Max',
@@ -197,7 +197,7 @@ t.test('policies limit the change of each period, changes already made in it inc
   t.end()
 })
 
-t.test('whatever is asked for, the size stays in its bounds and never moves away from what is asked', (t) => {
+t.test('the scale stays within bounds and never moves away from the recommendation', (t) => {
   const size = fc.integer({ min: 1, max: 60 })
   const policy = fc.record({
     type: fc.constantFrom('Pods', 'Percent'),

@@ -1,8 +1,8 @@
 /**
- * `planAutoscaler`: the size that a HorizontalPodAutoscaler wants its target to have, and the status that
- * says why. Pure.
+ * Computes an HPA's desired replica count and status. Pure.
  *
- *   target at 0 ─► left alone;  outside of min…max ─► brought back;  else ─► the metric that asks for the most
+ * A target with 0 replicas is not scaled. One outside min…max is clamped. Otherwise the highest
+ * recommendation of all metrics applies.
  *
  * Source: Kubernetes pkg/controller/podautoscaler/horizontal.go (reconcileAutoscaler).
  */
@@ -17,7 +17,7 @@ import { MetricError } from './replicas.ts'
 
 const toleranceDefault = '0.1'
 
-/** The target's size, as its `/scale` tells. */
+/** The target's `/scale` subresource. */
 export interface TargetScale {
   readonly specReplicas: number
   readonly statusReplicas: number
@@ -43,7 +43,7 @@ export interface AutoscalerEvent {
 export interface AutoscalerPlan {
   readonly status: HorizontalPodAutoscalerStatus
   readonly events: readonly AutoscalerEvent[]
-  /** The new size, and why; absent: it stays. */
+  /** The new replica count and the reason; absent if it is unchanged. */
   readonly rescale?: { readonly replicas: number; readonly reason: string } | undefined
   readonly history: ScaleHistory
 }
@@ -53,7 +53,7 @@ export function needsMetrics(autoscaler: HorizontalPodAutoscaler, { specReplicas
   return forcedSize(autoscaler, specReplicas) === undefined
 }
 
-/** The size where no metric is asked: the target is switched off, or out of bounds. */
+/** The replica count if metrics do not apply, because the target is at zero or out of bounds. */
 function forcedSize(
   { spec }: HorizontalPodAutoscaler,
   current: number,
@@ -143,7 +143,7 @@ function planByMetrics(
   const currentMetrics = proposals.map((proposal): MetricStatus => proposal?.status ?? { type: '' })
   const measured = { ...gotScale, currentMetrics }
   const [first] = failures
-  // With some metrics unknown more pods are safe, fewer are not.
+  // While some metrics are unavailable, scaling up is safe but scaling down is not.
   if (!highest || (first && highest.replicas < scale.specReplicas)) {
     const count = `${failures.length} invalid out of ${proposals.length}`
     const message = `invalid metrics (${count}), first error is: ${first?.message ?? 'there are none'}`
@@ -167,7 +167,7 @@ function planByMetrics(
   return { ...resize(autoscaler, { scale, highest, history, nowMs, status: active }), events }
 }
 
-/** From what the highest metric asks for to what is done now. */
+/** Applies the scaling behavior to the highest recommendation. */
 function resize(
   { spec }: HorizontalPodAutoscaler,
   asked: {

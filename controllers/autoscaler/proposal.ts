@@ -1,5 +1,5 @@
 /**
- * One metric of an autoscaler: how many pods it asks for, and what its status shows. Pure.
+ * Computes the recommendation and status for one HPA metric. Pure.
  * Source: Kubernetes pkg/controller/podautoscaler/horizontal.go (computeStatusFor…Metric).
  */
 import { formatQuantity, milliOf, quantityOfMilli, tryParseQuantity } from '../../api/meta/quantity.ts'
@@ -15,7 +15,7 @@ import {
   type ScaledPods,
 } from './replicas.ts'
 
-/** What was read for a metric: values of pods, one value, or why there is none. */
+/** The result of fetching a metric: per-pod values, a single value, or an error. */
 export type Reading =
   | { readonly type: 'pods'; readonly readings: PodReadings }
   | { readonly type: 'value'; readonly milli: bigint }
@@ -23,12 +23,12 @@ export type Reading =
 
 export interface Proposal {
   readonly replicas: number
-  /** Completes "… above target". */
+  /** Used in the message "… above target". */
   readonly name: string
   readonly status: MetricStatus
 }
 
-/** The reason under which a metric of each type fails. */
+/** The failure reason for each metric type. */
 export const failureReasons: Readonly<Record<string, string>> = {
   Resource: 'FailedGetResourceMetric',
   ContainerResource: 'FailedGetContainerResourceMetric',
@@ -130,7 +130,7 @@ function byPods(
   return { replicas: found.replicas, name: `pods metric ${metric.name}`, status }
 }
 
-/** Object and external metrics: one value, to be reached by all pods together or shared out among them. */
+/** Handles Object and External metrics, whose target is a total value or an average per pod. */
 function byValue(
   { reading, scaled, statusReplicas }: Judged,
   { name }: MetricIdentifier,

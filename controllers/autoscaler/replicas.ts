@@ -1,11 +1,11 @@
 /**
- * How many pods a metric asks for. Pure.
+ * The HPA replica calculator. Pure.
  *
- *   wanted = ceil(pods × usage / target), unless usage / target is within the tolerance of 1
+ *   desired = ceil(pods × usage / target), unless usage / target is within the tolerance of 1
  *
- * Pods without a metric, and pods that are not ready yet, must not make the number swing: they are taken to
- * use nothing when more pods are wanted and all that they may when fewer are, and when that turns the
- * direction round, the number stays.
+ * Unready pods and pods without a metric dampen the result. They are assumed to be idle for a scale-up, and
+ * pods without a metric fully loaded for a scale-down. If that reverses the direction, the count is
+ * unchanged.
  * Source: Kubernetes pkg/controller/podautoscaler/replica_calculator.go, metrics/utilization.go.
  */
 import { isPodReady, podCondition } from '../../api/core/pod-conditions.ts'
@@ -13,15 +13,12 @@ import { milliOf, tryParseQuantity } from '../../api/meta/quantity.ts'
 import { parseTime } from '../../api/meta/time.ts'
 import type { Pod } from '../../api/persisted.ts'
 
-/**
- * A new pod's CPU says little for this long (upstream:
- * --horizontal-pod-autoscaler-cpu-initialization-period).
- */
+/** Upstream's `--horizontal-pod-autoscaler-cpu-initialization-period`. */
 const cpuInitializationMs = 300_000
-/** A pod that was never ready for this long after its start is not ready yet (…-initial-readiness-delay). */
+/** Upstream's `--horizontal-pod-autoscaler-initial-readiness-delay`. */
 const initialReadinessMs = 30_000
 
-/** A metric that says nothing about the number of pods. The message is upstream's. */
+/** A metric cannot yield a recommendation. The messages are upstream's. */
 export class MetricError extends Error {
   constructor(message: string) {
     super(message)
@@ -29,7 +26,7 @@ export class MetricError extends Error {
   }
 }
 
-/** What a metric says about one pod, in thousandths. */
+/** One pod's metric, in milli-units. */
 export interface PodReading {
   readonly milli: bigint
   readonly atMs: number
@@ -39,7 +36,7 @@ export interface PodReading {
 /** Readings by the pods' names. */
 export type PodReadings = ReadonlyMap<string, PodReading>
 
-/** How far usage may be from its target, in parts of it, without a change. */
+/** The relative deviation from the target that does not cause scaling. */
 export interface Tolerance {
   readonly up: number
   readonly down: number
@@ -58,10 +55,10 @@ function isWithin(ratio: number, { up, down }: Tolerance): boolean {
 
 interface Groups {
   readonly readyCount: number
-  /** Pending, or not ready to be judged by their CPU. */
+  /** Pending, or still in their CPU initialization period. */
   readonly unready: readonly string[]
   readonly missing: readonly string[]
-  /** On their way out, or failed. */
+  /** Terminating or failed. */
   readonly ignored: readonly string[]
 }
 
@@ -80,7 +77,7 @@ function groupPods({ pods, nowMs }: ScaledPods, readings: PodReadings, resource:
   return { ...groups, readyCount }
 }
 
-/** Its CPU is that of a start, not of its work. */
+/** Whether the pod's CPU sample reflects startup rather than steady load. */
 function isUnsettled(pod: Pod, reading: PodReading, nowMs: number): boolean {
   const ready = podCondition(pod, 'Ready')
   const startMs = parseTime(pod.status?.startTime)
@@ -92,21 +89,21 @@ function isUnsettled(pod: Pod, reading: PodReading, nowMs: number): boolean {
 }
 
 interface Usage {
-  /** Of the target. */
+  /** Usage divided by the target. */
   readonly ratio: number
   readonly averageMilli: bigint
 }
 
 interface Calculation<U extends Usage> {
   readonly readings: PodReadings
-  /** `cpu` has rules of its own for pods that start; '' for metrics that are no resource. */
+  /** `cpu` has special rules for starting pods. Empty for non-resource metrics. */
   readonly resource: string
   readonly usageOf: (values: ReadonlyMap<string, bigint>) => U
-  /** What a pod is taken to use that may use a lot. */
+  /** The usage to assume for a pod without a metric when scaling down. */
   readonly fullOf: (name: string) => bigint
 }
 
-/** The number of pods by readings of pods, and the usage that they show. @throws MetricError */
+/** Computes the replica count and current usage from per-pod metrics. @throws MetricError */
 function replicasByPods<U extends Usage>(
   scaled: ScaledPods,
   { readings, resource, usageOf, fullOf }: Calculation<U>,
@@ -138,7 +135,7 @@ export interface PodsProposal {
   readonly averageMilli: bigint
 }
 
-/** By an average value per pod: `averageValue` of pods metrics and of resources. @throws MetricError */
+/** For an `averageValue` target of a Pods or Resource metric. @throws MetricError */
 export function replicasByAverage(
   scaled: ScaledPods,
   metric: { readonly readings: PodReadings; readonly resource: string; readonly targetMilli: bigint },
@@ -155,7 +152,7 @@ export function replicasByAverage(
   return { replicas, averageMilli: usage.averageMilli }
 }
 
-/** By usage in percent of what the pods request. @throws MetricError */
+/** For an `averageUtilization` target, a percentage of the requests. @throws MetricError */
 export function replicasByUtilization(
   scaled: ScaledPods,
   metric: {
@@ -192,7 +189,7 @@ function sumOf(values: Iterable<bigint>): bigint {
   return sum
 }
 
-/** What the pod's containers (or one of them) request in all; sidecars count. @throws MetricError */
+/** The request of one container, or the sum over all containers and sidecars. @throws MetricError */
 function requestOf(pod: Pod, resource: string, container: string | undefined): bigint {
   const sidecars = (pod.spec?.initContainers ?? []).filter(({ restartPolicy }) => restartPolicy === 'Always')
   const containers = [...(pod.spec?.containers ?? []), ...sidecars]
@@ -209,7 +206,7 @@ function requestOf(pod: Pod, resource: string, container: string | undefined): b
   )
 }
 
-/** By one value for all pods together. A target without pods may be started by it. @throws MetricError */
+/** For a `value` target. It can scale up from zero. @throws MetricError */
 export function replicasByValue(
   { pods, currentReplicas, tolerance }: ScaledPods,
   metric: { readonly milli: bigint; readonly targetMilli: bigint },
@@ -226,13 +223,13 @@ export function replicasByValue(
   return Math.ceil(ratio * ready.length)
 }
 
-/** By one value that is shared out among the pods. */
+/** For an `averageValue` target of an Object or External metric. */
 export function replicasByShare(
   { tolerance }: ScaledPods,
   metric: {
     readonly milli: bigint
     readonly targetMilli: bigint
-    /** Pods as the target's status counts them. */
+    /** The target's `status.replicas`. */
     readonly statusReplicas: number
   },
 ): PodsProposal {

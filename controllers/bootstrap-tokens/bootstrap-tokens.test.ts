@@ -27,7 +27,7 @@ function tokenOf(id: string, more: Readonly<Record<string, string>> = {}): Secre
   }
 }
 
-t.test('the signature is a JWS whose content stands beside it', (t) => {
+t.test('the signature is a JWS with a detached payload', (t) => {
   const token = { id: 'abcdef', secret: '0123456789abcdef' }
   const data = signedData({ kubeconfig: 'text', 'jws-kubeconfig-gone00': 'x' }, [token], createNodeCrypto())
   t.same(Object.keys(data ?? {}), ['kubeconfig', 'jws-kubeconfig-abcdef'])
@@ -40,7 +40,7 @@ t.test('the signature is a JWS whose content stands beside it', (t) => {
   t.end()
 })
 
-t.test('only whole tokens that may sign and have not ended do', (t) => {
+t.test('only valid, unexpired signing tokens are used', (t) => {
   t.match(signingToken(tokenOf('abcdef'), epochMs), { id: 'abcdef' })
   const refused: readonly Readonly<Record<string, string>>[] = [
     { 'usage-bootstrap-signing': 'false' },
@@ -51,7 +51,7 @@ t.test('only whole tokens that may sign and have not ended do', (t) => {
   t.end()
 })
 
-t.test('cluster-info follows the tokens, and tokens go when they end', async (t) => {
+t.test('cluster-info tracks the tokens, and expired tokens are deleted', async (t) => {
   const names = ['bootstrap-signer-controller', 'token-cleaner-controller']
   const world = await ClusterWorld.start(1n, { controllers: names })
   const { cluster } = world

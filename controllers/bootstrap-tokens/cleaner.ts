@@ -1,5 +1,5 @@
 /**
- * Token cleaner: bootstrap tokens go when their time is over.
+ * Deletes expired bootstrap tokens.
  * Source: Kubernetes pkg/controller/bootstrap/tokencleaner.go.
  */
 import { secrets } from '../../api/core/secret.ts'
@@ -8,10 +8,9 @@ import type { Controller, ControllerContext, ReconcileResult } from '../framewor
 import { ignoreNotFound } from '../framework/errors.ts'
 import { tokenEndMs, tokenInformer } from './token.ts'
 
-/** Waits are cut into days: clocks are set, and timers have limits. */
+/** Delays are capped at a day, because the clock can change and timers have a maximum. */
 const waitMsMax = 86_400_000
 
-/** The controller. */
 export const tokenCleanerController: Controller = {
   name: 'token-cleaner-controller',
   start: (context) => {

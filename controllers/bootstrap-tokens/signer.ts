@@ -13,10 +13,7 @@ import { type SigningToken, signingToken, tokenInformer } from './token.ts'
 const place = { namespace: 'kube-public', name: 'cluster-info' }
 const signaturePrefix = 'jws-kubeconfig-'
 
-/**
- * The data with exactly one signature per token; the same object when nothing changes. Pure but for the
- * signatures.
- */
+/** Returns the data with exactly one signature per token, or the same object if nothing changes. */
 export function signedData(
   data: ConfigMap['data'],
   tokens: readonly SigningToken[],
@@ -33,7 +30,7 @@ export function signedData(
   return deepEqual(next, data) ? data : next
 }
 
-/** `header..signature`: the content stands elsewhere. */
+/** `header..signature`, without the payload. */
 function detachedJws(content: string, { id, secret }: SigningToken, crypto: Pick<Crypto, 'sign'>): string {
   const encode = (bytes: Uint8Array | string) => Buffer.from(bytes).toString('base64url')
   const header = encode(JSON.stringify({ alg: 'HS256', kid: id }))
@@ -42,7 +39,6 @@ function detachedJws(content: string, { id, secret }: SigningToken, crypto: Pick
   return `${header}..${encode(signature)}`
 }
 
-/** The controller. */
 export const bootstrapSignerController: Controller = {
   name: 'bootstrap-signer-controller',
   start: (context) => {

@@ -1,5 +1,5 @@
 /**
- * Bootstrap tokens: Secrets in kube-system with which a new node may join, `abcdef.0123456789abcdef`. Pure.
+ * Parses bootstrap tokens (`abcdef.0123456789abcdef`): Secrets in kube-system that let a node join. Pure.
  * Source: Kubernetes staging/src/k8s.io/cluster-bootstrap.
  */
 import { secrets } from '../../api/core/secret.ts'
@@ -22,7 +22,7 @@ function textAt({ data }: Secret, key: string): string {
   return Buffer.from(data?.[key] ?? '', 'base64').toString('utf8')
 }
 
-/** When it ends; undefined: never. What is no time has ended already. */
+/** The expiration time, if any. An unparsable one counts as expired. */
 export function tokenEndMs(secret: Secret): number | undefined {
   const text = textAt(secret, 'expiration')
   return text === '' ? undefined : (parseTime(text) ?? 0)
@@ -33,7 +33,7 @@ export interface SigningToken {
   readonly secret: string
 }
 
-/** Id and secret of a token that may vouch for the cluster's address and CA; undefined for every other. */
+/** Returns the token's id and secret if it is valid for signing cluster-info. */
 export function signingToken(secret: Secret, nowMs: number): SigningToken | undefined {
   const id = textAt(secret, 'token-id')
   const key = textAt(secret, 'token-secret')

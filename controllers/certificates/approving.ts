@@ -1,7 +1,6 @@
 /**
- * Certificate approval: kubelets get their client certificates without a person, if RBAC lets who asks. A
- * node that has an identity renews its own (`selfnodeclient`); one that joins asks with its bootstrap token
- * (`nodeclient`).
+ * Auto-approves kubelet client CSRs if RBAC authorizes the requester: `selfnodeclient` for a node that renews
+ * its certificate, and `nodeclient` for one that joins with a bootstrap token.
  * Source: Kubernetes pkg/controller/certificates/approver/sarapprove.go.
  */
 import { subjectAccessReviews } from '../../api/authorization/subject-access-review.ts'
@@ -14,7 +13,7 @@ import type { Controller, ControllerContext } from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
 import { kubeletClientProblem, kubeletClientSigner } from './signers.ts'
 
-/** A right that lets a request be approved: `create` on this subresource. */
+/** A permission that allows auto-approval: `create` on this subresource. */
 export interface ApprovalGround {
   readonly subresource: 'selfnodeclient' | 'nodeclient'
   readonly message: string
@@ -29,9 +28,7 @@ const joining: ApprovalGround = {
   message: 'Auto approving kubelet client certificate after SubjectAccessReview.',
 }
 
-/**
- * The grounds on which a request might be approved, the first that holds deciding; none for a person's. Pure.
- */
+/** The permissions to check, in order. Empty if the CSR needs manual approval. Pure. */
 export function approvalGrounds({ spec, status }: CertificateSigningRequest): readonly ApprovalGround[] {
   const isDecided = (status?.conditions ?? []).some(({ type }) => type === 'Approved' || type === 'Denied')
   if (!spec || isDecided || status?.certificate || spec.signerName !== kubeletClientSigner) return []
@@ -45,7 +42,6 @@ export function approvalGrounds({ spec, status }: CertificateSigningRequest): re
   }
 }
 
-/** The controller. */
 export const certificateApprovingController: Controller = {
   name: 'certificatesigningrequest-approving-controller',
   start: (context) => {

@@ -40,7 +40,7 @@ const condition = (type: string) => ({ type, status: 'True', lastUpdateTime: for
 const approved = { conditions: [condition('Approved')] }
 const options = { nowMs: epochMs, durationMs: signingDurationMsDefault }
 
-void t.test('approved requests are signed for as long as they ask, by the rules of their signer', (t) => {
+void t.test('approved CSRs are signed for the requested duration, subject to the rules of the signer', (t) => {
   t.equal(planSigning(requestOf({}), options).type, 'none')
   t.match(planSigning(requestOf({ expirationSeconds: 3600 }, approved), options), {
     type: 'sign',
@@ -57,7 +57,7 @@ void t.test('approved requests are signed for as long as they ask, by the rules 
   t.end()
 })
 
-void t.test('only a kubelet’s client certificate may be approved without a person', (t) => {
+void t.test('only kubelet client certificates are auto-approved', (t) => {
   const request = certificateRequest(node)
   const grounds = (
     spec: Partial<CertificateSigningRequestSpec>,
@@ -74,16 +74,16 @@ void t.test('only a kubelet’s client certificate may be approved without a per
   t.end()
 })
 
-void t.test('requests go an hour after their decision, and after a day without one', (t) => {
+void t.test('CSRs are deleted an hour after a decision, or after a day without one', (t) => {
   const hours = (count: number) => epochMs + count * 3_600_000 + 1
   t.notOk(isOver(requestOf({}), hours(23)))
   t.ok(isOver(requestOf({}), hours(24)))
   t.ok(isOver(requestOf({}, { conditions: [condition('Denied')] }), hours(1)))
-  t.notOk(isOver(requestOf({}, approved), hours(48)), 'its signer may still come')
+  t.notOk(isOver(requestOf({}, approved), hours(48)), 'it may still be signed')
   t.end()
 })
 
-void t.test('a kubelet that may renews its certificate by itself', async (t) => {
+void t.test('an authorized kubelet renews its own certificate', async (t) => {
   const sim = new SimWorld(61n)
   const world = await new ServerWorld({ world: sim, identity: simIdentity, tokenKey: simTokenKey }).start()
   const platform = world.platformOn('c1')
@@ -114,7 +114,8 @@ void t.test('a kubelet that may renews its certificate by itself', async (t) => 
     certificateSigner: {
       sign: (options) => {
         requested.push(options)
-        // SEQUENCE { SEQUENCE {}, SEQUENCE {}, BIT STRING }: what the server asks of a certificate.
+        // SEQUENCE { SEQUENCE {}, SEQUENCE {}, BIT STRING }: the minimum that passes the apiserver's
+        // validation.
         const der = Buffer.from([0x30, 0x07, 0x30, 0x00, 0x30, 0x00, 0x03, 0x01, 0x00]).toString('base64')
         return Promise.resolve(`-----BEGIN CERTIFICATE-----\n${der}\n-----END CERTIFICATE-----\n`)
       },

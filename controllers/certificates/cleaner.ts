@@ -1,5 +1,5 @@
 /**
- * Certificate cleaner: requests that are over are deleted, once an hour.
+ * Deletes obsolete CertificateSigningRequests, once an hour.
  * Source: Kubernetes pkg/controller/certificates/cleaner/cleaner.go.
  */
 import { certificateSigningRequests } from '../../api/certificates/certificate-signing-request.ts'
@@ -12,7 +12,7 @@ import { ignoreNotFound } from '../framework/errors.ts'
 const hourMs = 3_600_000
 const pendingMsMax = 24 * hourMs
 
-/** Decided an hour ago, waiting for a day, or its certificate has run out. Pure. */
+/** True if it was decided an hour ago, has been pending for a day, or its certificate has expired. Pure. */
 export function isOver({ metadata, status }: CertificateSigningRequest, nowMs: number): boolean {
   const { conditions = [], certificate } = status ?? {}
   const isOld = (type: string) =>
@@ -26,7 +26,6 @@ export function isOver({ metadata, status }: CertificateSigningRequest, nowMs: n
   return isPending && nowMs - (parseTime(metadata.creationTimestamp) ?? nowMs) > pendingMsMax
 }
 
-/** The controller. */
 export const certificateCleanerController: Controller = {
   name: 'certificatesigningrequest-cleaner-controller',
   start: (context) => {

@@ -1,6 +1,4 @@
-/**
- * Whom a request was judged for is whom its certificate names at a server, however the request is written.
- */
+/** However a CSR is encoded, servers must authenticate its certificate as the subject that was approved. */
 import 'reflect-metadata'
 import { webcrypto } from 'node:crypto'
 import { Pkcs10CertificateRequestGenerator } from '@peculiar/x509'
@@ -41,7 +39,7 @@ async function certificateOf(request: string): Promise<string> {
   return await signer.sign(plan.requested)
 }
 
-void t.test('a certificate names whom the request was judged for', async (t) => {
+void t.test('a certificate has the subject that was approved', async (t) => {
   const network = createNodeNetwork((error) => t.fail(String(error)))
   const server = await issueCertificate(authority, {
     commonName: 'server',

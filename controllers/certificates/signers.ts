@@ -1,11 +1,11 @@
 /**
- * The four signers that a cluster has for itself, and what each of them signs. Pure.
+ * The four built-in signers and their constraints. Pure.
  *
- * | signer | subject | usages |
+ * | Signer | Subject | Usages |
  * | --- | --- | --- |
- * | kube-apiserver-client | any | client auth, besides signature and encipherment |
- * | kube-apiserver-client-kubelet | a node, no other names | the same, exactly |
- * | kubelet-serving | a node, with addresses or DNS names | server auth instead |
+ * | kube-apiserver-client | any | client auth; optionally digital signature and key encipherment |
+ * | kube-apiserver-client-kubelet | a node, no SANs | client auth, digital signature; optionally key encipherment |
+ * | kubelet-serving | a node, with IP or DNS SANs | the same, with server auth instead |
  * | legacy-unknown | any | any |
  *
  * Source: Kubernetes pkg/controller/certificates/signer/signer.go, pkg/apis/certificates/helpers.go.
@@ -34,7 +34,7 @@ export function isOwnSigner(name: string): boolean {
   return Object.hasOwn(checks, name)
 }
 
-/** Why a signer does not sign a request; undefined when it does. */
+/** Returns the constraint that the request violates, if any. */
 export function signerProblem(
   signer: string,
   request: CertificateRequest,
@@ -60,7 +60,7 @@ function nodeProblem({ commonName, organizations }: CertificateRequest): string 
     : `subject common name does not begin with ${nodeUserPrefix}`
 }
 
-/** Exactly these usages; the encipherment of keys is for RSA alone and may be missing. */
+/** Requires an exact match, except that key encipherment applies only to RSA and is optional. */
 function usageProblem(usages: readonly string[], purpose: string): string | undefined {
   const wanted = new Set(['digital signature', 'key encipherment', purpose])
   const isFitting =

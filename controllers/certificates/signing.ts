@@ -1,7 +1,6 @@
 /**
- * Certificate signing: approved requests for one of the cluster's own signers get a certificate from its
- * authority. Without the authority's key (`--cluster-signing-cert-file`, `--cluster-signing-key-file`)
- * nothing is signed.
+ * Signs approved CSRs for the built-in signers with the cluster CA. Does nothing without
+ * `--cluster-signing-cert-file` and `--cluster-signing-key-file`.
  * Source: Kubernetes pkg/controller/certificates/signer, authority/policies.go.
  */
 import { parseCertificateRequest } from '../../api/certificates/certificate-request.ts'
@@ -15,12 +14,12 @@ import type { Controller, ControllerContext } from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
 import { isOwnSigner, signerProblem } from './signers.ts'
 
-/** Certificates are good for so long unless the request wants less (upstream: --cluster-signing-duration). */
+/** The default `--cluster-signing-duration`. A CSR may request less. */
 export const signingDurationMsDefault = 365 * 86_400_000
 const durationMsMin = 600_000
-/** They begin a little earlier, for clocks that are behind. */
+/** Certificates are backdated to tolerate clock skew. */
 const backdateMs = 300_000
-/** Those of at most this length are not shortened by that. */
+/** Backdating does not shorten certificates with at most this lifetime. */
 const shortMs = 8 * 3_600_000
 
 export type SigningPlan =
@@ -28,7 +27,7 @@ export type SigningPlan =
   | { readonly type: 'refuse'; readonly message: string }
   | { readonly type: 'sign'; readonly requested: CertificateOptions }
 
-/** What is to be done with a request now. Pure. */
+/** Decides how to handle a CSR. Pure. */
 export function planSigning(
   { spec, status }: CertificateSigningRequest,
   options: { readonly nowMs: number; readonly durationMs: number },
@@ -44,8 +43,8 @@ export function planSigning(
     const request = parseCertificateRequest(spec.request)
     const problem = signerProblem(spec.signerName, request, usages)
     if (problem !== undefined) return { type: 'refuse', message: problem }
-    // Not the text that was sent: another reader might find another request in it than the one that was
-    // judged.
+    // Sign the re-encoded request. In the submitted text, a different parser might find a request other than
+    // the validated one.
     const requested = { request: request.pem, usages, ...validity(spec.expirationSeconds, options) }
     return { type: 'sign', requested }
   } catch (error) {
@@ -66,7 +65,6 @@ function validity(
   }
 }
 
-/** The controller. */
 export const certificateSigningController: Controller = {
   name: 'certificatesigningrequest-signing-controller',
   start: (context) => {

@@ -27,7 +27,7 @@ const minutely: CronJob = {
   },
 }
 
-t.test('each minute has one Job, though leaders die and ended Jobs are deleted at once', async (t) => {
+t.test('exactly one Job runs per minute, despite leader crashes and immediate deletion of finished Jobs', async (t) => {
   const names = ['cronjob-controller', 'job-controller']
   const world = await ClusterWorld.start(1n, { managers: 2, controllers: names })
   world.outcomeOf = () => 'Succeeded'
@@ -50,8 +50,8 @@ t.test('each minute has one Job, though leaders die and ended Jobs are deleted a
   t.same(
     minutes,
     Array.from(minutes, (_, index) => (minutes[0] ?? 0) + index),
-    'one after the other',
+    'in consecutive minutes',
   )
-  t.equal(world.cluster.all(jobs).length, 0, 'the history limit is none')
+  t.equal(world.cluster.all(jobs).length, 0, 'the history limit is zero')
   t.equal(world.cluster.get(cronJobs, 'default', 'cj')?.status?.active, undefined)
 })

@@ -1,6 +1,6 @@
 /**
- * CronJob: looks, plans, does. Before a Job is made the live CronJob is asked whether that was done already:
- * the cache may be older than the last run, whose Job may be gone again.
+ * The CronJob controller. Before creating a Job, it checks the live CronJob: the cache may predate the last
+ * run, whose Job may already have been deleted.
  * Source: Kubernetes pkg/controller/cronjob/cronjob_controllerv2.go.
  */
 import { cronJobs } from '../../api/batch/cron-job.ts'
@@ -21,7 +21,6 @@ import { type CronJobPlan, planCronJob } from './plan.ts'
 
 const component = 'cronjob-controller'
 
-/** The controller. */
 export const cronJobController: Controller = {
   name: 'cronjob-controller',
   start: (context) => {
@@ -70,7 +69,7 @@ async function plan(context: ControllerContext, cronJob: CronJob, signal: AbortS
   const { uid, namespace } = cronJob.metadata
   const jobs = context.informer(jobResource).byIndex(controllerIndex, uid)
   const missing = new Set<string>()
-  // The cache may not show a Job that was made a moment ago.
+  // A Job that was just created may not be in the cache yet.
   for (const { name = '', uid: active = '' } of cronJob.status?.active ?? []) {
     if (jobs.some(({ metadata }) => metadata.uid === active)) continue
     const live = await ignoreNotFound(context.client.resource(jobResource, namespace).get(name, { signal }))
@@ -97,7 +96,7 @@ async function carryOut(performing: Performing, { status, ...plan }: CronJobPlan
   await ignoreNotFound(resource.updateStatus({ ...cronJob, status: next }, { signal }))
 }
 
-/** Makes the Job of a run; gives the status that has it. */
+/** Creates the Job for a run and returns the updated status. */
 async function start(
   performing: Performing,
   status: CronJobStatus,
@@ -112,7 +111,7 @@ async function start(
   }
 }
 
-/** The Job of that name if it is this CronJob's, made now or before; undefined when there can be none. */
+/** Creates the Job, or finds it if this CronJob already owns it. Undefined if neither is possible. */
 async function createJob(
   { context, cronJob, signal }: Performing,
   job: Unsaved<Job>,
@@ -126,7 +125,7 @@ async function createJob(
   } catch (error) {
     if (isNamespaceTerminating(error)) return undefined
     if (isAlreadyExists(error)) {
-      // Made before, by a leader who did not come to say so; or by somebody else, who keeps the status then.
+      // Either a previous leader created it and failed to update the status, or it belongs to someone else.
       const found = await resource.get(job.metadata.name ?? '', { signal })
       return isControlledBy(found, cronJob) ? found : undefined
     }

@@ -1,19 +1,19 @@
 /**
- * Which run of a CronJob is due: the latest scheduled time that has passed and was not served yet. Runs
- * before it are missed and never made up for. Pure.
+ * Finds the CronJob run that is due: the most recent scheduled time since the last run. Earlier times are
+ * missed and never run. Pure.
  *
  *   last run (or creation, or the starting deadline) ──┬───┬───┬───┬──► now
  *                                                      └ missed ┘   └ due
  *
- * The latest time is found from the distance of the first two, not by counting all of them: a schedule of
- * seconds may have been missed for months.
+ * The time is estimated from the first interval instead of by iterating, because a frequent schedule may have
+ * been missed for months.
  * Source: Kubernetes pkg/controller/cronjob/utils.go (mostRecentScheduleTime, nextScheduleTime).
  */
 import { type CronSchedule, nextCronTime, type OffsetAt } from '../../api/batch/cron-schedule.ts'
 import { parseTime } from '../../api/meta/time.ts'
 import type { CronJob } from '../../api/persisted.ts'
 
-/** More than this many missed runs are worth a warning. */
+/** More missed runs than this cause a warning. */
 export const missedMax = 100
 
 export interface Schedule {
@@ -30,7 +30,6 @@ export interface Due {
   readonly nextMs: number | undefined
 }
 
-/** What is due at `nowMs`. */
 export function dueRun(cronJob: CronJob, { schedule, offsetAt }: Schedule, nowMs: number): Due {
   const next = (ms: number) => nextCronTime(schedule, ms, offsetAt)
   const lastMs =
@@ -44,7 +43,7 @@ export function dueRun(cronJob: CronJob, { schedule, offsetAt }: Schedule, nowMs
   if (secondMs === undefined || secondMs > nowMs) return { scheduledMs: firstMs, missed: 1, nextMs: secondMs }
   const periodMs = secondMs - firstMs
   const missed = Math.floor((nowMs - firstMs) / periodMs) + 1
-  // One period before the latest time by that estimate: schedules need not be regular.
+  // Search from one period before the estimate, because intervals can be irregular.
   let scheduledMs: number | undefined
   let nextMs = next(firstMs + (missed - 2) * periodMs)
   while (nextMs !== undefined && nextMs <= nowMs) {

@@ -58,7 +58,7 @@ const plan = (
 const activeJob = { name: 'cj-1', uid: 'uid-cj-1' }
 const reasons = ({ events }: ReturnType<typeof plan>) => events.map(({ reason }) => reason)
 
-t.test('the Job of a time is named by its minute and carries the time in the zone’s clocks', (t) => {
+t.test('a Job is named after its scheduled minute and annotated with the time in its zone', (t) => {
   const { run, requeueAfterMs } = plan(cronJobOf({ timeZone: 'Asia/Kolkata' }), 2 * minuteMs + 500)
   t.equal(run?.scheduledMs, epochMs + 2 * minuteMs)
   t.match(run?.job.metadata, {
@@ -70,7 +70,7 @@ t.test('the Job of a time is named by its minute and carries the time in the zon
   t.end()
 })
 
-t.test('nothing is due before the first time, when suspended, and when the run was made', (t) => {
+t.test('nothing is due before the first scheduled time, while suspended, or after the run was created', (t) => {
   t.equal(plan(cronJobOf(), minuteMs - 1).run, undefined)
   t.equal(plan(cronJobOf({ suspend: true }), 5 * minuteMs).run, undefined)
   const lastScheduleTime = formatTime(epochMs + minuteMs)
@@ -78,7 +78,7 @@ t.test('nothing is due before the first time, when suspended, and when the run w
   t.end()
 })
 
-t.test('of many missed runs only the latest is made, with a warning beyond a hundred', (t) => {
+t.test('only the latest missed run is started, with a warning if there are over 100', (t) => {
   t.same(reasons(plan(cronJobOf(), 50 * minuteMs)), [])
   const late = plan(cronJobOf(), 5000 * minuteMs + 1)
   t.equal(late.run?.scheduledMs, epochMs + 5000 * minuteMs)
@@ -104,7 +104,7 @@ t.test('Forbid waits for the Job that runs, Replace deletes it, Allow does neith
   t.end()
 })
 
-t.test('ended and vanished Jobs leave the list, and the last success is noted', (t) => {
+t.test('finished and missing Jobs leave the active list, and the last success is recorded', (t) => {
   const ended = {
     ...jobOf('cj-1', 'Complete'),
     status: { ...jobOf('cj-1', 'Complete').status, completionTime: formatTime(epochMs + 9000) },
@@ -116,7 +116,7 @@ t.test('ended and vanished Jobs leave the list, and the last success is noted', 
   t.end()
 })
 
-t.test('of the ended Jobs the newest stay, as many as each limit says', (t) => {
+t.test('the newest finished Jobs are kept, up to each history limit', (t) => {
   const good = [5, 1, 4, 2, 3].map((at) => jobOf(`good-${at}`, 'Complete', epochMs + at * 1000))
   const bad = [1, 2].map((at) => jobOf(`bad-${at}`, 'Failed', epochMs + at * 1000))
   const names = (spec: Partial<CronJobSpec>) =>
@@ -134,14 +134,14 @@ t.test('of the ended Jobs the newest stay, as many as each limit says', (t) => {
   t.end()
 })
 
-t.test('what cannot be computed is said in an event', (t) => {
+t.test('an invalid schedule or time zone is reported in an event', (t) => {
   t.same(reasons(plan(cronJobOf({ schedule: 'x' }), 0)), ['UnparseableSchedule'])
   t.same(reasons(plan(cronJobOf({ timeZone: 'Mars/Olympus' }), 0)), ['UnknownTimeZone'])
   t.end()
 })
 
 t.test(
-  'looked at at any times, each scheduled time has one run at most, and the latest always has it',
+  'whenever syncs happen, each scheduled time runs at most once, and the latest always runs',
   (t) => {
     const schedules = ['* * * * *', '*/7 * * * *', '@every 90s', '0 3 * * 1-5']
     const steps = fc.array(fc.integer({ min: 1, max: 400_000 }), { minLength: 1, maxLength: 40 })

@@ -1,9 +1,8 @@
 /**
- * `planCronJob`: what a CronJob wants done next. Pure.
+ * Computes the next actions for a CronJob. Pure.
  *
- * A run is one Job with a name that its scheduled minute gives (`backup-29448000`), so that two leaders, or
- * one leader twice, cannot make it twice; `lastScheduleTime` says that it was made, also when the Job is gone
- * again.
+ * A Job's name is derived from its scheduled minute (`backup-29448000`), so no retry or second leader can
+ * create it twice. `lastScheduleTime` records the run even after the Job has been deleted.
  * Source: Kubernetes pkg/controller/cronjob/cronjob_controllerv2.go.
  */
 import { cronJobs } from '../../api/batch/cron-job.ts'
@@ -22,7 +21,7 @@ export interface ObservedCronJob {
   readonly cronJob: CronJob
   /** The Jobs that it controls. */
   readonly jobs: readonly Job[]
-  /** Uids of active Jobs that the server does not have any more. */
+  /** The uids of active Jobs that no longer exist. */
   readonly missing: ReadonlySet<string>
   readonly nowMs: number
 }
@@ -34,24 +33,24 @@ export interface CronEvent {
 }
 
 export interface CronJobPlan {
-  /** Before a new Job is counted in. */
+  /** Does not include the new Job yet. */
   readonly status: CronJobStatus
   readonly events: readonly CronEvent[]
   /** The Job that is due, and its time. */
   readonly run?: { readonly job: Unsaved<Job>; readonly scheduledMs: number } | undefined
   /** Deleted before the run: the policy is Replace. */
   readonly replace: readonly ObjectReference[]
-  /** Ended Jobs beyond the history limits. */
+  /** Finished Jobs beyond the history limits. */
   readonly forget: readonly Job[]
   readonly requeueAfterMs?: number | undefined
 }
 
-/** Looks again a little after the time, so that the clocks of the controller cannot be early. */
+/** Requeue slightly after the scheduled time, to tolerate an early timer. */
 const lateMs = 100
-/** Waits are cut into days: clocks are set, and timers have limits. */
+/** Delays are capped at a day, because the clock can change and timers have a maximum. */
 const waitMsMax = 86_400_000
 
-/** The annotation with the time that a Job stands for. */
+/** The annotation with a Job's scheduled time. */
 const scheduledAnnotation = 'batch.kubernetes.io/cronjob-scheduled-timestamp'
 
 export function planCronJob(observed: ObservedCronJob): CronJobPlan {
@@ -78,7 +77,7 @@ export function planCronJob(observed: ObservedCronJob): CronJobPlan {
   return withRun(observed, plan, { scheduledMs: due.scheduledMs, missed: due.missed, schedule })
 }
 
-/** The schedule as it can be computed with, or the event that says why not. */
+/** Parses the schedule, or returns the event that reports why it is invalid. */
 function scheduleOf({ spec }: CronJob): Schedule | CronEvent {
   const { schedule = '', timeZone } = spec ?? {}
   const offsetAt = timeZone ? findTimeZone(timeZone) : () => 0
@@ -95,7 +94,7 @@ function scheduleOf({ spec }: CronJob): Schedule | CronEvent {
   }
 }
 
-/** Adds the run that is due, unless it was made already or the concurrency policy forbids it. */
+/** Adds the due run, unless it was already created or the concurrency policy forbids it. */
 function withRun(
   { cronJob, nowMs }: ObservedCronJob,
   plan: CronJobPlan,
@@ -155,7 +154,7 @@ function jobFor(
   }
 }
 
-/** RFC 3339 by the clocks of a zone. */
+/** Formats RFC 3339 with a zone offset. */
 function zonedTime(ms: number, offsetMs: number): string {
   if (offsetMs === 0) return formatTime(ms)
   const minutes = Math.abs(offsetMs) / 60_000
@@ -168,7 +167,7 @@ function isJobFinished({ status }: Job): boolean {
   return isConditionTrue(status?.conditions, 'Complete') || isConditionTrue(status?.conditions, 'Failed')
 }
 
-/** The status and events that follow from the Jobs as they are. */
+/** Derives the status and events from the existing Jobs. */
 function account({ cronJob, jobs, missing }: ObservedCronJob): {
   readonly status: CronJobStatus
   readonly events: readonly CronEvent[]

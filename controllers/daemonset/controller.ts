@@ -1,6 +1,4 @@
-/**
- * DaemonSet: looks, plans, does. Source: Kubernetes pkg/controller/daemon.
- */
+/** The DaemonSet controller; `plan.ts` has the logic. Source: Kubernetes pkg/controller/daemon. */
 import { controllerRevisions } from '../../api/apps/controller-revision.ts'
 import { daemonSets } from '../../api/apps/daemon-set.ts'
 import { nodes as nodeResource } from '../../api/core/node.ts'
@@ -32,11 +30,10 @@ const failedBackoffMaxMs = 900_000
 interface DaemonState {
   readonly context: ControllerContext
   readonly expectations: Expectations
-  /** Failures in a row and when the next replacement may be made, by set and node. */
+  /** The backoff for replacing failed pods, by DaemonSet and node. */
   readonly failures: Map<string, { readonly count: number; readonly untilMs: number }>
 }
 
-/** The controller. */
 export const daemonSetController: Controller = {
   name: 'daemonset-controller',
   start: (context) => {
@@ -123,7 +120,7 @@ async function reconcile(
   }
 }
 
-/** The hash of the template's revision, which is made if need be; undefined after a collision was counted. */
+/** Ensures the current revision and returns its hash; undefined if `collisionCount` had to be incremented. */
 async function currentHash(
   context: ControllerContext,
   set: DaemonSet,
@@ -189,7 +186,7 @@ async function carryOut(
   throwIfFailed(deleteError ?? (await createPods(control, { owner: set, key, pods, signal })))
 }
 
-/** When the first back-off of this set ends. What failed long ago is forgotten. */
+/** When the DaemonSet's earliest backoff expires. Also drops old entries. */
 function nextLookMs({ context, failures }: DaemonState, key: string): number | undefined {
   const nowMs = context.platform.clock.monotonicMs()
   for (const [each, { untilMs }] of failures) if (nowMs - untilMs > failedBackoffMaxMs) failures.delete(each)

@@ -1,6 +1,6 @@
 /**
- * Which nodes a DaemonSet wants a pod on, and the pod that it makes for one: bound by affinity to the node's
- * name, tolerating what a daemon must.
+ * Decides which nodes should run a daemon pod, and builds that pod with its node affinity and default
+ * tolerations.
  * Source: Kubernetes pkg/controller/daemon/util/daemonset_util.go, daemon_controller.go
  * (NodeShouldRunDaemonPod).
  */
@@ -40,7 +40,7 @@ function withDaemonTolerations(spec: PodSpec): PodSpec {
 
 export interface NodeFit {
   readonly shouldRun: boolean
-  /** A pod that is there may stay: false only for what the node's NoExecute taints drive away. */
+  /** Whether an existing pod may keep running. A NoSchedule taint does not evict it; NoExecute does. */
   readonly mayStay: boolean
 }
 
@@ -56,7 +56,9 @@ export function fitOf(set: DaemonSet, node: Node): NodeFit {
   return { shouldRun: false, mayStay: !findUntoleratedTaint(taints, tolerations, ['NoExecute']) }
 }
 
-/** The pod of `set` for a node. The node was chosen by the template's demands; its name replaces them. */
+/**
+ * Builds the pod for a node. An affinity to the node's name replaces the template's required node affinity.
+ */
 export function daemonPod(
   set: DaemonSet,
   options: { readonly nodeName: string; readonly hash: string },
@@ -78,7 +80,7 @@ export function daemonPod(
   }
 }
 
-/** The node for which a daemon's pod was made: where it is, or where its affinity sends it. */
+/** The node that a daemon pod is bound to, or that its affinity targets. */
 export function targetNode(pod: Unsaved<Pod>): string | undefined {
   if (pod.spec?.nodeName) return pod.spec.nodeName
   const terms =

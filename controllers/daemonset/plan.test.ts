@@ -26,7 +26,7 @@ function setOf(
 const tainted = (name: string, key: string, effect: string): Node =>
   nodeOf(name, { taints: { taints: [{ key, effect }] } })
 
-t.test('a node wants a pod by name, labels and taints, and keeps one that only may not come', (t) => {
+t.test('node name, labels and taints decide placement, and NoSchedule keeps an existing pod', (t) => {
   const set = setOf()
   t.same(fitOf(set, nodeOf('n1')), { shouldRun: true, mayStay: true })
   t.same(fitOf(set, tainted('n1', 'team', 'NoSchedule')), { shouldRun: false, mayStay: true })
@@ -54,7 +54,7 @@ t.test('a pod is sent to its node by affinity and carries the hash of its revisi
   t.end()
 })
 
-/** Nodes, and a stand-in for kubelets: every pod runs after a step and goes in the next. */
+/** Models nodes and kubelets: a pod starts, or finishes terminating, in one step. */
 class Model {
   pods: Pod[] = []
   nodes: readonly Node[]
@@ -120,7 +120,7 @@ class Model {
 
 const nodesOf = (count: number) => Array.from({ length: count }, (_, index) => nodeOf(`n${index}`))
 
-t.test('each node gets one pod, a new node too, and a node that went loses its own', (t) => {
+t.test('every node gets one pod, and the pod of a deleted node is removed', (t) => {
   const model = new Model(setOf(), nodesOf(3))
   model.settle()
   t.same(model.pods.map(targetNode), ['n0', 'n1', 'n2'])
@@ -192,7 +192,7 @@ t.test('a rollout reaches every node and never leaves more than maxUnavailable w
   t.end()
 })
 
-t.test('with surge every node keeps a pod all the while', (t) => {
+t.test('with surge every node has a pod throughout the rollout', (t) => {
   const model = new Model(setOf({ maxSurge: 2, maxUnavailable: 0 }), nodesOf(5))
   model.settle()
   model.hash = 'h2'

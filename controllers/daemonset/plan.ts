@@ -1,10 +1,10 @@
 /**
- * `planDaemonSet`: one pod on each node that wants one, the newest revision everywhere. Pure.
+ * Computes the next actions for a DaemonSet: one pod of the current revision on each eligible node. Pure.
  *
- * Rolling update without surge: an old pod that is not available goes at once; an available one goes while
- * fewer than maxUnavailable nodes are without an available pod. With surge the new pod comes first, on up to
- * maxSurge nodes, and the old one goes when the new one is available. A node whose old pod is not available
- * does not wait for its turn.
+ * In a rolling update without surge, unavailable old pods are deleted immediately, and available ones while
+ * fewer than maxUnavailable nodes lack an available pod. With surge, new pods are created first on up to
+ * maxSurge nodes, and each old pod is deleted once its replacement is available. An unavailable old pod is
+ * replaced regardless of that limit.
  * Source: Kubernetes pkg/controller/daemon/daemon_controller.go, update.go.
  */
 import { isPodAvailable, isPodReady, isPodTerminal, isPodTerminating } from '../../api/core/pod-conditions.ts'
@@ -20,17 +20,17 @@ import { fitOf, type NodeFit, targetNode } from './node-fit.ts'
 export interface ObservedDaemonSet {
   readonly set: DaemonSet
   readonly nodes: readonly Node[]
-  /** The pods that it controls, going ones too. */
+  /** The pods that it controls, including terminating ones. */
   readonly pods: readonly Pod[]
-  /** The hash of the present template's revision. */
+  /** The hash of the current revision. */
   readonly hash: string
   readonly nowMs: number
-  /** Whether a failed pod on this node may be replaced already. */
+  /** Whether the backoff for replacing a failed pod on this node has expired. */
   readonly mayReplaceFailed: (nodeName: string) => boolean
 }
 
 export interface DaemonSetPlan {
-  /** Node names to make a pod for. */
+  /** The nodes that need a new pod. */
   readonly create: readonly string[]
   readonly delete: readonly Pod[]
   /** Failed pods among them, and the nodes on which they failed. */
@@ -41,7 +41,7 @@ export interface DaemonSetPlan {
 interface NodeView {
   readonly nodeName: string
   readonly fit: NodeFit
-  /** Pods that are not on their way out, oldest first. */
+  /** Non-terminating pods, oldest first. */
   readonly pods: readonly Pod[]
   readonly hasGoing: boolean
 }
@@ -97,7 +97,7 @@ function byAge(a: Pod, b: Pod): number {
   return difference || compareTexts(a.metadata.name, b.metadata.name)
 }
 
-/** A missing pod is made, an ended one replaced, a surplus one removed. */
+/** Creates a missing pod, replaces a terminated one and deletes duplicates. */
 function manageNode(observed: ObservedDaemonSet, view: NodeView): NodePlan {
   const { nodeName, fit, pods, hasGoing } = view
   if (!fit.mayStay) return { ...none, delete: pods }
@@ -108,7 +108,7 @@ function manageNode(observed: ObservedDaemonSet, view: NodeView): NodePlan {
   )
   const failed = replaceable.filter((pod) => pod.status?.phase === 'Failed').map((pod) => ({ pod, nodeName }))
   const surplus = surplusOf(observed, running)
-  // While a pod is going its name and ports are not free: the next one waits until it is gone.
+  // A terminating pod still holds its host ports, so its replacement waits until it is gone.
   const create = fit.shouldRun && pods.length === 0 && !hasGoing ? [nodeName] : []
   return { create, delete: [...replaceable, ...surplus], failed }
 }

@@ -1,6 +1,7 @@
 /**
- * Deployment: looks, plans, does. Creating a ReplicaSet is idempotent because its name is the template's
- * hash; resizing one names its resourceVersion; so a stale cache costs a retry, never a second set.
+ * The Deployment controller; `plan.ts` has the logic. Creating a ReplicaSet is idempotent because its name
+ * contains the template hash, and scaling one is conditional on its resourceVersion. A stale cache therefore
+ * causes a retry, never a duplicate.
  * Source: Kubernetes pkg/controller/deployment/deployment_controller.go.
  */
 import { deployments } from '../../api/apps/deployment.ts'
@@ -23,7 +24,6 @@ import { type DeploymentAction, type DeploymentPlan, isSameTemplate, sizeOf } fr
 import { planDeployment } from './plan.ts'
 import { hasProgressDeadline, withCondition } from './status.ts'
 
-/** The controller. */
 export const deploymentController: Controller = {
   name: 'deployment-controller',
   start: (context) => {
@@ -47,7 +47,7 @@ export const deploymentController: Controller = {
     const ownerKey = ownerKeyIn(all, 'Deployment')
     const setKey = ownerKeyIn(sets, 'ReplicaSet')
     pods.onChange({
-      // Recreate waits until the last old pod is gone, and only this tells.
+      // Recreate waits for the last old pod to be deleted, which no ReplicaSet event signals.
       delete: (pod) => {
         const key = setKey(pod)
         if (key === undefined) return
@@ -94,7 +94,9 @@ async function reconcile(
   return { requeueAfterMs: plan.requeueAfterMs }
 }
 
-/** Sets first, then the status, then the Deployment's annotations, whose patch would outdate the status. */
+/**
+ * Writes ReplicaSets, then the status, then annotations. The reverse order would make the status conflict.
+ */
 async function carryOut(performing: Performing, plan: DeploymentPlan): Promise<void> {
   const { context, deployment, signal } = performing
   let status = plan.status
@@ -124,7 +126,7 @@ interface Performing {
   readonly signal: AbortSignal
 }
 
-/** Does one action; gives another status where the plan's is overtaken. */
+/** Performs one action. Returns a new status if the outcome invalidates the planned one. */
 async function perform(
   performing: Performing,
   action: DeploymentAction,
@@ -146,7 +148,7 @@ async function perform(
       return undefined
     }
     case 'annotate': {
-      // Through the status, where an annotation does not count as a new generation.
+      // Patch through the status subresource, so that the annotation does not increment the generation.
       const patch = { metadata: { uid: deployment.metadata.uid, annotations: action.annotations } }
       await ignoreNotFound(
         context.client
@@ -172,7 +174,7 @@ function recordScale(
 }
 
 /**
- * Creates the new set. One of that name with this owner and template is ours already; any other is a
+ * Creates the new ReplicaSet. An existing one with the same owner and template is reused; any other is a hash
  * collision.
  */
 async function createSet(

@@ -1,6 +1,6 @@
 /**
- * A world of one Deployment without servers, for tests: plans are carried out at once, pods are counts that
- * the test makes ready or not.
+ * A test model of one Deployment. Plans are applied immediately, and pods are counters that the test
+ * controls.
  */
 import type { Deployment } from '../../api/persisted.ts'
 import type { DeploymentSpec, ReplicaSet } from '../../api/types.ts'
@@ -19,7 +19,7 @@ export class DeploymentModel {
   lastPlan: DeploymentPlan | undefined
   /** Images whose pods never become ready. */
   readonly brokenImages = new Set<string>()
-  /** Pods of sets at zero are still on their way out. */
+  /** If true, ReplicaSets that are scaled to zero still have terminating pods. */
   holdsTerminating = false
   #uids = 0
 
@@ -51,7 +51,7 @@ export class DeploymentModel {
     return this.replicaSets.find((set) => imageOf(set) === image)
   }
 
-  /** Size by image, the images in order. */
+  /** Replica counts by image, sorted. */
   sizes(): Record<string, number> {
     const byImage = [...this.replicaSets].sort((a, b) => compareTexts(imageOf(a), imageOf(b)))
     return Object.fromEntries(byImage.map((set) => [imageOf(set), sizeOf(set)]))
@@ -64,7 +64,9 @@ export class DeploymentModel {
     }
   }
 
-  /** Available pods that are left once every set has shrunk to its size, unavailable ones going first. */
+  /**
+   * The available pods that remain once every ReplicaSet has scaled down, deleting unavailable pods first.
+   */
   availableWithin(): number {
     return this.replicaSets.reduce(
       (sum, set) => sum + Math.min(sizeOf(set), set.status?.availableReplicas ?? 0),
@@ -85,8 +87,8 @@ export class DeploymentModel {
   }
 
   /**
-   * Notes on every set that the sizes are those of a Deployment with `total` pods at most (default: as wanted
-   * now).
+   * Sets the replica annotations of every ReplicaSet, with `total` as max-replicas (default: the current
+   * value).
    */
   makeSized(total?: number): void {
     const { replicas = 1 } = this.deployment.spec ?? {}
@@ -115,7 +117,7 @@ export class DeploymentModel {
     return plan.actions.length > 0 || isChanged
   }
 
-  /** The ReplicaSet controller: pods are made and removed, and the sets' statuses say so. */
+  /** Acts as the ReplicaSet controller: updates each status to match its spec. */
   followSizes(): void {
     this.replicaSets = this.replicaSets.map((set) => {
       const size = sizeOf(set)
@@ -124,7 +126,7 @@ export class DeploymentModel {
     })
   }
 
-  /** Up to `count` pods in all become available. */
+  /** Makes up to `count` pods available in total. */
   makeReady(count: number): void {
     let left = count
     this.replicaSets = this.replicaSets.map((set) => {
@@ -155,10 +157,10 @@ export class DeploymentModel {
     return isChanged || before !== JSON.stringify(this.replicaSets)
   }
 
-  /** Rounds until nothing changes. @throws when it never ends */
+  /** Steps until nothing changes. @throws if it does not converge */
   settle(): void {
     for (let step = 0; step < stepsMax; step += 1) if (!this.step()) return
-    throw new Error(`no end after ${stepsMax} rounds: ${JSON.stringify(this.sizes())}`)
+    throw new Error(`not converged after ${stepsMax} rounds: ${JSON.stringify(this.sizes())}`)
   }
 
   #carryOut(action: DeploymentPlan['actions'][number]): void {

@@ -1,7 +1,7 @@
 /**
- * The picture on which a Deployment's plan is drawn: its ReplicaSets, which of them is the new one, and the
- * actions decided so far. Planning changes the picture as it goes (a scale is visible to the next rule), so
- * every rule reads as upstream's does, yet nothing is done before the whole plan is known.
+ * The working state while a Deployment is planned: its ReplicaSets and the actions so far. Each step updates
+ * the draft, so later steps see its effect, as in upstream's code. Nothing is written until the plan is
+ * complete.
  */
 import { podTemplateHashLabel } from '../../api/meta/labels.ts'
 import { resolveIntOrPercent } from '../../api/meta/int-or-string.ts'
@@ -17,13 +17,13 @@ export const revisionHistoryAnnotation = 'deployment.kubernetes.io/revision-hist
 export const desiredReplicasAnnotation = 'deployment.kubernetes.io/desired-replicas'
 export const maxReplicasAnnotation = 'deployment.kubernetes.io/max-replicas'
 
-/** What the plan wants done, in order. */
+/** Actions are performed in order. */
 export type DeploymentAction =
   | { readonly type: 'create-replica-set'; readonly replicaSet: ReplicaSet }
   | {
       readonly type: 'update-replica-set'
       readonly replicaSet: ReplicaSet
-      /** Present when the size changes: what the event tells. */
+      /** Set if the replica count changes, for the event. */
       readonly scaled?: { readonly from: number; readonly to: number } | undefined
     }
   | { readonly type: 'delete-replica-set'; readonly replicaSet: ReplicaSet }
@@ -33,7 +33,7 @@ export interface DeploymentPlan {
   readonly actions: readonly DeploymentAction[]
   /** The status to be written when it differs. */
   readonly status: DeploymentStatus
-  /** Look again this much later: the progress deadline. */
+  /** When to check the progress deadline. */
   readonly requeueAfterMs?: number | undefined
 }
 
@@ -41,7 +41,7 @@ export interface ObservedDeployment {
   readonly deployment: Deployment
   /** The ReplicaSets that it controls, in any order. */
   readonly replicaSets: readonly ReplicaSet[]
-  /** Whether any pod of a set lives that is neither Failed nor Succeeded; by the set's uid. */
+  /** Whether the ReplicaSet with this uid has any non-terminal pod. */
   readonly hasRunningPods: (uid: string) => boolean
   readonly nowMs: number
 }
@@ -79,7 +79,7 @@ export function byAge(a: ReplicaSet, b: ReplicaSet): number {
   return difference || compareTexts(a.metadata.name, b.metadata.name)
 }
 
-/** All sets of the picture, oldest first, the new one last. */
+/** All ReplicaSets, oldest first, with the new one last. */
 export function allSets(draft: Draft): readonly ReplicaSet[] {
   return draft.current ? [...draft.old, draft.current] : draft.old
 }
@@ -104,13 +104,13 @@ export function isRollingUpdate(deployment: Deployment): boolean {
   return (deployment.spec?.strategy?.type ?? 'RollingUpdate') === 'RollingUpdate'
 }
 
-/** How many pods above and below the desired number a rollout may go. */
+/** maxSurge and maxUnavailable as absolute numbers. */
 export interface Fenceposts {
   readonly maxSurge: number
   readonly maxUnavailable: number
 }
 
-/** Surge rounds up, unavailable down; were both 0 nothing could move, so one may be unavailable. */
+/** maxSurge rounds up and maxUnavailable down. If both are 0, maxUnavailable becomes 1 to allow progress. */
 export function fenceposts(deployment: Deployment): Fenceposts {
   if (!isRollingUpdate(deployment)) return { maxSurge: 0, maxUnavailable: 0 }
   const replicas = desiredReplicas(deployment)
@@ -122,7 +122,7 @@ export function fenceposts(deployment: Deployment): Fenceposts {
   return { maxSurge, maxUnavailable: Math.min(maxUnavailable, replicas) }
 }
 
-/** Equal but for the hash label, which only the ReplicaSet's template carries. */
+/** Compares templates, ignoring the pod-template-hash label. */
 export function isSameTemplate(a: PodTemplateSpec | undefined, b: PodTemplateSpec | undefined): boolean {
   const [left, right] = [withoutHash(a), withoutHash(b)]
   return deepEqual(left, right) || deepEqual(withRoundedAmounts(left), withRoundedAmounts(right))
@@ -163,7 +163,7 @@ function isEmpty(map: Readonly<Record<string, string>> | undefined): boolean {
   return map === undefined || map === null || Object.keys(map).length === 0
 }
 
-/** The annotations that later tell whether, and from what, the Deployment was scaled. */
+/** The desired-replicas and max-replicas annotations, which are used to detect scaling events. */
 export function replicaAnnotations(deployment: Deployment): Record<string, string> {
   const replicas = desiredReplicas(deployment)
   return {
@@ -178,15 +178,15 @@ export function annotatedNumber(set: ReplicaSet, annotation: string): number | u
   return text !== undefined && /^-?\d+$/.test(text) ? Number(text) : undefined
 }
 
-/** Replaces a set in the picture. */
+/** Replaces a ReplicaSet in the draft. */
 export function replaceSet(draft: Draft, previous: ReplicaSet, next: ReplicaSet): void {
   if (draft.current === previous) draft.current = next
   else draft.old = draft.old.map((set) => (set === previous ? next : set))
 }
 
 /**
- * Wants `set` at `replicas`, with annotations to match. True when its size changes. Two changes of one set
- * in one plan become one action.
+ * Scales a ReplicaSet and updates its annotations. Returns true if the count changes. Repeated calls for one
+ * ReplicaSet are merged into one action.
  */
 export function scale(draft: Draft, set: ReplicaSet, replicas: number): boolean {
   const annotations = replicaAnnotations(draft.deployment)

@@ -24,7 +24,7 @@ t.test('the first plan creates the set with its hash, revision and owner', (t) =
   t.end()
 })
 
-t.test('a rollout ends with one set, the condition that kubectl waits for, and revisions counted up', (t) => {
+t.test('a rollout ends with one active ReplicaSet, NewReplicaSetAvailable and an incremented revision', (t) => {
   const model = new DeploymentModel(deploymentOf('web'))
   model.settle()
   model.setImage('web:2')
@@ -39,7 +39,7 @@ t.test('a rollout ends with one set, the condition that kubectl waits for, and r
   t.end()
 })
 
-t.test('going back to an old template reuses its set under the next revision', (t) => {
+t.test('a rollback reuses the old ReplicaSet with the next revision number', (t) => {
   const model = new DeploymentModel(deploymentOf('web'))
   model.settle()
   const first = model.setOf('web:1')
@@ -55,7 +55,7 @@ t.test('going back to an old template reuses its set under the next revision', (
   t.end()
 })
 
-t.test('a revision beyond what a number holds is counted up exactly', (t) => {
+t.test('a revision above 2^53 is incremented exactly', (t) => {
   const model = new DeploymentModel(deploymentOf('web'))
   model.settle()
   const annotations = { 'deployment.kubernetes.io/revision': '3546343826724305832' }
@@ -69,7 +69,7 @@ t.test('a revision beyond what a number holds is counted up exactly', (t) => {
   t.end()
 })
 
-t.test('a paused deployment is scaled but not rolled out, and goes on when resumed', (t) => {
+t.test('a paused Deployment scales but does not roll out until it is resumed', (t) => {
   const model = new DeploymentModel(deploymentOf('web'))
   model.settle()
   model.change({ paused: true })
@@ -97,7 +97,7 @@ t.test('Recreate starts no new pod before the last old one is gone', (t) => {
   t.end()
 })
 
-t.test('a scale in the middle of a rollout is shared in proportion', (t) => {
+t.test('scaling during a rollout is proportional', (t) => {
   const rollingUpdate = { maxSurge: 3, maxUnavailable: 2 }
   const model = new DeploymentModel(
     deploymentOf('web', { replicas: 10, strategy: { type: 'RollingUpdate', rollingUpdate } }),
@@ -113,7 +113,7 @@ t.test('a scale in the middle of a rollout is shared in proportion', (t) => {
   t.end()
 })
 
-t.test('a rollout that stands still is reported when its deadline has passed', (t) => {
+t.test('a stalled rollout is reported after its progress deadline', (t) => {
   const model = new DeploymentModel(deploymentOf('web', { progressDeadlineSeconds: 60 }))
   model.settle()
   model.brokenImages.add('web:2')
@@ -153,9 +153,8 @@ const event = fc.oneof(
 )
 
 /**
- * What a step of the controller may never do, whatever happened before. A step that follows a change of
- * `replicas` shares the change out over all ReplicaSets in proportion, as upstream does, without regard to
- * which of their pods are available: `maxUnavailable` binds the steps of a rollout only.
+ * Asserts the invariants of one controller step. `maxUnavailable` constrains only rollout steps: like
+ * upstream, proportional scaling ignores which pods are available.
  */
 function checkStep(
   model: DeploymentModel,
@@ -235,7 +234,7 @@ function midway(
 }
 
 t.test(
-  'old pods that are not available go first, but not while the new ones use up what may be missing',
+  'unavailable old pods are deleted first, unless new pods have exhausted maxUnavailable',
   (t) => {
     const healthyNew = midway(10, { 'web:1': [10, 8], 'web:2': [0, 0] })
     healthyNew.makeSized()
@@ -253,7 +252,7 @@ t.test(
   },
 )
 
-t.test('a scale that is shared comes out at replicas and surge exactly, whatever is rounded', (t) => {
+t.test('proportional scaling totals exactly replicas plus surge, despite rounding', (t) => {
   const size = fc.integer({ min: 1, max: 20 })
   fc.assert(
     fc.property(size, size, size, fc.integer({ min: 0, max: 60 }), (a, b, c, replicas) => {

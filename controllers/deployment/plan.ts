@@ -1,11 +1,11 @@
 /**
- * `planDeployment`: what a Deployment wants done next. Pure; one step at a time, as upstream's sync: a plan
- * that resizes something ends there, and the change that comes back starts the next look.
+ * Computes the next actions for a Deployment. Pure. Like upstream's sync, it takes one step at a time: the
+ * plan ends after a scaling action, and the resulting watch event triggers the next sync.
  *
- *   going away ─► status only
- *   paused, or scaled ─► resize in proportion ─► status
+ *   being deleted ─► status only
+ *   paused, or scaled ─► scale proportionally ─► status
  *   Recreate ─► old to 0 ─► wait for their pods ─► new to n
- *   RollingUpdate ─► grow the new ─► shrink the old
+ *   RollingUpdate ─► scale the new up ─► scale the old down
  *   complete ─► clean up old revisions
  */
 import {

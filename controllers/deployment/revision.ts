@@ -1,7 +1,6 @@
 /**
- * Revisions: which ReplicaSet is the new one, what it is called, and the number that `kubectl rollout
- * history` and `undo` go by. Rolling back is nothing special: the template of an old set becomes the
- * Deployment's again, that set becomes the new one and gets the next number.
+ * Names the new ReplicaSet and maintains the revision numbers for `kubectl rollout history` and `undo`. A
+ * rollback needs no special handling: the old ReplicaSet matches the template again and gets the next number.
  * Source: Kubernetes pkg/controller/deployment/util/deployment_util.go, sync.go (getNewReplicaSet).
  */
 import { replicaSets as replicaSetResource } from '../../api/apps/replica-set.ts'
@@ -28,7 +27,7 @@ import { hasProgressDeadline, withCondition } from './status.ts'
 /** The history annotation is kept below this (upstream: maxRevHistoryLengthInChars). */
 const revisionHistoryCharactersMax = 2000
 
-/** Annotations of the Deployment that its sets do not take over. */
+/** Deployment annotations that are not copied to ReplicaSets. */
 const ownAnnotations: ReadonlySet<string> = new Set([
   'kubectl.kubernetes.io/last-applied-configuration',
   revisionAnnotation,
@@ -38,18 +37,18 @@ const ownAnnotations: ReadonlySet<string> = new Set([
   'deprecated.deployment.rollback.to',
 ])
 
-/** The number that a set carries; 0 when it has none. An int64: it may be beyond what a number can hold. */
+/** A ReplicaSet's revision, or 0. It is an int64, hence the bigint. */
 export function revisionOf(set: ReplicaSet): bigint {
   const text = set.metadata.annotations?.[revisionAnnotation] ?? ''
   return /^-?\d{1,19}$/.test(text) ? BigInt(text) : 0n
 }
 
-/** The number that the new set must carry: one above all old ones. */
+/** One more than the highest old revision. */
 function nextRevision(old: readonly ReplicaSet[]): bigint {
   return old.map(revisionOf).reduce((highest, each) => (each > highest ? each : highest), 0n) + 1n
 }
 
-/** Brings annotations and minReadySeconds of the new set up to date. True when there was something to do. */
+/** Updates the new ReplicaSet's annotations and minReadySeconds. Returns true if anything changed. */
 export function syncCurrentSet(draft: Draft): boolean {
   const { current, deployment } = draft
   if (!current) return false
@@ -89,7 +88,7 @@ export function createCurrentSet(draft: Draft): void {
   })
 }
 
-/** The set that `deployment`'s template asks for, named by the template's hash. Pure. */
+/** Builds the ReplicaSet for the Deployment's template, named after its hash. Pure. */
 function newReplicaSet(draft: Draft, replicas: number): ReplicaSet {
   const { deployment, old } = draft
   const { template, selector, minReadySeconds } = deployment.spec ?? {}
@@ -156,7 +155,7 @@ function annotateRevision(draft: Draft, current: ReplicaSet): void {
   draft.actions.push({ type: 'annotate', annotations: { [revisionAnnotation]: revision } })
 }
 
-/** A set that was there already (after a rollback, or made by a predecessor) is news to the Deployment. */
+/** Records on the Deployment that its new ReplicaSet already existed, as after a rollback or an adoption. */
 function noteFound(draft: Draft, current: ReplicaSet): void {
   annotateRevision(draft, current)
   const { conditions } = draft.status
@@ -170,7 +169,10 @@ function noteFound(draft: Draft, current: ReplicaSet): void {
   })
 }
 
-/** Old sets beyond `revisionHistoryLimit`, by revision; only empty ones that their controller has seen. */
+/**
+ * Deletes the oldest ReplicaSets beyond `revisionHistoryLimit`, if they are empty and their status is
+ * current.
+ */
 export function planCleanup(draft: Draft): void {
   const limit = draft.deployment.spec?.revisionHistoryLimit
   if (limit === undefined || limit === 2147483647) return
@@ -184,7 +186,7 @@ export function planCleanup(draft: Draft): void {
   }
 }
 
-/** Whether the sizes on record are those of another `spec.replicas`: the Deployment was scaled. */
+/** Whether `spec.replicas` differs from the desired-replicas annotation of an active ReplicaSet. */
 export function isScalingEvent(draft: Draft): boolean {
   const sets = draft.current ? [...draft.old, draft.current] : draft.old
   return sets.some((set) => {

@@ -1,9 +1,9 @@
 /**
- * The two ways to replace pods: little by little between two fenceposts, or all at once.
+ * The RollingUpdate and Recreate strategies.
  *
- *   size ▲ replicas + maxSurge      ─ ─ ─ ─ ─ never more pods than this
+ *   pods ▲ replicas + maxSurge       ─ ─ ─ ─ maximum total
  *        │ replicas
- *        │ replicas - maxUnavailable ─ ─ ─ ─ never fewer available ones
+ *        │ replicas - maxUnavailable ─ ─ ─ ─ minimum available
  *
  * Source: Kubernetes pkg/controller/deployment/rolling.go, recreate.go.
  */
@@ -19,7 +19,7 @@ import {
   sum,
 } from './draft.ts'
 
-/** The size that the new set may have now. */
+/** The replica count that the strategy currently allows for the new ReplicaSet. */
 export function newSetSize(draft: Draft): number {
   const { deployment, current } = draft
   const replicas = desiredReplicas(deployment)
@@ -30,7 +30,7 @@ export function newSetSize(draft: Draft): number {
   return room <= 0 ? size : size + Math.min(room, replicas - size)
 }
 
-/** Grows (or trims) the new set. True when its size changes. */
+/** Scales the new ReplicaSet. Returns true if its count changes. */
 export function scaleCurrentSet(draft: Draft): boolean {
   const { current, deployment } = draft
   if (!current) return false
@@ -39,7 +39,7 @@ export function scaleCurrentSet(draft: Draft): boolean {
   return scale(draft, current, sizeOf(current) > replicas ? replicas : newSetSize(draft))
 }
 
-/** Shrinks old sets by what may be missing: first pods that are not available anyway, then others. */
+/** Scales old ReplicaSets down within maxUnavailable, starting with unavailable pods. */
 export function scaleOldSets(draft: Draft): boolean {
   if (sum(draft.old, sizeOf) === 0) return false
   const { deployment, current } = draft
@@ -65,7 +65,7 @@ function cleanUnhealthy(draft: Draft, countMax: number): number {
   return count
 }
 
-/** Removes available pods of old sets while more than `minAvailable` are left in all. */
+/** Removes available old pods while more than `minAvailable` remain in total. */
 function shrinkAvailable(draft: Draft, minAvailable: number): number {
   const available = sum(allSets(draft), availableOf)
   let count = 0
@@ -79,7 +79,7 @@ function shrinkAvailable(draft: Draft, minAvailable: number): number {
   return count
 }
 
-/** Recreate, first half: every old set to nothing. True when one was not. */
+/** The first phase of Recreate. Returns true if any old ReplicaSet was scaled down. */
 export function scaleOldSetsToNothing(draft: Draft): boolean {
   let isScaled = false
   for (const set of [...draft.old]) {
@@ -88,7 +88,7 @@ export function scaleOldSetsToNothing(draft: Draft): boolean {
   return isScaled
 }
 
-/** Recreate, between the halves: a pod of an old set still lives. */
+/** Recreate waits while this is true. */
 export function areOldPodsRunning(draft: Draft): boolean {
   return draft.old.some((set) => draft.observed.hasRunningPods(set.metadata.uid ?? ''))
 }

@@ -1,7 +1,6 @@
 /**
- * A Deployment whose `spec.replicas` changed. With one active set that set is resized; in the middle of a
- * rollout every active set grows or shrinks in proportion to its size, so that a scale does not undo the
- * rollout; what rounding leaves goes to the largest.
+ * Handles a change of `spec.replicas`. A single active ReplicaSet is simply scaled. During a rollout, all
+ * active ReplicaSets are scaled proportionally, and the rounding remainder goes to the largest.
  * Source: Kubernetes pkg/controller/deployment/sync.go (scale), util (GetReplicaSetProportion).
  */
 import type { Deployment } from '../../api/persisted.ts'
@@ -22,9 +21,7 @@ import {
   sum,
 } from './draft.ts'
 
-/**
- * False for a Recreate with several active sets: that is a rollout to be finished, not a size to be shared.
- */
+/** False for Recreate with several active ReplicaSets, where the rollout must finish first. */
 export function canScale(draft: Draft): boolean {
   return isRollingUpdate(draft.deployment) || activeOrLatest(draft) !== undefined || isSaturated(draft)
 }
@@ -44,14 +41,16 @@ export function scaleToReplicas(draft: Draft): void {
   if (isRollingUpdate(draft.deployment)) scaleInProportion(draft)
 }
 
-/** The one active set; with none active the new one, else the youngest; with several undefined. */
+/**
+ * The only active ReplicaSet. If none is active, the new or else the newest one. Undefined if several are.
+ */
 function activeOrLatest(draft: Draft): ReplicaSet | undefined {
   const active = allSets(draft).filter((set) => sizeOf(set) > 0)
   if (active.length > 1) return undefined
   return active[0] ?? draft.current ?? draft.old.at(-1)
 }
 
-/** The new set carries everything: old ones are only left over. */
+/** Whether the new ReplicaSet has all desired replicas available. */
 function isSaturated({ current, deployment }: Draft): boolean {
   if (!current) return false
   const replicas = desiredReplicas(deployment)
@@ -78,7 +77,7 @@ function scaleInProportion(draft: Draft): void {
   }
 }
 
-/** How many of `toAdd` this set gets (negative: loses), never more than are left. */
+/** This ReplicaSet's share of `toAdd`, which may be negative, limited to what remains. */
 function proportion(
   set: ReplicaSet,
   deployment: Deployment,

@@ -1,6 +1,6 @@
 /**
- * What a Deployment says about itself: counts, and the conditions Available, Progressing and ReplicaFailure
- * that `kubectl rollout status` and `kubectl wait` read. Texts and reasons are upstream's.
+ * Computes a Deployment's status: the counts, and the Available, Progressing and ReplicaFailure conditions.
+ * Reasons and messages are upstream's.
  * Source: Kubernetes pkg/controller/deployment/progress.go, sync.go (calculateStatus).
  */
 import { findCondition, removeCondition } from '../../api/meta/conditions.ts'
@@ -24,11 +24,11 @@ export interface NextCondition {
   readonly reason: string
   readonly message: string
   readonly nowMs: number
-  /** Update time and message also when status and reason stay. */
+  /** Update the time and message even if the status and reason are unchanged. */
   readonly force?: boolean
 }
 
-/** Sets a condition. One of equal status and reason stays as it is, times included. */
+/** Sets a condition, unless its status and reason are unchanged. */
 export function withCondition(status: DeploymentStatus, next: NextCondition): DeploymentStatus {
   const { type, reason, message, nowMs } = next
   const known = findCondition(status.conditions, type)
@@ -46,7 +46,7 @@ export function withCondition(status: DeploymentStatus, next: NextCondition): De
   return { ...status, conditions: [...removeCondition(status.conditions, type), condition] }
 }
 
-/** Notes in the conditions that a Deployment was paused or resumed: the deadline does not run meanwhile. */
+/** Records a pause or resume. The progress deadline does not apply while paused. */
 export function notePause(draft: Draft): void {
   const { deployment } = draft
   if (!hasProgressDeadline(deployment)) return
@@ -141,7 +141,7 @@ function subject({ current, deployment }: Draft): string {
   return current ? `ReplicaSet "${current.metadata.name}"` : `Deployment "${deployment.metadata.name}"`
 }
 
-/** All pods are new, all are available, and the generation that asks for them has been seen. */
+/** Whether all pods are updated and available, and the current generation has been observed. */
 export function isComplete(deployment: Deployment, status: DeploymentStatus): boolean {
   const replicas = desiredReplicas(deployment)
   return (
@@ -176,7 +176,7 @@ function deadlineOf(deployment: Deployment, condition: DeploymentCondition): num
   return sinceMs === undefined || seconds === undefined ? undefined : sinceMs + seconds * 1000
 }
 
-/** When to look whether the deadline has passed; undefined when it does not run. */
+/** When to check the progress deadline; undefined if it does not apply. */
 export function progressCheckAfterMs(draft: Draft, status: DeploymentStatus): number | undefined {
   const { deployment, observed } = draft
   const condition = findCondition(status.conditions, 'Progressing')

@@ -8,7 +8,7 @@ import { podOf } from '../testing/objects.ts'
 
 const controllers = ['disruption-controller']
 
-t.test("a budget counts by a custom resource's scale, and sees a pod leave by its labels", async (t) => {
+t.test("a PDB uses a custom resource's scale, and notices when a pod stops matching", async (t) => {
   const world = await ClusterWorld.start(1n, { controllers })
   const served: Record<string, unknown> = {
     '/apis/x.test/v1': { resources: [{ name: 'herds', kind: 'Herd', namespaced: true }] },
@@ -37,7 +37,7 @@ t.test("a budget counts by a custom resource's scale, and sees a pod leave by it
   t.match(status(), { currentHealthy: 1, disruptionsAllowed: 0 })
 })
 
-t.test('a disruption that was announced and never came is taken back', async (t) => {
+t.test('a stale DisruptionTarget condition is reset', async (t) => {
   const world = await ClusterWorld.start(2n, { controllers })
   const reasons = ['PreemptionByScheduler', 'TerminationByKubelet']
   for (const reason of reasons) {

@@ -1,4 +1,4 @@
-/** Disruption: keeps the status of PodDisruptionBudgets. Source: Kubernetes pkg/controller/disruption. */
+/** Maintains the status of PodDisruptionBudgets. Source: Kubernetes pkg/controller/disruption. */
 import { pods as podResource } from '../../api/core/pod.ts'
 import { deepEqual } from '../../api/meta/json.ts'
 import { controllerOf } from '../../api/meta/owner.ts'
@@ -12,10 +12,9 @@ import { ownerScale, workloadInformers } from './owner-scale.ts'
 import { type OwnerScale, planBudget } from './plan.ts'
 import { resetStaleTargets } from './stale-targets.ts'
 
-/** No event tells when an owner's scale can be read again. */
+/** No event signals that an owner's scale has become readable, so it is polled. */
 const unknownScaleRetryMs = 10_000
 
-/** The controller. */
 export const disruptionController: Controller = {
   name: 'disruption-controller',
   start: (context) => {
@@ -79,7 +78,7 @@ async function reconcile(
   }
 }
 
-/** By the uid of each controller of the pods. A budget of a fixed `minAvailable` needs none. */
+/** The scale of each of the pods' controllers, by uid. Not needed for an integer `minAvailable`. */
 async function scalesFor(
   context: ControllerContext,
   { metadata, spec }: PodDisruptionBudget,

@@ -1,6 +1,5 @@
 /**
- * How many pods the workload behind a pod wants: from the caches for built-in kinds, by `/scale` for all
- * others.
+ * Finds the desired replicas of a pod's workload: from informers for built-in kinds, otherwise from `/scale`.
  */
 import { deployments } from '../../api/apps/deployment.ts'
 import { replicaSets } from '../../api/apps/replica-set.ts'
@@ -45,7 +44,7 @@ export async function ownerScale(
     : { uid, replicas: workload.spec?.replicas ?? 1 }
 }
 
-/** A scale that cannot be read counts as none, so that the budget allows nothing meanwhile. */
+/** An unreadable scale is treated as missing, so that the PDB allows no disruptions. */
 async function servedScale(
   { client, signal, platform }: ControllerContext,
   owner: OwnerReference,

@@ -29,7 +29,7 @@ function budgetOf(
   }
 }
 
-t.test('a budget allows what is healthy beyond what must be', (t) => {
+t.test('disruptionsAllowed is the number of healthy pods above the desired minimum', (t) => {
   const allowed = (spec: PodDisruptionBudgetSpec, healthy = pods) =>
     planBudget({ budget: budgetOf(spec), pods: healthy, scaleOf, nowMs: epochMs }).status.disruptionsAllowed
   t.equal(allowed({ minAvailable: 3 }), 1)
@@ -42,7 +42,7 @@ t.test('a budget allows what is healthy beyond what must be', (t) => {
   t.end()
 })
 
-t.test('an evicted pod does not count as healthy until it is gone or its time is over', (t) => {
+t.test('an evicted pod does not count as healthy until its disruptedPods entry expires', (t) => {
   const status = {
     currentHealthy: 4,
     desiredHealthy: 3,
@@ -61,7 +61,7 @@ t.test('an evicted pod does not count as healthy until it is gone or its time is
   t.end()
 })
 
-t.test('what cannot be counted allows nothing and says so', (t) => {
+t.test('an unknown scale allows no disruptions and is reported', (t) => {
   const budget = budgetOf({ maxUnavailable: 1 })
   const { status } = planBudget({ budget, pods, scaleOf: () => undefined, nowMs: epochMs })
   t.equal(status.disruptionsAllowed, 0)

@@ -1,6 +1,6 @@
 /**
- * The status of a PodDisruptionBudget, by which the eviction endpoint decides whether one
- * more pod may go. Errs on the safe side: what cannot be counted allows nothing.
+ * Computes a PodDisruptionBudget's status, which the eviction API enforces. It fails safe: if the expected
+ * count is unknown, no disruptions are allowed.
  * Source: Kubernetes pkg/controller/disruption/disruption.go.
  */
 import { isPodReady, isPodTerminating } from '../../api/core/pod-conditions.ts'
@@ -11,10 +11,10 @@ import { formatTime, parseTime } from '../../api/meta/time.ts'
 import type { Pod, PodDisruptionBudget } from '../../api/persisted.ts'
 import type { Condition, PodDisruptionBudgetStatus } from '../../api/types.ts'
 
-/** An evicted pod that is still there after this long was not evicted. */
+/** If a pod has not been deleted this long after its eviction, the eviction is assumed to have failed. */
 export const disruptedTimeoutMs = 120_000
 
-/** A workload's wanted number of pods, and what makes two pods be of one workload. */
+/** A workload's identity and desired replicas. */
 export interface OwnerScale {
   readonly uid: string
   readonly replicas: number
@@ -31,13 +31,13 @@ export interface ObservedBudget {
 
 export interface BudgetPlan {
   readonly status: PodDisruptionBudgetStatus
-  /** When a disrupted pod's time is over. */
+  /** When the next `disruptedPods` entry expires. */
   readonly requeueAfterMs?: number | undefined
-  /** Pods that should have gone by now. */
+  /** Pods whose entry expired before they were deleted. */
   readonly notDeleted: readonly string[]
 }
 
-/** The status that the pods give. Pure. */
+/** Pure. */
 export function planBudget(observed: ObservedBudget): BudgetPlan {
   const { budget, pods, nowMs } = observed
   const disrupted = stillDisrupted(observed)
@@ -81,9 +81,7 @@ function allowedCondition(budget: PodDisruptionBudget, isCounted: boolean, allow
     : { ...base, status: 'False', reason: 'InsufficientPods', message: '' }
 }
 
-/**
- * Evicted pods that are still on their way: the eviction endpoint noted them, their deletion is not seen yet.
- */
+/** Pods that the eviction API has recorded but whose deletion has not been observed yet. */
 function stillDisrupted({ budget, pods, nowMs }: ObservedBudget) {
   const noted = budget.status?.disruptedPods ?? {}
   const kept: Record<string, string> = {}
@@ -104,7 +102,7 @@ function stillDisrupted({ budget, pods, nowMs }: ObservedBudget) {
   return { pods: kept, overdue, untilMs }
 }
 
-/** How many pods there should be, and how many of them healthy; undefined when nobody can say. */
+/** The expected and desired healthy counts; undefined if they cannot be determined. */
 function expectedCounts(
   observed: ObservedBudget,
 ): { expectedPods: number; desiredHealthy: number } | undefined {
@@ -123,7 +121,7 @@ function expectedCounts(
   return { expectedPods: observed.pods.length, desiredHealthy: minAvailable ?? 0 }
 }
 
-/** The summed scale of the workloads behind the pods; pods of no controller do not count. */
+/** The total scale of the pods' workloads. Pods without a controller are ignored. */
 function expectedScale({ pods, scaleOf }: ObservedBudget): number | undefined {
   const scales = new Map<string, number>()
   for (const pod of pods) {

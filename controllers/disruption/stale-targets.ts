@@ -1,7 +1,7 @@
 /**
- * Whoever disrupts a pod sets its condition DisruptionTarget and then deletes it. When the deletion never
- * comes, the condition is taken back, or a Job would later excuse the pod's own failure with it. Source:
- * KEP-3329.
+ * A component that disrupts a pod sets its DisruptionTarget condition and then deletes it. If the deletion
+ * never happens, the condition is reset; otherwise a Job could later mistake a real failure for a disruption.
+ * Source: KEP-3329.
  */
 import { isPodTerminal, isPodTerminating } from '../../api/core/pod-conditions.ts'
 import { pods } from '../../api/core/pod.ts'
@@ -14,7 +14,7 @@ import type { ControllerContext, ReconcileResult } from '../framework/controller
 import { ignoreNotFound } from '../framework/errors.ts'
 import { disruptedTimeoutMs } from './plan.ts'
 
-/** Wires the loop; its keys are pods. */
+/** Registers a reconciler keyed by pod. */
 export function resetStaleTargets(context: ControllerContext): void {
   const queue = context.reconciler('stale-disruption', {
     reconcile: (key, signal) => reconcile(context, key, signal),
@@ -26,7 +26,7 @@ export function resetStaleTargets(context: ControllerContext): void {
   context.informer(pods).onChange({ add: look, update: (_, pod) => look(pod) })
 }
 
-/** Undefined: never. A kubelet ends pods without deleting them. */
+/** Undefined if it never becomes stale, as when the kubelet terminates a pod without deleting it. */
 function staleAtMs(pod: Pod): number | undefined {
   const target = findCondition(pod.status?.conditions, 'DisruptionTarget')
   if (target?.status !== 'True' || target.reason === 'TerminationByKubelet') return undefined

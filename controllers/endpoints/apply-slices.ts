@@ -1,4 +1,4 @@
-/** Carries out what was planned for EndpointSlices. */
+/** Applies an EndpointSlice plan. */
 import { endpointSlices } from '../../api/discovery/endpoint-slice.ts'
 import type { ControllerContext } from '../framework/controller.ts'
 import { createOnce, ignoreNotFound } from '../framework/errors.ts'

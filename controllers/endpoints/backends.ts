@@ -1,6 +1,6 @@
 /**
- * What stands behind a Service: its pods as endpoints, grouped by the ports that they answer on (a named
- * targetPort may be another number in each pod). Shared by EndpointSlices and Endpoints. Pure.
+ * Converts a Service's pods to endpoints, grouped by port list, because a named targetPort can resolve
+ * differently in each pod. Used for both EndpointSlices and Endpoints. Pure.
  * Source: Kubernetes staging/src/k8s.io/endpointslice, pkg/controller/endpoint.
  */
 import { isPodReady, isPodTerminal, isPodTerminating } from '../../api/core/pod-conditions.ts'
@@ -21,7 +21,7 @@ export interface Backend {
   readonly address: string
   /** May get new connections. */
   readonly ready: boolean
-  /** Answers, though it may be on its way out. */
+  /** Like `ready`, but also true for a terminating pod. */
   readonly serving: boolean
   readonly terminating: boolean
   readonly hostname?: string | undefined
@@ -39,14 +39,14 @@ export function isHeadless(service: Service): boolean {
   return service.spec?.clusterIP === 'None'
 }
 
-/** The families that the Service wants slices for. */
+/** The address types that the Service needs slices for. */
 export function addressTypes(service: Service): readonly AddressType[] {
   const families = service.spec?.ipFamilies ?? []
   if (families.length === 0) return [service.spec?.clusterIP?.includes(':') ? 'IPv6' : 'IPv4']
   return families.map((family) => (family === 'IPv6' ? 'IPv6' : 'IPv4'))
 }
 
-/** The pods' addresses of one family, grouped by ports, the groups in the order of their ports' text. */
+/** The pods' addresses of one family, grouped and sorted by port list. */
 export function backendGroups(
   service: Service,
   pods: readonly Pod[],
@@ -71,7 +71,7 @@ function compareBackends(a: Backend, b: Backend): number {
   return compareTexts(a.address, b.address) || compareTexts(a.pod.metadata.uid, b.pod.metadata.uid)
 }
 
-/** Undefined for a pod without an address of that family, or that has ended. */
+/** Undefined for a terminal pod, or one without an address of this family. */
 function backendOf(service: Service, pod: Pod, type: AddressType): Backend | undefined {
   if (isPodTerminal(pod)) return undefined
   const ips = pod.status?.podIPs?.map(({ ip }) => ip) ?? (pod.status?.podIP ? [pod.status.podIP] : [])
@@ -94,7 +94,7 @@ function portsOf(service: Service, pod: Pod): readonly BackendPort[] {
   })
 }
 
-/** The number behind a targetPort in this pod; undefined when no container names it so. */
+/** Resolves a targetPort in this pod; undefined if no container has a port with that name. */
 export function targetPort(servicePort: ServicePort, pod: Pod): number | undefined {
   const target = servicePort.targetPort ?? servicePort.port
   if (typeof target === 'number') return target === 0 ? servicePort.port : target

@@ -1,6 +1,6 @@
 /**
- * Endpoints and EndpointSlices follow Services and pods. Two controllers, as upstream has them; they watch
- * the same things and differ in what they write.
+ * The Endpoints and EndpointSlice controllers. They watch the same Services and pods, and differ in what they
+ * write.
  */
 import { endpoints } from '../../api/core/endpoints.ts'
 import { nodes } from '../../api/core/node.ts'
@@ -21,7 +21,6 @@ import { capacityOf, isTopologyAware, zoneLabel } from './zone-hints.ts'
 
 const serviceIndex = 'service-name'
 
-/** The controller of EndpointSlices. */
 export const endpointSliceController: Controller = {
   name: 'endpointslice-controller',
   start: (context) => {
@@ -43,7 +42,6 @@ export const endpointSliceController: Controller = {
   },
 }
 
-/** The controller of Endpoints. */
 export const endpointsController: Controller = {
   name: 'endpoints-controller',
   start: (context) => {
@@ -51,7 +49,7 @@ export const endpointsController: Controller = {
       reconcile: (key, signal) => reconcileEndpoints(context, key, signal),
     })
     watchBackends(context, queue)
-    // Endpoints that neither a Service nor this controller stands behind are their author's alone.
+    // Ignore Endpoints that have no Service and were not created by this controller.
     const look = (object: Endpoints) => {
       if (isMadeHere(object) || keptService(context, keyOf(object))) queue.add(keyOf(object))
     }
@@ -108,7 +106,7 @@ function selects({ spec }: Service, { metadata }: Pod): boolean {
   return wanted.length > 0 && wanted.every(([key, value]) => metadata.labels?.[key] === value)
 }
 
-/** The Service if its endpoints are ours to keep: it selects pods and names no other host. */
+/** Returns the Service if its endpoints are managed: it has a selector and is not an ExternalName. */
 function keptService(context: ControllerContext, key: string): Service | undefined {
   const { namespace, name } = splitKey(key)
   const service = context.informer(services).get(namespace, name)
@@ -124,7 +122,7 @@ function backendsOf(context: ControllerContext, service: Service): readonly Pod[
 
 async function reconcileSlices(context: ControllerContext, key: string, signal: AbortSignal): Promise<void> {
   const service = keptService(context, key)
-  // A Service that is gone takes its slices along through the garbage collector.
+  // The garbage collector deletes the slices of a deleted Service.
   if (!service) return
   const plan = planSlices({
     service,
@@ -146,7 +144,7 @@ async function reconcileEndpoints(
   const existing = context.informer(endpoints).get(namespace, name)
   const service = keptService(context, key)
   if (!service) {
-    // Endpoints have no owner reference: they go with their Service here.
+    // Endpoints have no owner reference, so this controller deletes them with their Service.
     const isServiceGone = !context.informer(services).get(namespace, name)
     if (!existing || !isServiceGone) return
     if (await ignoreNotFound(context.client.resource(services, namespace).get(name, { signal }))) return

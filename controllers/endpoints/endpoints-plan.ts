@@ -1,6 +1,6 @@
 /**
- * The Endpoints object of a Service: the older twin of its slices, for clients that know only it. Pure.
- * Source: Kubernetes pkg/controller/endpoint; at most 1000 addresses, the rest is cut off and said so.
+ * Computes a Service's legacy Endpoints object. Above 1000 addresses it is truncated and annotated. Pure.
+ * Source: Kubernetes pkg/controller/endpoint.
  */
 import { deepEqual } from '../../api/meta/json.ts'
 import type { Pod, Service } from '../../api/persisted.ts'
@@ -9,17 +9,17 @@ import { addressTypes, type Backend, backendGroups, isHeadless } from './backend
 import { headlessLabel } from './slice-plan.ts'
 
 export const addressesMax = 1000
-/** Tells the Endpoints that this controller made from those that somebody wrote. */
+/** Distinguishes managed Endpoints from user-created ones. */
 const endpointsManagedByLabel = 'endpoints.kubernetes.io/managed-by'
 const endpointsManager = 'endpoint-controller'
 const overCapacityAnnotation = 'endpoints.kubernetes.io/over-capacity'
 
-/** Made by this controller for a Service with a selector. */
+/** Whether this controller created the object. */
 export function isMadeHere({ metadata }: Endpoints): boolean {
   return metadata.labels?.[endpointsManagedByLabel] === endpointsManager
 }
 
-/** The object as it must be; undefined when `existing` is so already. */
+/** The desired object; undefined if `existing` is up to date. */
 export function planEndpoints(
   service: Service,
   pods: readonly Pod[],
@@ -56,7 +56,7 @@ function subsetsOf(
   let isTruncated = false
   const subsets: EndpointSubset[] = []
   for (const { ports, backends } of backendGroups(service, pods, addressTypes(service)[0] ?? 'IPv4')) {
-    // A terminating pod is in no list here: this API cannot say "serving, but going".
+    // Terminating pods are omitted, because Endpoints cannot express "serving but terminating".
     const usable = backends.filter(({ ready, terminating }) => ready || !terminating)
     const taken = usable.slice(0, room)
     isTruncated ||= taken.length < usable.length

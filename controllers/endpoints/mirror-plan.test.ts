@@ -21,7 +21,7 @@ function endpointsOf(ips: readonly string[], more: Partial<Endpoints['metadata']
   }
 }
 
-t.test('each family of addresses has its slices, and looking again writes nothing', (t) => {
+t.test('each address family gets its own slices, and a second sync writes nothing', (t) => {
   const endpoints = endpointsOf(['10.0.0.1', 'fd00::1'])
   const plan = planMirror({ endpoints, service, slices: [] })
   t.match(plan.create, [
@@ -48,7 +48,7 @@ t.test('each family of addresses has its slices, and looking again writes nothin
   t.end()
 })
 
-t.test('nothing is mirrored for a selector, without a Service, and where the Endpoints say so', (t) => {
+t.test('nothing is mirrored with a selector, without a Service, or with skip-mirror', (t) => {
   const endpoints = endpointsOf(['10.0.0.1'])
   const slices = planMirror({ endpoints, service, slices: [] }).create.map(persisted)
   const left = (observed: { endpoints?: Endpoints; service?: Service; slices?: readonly EndpointSlice[] }) =>

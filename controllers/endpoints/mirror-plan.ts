@@ -1,6 +1,6 @@
 /**
- * EndpointSlices that mirror hand-written Endpoints, for Services without a selector: those who read slices
- * (proxies, DNS) find them there. Pure.
+ * Mirrors the user-created Endpoints of selectorless Services to EndpointSlices, which proxies and DNS read.
+ * Pure.
  * Source: Kubernetes pkg/controller/endpointslicemirroring; KEP-752.
  */
 import { endpoints as endpointsResource } from '../../api/core/endpoints.ts'
@@ -18,7 +18,7 @@ const ownAnnotations: ReadonlySet<string> = new Set([
   'kubectl.kubernetes.io/last-applied-configuration',
   'endpoints.kubernetes.io/last-change-trigger-time',
 ])
-/** Addresses of one subset that are mirrored at most. */
+/** The maximum number of mirrored addresses per subset. */
 export const mirroredMax = 1000
 const types: readonly AddressType[] = ['IPv4', 'IPv6']
 
@@ -36,7 +36,9 @@ function isMirrored(endpoints: Endpoints, service: Service): boolean {
   return labels?.[skipLabel] !== 'true' && !isLock && service.spec?.selector === undefined
 }
 
-/** What makes the slices equal to the Endpoints; all go when there is nothing to mirror. */
+/**
+ * Plans the writes that make the slices match the Endpoints. Deletes them all if there is nothing to mirror.
+ */
 export function planMirror({ endpoints, service, slices }: ObservedEndpoints): SlicePlan {
   const present = slices.filter((slice) => !isGoing(slice))
   if (!endpoints || !service || !isMirrored(endpoints, service))

@@ -1,4 +1,4 @@
-/** The controller that mirrors Endpoints of Services without a selector; `mirror-plan.ts` says how. */
+/** The EndpointSlice mirroring controller; `mirror-plan.ts` has the logic. */
 import { endpoints } from '../../api/core/endpoints.ts'
 import { services } from '../../api/core/service.ts'
 import { endpointSlices } from '../../api/discovery/endpoint-slice.ts'
@@ -19,7 +19,6 @@ function mirrored({ metadata }: EndpointSlice): string | undefined {
   return objectKey(metadata.namespace, name)
 }
 
-/** The controller. */
 export const endpointSliceMirroringController: Controller = {
   name: 'endpointslice-mirroring-controller',
   start: (context) => {

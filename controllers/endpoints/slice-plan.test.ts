@@ -49,7 +49,7 @@ function apply(
 const addresses = (slices: readonly EndpointSlice[]) =>
   slices.flatMap(({ endpoints }) => endpoints.flatMap((endpoint) => endpoint.addresses)).toSorted()
 
-t.test('a pod is ready, or serving but going, and the slice says which', (t) => {
+t.test('endpoint conditions distinguish ready from serving and terminating', (t) => {
   const { slices } = apply(
     [],
     [podAt(1), podAt(2, { ready: false }), podAt(3, { deleted: true }), podAt(4, { phase: 'Failed' })],
@@ -79,7 +79,7 @@ t.test('a pod is ready, or serving but going, and the slice says which', (t) => 
   t.end()
 })
 
-t.test('with PreferClose a ready endpoint is for its own zone', (t) => {
+t.test('with PreferClose a ready endpoint is hinted to its own zone', (t) => {
   const zone = { 'topology.kubernetes.io/zone': 'z1' }
   const { create } = planSlices({
     service: { ...service, spec: { ...service.spec, trafficDistribution: 'PreferClose' } },
@@ -92,7 +92,7 @@ t.test('with PreferClose a ready endpoint is for its own zone', (t) => {
   t.end()
 })
 
-t.test('pods with another number behind a named port get a slice of their own', (t) => {
+t.test('pods that resolve a named port differently get separate slices', (t) => {
   const { slices } = apply([], [podAt(1), podAt(2, { port: 9090 })])
   t.same(
     slices.map(({ ports }) => ports?.[0]?.port),
@@ -101,14 +101,14 @@ t.test('pods with another number behind a named port get a slice of their own', 
   t.end()
 })
 
-t.test('a Service without pods has one empty slice, and looking again writes nothing', (t) => {
+t.test('a Service without pods has one empty slice, and a second sync writes nothing', (t) => {
   const first = apply([], [])
   t.equal(first.slices.length, 1)
   t.equal(apply(first.slices, []).writes, 0)
   t.end()
 })
 
-t.test('two looks at one stale cache name a new slice equally', (t) => {
+t.test('two syncs from the same stale cache give a new slice the same name', (t) => {
   const names = [apply([], [podAt(1)]), apply([], [podAt(1), podAt(2)])].map(
     ({ slices }) => slices[0]?.metadata.name,
   )
@@ -116,7 +116,7 @@ t.test('two looks at one stale cache name a new slice equally', (t) => {
   t.end()
 })
 
-t.test('slices hold exactly the pods, at most a hundred each, and settle after one look', (t) => {
+t.test('slices contain exactly the pods, at most 100 each, and converge in one sync', (t) => {
   const step = fc.array(fc.integer({ min: 0, max: 420 }), { maxLength: 400 })
   fc.assert(
     fc.property(fc.array(step, { minLength: 1, maxLength: 5 }), (steps) => {
@@ -140,7 +140,7 @@ t.test('slices hold exactly the pods, at most a hundred each, and settle after o
   t.end()
 })
 
-t.test('one pod more or less is one write', (t) => {
+t.test('adding or removing one pod takes one write', (t) => {
   const pods = Array.from({ length: 250 }, (_, index) => podAt(index))
   const { slices } = apply([], pods)
   t.equal(slices.length, 3)
@@ -149,7 +149,7 @@ t.test('one pod more or less is one write', (t) => {
   t.end()
 })
 
-t.test('Endpoints list the ready and the others, leave out the going, and are cut at a thousand', (t) => {
+t.test('Endpoints list ready and unready pods, omit terminating ones, and are truncated at 1000', (t) => {
   const endpoints = planEndpoints(
     service,
     [podAt(1), podAt(2, { ready: false }), podAt(3, { deleted: true })],

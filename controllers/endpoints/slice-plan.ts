@@ -36,7 +36,7 @@ export function planSlices(observed: ObservedService): SlicePlan {
       return { ports, endpoints: backends.map((backend) => endpointOf(backend, observed)) }
     })
     return planFamily(ownerOf(service), type, {
-      // Without any endpoint one empty slice stands for the Service.
+      // A Service without endpoints gets an empty placeholder slice.
       groups: groups.length > 0 ? withHints(groups, observed) : [{ ports: [], endpoints: [] }],
       slices: slices.filter((slice) => slice.addressType === type && !isGoing(slice)),
     })

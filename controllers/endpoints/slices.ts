@@ -1,9 +1,9 @@
 /**
- * Endpoints spread over EndpointSlices: at most 100 in each, as few writes as can be. Pure.
+ * Packs endpoints into EndpointSlices of at most 100, minimizing writes. Pure. Also used for mirroring.
  *
- * What is in a slice already stays there; what is new fills the slices that are written anyway, then others
- * with room, then new ones. A new slice's name is made from its ordinal, so that two looks at one stale cache
- * cannot make it twice. Shared by the slices of Services and those that mirror Endpoints.
+ * Existing endpoints stay in their slices. New ones fill the slices that are being updated anyway, then
+ * others with spare capacity, then new slices. Slice names are deterministic, so two syncs from a stale cache
+ * cannot create duplicates.
  * Source: Kubernetes staging/src/k8s.io/endpointslice (reconciler.go), pkg/controller/endpointslicemirroring.
  */
 import { endpointSlices } from '../../api/discovery/endpoint-slice.ts'
@@ -24,7 +24,7 @@ export interface EndpointGroup {
   readonly endpoints: readonly Endpoint[]
 }
 
-/** What slices are made for: a Service, or Endpoints. */
+/** A Service or an Endpoints object. */
 export interface SliceOwner {
   readonly name: string
   readonly uid: string | undefined
@@ -42,7 +42,7 @@ export function isGoing(slice: EndpointSlice): boolean {
   return slice.metadata.deletionTimestamp !== undefined
 }
 
-/** The slices of one family of addresses. `slices`: those that are there, none on its way out. */
+/** Plans the slices of one address family. `slices` are the existing ones that are not being deleted. */
 export function planFamily(
   owner: SliceOwner,
   type: AddressType,
@@ -68,7 +68,7 @@ export function planFamily(
   return reuse({ create, update, delete: [...left] })
 }
 
-/** A slice that would go and one that would come are one update: the slice keeps its name. */
+/** Merges a delete and a create into one update of the existing slice. */
 function reuse(plan: SlicePlan): SlicePlan {
   const spare = [...plan.delete]
   const update = [...plan.update]
@@ -110,7 +110,7 @@ function distribute(
   return { kept: contents.flatMap(({ slice }) => (slice ? [slice] : [])), contents }
 }
 
-/** Takes the endpoints of a slice that are still wanted, in the slice's order, as they are now. */
+/** Removes a slice's endpoints from `wanted` and returns their current versions, in the slice's order. */
 function takeKnown(slice: EndpointSlice, wanted: Map<string, Endpoint>): Endpoint[] {
   return (slice.endpoints ?? []).flatMap(({ addresses }) => {
     const address = addresses[0] ?? ''
@@ -154,7 +154,7 @@ function sliceWith(
   }
 }
 
-/** The first name of the sequence that no slice has; it is taken then. */
+/** Reserves the first unused name in the sequence. */
 function freeName(owner: SliceOwner, type: AddressType, names: Set<string | undefined>): string {
   for (let ordinal = 0; ; ordinal += 1) {
     const suffix = hashOf([owner.uid, type, ordinal]).slice(0, 5)

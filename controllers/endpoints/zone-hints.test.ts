@@ -26,7 +26,7 @@ function hints(zonesOf: { nodes: string; endpoints: string }): string {
   return endpoints.map((endpoint) => zones.get(endpoint) ?? '-').join('')
 }
 
-t.test('zones get endpoints by their share of CPU, their own first', async (t) => {
+t.test('endpoints are allocated to zones by CPU share, preferring local ones', async (t) => {
   t.equal(hints({ nodes: 'ab', endpoints: 'abab' }), 'abab')
   t.equal(hints({ nodes: 'ab', endpoints: 'aaab' }), 'aabb')
   t.equal(hints({ nodes: 'aaab', endpoints: 'abbb' }), 'abaa')

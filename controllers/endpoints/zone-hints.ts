@@ -1,9 +1,9 @@
 /**
- * Which zone each ready endpoint serves. Pure.
+ * Computes topology hints for ready endpoints. Pure.
  *
- * With `trafficDistribution: PreferClose` it serves its own. With the annotation
- * `service.kubernetes.io/topology-mode: Auto` each zone gets endpoints by its share of the cluster's CPU, its
- * own first; when that cannot be done fairly, there are no hints and traffic goes anywhere.
+ * With `trafficDistribution: PreferClose`, an endpoint serves its own zone. With the annotation
+ * `service.kubernetes.io/topology-mode: Auto`, zones get endpoints in proportion to their CPU, preferring
+ * local ones. If no balanced allocation exists, no hints are set.
  *
  * Source: KEP-4444; KEP-2433, kubernetes.io/docs/concepts/services-networking/topology-aware-routing.
  */
@@ -15,10 +15,10 @@ import { isNodeReady } from '../framework/node-state.ts'
 
 export const zoneLabel = 'topology.kubernetes.io/zone'
 const controlPlaneLabels = ['node-role.kubernetes.io/control-plane', 'node-role.kubernetes.io/master']
-/** No endpoint is expected to get more than this times an even share of the traffic. */
+/** The maximum expected load of an endpoint, relative to an even share. */
 const loadMax = 1.2
 
-/** A node's part in the shares of zones. */
+/** A node's contribution to its zone's capacity. */
 interface Capacity {
   readonly zone: string | undefined
   readonly milliCpu: number

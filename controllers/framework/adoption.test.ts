@@ -25,7 +25,7 @@ const candidates = [
 const names = (list: readonly { metadata: { name?: string | undefined } }[]) =>
   list.map(({ metadata }) => metadata.name)
 
-t.test('what matches is owned or adopted, what strayed is released, what is another owner’s is left', (t) => {
+t.test('matching orphans are adopted, non-matching objects released, and foreign ones ignored', (t) => {
   const claims = planAdoption(owner, selector, candidates)
   t.same(
     [names(claims.owned), names(claims.adopt), names(claims.release)],
@@ -34,7 +34,7 @@ t.test('what matches is owned or adopted, what strayed is released, what is anot
   t.end()
 })
 
-t.test('an owner that is going away neither adopts nor releases', (t) => {
+t.test('an owner that is being deleted neither adopts nor releases', (t) => {
   const leaving = { ...owner, metadata: { ...owner.metadata, deletionTimestamp: '2026-01-01T00:00:00Z' } }
   const claims = planAdoption(leaving, selector, candidates)
   t.same([names(claims.owned), names(claims.adopt), names(claims.release)], [['mine'], [], []])

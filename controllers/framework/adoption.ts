@@ -1,10 +1,9 @@
 /**
- * Whose is it? A controller owns what refers to it as controller and matches its selector; it adopts
- * matching orphans and releases what no longer matches.
+ * Controller references: an owner adopts orphans that match its selector and releases objects that no longer
+ * match.
  *
- * `planAdoption` is pure. `adoptAndRelease` carries it out: adoption only after a live look has shown that
- * the owner is still there, is the same one (uid) and is not going away; each patch names the uid of what it
- * changes.
+ * `planAdoption` is pure, and `adoptAndRelease` applies it. Before adopting, a live read confirms that the
+ * owner still exists with the same uid and is not being deleted. Each patch has a uid precondition.
  * Source: Kubernetes pkg/controller/controller_ref_manager.go.
  */
 import type { Resource } from '../../api/kind.ts'
@@ -79,12 +78,12 @@ export interface AdoptionOptions<O extends ApiObject, T extends ApiObject> {
   readonly resource: Resource<T>
   readonly selector: Selector
   readonly candidates: readonly Persisted<T>[]
-  /** Further fields of the adoption patch's metadata (a Job's finalizer). */
+  /** Additional metadata for the adoption patch, such as a Job's finalizer. */
   readonly adoptMetadata?: ((object: T) => Readonly<Record<string, unknown>>) | undefined
   readonly signal?: AbortSignal | undefined
 }
 
-/** Adopts and releases; gives what is owned afterwards, sorted by name. @throws ApiError, NetworkError */
+/** Returns the objects that are owned afterwards, sorted by name. @throws ApiError, NetworkError */
 export async function adoptAndRelease<O extends ApiObject, T extends ApiObject>(
   options: AdoptionOptions<O, T>,
 ): Promise<readonly Persisted<T>[]> {
@@ -117,7 +116,7 @@ export function byName(a: ApiObject, b: ApiObject): number {
   return compareTexts(a.metadata.name, b.metadata.name) || compareTexts(a.metadata.uid, b.metadata.uid)
 }
 
-/** Orders texts by code units; absent first. */
+/** Compares strings by code unit; undefined sorts first. */
 export function compareTexts(a: string | undefined, b: string | undefined): number {
   const left = a ?? ''
   const right = b ?? ''
@@ -137,7 +136,7 @@ function adoptPatch<O extends ApiObject, T extends ApiObject>(
   }
 }
 
-/** Looks at the live owner: the cached one may be gone, or be another of the same name. */
+/** Reads the live owner, because the cached one may have been deleted or recreated. */
 async function canAdopt<O extends ApiObject, T extends ApiObject>(
   options: AdoptionOptions<O, T>,
 ): Promise<boolean> {
@@ -153,7 +152,7 @@ async function canAdopt<O extends ApiObject, T extends ApiObject>(
   }
 }
 
-/** The object may be gone (404) or be another one by now (422: the uid differs); neither is ours to mind. */
+/** Ignores 404 (the object was deleted) and 422 (it was recreated with another uid). */
 async function patchQuietly<T>(patch: () => Promise<T>): Promise<T | undefined> {
   try {
     return await patch()

@@ -14,16 +14,15 @@ import type {
 } from './controller.ts'
 
 const workersDefault = 5
-/** A failing key is tried again at the latest after this long. */
+/** The maximum retry delay for a failing key. */
 const retryDelayMsMax = 60_000
 const reminderMs = 10_000
 
 export interface RunningContext {
-  /** What a controller is wired to. */
   contextOf(controller: string): ControllerContext
   /** Starts informers, waits for them, then starts queues and loops. @throws the signal's reason */
   start(): Promise<void>
-  /** Resolves when recorders have ended; the tasks are the caller's. */
+  /** Closes the event recorders. The caller closes the task group. */
   close(): Promise<void>
 }
 
@@ -91,7 +90,7 @@ export function createContext(
   }
 }
 
-/** Says every ten seconds which caches are still empty. */
+/** Logs the unsynced caches every ten seconds. */
 function remind(platform: ControllerPlatform, missing: () => readonly string[]): Timer {
   let timer: Timer
   const arm = () => {
@@ -124,7 +123,7 @@ function startWorkers(options: {
   }
 }
 
-/** One key: reconcile, then forget, look again later, or back off. */
+/** Reconciles one key, then forgets it, requeues it, or retries it with backoff. */
 async function work(options: {
   platform: ControllerPlatform
   name: string
@@ -147,7 +146,7 @@ async function work(options: {
   }
 }
 
-/** The world's ordinary refusals are debug lines; the rest are warnings; programming errors are errors. */
+/** Logs routine API rejections at debug level, bugs as errors, and everything else as warnings. */
 function report(platform: ControllerPlatform, controller: string, key: string, error: unknown): void {
   const fields = { controller, key, error: messageOf(error) }
   if (isConflict(error) || isNotFound(error) || isAlreadyExists(error)) {

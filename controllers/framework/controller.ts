@@ -1,6 +1,6 @@
 /**
- * What a controller is to the manager: a name, and a function that wires it to a context. Wiring happens
- * before the informers start; loops begin when the caches are filled; all ends with the leadership.
+ * The interface between the manager and a controller: a name and a setup function. Setup runs before the
+ * informers start, workers begin once the caches have synced, and everything stops when leadership is lost.
  */
 import type {
   ApiClient,
@@ -23,63 +23,71 @@ export type ControllerPlatform = Pick<
 >
 
 export interface ControllerManagerConfig {
-  /** Who this manager is among its stand-bys: c1, c2… */
+  /** This replica's identity in leader election: c1, c2… */
   readonly identity: string
   readonly client: ApiClient
-  /** The client of a ServiceAccount in kube-system; absent: every controller acts as the manager. */
+  /**
+   * Returns the client for a ServiceAccount in kube-system. If absent, controllers use the manager's client.
+   */
   readonly clientOf?: ((account: string) => ApiClient) | undefined
-  /** Names from the catalogue; absent: all. */
+  /** The enabled controllers. Defaults to all. */
   readonly controllers?: readonly string[] | undefined
-  /** PEM; signs the tokens of legacy token Secrets. Absent: they are not filled. */
+  /** The PEM key that signs legacy token Secrets. If absent, they are not populated. */
   readonly serviceAccountPrivateKey?: string | undefined
-  /** Signs approved certificate requests. Absent: they wait for another signer. */
+  /** Signs approved CSRs. If absent, they are left to an external signer. */
   readonly certificateSigner?: CertificateSigner | undefined
-  /** How long certificates are good at most. Default: a year. */
+  /** The maximum certificate lifetime. Defaults to a year. */
   readonly certificateDurationMs?: number | undefined
   /** PEM of the cluster's CA, published in every namespace. */
   readonly rootCa: string
-  /** Pod addresses, for node IPAM. Absent: nodes keep what they bring. */
+  /** The range from which pod CIDRs are allocated to nodes. If absent, none are allocated. */
   readonly clusterCidr?: string | undefined
   /** The prefix length of a node's range. Default: 24 and 64. */
   readonly nodeCidrMaskSizes?: Readonly<Record<IpFamily, number | undefined>> | undefined
   readonly leaderElection?: Partial<LeaderElectionTimings> | undefined
   /** Runs the controllers without a Lease (`--leader-elect=false`). */
   readonly isOnlyReplica?: boolean
-  /** Controllers of the cloud that the cluster runs on, beside those of the catalogue. */
+  /** Cloud provider controllers to run in addition to the catalog. */
   readonly cloudControllers?: readonly Controller[] | undefined
 }
 
-/** How a key's reconcile went: done, or look again later though nothing will have changed. */
+/** The outcome of a reconcile, which may request a delayed requeue. */
 export interface ReconcileResult {
   readonly requeueAfterMs?: number | undefined
 }
 
 export interface Reconciler {
-  /** One at a time per key. Reads the caches afresh; a key says where to look, never what happened. */
+  /**
+   * Never runs concurrently for one key. It is level-triggered: it must read the current state from the
+   * caches.
+   */
   readonly reconcile: (key: string, signal: AbortSignal) => Promise<ReconcileResult | undefined | void>
-  /** Keys worked on at once. Default 5. */
+  /** The number of concurrent reconciles. Defaults to 5. */
   readonly workers?: number | undefined
 }
 
 export interface ControllerContext {
   readonly platform: ControllerPlatform
-  /** With the rights of this controller. Informers are the manager's, and shared. */
+  /** Has this controller's permissions. Informers are shared and use the manager's. */
   readonly client: ApiClient
   readonly config: ControllerManagerConfig
   /** Aborts when leadership ends. */
   readonly signal: AbortSignal
   informer<T extends ApiObject>(resource: Resource<T>, scope?: InformerScope): Informer<Persisted<T>>
   recorder(component: string): EventRecorder
-  /** A queue whose workers begin once the caches are filled. A failed key comes again with back-off. */
+  /**
+   * Creates a work queue whose workers start once the caches have synced. Failed keys are retried with
+   * backoff.
+   */
   reconciler(name: string, reconciler: Reconciler): WorkQueue
-  /** Calls `task` every `periodMs`, first at once, once the caches are filled. Failures are logged. */
+  /** Runs `task` once the caches have synced, and then every `periodMs`. Failures are logged. */
   every(name: string, periodMs: number, task: (signal: AbortSignal) => Promise<void>): void
   nowMs(): number
   /** `nowMs` as metav1.Time. */
   now(): string
 }
 
-/** One line of the catalogue. */
+/** An entry in `catalog.ts`. */
 export interface Controller {
   /** Upstream's name, as `--controllers` takes it. */
   readonly name: string

@@ -1,7 +1,4 @@
-/**
- * The resources that a server has beyond the built-in ones (custom resources, aggregated APIs), as its
- * discovery names them: one request for all of them.
- */
+/** Lists custom and aggregated resources with one aggregated discovery request. */
 import { catalog } from '../../api/catalog.ts'
 import type { Resource } from '../../api/kind.ts'
 import { isArray, isObject, valueAt } from '../../api/meta/json.ts'
@@ -14,7 +11,7 @@ export interface DiscoveredResource extends Resource {
 export interface Discovered {
   /** Each in the version that the server prefers. */
   readonly resources: readonly DiscoveredResource[]
-  /** `group/version` of APIs whose server does not answer: what they hold is not known. */
+  /** The `group/version` of each unavailable API, whose resources are unknown. */
   readonly unknown: readonly string[]
 }
 
@@ -25,7 +22,7 @@ export async function discoverResources(client: ApiClient, signal: AbortSignal):
   return discoveredIn(await client.read('/apis', { accept, signal }))
 }
 
-/** What an APIGroupDiscoveryList names. Pure. */
+/** Parses an APIGroupDiscoveryList. Pure. */
 export function discoveredIn(document: unknown): Discovered {
   const resources = new Map<string, DiscoveredResource>()
   const unknown: string[] = []

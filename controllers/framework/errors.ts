@@ -1,12 +1,14 @@
-/** Small judgements about errors that several controllers share. */
+/** Error handling that several controllers share. */
 import { isAlreadyExists, isNamespaceTerminating, isNotFound } from '../../api/meta/status.ts'
 
-/** Throws `error` unless it is undefined: for functions that settle everything first and report one error. */
+/**
+ * Throws `error` unless it is undefined. For callers that finish all work before reporting the first error.
+ */
 export function throwIfFailed(error: unknown): void {
   if (error !== undefined) throw error
 }
 
-/** Runs `work`; what is already gone counts as done. */
+/** Treats NotFound as success. */
 export async function ignoreNotFound<T>(work: Promise<T>): Promise<T | undefined> {
   try {
     return await work
@@ -16,7 +18,7 @@ export async function ignoreNotFound<T>(work: Promise<T>): Promise<T | undefined
   }
 }
 
-/** Runs a create that is done when it is done by another, or when its namespace is going away. */
+/** Treats AlreadyExists and a terminating namespace as success. */
 export async function createOnce(create: Promise<unknown>): Promise<void> {
   try {
     await ignoreNotFound(create)

@@ -23,7 +23,7 @@ t.test('a key is satisfied only when every creation and deletion was seen', (t) 
   t.end()
 })
 
-t.test('pods that nobody expected do not pay for later creations', (t) => {
+t.test('unexpected pods do not count toward later expectations', (t) => {
   const { expectations } = fresh()
   expectations.creationObserved('a')
   expectations.expectCreations('a', 1)
@@ -31,7 +31,7 @@ t.test('pods that nobody expected do not pay for later creations', (t) => {
   t.end()
 })
 
-t.test('a creation whose answer was lost counts as not done only after the grace', async (t) => {
+t.test('a create with a lost response counts as failed only after the grace period', async (t) => {
   const { world, expectations } = fresh()
   expectations.expectCreations('a', 1)
   expectations.creationUncertain('a')
@@ -41,7 +41,7 @@ t.test('a creation whose answer was lost counts as not done only after the grace
   t.ok(expectations.isSatisfied('a'))
 })
 
-t.test('a lost answer whose pod shows up is settled by the pod', async (t) => {
+t.test('a create with a lost response is satisfied when its pod appears', async (t) => {
   const { world, expectations } = fresh()
   expectations.expectCreations('a', 1)
   expectations.creationUncertain('a')
@@ -52,7 +52,7 @@ t.test('a lost answer whose pod shows up is settled by the pod', async (t) => {
   t.notOk(expectations.isSatisfied('a'))
 })
 
-t.test('what is never seen is given up at last', async (t) => {
+t.test('unfulfilled expectations eventually expire', async (t) => {
   const { world, expectations } = fresh()
   expectations.expectDeletions('a', ['x'])
   await world.run(expectationsTimeoutMs - 1)

@@ -1,28 +1,28 @@
 /**
- * What a controller has done and its cache does not show yet.
+ * Tracks a controller's writes that its cache does not reflect yet.
  *
- * A controller that creates pods and at once counts its cache would create them again. So it notes how many
- * creations (a number) and deletions (by uid) it expects to see, and does not act on the key until all were
- * seen, or until they are so old that something else must have happened.
+ * A controller that creates pods and immediately counts its cache would create them again. It therefore
+ * records the creations (a count) and deletions (by uid) that it expects, and does not act on the key until
+ * it has observed them or they have expired.
  *
- *   expectCreations(3) ─ create ✓ ✓ ✗(refused: creationFailed) ─ informer: add, add ─► satisfied
+ *   expectCreations(3) ─ create ✓ ✓ ✗(rejected: creationFailed) ─ informer: add, add ─► satisfied
  *
- * A creation whose answer was lost may or may not have happened: `creationUncertain` counts it as seen only
- * after a grace in which the informer would have shown it.
+ * A create whose response was lost may have succeeded. `creationUncertain` keeps expecting it for a grace
+ * period, within which the informer should deliver it.
  *
  * Source: Kubernetes pkg/controller/controller_utils.go (ControllerExpectations,
  * UIDTrackingControllerExpectations).
  */
 import type { Clock } from '../../platform/clock.ts'
 
-/** After this long an expectation is given up (upstream: ExpectationsTimeout). */
+/** Upstream's ExpectationsTimeout. */
 export const expectationsTimeoutMs = 300_000
-/** After this long a creation without an answer counts as not done. */
+/** After this long, a create with a lost response is assumed to have failed. */
 export const uncertainGraceMs = 5000
 
 interface Expectation {
   creations: number
-  /** Moments from which one creation each no longer counts, ascending. */
+  /** The expiry time of each uncertain create, ascending. */
   readonly uncertainUntilMs: number[]
   readonly deletions: Set<string>
   sinceMs: number
@@ -37,7 +37,7 @@ export class Expectations {
     this.#clock = clock
   }
 
-  /** True when the cache shows everything that was done for `key`, or what is missing is too old. */
+  /** True if all expectations for `key` have been observed or have expired. */
   isSatisfied(key: string): boolean {
     const found = this.#byKey.get(key)
     if (!found) return true
@@ -53,9 +53,7 @@ export class Expectations {
     return true
   }
 
-  /**
-   * When an unsatisfied key should be looked at again though no event comes; undefined for satisfied ones.
-   */
+  /** When to requeue an unsatisfied key if no event arrives; undefined if it is satisfied. */
   retryAfterMs(key: string): number | undefined {
     const found = this.#byKey.get(key)
     if (!found) return undefined
@@ -79,25 +77,25 @@ export class Expectations {
     if (found && found.uncertainUntilMs.length > Math.max(found.creations, 0)) found.uncertainUntilMs.shift()
   }
 
-  /** A creation was refused: it will not be seen. */
+  /** A create was rejected, so it will never be observed. */
   creationFailed(key: string): void {
     this.creationObserved(key)
   }
 
-  /** The answer to a creation was lost: wait a while for it to be seen. */
+  /** A create's response was lost. It remains expected for the grace period. */
   creationUncertain(key: string): void {
     const found = this.#byKey.get(key)
-    // Seen already, while its answer was being waited for.
+    // The object was observed while the request was still in flight.
     if (!found || found.uncertainUntilMs.length >= found.creations) return
     found.uncertainUntilMs.push(this.#clock.monotonicMs() + uncertainGraceMs)
   }
 
-  /** A deletion was seen, or refused. */
+  /** A deletion was observed or rejected. */
   deletionObserved(key: string, uid: string): void {
     this.#byKey.get(key)?.deletions.delete(uid)
   }
 
-  /** The object of this key is gone. */
+  /** Called when the owner is deleted. */
   forget(key: string): void {
     this.#byKey.delete(key)
   }

@@ -1,4 +1,4 @@
-/** What several controllers ask about a node. */
+/** Node predicates that several controllers share. */
 import { findCondition } from '../../api/meta/conditions.ts'
 import type { Node } from '../../api/persisted.ts'
 
@@ -6,7 +6,7 @@ export function isNodeReady(node: Node): boolean {
   return findCondition(node.status?.conditions, 'Ready')?.status === 'True'
 }
 
-/** An operator vouches that the machine is off, so nothing waits for its kubelet. Source: KEP-2268. */
+/** The out-of-service taint asserts that the machine is off, so nothing waits for its kubelet (KEP-2268). */
 export function isOutOfService(node: Node): boolean {
   return node.spec?.taints?.some(({ key }) => key === 'node.kubernetes.io/out-of-service') ?? false
 }

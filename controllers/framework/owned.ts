@@ -1,10 +1,10 @@
 /**
- * Events of what is owned, turned into keys of owners: the wiring that every controller with dependents has.
+ * Maps events on dependents to the keys of their owners.
  *
- *   owned object comes, changes, goes ─┬─ has our controller reference ──► that owner's key (the old one's too)
- *                                      └─ is an orphan ──► keys of all owners whose selector matches it
+ *   add, update or delete ─┬─ has a controller reference of this kind ──► that owner (and the previous one)
+ *                          └─ is an orphan ──► all owners whose selector matches it
  *
- * Source: Kubernetes pkg/controller/replicaset (addPod, updatePod, deletePod), and its copies.
+ * Source: Kubernetes pkg/controller/replicaset (addPod, updatePod, deletePod), and its equivalents.
  */
 import { controllerOf } from '../../api/meta/owner.ts'
 import { matchesLabels, type Selector } from '../../api/meta/selector.ts'
@@ -19,11 +19,11 @@ export interface OwnedHandlerOptions<O extends ApiObject, T extends Persisted<Ap
   readonly selectorOf: (owner: O) => Selector
   readonly owned: Informer<T>
   readonly queue: WorkQueue
-  /** Settled by what is seen; absent for controllers whose objects have computable names. */
+  /** Updated as events arrive. Not needed if dependents have deterministic names. */
   readonly expectations?: Expectations | undefined
 }
 
-/** Enqueues owners as what they own comes, changes and goes, and settles expectations. */
+/** Registers handlers that enqueue owners and update expectations. */
 export function handleOwned<O extends ApiObject, T extends Persisted<ApiObject>>(
   options: OwnedHandlerOptions<O, T>,
 ): void {

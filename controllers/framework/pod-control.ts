@@ -1,6 +1,6 @@
 /**
- * Making and deleting pods for an owner, under expectations: the part that ReplicaSet, Job, DaemonSet and
- * StatefulSet controllers share. Source: Kubernetes pkg/controller/controller_utils.go (RealPodControl).
+ * Creates and deletes pods with expectations, for the ReplicaSet, Job, DaemonSet and StatefulSet controllers.
+ * Source: Kubernetes pkg/controller/controller_utils.go (RealPodControl).
  */
 import type { Resource } from '../../api/kind.ts'
 import { pods as podResource } from '../../api/core/pod.ts'
@@ -14,10 +14,10 @@ import { NetworkError } from '../../platform/network.ts'
 import type { Expectations } from './expectations.ts'
 import { inBatches, slowStart } from './slow-start.ts'
 
-/** Pods created or deleted in one reconcile at most (upstream: BurstReplicas). */
+/** The maximum number of pods created or deleted per reconcile (upstream's BurstReplicas). */
 export const podBurstMax = 500
 
-/** The pod that a template describes, controlled by `owner`; the server completes the name. */
+/** Builds a pod from a template, with `generateName` and a controller reference to `owner`. */
 export function podFromTemplate<O extends ApiObject>(
   template: PodTemplateSpec | undefined,
   owner: O,
@@ -38,15 +38,13 @@ export function podFromTemplate<O extends ApiObject>(
   }
 }
 
-/** Whether a failed create may have happened all the same. */
+/** Whether a create may have succeeded despite the error. */
 export function isUncertain(error: unknown): boolean {
   if (error instanceof NetworkError) return error.maybeDelivered
   return error instanceof ApiError && error.code >= 500 && error.code !== 503
 }
 
-/**
- * When to look again because ready pods may have become available; undefined when none is on its way to it.
- */
+/** When to requeue for `minReadySeconds`; undefined if no ready pod is waiting to become available. */
 export function untilAvailableMs(
   minReadySeconds: number | undefined,
   status: { readonly ready: number | undefined; readonly available: number | undefined },
@@ -69,7 +67,7 @@ export interface CreatePodsOptions {
   readonly signal: AbortSignal
 }
 
-/** Creates pods in slow-start batches. Gives the first error, after all expectations are settled. */
+/** Creates pods in slow-start batches. Returns the first error, after adjusting the expectations. */
 export async function createPods(control: PodControl, options: CreatePodsOptions): Promise<unknown> {
   const { client, recorder, expectations } = control
   const { owner, key, pods, signal } = options
@@ -102,7 +100,7 @@ export interface DeletePodsOptions {
   readonly signal: AbortSignal
 }
 
-/** Deletes pods, each guarded by its uid. Gives the first error; a pod already gone is none. */
+/** Deletes pods with uid preconditions. Returns the first error other than NotFound. */
 export async function deletePods(control: PodControl, options: DeletePodsOptions): Promise<unknown> {
   const { client, recorder, expectations } = control
   const { owner, key, pods, signal } = options

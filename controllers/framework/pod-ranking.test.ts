@@ -8,7 +8,7 @@ const nowMs = epochMs + 10_000_000
 const names = (pods: readonly { metadata: { name?: string | undefined } }[]) =>
   pods.map(({ metadata }) => metadata.name)
 
-t.test('the first pods to go are those that are missed least', (t) => {
+t.test('the least valuable pods are deleted first', (t) => {
   const ordered = [
     podOf({ name: 'unscheduled', phase: 'Pending' }),
     podOf({ name: 'pending', phase: 'Pending', nodeName: 'n1' }),

@@ -1,12 +1,12 @@
 /**
- * Which pods go first when there are too many. A total order: the first difference decides.
+ * Ranks pods for scale-down. This is a total order in which the first difference decides.
  *
  *   unscheduled → Pending < Unknown < Running → not ready → lower deletion cost → more co-located siblings
  *   → ready for a shorter time → more restarts → newer → uid
  *
- * Times are compared by the power of two of their age, so that pods of one generation count as equal and a
- * scale-down does not always hit the newest. Upstream ends equal buckets by uid before it looks at restarts,
- * which is no total order when two of three times are equal; here restarts and age are looked at first.
+ * Ages are compared on a log2 scale, so that scale-down does not always pick the newest of similar pods.
+ * Upstream breaks ties within a bucket by uid before comparing restarts, which is not transitive; here the
+ * uid comes last.
  * Source: Kubernetes pkg/controller/controller_utils.go (ActivePodsWithRanks).
  */
 import { isPodReady, podCondition } from '../../api/core/pod-conditions.ts'
@@ -17,13 +17,13 @@ import { compareTexts } from './adoption.ts'
 const deletionCostAnnotation = 'controller.kubernetes.io/pod-deletion-cost'
 const phaseRank: Readonly<Record<string, number>> = { Pending: 0, Unknown: 1, Running: 2 }
 
-/** The annotated cost; 0 when absent or no integer. */
+/** The pod-deletion-cost annotation; 0 if it is absent or invalid. */
 function deletionCost(pod: Pod): number {
   const text = pod.metadata.annotations?.[deletionCostAnnotation] ?? '0'
   return /^(0|-?[1-9]\d*)$/.test(text) ? Number(text) : 0
 }
 
-/** `pods` ordered so that the first are to be deleted first. `siblings` are counted per node. */
+/** Sorts `pods` in deletion order. `siblings` determine how many related pods share each node. */
 export function rankForDeletion(
   pods: readonly Pod[],
   siblings: readonly Pod[],
@@ -39,7 +39,7 @@ export function rankForDeletion(
 }
 
 interface Rank {
-  /** Compared one after another, lower first. */
+  /** Compared lexicographically, lowest first. */
   readonly numbers: readonly number[]
   readonly uid: string
 }
@@ -63,7 +63,7 @@ function rankOf(pod: Pod, perNode: ReadonlyMap<string, number>, nowMs: number): 
   }
 }
 
-/** The power of two of an age in seconds; no time at all sorts first, as upstream's zero times do. */
+/** The log2 of an age in seconds. A missing time sorts first, like upstream's zero time. */
 function ageBucket(sinceMs: number | undefined, nowMs: number): number {
   if (sinceMs === undefined) return -2
   const ageSeconds = (nowMs - sinceMs) / 1000

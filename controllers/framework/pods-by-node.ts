@@ -1,4 +1,4 @@
-/** The pods of a node, for controllers that act on a node's pods. */
+/** An index of pods by node. */
 import { pods as podResource } from '../../api/core/pod.ts'
 import type { ControllerContext } from './controller.ts'
 

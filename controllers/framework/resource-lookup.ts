@@ -1,6 +1,6 @@
 /**
- * From a reference (apiVersion, kind) to the resource that serves it: the built-in kinds, then what the
- * server's discovery says. The group and the kind decide; the version may be an older one of the same group.
+ * Maps an apiVersion and kind to a resource, first among the built-in kinds and then through discovery. Only
+ * the group and kind must match, so references to older versions still resolve.
  */
 import { catalog } from '../../api/catalog.ts'
 import type { Resource } from '../../api/kind.ts'
@@ -22,7 +22,7 @@ export async function findResource(
   return (await discover(client, { group, version }, signal)).find((each) => each.kind === kind)
 }
 
-/** The same by the plural name, in the version that the server prefers; for kinds that are not built in. */
+/** Finds a non-built-in resource by its plural name, in the preferred version. */
 export async function findResourceNamed(
   client: ApiClient,
   { group, resource }: { readonly group: string; readonly resource: string },

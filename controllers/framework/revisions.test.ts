@@ -15,7 +15,7 @@ const plan = (image: string, revisions: readonly ControllerRevision[], collision
   planHistory({ owner, resource: daemonSets, template: template(image), collisionCount, revisions })
 
 t.test(
-  'a template keeps its revision, a new one gets the next number, one that comes back is renumbered',
+  'a new template gets the next revision, and a rolled-back one is renumbered',
   (t) => {
     const first = plan('a', [])
     t.equal(first.type, 'create')
@@ -40,7 +40,7 @@ t.test('a collision changes the name, and the label is the hash', (t) => {
   t.end()
 })
 
-t.test('a revision that was written in another form is the same revision', (t) => {
+t.test('differently serialized revisions of one template are equal', (t) => {
   const { revision } = plan('a', [])
   const older = { ...revision, data: { spec: { template: { ...template('a'), $patch: 'replace' } } } }
   t.equal(plan('a', [older].map(persisted)).type, 'keep')

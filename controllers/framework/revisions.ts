@@ -1,6 +1,6 @@
 /**
- * The history of a pod template: ControllerRevisions of DaemonSets and StatefulSets. A revision holds the
- * template as a strategic patch, is named by the template's hash, and is reused when a template comes back.
+ * The ControllerRevisions of DaemonSets and StatefulSets. A revision stores the template as a strategic merge
+ * patch, is named after its hash, and is reused on rollback.
  * Source: Kubernetes pkg/controller/history/controller_history.go.
  */
 import { controllerRevisions } from '../../api/apps/controller-revision.ts'
@@ -19,7 +19,7 @@ import type { ControllerContext } from './controller.ts'
 import { ignoreNotFound } from './errors.ts'
 import { templateOf, templatePatch } from './template-patch.ts'
 
-/** The label by which a pod says which revision it was made from. */
+/** The label that records a pod's revision. */
 export const revisionHashLabel = 'controller-revision-hash'
 
 export interface HistoryOptions<O extends ApiObject> {
@@ -34,12 +34,12 @@ export interface HistoryOptions<O extends ApiObject> {
 /** The revision of the owner's template. */
 export type HistoryPlan =
   | { readonly type: 'keep'; readonly revision: ControllerRevision }
-  /** It is there, under a number that is not the highest: it came back. */
+  /** The revision exists but is not the latest, as after a rollback. */
   | { readonly type: 'renumber'; readonly revision: ControllerRevision }
   | { readonly type: 'create'; readonly revision: Unsaved<ControllerRevision> }
 
 /**
- * The owner's revisions, with those that a predecessor left behind as orphans.
+ * Returns the owner's revisions, adopting matching orphans.
  * @throws ApiError, NetworkError
  */
 export function ownedRevisions<O extends Unsaved<DaemonSet | StatefulSet>>(
@@ -58,7 +58,7 @@ export function ownedRevisions<O extends Unsaved<DaemonSet | StatefulSet>>(
   })
 }
 
-/** Finds, renumbers or makes the revision of the present template. Pure. */
+/** Finds, renumbers or creates the revision for the current template. Pure. */
 export function planHistory<O extends ApiObject>(options: HistoryOptions<O>): HistoryPlan {
   const sorted = sortRevisions(options.revisions)
   const wanted = newRevision(options, (sorted.at(-1)?.revision ?? 0) + 1)
@@ -68,7 +68,7 @@ export function planHistory<O extends ApiObject>(options: HistoryOptions<O>): Hi
   return { type: 'renumber', revision: { ...equal, revision: wanted.revision } }
 }
 
-/** Whether two revisions hold the same template, however it was written. */
+/** Whether two revisions contain the same template, regardless of serialization. */
 function isSameData(a: Unsaved<ControllerRevision>, b: Unsaved<ControllerRevision>): boolean {
   return deepEqual(templatePatch(templateOf(a)), templatePatch(templateOf(b)))
 }
@@ -116,7 +116,7 @@ function newRevision<O extends ApiObject>(
 }
 
 /**
- * Carries a plan out. Undefined: the name is taken by something else, count the collision up.
+ * Applies a plan. Returns undefined on a name collision, after which the caller increments `collisionCount`.
  * @throws ApiError, NetworkError
  */
 export async function syncHistory(

@@ -21,7 +21,7 @@ t.test('batches double and nothing follows a batch with a failure', async (t) =>
   })
 })
 
-t.test('no more calls are under way at once than there may be', async (t) => {
+t.test('concurrency is limited', async (t) => {
   let running = 0
   let most = 0
   const call = async () => {

@@ -1,9 +1,10 @@
 /**
- * Many equal calls in batches of 1, 2, 4, … so that a quota or an admission plugin that refuses all is hit
- * once, not five hundred times. Source: Kubernetes pkg/controller/replicaset (slowStartBatch).
+ * Runs calls in batches of 1, 2, 4, …, so that a quota or admission plugin that rejects them all sees one
+ * request instead of 500.
+ * Source: Kubernetes pkg/controller/replicaset (slowStartBatch).
  */
 
-/** Calls under way at once; each has a connection of its own. */
+/** The maximum number of calls in flight. */
 export const concurrencyMax = 32
 
 export interface SlowStartResult {
@@ -30,8 +31,7 @@ export async function slowStart(
 }
 
 /**
- * Calls `call(index)` for [0, count), a bounded number at once, whatever fails. Gives the errors; never
- * rejects.
+ * Calls `call(index)` for [0, count) with bounded concurrency, regardless of failures. Returns the errors.
  */
 export async function inBatches(
   count: number,

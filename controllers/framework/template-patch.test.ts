@@ -1,7 +1,7 @@
 import t from 'tap'
 import { templatePatch } from './template-patch.ts'
 
-t.test('a template is written in the bytes that Go gives', (t) => {
+t.test('a template is serialized byte for byte as in Go', (t) => {
   const patch = templatePatch({
     metadata: { labels: { b: '1', a: '2' }, annotations: {} },
     spec: {

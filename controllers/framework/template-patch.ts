@@ -1,11 +1,11 @@
 /**
- * A pod template as ControllerRevisions hold it: the strategic patch that brings it back, in the very bytes
- * that Kubernetes' own controllers write. Clients find the current revision by comparing bytes.
+ * Serializes a pod template as the strategic merge patch in a ControllerRevision. The bytes must equal
+ * upstream's, because clients find the current revision by comparing them.
  *
  *   {"spec":{"template":{"$patch":"replace","metadata":{"creationTimestamp":null,"labels":{…}},"spec":{…}}}}
  *
- * Those bytes are what a Go struct gives: fields that are no pointers are there even when they are empty
- * (`metadata`, `creationTimestamp`, `resources`), empty lists and maps are not, and keys are sorted.
+ * Go emits non-pointer structs even when they are empty (`metadata`, `creationTimestamp`, `resources`), omits
+ * empty lists and maps, and sorts keys.
  * Source: Kubernetes pkg/controller/daemon/update.go, pkg/controller/statefulset (getPatch).
  */
 import { isArray, isObject, type JsonObject, trusted, valueAt } from '../../api/meta/json.ts'
@@ -41,7 +41,7 @@ function metadataOf(metadata: unknown): JsonObject {
   return { ...(isObject(metadata) ? metadata : {}), creationTimestamp: null }
 }
 
-/** The value with sorted keys, without what Go leaves out, with what it never does. `field` is its name. */
+/** Sorts keys and applies Go's omitempty rules. `field` is the name of the value. */
 function sorted(value: unknown, field: string): unknown {
   if (isArray(value)) return value.map((item) => sorted(item, containerFields.has(field) ? 'container' : ''))
   if (!isObject(value)) return value

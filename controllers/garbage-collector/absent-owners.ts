@@ -1,6 +1,6 @@
 /**
- * Owners that a live look did not find, so that a thousand dependents ask only once. A uid is never used
- * again, so an entry cannot become wrong; the oldest go beyond the bound.
+ * A bounded cache of owners that are known not to exist, so that many dependents cause only one lookup. Uids
+ * are never reused, so entries cannot become stale.
  */
 import type { Identity } from './graph.ts'
 
@@ -24,7 +24,7 @@ export class AbsentOwners {
   }
 }
 
-/** The whole identity: a reference may state a wrong kind or namespace for a uid that is there. */
+/** Uses the full identity, because a reference can have an existing uid with the wrong kind or namespace. */
 function keyOf({ apiVersion, kind, namespace, name, uid }: Identity): string {
   return [uid, apiVersion, kind, namespace ?? '', name].join('|')
 }

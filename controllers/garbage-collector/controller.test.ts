@@ -8,7 +8,7 @@ import { ClusterWorld } from '../testing/cluster-world.ts'
 import { widgets } from '../testing/objects.ts'
 import { collectedKinds } from './controller.ts'
 
-// Real seconds for the whole file, on a machine that is busy with other tests.
+// A wall-clock limit for the whole file, allowing for a busy machine.
 t.setTimeout(240_000)
 
 const controllers = ['garbage-collector-controller']
@@ -59,7 +59,7 @@ async function started(seed: bigint): Promise<ClusterWorld> {
   return world
 }
 
-t.test('dependents go after their owner in the background, generation by generation', async (t) => {
+t.test('background deletion cascades through all levels of dependents', async (t) => {
   const world = await started(1n)
   put(world, 'a')
   put(world, 'b', [reference('a')])
@@ -109,7 +109,7 @@ t.test('an object with one owner left stays and loses only the dangling referenc
   t.match(find(world, 'c')?.metadata.ownerReferences, [{ name: 'b' }])
 })
 
-t.test('an owner that was never there, or has another uid, counts as gone', async (t) => {
+t.test('an owner that never existed, or has a different uid, counts as deleted', async (t) => {
   const world = await started(5n)
   put(world, 'a')
   put(world, 'absent-owner', [reference('nobody')])
@@ -126,7 +126,7 @@ t.test('an owner of an unknown kind is left alone', async (t) => {
   t.ok(find(world, 'a'))
 })
 
-t.test('custom resources own and are owned, also those whose kind comes later', async (t) => {
+t.test('custom resources can be owners and dependents, even if their CRD is created later', async (t) => {
   const world = await started(8n)
   const owner = { apiVersion: 'example.com/v1', kind: 'Widget', name: 'w', uid: 'uid-w' }
   const apiVersion = 'example.com/v1'
@@ -147,7 +147,7 @@ t.test('custom resources own and are owned, also those whose kind comes later', 
   await world.until(() => names(world).length === 0, 'what came after its owner had gone')
 })
 
-t.test('two that wait for each other in the foreground are both let go', async (t) => {
+t.test('an ownership cycle does not block foreground deletion', async (t) => {
   const world = await started(7n)
   put(world, 'a', [reference('b', { block: true })])
   put(world, 'b', [reference('a', { block: true })])
@@ -158,7 +158,7 @@ t.test('two that wait for each other in the foreground are both let go', async (
 })
 
 for (const seed of [41n, 42n, 43n, 44n, 45n]) {
-  t.test(`nothing with a living owner is ever deleted, and all without one goes, seed ${seed}`, async (t) => {
+  t.test(`exactly the objects without an existing owner are deleted, seed ${seed}`, async (t) => {
     const world = await started(seed)
     const random = seededRandom(seed)
     const violations: string[] = []

@@ -1,9 +1,9 @@
 /**
- * Garbage collector: deletes what has lost all its owners, deletes dependents before their owner
- * (foreground), or sets them free (orphan).
+ * The garbage collector. It deletes objects whose owners are all gone, and implements foreground and orphan
+ * deletion.
  *
- * Every deletion rests on live reads: the object under its uid, and each of its owners. The deletion then
- * names uid and resourceVersion, so an owner reference that was added meanwhile makes it fail.
+ * Every deletion is based on live reads of the object and each of its owners. It has uid and resourceVersion
+ * preconditions, so it fails if an owner reference is added concurrently.
  * Source: Kubernetes pkg/controller/garbagecollector.
  */
 import { catalog, findKindByGvk } from '../../api/catalog.ts'
@@ -46,8 +46,7 @@ const workers = 20
 const discoveryMs = 5_000
 
 /**
- * The kinds whose objects are tracked: all that can be listed, watched and deleted, each stored once; no
- * Events.
+ * The kinds that support list, watch and delete, except Events and alternate versions of the same storage.
  */
 export function collectedKinds(kinds: readonly Kind[]): readonly Kind[] {
   const seen = new Set<string>(['events'])
@@ -59,7 +58,6 @@ export function collectedKinds(kinds: readonly Kind[]): readonly Kind[] {
   })
 }
 
-/** The controller. */
 export const garbageCollectorController: Controller = {
   name: 'garbage-collector-controller',
   start: (context) => {
@@ -114,13 +112,13 @@ function removeNode(collector: Collector, uid: string): void {
   enqueue(collector, collector.graph.remove(uid))
 }
 
-/** `uid`: the object to look at again when a kind comes that is not known now. */
+/** If the kind is unknown, `uid` is requeued once it is discovered. */
 function kindOf({ found }: Collector, identity: Identity, uid: string): Resource | undefined {
   const { group, version } = parseApiVersion(identity.apiVersion)
   return findKindByGvk(group, version, identity.kind) ?? found.find(identity, uid)
 }
 
-/** The live object of that identity; undefined when it is gone or another has its name. */
+/** Reads the live object; undefined if it was deleted or recreated with another uid. */
 async function readLive(
   { context }: Collector,
   kind: Resource,
@@ -142,7 +140,7 @@ async function collect(collector: Collector, uid: string, signal: AbortSignal): 
   const node = graph.get(uid)
   if (!node || (node.isDeleting && !node.isWaiting)) return
   const kind = kindOf(collector, node.identity, uid)
-  // An owner of a kind that this server does not know: nobody can say whether it is there.
+  // The kind is unknown, so the object's existence cannot be checked.
   if (!kind) return
   const live = await readLive(collector, kind, node.identity, signal)
   if (!live) {
@@ -172,8 +170,7 @@ async function lookAtOwner(collector: Collector, { reference, live, signal }: Lo
   const identity = ownerIdentity(reference, live.metadata.namespace)
   const kind = kindOf(collector, identity, live.metadata.uid ?? '')
   if (!kind) return 'unknown'
-  // A namespaced owner of a cluster-wide object cannot be found: such a reference is an error, not an
-  // absence.
+  // A cluster-scoped object cannot have a namespaced owner. Such a reference is invalid, not dangling.
   if (kind.namespaced && identity.namespace === undefined) {
     reportInvalid(collector, reference, live)
     return 'unknown'
@@ -190,7 +187,7 @@ async function lookAtOwner(collector: Collector, { reference, live, signal }: Lo
   return isGoing && owner.metadata.finalizers?.includes(foregroundFinalizer) ? 'waiting' : 'solid'
 }
 
-/** Says so when a reference names an object that lives in another namespace. */
+/** Records an event if a reference points to an object in another namespace. */
 function reportInvalid(
   { context, graph }: Collector,
   { apiVersion, kind, name, uid }: OwnerReference,
@@ -249,9 +246,7 @@ async function deleteLive(
   }
 }
 
-/**
- * Patches metadata as it was read: another change in between makes it a conflict, and the queue tries again.
- */
+/** Patches with a resourceVersion precondition. On a conflict, the queue retries. */
 async function patchMetadata(
   { context }: Collector,
   { kind, live, signal }: Target,
@@ -286,7 +281,7 @@ function withoutFinalizer({ metadata }: ApiObject, finalizer: string): Readonly<
   return { finalizers: left.length > 0 ? left : null }
 }
 
-/** Foreground deletion of an owner: wait for the blocking dependents, then take the finalizer off. */
+/** Removes the foregroundDeletion finalizer once no blocking dependents remain. */
 async function finishForeground(
   collector: Collector,
   { node, kind, live, signal }: Target & { readonly node: GraphNode },
@@ -302,7 +297,7 @@ async function finishForeground(
   await patchMetadata(collector, { kind, live, signal }, withoutFinalizer(live, foregroundFinalizer))
 }
 
-/** Sets the dependents of an owner free, then takes its finalizer off. */
+/** Removes the owner's reference from its dependents, then removes its orphan finalizer. */
 async function orphan(collector: Collector, uid: string, signal: AbortSignal): Promise<void> {
   const node = collector.graph.get(uid)
   const kind = node && kindOf(collector, node.identity, uid)

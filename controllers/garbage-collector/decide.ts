@@ -1,18 +1,18 @@
 /**
- * What to do with an object whose owners may be gone. Pure: from live facts to one action.
+ * Decides what to do with an object from the live state of its owners. Pure.
  *
- *   owners of the live object     solid        at least one is there and stays
- *                                 dangling     is not there (or another object has its name)
- *                                 waiting      is going, in the foreground, and waits for its dependents
+ *   solid      the owner exists and is not waiting
+ *   dangling   it does not exist, or has a different uid
+ *   waiting    it is in foreground deletion, waiting for its dependents
  *
- * An object with one solid owner is never deleted.
+ * An object with any solid owner is never deleted.
  * Source: Kubernetes pkg/controller/garbagecollector/garbagecollector.go (attemptToDeleteItem).
  */
 import type { OwnerReference } from '../../api/types.ts'
 import type { ApiObject } from '../../client/index.ts'
 import { foregroundFinalizer, type GraphNode, orphanFinalizer } from './graph.ts'
 
-/** What a live look at an owner showed. `unknown`: a kind that cannot be looked up. */
+/** The result of a live read of an owner. `unknown` means that its kind cannot be resolved. */
 export type OwnerState = 'solid' | 'dangling' | 'waiting' | 'unknown'
 
 export interface OwnerFinding {
@@ -28,12 +28,12 @@ export type CollectAction =
   | {
       readonly type: 'delete'
       readonly policy: PropagationPolicy
-      /** The object's own references no longer block: it is part of a circle that waits for itself. */
+      /** Clear `blockOwnerDeletion` on the object's references, to break a possible cycle. */
       readonly unblock: boolean
     }
 
 export interface ObservedItem {
-  /** Read live, just now. */
+  /** From a live read. */
   readonly live: ApiObject
   readonly owners: readonly OwnerFinding[]
   readonly dependents: readonly Pick<GraphNode, 'isWaiting'>[]
@@ -52,13 +52,13 @@ export function decide({ live, owners, dependents }: ObservedItem): CollectActio
   return { type: 'delete', policy: policyOf(live), unblock: false }
 }
 
-/** What the object's finalizers ask for already, so that deleting it again does not take that back. */
+/** The propagation policy that the object's finalizers imply, so that deleting it does not override them. */
 function policyOf({ metadata }: ApiObject): PropagationPolicy {
   if (metadata.finalizers?.includes(orphanFinalizer)) return 'Orphan'
   return metadata.finalizers?.includes(foregroundFinalizer) ? 'Foreground' : 'Background'
 }
 
-/** The dependents that hold a foreground deletion back. */
+/** The dependents that block a foreground deletion. */
 export function blockingDependents(uid: string, dependents: readonly GraphNode[]): readonly GraphNode[] {
   return dependents.filter(({ owners }) =>
     owners.some((owner) => owner.uid === uid && owner.blockOwnerDeletion === true),

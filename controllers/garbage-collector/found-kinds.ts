@@ -1,12 +1,10 @@
 /**
- * The kinds beyond the built-in ones whose objects are collected too. They come and go while the collector
- * runs: each is watched for as long as discovery names it, and of its objects only what the graph needs is
- * kept.
+ * Tracks custom and aggregated resources for the garbage collector. Each is watched while it appears in
+ * discovery, and only the metadata that the graph needs is kept.
  *
- *   discovery, every few seconds ──► new: watch it, look again at what waited for it ──► gone: end the watch
+ *   discovery, every few seconds ──► new: watch it and requeue what waited for it ──► removed: stop the watch
  *
- * A kind that is gone stays known: its objects are then found to be gone, instead of being left alone for
- * ever.
+ * A removed kind is remembered, so that its objects count as deleted instead of being unresolvable forever.
  */
 import type { Resource } from '../../api/kind.ts'
 import { parseApiVersion } from '../../api/meta/owner.ts'
@@ -20,7 +18,7 @@ import type { Identity } from './graph.ts'
 export interface ObjectSink {
   put(object: Persisted<ApiObject>): void
   remove(uid: string): void
-  /** Look at this one again: its kind, or its owner's, has come. */
+  /** Requeues an object whose kind, or whose owner's kind, has been discovered. */
   lookAgain(uid: string): void
   /** An owner has an unknown kind, probably from a new CRD: `refresh` should run soon. */
   discover(): void
@@ -39,7 +37,7 @@ export class FoundKinds {
     this.#sink = sink
   }
 
-  /** The resource of an identity. Where there is none, `uid` is looked at again once there is. */
+  /** Resolves an identity's resource. If it is unknown, `uid` is requeued once it is discovered. */
   find(identity: Pick<Identity, 'apiVersion' | 'kind'>, uid: string): Resource | undefined {
     const { group } = parseApiVersion(identity.apiVersion)
     const name = `${identity.kind}.${group}`
@@ -51,7 +49,7 @@ export class FoundKinds {
     return undefined
   }
 
-  /** Brings the watches in step with the server's discovery. @throws ApiError, NetworkError */
+  /** Syncs the watches with discovery. @throws ApiError, NetworkError */
   async refresh(signal: AbortSignal): Promise<void> {
     const { resources, unknown } = await discoverResources(this.#context.client, signal)
     const served = new Map(resources.filter(isCollectable).map((resource) => [nameOf(resource), resource]))
@@ -88,7 +86,7 @@ export class FoundKinds {
   }
 }
 
-/** Passes objects on and keeps their uids alone, to know after a new list which are gone. */
+/** Forwards objects to the sink. Only uids are stored, to detect deletions after a relist. */
 function targetOf(sink: ObjectSink): ReflectorTarget<Persisted<ApiObject>> {
   const uids = new Set<string>()
   const put = (object: Persisted<ApiObject>) => {

@@ -1,11 +1,10 @@
 /**
- * Who owns whom, as the informers tell it. Owns the graph, decides nothing.
+ * The ownership graph, built from informer events.
  *
- *   Deployment ◄─── ReplicaSet ◄─── Pod      (dependents point to owners; the graph keeps both directions)
+ *   Deployment ◄─── ReplicaSet ◄─── Pod      (dependents point to owners; the graph stores both directions)
  *
- * An owner that is referred to but was never seen stands there as a virtual node until it is seen or a live
- * look has shown that it is not there. What the graph says is never enough to delete: each deletion is
- * checked by live reads (see decide.ts).
+ * An owner that is referenced but not yet observed is a virtual node, until it is observed or a live read
+ * shows that it does not exist. The graph alone never justifies a deletion (see `decide.ts`).
  * Source: Kubernetes pkg/controller/garbagecollector/graph_builder.go.
  */
 import type { KubeObject } from '../../api/kind.ts'
@@ -15,7 +14,7 @@ import type { ApiObject } from '../../client/index.ts'
 export const foregroundFinalizer = 'foregroundDeletion'
 export const orphanFinalizer = 'orphan'
 
-/** How to find an object at the server. */
+/** Identifies an object on the apiserver. */
 export interface Identity {
   readonly apiVersion: string
   readonly kind: string
@@ -29,10 +28,10 @@ export interface GraphNode {
   readonly identity: Identity
   readonly owners: readonly OwnerReference[]
   readonly dependents: ReadonlySet<string>
-  /** Referred to, never seen. */
+  /** Referenced but not yet observed. */
   readonly isVirtual: boolean
   readonly isDeleting: boolean
-  /** Foreground deletion: waits until what blocks it is gone. */
+  /** In foreground deletion. */
   readonly isWaiting: boolean
 }
 
@@ -46,7 +45,7 @@ interface MutableNode {
   isOrphaning: boolean
 }
 
-/** What a change of the graph asks to be looked at, by uid. */
+/** The uids to enqueue after a change to the graph. */
 export interface GraphEffects {
   readonly toDelete: readonly string[]
   readonly toOrphan: readonly string[]
@@ -63,21 +62,21 @@ export class OwnerGraph {
     return this.#nodes.size
   }
 
-  /** The dependents of a node that the graph knows, in the order in which they came. */
+  /** A node's known dependents, in insertion order. */
   dependentsOf(uid: string): readonly GraphNode[] {
     return [...(this.#nodes.get(uid)?.dependents ?? [])].flatMap(
       (dependent) => this.#nodes.get(dependent) ?? [],
     )
   }
 
-  /** Takes an object as an informer shows it, new or changed. */
+  /** Adds or updates an object. */
   put(object: ApiObject): GraphEffects {
     const toDelete: string[] = []
     const toOrphan: string[] = []
     const { uid = '', ownerReferences = [], finalizers = [], deletionTimestamp } = object.metadata
     const node = this.#nodes.get(uid) ?? this.#insert(identityOf(object))
     if (node.isVirtual && !isSameIdentity(node.identity, identityOf(object))) {
-      // A reference described it otherwise: whoever refers to it so must be looked at again.
+      // The references did not match the real object's identity, so its dependents must be checked again.
       toDelete.push(...node.dependents)
     }
     node.identity = identityOf(object)
@@ -95,7 +94,7 @@ export class OwnerGraph {
     return { toDelete, toOrphan }
   }
 
-  /** Takes an object away: an informer saw its deletion, or a live look did not find it. */
+  /** Removes an object that was deleted or that a live read did not find. */
   remove(uid: string): GraphEffects {
     const node = this.#nodes.get(uid)
     if (!node) return { toDelete: [], toOrphan: [] }
@@ -120,8 +119,8 @@ export class OwnerGraph {
   }
 
   /**
-   * Links to new owners and unlinks old ones; gives owners to look at: unseen ones, and waiting ones set
-   * free.
+   * Updates the owner links. Returns the owners to enqueue: virtual ones, and waiting ones that are now
+   * unblocked.
    */
   #setOwners(uid: string, node: MutableNode, owners: readonly OwnerReference[]): readonly string[] {
     const before = new Map(node.owners.map((owner) => [owner.uid, owner]))
@@ -166,7 +165,7 @@ function isSameIdentity(a: Identity, b: Identity): boolean {
   )
 }
 
-/** An owner lives in its dependent's namespace or, when its kind has none, at cluster scope. */
+/** An owner is in its dependent's namespace, unless its kind is cluster-scoped. */
 export function ownerIdentity(owner: OwnerReference, namespace: string | undefined): Identity {
   const { apiVersion, kind, name, uid } = owner
   return { apiVersion, kind, namespace, name, uid }

@@ -1,6 +1,7 @@
 /**
- * Job: looks, plans, does. Status first, then finalizers, then pods: the order on which exactly-once
- * counting rests (see plan.ts). Source: Kubernetes pkg/controller/job/job_controller.go.
+ * The Job controller. It writes the status, then removes finalizers, then creates and deletes pods.
+ * Exactly-once counting depends on this order (see `plan.ts`).
+ * Source: Kubernetes pkg/controller/job/job_controller.go.
  */
 import { jobs } from '../../api/batch/job.ts'
 import { pods as podResource } from '../../api/core/pod.ts'
@@ -22,11 +23,10 @@ import { isFinished, type JobPlan, planJob } from './plan.ts'
 interface JobState {
   readonly context: ControllerContext
   readonly expectations: Expectations
-  /** By a pod's uid: the revision at which this process took its finalizer off, until the cache is there. */
+  /** By pod uid, the resourceVersion at which the finalizer was removed. Kept until the cache catches up. */
   readonly released: Map<string, number>
 }
 
-/** The controller. */
 export const jobController: Controller = {
   name: 'job-controller',
   start: (context) => {
@@ -68,7 +68,9 @@ function selectorOf(job: Job) {
   return labelSelectorFrom(job.spec?.selector)
 }
 
-/** Forgets a release that the cache has reached. An adoption may have brought the finalizer back since. */
+/**
+ * Forgets a finalizer removal once the cache has caught up. An adoption may have added the finalizer again.
+ */
 function settleRelease({ released }: JobState, { metadata: { uid, resourceVersion } }: Pod): void {
   if (Number(resourceVersion) >= (released.get(uid) ?? Infinity)) released.delete(uid)
 }
@@ -82,7 +84,7 @@ function watchReleases(state: JobState): void {
   })
 }
 
-/** A tracked pod whose Job is gone would never go: its finalizer is nobody's any more. */
+/** Removes the finalizer from pods whose Job is gone, which could otherwise never be deleted. */
 function watchOrphans(
   context: ControllerContext,
   orphans: WorkQueue,
@@ -171,7 +173,7 @@ async function carryOut(
   throwIfFailed(deleteError ?? (await createPods(control, { owner: job, key, pods, signal })))
 }
 
-/** Takes the tracking finalizer off. A pod that is gone needs none. */
+/** Removes the tracking finalizer. A missing pod is not an error. */
 async function release(state: JobState, pod: Pod, signal: AbortSignal): Promise<void> {
   const { name, namespace, uid } = pod.metadata
   if (!isTracked(pod) || state.released.has(uid)) return
@@ -182,7 +184,7 @@ async function release(state: JobState, pod: Pod, signal: AbortSignal): Promise<
     const { metadata } = await state.context.client
       .resource(podResource, namespace)
       .patch(name, patch, { type: 'strategic', signal })
-    // The watch may have been faster than the answer.
+    // The watch event may have arrived before the response.
     const cached = state.context.informer(podResource).get(namespace, name)
     if (cached?.metadata.uid !== uid) return
     state.released.set(uid, Number(metadata.resourceVersion))

@@ -1,5 +1,5 @@
 /**
- * What a Job's pods say, before anything is decided. Pure.
+ * Classifies and counts a Job's pods. Pure.
  * Source: Kubernetes pkg/controller/job/job_controller.go (syncJob).
  */
 import { isPodActive } from '../../api/core/pod-conditions.ts'
@@ -19,34 +19,34 @@ import {
 
 export interface ObservedJob {
   readonly job: Job
-  /** Every pod that it controls, ended ones too, sorted by name. */
+  /** All pods that it controls, including finished ones, sorted by name. */
   readonly pods: readonly Pod[]
-  /** False while the cache does not show what was done before: count, but make and delete nothing. */
+  /** False while expectations are unsatisfied. Pods are then counted, but not created or deleted. */
   readonly mayAct: boolean
-  /** Pods whose finalizer is off already though the cache still shows it. */
+  /** Whether the pod's finalizer has been removed, even though the cache still shows it. */
   readonly isReleased: (uid: string) => boolean
   readonly nowMs: number
 }
 
 export interface JobFacts {
-  /** Pods that are not counted yet: their finalizer is on. */
+  /** Pods that still have the tracking finalizer. */
   readonly tracked: readonly Pod[]
   readonly active: readonly Pod[]
   readonly ending: readonly Pod[]
-  /** Counted, on record to be counted, and new. */
+  /** The sum of counted, uncounted (`uncountedTerminatedPods`) and newly finished pods. */
   readonly succeeded: number
   readonly failed: number
-  /** Of an indexed Job. */
+  /** Only for an Indexed Job. */
   readonly succeededIndexes: ReadonlySet<number>
   /** Undefined without a limit per index. */
   readonly failedIndexes: ReadonlySet<number> | undefined
-  /** Failed pods that stay until their successor is there, by index. */
+  /** By index, the failed pods that are kept until their replacement exists. */
   readonly predecessors: ReadonlyMap<number, Pod>
 }
 
 export const uidOf = (pod: Pod) => pod.metadata.uid
 
-/** Whether a pod belongs to one of the Job's indexes; always true without them. */
+/** Whether the pod has a valid completion index. Always true for a NonIndexed Job. */
 export function hasPlace(job: Job, pod: Pod): boolean {
   return !isIndexed(job) || (indexOf(pod) ?? Number.POSITIVE_INFINITY) < (job.spec?.completions ?? 0)
 }

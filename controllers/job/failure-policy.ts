@@ -1,6 +1,6 @@
 /**
- * A Job's podFailurePolicy: what a pod's failure means, by exit codes or conditions. The first rule that fits
- * decides; without one a failure counts. Pure.
+ * Evaluates a Job's podFailurePolicy against exit codes and conditions. The first matching rule applies; by
+ * default a failure is counted. Pure.
  * Source: KEP-3329; Kubernetes pkg/controller/job/pod_failure_policy.go.
  */
 import type { Job, Pod } from '../../api/persisted.ts'
@@ -13,15 +13,14 @@ import type {
 export interface FailureMeaning {
   /** Counts towards the back-off limits. */
   readonly isCounted: boolean
-  /** The index is not tried again. */
+  /** FailIndex: the index is not retried. */
   readonly isIndexLost: boolean
-  /** Set when the whole Job fails by it. */
+  /** FailJob: the message with which the Job fails. */
   readonly jobFailure?: string
 }
 
 const counted: FailureMeaning = { isCounted: true, isIndexLost: false }
 
-/** What the failure of `pod` means. */
 export function meaningOf(job: Job, pod: Pod): FailureMeaning {
   for (const [index, rule] of (job.spec?.podFailurePolicy?.rules ?? []).entries()) {
     const match = matchRule(rule, pod)
@@ -40,7 +39,7 @@ export function meaningOf(job: Job, pod: Pod): FailureMeaning {
   return counted
 }
 
-/** What fits the rule, in upstream's words; undefined when nothing does. */
+/** Returns upstream's description of the match, if the rule matches. */
 function matchRule({ onExitCodes, onPodConditions }: PodFailurePolicyRule, pod: Pod): string | undefined {
   const { namespace, name } = pod.metadata
   const { status } = pod

@@ -1,9 +1,8 @@
 /**
- * Jobs with backoffLimitPerIndex: each index has failures of its own. Their number travels from pod to pod in
- * an annotation, so a failed pod keeps its finalizer, and thereby stays, until its successor has read it.
- * Pure.
+ * Implements backoffLimitPerIndex. An index's failure count is passed from pod to pod in an annotation, so a
+ * failed pod keeps its finalizer until its replacement has been created. Pure.
  *
- *   p-0 failed, count 0 ──(10 s)──► p-0 again, count 1 ──(20 s)──► …   until the limit: the index has failed
+ *   p-0 failed, count 0 ──(10 s)──► p-0 again, count 1 ──(20 s)──► …   at the limit, the index fails
  *
  * Source: KEP-3850; Kubernetes pkg/controller/job/indexed_job_utils.go.
  */
@@ -24,12 +23,12 @@ function annotated(pod: Pod, annotation: string): number {
   return /^\d{1,9}$/.test(text) ? Number(text) : 0
 }
 
-/** Failures of the index up to this pod, itself not among them; ignored ones too. */
+/** The index's failures before this pod, including ignored ones. */
 export function failuresBefore(pod: Pod): number {
   return annotated(pod, countAnnotation) + annotated(pod, ignoredAnnotation)
 }
 
-/** Annotations of the pod that comes after `previous`, or first. */
+/** The annotations for the pod that replaces `previous`, or for the first pod. */
 export function failureAnnotations(job: Job, previous: Pod | undefined): Readonly<Record<string, string>> {
   if (!previous) return { [countAnnotation]: '0' }
   const { isCounted } = meaningOf(job, previous)
@@ -41,7 +40,7 @@ export function failureAnnotations(job: Job, previous: Pod | undefined): Readonl
   }
 }
 
-/** The indexes that are given up: those on record, and those whose limit one of `tracked` has reached. */
+/** The failed indexes: those in the status, plus those where a tracked pod has reached the limit. */
 export function lostIndexes(job: Job, tracked: readonly Pod[]): ReadonlySet<number> {
   const completions = job.spec?.completions ?? 0
   const lost = new Set(parseIndexes(job.status?.failedIndexes, completions))
@@ -55,7 +54,7 @@ export function lostIndexes(job: Job, tracked: readonly Pod[]): ReadonlySet<numb
   return lost
 }
 
-/** The last failed pod of each index that is to be tried again and has no pod yet. */
+/** The last failed pod of each index that still needs a replacement. */
 export function awaitingSuccessor(
   job: Job,
   tracked: readonly Pod[],

@@ -10,7 +10,7 @@ t.test('three in a row become a range, fewer do not', (t) => {
   t.end()
 })
 
-t.test('what is formatted is parsed again, and what is out of bounds or no index is left out', (t) => {
+t.test('indexes round-trip, and invalid or out-of-range ones are dropped', (t) => {
   fc.assert(
     fc.property(fc.uniqueArray(fc.integer({ min: 0, max: 60 })), (list) => {
       const indexes = new Set(list)

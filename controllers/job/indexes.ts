@@ -1,9 +1,10 @@
 /**
- * Sets of completion indexes as Kubernetes writes them: "0,2-5,7". Three in a row and more become a range,
- * as upstream writes it. Source: Kubernetes pkg/controller/job/indexed_job_utils.go.
+ * Parses and formats sets of completion indexes, such as "0,2-5,7". Three or more consecutive indexes form a
+ * range.
+ * Source: Kubernetes pkg/controller/job/indexed_job_utils.go.
  */
 
-/** Indexes below `count` that a text names; what is not one is left out. */
+/** Returns the indexes below `count`, skipping invalid entries. */
 export function parseIndexes(text: string | undefined, count: number): ReadonlySet<number> {
   const indexes = new Set<number>()
   for (const part of (text ?? '').split(',')) {
@@ -16,7 +17,7 @@ export function parseIndexes(text: string | undefined, count: number): ReadonlyS
   return indexes
 }
 
-/** The shortest text of a set; '' for none. */
+/** Returns '' for the empty set. */
 export function formatIndexes(indexes: ReadonlySet<number>): string {
   const sorted = [...indexes].sort((a, b) => a - b)
   const parts: string[] = []

@@ -1,4 +1,4 @@
-/** What the Job controller reads from a pod, and the pods that it makes. */
+/** Builds a Job's pods and reads their state. */
 import { jobs } from '../../api/batch/job.ts'
 import { isPodTerminal, isPodTerminating, podCondition } from '../../api/core/pod-conditions.ts'
 import { parseTime } from '../../api/meta/time.ts'
@@ -9,7 +9,7 @@ import { podFromTemplate } from '../framework/pod-control.ts'
 export const trackingFinalizer = 'batch.kubernetes.io/job-tracking'
 export const indexAnnotation = 'batch.kubernetes.io/job-completion-index'
 const indexVariable = 'JOB_COMPLETION_INDEX'
-/** What the server adds its letters to. */
+/** The maximum length of `generateName` before the random suffix. */
 const generatedNameMax = 58
 
 export function isTracked(pod: Pod): boolean {
@@ -26,12 +26,12 @@ export function indexOf(pod: Pod): number | undefined {
   return text !== undefined && /^\d+$/.test(text) ? Number(text) : undefined
 }
 
-/** Pods that are replaced only when they have failed, not already when they are on their way out. */
+/** Whether podReplacementPolicy is Failed, so that terminating pods are not replaced yet. */
 export function replacesOnlyFailed(job: Job): boolean {
   return job.spec?.podReplacementPolicy === 'Failed' || job.spec?.podFailurePolicy !== undefined
 }
 
-/** Counts as failed: it has, or it is being deleted and will not succeed. */
+/** Whether the pod has failed, or is being deleted and therefore counts as failed. */
 export function isFailed(pod: Pod, job: Job): boolean {
   if (pod.status?.phase === 'Failed') return true
   return !replacesOnlyFailed(job) && isPodTerminating(pod) && pod.status?.phase !== 'Succeeded'
@@ -41,14 +41,13 @@ export function isSucceeded(pod: Pod): boolean {
   return pod.status?.phase === 'Succeeded'
 }
 
-/** On its way out, and not yet ended. */
+/** Being deleted, but not yet in a terminal phase. */
 export function isEnding(pod: Pod): boolean {
   return isPodTerminating(pod) && !isPodTerminal(pod)
 }
 
 /**
- * When a pod ended: by its containers, by the change of its readiness, by its deletion, or as a last resort
- * its creation.
+ * When a pod finished. Uses its containers' times, then its Ready transition, its deletion, or its creation.
  */
 export function finishedMs(pod: Pod): number {
   const { spec, status, metadata } = pod
@@ -71,8 +70,7 @@ export function finishedMs(pod: Pod): number {
 }
 
 /**
- * A pod of `job`, tracked by the finalizer; with an index it carries it as label, annotation, name and
- * variable.
+ * Builds a pod with the tracking finalizer. An index goes into its name, label, annotation and environment.
  */
 export function newJobPod(
   job: Job,
@@ -103,7 +101,7 @@ export function newJobPod(
   }
 }
 
-/** `name-3-`: a long name is cut, so that the index stays. */
+/** `name-3-`. A long name is truncated to preserve the index. */
 function indexedName(name: string, index: number): string {
   const suffix = `-${index}-`
   return `${name.slice(0, generatedNameMax - suffix.length)}${suffix}`

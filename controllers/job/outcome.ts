@@ -1,6 +1,6 @@
 /**
- * What a Job has come to. Several ends can be reached at once; the order decides: what its status announces
- * already, then failures, then success. Pure.
+ * Decides whether a Job has succeeded or failed. If several criteria are met, a condition that is already in
+ * the status takes precedence, then failure, then success. Pure.
  * Source: Kubernetes pkg/controller/job/job_controller.go (syncJob).
  */
 import { findCondition } from '../../api/meta/conditions.ts'
@@ -12,7 +12,7 @@ import { isFailed, isIndexed } from './job-pods.ts'
 import { metCriterion } from './success-policy.ts'
 
 export interface Outcome {
-  /** The condition that announces it, before the Job's pods are gone. */
+  /** The interim condition that is set while the Job's pods terminate. */
   readonly target: 'FailureTarget' | 'SuccessCriteriaMet'
   readonly reason: string
   readonly message: string
@@ -48,7 +48,7 @@ function failureOf({ job, pods, nowMs }: ObservedJob, facts: JobFacts): Outcome 
     : undefined
 }
 
-/** Restarts of containers count too where pods restart them. */
+/** With restartPolicy OnFailure, container restarts count too. */
 function isPastBackoffLimit(job: Job, { failed: failures, active }: JobFacts): boolean {
   const limit = job.spec?.backoffLimit ?? 6
   if (failures > limit) return true
@@ -59,7 +59,7 @@ function isPastBackoffLimit(job: Job, { failed: failures, active }: JobFacts): b
   return limit === 0 ? restarts > 0 : restarts >= limit
 }
 
-/** When its time is over; undefined for a Job without a deadline, or whose time stands still. */
+/** When `activeDeadlineSeconds` expires; undefined if it is unset or the Job is not running. */
 export function deadlineOf({ spec, status }: Job): number | undefined {
   const seconds = spec?.activeDeadlineSeconds
   const startMs = parseTime(status?.startTime)

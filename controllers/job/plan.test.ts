@@ -39,7 +39,7 @@ function plan(job: Job, pods: readonly Pod[], nowMs = epochMs) {
   return planJob({ job, pods, mayAct: true, isReleased: () => false, nowMs })
 }
 
-t.test('a finished pod is named before its finalizer is taken off, and counted after', (t) => {
+t.test('a finished pod is recorded as uncounted before its finalizer is removed, and counted afterwards', (t) => {
   const ended = podAt('a', 'Succeeded')
   const first = plan(jobOf({}), [ended])
   t.same(first.status.uncountedTerminatedPods, { succeeded: ['uid-a'] })
@@ -63,14 +63,14 @@ t.test('a pod that was deleted before it ended counts as failed', (t) => {
   t.end()
 })
 
-t.test('nothing is made or deleted while the cache is behind', (t) => {
+t.test('no pods are created or deleted while the cache is stale', (t) => {
   const behind = planJob({ job: jobOf({}), pods: [], mayAct: false, isReleased: () => false, nowMs: epochMs })
   t.same([behind.create, behind.discard, behind.end], [[], [], []])
   t.equal(plan(jobOf({}), []).create.length, 2)
   t.end()
 })
 
-t.test('failures hold new pods back for ten seconds, then twenty', (t) => {
+t.test('failures delay new pods by 10 s, then 20 s', (t) => {
   const failed = [podAt('a', 'Failed')]
   const soon = plan(jobOf({}), failed, epochMs + 4000)
   t.same(soon.create, [])
@@ -81,7 +81,7 @@ t.test('failures hold new pods back for ten seconds, then twenty', (t) => {
   t.end()
 })
 
-t.test('beyond the backoff limit the job ends its pods first and says Failed when all is counted', (t) => {
+t.test('beyond backoffLimit, a Job deletes its pods and becomes Failed once all are counted', (t) => {
   const pods = [podAt('a', 'Failed'), podAt('b', 'Failed'), podAt('c', 'Running')]
   const job = jobOf({ backoffLimit: 1 })
   const first = plan(job, pods)
@@ -98,7 +98,7 @@ t.test('beyond the backoff limit the job ends its pods first and says Failed whe
   t.end()
 })
 
-t.test('a job past its deadline fails, and one with a deadline is looked at when it comes', (t) => {
+t.test('a Job is requeued for its deadline, and fails after it', (t) => {
   const job = jobOf({ activeDeadlineSeconds: 30 }, { startTime: '2026-01-01T00:00:00Z' })
   t.equal(plan(job, [], epochMs + 10_000).requeueAfterMs, 20_001)
   const late = plan(job, [], epochMs + 30_000)
@@ -106,7 +106,7 @@ t.test('a job past its deadline fails, and one with a deadline is looked at when
   t.end()
 })
 
-t.test('a suspended job gives its pods up uncounted and starts its clock anew when resumed', (t) => {
+t.test('suspending deletes pods without counting them, and resuming resets the start time', (t) => {
   const suspended = plan(jobOf({ suspend: true }), [podAt('a', 'Running')])
   t.same(
     suspended.discard.map(({ metadata }) => metadata.name),
@@ -152,7 +152,7 @@ const exitedWith = (pod: Pod, exitCode: number): Pod => ({
   },
 })
 
-t.test('a failure policy ignores, counts, or ends the whole job by exit codes and conditions', (t) => {
+t.test('podFailurePolicy can ignore a failure, count it or fail the Job, by exit code or condition', (t) => {
   const podFailurePolicy = {
     rules: [
       { action: 'FailJob', onExitCodes: { containerName: 'c', operator: 'In', values: [42] } },
@@ -172,12 +172,12 @@ t.test('a failure policy ignores, counts, or ends the whole job by exit codes an
   const conditions = [{ type: 'DisruptionTarget', status: 'True' }]
   const evicted = plan(job, [{ ...failed, status: { ...failed.status, conditions } }])
   t.same([evicted.status.uncountedTerminatedPods, evicted.status.conditions], [{}, undefined])
-  t.equal(evicted.release.length, 1, 'ignored, and free to go')
+  t.equal(evicted.release.length, 1, 'ignored, and its finalizer is removed')
   t.match(plan(job, [exitedWith(failed, 1)]).status.conditions, [{ reason: 'BackoffLimitExceeded' }])
   t.end()
 })
 
-t.test('a success policy ends the job when its indexes have succeeded, and the others go uncounted', (t) => {
+t.test('successPolicy completes the Job, and the remaining pods are not counted', (t) => {
   const successPolicy = { rules: [{ succeededIndexes: '0,2', succeededCount: 1 }] }
   const job = jobOf({ completionMode: 'Indexed', successPolicy })
   const annotated = (name: string, phase: string, index: string) =>
@@ -189,7 +189,7 @@ t.test('a success policy ends the job when its indexes have succeeded, and the o
   t.end()
 })
 
-t.test('with a limit per index each index fails alone, and its count travels from pod to pod', (t) => {
+t.test('with backoffLimitPerIndex, indexes fail independently and replacements inherit the count', (t) => {
   const job = jobOf({
     completionMode: 'Indexed',
     backoffLimit: 100,
@@ -205,7 +205,7 @@ t.test('with a limit per index each index fails alone, and its count travels fro
       },
     })
   const first = plan(job, [at('a', 0, 0)], epochMs + 5000)
-  t.equal(first.release.length, 0, 'it stays until its successor has read it')
+  t.equal(first.release.length, 0, 'it is kept until its replacement exists')
   t.same(
     first.create.map(({ index }) => index),
     [1, 2],
@@ -220,7 +220,7 @@ t.test('with a limit per index each index fails alone, and its count travels fro
   t.end()
 })
 
-t.test('with podReplacementPolicy Failed a pod that is on its way out is not replaced yet', (t) => {
+t.test('with podReplacementPolicy Failed, a terminating pod is not replaced yet', (t) => {
   const going = [podAt('a', 'Running', { deleted: true })]
   t.equal(plan(jobOf({ parallelism: 1, podReplacementPolicy: 'Failed' }), going).create.length, 0)
   const soon = epochMs + 60_000
@@ -228,7 +228,7 @@ t.test('with podReplacementPolicy Failed a pod that is on its way out is not rep
   t.end()
 })
 
-t.test('of two pods with one index the lesser goes, and so does one beyond the completions', (t) => {
+t.test('pods with a duplicate or out-of-range index are deleted', (t) => {
   const at = (name: string, index: number, ready: boolean) =>
     podAt(name, 'Running', {
       ready,
@@ -240,7 +240,7 @@ t.test('of two pods with one index the lesser goes, and so does one beyond the c
   t.end()
 })
 
-/** Runs a job against a model of pods whose outcomes are drawn; each pod may be shown late. */
+/** Runs a Job against a model with generated pod outcomes and cache delays. */
 function runModel(options: { job: Job; outcomes: readonly boolean[]; stale: readonly boolean[] }) {
   let job = options.job
   let pods: Pod[] = []
@@ -251,7 +251,7 @@ function runModel(options: { job: Job; outcomes: readonly boolean[]; stale: read
   for (let step = 0; step < 400 && !isFinished(job); step += 1) {
     nowMs += 700_000
     const decision = plan(job, pods, nowMs)
-    // A status write that is refused changes nothing: the whole step is done again.
+    // A rejected status write has no effect, and the step is repeated.
     if (options.stale[step % options.stale.length]) continue
     job = { ...job, status: decision.status }
     const release = new Set([...decision.release, ...decision.discard].map(({ metadata }) => metadata.name))

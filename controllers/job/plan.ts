@@ -1,15 +1,15 @@
 /**
- * `planJob`: what a Job wants done next. Pure.
+ * Computes the next actions for a Job. Pure.
  *
- * Each finished pod is counted exactly once, though the counter (the Job's status) and the pod are two
- * objects and the controller may die between any two writes:
+ * Each finished pod is counted exactly once, although the Job and the pod are separate objects and the
+ * controller can crash between any two writes:
  *
- *   1 pod ends, carries the tracking finalizer
- *   2 status.uncountedTerminatedPods names its uid          (one write, with everything else that changed)
- *   3 the finalizer is taken off                            (only after 2 is on record)
- *   4 the uid leaves the list, succeeded or failed grows    (one write, only when the cache shows 3)
+ *   1 the pod finishes, and still has the tracking finalizer
+ *   2 its uid is added to status.uncountedTerminatedPods
+ *   3 the finalizer is removed                                   (only after 2 is stored)
+ *   4 the uid is removed and succeeded or failed is incremented  (one write, after the cache shows 3)
  *
- * `facts.ts` says what there is, `outcome.ts` whether the Job is over; here is what follows.
+ * `facts.ts` classifies the pods, and `outcome.ts` decides whether the Job has finished.
  * Source: KEP-2307; Kubernetes pkg/controller/job/job_controller.go.
  */
 import { isPodReady } from '../../api/core/pod-conditions.ts'
@@ -34,7 +34,7 @@ import {
 } from './job-pods.ts'
 import { deadlineOf, type Outcome, outcomeOf } from './outcome.ts'
 
-/** A pod to be made; without an index for a Job that has none. */
+/** A pod to create. Only an Indexed Job's pods have an index. */
 export interface WantedPod {
   readonly index: number | undefined
   readonly annotations: Readonly<Record<string, string>>
@@ -43,19 +43,19 @@ export interface WantedPod {
 export interface JobPlan {
   /** Written first, when it differs. */
   readonly status: JobStatus
-  /** Then the finalizer is taken off these. */
+  /** The pods whose finalizer is removed next. */
   readonly release: readonly Pod[]
-  /** Deleted uncounted: the Job wants fewer. Their finalizer goes first. */
+  /** Surplus pods. Their finalizer is removed before they are deleted, so they are not counted. */
   readonly discard: readonly Pod[]
-  /** Deleted because the Job is over; what they count as is in the status. */
+  /** Pods to delete because the Job has finished. The status already accounts for them. */
   readonly end: readonly Pod[]
   readonly create: readonly WantedPod[]
   readonly requeueAfterMs?: number | undefined
-  /** Set in the step in which the Job gets its last condition, or is suspended or resumed. */
+  /** Set when the Job gets its terminal condition, or is suspended or resumed. */
   readonly event?: { readonly type: 'Normal' | 'Warning'; readonly reason: string; readonly message: string }
 }
 
-/** Newly ended pods taken up in one step (upstream: MaxUncountedPods). */
+/** The maximum number of newly finished pods per sync (upstream's MaxUncountedPods). */
 const uncountedMax = 500
 const backoffBaseMs = 10_000
 const backoffMaxMs = 600_000
@@ -79,11 +79,11 @@ export function planJob(observed: ObservedJob): JobPlan {
 interface Counted {
   readonly status: JobStatus
   readonly release: readonly Pod[]
-  /** Steps 2 to 4 are done for every pod that they are due for. */
+  /** Whether steps 2 to 4 are complete for all finished pods. */
   readonly isSettled: boolean
 }
 
-/** Steps 2 and 4 of the count, and the numbers that follow from the pods. */
+/** Performs steps 2 and 4, and computes the status counters. */
 function countPods(observed: ObservedJob, facts: JobFacts, outcome: Outcome | undefined): Counted {
   const { job, nowMs } = observed
   const status = job.status ?? {}
@@ -132,7 +132,7 @@ function countPods(observed: ObservedJob, facts: JobFacts, outcome: Outcome | un
   }
 }
 
-/** Whether a pod's finalizer may go: it has ended and nobody needs it any more, or the whole Job is over. */
+/** Whether the finalizer can be removed: the pod has finished and is not needed, or the Job has finished. */
 function isDue(job: Job, pod: Pod, { predecessors }: JobFacts, outcome: Outcome | undefined): boolean {
   if (outcome || isSucceeded(pod)) return true
   return isFailed(pod, job) && predecessors.get(indexOf(pod) ?? -1) !== pod
@@ -146,7 +146,7 @@ function indexTexts(job: Job, { succeededIndexes, failedIndexes }: JobFacts): Pa
   }
 }
 
-/** The plan of a Job that has come to its end: end the pods, settle the count, then say so for good. */
+/** Finishes a Job: deletes its active pods, completes the counting, then sets the terminal condition. */
 function conclude(
   observed: ObservedJob,
   { active, ending }: JobFacts,
@@ -201,7 +201,7 @@ function withCondition(
   return { ...status, conditions: [...(status.conditions ?? []).filter((old) => old !== known), condition] }
 }
 
-/** The plan of a running Job: suspended, or kept at the wanted number of pods. */
+/** Plans an unfinished Job: suspends it, or maintains the desired number of pods. */
 function manage(observed: ObservedJob, facts: JobFacts, counted: Counted): JobPlan {
   const { job, mayAct, nowMs } = observed
   const base = { release: counted.release, discard: [], end: [], create: [] }
@@ -230,7 +230,7 @@ function manage(observed: ObservedJob, facts: JobFacts, counted: Counted): JobPl
   return resize(observed, facts, plan)
 }
 
-/** Adds pods to be made or discarded. Failed pods delay new ones: 10 s, 20 s, … up to 10 minutes. */
+/** Plans pod creations and deletions. Failures delay creation by 10 s, 20 s, … up to 10 minutes. */
 function resize(observed: ObservedJob, facts: JobFacts, plan: JobPlan): JobPlan {
   const { job, nowMs } = observed
   const { active, ending } = facts
@@ -270,13 +270,13 @@ function wantedActive({ spec }: Job, { succeeded, active }: JobFacts): number {
   return succeeded > 0 ? active.length : parallelism
 }
 
-/** Pods of one index beyond the first, and of none; then as many as are too many. */
+/** Pods with a duplicate or invalid index, followed by any that exceed the desired count. */
 function surplusPods({ job, nowMs }: ObservedJob, { active }: JobFacts, wanted: number): readonly Pod[] {
   const ranked = rankForDeletion(active, active, nowMs)
   const kept: Pod[] = []
   const doubled: Pod[] = []
   const seen = new Set<number | undefined>()
-  // The best of an index are the last.
+  // The pod to keep for each index is ranked last.
   for (const pod of isIndexed(job) ? [...ranked].reverse() : []) {
     if (!hasPlace(job, pod) || seen.has(indexOf(pod))) doubled.push(pod)
     else kept.unshift(pod)
@@ -301,7 +301,7 @@ function delayMs(failures: number): number {
   return failures === 0 ? 0 : Math.min(backoffBaseMs * 2 ** Math.min(failures - 1, 10), backoffMaxMs)
 }
 
-/** How long the failures since the last success hold back new pods. */
+/** The remaining backoff, based on the failures since the last success. */
 function backoffMs({ job, pods, nowMs }: ObservedJob): number {
   const lastSuccessMs = Math.max(0, ...pods.filter(isSucceeded).map(finishedMs))
   const failures = pods.filter((pod) => isFailed(pod, job) && !isSucceeded(pod)).map(finishedMs)

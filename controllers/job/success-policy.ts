@@ -1,11 +1,11 @@
 /**
- * A Job's successPolicy: indexes that suffice, though others have not succeeded. Pure.
+ * Evaluates a Job's successPolicy, which lets it complete before all indexes have succeeded. Pure.
  * Source: KEP-3998; Kubernetes pkg/controller/job/success_policy.go.
  */
 import type { Job } from '../../api/persisted.ts'
 import { parseIndexes } from './indexes.ts'
 
-/** Says which rule is met; undefined when none is. */
+/** Returns a message that identifies the satisfied rule, if any. */
 export function metCriterion({ spec }: Job, succeeded: ReadonlySet<number>): string | undefined {
   const rules = succeeded.size === 0 ? [] : (spec?.successPolicy?.rules ?? [])
   const index = rules.findIndex(({ succeededIndexes, succeededCount }) => {

@@ -1,6 +1,7 @@
 /**
- * Node lifecycle: looks at every node each five seconds, and at a node whenever it changes.
- * Source: Kubernetes pkg/controller/nodelifecycle; evictions themselves are taint-eviction's.
+ * The node lifecycle controller. It checks all nodes every five seconds, and each node when it changes. Pods
+ * are evicted by `taint-eviction.ts`.
+ * Source: Kubernetes pkg/controller/nodelifecycle.
  */
 import { leases } from '../../api/coordination/lease.ts'
 import { nodes as nodeResource } from '../../api/core/node.ts'
@@ -39,11 +40,10 @@ interface Monitor {
   readonly context: ControllerContext
   readonly health: Map<string, NodeHealth>
   readonly zones: Map<string, Zone>
-  /** Every node is down: more likely we are. Nothing is evicted. */
+  /** If every node is down, the control plane is probably partitioned, so nothing is evicted. */
   isAllDown: boolean
 }
 
-/** The controller. */
 export const nodeLifecycleController: Controller = {
   name: 'node-lifecycle-controller',
   start: (context) => {
@@ -72,7 +72,7 @@ export const nodeLifecycleController: Controller = {
   },
 }
 
-/** One round over all nodes, by name. */
+/** Checks all nodes, in name order. */
 async function look(monitor: Monitor, signal: AbortSignal): Promise<void> {
   const { context } = monitor
   const nodes = [...context.informer(nodeResource).list()].sort(byName)
@@ -111,7 +111,7 @@ async function lookAtNode(monitor: Monitor, node: Node, signal: AbortSignal): Pr
         context.client.resource(nodeResource).updateStatus({ ...node, status }, { signal }),
       )
     } catch (error) {
-      // Somebody, most likely its kubelet, has just written: it lives, or the next round sees.
+      // Probably the kubelet has just posted its status. If not, the next round retries.
       if (isConflict(error)) return
       throw error
     }
@@ -120,7 +120,7 @@ async function lookAtNode(monitor: Monitor, node: Node, signal: AbortSignal): Pr
   await markPodsNotReady(context, name, signal)
 }
 
-/** The kubelet cannot say any more that its pods are not ready; Services must not wait for it. */
+/** The kubelet cannot report its pods as not ready, so this does it to remove them from Services. */
 async function markPodsNotReady(
   context: ControllerContext,
   nodeName: string,
@@ -141,7 +141,7 @@ async function markPodsNotReady(
   }
 }
 
-/** Sets each zone's rate by how much of it is down. */
+/** Sets each zone's eviction rate from its fraction of unhealthy nodes. */
 function rateZones(monitor: Monitor, nodes: readonly Node[]): void {
   const { context, zones, health } = monitor
   const byZone = new Map<string, Node[]>()
@@ -174,7 +174,7 @@ async function syncTaints(monitor: Monitor, name: string, signal: AbortSignal): 
   await ignoreNotFound(context.client.resource(nodeResource).update({ ...node, spec }, { signal }))
 }
 
-/** Which NoExecute taint of ours the node shall carry now: a new one only when its zone's rate allows. */
+/** The NoExecute taint that the node should have. Adding one is subject to the zone's rate limit. */
 function chooseNoExecute({ zones, isAllDown }: Monitor, node: Node): string | undefined {
   const earned = earnedNoExecute(node)
   if (earned === undefined || isAllDown) return undefined

@@ -16,7 +16,7 @@ import {
 const now = '2026-01-01T00:01:00Z'
 const lease = (renewTime: string) => ({ apiVersion: 'v1', kind: 'Lease', metadata: {}, spec: { renewTime } })
 
-t.test('a changed Lease is a sign of life, an unchanged one is not', (t) => {
+t.test('only a changed Lease counts as a heartbeat', (t) => {
   const node = nodeOf('n1')
   const first = nextHealth(undefined, { node, lease: lease('a'), monotonicMs: 0 })
   const same = nextHealth(first, { node, lease: lease('a'), monotonicMs: 30_000 })
@@ -29,7 +29,7 @@ t.test('a changed Lease is a sign of life, an unchanged one is not', (t) => {
   t.end()
 })
 
-t.test('the conditions of a silent node become Unknown once', (t) => {
+t.test('the conditions of an unresponsive node are set to Unknown once', (t) => {
   const node = nodeOf('n1')
   const conditions = silentConditions(node, now)
   t.match(
@@ -46,7 +46,7 @@ t.test('the conditions of a silent node become Unknown once', (t) => {
   t.end()
 })
 
-t.test('our taints follow the conditions and those of others stay', (t) => {
+t.test('condition taints track the conditions, and other taints are preserved', (t) => {
   const foreign = { key: 'team', value: 'a', effect: 'NoSchedule' }
   const node = nodeOf('n1', { ready: 'Unknown', taints: { unschedulable: true, taints: [foreign] } })
   const taints = nextTaints(node, { noExecute: unreachableTaint, now })
@@ -66,7 +66,7 @@ t.test('our taints follow the conditions and those of others stay', (t) => {
   t.end()
 })
 
-t.test('a zone that is down as a whole is told from one with many dead nodes', (t) => {
+t.test('full and partial zone disruption are distinguished', (t) => {
   const zone = (down: number, up: number) => [
     ...Array.from({ length: down }, (_, index) => nodeOf(`d${index}`, { ready: 'Unknown' })),
     ...Array.from({ length: up }, (_, index) => nodeOf(`u${index}`)),

@@ -1,11 +1,11 @@
 /**
- * What becomes of a node that falls silent. Pure.
+ * Computes the conditions and taints of a node that stops sending heartbeats. Pure.
  *
- *   heartbeat (Lease or status) ──── grace 50 s ────► conditions Unknown, taint unreachable:NoSchedule
- *                                                      └─ by zone, at a rate ─► unreachable:NoExecute
+ *   heartbeat (Lease or status) ── 50 s grace period ──► conditions Unknown, taint unreachable:NoSchedule
+ *                                                         └─ rate-limited per zone ─► unreachable:NoExecute
  *
- * Silence is measured by the watcher's own monotonic clock from the moment in which it saw the last change;
- * the node's own times are only compared for being other than before.
+ * The grace period is measured on the controller's monotonic clock, from when it observed the last change.
+ * The node's timestamps are only compared for equality, so clock skew has no effect.
  * Source: Kubernetes pkg/controller/nodelifecycle/node_lifecycle_controller.go.
  */
 import { findCondition } from '../../api/meta/conditions.ts'
@@ -15,22 +15,22 @@ import type { Lease, NodeCondition, Taint } from '../../api/types.ts'
 import { isNodeReady } from '../framework/node-state.ts'
 
 export const graceMs = 50_000
-/** A node that never reported gets longer. */
+/** The grace period of a node that has never posted its status. */
 export const startupGraceMs = 60_000
 
 const notReadyTaint = 'node.kubernetes.io/not-ready'
 export const unreachableTaint = 'node.kubernetes.io/unreachable'
 const unschedulableTaint = 'node.kubernetes.io/unschedulable'
 
-/** What the watcher remembers of a node. */
+/** The controller's record of a node's heartbeats. */
 export interface NodeHealth {
-  /** Monotonic moment of the last sign of life. */
+  /** The monotonic time at which the last heartbeat was observed. */
   readonly seenMs: number
   readonly heartbeat: string | undefined
   readonly renewal: string | undefined
 }
 
-/** The health after a look: a changed heartbeat or renewal is a sign of life. */
+/** Updates the record. A changed status heartbeat or Lease renewal resets the grace period. */
 export function nextHealth(
   previous: NodeHealth | undefined,
   observed: { readonly node: Node; readonly lease: Lease | undefined; readonly monotonicMs: number },
@@ -45,7 +45,7 @@ function readyCondition(node: Node): NodeCondition | undefined {
   return findCondition(node.status?.conditions, 'Ready')
 }
 
-/** Whether a node has been silent for longer than it may. */
+/** Whether the node's grace period has expired. */
 export function isSilent(node: Node, health: NodeHealth, monotonicMs: number): boolean {
   const limitMs = readyCondition(node) ? graceMs : startupGraceMs
   return monotonicMs - health.seenMs > limitMs
@@ -53,7 +53,7 @@ export function isSilent(node: Node, health: NodeHealth, monotonicMs: number): b
 
 const silentTypes = ['Ready', 'MemoryPressure', 'DiskPressure', 'PIDPressure']
 
-/** The conditions of a silent node: all Unknown. The same list when they are so already. */
+/** Sets the node's conditions to Unknown. Returns the same list if they already are. */
 export function silentConditions(node: Node, now: string): readonly NodeCondition[] {
   let conditions = node.status?.conditions ?? []
   for (const type of silentTypes) {
@@ -82,7 +82,7 @@ const conditionTaints: readonly (readonly [type: string, status: string, key: st
 ]
 const ownedKeys = new Set([...conditionTaints.map(([, , key]) => key), unschedulableTaint])
 
-/** The NoSchedule taints that a node's conditions and cordon ask for. */
+/** The NoSchedule taints that follow from the node's conditions and `spec.unschedulable`. */
 function noScheduleTaints(node: Node): readonly Taint[] {
   const taints: Taint[] = []
   for (const [type, status, key] of conditionTaints) {
@@ -93,7 +93,7 @@ function noScheduleTaints(node: Node): readonly Taint[] {
   return taints
 }
 
-/** The key of the NoExecute taint that a node has earned; undefined for a ready one. */
+/** The NoExecute taint key for the node's Ready condition; undefined if it is ready. */
 export function earnedNoExecute(node: Node): string | undefined {
   switch (readyCondition(node)?.status) {
     case 'True':
@@ -106,7 +106,7 @@ export function earnedNoExecute(node: Node): string | undefined {
   }
 }
 
-/** All taints of a node with ours brought up to date; the same list when they are so already. */
+/** Updates the taints that this controller manages. Returns the same list if nothing changes. */
 export function nextTaints(
   node: Node,
   wanted: { readonly noExecute: string | undefined; readonly now: string },
@@ -127,7 +127,7 @@ function isOurs(taint: Taint): boolean {
   return taint.effect === 'NoExecute' && (taint.key === notReadyTaint || taint.key === unreachableTaint)
 }
 
-/** The NoExecute taint of ours that a node carries. */
+/** The managed NoExecute taint that the node currently has. */
 export function carriedNoExecute(node: Node): string | undefined {
   return node.spec?.taints?.find((taint) => taint.effect === 'NoExecute' && isOurs(taint))?.key
 }
@@ -137,7 +137,7 @@ export type ZoneState = 'Normal' | 'PartialDisruption' | 'FullDisruption'
 const unhealthyZoneThreshold = 0.55
 const largeZoneMin = 50
 
-/** How much of a zone is down: all of it rather tells of a cut network than of dead nodes. */
+/** Classifies a zone's disruption. A fully unreachable zone suggests a network partition. */
 export function zoneState(nodes: readonly Node[]): ZoneState {
   const notReady = nodes.filter((node) => !isNodeReady(node)).length
   if (notReady > 0 && notReady === nodes.length) return 'FullDisruption'
@@ -150,7 +150,7 @@ export function evictionRate(state: ZoneState, nodeCount: number): number {
   return nodeCount > largeZoneMin ? 0.01 : 0
 }
 
-/** `region:zone`, by which nodes fail together. */
+/** The node's failure domain: `region:zone`. */
 export function zoneOf(node: Node): string {
   const labels = node.metadata.labels ?? {}
   return `${labels['topology.kubernetes.io/region'] ?? ''}:${labels['topology.kubernetes.io/zone'] ?? ''}`

@@ -24,7 +24,7 @@ function quotaWith(used: string | undefined): ResourceQuota {
 
 const open = { nowMs: epochMs, isSettled: false }
 
-t.test('a new quota counts what is there, and what goes is given back once', (t) => {
+t.test('a new quota counts existing objects, and a deleted object is refunded once', (t) => {
   const pods = [podNamed('a'), podNamed('b'), podNamed('c', { phase: 'Succeeded' })]
   const account = new QuotaAccount(pods, epochMs)
   const first = account.plan(quotaWith(undefined), pods, open)
@@ -40,7 +40,7 @@ t.test('a new quota counts what is there, and what goes is given back once', (t)
   t.end()
 })
 
-t.test('what was charged and is not there yet is taken back only when nothing is on its way', (t) => {
+t.test('a charge without an object is refunded only when no write is in flight', (t) => {
   const account = new QuotaAccount([], epochMs)
   const early = account.plan(quotaWith('1'), [], open)
   t.same([early.status.used?.['pods'], early.isOpen], ['1', true])
@@ -48,7 +48,7 @@ t.test('what was charged and is not there yet is taken back only when nothing is
   t.end()
 })
 
-t.test('a pod that outlives its grace period is given back, and not again when it goes', (t) => {
+t.test('a pod past its grace period is refunded, and not again when it is deleted', (t) => {
   const { subject: _, object } = podNamed('stuck', { deleted: true })
   const metadata = { ...object.metadata, deletionGracePeriodSeconds: 30 }
   const stuck: QuotaObject = { subject, object: { ...object, metadata } }
@@ -61,7 +61,7 @@ t.test('a pod that outlives its grace period is given back, and not again when i
   t.end()
 })
 
-/** A store, admission and a cache that lags behind, with the controller's account beside them. */
+/** Models the store, quota admission and a lagging cache around a QuotaAccount. */
 class Model {
   readonly hard = 3
   used = 0
@@ -113,7 +113,7 @@ class Model {
   }
 }
 
-t.test('the quota is never exceeded however late the controller sees things, and ends exact', (t) => {
+t.test('the quota is never exceeded with any cache lag, and usage converges', (t) => {
   const actions = fc.constantFrom(
     'charge',
     'charge',

@@ -1,17 +1,17 @@
 /**
- * What one quota's status must say. Pure but for what it remembers.
+ * Computes a ResourceQuota's status. It does no I/O, but keeps state.
  *
- * Two write the status: admission charges a write before the object exists, this controller gives back what
- * has gone. A plain recount would give back what is still on its way into the store, and the quota could be
- * exceeded. So the controller knows three moves:
+ * The status has two writers: admission charges usage before the object is stored, and this controller
+ * refunds it. A plain recount would refund writes that are still in flight, allowing the quota to be
+ * exceeded. The controller therefore makes three kinds of update:
  *
- *   gone      an object left the cache (or ended): its share is given back, once            at once
- *   more      the cache has more than was charged (objects older than the quota)            at once
- *   recount   less is there than was charged: a charge whose write failed        when quiet, from live reads
+ *   refund    an object was deleted or terminated: subtract its usage, once      immediately
+ *   raise     the cache has more than was charged (objects predating the quota)  immediately
+ *   recount   less exists than was charged (a write failed)      after a quiet period, from live reads
  *
- * Invariant: `used` is never less than what is stored and on its way, if a write takes less than the quiet
- * time.
- * Source: Kubernetes pkg/controller/resourcequota (which recounts).
+ * Invariant: `used` is never below the stored plus in-flight usage, provided that writes are faster than the
+ * quiet period.
+ * Source: Kubernetes pkg/controller/resourcequota, which always recounts.
  */
 import { addResources, type Resources } from '../../api/core/pod-resources.ts'
 import { holdsResources } from '../../api/core/quota/usage.ts'
@@ -32,7 +32,7 @@ import type { ResourceQuotaStatus } from '../../api/types.ts'
 const isPod = ({ subject }: QuotaObject) => subject.group === '' && subject.resource === 'pods'
 const uidOf = ({ object }: QuotaObject) => object.metadata.uid ?? ''
 
-/** Before any grace period's end: a pod counts until it is gone. */
+/** A time before any grace period expires, so that a pod counts until it is deleted. */
 const beforeAnyEndMs = 0
 
 function usedBy(quota: ResourceQuota, objects: Iterable<QuotaObject>, nowMs: number): Resources {
@@ -44,23 +44,25 @@ export interface AccountPlan {
   readonly status: ResourceQuotaStatus
   /** To be handed to `settle` once the status is written. */
   readonly credit: Resources
-  /** More is charged than there is: a recount may be due. */
+  /** More is charged than exists, so a recount may be needed. */
   readonly isOpen: boolean
 }
 
-/** The account of one quota in one term. */
+/** The accounting state of one quota during one leadership term. */
 export class QuotaAccount {
-  /** What has gone and is not given back yet. */
+  /** Usage that has been freed but not yet refunded. */
   #credit: Resources = new Map()
-  /** Pods that are there still but were given back, because their grace period is over. */
+  /** Pods that still exist but were refunded because their grace period expired. */
   readonly #released: Set<string>
 
-  /** `objects`: what the cache has. What was given back before this term is not known; a recount finds it. */
+  /**
+   * `objects` is the cache's content. Refunds from earlier terms are unknown; a recount corrects for them.
+   */
   constructor(objects: Iterable<QuotaObject>, nowMs: number) {
     this.#released = new Set(Array.from(overduePods(objects, nowMs), uidOf))
   }
 
-  /** An object has changed, or is gone (`after` absent). True when the quota gets something back. */
+  /** Records an update, or a deletion if `after` is absent. Returns true if a refund is due. */
   changed(quota: ResourceQuota, before: QuotaObject, after: QuotaObject | undefined): boolean {
     const isReleased = this.#released.has(uidOf(before))
     if (!after) this.#released.delete(uidOf(before))
@@ -74,8 +76,8 @@ export class QuotaAccount {
   }
 
   /**
-   * The status that `quota`, as it lies in the store, should have. `objects`: what the cache has at this
-   * moment. `isSettled`: the cache equals the store, and nothing is on its way.
+   * Computes the new status from the stored `quota` and the cached `objects`. `isSettled` means that the
+   * cache matches the store and no write is in flight.
    */
   plan(
     quota: ResourceQuota,
@@ -101,7 +103,7 @@ export class QuotaAccount {
     return { status: { hard: quota.spec?.hard ?? {}, used }, credit, isOpen }
   }
 
-  /** The status of a plan is written, or may be. */
+  /** Called when a planned status has been written, or may have been. */
   settle(credit: Resources): void {
     const left = Array.from(this.#credit, ([name, quantity]) => {
       return [name, subtractQuantities(quantity, credit.get(name) ?? zeroQuantity)] as const
@@ -110,7 +112,7 @@ export class QuotaAccount {
   }
 }
 
-/** Pods whose grace period is over and that are there still: their node is silent, most likely. */
+/** Pods that still exist after their grace period, usually because their node is unreachable. */
 function* overduePods(objects: Iterable<QuotaObject>, nowMs: number): Generator<QuotaObject> {
   for (const each of objects) {
     if (!isPod(each)) continue

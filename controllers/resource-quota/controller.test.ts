@@ -13,7 +13,7 @@ const quota: ResourceQuota = {
   spec: { hard: { pods: '5', configmaps: '9', 'count/widgets.example.com': '1' } },
 }
 
-t.test('the status follows what comes and goes, and a charge without an object ends', async (t) => {
+t.test('the status tracks creations and deletions, and an unused charge is refunded', async (t) => {
   const world = await ClusterWorld.start(1n, { controllers: ['resourcequota-controller'] })
   const { cluster } = world
   const add = (name: string) => {
@@ -33,7 +33,7 @@ t.test('the status follows what comes and goes, and a charge without an object e
     status: { ...known.status, used: { ...known.status?.used, configmaps: '1' } },
   }))
   await world.base.world.run(20_000)
-  t.equal(used()['configmaps'], '1', 'its write may be under way')
+  t.equal(used()['configmaps'], '1', 'its write may be in flight')
   t.equal(cluster.all(configMaps).length, 0)
   await world.until(() => used()['configmaps'] === '0', 'the recount', 90_000)
 })

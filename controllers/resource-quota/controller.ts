@@ -1,6 +1,5 @@
 /**
- * ResourceQuota: keeps `status.used` at what a namespace's objects use. See account.ts for why it does not
- * just count them.
+ * Maintains `status.used` of ResourceQuotas. `account.ts` explains why it does not simply recount.
  * Source: Kubernetes pkg/controller/resourcequota.
  */
 import { catalog } from '../../api/catalog.ts'
@@ -17,9 +16,9 @@ import { isUncertain } from '../framework/pod-control.ts'
 import { findResourceNamed } from '../framework/resource-lookup.ts'
 import { type AccountPlan, QuotaAccount } from './account.ts'
 
-/** Longer than a write is under way between its charge and the store. */
+/** Must exceed the time between a write's admission and its storage. */
 export const quietMs = 30_000
-/** Every quota is looked at this often at least. */
+/** The maximum interval between syncs of a quota. */
 const resyncMs = 300_000
 const cachePollMs = 200
 
@@ -44,7 +43,6 @@ interface Watched {
   readonly informer: Informer<KubeObject>
 }
 
-/** The controller. */
 export const resourceQuotaController: Controller = {
   name: 'resourcequota-controller',
   start: (context) => {
@@ -56,7 +54,7 @@ export const resourceQuotaController: Controller = {
       add: (quota) => queue.add(keyOf(quota)),
       update: (previous, next) => {
         if (!deepEqual(previous.spec, next.spec)) queue.add(keyOf(next))
-        // A charge: its write may fail, and then nothing else tells.
+        // Admission made a charge. If that write fails, no further event will arrive.
         else queue.addAfter(keyOf(next), quietMs + 1000)
       },
       delete: (quota) => state.memories.delete(keyOf(quota)),
@@ -98,7 +96,7 @@ async function reconcile(
   return { requeueAfterMs: plan.isOpen ? quietMs + 1000 : resyncMs }
 }
 
-/** Writes the status as it was planned on: a charge in between makes it a conflict. */
+/** Writes the status with the planned resourceVersion, so a concurrent charge causes a conflict. */
 async function write(
   { context }: State,
   work: {
@@ -116,7 +114,7 @@ async function write(
       memory.resourceVersion = written.metadata.resourceVersion
       memory.sinceMs = context.platform.clock.monotonicMs()
     } catch (error) {
-      // It may have been written: giving back twice would be worse than too late.
+      // The write may have succeeded, and refunding twice is worse than refunding late.
       if (isUncertain(error)) memory.account.settle(plan.credit)
       throw error
     }
@@ -124,7 +122,7 @@ async function write(
   memory.account.settle(plan.credit)
 }
 
-/** The informers of all kinds that a quota counts; they are started when a quota first asks for them. */
+/** Returns the informers for the resources that a quota tracks, starting them on first use. */
 async function watch(
   state: State,
   subjects: readonly QuotaSubject[],
@@ -139,7 +137,7 @@ async function watch(
     }
     const watched = state.watched.get(name)
     if (watched) found.push(watched)
-    // It may be defined later.
+    // Its CRD may be created later.
     else state.watched.delete(name)
   }
   return found

@@ -17,7 +17,7 @@ const rangeOf = (name: string, cidr: string): ServiceCIDR => ({
 })
 
 t.test(
-  'ranges are ready, one in use stays until another covers it, and IPAddresses follow Services',
+  'a ServiceCIDR becomes Ready and cannot be deleted while needed, and IPAddresses track Services',
   async (t) => {
     const world = await ClusterWorld.start(1n, { controllers: ['service-cidr-controller'] })
     const { cluster } = world

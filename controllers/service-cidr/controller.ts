@@ -1,6 +1,6 @@
 /**
- * ServiceCIDR: says whether Services get addresses from a range, and keeps a range that is going away until
- * no Service has an address that lies in this range alone.
+ * Sets the Ready condition of ServiceCIDRs, and blocks the deletion of one while a Service has an IP that no
+ * other ServiceCIDR covers.
  * Source: Kubernetes pkg/controller/servicecidrs; KEP-1880.
  */
 import { services } from '../../api/core/service.ts'
@@ -17,10 +17,10 @@ import { ignoreNotFound } from '../framework/errors.ts'
 import { publishAddresses } from './ip-addresses.ts'
 
 export const serviceCidrFinalizer = 'networking.k8s.io/service-cidr-finalizer'
-/** A Service that took its address just before the deletion has this long to appear. */
+/** Allows time to observe a Service whose IP was allocated just before the deletion. */
 const deletionGraceMs = 10_000
 
-/** Whether a Service has an address of `range` that none of the ranges which stay contains. Pure. */
+/** Whether a Service has an IP in `range` that no remaining range covers. Pure. */
 function isNeeded(range: ServiceCIDR, ranges: readonly ServiceCIDR[], all: readonly Service[]): boolean {
   const blocksOf = ({ spec }: ServiceCIDR) => (spec?.cidrs ?? []).flatMap((cidr) => parseIpBlock(cidr) ?? [])
   const own = blocksOf(range)
@@ -45,7 +45,6 @@ function readiness({ metadata }: ServiceCIDR): Condition {
   return { ...base, status: 'True', reason: '', message: 'Kubernetes Service CIDR is ready' }
 }
 
-/** The controller. */
 export const serviceCidrController: Controller = {
   name: 'service-cidr-controller',
   start: (context) => {

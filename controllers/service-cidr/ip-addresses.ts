@@ -1,7 +1,6 @@
 /**
- * Keeps an IPAddress for each address of a Service, for `kubectl get ipaddresses`. These objects follow the
- * allocation and do not decide it: the API servers do that, by keys of their own. IPAddresses of others are
- * never touched.
+ * Maintains an IPAddress object for each Service IP. They only reflect allocations, which the apiservers make
+ * with their own store keys. IPAddresses of other managers are ignored.
  */
 import { services } from '../../api/core/service.ts'
 import { parseIpAddress } from '../../api/meta/ip-address.ts'
@@ -13,7 +12,7 @@ import { createOnce, ignoreNotFound } from '../framework/errors.ts'
 
 const addressIndex = 'cluster-ip'
 
-/** Wires the loop; its keys are addresses. */
+/** Registers a reconciler keyed by IP. */
 export function publishAddresses(context: ControllerContext): void {
   const queue = context.reconciler('ip-addresses', {
     reconcile: (name, signal) => reconcile(context, name, signal),

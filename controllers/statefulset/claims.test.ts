@@ -31,7 +31,7 @@ function setOf(policy: StatefulSetPersistentVolumeClaimRetentionPolicy, replicas
   }
 }
 
-t.test('a claim belongs to nobody, to its set, or to the pod that is scaled away', (t) => {
+t.test('a PVC is owned by nothing, by its StatefulSet, or by a pod that is being scaled down', (t) => {
   const ownersOf = (policy: StatefulSetPersistentVolumeClaimRetentionPolicy, ordinal: number) => {
     const set = { ...setOf(policy), metadata: persistedMeta({ name: 'db', uid: 'uid-set' }) }
     const [claim] = claimsFor(set, ordinal)
@@ -45,7 +45,7 @@ t.test('a claim belongs to nobody, to its set, or to the pod that is scaled away
   t.end()
 })
 
-t.test('scaled down, claims go or stay as the policy says, and a new pod gets a new claim', async (t) => {
+t.test('scale-down applies the retention policy, and a new pod gets a new PVC', async (t) => {
   const world = await ClusterWorld.start(3n, {
     controllers: ['statefulset-controller', 'garbage-collector-controller'],
   })
@@ -71,7 +71,7 @@ t.test('scaled down, claims go or stay as the policy says, and a new pod gets a 
   t.same(names(), ['data-db-0', 'data-db-1'])
 })
 
-t.test('a set that is made again to change its claims adopts the history that it left', async (t) => {
+t.test('a recreated StatefulSet adopts its orphaned revisions', async (t) => {
   const world = await ClusterWorld.start(3n, { controllers: ['statefulset-controller'] })
   const metadata = { name: 'db-old', namespace: 'default', labels: { app: 'db' } }
   world.cluster.set(controllerRevisions, {

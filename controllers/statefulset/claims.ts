@@ -1,10 +1,9 @@
 /**
- * The volume claims of a StatefulSet's pods: made before their pod, kept when it goes, unless the set's
- * retention policy says otherwise. The policy is written as owner references, and the garbage collector does
- * the rest:
+ * The PVCs of a StatefulSet. Each is created before its pod and retained by default. The retention policy is
+ * implemented with owner references, which the garbage collector acts on:
  *
- *   whenDeleted: Delete   the claim belongs to the set, and goes with it
- *   whenScaled: Delete    the claim of a pod beyond `replicas` belongs to the pod, and goes with it
+ *   whenDeleted: Delete   the StatefulSet owns the PVC
+ *   whenScaled: Delete    a pod beyond `replicas` owns its PVC
  *
  * Source: KEP-1847; Kubernetes pkg/controller/statefulset/stateful_set_utils.go.
  */
@@ -20,7 +19,7 @@ import type { ControllerContext } from '../framework/controller.ts'
 import { createOnce, ignoreNotFound } from '../framework/errors.ts'
 import { claimName, firstOrdinal, ordinalOf, podName, wantedReplicas } from './identity.ts'
 
-/** The claims of an ordinal, as they are made. */
+/** Builds the PVCs for an ordinal. */
 export function claimsFor(set: StatefulSet, ordinal: number): readonly PersistentVolumeClaim[] {
   const isDeletedWithSet = set.spec?.persistentVolumeClaimRetentionPolicy?.whenDeleted === 'Delete'
   return (set.spec?.volumeClaimTemplates ?? []).map((template) => ({
@@ -37,7 +36,7 @@ export function claimsFor(set: StatefulSet, ordinal: number): readonly Persisten
   }))
 }
 
-/** Whom a claim belongs to by the set's policy; what others have written stays. Pure. */
+/** A PVC's owner references under the retention policy. Unrelated references are preserved. Pure. */
 export function claimOwners(
   set: StatefulSet,
   pod: Pod,
@@ -54,10 +53,7 @@ export function claimOwners(
   return whenDeleted === 'Delete' ? [...others, ownerReferenceFor(set, statefulSets)] : others
 }
 
-/**
- * Brings the owners of the pods' claims to what the policy says: before pods are deleted, and after it
- * changed.
- */
+/** Applies the retention policy to the pods' PVCs. Must run before pods are deleted. */
 export async function keepClaimOwners(
   context: ControllerContext,
   { set, pods: owned }: { readonly set: StatefulSet; readonly pods: readonly Pod[] },
@@ -80,8 +76,8 @@ export async function keepClaimOwners(
 }
 
 /**
- * Makes the claims of an ordinal that are not there; one that is there is used as it is.
- * @throws Conflict while one is still going, or will go with a former pod: its successor must not get it
+ * Creates an ordinal's missing PVCs.
+ * @throws Conflict if a PVC is terminating or is still owned by a previous pod
  */
 export async function ensureClaims(
   context: ControllerContext,

@@ -1,6 +1,6 @@
 /**
- * StatefulSet: looks, plans, does. Needs no expectations: its pods have names of their own, so that what a
- * stale cache does not show cannot be made twice.
+ * The StatefulSet controller; `plan.ts` has the logic. It needs no expectations, because pod names are
+ * deterministic and a stale cache cannot cause duplicates.
  * Source: Kubernetes pkg/controller/statefulset.
  */
 import { controllerRevisions } from '../../api/apps/controller-revision.ts'
@@ -32,7 +32,6 @@ import { planStatefulSet, type StatefulSetPlan } from './plan.ts'
 
 const component = 'statefulset-controller'
 
-/** The controller. */
 export const statefulSetController: Controller = {
   name: 'statefulset-controller',
   start: (context) => {
@@ -88,9 +87,7 @@ async function reconcile(
   return { requeueAfterMs: untilAvailableMs(set.spec?.minReadySeconds, { ready, available }) }
 }
 
-/**
- * The revisions of the present template and of the one before it; undefined after a collision was counted.
- */
+/** Returns the current and update revisions; undefined if `collisionCount` had to be incremented. */
 async function syncRevisions(
   context: ControllerContext,
   set: StatefulSet,

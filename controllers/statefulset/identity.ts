@@ -1,6 +1,6 @@
 /**
- * Who a StatefulSet's pod is: a name with an ordinal, a stable host name, claims of its own. Nothing here is
- * drawn: two looks at one stale cache make the same pod, and the server refuses the second.
+ * The stable identity of a StatefulSet's pod: its name, ordinal, hostname and PVCs. All are deterministic, so
+ * the apiserver rejects a duplicate create.
  * Source: Kubernetes pkg/controller/statefulset/stateful_set_utils.go.
  */
 import { statefulSets } from '../../api/apps/stateful-set.ts'
@@ -39,7 +39,7 @@ export function claimName(template: PersistentVolumeClaim, set: StatefulSet, ord
 }
 
 export interface Revision {
-  /** The name of the ControllerRevision: what the pod's label says. */
+  /** The ControllerRevision's name, which is the value of the pod's revision label. */
   readonly name: string
   readonly template: PodTemplateSpec | undefined
 }

@@ -29,7 +29,7 @@ function specOf({ spec }: StatefulSet): StatefulSetSpec {
   return spec
 }
 
-/** Pods that run one step after they are made and go one step after they are deleted. */
+/** Models pods that take one step to start and one step to terminate. */
 class Model {
   set: StatefulSet
   pods: Pod[] = []
@@ -107,7 +107,7 @@ class Model {
   }
 }
 
-t.test('pods are made in order, each with its name, host name, labels and claims', (t) => {
+t.test('pods are created in order, each with its name, hostname, labels and PVCs', (t) => {
   const model = new Model(
     setOf({
       volumeClaimTemplates: [{ apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata: { name: 'data' } }],
@@ -173,12 +173,12 @@ t.test('an update goes from the highest down to the partition', (t) => {
   t.match(model.set.status, { currentRevision: 'r1', updateRevision: 'r2', updatedReplicas: 2 })
   model.pods = model.pods.filter(({ metadata }) => metadata.name !== 'db-0')
   model.settle()
-  t.equal(model.revisions()['db-0'], 'r1', 'a pod below the partition comes back as it was')
+  t.equal(model.revisions()['db-0'], 'r1', 'a pod below the partition is recreated with the old revision')
   t.end()
 })
 
 t.test(
-  'a broken update stops at the first pod, and going back takes its deletion by hand, as upstream documents',
+  'a broken update stops at the first pod, and rolling back requires deleting it, as upstream documents',
   (t) => {
     const model = new Model(setOf())
     model.settle()
@@ -188,7 +188,7 @@ t.test(
     t.same(model.gone, ['db-2'])
     model.update = revision('r1')
     model.settle()
-    t.equal(model.revisions()['db-2'], 'r2', 'in order means: not before it is ready')
+    t.equal(model.revisions()['db-2'], 'r2', 'OrderedReady waits for the broken pod')
     model.pods = model.pods.filter(({ metadata }) => metadata.name !== 'db-2')
     model.settle()
     t.same(model.revisions(), { 'db-0': 'r1', 'db-1': 'r1', 'db-2': 'r1' })
@@ -209,7 +209,7 @@ t.test('OnDelete changes nothing by itself', (t) => {
 })
 
 t.test(
-  'through any scales and updates no name is used twice, at most one is missing in an update, and all ends well',
+  'under any scaling and updates, names are unique, an update takes down one pod at most, and it converges',
   (t) => {
     fc.assert(
       fc.property(
@@ -255,7 +255,7 @@ t.test(
   },
 )
 
-t.test('with partition 0, a pod that goes during a rollout comes back with the new template', async (t) => {
+t.test('with partition 0, a pod deleted during a rollout is recreated with the new template', async (t) => {
   const updateStrategy = { type: 'RollingUpdate', rollingUpdate: { partition: 0 } }
   const set = { ...setOf({ updateStrategy }), status: { replicas: 3, currentReplicas: 2 } }
   const plan = planStatefulSet({

@@ -1,12 +1,12 @@
 /**
- * `planStatefulSet`: what a StatefulSet wants done next. Pure.
+ * Computes the next actions for a StatefulSet. Pure.
  *
- *   ordinals   0 ─► 1 ─► 2 ─► …      made in order, each when all before it are Running and Ready
- *              … ◄─ 4 ◄─ 5           removed from the highest, one at a time, only while the others are healthy
- *   update     from the highest down to the partition, one after the other
+ *   scale up     0 ─► 1 ─► 2 ─► …   each pod after all lower ordinals are Running and Ready
+ *   scale down   … ◄─ 4 ◄─ 5        one at a time from the highest, while the others are healthy
+ *   update       one at a time, from the highest ordinal down to the partition
  *
- * `podManagementPolicy: Parallel` drops the waiting, not the identities: there is never more than one pod of
- * a name, because a name is free only when its pod is gone.
+ * `podManagementPolicy: Parallel` removes the waiting. There is still at most one pod per ordinal, because a
+ * name cannot be reused until its pod is deleted.
  * Source: Kubernetes pkg/controller/statefulset/stateful_set_control.go.
  */
 import { isPodAvailable, isPodReady, isPodTerminal, isPodTerminating } from '../../api/core/pod-conditions.ts'
@@ -20,17 +20,14 @@ export interface ObservedStatefulSet {
   readonly set: StatefulSet
   /** The pods that it controls. */
   readonly pods: readonly Pod[]
-  /**
-   * The revision that most pods have, and the one of the present template; the same when nothing is rolled
-   * out.
-   */
+  /** `currentRevision` and `updateRevision`. They are equal unless a rollout is in progress. */
   readonly current: Revision
   readonly update: Revision
   readonly nowMs: number
 }
 
 export interface StatefulSetPlan {
-  /** Ordinals to make, each from its revision. */
+  /** The pods to create. */
   readonly create: readonly { readonly ordinal: number; readonly revision: Revision }[]
   readonly delete: readonly Pod[]
   readonly status: StatefulSetStatus
@@ -40,7 +37,7 @@ interface View {
   readonly observed: ObservedStatefulSet
   readonly wanted: readonly number[]
   readonly byOrdinal: ReadonlyMap<number, Pod>
-  /** Pods beyond the wanted ordinals, highest first. */
+  /** Pods outside the desired ordinal range, highest first. */
   readonly condemned: readonly Pod[]
   readonly isOrdered: boolean
 }
@@ -88,7 +85,7 @@ function isHealthy({ set, nowMs }: ObservedStatefulSet, pod: Pod): boolean {
   return isPodReady(pod) && isPodAvailable(pod, set.spec?.minReadySeconds ?? 0, nowMs)
 }
 
-/** Every wanted ordinal in turn; in order, the first that is not healthy holds the rest up. */
+/** Walks the desired ordinals. With OrderedReady, it stops at the first unhealthy pod. */
 function planReplicas(view: View): { readonly step: Step; readonly mustWait: boolean } {
   const { observed, wanted, byOrdinal, isOrdered } = view
   let step = nothing
@@ -104,8 +101,7 @@ function planReplicas(view: View): { readonly step: Step; readonly mustWait: boo
 }
 
 /**
- * A new pod below the partition is made from the current revision; without a partition, one below the updated
- * ones.
+ * A pod uses the current revision if it is below the partition or, without one, below the updated ordinals.
  */
 function revisionFor({ set, current, update }: ObservedStatefulSet, ordinal: number): Revision {
   const { updateStrategy } = set.spec ?? {}
@@ -115,7 +111,10 @@ function revisionFor({ set, current, update }: ObservedStatefulSet, ordinal: num
   return index < untouched ? current : update
 }
 
-/** From the highest, one at a time in order; while one is going, or another is unhealthy, wait. */
+/**
+ * Scales down from the highest ordinal. OrderedReady waits while a pod is terminating or another is
+ * unhealthy.
+ */
 function planCondemned({ observed, condemned, isOrdered }: View): {
   readonly step: Step
   readonly mustWait: boolean
@@ -125,15 +124,14 @@ function planCondemned({ observed, condemned, isOrdered }: View): {
   const [highest] = condemned
   if (!highest) return { step: nothing, mustWait: false }
   if (isPodTerminating(highest)) return { step: nothing, mustWait: true }
-  // All wanted ones are healthy here; of the condemned the lowest unhealthy one may go, any healthy one too.
+  // All desired pods are healthy here. A condemned pod may be deleted if it is healthy, or the lowest
+  // unhealthy one.
   const unhealthy = condemned.filter((pod) => !isHealthy(observed, pod))
   const isHeldUp = unhealthy.length > 0 && unhealthy.at(-1) !== highest && !isHealthy(observed, highest)
   return { step: isHeldUp ? nothing : { create: [], delete: [highest] }, mustWait: true }
 }
 
-/**
- * The highest pods of another revision, as many as may be unavailable; what is unhealthy counts against that.
- */
+/** Deletes the highest outdated pods up to maxUnavailable, which also counts unhealthy pods. */
 function planUpdate({ observed, wanted, byOrdinal }: View): Step {
   const { set, update } = observed
   const { partition = 0, maxUnavailable = 1 } = set.spec?.updateStrategy?.rollingUpdate ?? {}

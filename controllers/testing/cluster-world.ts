@@ -1,6 +1,6 @@
 /**
- * A cluster for the controllers' tests: controller managers on fake API servers in a simulated world, and a
- * stand-in for scheduler and kubelet that binds pods, runs them and lets them go.
+ * A simulated cluster for controller tests: controller-managers, fake apiservers, and a stand-in for the
+ * scheduler and kubelets that binds, runs and terminates pods.
  */
 import { deployments } from '../../api/apps/deployment.ts'
 import { replicaSets } from '../../api/apps/replica-set.ts'
@@ -17,7 +17,7 @@ import { type TestWorld, testWorld } from '../../client/testing/world.ts'
 import type { SimProcess } from '../../platform/sim/index.ts'
 import { nodeOf } from './objects.ts'
 
-/** Shorter than in life, so that a change of leader fits a test. */
+/** Shorter than the defaults, to speed up leader changes. */
 const leaderElection = { leaseDurationMs: 3000, renewDeadlineMs: 2000, retryPeriodMs: 500 }
 
 export interface Manager {
@@ -28,7 +28,7 @@ export interface Manager {
 export class ClusterWorld {
   readonly base: TestWorld
   readonly managers: Manager[] = []
-  /** What a pod comes to when it runs; undefined: it goes on running. */
+  /** The final phase of a pod; undefined if it keeps running. */
   outcomeOf: (pod: Pod) => 'Succeeded' | 'Failed' | undefined = () => undefined
   /** Nodes whose kubelet is dead: their pods do not change and their Lease is not renewed. */
   readonly deadNodes = new Set<string>()
@@ -94,7 +94,7 @@ export class ClusterWorld {
     this.cluster.set(jobs, job)
   }
 
-  /** Active pods, by namespace default. */
+  /** The active pods in the default namespace. */
   activePods(): readonly Pod[] {
     return this.cluster.all(pods).filter(({ metadata, status }) => {
       return (
@@ -175,7 +175,7 @@ export class ClusterWorld {
       ?.metadata.name
   }
 
-  /** What a kubelet does that finds itself called silent. */
+  /** Restores the Ready condition, as a kubelet does after its node was marked Unknown. */
   #reportReady(name: string): void {
     const node = this.cluster.get(nodes, undefined, name)
     if (!node || isNodeReady(node)) return

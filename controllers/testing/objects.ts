@@ -8,7 +8,7 @@ import type { DeploymentSpec, PodSpec } from '../../api/types.ts'
 import type { Kind, Resource } from '../../api/kind.ts'
 import type { ApiObject } from '../../client/index.ts'
 
-/** A kind as a CustomResourceDefinition brings it. */
+/** A custom resource kind. */
 export const widgets: Kind = {
   ...anyKind(configMaps),
   group: 'example.com',
@@ -17,7 +17,7 @@ export const widgets: Kind = {
   storagePath: 'example.com/widgets',
 }
 
-/** Where test clocks stand: 2026-01-01T00:00:00Z. */
+/** The initial time of test clocks: 2026-01-01T00:00:00Z. */
 export const epochMs = 1_767_225_600_000
 
 export interface PodOptions {

@@ -1,7 +1,7 @@
 /**
- * Attaching CSI volumes to nodes. One half writes VolumeAttachments, the wishes, from where pods are; the
- * other has drivers fulfil them, which upstream leaves to the sidecar external-attacher. A wish that is
- * deleted stays until the volume has left the node.
+ * Attaches CSI volumes to nodes. One reconciler creates and deletes VolumeAttachments according to where pods
+ * run. Another calls the drivers, which upstream leaves to the external-attacher sidecar. A deleted
+ * VolumeAttachment remains until the volume is detached.
  *
  * Source: Kubernetes pkg/controller/volume/attachdetach; external-attacher `pkg/controller`.
  */
@@ -27,10 +27,9 @@ const component = 'attachdetach-controller'
 const volumeIndex = 'volume'
 const lookAgainMs = 2000
 
-/** Volume → node → since when its unmount is awaited, by the monotonic clock. */
+/** By volume and node, the monotonic time at which the wait for an unmount began. */
 type Waits = Map<string, ReadonlyMap<string, number>>
 
-/** The controller. */
 export const attachDetachController: Controller = {
   name: 'persistentvolume-attach-detach-controller',
   start: (context) => {

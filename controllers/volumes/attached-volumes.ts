@@ -1,6 +1,6 @@
 /**
- * `status.volumesAttached` of nodes: the volumes that drivers have attached to them. Who repairs a node reads
- * there what hangs on it. Source: Kubernetes pkg/controller/volume/attachdetach/statusupdater.
+ * Maintains `status.volumesAttached` of Nodes.
+ * Source: Kubernetes pkg/controller/volume/attachdetach/statusupdater.
  */
 import { nodes } from '../../api/core/node.ts'
 import { persistentVolumes } from '../../api/core/persistent-volume.ts'
@@ -15,7 +15,7 @@ import { ignoreNotFound } from '../framework/errors.ts'
 /** An index of VolumeAttachments. */
 export const nodeIndex = 'node'
 
-/** What these attachments, all of one node, have brought there. Pure. */
+/** The attached volumes for one node's VolumeAttachments. Pure. */
 export function attachedVolumes(
   attachments: readonly VolumeAttachment[],
   volumeOf: (name: string) => PersistentVolume | undefined,
@@ -27,7 +27,7 @@ export function attachedVolumes(
     .toSorted((a, b) => (a.name < b.name ? -1 : 1))
 }
 
-/** Tells it in the node's status where that says something else. @throws ApiError, NetworkError */
+/** Patches the Node's status if it differs. @throws ApiError, NetworkError */
 export async function tellAttached(
   context: ControllerContext,
   nodeName: string,
@@ -39,7 +39,7 @@ export async function tellAttached(
   const volumes = context.informer(persistentVolumes)
   const volumesAttached = attachedVolumes(attachments, (name) => volumes.get(undefined, name))
   if (deepEqual(volumesAttached, node.status?.volumesAttached ?? [])) return
-  // null takes a field away.
+  // In a merge patch, null deletes the field.
   const patch = { status: { volumesAttached: volumesAttached.length > 0 ? volumesAttached : null } }
   const options = { type: 'merge', subresource: 'status', signal } as const
   await ignoreNotFound(context.client.resource(nodes).patch(nodeName, patch, options))

@@ -1,7 +1,7 @@
 /**
- * Fulfils a VolumeAttachment: the driver makes the volume reachable from the node, or takes it away when the
- * attachment is deleted. A finalizer keeps the object until then. Source: external-attacher
- * `pkg/controller/csi_handler.go`.
+ * Calls the driver to attach the volume of a VolumeAttachment, and to detach it on deletion. A finalizer
+ * keeps the object until it is detached.
+ * Source: external-attacher `pkg/controller/csi_handler.go`.
  */
 import { persistentVolumes } from '../../api/core/persistent-volume.ts'
 import { withFields } from '../../api/meta/json.ts'
@@ -16,7 +16,7 @@ import { ignoreNotFound } from '../framework/errors.ts'
 import { secretOf } from './csi-driver.ts'
 import { callAnywhere, NoControllerService } from './drivers.ts'
 
-/** One look at the attachment of this name. @throws ApiError, NetworkError to be tried again */
+/** Reconciles one VolumeAttachment. @throws ApiError or NetworkError, which cause a retry */
 export async function fulfil(context: ControllerContext, name: string, signal: AbortSignal): Promise<void> {
   const attachment = context.informer(volumeAttachments).get(undefined, name)
   if (attachment === undefined) return
@@ -26,7 +26,7 @@ export async function fulfil(context: ControllerContext, name: string, signal: A
   if (deletionTimestamp !== undefined ? !isHeld : attachment.status?.attached === true) return
   try {
     if (!(await attaches(context, attachment, signal))) {
-      // Nothing to be done for it, as external-attacher has it too.
+      // The driver needs no attach step, so it is just marked attached, as external-attacher does.
       if (deletionTimestamp === undefined) await write(context, attachment, { attached: true }, signal)
       return
     }
@@ -41,7 +41,7 @@ export async function fulfil(context: ControllerContext, name: string, signal: A
       await withFinalizers(context, attachment, left, signal)
     }
   } catch (error) {
-    // Whoever has deployed the driver has deployed its attacher too.
+    // Without a reachable controller service, an external attacher is responsible.
     if (!(error instanceof NoControllerService)) throw error
   }
 }
@@ -57,7 +57,7 @@ async function withFinalizers(
   return (await ignoreNotFound(written)) ?? next
 }
 
-/** Whether the driver wants to be asked at all. */
+/** Whether the driver requires attach and detach calls. */
 async function attaches(
   context: ControllerContext,
   { spec }: VolumeAttachment,
@@ -118,7 +118,7 @@ async function detach(
   signal: AbortSignal,
 ): Promise<void> {
   const { csi, nodeId } = partsOf(context, attachment)
-  // A volume or node that is gone is attached to nothing.
+  // There is nothing to detach if the volume or node no longer exists.
   if (csi === undefined || nodeId === undefined) return
   const { attacher, nodeName } = attachment.spec
   const request = {

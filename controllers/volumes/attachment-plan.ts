@@ -1,10 +1,9 @@
 /**
- * `planAttachments`: to which nodes a volume is to be attached. Pure.
+ * Decides which nodes a volume should be attached to. Pure.
  *
- * It is attached wherever a pod that uses it has been placed, and stays as long as the pod is there or the
- * node says that it still uses the volume. A volume for one node goes to the next only when it has left the
- * last. A node that is out of service is not believed, nor one that is not ready after the volume has waited
- * six minutes for it.
+ * A volume is attached to every node with a pod that uses it, and stays attached while the node reports it in
+ * `volumesInUse`. A single-node volume must be detached before it moves. It is force-detached from an
+ * out-of-service node, or after six minutes from a NotReady node.
  *
  * Source: Kubernetes pkg/controller/volume/attachdetach/reconciler.
  */
@@ -31,7 +30,7 @@ export interface AttachmentPlan {
   readonly detach: readonly VolumeAttachment[]
   /** Pods that wait because the volume is on another node. */
   readonly blocked: readonly Pod[]
-  /** Nodes that still have the volume mounted without a pod: look again. */
+  /** Nodes that have no pod for the volume but still have it mounted. These require a requeue. */
   readonly awaited: readonly string[]
 }
 

@@ -12,7 +12,7 @@ const controllers = ['persistentvolume-binder-controller']
 const phaseOf = (world: ClusterWorld, name: string) =>
   world.cluster.get(persistentVolumeClaims, 'default', name)?.status?.phase
 
-t.test('claims and volumes find each other, whichever comes first', async (t) => {
+t.test('a PVC and a PV are bound, whichever is created first', async (t) => {
   const world = await ClusterWorld.start(1n, { controllers })
   world.cluster.set(persistentVolumeClaims, claimOf('early'))
   world.cluster.set(persistentVolumes, volumeOf('a', {}, { phase: 'Pending' }))
@@ -30,7 +30,7 @@ t.test('claims and volumes find each other, whichever comes first', async (t) =>
   })
 })
 
-t.test('twenty claims and twenty volumes through changes of leader: each gets one of its own', async (t) => {
+t.test('20 PVCs bind to 20 distinct PVs across leader changes', async (t) => {
   const world = await ClusterWorld.start(7n, { controllers, managers: 2 })
   for (let index = 0; index < 20; index += 1) {
     world.cluster.set(persistentVolumes, volumeOf(`v${index}`, {}, { phase: 'Pending' }))
@@ -51,7 +51,7 @@ t.test('twenty claims and twenty volumes through changes of leader: each gets on
   }
 })
 
-t.test('a released volume stays, is refused to others, or goes, as its policy says', async (t) => {
+t.test('a released PV is not rebound, and is retained or deleted according to its policy', async (t) => {
   const world = await ClusterWorld.start(2n, { controllers })
   const policies = ['Retain', 'Recycle', 'Delete']
   for (const policy of policies) {
@@ -68,7 +68,7 @@ t.test('a released volume stays, is refused to others, or goes, as its policy sa
   t.match(world.cluster.get(persistentVolumes, undefined, 'Recycle')?.status?.message, /No recycler plugin/)
 })
 
-t.test('a claim of a class gets a folder on the node that was chosen; the folder goes with it', async (t) => {
+t.test('a PVC is provisioned on the selected node, and its directory is deleted with it', async (t) => {
   const world = await ClusterWorld.start(3n, { controllers })
   const calls: unknown[] = []
   world.cluster.intercept = ({ target, body }) => {
@@ -81,7 +81,7 @@ t.test('a claim of a class gets a folder on the node that was chosen; the folder
   world.cluster.set(persistentVolumeClaims, claimOf('c', { storageClassName: 'standard' }))
   await world.base.world.run(5000)
   t.equal(phaseOf(world, 'c'), 'Pending')
-  t.same(calls, [], 'nothing is made before a pod has a node')
+  t.same(calls, [], 'nothing is provisioned before the pod is scheduled')
   world.cluster.change(persistentVolumeClaims, 'default', 'c', (claim) =>
     withAnnotation(claim, selectedNodeAnnotation, 'n2'),
   )

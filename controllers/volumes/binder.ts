@@ -1,7 +1,7 @@
 /**
- * The volume controller: brings claims and volumes together, has volumes made for claims of a class, and
- * reclaims those that were let go. Two queues, one per kind; each wakes the other where a tie is half made.
- * Slow drivers work in a third, so that they hold up nobody's binding.
+ * The PersistentVolume controller binds PVCs to PVs, provisions volumes and reclaims released ones. PVCs and
+ * PVs have separate queues, which enqueue each other to complete a partial binding. Driver calls run in a
+ * third queue, so slow drivers do not delay binding.
  *
  * Source: Kubernetes pkg/controller/volume/persistentvolume.
  */
@@ -26,7 +26,7 @@ import { provision, removeStorage } from './provisioning.ts'
 import { planVolume } from './volume-plan.ts'
 
 const component = 'persistentvolume-controller'
-/** A claim that waits is looked at again this often: its reason is told again, as events are forgotten. */
+/** A pending PVC is resynced this often to repeat its event, because events expire. */
 const remindMs = 60_000
 const provisionWorkers = 10
 
@@ -39,7 +39,6 @@ interface Queues {
   readonly provisioning: WorkQueue
 }
 
-/** The controller. */
 export const persistentVolumeBinder: Controller = {
   name: 'persistentvolume-binder-controller',
   start: (context) => {
@@ -101,7 +100,7 @@ function reservedKey({ spec }: PersistentVolume): string {
   return objectKey(spec?.claimRef?.namespace, spec?.claimRef?.name ?? '')
 }
 
-/** Keys of claims that a change of this volume may concern: its own, or all of its class that have none. */
+/** The PVCs that a change to this PV can affect: its own, or all unbound ones of its class. */
 function waitingFor(context: ControllerContext, volume: PersistentVolume): readonly string[] {
   if (volume.spec?.claimRef !== undefined) return [reservedKey(volume)]
   return context
@@ -215,7 +214,7 @@ function tellMismatch(
   recorder.event(claim, 'Warning', 'VolumeMismatch', text(`"${volume.metadata.name}" `, ''))
 }
 
-/** The claim that the volume is tied to; undefined only when the server says that it is gone. */
+/** The PVC that the PV is bound to. Undefined only if a live read confirms its deletion. */
 async function claimOf(
   context: ControllerContext,
   { spec }: PersistentVolume,
@@ -234,10 +233,7 @@ async function claimOf(
   }
 }
 
-/**
- * The claim is gone: what becomes of the volume is for its policy to say. A failed try keeps the phase
- * Failed.
- */
+/** Applies the reclaim policy of a released PV. After a failed attempt, the phase stays Failed. */
 async function reclaim(
   context: ControllerContext,
   volume: PersistentVolume,

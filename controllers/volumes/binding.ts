@@ -1,5 +1,6 @@
 /**
- * Writing a tie between claim and volume, and the phases of both. Every write names what it was planned on.
+ * Writes the binding between a PVC and a PV, and their phases. Every write has a resourceVersion
+ * precondition.
  */
 import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.ts'
 import { persistentVolumes } from '../../api/core/persistent-volume.ts'
@@ -55,9 +56,7 @@ export function statusWithoutVolume(
   })
 }
 
-/**
- * The status of a claim that has its volume. Capacity is taken when it is bound: later, expansion writes it.
- */
+/** The status of a bound PVC. Capacity is copied only at binding; afterwards, expansion updates it. */
 export function statusWithVolume(
   { status = {} }: PersistentVolumeClaim,
   { spec }: PersistentVolume,
@@ -70,7 +69,7 @@ export function statusWithVolume(
   })
 }
 
-/** Ties the two, or mends what is missing. @throws Conflict when another claim was faster */
+/** Binds the PV and PVC, or completes a partial binding. @throws Conflict if another PVC won the race */
 export async function bind(
   context: ControllerContext,
   { claim, volume }: { readonly claim: PersistentVolumeClaim; readonly volume: PersistentVolume },

@@ -26,7 +26,7 @@ function inZone(name: string, zone: string | undefined): Node {
   return zone === undefined ? node : { ...node, metadata: { ...node.metadata, labels: { zone } } }
 }
 
-t.test('storage is measured once for nodes that share it, and not for nodes without their labels', (t) => {
+t.test('nodes with the same topology share a segment, and unlabeled nodes are skipped', (t) => {
   const known = [inZone('n1', 'a'), inZone('n2', 'b'), inZone('n3', 'a'), inZone('n4', undefined)]
   const find = (name: string) => known.find(({ metadata }) => metadata.name === name)
   const segments = (keys: readonly string[]) =>
@@ -44,14 +44,14 @@ t.test('storage is measured once for nodes that share it, and not for nodes with
 })
 
 t.test(
-  'what a driver can still give is published per zone, kept up to date, and goes with its class',
+  'capacity is published per zone, refreshed, and deleted with its StorageClass',
   async (t) => {
     const world = await ClusterWorld.start(1n, { controllers: ['persistentvolume-binder-controller'] })
     let freeInA = 5 * gibibyte
     world.cluster.intercept = ({ target, body }) => {
       if (target.subresource !== 'storage') return undefined
       const { zone } = Object(body).request.accessibleTopology.segments
-      // A driver leaves out zeros.
+      // proto3 omits zero values.
       return { type: 'answer', body: zone === 'a' ? { availableCapacity: freeInA } : {} }
     }
     for (const [name, zone] of [

@@ -1,10 +1,8 @@
 /**
- * CSIStorageCapacity objects: how much a driver can still give to a class, for each part of the cluster that
- * it tells apart. Without them the scheduler places no pod that needs a new volume of a driver whose
- * CSIDriver says `storageCapacity`.
+ * Publishes CSIStorageCapacity objects: a driver's free capacity per StorageClass and topology segment. If a
+ * CSIDriver sets `storageCapacity`, the scheduler needs them to place pods with unprovisioned volumes.
  *
- * Source: external-provisioner `pkg/capacity`, to which upstream leaves this. Where one runs as well, both
- * publish.
+ * Source: external-provisioner `pkg/capacity`. If that sidecar also runs, both publish.
  */
 import { nodes } from '../../api/core/node.ts'
 import { persistentVolumes } from '../../api/core/persistent-volume.ts'
@@ -32,14 +30,14 @@ const classIndex = 'storage-class'
 /** external-provisioner's `--capacity-poll-interval`. */
 const pollMs = 60_000
 
-/** Nodes that share storage, by the labels that a driver tells them apart by. */
+/** A set of nodes with the same topology labels. */
 export interface Segment {
   readonly labels: Readonly<Record<string, string>>
-  /** One that belongs to it: a driver may know only of its own node's storage. */
+  /** A node of the segment to query, because a driver may know only its local storage. */
   readonly nodeName: string
 }
 
-/** The parts of the cluster where a driver is. Pure. */
+/** The driver's topology segments. Pure. */
 export function segmentsOf(
   driver: string,
   drivers: readonly CSINode[],
@@ -60,7 +58,7 @@ export function segmentsOf(
   return [...segments.values()]
 }
 
-/** Has capacities published from now on. */
+/** Registers the reconciler. */
 export function publishCapacities(context: ControllerContext): void {
   const classes = context.informer(storageClasses)
   const published = context.informer(csiStorageCapacities)
@@ -87,7 +85,7 @@ export function publishCapacities(context: ControllerContext): void {
       if (!deepEqual(last.metadata.labels, node.metadata.labels)) lookAtAll()
     },
   })
-  // Each volume that comes or goes changes what is left.
+  // Creating or deleting a volume changes the free capacity.
   context.informer(persistentVolumes).onChange({
     add: (volume) => look(volumeClassOf(volume)),
     delete: (volume) => look(volumeClassOf(volume)),
@@ -138,7 +136,7 @@ async function measure(
   for (const segment of segmentsOf(driver, drivers, nodeOf)) {
     const hasTopology = Object.keys(segment.labels).length > 0
     const request = {
-      // The specification wants some; what is left does not depend on it.
+      // CSI expects a capability, although it does not affect the result.
       volumeCapabilities: [volumeCapabilityOf({})],
       parameters: driverParameters(parameters),
       accessibleTopology: hasTopology ? { segments: segment.labels } : undefined,
@@ -148,7 +146,7 @@ async function measure(
       const answer = await callAnywhere(context, call, { preferred: segment.nodeName, signal })
       measured.push(capacityOf(context, { storageClass, segment, answer }))
     } catch (error) {
-      // Whoever has deployed the driver has deployed its provisioner too.
+      // Without a reachable controller service, an external provisioner is responsible.
       if (!(error instanceof NoControllerService)) throw error
     }
   }

@@ -1,14 +1,14 @@
 /**
- * `planClaim`: what a claim wants done next. Pure.
+ * Computes the next action for a PVC. Pure.
  *
- *   no volume yet ─┬─ one fits ──────────────────────────────▶ bind
- *                  ├─ none, class makes them ────────────────▶ provision (at once, or when a pod has a node)
- *                  └─ none ──────────────────────────────────▶ pend, and say why
- *   bound once ────┬─ its volume is there ───────────────────▶ bind (which only mends what is missing)
- *                  └─ gone, or another claim's ──────────────▶ lose
+ *   unbound ──┬─ a PV matches ───────────────────▶ bind
+ *             ├─ its class can provision ────────▶ provision (immediately, or once a pod is scheduled)
+ *             └─ otherwise ──────────────────────▶ stay Pending, with an event
+ *   bound ────┬─ its PV exists ──────────────────▶ bind (completes a partial binding)
+ *             └─ deleted, or bound elsewhere ────▶ Lost
  *
- * Source: Kubernetes pkg/controller/volume/persistentvolume/pv_controller.go (syncClaim). Events are its
- * words.
+ * Source: Kubernetes pkg/controller/volume/persistentvolume/pv_controller.go (syncClaim), including its
+ * events.
  */
 import {
   bindCompletedAnnotation,
@@ -32,9 +32,9 @@ export interface ObservedClaim {
   readonly claim: PersistentVolumeClaim
   /** The volumes of its class, and those that are reserved for it. */
   readonly candidates: readonly PersistentVolume[]
-  /** The volume that it names. */
+  /** The PV in `spec.volumeName`. */
   readonly named: PersistentVolume | undefined
-  /** The class that it asks for, where there is such a class. */
+  /** Its StorageClass, if that exists. */
   readonly storageClass: StorageClass | undefined
   /** The name of the default class. */
   readonly defaultClass: string | undefined
@@ -45,7 +45,7 @@ export interface ObservedClaim {
 export type ClaimPlan =
   | { readonly type: 'bind'; readonly volume: PersistentVolume }
   | { readonly type: 'provision' }
-  /** It was made when there was no default class; now there is one. */
+  /** Retroactive assignment of the default StorageClass. */
   | { readonly type: 'take-class'; readonly name: string }
   | { readonly type: 'pend'; readonly event: EventText | undefined }
   | { readonly type: 'lose'; readonly event: EventText }
@@ -76,7 +76,7 @@ function planBound({ claim, named }: ObservedClaim): ClaimPlan {
   return lost('ClaimMisbound', 'Two claims are bound to the same volume, this one is bound incorrectly')
 }
 
-/** Somebody asked for one volume by name. */
+/** Handles a PVC that requests a specific PV. */
 function planNamed({ claim, named }: ObservedClaim): ClaimPlan {
   if (named === undefined) return { type: 'pend', event: undefined }
   const name = JSON.stringify(named.metadata.name)

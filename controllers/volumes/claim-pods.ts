@@ -1,4 +1,4 @@
-/** Pods by the claims that they use. */
+/** An index of pods by PVC. */
 import { claimNamesOf } from '../../api/core/volume-claims.ts'
 import type { Pod } from '../../api/persisted.ts'
 import { type Informer, objectKey } from '../../client/index.ts'

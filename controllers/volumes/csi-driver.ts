@@ -1,10 +1,10 @@
 /**
- * A CSI driver as the maker of volumes: what upstream leaves to the sidecars external-provisioner and
- * external-resizer. Where such sidecars run as well, both do the same: a driver makes one volume per name,
- * however often it is asked.
+ * Provisions, expands and deletes volumes with a CSI driver, which upstream leaves to the
+ * external-provisioner and external-resizer sidecars. Running those as well is safe, because the calls are
+ * idempotent.
  *
- * Source: external-provisioner `pkg/controller`, external-resizer; the keys of a class's parameters are
- * theirs.
+ * Source: external-provisioner `pkg/controller` and external-resizer, including their StorageClass
+ * parameters.
  */
 import { secrets } from '../../api/core/secret.ts'
 import { requestedStorage, volumeClassOf } from '../../api/core/volume-binding.ts'
@@ -18,7 +18,7 @@ import type { SecretReference, VolumeNodeAffinity } from '../../api/types.ts'
 import type { ControllerContext } from '../framework/controller.ts'
 import { callAnywhere, type ProvisionedSpec, type ProvisionRequest, type StorageDriver } from './drivers.ts'
 
-/** Parameters of a class with this prefix are for us, not for the driver. */
+/** StorageClass parameters with this prefix are not passed to the driver. */
 const ownPrefix = 'csi.storage.k8s.io/'
 
 type TextMap = Readonly<Record<string, string>>
@@ -28,7 +28,7 @@ export function csiStorageDriver(context: ControllerContext, driver: string): St
     refusal: ({ claim }) =>
       (claim.spec?.dataSourceRef ?? claim.spec?.dataSource) === undefined
         ? undefined
-        : 'volumes are made empty here: claim.spec.dataSource is not supported',
+        : 'claim.spec.dataSource is not supported: only empty volumes can be provisioned',
     create: (request, signal) => create(context, driver, request, signal),
     expand: async ({ spec = {} }, sizeBytes, signal) => {
       const { csi } = spec
@@ -101,15 +101,12 @@ async function create(
   }
 }
 
-/** A class's parameters without those that are for us. Pure. */
+/** The StorageClass parameters for the driver. Pure. */
 export function driverParameters(parameters: TextMap | undefined): TextMap {
   return Object.fromEntries(Object.entries(parameters ?? {}).filter(([key]) => !key.startsWith(ownPrefix)))
 }
 
-/**
- * Where the volume must be reachable from: the chosen node's part of the world, or anywhere that has the
- * driver.
- */
+/** The accessibility requirements: the selected node's topology, or that of every node with the driver. */
 export function topologyFor(
   context: ControllerContext,
   driver: string,
@@ -123,7 +120,7 @@ export function topologyFor(
   return { requisite: [{ segments }], preferred: [{ segments }] }
 }
 
-/** A volume's topology as an affinity to nodes: any of the places, each as a whole. Pure. */
+/** Converts a volume's accessible topology to node affinity, with one term per segment. Pure. */
 export function affinityOf(topologies: readonly CsiTopology[] | undefined): VolumeNodeAffinity | undefined {
   if (topologies === undefined || topologies.length === 0) return undefined
   const nodeSelectorTerms = topologies.map(({ segments }) => ({
@@ -134,7 +131,9 @@ export function affinityOf(topologies: readonly CsiTopology[] | undefined): Volu
   return { required: { nodeSelectorTerms } }
 }
 
-/** The Secret that a class names for one use; `${pvc.name}` and its like are filled in. Pure. */
+/**
+ * The Secret that a StorageClass specifies for an operation, expanding templates such as `${pvc.name}`. Pure.
+ */
 export function secretReference(
   parameters: TextMap | undefined,
   use: string,
@@ -155,7 +154,7 @@ export function secretReference(
     : { name: fill(name), namespace: fill(namespace) }
 }
 
-/** What a Secret holds, as text. @throws ApiError */
+/** Reads and decodes a Secret's data. @throws ApiError */
 export async function secretOf(
   context: ControllerContext,
   reference: SecretReference | undefined,

@@ -25,7 +25,7 @@ const attachmentOf = (nodeName: string): VolumeAttachment => ({
   spec: { attacher: driver, nodeName, source: { persistentVolumeName: 'v' } },
 })
 
-t.test('a volume is attached where its pods are, and for one node only when it has left the last', (t) => {
+t.test('a volume is attached to the nodes of its pods, and a single-node volume is detached first', (t) => {
   const plan = (
     accessModes: readonly string[],
     on: readonly string[],
@@ -56,13 +56,13 @@ t.test('a volume is attached where its pods are, and for one node only when it h
   t.same(plan(once, ['n2'], ['n1']), { attach: [], detach: ['n1'], blocked: ['on-n2'] })
   t.same(plan(once, ['n2'], ['n1'], 'n1'), { attach: [], detach: [], blocked: ['on-n2'] })
   t.same(plan(once, [], ['n1'], 'n1', { taint: 'node.kubernetes.io/out-of-service' }).detach, ['n1'])
-  t.same(plan(once, [], ['n1'], 'n1', { waitedMs: 360_000 }).detach, ['n1'], 'a dead node is given up')
-  t.same(plan(once, [], ['n1'], 'n1', { waitedMs: 360_000, ready: 'True' }).detach, [], 'a living one never')
+  t.same(plan(once, [], ['n1'], 'n1', { waitedMs: 360_000 }).detach, ['n1'], 'a NotReady node is force-detached')
+  t.same(plan(once, [], ['n1'], 'n1', { waitedMs: 360_000, ready: 'True' }).detach, [], 'a Ready node never is')
   t.same(plan(['ReadWriteMany'], ['n1', 'n2'], []), { attach: ['n1', 'n2'], detach: [], blocked: [] })
   t.end()
 })
 
-t.test('topologies become an affinity, and class parameters name secrets by the claim', (t) => {
+t.test('topology becomes node affinity, and secret name templates are expanded', (t) => {
   t.same(affinityOf([{ segments: { zone: 'a', host: 'h' } }]), {
     required: {
       nodeSelectorTerms: [
@@ -85,7 +85,7 @@ t.test('topologies become an affinity, and class parameters name secrets by the 
   t.end()
 })
 
-/** Answers as the kubelets do; only n2 has the driver's controller service. */
+/** Acts as the kubelets. Only n2 has the driver's controller service. */
 function serveDriver(world: ClusterWorld): string[] {
   const calls: string[] = []
   world.cluster.intercept = ({ target, body }) => {
@@ -103,7 +103,7 @@ function serveDriver(world: ClusterWorld): string[] {
   return calls
 }
 
-t.test('a volume of a driver is made, attached for its pod, detached and removed', async (t) => {
+t.test('a CSI volume is provisioned, attached, detached and deleted', async (t) => {
   const controllers = ['persistentvolume-attach-detach-controller', 'persistentvolume-binder-controller']
   const world = await ClusterWorld.start(1n, { controllers })
   const calls = serveDriver(world)

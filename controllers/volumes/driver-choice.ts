@@ -1,11 +1,11 @@
-/** Which driver makes a class's volumes. */
+/** Selects the storage driver for a StorageClass. */
 import { localPathDriver } from '../../api/storage/csi-calls.ts'
 import type { ControllerContext } from '../framework/controller.ts'
 import { csiStorageDriver } from './csi-driver.ts'
 import { nodesWithDriver, type StorageDriver } from './drivers.ts'
 import { localPath } from './local-path.ts'
 
-/** The driver of a provisioner's name, or undefined when it is somebody else's. */
+/** Returns undefined for an external provisioner. */
 export function driverFor(context: ControllerContext, provisioner: string): StorageDriver | undefined {
   if (provisioner === localPathDriver) return localPath(context.client)
   const isHere = nodesWithDriver(context, provisioner, undefined).length > 0

@@ -1,7 +1,6 @@
 /**
- * What makes, grows and removes the storage behind volumes. Drivers live on nodes; a driver is called through
- * the kubelet of a node that has it (`api/storage/csi-calls.ts`), so the controller manager needs no way to
- * them of its own.
+ * The storage driver interface. Drivers run on nodes and are called through the kubelet
+ * (`api/storage/csi-calls.ts`), so the controller-manager needs no direct connection to them.
  */
 import { nodes } from '../../api/core/node.ts'
 import { trusted } from '../../api/meta/json.ts'
@@ -15,29 +14,29 @@ import { NetworkError } from '../../platform/network.ts'
 import type { ControllerContext } from '../framework/controller.ts'
 
 export interface ProvisionRequest {
-  /** The volume's name: the same for each try. */
+  /** The volume's name, which is stable across retries. */
   readonly name: string
   readonly claim: PersistentVolumeClaim
   readonly storageClass: StorageClass
-  /** For which the scheduler wants it; undefined when it is made before any pod. */
+  /** The node that the scheduler selected; undefined for Immediate binding. */
   readonly node: Node | undefined
 }
 
-/** What a driver adds to a volume's spec: the source, which nodes reach it, perhaps a larger size. */
+/** The driver's part of the PV spec: the source, the node affinity and possibly a larger capacity. */
 export type ProvisionedSpec = Partial<PersistentVolumeSpec>
 
 export interface Expanded {
   readonly sizeBytes: number
-  /** The node that mounts it has to do its part. */
+  /** Whether the kubelet must also expand the filesystem. */
   readonly needsNode: boolean
 }
 
 /**
- * Every call but `refusal`
- * @throws ApiError, NetworkError; NoControllerService where it is somebody else's work.
+ * All methods except `refusal` can throw ApiError or NetworkError, or NoControllerService if an external
+ * sidecar is responsible.
  */
 export interface StorageDriver {
-  /** Why it can never make a volume for this claim; undefined when it can. */
+  /** Why the driver cannot provision this PVC, if it cannot. */
   readonly refusal: (request: ProvisionRequest) => string | undefined
   /** Idempotent by name. */
   readonly create: (request: ProvisionRequest, signal: AbortSignal) => Promise<ProvisionedSpec>
@@ -47,9 +46,7 @@ export interface StorageDriver {
   readonly remove: (volume: PersistentVolume, signal: AbortSignal) => Promise<void>
 }
 
-/**
- * No node has the driver's controller service: what Kubernetes calls an external provisioner does the work.
- */
+/** No node serves the driver's controller service, so an external sidecar is responsible. */
 export class NoControllerService extends Error {
   constructor(driver: string) {
     super(`no node offers the controller service of storage driver ${driver}`)
@@ -60,7 +57,7 @@ export class NoControllerService extends Error {
 /** A driver may have to format a disk. */
 const callTimeoutMs = 120_000
 
-/** One call to a driver by way of a node's kubelet. @throws ApiError, NetworkError */
+/** Calls a driver through a node's kubelet. @throws ApiError, NetworkError */
 export async function callDriver<M extends CsiMethod>(
   client: ApiClient,
   nodeName: string,
@@ -88,9 +85,8 @@ export function nodesWithDriver(
 }
 
 /**
- * Calls a driver's controller service where there is one: many drivers have it on some nodes only, and nodes
- * may be away.
- * @throws the driver's refusal; NoControllerService
+ * Calls a driver's controller service, trying each node: only some may serve it, and some may be down.
+ * @throws the driver's error; NoControllerService
  */
 export async function callAnywhere<M extends CsiMethod>(
   context: ControllerContext,

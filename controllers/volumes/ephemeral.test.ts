@@ -15,7 +15,7 @@ function scratchPod(name: string): Pod {
   return { ...pod, metadata: { name, namespace: 'default' }, status: { phase: 'Pending' } }
 }
 
-t.test("an ephemeral volume is a claim of the pod's own, made again when it is deleted", async (t) => {
+t.test('an ephemeral volume gets a PVC that the pod owns, which is recreated if deleted', async (t) => {
   const world = await ClusterWorld.start(1n, { controllers: ['ephemeral-volume-controller'] })
   const find = () => world.cluster.get(persistentVolumeClaims, 'default', 'web-tmp')
   world.cluster.set(pods, scratchPod('web'))
@@ -33,7 +33,7 @@ t.test("an ephemeral volume is a claim of the pod's own, made again when it is d
   t.not(find()?.metadata.uid, before)
 })
 
-t.test("a claim of that name that is somebody else's is left alone", async (t) => {
+t.test('an unrelated PVC with the same name is not modified', async (t) => {
   const world = await ClusterWorld.start(2n, { controllers: ['ephemeral-volume-controller'] })
   world.cluster.set(persistentVolumeClaims, claimOf('web-tmp'))
   world.cluster.set(pods, scratchPod('web'))

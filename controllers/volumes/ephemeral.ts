@@ -1,7 +1,7 @@
 /**
- * Generic ephemeral volumes: a claim for each, that belongs to its pod and goes with it. Its name can be
- * computed, so a stale cache makes no second one; a claim of that name that is somebody else's is left alone,
- * and the pod waits.
+ * Creates a PVC, owned by the pod, for each generic ephemeral volume. The name is deterministic, so a stale
+ * cache cannot cause duplicates. If an unrelated PVC has that name, it is not modified and the pod stays
+ * pending.
  *
  * Source: KEP-1698; Kubernetes pkg/controller/volume/ephemeral.
  */
@@ -19,7 +19,7 @@ import { addClaimIndex, podsUsing } from './claim-pods.ts'
 
 const component = 'ephemeral_volume'
 
-/** The claims that a pod's ephemeral volumes stand for, by the volume's name. Pure. */
+/** The PVCs for a pod's ephemeral volumes, by volume name. Pure. */
 export function ephemeralClaims(pod: Pod): ReadonlyMap<string, PersistentVolumeClaim> {
   const claims = new Map<string, PersistentVolumeClaim>()
   for (const volume of pod.spec?.volumes ?? []) {
@@ -41,7 +41,6 @@ export function ephemeralClaims(pod: Pod): ReadonlyMap<string, PersistentVolumeC
   return claims
 }
 
-/** The controller. */
 export const ephemeralVolumeController: Controller = {
   name: 'ephemeral-volume-controller',
   start: (context) => {

@@ -9,7 +9,7 @@ import { claimOf, volumeOf } from './objects.fixture.ts'
 
 const now = '2026-01-01T00:00:00Z'
 
-t.test('the status tells how far a claim has grown', (t) => {
+t.test("the PVC's status reports the progress of an expansion", (t) => {
   const claim = {
     ...claimOf('c', { storage: '5Gi' }),
     status: { phase: 'Bound', capacity: { storage: '1Gi' } },
@@ -30,7 +30,7 @@ t.test('the status tells how far a claim has grown', (t) => {
   t.end()
 })
 
-t.test('a claim on a local folder grows at once, with its volume', async (t) => {
+t.test('a local-path PVC and its PV are expanded immediately', async (t) => {
   const world = await ClusterWorld.start(1n, { controllers: ['persistentvolume-expander-controller'] })
   const annotations = { [provisionedByAnnotation]: localPathDriver }
   const claim = claimOf('c')

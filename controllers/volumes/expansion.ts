@@ -1,9 +1,9 @@
 /**
- * Claims that ask for more than they have: the driver makes the volume larger, then its object says so, then
- * the claim. Where the file system on it must grow too, that is left to the node that mounts it:
+ * Volume expansion. The driver expands the volume, then the PV and the PVC are updated. Filesystem expansion
+ * is left to the kubelet that mounts it:
  *
- *   asked ─► Resizing ─► volume has grown ─┬─ nothing left to do ──────────────────────► capacity
- *                                          └─ FileSystemResizePending ─► the kubelet ──► capacity
+ *   requested ─► Resizing ─► volume expanded ─┬─ done ────────────────────────────────────► capacity
+ *                                             └─ FileSystemResizePending ─► the kubelet ──► capacity
  *
  * Source: KEP-284, KEP-1790; external-resizer's controller.
  */
@@ -25,7 +25,6 @@ import { NoControllerService, type StorageDriver } from './drivers.ts'
 
 const component = 'volume_expand'
 
-/** The controller. */
 export const volumeExpander: Controller = {
   name: 'persistentvolume-expander-controller',
   start: (context) => {
@@ -52,7 +51,7 @@ async function reconcile(context: ControllerContext, key: string, signal: AbortS
   const recorder = context.recorder(component)
   const driver = driverFor(context, volume.metadata.annotations?.[provisionedByAnnotation] ?? '')
   if (driver === undefined) return tellExternal(context, claim)
-  // The volume has grown already: the rest is for the node that mounts it.
+  // Only the kubelet's filesystem expansion remains.
   if (waitsForNode(claim)) return
   const write = (of: PersistentVolumeClaim, growth: Growth) =>
     setClaimStatus(context, of, grownStatus(of, growth, context.now()), signal)

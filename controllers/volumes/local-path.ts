@@ -1,4 +1,4 @@
-/** The driver of local folders, which every kubelet has (`kubelet/volumes/driver-calls.ts`). */
+/** The local-path driver, which is built into every kubelet (`kubelet/volumes/driver-calls.ts`). */
 import { nodes } from '../../api/core/node.ts'
 import { requestedStorage } from '../../api/core/volume-binding.ts'
 import { toWhole } from '../../api/meta/quantity.ts'
@@ -10,19 +10,16 @@ import { callDriver, type StorageDriver } from './drivers.ts'
 
 const hostnameLabel = 'kubernetes.io/hostname'
 
-/**
- * Folders below the node's own directory, as local-path-provisioner makes them: of one node, without a limit
- * of their size.
- */
+/** Like local-path-provisioner, it creates a directory on one node, with no size limit. */
 export function localPath(client: ApiClient): StorageDriver {
   return {
     refusal: ({ claim, storageClass, node }) => {
       const { accessModes = [], selector, volumeMode, dataSource, dataSourceRef } = claim.spec ?? {}
       if (node === undefined)
-        return `volumeBindingMode must be WaitForFirstConsumer: a local folder is made where its pod will run`
+        return 'volumeBindingMode must be WaitForFirstConsumer: a local-path volume is created on the node of its pod'
       if (accessModes.some((mode) => !mode.startsWith('ReadWriteOnce')))
-        return 'a local folder is of one node: only ReadWriteOnce and ReadWriteOncePod access modes are supported'
-      if (volumeMode === 'Block') return 'a local folder is no block device: volumeMode must be Filesystem'
+        return 'local-path volumes are node-local: only ReadWriteOnce and ReadWriteOncePod access modes are supported'
+      if (volumeMode === 'Block') return 'local-path volumes are directories: volumeMode must be Filesystem'
       if (selector !== undefined) return 'claim.spec.selector is not supported'
       if ((dataSourceRef ?? dataSource) !== undefined) return 'claim.spec.dataSource is not supported'
       return (storageClass.mountOptions ?? []).length > 0 ? 'mountOptions are not supported' : undefined
@@ -47,12 +44,12 @@ export function localPath(client: ApiClient): StorageDriver {
         nodeAffinity: { required: { nodeSelectorTerms: [{ matchExpressions }] } },
       }
     },
-    // A folder takes what its disk has, whatever was asked for.
+    // Capacity is not enforced, so there is nothing to expand.
     expand: async (_volume, sizeBytes) => ({ sizeBytes, needsNode: false }),
     remove: async ({ spec }, signal) => {
       const path = spec?.local?.path
       const nodeName = await hostOf(client, spec, signal)
-      // A node that is gone has taken its folders along.
+      // If the node no longer exists, there is nothing to delete.
       if (path === undefined || nodeName === undefined) return
       const call = { driver: localPathDriver, method: 'DeleteVolume', request: { volumeId: path } } as const
       await callDriver(client, nodeName, call, signal)
@@ -60,7 +57,7 @@ export function localPath(client: ApiClient): StorageDriver {
   }
 }
 
-/** The one node that a local folder is on, if there still is one. */
+/** The node that holds a local-path volume, if it still exists. */
 async function hostOf(
   client: ApiClient,
   spec: PersistentVolumeSpec | undefined,

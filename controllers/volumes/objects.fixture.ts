@@ -1,4 +1,4 @@
-/** Test-only: volumes, claims and classes with just what a test says about them. */
+/** Minimal PVs, PVCs and StorageClasses for tests. */
 import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../api/persisted.ts'
 import { persistedMeta } from '../../api/testing/persisted-meta.ts'
 import type { PersistentVolumeClaimSpec, PersistentVolumeSpec } from '../../api/types.ts'

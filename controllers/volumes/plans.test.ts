@@ -20,7 +20,7 @@ const plan = (claim: ObservedClaim['claim'], more: Partial<ObservedClaim> = {}) 
   planClaim({ ...nothingElse, claim, ...more })
 const bound = { annotations: { [bindCompletedAnnotation]: 'yes' } }
 
-t.test('a claim is bound to what fits, else waits and says for what', (t) => {
+t.test('a PVC binds to a matching PV, or stays Pending with a reason', (t) => {
   t.match(plan(claimOf('c'), { candidates: [volumeOf('v')] }), {
     type: 'bind',
     volume: { metadata: { name: 'v' } },
@@ -32,7 +32,7 @@ t.test('a claim is bound to what fits, else waits and says for what', (t) => {
   t.end()
 })
 
-t.test('a claim of a waiting class waits for its pod, then for the volume', (t) => {
+t.test('a WaitForFirstConsumer PVC waits for its pod, then for provisioning', (t) => {
   const storageClass = classOf('local', { volumeBindingMode: 'WaitForFirstConsumer' })
   const spec = { storageClassName: 'local' }
   const candidates = [volumeOf('v', spec)]
@@ -51,7 +51,7 @@ t.test('a claim of a waiting class waits for its pod, then for the volume', (t) 
   t.end()
 })
 
-t.test('a claim made before there was a default class takes it; one that wants none does not', (t) => {
+t.test('the default class is assigned retroactively, unless the class is explicitly empty', (t) => {
   const { storageClassName: _, ...spec } = claimOf('c').spec ?? {}
   const unset = { ...claimOf('c'), spec }
   t.match(plan(unset, { defaultClass: 'standard' }), { type: 'take-class', name: 'standard' })
@@ -59,7 +59,7 @@ t.test('a claim made before there was a default class takes it; one that wants n
   t.end()
 })
 
-t.test('a volume asked for by name is had, or the reason said', (t) => {
+t.test('a PVC with volumeName binds to that PV or reports why it cannot', (t) => {
   const claim = claimOf('c', { volumeName: 'v', storage: '2Gi' })
   t.match(plan(claim), { type: 'pend', event: undefined })
   t.match(plan(claim, { named: volumeOf('v', { storage: '2Gi' }) }), { type: 'bind' })
@@ -76,7 +76,7 @@ t.test('a volume asked for by name is had, or the reason said', (t) => {
   t.end()
 })
 
-t.test('a bound claim that has lost its volume is lost, not new', (t) => {
+t.test('a bound PVC whose PV is deleted becomes Lost', (t) => {
   const claim = claimOf('c', { volumeName: 'v' }, bound)
   t.match(plan(claim), { type: 'lose', event: { reason: 'ClaimLost' } })
   const reference = { namespace: 'default', name: 'c' }
@@ -90,7 +90,7 @@ t.test('a bound claim that has lost its volume is lost, not new', (t) => {
   t.end()
 })
 
-t.test('a volume follows its claim', (t) => {
+t.test("a PV's phase tracks its PVC", (t) => {
   const claimRef = { namespace: 'default', name: 'c', uid: 'uid-c' }
   const volume = volumeOf('v', { claimRef })
   t.match(planVolume({ volume: volumeOf('v'), claim: undefined }), { type: 'phase', phase: 'Available' })
@@ -101,7 +101,7 @@ t.test('a volume follows its claim', (t) => {
   t.end()
 })
 
-t.test('of two volumes for one claim the spare one is freed, or removed if it was made for it', (t) => {
+t.test('a second PV for the same PVC is unbound, or deleted if it was provisioned', (t) => {
   const claimRef = { namespace: 'default', name: 'c', uid: 'uid-c' }
   const claim = claimOf('c', { volumeName: 'other' })
   const chosen = volumeOf('v', { claimRef }, { annotations: { [boundByControllerAnnotation]: 'yes' } })

@@ -9,10 +9,10 @@ import { planProtection, usesClaim } from './protection.ts'
 
 const deletionTimestamp = '2026-01-01T00:00:00Z'
 
-t.test('a finalizer is there until the object is going and nobody uses it', (t) => {
+t.test('the finalizer remains until the object is terminating and unused', (t) => {
   const plan = (finalizers: readonly string[], isUsed: boolean, isLeaving: boolean) =>
     planProtection({ finalizers, ...(isLeaving ? { deletionTimestamp } : {}) }, 'f', isUsed)
-  t.same(plan(['other'], false, false), ['other', 'f'], 'what is older than the finalizer gets it')
+  t.same(plan(['other'], false, false), ['other', 'f'], 'a missing finalizer is added')
   t.equal(plan(['f'], false, false), undefined)
   t.equal(plan(['f'], true, true), undefined)
   t.same(plan(['other', 'f'], false, true), ['other'])
@@ -20,7 +20,7 @@ t.test('a finalizer is there until the object is going and nobody uses it', (t) 
   t.end()
 })
 
-t.test('a pod whose processes have ended holds the claims that it names, not those of its own', (t) => {
+t.test('a terminated pod protects the PVCs that it references, but not its ephemeral ones', (t) => {
   const volumes = [
     { name: 'a', persistentVolumeClaim: { claimName: 'named' } },
     { name: 'b', ephemeral: {} },
@@ -34,7 +34,7 @@ t.test('a pod whose processes have ended holds the claims that it names, not tho
   t.end()
 })
 
-t.test('claim and volume go only when their pod is gone', async (t) => {
+t.test('a PVC and its PV are deleted only after their pod', async (t) => {
   const controllers = ['*', '-garbage-collector-controller']
   const world = await ClusterWorld.start(5n, { controllers })
   const gone = { deletionTimestamp }

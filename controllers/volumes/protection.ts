@@ -1,7 +1,6 @@
 /**
- * Claims and volumes in use are not deleted: a finalizer keeps them Terminating until the last pod of the
- * claim is gone, or the volume has no claim any more. What was made before there was a finalizer gets it
- * here.
+ * PVC and PV protection. A finalizer keeps a PVC while a pod uses it, and a PV while it is bound. It is also
+ * added to objects that lack it.
  *
  * Source: Kubernetes pkg/controller/volume/{pvcprotection,pvprotection}.
  */
@@ -18,7 +17,7 @@ import type { Controller, ControllerContext } from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
 import { addClaimIndex, claimKeysOf, podsUsing } from './claim-pods.ts'
 
-/** The finalizers that an object should have, or undefined when it has them. Pure. */
+/** The desired finalizers, or undefined if they are unchanged. Pure. */
 export function planProtection(
   { finalizers = [], deletionTimestamp }: ObjectMeta,
   finalizer: string,
@@ -30,8 +29,8 @@ export function planProtection(
 }
 
 /**
- * A pod without a node does not count: no kubelet starts it with a claim that is going. Nor does one whose
- * processes have ended, for a claim of its own: in a foreground deletion the pod waits for the claim.
+ * An unscheduled pod does not count, because no kubelet starts a pod with a terminating PVC. A terminated pod
+ * does not protect its ephemeral PVCs, because foreground deletion would then deadlock.
  */
 export function usesClaim(pod: Pod, name: string): boolean {
   const isShutDown =
@@ -41,7 +40,7 @@ export function usesClaim(pod: Pod, name: string): boolean {
   return isPodScheduled(pod) && (pod.spec?.volumes ?? []).some(isUse)
 }
 
-/** Takes the finalizer from claims that no pod uses. */
+/** Removes the finalizer from terminating PVCs that no pod uses. */
 export const claimProtectionController: Controller = {
   name: 'persistentvolumeclaim-protection-controller',
   start: (context) => {
@@ -72,7 +71,7 @@ async function reconcileClaim(context: ControllerContext, key: string, signal: A
   const isUser = (pod: Pod) => usesClaim(pod, name)
   const isUsed = podsUsing(context.informer(podResource), key).some(isUser)
   if (planProtection(claim.metadata, claimProtection, isUsed) === undefined) return
-  // Data may be lost by a mistake here: the server is asked, for a pod that the cache does not show yet.
+  // A mistake here loses data, so a live list checks for pods that the cache does not show yet.
   const isLeaving = claim.metadata.deletionTimestamp !== undefined
   const live = isLeaving
     ? await listAll(context.client.resource(podResource, namespace), { signal })
@@ -83,7 +82,7 @@ async function reconcileClaim(context: ControllerContext, key: string, signal: A
   await ignoreNotFound(context.client.resource(persistentVolumeClaims, namespace).update(next, { signal }))
 }
 
-/** Takes the finalizer from volumes that no claim has. */
+/** Removes the finalizer from terminating PVs that are not bound. */
 export const volumeProtectionController: Controller = {
   name: 'persistentvolume-protection-controller',
   start: (context) => {

@@ -1,7 +1,6 @@
 /**
- * Making a volume for a claim, and removing one that nobody claims any more. A volume is named after the
- * claim's uid and its driver makes it once by that name, so that a manager that dies on the way leaves work
- * half done and never two volumes.
+ * Dynamic provisioning and deletion. A volume is named after its PVC's uid and drivers are idempotent by
+ * name, so a crash and retry never creates two volumes.
  *
  * Source: Kubernetes pkg/controller/volume/persistentvolume/pv_controller.go (provisionClaimOperation).
  */
@@ -39,8 +38,8 @@ export const storageFinalizer = 'external-provisioner.volume.kubernetes.io/final
 const component = 'persistentvolume-controller'
 
 /**
- * Makes the volume of the claim with this key, if it still wants one.
- * @throws ApiError, NetworkError to be tried again
+ * Provisions a volume for the PVC if it still needs one.
+ * @throws ApiError or NetworkError, which cause a retry
  */
 export async function provision(context: ControllerContext, key: string, signal: AbortSignal): Promise<void> {
   const { namespace, name } = splitKey(key)
@@ -56,7 +55,7 @@ export async function provision(context: ControllerContext, key: string, signal:
   if (waitsForConsumer(storageClass) && !hasAnnotation(claim, selectedNodeAnnotation)) return
   const { provisioner } = storageClass
   if (provisioner === noProvisioner)
-    return fail(`no volume fits, and class "${className}" makes none: its provisioner is ${noProvisioner}`)
+    return fail(`no volume matches, and class "${className}" cannot provision one: its provisioner is ${noProvisioner}`)
   const noted = await noteProvisioner(context, claim, provisioner, signal)
   const driver = driverFor(context, provisioner)
   try {
@@ -95,7 +94,7 @@ async function makeVolume(context: ControllerContext, work: Work, signal: AbortS
   const nodeName = claim.metadata.annotations?.[selectedNodeAnnotation]
   const node = nodeName === undefined ? undefined : context.informer(nodes).get(undefined, nodeName)
   const request: ProvisionRequest = { name: `pvc-${claim.metadata.uid}`, claim, storageClass, node }
-  // Asked of the server: the cache may not show yet what the last look has made.
+  // A live read, because the cache may not show the PV from the previous sync.
   if (await ignoreNotFound(context.client.resource(persistentVolumes).get(request.name, { signal }))) return
   const describe = (problem: string) =>
     `Failed to provision volume with StorageClass "${storageClass.metadata.name}": ${problem}`
@@ -122,7 +121,7 @@ async function makeVolume(context: ControllerContext, work: Work, signal: AbortS
   recorder.event(claim, 'Normal', 'ProvisioningSucceeded', message)
 }
 
-/** The volume's object, tied to its claim from the start. Pure. */
+/** Builds the PV, pre-bound to its PVC. Pure. */
 export function volumeFrom(request: ProvisionRequest, made: ProvisionedSpec): Unsaved<PersistentVolume> {
   const { name, claim, storageClass } = request
   const { metadata, spec } = claim
@@ -159,7 +158,7 @@ export function volumeFrom(request: ProvisionRequest, made: ProvisionedSpec): Un
   }
 }
 
-/** Without the annotation the scheduler chooses again: perhaps another node can. */
+/** Removing the selected-node annotation makes the scheduler choose again. */
 async function askForAnotherNode(
   context: ControllerContext,
   claim: PersistentVolumeClaim,
@@ -172,8 +171,8 @@ async function askForAnotherNode(
 }
 
 /**
- * Removes the storage of a released volume, then its object. Gives why it was left alone, or undefined.
- * @throws ApiError, NetworkError when the driver failed
+ * Deletes a released volume's storage, then its PV. Returns the reason if it cannot be deleted.
+ * @throws ApiError or NetworkError if the driver fails
  */
 export async function removeStorage(
   context: ControllerContext,
@@ -181,13 +180,13 @@ export async function removeStorage(
   signal: AbortSignal,
 ): Promise<string | undefined> {
   const provisioner = volume.metadata.annotations?.[provisionedByAnnotation]
-  if (provisioner === undefined) return 'it was not made by a provisioner, so nothing here can delete it'
+  if (provisioner === undefined) return 'it was not dynamically provisioned, so no driver can delete it'
   const driver = driverFor(context, provisioner)
-  // Another provisioner deletes what it has made; it watches for the phase.
+  // An external provisioner deletes its own volumes when it sees the Released phase.
   if (driver === undefined) return undefined
   const volumes = context.client.resource(persistentVolumes)
   const { name, uid } = volume.metadata
-  // Asked of the server: the cache may not show yet what the last look has removed.
+  // A live read, because the cache may not show the deletion from the previous sync.
   const live = await ignoreNotFound(volumes.get(name, { signal }))
   if (live === undefined || live.metadata.uid !== uid) return undefined
   const { finalizers = [], deletionTimestamp } = live.metadata

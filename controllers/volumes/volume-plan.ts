@@ -1,9 +1,9 @@
 /**
- * `planVolume`: what a volume wants done next. Pure.
+ * Computes the next action for a PV. Pure.
  *
- *   Available ──claim──▶ Bound ──claim gone──▶ Released ──┬─ Retain ──▶ stays, a person decides
- *                                                         ├─ Delete ──▶ storage removed, then the object
- *                                                         └─ trouble ─▶ Failed, and tried again
+ *   Available ──claimed──▶ Bound ──PVC deleted──▶ Released ──┬─ Retain ─▶ left to the administrator
+ *                                                            ├─ Delete ─▶ storage deleted, then the PV
+ *                                                            └─ error ──▶ Failed, and retried
  *
  * Source: Kubernetes pkg/controller/volume/persistentvolume/pv_controller.go (syncVolume).
  */
@@ -16,15 +16,15 @@ import type { PersistentVolume, PersistentVolumeClaim } from '../../api/persiste
 
 export interface ObservedVolume {
   readonly volume: PersistentVolume
-  /** The very claim (by uid) that it is tied to; undefined when that is surely gone. */
+  /** The PVC with the uid in `claimRef`; undefined if its deletion is confirmed. */
   readonly claim: PersistentVolumeClaim | undefined
 }
 
 export type VolumePlan =
   | { readonly type: 'phase'; readonly phase: 'Available' | 'Bound' }
-  /** The tie is half made: the claim's turn will finish it. */
+  /** The binding is partial. Syncing the PVC completes it. */
   | { readonly type: 'look-at-claim' }
-  /** The tie cannot be made: both are told why. */
+  /** The volume modes differ. Both objects get an event. */
   | { readonly type: 'mismatch' }
   /** The claim got another volume. */
   | { readonly type: 'untie' }

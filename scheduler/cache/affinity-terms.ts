@@ -1,5 +1,5 @@
 /**
- * A pod's affinity to other pods, parsed once: whom each term means, and over which topology.
+ * A pod's inter-pod affinity terms, parsed once into selectors and topology keys.
  * Source: kube-scheduler framework `AffinityTerm`; KEP-3633 (matchLabelKeys).
  */
 import {
@@ -17,9 +17,9 @@ import type { LabelSelector, PodAffinityTerm } from '../../api/types.ts'
 export interface AffinityTerm {
   readonly topologyKey: string
   readonly selector: Selector
-  /** Named ones, or the pod's own when the term says nothing about namespaces. */
+  /** The listed namespaces. Defaults to the pod's own if the term has no namespace selector either. */
   readonly namespaces: ReadonlySet<string>
-  /** Namespaces by their labels, besides the named ones. */
+  /** Selects additional namespaces. */
   readonly namespaceSelector: Selector
 }
 
@@ -32,11 +32,10 @@ export interface WeightedTerm {
 export interface AffinityTerms {
   readonly required: readonly AffinityTerm[]
   readonly requiredAnti: readonly AffinityTerm[]
-  /** Preferences for and against. */
+  /** Preferred affinity and anti-affinity. */
   readonly preferred: readonly WeightedTerm[]
 }
 
-/** A pod without any. */
 export const noTerms: AffinityTerms = { required: [], requiredAnti: [], preferred: [] }
 
 /** The terms of a pod; the shared `noTerms` when it has none. */
@@ -59,7 +58,9 @@ export function affinityTermsOf(pod: Pod): AffinityTerms {
   }
 }
 
-/** Whether the term means `other`. `labelsOf` gives a namespace's labels; undefined when there is none. */
+/**
+ * Whether the term matches `other`. `labelsOf` returns a namespace's labels, or undefined if it is unknown.
+ */
 export function meansPod(
   term: AffinityTerm,
   other: { readonly namespace: string; readonly labels: Readonly<Record<string, string>> },
@@ -84,9 +85,7 @@ function parseTerm(term: PodAffinityTerm, pod: Pod): AffinityTerm {
   }
 }
 
-/**
- * A selector that the apiserver should not have let in means nobody: one bad pod must not stop the others.
- */
+/** An invalid selector matches nothing, so that one bad pod cannot block scheduling. */
 function selectorOf(selector: LabelSelector | undefined): Selector {
   try {
     return labelSelectorFrom(selector)
@@ -96,7 +95,7 @@ function selectorOf(selector: LabelSelector | undefined): Selector {
   }
 }
 
-/** Labels of the pod itself that others must share, or must not. */
+/** Applies matchLabelKeys and mismatchLabelKeys. */
 function withOwnLabels(selector: Selector, term: PodAffinityTerm, pod: Pod): Selector {
   const more: Requirement[] = []
   const add = (keys: readonly string[] | undefined, operator: 'in' | 'notin') => {

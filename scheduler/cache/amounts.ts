@@ -1,7 +1,6 @@
 /**
- * Resource amounts as plain numbers, for arithmetic in the innermost loops: milli-CPUs and whole units of
- * all else (bytes, devices). Sums stay exact below 2^53. How a pod's requests add up is
- * `api/core/pod-resources`' business.
+ * Resource amounts as plain numbers for hot loops: millicores for CPU, and whole units for everything else.
+ * Sums are exact below 2^53. A pod's effective requests are computed in `api/core/pod-resources.ts`.
  */
 import { maxResources, parseResources, podRequests, type Resources } from '../../api/core/pod-resources.ts'
 import { findCondition } from '../../api/meta/conditions.ts'
@@ -22,10 +21,9 @@ type ResourceList = { readonly [name: string]: string | number }
 
 const noScalars: ReadonlyMap<string, number> = new Map()
 
-/** Nothing at all. */
 export const noAmounts: Amounts = { milliCpu: 0, memoryBytes: 0, ephemeralBytes: 0, scalars: noScalars }
 
-/** Amounts of a resource list such as a node's `allocatable`. `pods` is not an amount and left out. */
+/** Converts a ResourceList, such as a node's `allocatable`. `pods` is omitted. */
 export function amountsOf(list: ResourceList | undefined): Amounts {
   return list === undefined ? noAmounts : amountsOfQuantities(parseResources(list))
 }
@@ -74,20 +72,20 @@ export function combine(a: Amounts, b: Amounts, sign: 1 | -1): Amounts {
   }
 }
 
-/** What a container counts as where it requests no CPU or no memory. */
+/** The defaults for a container without CPU or memory requests. */
 export interface Unrequested {
   readonly milliCpu: number
   readonly memoryBytes: number
 }
 
-/** What a pod takes of its node, by its requests alone. */
+/** The pod's effective requests. */
 export function podAmounts(pod: Pod): Amounts {
   return amountsOfQuantities(podRequests({ spec: heldSpec(pod) }))
 }
 
 /**
- * While a pod is resized it holds the larger of what it asks for and what it runs with. When its node has
- * called the resize infeasible, it holds only the latter. Source: KEP-1287.
+ * During a resize, a pod occupies the maximum of its desired and actual resources. If the resize is
+ * infeasible, it occupies only the actual ones (KEP-1287).
  */
 function heldSpec({ spec, status }: Pod): PodSpec | undefined {
   if (spec === undefined || status?.containerStatuses === undefined) return spec
@@ -106,7 +104,7 @@ function heldSpec({ spec, status }: Pod): PodSpec | undefined {
   return { ...spec, containers: spec.containers.map(held), initContainers: spec.initContainers?.map(held) }
 }
 
-/** The same, but a container that requests no CPU or no memory counts as `unrequested`. */
+/** Like `podAmounts`, with `unrequested` substituted for missing CPU and memory requests. */
 export function scoredPodAmounts(pod: Pod, unrequested: Unrequested): Amounts {
   const spec = heldSpec(pod)
   if (spec === undefined) return noAmounts

@@ -10,7 +10,7 @@ function assumed(name: string, nodeName: string) {
   return podInfoOf(podOf({ name, cpu: '1', nodeName }))
 }
 
-void t.test('an assumed pod takes room at once, and gives it back when it is forgotten', (t) => {
+void t.test('an assumed pod reserves its resources until it is forgotten', (t) => {
   const cache = new SchedulerCache(new ManualClock())
   cache.setNode(nodeOf({ name: 'n1' }))
   cache.assume(assumed('a', 'n1'))
@@ -21,7 +21,7 @@ void t.test('an assumed pod takes room at once, and gives it back when it is for
   t.end()
 })
 
-void t.test('what the informer says wins over an assumption', (t) => {
+void t.test('an informer event overrides an assumption', (t) => {
   const cache = new SchedulerCache(new ManualClock())
   cache.setNode(nodeOf({ name: 'n1' }))
   cache.setNode(nodeOf({ name: 'n2' }))
@@ -36,7 +36,7 @@ void t.test('what the informer says wins over an assumption', (t) => {
 })
 
 void t.test(
-  'a bound pod that no informer mentions is dropped when its time is over, one still being bound is not',
+  'an unconfirmed assumed pod expires, but not while it is being bound',
   (t) => {
     const clock = new ManualClock()
     const cache = new SchedulerCache(clock)
@@ -72,7 +72,7 @@ void t.test('a snapshot does not change when the cache does', (t) => {
   t.end()
 })
 
-void t.test('neighbours in the list are from different zones', (t) => {
+void t.test('the node list interleaves zones', (t) => {
   const cache = new SchedulerCache(new ManualClock())
   for (const [name, zone] of [
     ['a1', 'a'],
@@ -104,7 +104,7 @@ const event = fc.oneof(
 )
 
 void t.test(
-  'in whatever order nodes and pods are heard of, sums are those of the pods that are there',
+  'totals match the existing pods for any order of node and pod events',
   (t) => {
     const property = fc.property(fc.array(event, { maxLength: 60 }), (events) => {
       const cache = new SchedulerCache(new ManualClock())

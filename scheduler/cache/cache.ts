@@ -1,18 +1,17 @@
 /**
- * What the scheduler believes about nodes and the pods on them: what the informers said, plus the pods
- * that it has decided about and whose binding has not come back yet (assumed pods).
+ * The scheduler cache: nodes and their pods from the informers, plus assumed pods, which have been scheduled
+ * but whose binding has not been observed yet.
  *
  *                    forget (binding failed)
  *              ┌──────────────────────────────┐
  *              ▼                              │
  *   (unknown) ──assume──▶ assumed ──finishBinding──▶ assumed, expiring ──┐
- *       │                    │                              │            │ expire: nobody knows it
+ *       │                    │                              │            │ expire: never confirmed
  *       │  setPod            │ setPod                       │ setPod     ▼
  *       └───────────────▶  added  ◀──────────────────────────┘        (unknown)
  *
- * Invariants: a pod is counted on exactly one node, or on none; the informers win over an assumption;
- * pods may be known before their node is, and stay known after it is gone, until they go themselves.
- * Informers of nodes and pods may be heard in any order.
+ * A pod is counted on at most one node, and informer events override assumptions. Node and pod events can
+ * arrive in any order: a pod is tracked even if its node is not yet known or has been deleted.
  *
  * Source: `pkg/scheduler/backend/cache`.
  */
@@ -23,7 +22,7 @@ import { type NodeInfo, nodeInfoOf, withNode, withoutPod, withPod, zoneOf } from
 import { type PodInfo, podInfoOf } from './pod-info.ts'
 import type { Snapshot } from './snapshot.ts'
 
-/** How long a bound pod stays assumed when no informer ever mentions it. */
+/** How long a bound pod stays assumed without confirmation from the informer. */
 export const assumedPodExpiryMs = 120_000
 
 interface KnownPod {
@@ -42,9 +41,7 @@ export class SchedulerCache {
   readonly #imageNodes = new Map<string, number>()
   readonly #labels = new LabelIndex()
   readonly #expiring = new Set<string>()
-  /**
-   * The nodes in the order of snapshots, and where each stands; undefined when the order is to be found anew.
-   */
+  /** The nodes in snapshot order. Their index map is undefined when the order must be rebuilt. */
   #list: NodeInfo[] = []
   #positions: ReadonlyMap<string, number> | undefined
   #snapshot: Snapshot | undefined
@@ -69,7 +66,7 @@ export class SchedulerCache {
     this.#put(name, next)
   }
 
-  /** A node is gone. Its pods stay known until they go themselves. */
+  /** Removes a node. Its pods are tracked until their own deletion. */
   removeNode(name: string): void {
     const previous = this.#nodes.get(name)
     if (previous === undefined) return
@@ -79,7 +76,7 @@ export class SchedulerCache {
     this.#snapshot = undefined
   }
 
-  /** An informer said that this pod, which is not terminal, occupies its node. Ends an assumption. */
+  /** Adds or updates a bound, non-terminal pod, replacing any assumption. */
   setPod(pod: Pod): void {
     const info = podInfoOf(pod)
     const nodeName = pod.spec?.nodeName ?? ''
@@ -89,7 +86,7 @@ export class SchedulerCache {
     this.#place(nodeName, info)
   }
 
-  /** An informer said that the pod no longer occupies a node. */
+  /** Removes a pod that was deleted or has terminated. */
   removePod(uid: string): void {
     this.#drop(uid)
     this.#expiring.delete(uid)
@@ -112,7 +109,7 @@ export class SchedulerCache {
     this.#expiring.add(uid)
   }
 
-  /** The pod was not bound after all. No-op when an informer has confirmed it meanwhile. */
+  /** Reverts an assumption. Does nothing if the informer has confirmed the pod. */
   forget(uid: string): boolean {
     if (!this.#pods.get(uid)?.isAssumed) return false
     this.removePod(uid)
@@ -128,7 +125,7 @@ export class SchedulerCache {
     return this.#pods.get(uid)?.nodeName
   }
 
-  /** Forgets assumed pods whose time is over; gives them back so that waiting pods can hear of it. */
+  /** Removes and returns expired assumed pods, so that the caller can requeue unschedulable pods. */
   expireAssumed(): readonly PodInfo[] {
     const nowMs = this.#clock.monotonicMs()
     const expired: PodInfo[] = []
@@ -141,7 +138,7 @@ export class SchedulerCache {
     return expired
   }
 
-  /** The cluster now. Later changes of the cache are not seen in it. */
+  /** An immutable view of the current state. */
   snapshot(): Snapshot {
     this.#snapshot ??= this.#takeSnapshot()
     return this.#snapshot
@@ -207,7 +204,7 @@ export class SchedulerCache {
   }
 }
 
-/** One node of each zone in turn, so that neighbours in the list are far apart in the world. */
+/** Orders nodes round-robin by zone, so that a partial search covers all zones. */
 function interleaveZones(nodes: readonly NodeInfo[]): NodeInfo[] {
   const zones = new Map<string, NodeInfo[]>()
   for (const info of nodes) {

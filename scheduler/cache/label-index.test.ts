@@ -29,7 +29,7 @@ const anyPod = fc
     return { info, node, labels, selector: labelSelectorFrom(labelSelector) }
   })
 
-void t.test('the index never misses a node while pods leave, and is empty when all have', async (t) => {
+void t.test('the index never misses a node as pods are removed, and ends up empty', async (t) => {
   const property = fc.property(fc.array(anyPod), anyPod, (placed, incoming) => {
     const index = new LabelIndex()
     for (const { node, info } of placed) index.count(node, info, 1)

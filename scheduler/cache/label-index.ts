@@ -1,15 +1,14 @@
 /**
- * Finds the nodes whose pods can matter to a selector, so that spreading and affinity cost by the size of the
- * workload and not of the cluster. Answers may hold too many nodes, never too few: callers still match each
- * pod.
+ * An inverted index from pod labels to nodes, so that the cost of topology spread and affinity depends on the
+ * size of the workload instead of the cluster. Results are a superset; callers still match each pod.
  *
- * A pod is listed under each of its labels (`app=web`). A pod with affinity terms is also listed under the
- * labels that its terms demand of others, or under `anyLabel` when a term demands no particular value.
+ * A pod is indexed under each of its labels (`app=web`). A pod with affinity terms is also indexed under the
+ * labels that those terms require, or under `anyLabel` if a term requires no particular value.
  */
 import type { Requirement, Selector } from '../../api/meta/selector.ts'
 import type { PodInfo } from './pod-info.ts'
 
-/** Label → node → how many entries the node has under it. */
+/** Label → node → entry count. */
 type Postings = Map<string, Map<string, number>>
 
 const anyLabel = '*'
@@ -18,7 +17,7 @@ export class LabelIndex {
   readonly #having: Postings = new Map()
   readonly #selecting: Postings = new Map()
 
-  /** A pod came to the node (1) or left it (-1). */
+  /** Adds (1) or removes (-1) a pod. */
   count(nodeName: string, pod: PodInfo, delta: 1 | -1): void {
     const { required, requiredAnti, preferred } = pod.affinity
     for (const label of labelsOf(pod)) post(this.#having, { label, nodeName, delta })
@@ -49,7 +48,7 @@ function labelsOf({ labels }: PodInfo): readonly string[] {
   return [anyLabel, ...Object.entries(labels).map(([key, value]) => `${key}=${value}`)]
 }
 
-/** Lists of labels: a pod that the selector matches has one label of each list. */
+/** Returns label lists such that any matching pod has one label from each. */
 function demandsOf({ requirements }: Selector): (readonly string[])[] {
   const demands = requirements
     .filter(demandsValue)

@@ -1,6 +1,6 @@
 /**
- * A node with the pods on it and the sums over them. Never changed: adding a pod gives a new one, so a
- * scheduling cycle may keep what it has seen, and preemption may try things out on the side.
+ * A node with its pods and their totals. It is immutable, so scheduling cycles can share it and preemption
+ * can simulate changes on copies.
  */
 import type { Node } from '../../api/persisted.ts'
 import { noTerms } from './affinity-terms.ts'
@@ -13,7 +13,7 @@ export interface NodeInfo {
   readonly labels: Readonly<Record<string, string>>
   readonly allocatable: Amounts
   readonly podsMax: number
-  /** Bytes of each image on the node, by every name it has. */
+  /** The size of each image on the node, under each of its names. */
   readonly imageBytes: ReadonlyMap<string, number>
   /** Bound and assumed pods, in order of arrival. */
   readonly pods: readonly PodInfo[]
@@ -25,7 +25,6 @@ export interface NodeInfo {
   readonly podsWithAffinity: readonly PodInfo[]
 }
 
-/** A node's facts with these pods on it. */
 export function nodeInfoOf(node: Node, pods: readonly PodInfo[] = []): NodeInfo {
   const allocatable = node.status?.allocatable ?? node.status?.capacity
   let requested = noAmounts
@@ -46,12 +45,12 @@ export function nodeInfoOf(node: Node, pods: readonly PodInfo[] = []): NodeInfo 
   }
 }
 
-/** The node's own facts renewed, its pods kept. */
+/** Replaces the Node and keeps the pods. */
 export function withNode(info: NodeInfo, node: Node): NodeInfo {
   return nodeInfoOf(node, info.pods)
 }
 
-/** With one pod more. The caller sees to it that the pod is not yet there. */
+/** Adds a pod, which must not be present already. */
 export function withPod(info: NodeInfo, pod: PodInfo): NodeInfo {
   return {
     ...info,
@@ -64,7 +63,7 @@ export function withPod(info: NodeInfo, pod: PodInfo): NodeInfo {
   }
 }
 
-/** Without the pod of this uid; the same object when it is not there. */
+/** Removes a pod. Returns the same object if it is not present. */
 export function withoutPod(info: NodeInfo, uid: string): NodeInfo {
   const index = info.pods.findIndex((pod) => pod.uid === uid)
   const pod = info.pods[index]
@@ -81,7 +80,7 @@ export function withoutPod(info: NodeInfo, uid: string): NodeInfo {
   }
 }
 
-/** Zone and region of a node as one text; '' when it has neither. */
+/** A key for the node's region and zone; '' if it has neither. */
 export function zoneOf(node: Node): string {
   const labels = node.metadata.labels ?? {}
   const region = labels['topology.kubernetes.io/region'] ?? ''

@@ -1,5 +1,5 @@
 /**
- * A pod with what the scheduler asks of it again and again, computed once when it arrives.
+ * A pod with precomputed values for scheduling.
  * Source: kube-scheduler framework `PodInfo`; non-zero requests as in `pkg/scheduler/util/pod_resources.go`.
  */
 import { claimNamesOf } from '../../api/core/volume-claims.ts'
@@ -8,7 +8,7 @@ import type { ContainerPort } from '../../api/types.ts'
 import { type AffinityTerms, affinityTermsOf } from './affinity-terms.ts'
 import { type Amounts, podAmounts, scoredPodAmounts } from './amounts.ts'
 
-/** What a container without requests counts as when nodes are scored, so that such pods spread too. */
+/** The requests assumed in scoring for a container that has none, so that such pods are spread too. */
 export const defaultMilliCpu = 100
 export const defaultMemoryBytes = 200 * 1024 * 1024
 
@@ -22,7 +22,7 @@ export interface HostPort {
 export interface PodInfo {
   readonly pod: Pod
   readonly uid: string
-  /** `namespace/name`, as users read it. */
+  /** `namespace/name` */
   readonly key: string
   readonly namespace: string
   readonly name: string
@@ -33,14 +33,14 @@ export interface PodInfo {
   readonly scoredMilliCpu: number
   readonly scoredMemoryBytes: number
   readonly hostPorts: readonly HostPort[]
-  /** Of the claims behind its volumes. */
+  /** The PVCs that its volumes refer to. */
   readonly claimNames: readonly string[]
   readonly affinity: AffinityTerms
 }
 
 const noLabels: Readonly<Record<string, string>> = {}
 
-/** Computes a pod's facts. `pod` is shared and never changed. */
+/** `pod` is shared and must not be modified. */
 export function podInfoOf(pod: Pod): PodInfo {
   const namespace = pod.metadata.namespace ?? ''
   const name = pod.metadata.name
@@ -62,13 +62,12 @@ export function podInfoOf(pod: Pod): PodInfo {
   }
 }
 
-/** The same facts for a pod that is going to `nodeName`. */
+/** A copy that is assigned to `nodeName`. */
 export function withNodeName(info: PodInfo, nodeName: string): PodInfo {
   const { pod } = info
   return { ...info, pod: { ...pod, spec: { ...pod.spec, containers: pod.spec?.containers ?? [], nodeName } } }
 }
 
-/** Whether two host ports cannot be had by two pods of one node. */
 export function portsConflict(a: HostPort, b: HostPort): boolean {
   if (a.port !== b.port || a.protocol !== b.protocol) return false
   return a.hostIp === b.hostIp || a.hostIp === '0.0.0.0' || b.hostIp === '0.0.0.0'

@@ -4,22 +4,21 @@ import type { NodeInfo } from './node-info.ts'
 import type { PodInfo } from './pod-info.ts'
 
 export interface Snapshot {
-  /** Every node, neighbours from different zones where there are several. */
+  /** All nodes, interleaved by zone. */
   readonly nodes: readonly NodeInfo[]
   get(nodeName: string): NodeInfo | undefined
-  /** On how many nodes an image lies. */
+  /** The number of nodes that have an image. */
   nodesWithImage(image: string): number
   /**
-   * At least the nodes with a pod that one of `selectors` matches, or whose affinity terms match `pod`. A pod
-   * that has left since the snapshot was taken may be missed.
+   * A superset of the nodes with a pod that matches one of `selectors`, or whose affinity terms match `pod`.
+   * Pods that were removed after the snapshot may be missed.
    */
   nodesWithPods(selectors: readonly Selector[], pod?: PodInfo): readonly NodeInfo[]
 }
 
-/** Nothing scheduled yet, nothing known. */
 export const emptySnapshot: Snapshot = snapshotOf([])
 
-/** A snapshot of given nodes, for tests and for trying things out. */
+/** Builds a snapshot from a list of nodes, for tests and dry runs. */
 export function snapshotOf(nodes: readonly NodeInfo[]): Snapshot {
   const byName = new Map(nodes.map((node) => [node.name, node]))
   return {

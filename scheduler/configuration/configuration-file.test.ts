@@ -21,7 +21,7 @@ void t.test('the output of kube-scheduler --write-config-to means the same as no
   ])
 })
 
-void t.test('the catalogue has the name and the extension points of each plugin', async (t) => {
+void t.test("the catalog lists each plugin's name and extension points", async (t) => {
   for (const { name, points, create } of catalog) {
     const plugin = create(fakeHandle())
     t.same(
@@ -63,7 +63,7 @@ void t.test("an extender's certificates come from files or from base64", async (
   t.same(tlsOf('weight: 1'), { isUnverified: false })
 })
 
-void t.test('a mistake is refused with its place in the file', async (t) => {
+void t.test('an invalid value is rejected with its field path', async (t) => {
   const args = (name: string, fields: string) =>
     `profiles: [{pluginConfig: [{name: ${name}, args: {${fields}}}]}]`
   const mistakes: readonly (readonly [string, RegExp])[] = [
@@ -76,7 +76,7 @@ void t.test('a mistake is refused with its place in the file', async (t) => {
     ['profiles: [{schedulerName: a}, {}]', /^profiles\[1\].schedulerName: is required/],
     [
       'profiles: [{plugins: {score: {enabled: [{name: NodePorts}]}}}]',
-      /score.enabled\[0\].name: "NodePorts" is no plugin/,
+      /score.enabled\[0\].name: "NodePorts" is not a plugin/,
     ],
     ['profiles: [{plugins: {bind: {disabled: [{name: "*"}]}}}]', /bind: needs a plugin/],
     [args('Coscheduling', ''), /pluginConfig\[0\].name: found "Coscheduling"/],

@@ -1,6 +1,6 @@
 /**
- * Reads a KubeSchedulerConfiguration (kubescheduler.config.k8s.io/v1). An unknown field, plugin or value is
- * an error that names its place in the file.
+ * Parses a KubeSchedulerConfiguration (kubescheduler.config.k8s.io/v1). An unknown field, plugin or value is
+ * an error that includes the field's path.
  */
 import { parseYaml } from '../../api/meta/yaml.ts'
 import { type LeaderElectionTimings, leaderElectionTimings, type RateLimit } from '../../client/index.ts'
@@ -34,7 +34,7 @@ export interface SchedulerConfiguration {
 const apiVersion = 'kubescheduler.config.k8s.io/v1'
 const kind = 'KubeSchedulerConfiguration'
 const nestingMax = 20
-/** These tune kube-scheduler's process and change no decision. */
+/** These tune kube-scheduler's process and do not affect scheduling decisions. */
 const tuningFields = [
   'parallelism',
   'enableProfiling',
@@ -44,7 +44,7 @@ const tuningFields = [
 const encodingFields = ['contentType', 'acceptContentTypes'] as const
 const profileFields = ['schedulerName', 'percentageOfNodesToScore', 'plugins', 'pluginConfig'] as const
 
-/** `files` has the certificates that extenders name. @throws Error */
+/** `files` is used to read the extenders' certificates. @throws Error */
 export function parseConfiguration(text: string, files: Pick<Files, 'readText'>): SchedulerConfiguration {
   const { value, duplicates } = parseYaml(text, nestingMax)
   if (duplicates.length > 0) throw new Error(duplicates.join('; '))
@@ -140,7 +140,7 @@ function readPlugins(profile: Section<'plugins'>): PluginSelection {
     known: readonly string[],
   ) => readChange(plugins.section(field, ['enabled', 'disabled']), known)
   const selection = selectPlugins((point) => changeAt(point, pluginsFor(point)))
-  // A plugin prepares exactly when it filters or scores, so these two lists are only checked.
+  // preFilter and preScore always run with filter and score, so these two lists are only validated.
   changeAt('preFilter', pluginsFor('filter'))
   changeAt('preScore', pluginsFor('score'))
   for (const point of ['queueSort', 'bind'] as const) {
@@ -157,7 +157,7 @@ function readChange(change: Section<'enabled' | 'disabled'>, known: readonly str
     if (!known.includes(name))
       plugin.refuse(
         'name',
-        `"${name}" is no plugin of this extension point, which has: ${known.join(', ') || 'none'}`,
+        `"${name}" is not a plugin of this extension point, which has: ${known.join(', ') || 'none'}`,
       )
     return { name, weight: plugin.integer('weight') || 1 }
   })

@@ -23,7 +23,7 @@ type Extender = Section<(typeof fields)[number]>
 
 const defaultTimeoutMs = 5000
 
-/** In the order in which they are asked: ignorable ones last. `files` has the certificates. @throws Error */
+/** Returns the extenders in call order, with ignorable ones last. @throws Error */
 export function readExtenders(
   root: Section<'extenders'>,
   files: Pick<Files, 'readText'>,
@@ -98,7 +98,7 @@ function readTls(extender: Extender, files: Pick<Files, 'readText'>): Partial<Tl
   return {
     ...(certificateAuthority ? { certificateAuthority } : {}),
     ...(certificate && privateKey ? { certificate, privateKey } : {}),
-    // kube-scheduler takes enableHTTPS without an authority to mean "do not verify".
+    // kube-scheduler treats enableHTTPS without a CA as "skip verification".
     isUnverified:
       tls.flag('insecure') === true || (extender.flag('enableHTTPS') === true && !certificateAuthority),
   }

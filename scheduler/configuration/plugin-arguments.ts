@@ -13,7 +13,7 @@ import {
   type WeightedResource,
 } from './settings.ts'
 
-/** Gives the `args` of one plugin, which may have these fields. */
+/** Returns a plugin's `args`, allowing only the given fields. */
 type Open = <Field extends string>(allowed: readonly Field[]) => Section<Field>
 
 const percent = { max: 100 }
@@ -125,7 +125,7 @@ function readShape(ratio: Section<'shape'>): readonly ShapePoint[] {
     ({ utilization }, index) => utilization > (shape[index - 1]?.utilization ?? -1),
   )
   if (shape.length === 0 || !isRising)
-    ratio.refuse('shape', 'needs one or more points, by rising utilization')
+    ratio.refuse('shape', 'needs one or more points, in order of increasing utilization')
   return shape
 }
 
@@ -145,7 +145,7 @@ function readSpread(open: Open): PluginArguments['PodTopologySpread'] {
   return defaults.PodTopologySpread
 }
 
-/** A value of a type of core/v1, checked against the API's schema. */
+/** Reads a core/v1 type and validates it against the API schema. */
 function readCoreType<T>(value: unknown, { type, path }: { type: string; path: string }): T {
   if (!isObject(value)) throw new Error(`${path}: must be an object`)
   const decoded = { ...value }

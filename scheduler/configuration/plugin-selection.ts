@@ -1,6 +1,6 @@
 /**
- * Which plugins a profile runs: the catalogue, changed by `multiPoint`, changed again by each extension
- * point.
+ * Resolves a profile's plugins: the defaults from the catalog, modified by `multiPoint`, and then by each
+ * extension point.
  *
  * Source: kubernetes.io/docs/reference/scheduling/config, "Plugins that apply to multiple extension points".
  */

@@ -4,10 +4,7 @@ import { listAt, objectAt, textAt } from '../../api/meta/file-fields.ts'
 import type { JsonObject } from '../../api/meta/json.ts'
 import { parseDuration } from '../../api/meta/time.ts'
 
-/**
- * A field that is absent, null or an empty text reads as undefined. Each reader throws Error for a wrong
- * value.
- */
+/** An absent, null or empty field reads as undefined. Each method throws an Error for an invalid value. */
 export class Section<Field extends string> {
   readonly #fields: JsonObject
   readonly #path: string
@@ -70,14 +67,14 @@ export class Section<Field extends string> {
     return value === undefined || typeof value === 'number' ? value : this.refuse(field, 'must be a number')
   }
 
-  /** Both bounds are allowed. */
+  /** The bounds are inclusive. */
   integer(
     field: Field,
     { min = 0, max = 2 ** 31 - 1 }: { min?: number; max?: number } = {},
   ): number | undefined {
     const value = this.number(field)
     if (value === undefined || (Number.isInteger(value) && value >= min && value <= max)) return value
-    return this.refuse(field, `found ${value}, expected a whole number from ${min} to ${max}`)
+    return this.refuse(field, `found ${value}, expected an integer from ${min} to ${max}`)
   }
 
   /** A duration of zero stands for the default, as in Go. */
@@ -87,14 +84,14 @@ export class Section<Field extends string> {
     return ms < 0 ? this.refuse(field, `found "${text}", expected a duration such as 15s`) : ms || undefined
   }
 
-  /** @throws Error when a name, read from the list `field`, stands there twice */
+  /** @throws Error if `names` has a duplicate */
   checkDistinct(field: Field, names: readonly string[]): void {
     const repeated = names.find((name, index) => names.indexOf(name) !== index)
     if (repeated !== undefined) this.refuse(field, `"${repeated}" is listed twice`)
   }
 }
 
-/** @throws Error with the first of the problems that the API's own validation has found */
+/** @throws Error with the first validation error */
 export function checkValid([problem]: readonly FieldError[]): void {
   if (problem) throw new Error(`${problem.field}: ${problem.message}`)
 }

@@ -5,18 +5,16 @@ import type { TlsIdentity } from '../../platform/network.ts'
 import type { ExtensionPoint } from '../framework/extension-points.ts'
 
 export interface SchedulerSettings {
-  /** At least one; their names differ. */
+  /** At least one, with unique names. */
   readonly profiles: readonly Profile[]
   readonly extenders: readonly ExtenderSettings[]
   readonly backoff?: { readonly initialBackoffMs: number; readonly maxBackoffMs: number }
 }
 
-/** How the pods with one `spec.schedulerName` are placed. */
+/** The configuration for one `spec.schedulerName`. */
 export interface Profile {
   readonly schedulerName: string
-  /**
-   * The search ends when this share of all nodes has been found to fit. 0: it depends on the cluster's size.
-   */
+  /** Filtering stops once this percentage of nodes is feasible. 0 adapts it to the cluster's size. */
   readonly percentageOfNodesToScore: number
   readonly plugins: PluginSelection
   readonly args: PluginArguments
@@ -24,7 +22,7 @@ export interface Profile {
 
 export interface EnabledPlugin {
   readonly name: string
-  /** The factor of its score. */
+  /** The multiplier of its score. */
   readonly weight: number
 }
 
@@ -36,7 +34,7 @@ export interface WeightedResource {
   readonly weight: number
 }
 
-/** A corner of the line that maps utilization (0 to 100) to a score (0 to 10). */
+/** A point of the piecewise linear function from utilization (0 to 100) to score (0 to 10). */
 export interface ShapePoint {
   readonly utilization: number
   readonly score: number
@@ -70,7 +68,7 @@ export interface PluginArguments {
 
 /** An HTTP server that takes part in scheduling. A verb that is undefined is not called. */
 export interface ExtenderSettings {
-  /** Without a slash at its end. */
+  /** Without a trailing slash. */
   readonly urlPrefix: string
   readonly filterVerb: string | undefined
   readonly prioritizeVerb: string | undefined
@@ -81,15 +79,15 @@ export interface ExtenderSettings {
   readonly timeoutMs: number
   /** It is sent the names of nodes instead of whole objects. */
   readonly isNodeCacheCapable: boolean
-  /** It is asked only about pods that use one of these; about all pods when there are none. */
+  /** If non-empty, the extender is called only for pods that use one of these. */
   readonly managedResources: readonly { readonly name: string; readonly isIgnoredByScheduler: boolean }[]
-  /** Scheduling goes on without it when it fails. */
+  /** If true, scheduling continues when the extender fails. */
   readonly isIgnorable: boolean
 }
 
 export const defaultSchedulerName = 'default-scheduler'
 
-/** The name of the profile that the pod asks for. */
+/** The name of the pod's profile. */
 export function schedulerNameOf(pod: Pod): string {
   return pod.spec?.schedulerName ?? defaultSchedulerName
 }

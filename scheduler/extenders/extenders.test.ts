@@ -8,7 +8,7 @@ import { nodeOf, podOf } from '../testing/objects.ts'
 
 const answerDelayMs = 200
 
-/** Three nodes and an extender that gives `answers` by verb, and 500 for a verb without one. */
+/** Three nodes, and an extender that returns `answers` by verb, or 500 for other verbs. */
 async function setup(t: Test, fields: string, answers: Record<string, unknown>) {
   const world = new SimWorld(1n)
   const { network, clock } = world.startProcess({ name: 'x', machine: world.machine('x') }).platform
@@ -42,14 +42,14 @@ void t.test('an extender filters, scores and binds', async (t) => {
     { NodeNames: ['n2', 'n3'] },
     { PodName: 'p', PodNamespace: 'default', PodUID: 'uid-p', Node: 'n3' },
   ])
-  t.same(cluster.bindings, [], 'the default binder stays out of it')
+  t.same(cluster.bindings, [], 'the default binder is not used')
   t.match(cluster.messagesOf('p', 'NodesConsidered'), [
     /n3 was chosen .*Extender1 70x2.* n1 was refused by Extender: no licence/,
   ])
 })
 
 void t.test(
-  'only pods with a managed resource are sent, and a refused one returns when a node changes',
+  'only pods with a managed resource are sent, and a rejected pod is retried when a node changes',
   async (t) => {
     const answers: Record<string, unknown> = {
       f: { FailedAndUnresolvableNodes: { n1: 'cold', n2: 'cold', n3: 'cold' } },
@@ -77,7 +77,7 @@ void t.test(
   },
 )
 
-void t.test('the search goes on when an extender refuses all of the first sample', async (t) => {
+void t.test('filtering continues if an extender rejects the entire first sample', async (t) => {
   const { cluster } = await setup(t, 'filterVerb: f', { f: { NodeNames: ['n250'] } })
   for (let index = 4; index <= 250; index += 1) cluster.setNode(nodeOf({ name: `n${index}` }))
   cluster.setPod(podOf({ name: 'p' }))
@@ -85,7 +85,7 @@ void t.test('the search goes on when an extender refuses all of the first sample
   t.equal(cluster.nodeOf('p'), 'n250')
 })
 
-void t.test('a failing extender holds the pod back with the reason, unless it is ignorable', async (t) => {
+void t.test('an extender failure keeps the pod pending, unless the extender is ignorable', async (t) => {
   const failures: readonly (readonly [string, unknown, RegExp])[] = [
     ['filterVerb: f', undefined, /^extender http:\/\/x:8888\/api\/f: .* 500/],
     ['filterVerb: f', { Error: 'not today' }, /not today/],
@@ -108,7 +108,7 @@ void t.test('a failing extender holds the pod back with the reason, unless it is
 })
 
 void t.test(
-  'an extender chooses the victims, and nobody goes for a pod that was deleted meanwhile',
+  'an extender selects victims, and none are evicted for a pod that was deleted meanwhile',
   async (t) => {
     const { cluster, calls } = await setup(t, 'preemptVerb: e', {
       e: { NodeNameToMetaVictims: { n3: { Pods: [{ UID: 'uid-on-n3' }] } } },
@@ -127,7 +127,7 @@ void t.test(
   },
 )
 
-void t.test('a pod that another binds while the extender answers is left there', async (t) => {
+void t.test('a pod that is bound elsewhere during an extender call is not bound again', async (t) => {
   const { cluster } = await setup(t, 'filterVerb: f', { f: { NodeNames: ['n1'] } })
   cluster.setPod(podOf({ name: 'p' }))
   await cluster.run(answerDelayMs / 2)

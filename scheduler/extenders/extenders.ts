@@ -1,6 +1,6 @@
 /**
- * Asks all extenders of a scheduler and decides what a failure means. A failed `filter` or `preempt` fails
- * the pod's attempt, unless the extender is ignorable. A failed `prioritize` only loses its scores.
+ * Calls the extenders and handles their failures. A failed `filter` or `preempt` fails the scheduling
+ * attempt, unless the extender is ignorable. A failed `prioritize` only contributes no scores.
  */
 import { messageOf } from '../../platform/assert.ts'
 import type { Log } from '../../platform/log.ts'
@@ -15,7 +15,7 @@ import { extenderName, type ExtenderVerb, type HttpExtender, type PreemptionOffe
 
 const maxExtenderScore = 10
 
-/** An extender does not say what it waits for, so nearly every change is worth a new attempt. */
+/** Extenders have no queueing hints, so almost any change requeues a pod that they rejected. */
 export const extenderHints: readonly QueueingHint[] = [
   {
     resource: 'node',
@@ -43,7 +43,7 @@ export class Extenders {
     this.#log = log
   }
 
-  /** The nodes that some extender refuses, by name. Each is offered what those before it have left. */
+  /** Returns the rejected nodes by name. Each extender sees only the nodes that passed the previous ones. */
   async filter(
     pod: PodInfo,
     nodes: readonly NodeInfo[],
@@ -59,7 +59,7 @@ export class Extenders {
     return rejections
   }
 
-  /** Their scores on the scale of the plugins. All are asked at once. */
+  /** Calls all extenders concurrently and scales their scores to the plugins' range. */
   async score(
     pod: PodInfo,
     nodes: readonly NodeInfo[],
@@ -110,7 +110,7 @@ export class Extenders {
   }
 
   #skip(error: unknown): undefined {
-    this.#log.warn('scheduling goes on without an extender', { error: messageOf(error) })
+    this.#log.warn('skipping a failed extender', { error: messageOf(error) })
     return undefined
   }
 }

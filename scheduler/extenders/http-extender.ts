@@ -1,6 +1,6 @@
 /**
- * The four calls of kube-scheduler's extender protocol: JSON by POST to `<urlPrefix>/<verb>`. Field names of
- * answers are matched without regard to case, as Go's decoder does and as extenders rely on.
+ * The kube-scheduler extender protocol: JSON POSTed to `<urlPrefix>/<verb>`. Response fields are matched
+ * case-insensitively, because Go's decoder does so and extenders rely on it.
  *
  * Source: k8s.io/kube-scheduler/extender/v1.
  */
@@ -18,15 +18,15 @@ import type { ExtenderSettings } from '../configuration/settings.ts'
 import { type Rejection, unresolvable, unschedulable } from '../framework/rejection.ts'
 import { byImportance, type Candidate } from '../preemption.ts'
 
-/** Stands in place of a plugin's name in the rejections of extenders. */
+/** The plugin name in rejections by extenders. */
 export const extenderName = 'Extender'
 
 export type ExtenderVerb = 'filterVerb' | 'prioritizeVerb' | 'preemptVerb' | 'bindVerb'
 
-/** An answer to `filter` can repeat thousands of whole nodes. */
+/** A `filter` response can contain thousands of Node objects. */
 const answerBytesMax = 128 * 1024 * 1024
 
-/** Each call throws an Error that names the URL. */
+/** Errors include the URL. */
 export class HttpExtender {
   readonly settings: ExtenderSettings
   readonly #clock: Clock
@@ -38,14 +38,14 @@ export class HttpExtender {
     this.#http = network.httpClient({ tls: settings.tls, connectTimeoutMs: settings.timeoutMs })
   }
 
-  /** Whether it has the verb and wants to be asked about the pod. */
+  /** Whether the extender implements the verb and is interested in the pod. */
   handles(verb: ExtenderVerb, { requests }: PodInfo): boolean {
     const { managedResources } = this.settings
     if (this.settings[verb] === undefined) return false
     return managedResources.length === 0 || managedResources.some(({ name }) => requests.scalars.has(name))
   }
 
-  /** The nodes that it refuses, by name. It cannot add a node that was not offered. */
+  /** Returns the rejected nodes by name. An extender cannot add nodes. */
   filter(
     pod: PodInfo,
     nodes: readonly NodeInfo[],
@@ -76,7 +76,7 @@ export class HttpExtender {
     })
   }
 
-  /** The candidates that it keeps, with the victims that it wants there. */
+  /** Returns the accepted candidates, with the extender's choice of victims. */
   preempt(offer: PreemptionOffer, signal: AbortSignal): Promise<readonly Candidate[]> {
     const { pod, candidates, snapshot } = offer
     const victimsAs = (form: (victim: PodInfo) => object) =>
@@ -145,12 +145,12 @@ export class HttpExtender {
       signal,
     })
     const bytes = await readAll(response.body, { sizeBytesMax: answerBytesMax, signal })
-    if (response.status !== 200) throw new Error(`it answered with status ${response.status}`)
+    if (response.status !== 200) throw new Error(`it returned status ${response.status}`)
     return JSON.parse(new TextDecoder().decode(bytes))
   }
 }
 
-/** Where preemption could make room for a pod. */
+/** The preemption candidates for a pod. */
 export interface PreemptionOffer {
   readonly pod: PodInfo
   readonly candidates: readonly Candidate[]
@@ -161,10 +161,10 @@ function candidateOf(answer: unknown, nodeName: string, snapshot: Snapshot): Can
   const victims = listOf(field(answer, 'Pods')).map((entry) => {
     const uid = field(entry, 'UID')
     const victim = snapshot.get(nodeName)?.pods.find((pod) => pod.uid === uid)
-    if (victim === undefined) throw new Error(`it names the victim ${uid}, which is not on node ${nodeName}`)
+    if (victim === undefined) throw new Error(`it returned the victim ${uid}, which is not on node ${nodeName}`)
     return victim
   })
-  if (victims.length === 0) throw new Error(`it names no victim on node ${nodeName}`)
+  if (victims.length === 0) throw new Error(`it returned no victim on node ${nodeName}`)
   return {
     nodeName,
     victims: victims.sort(byImportance),
@@ -196,5 +196,5 @@ function integerOf(value: unknown = 0): number {
 }
 
 function unexpected(value: unknown, expected: string): never {
-  throw new Error(`its answer has ${JSON.stringify(value).slice(0, 60)} in place of ${expected}`)
+  throw new Error(`its response has ${JSON.stringify(value).slice(0, 60)} in place of ${expected}`)
 }

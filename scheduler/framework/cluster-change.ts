@@ -1,7 +1,6 @@
 /**
- * What can happen in the cluster that may make an unschedulable pod schedulable, and the hints by which
- * a plugin says which of these concern a pod that it rejected. A pod is tried again only when a plugin
- * that rejected it finds a change worth trying.
+ * Cluster events and queueing hints. An unschedulable pod is requeued only when a plugin that rejected it
+ * considers an event relevant.
  *
  * Source: KEP-4247 (per-plugin queueing hints).
  */
@@ -19,7 +18,7 @@ export type NodeAction =
 export type AssignedPodAction = 'add' | 'delete' | 'updateLabel' | 'updateScaleDown'
 export type OwnPodAction = 'updateLabel' | 'updateScaleDown' | 'updateTolerations' | 'updateGates'
 export type NamespaceAction = 'add' | 'delete' | 'update'
-/** That storage goes away helps nobody. */
+/** Deleting storage never makes a pod schedulable. */
 export type StorageAction = 'add' | 'update'
 
 export type ClusterChange =
@@ -53,18 +52,18 @@ export type ClusterChange =
       readonly resource: 'persistentVolume' | 'storageClass' | 'csiNode' | 'csiStorageCapacity'
       readonly action: StorageAction
     }
-  /** Every waiting pod is tried again, whatever the plugins say. */
+  /** Requeues every unschedulable pod, regardless of hints. */
   | { readonly resource: '*'; readonly action: 'all' }
 
-/** One line of what a plugin wants to hear about pods that it rejected. */
+/** An event that can make a pod schedulable after this plugin rejected it. */
 export interface QueueingHint {
   readonly resource: ClusterChange['resource']
   readonly actions: readonly ClusterChange['action'][]
-  /** Whether `pod` should be tried again. Without it, always. Must be cheap: it runs for each waiting pod. */
+  /** Whether to requeue `pod`; true by default. It runs for every unschedulable pod, so it must be cheap. */
   readonly isWorthTrying?: (pod: PodInfo, change: ClusterChange) => boolean
 }
 
-/** Whether `hint` wants to hear of `change`, before looking at any pod. */
+/** Whether the hint applies to the event's resource and action. */
 export function hintCovers(hint: QueueingHint, change: ClusterChange): boolean {
   return hint.resource === change.resource && hint.actions.includes(change.action)
 }

@@ -1,12 +1,11 @@
 /**
- * What plugins remember within one scheduling cycle of one pod. Each plugin owns a `StateSlot` that it
- * made when it was built; a slot can only be read with the type it was made for, and no plugin can see
- * another's. Preemption tries things out on a clone.
+ * Plugin state for one scheduling cycle. Each plugin creates its own typed `StateSlot`, which other plugins
+ * cannot access. Preemption runs its simulations on a clone.
  */
 
-/** One pod's cycle. Holds which slots were written, not their values. */
+/** Tracks which slots were written. The slots store the values. */
 export class CycleState {
-  /** The binding waits for others (a provisioner, say), perhaps for minutes: it holds up no other pod's. */
+  /** Set if binding may block for minutes, as for provisioning, so that it does not delay other bindings. */
   waitsForOthers = false
   readonly #slots = new Set<{ copy(from: CycleState, to: CycleState): void }>()
 
@@ -23,12 +22,12 @@ export class CycleState {
   }
 }
 
-/** A plugin's typed place in every cycle's state. */
+/** A plugin's typed entry in a CycleState. */
 export class StateSlot<T extends object> {
   readonly #values = new WeakMap<CycleState, T>()
   readonly #cloneValue: (value: T) => T
 
-  /** `cloneValue` copies what later calls change; the default shares, for values that never change. */
+  /** `cloneValue` must copy mutable values. By default, clones share the value. */
   constructor(cloneValue: (value: T) => T = (value) => value) {
     this.#cloneValue = cloneValue
   }

@@ -1,5 +1,5 @@
 /**
- * Why a pod fits nowhere, and the text about it that users read in `kubectl describe pod`:
+ * Why a pod is unschedulable, and the message for `kubectl describe pod`:
  *
  *   0/3 nodes are available: 1 Insufficient cpu, 2 node(s) had untolerated taint {k: v}. preemption: 0/3 …
  *
@@ -9,15 +9,15 @@ import type { Rejection } from './rejection.ts'
 
 export interface Diagnosis {
   readonly nodesTotal: number
-  /** Why each node that was looked at was refused. */
+  /** Why each evaluated node was rejected. */
   readonly rejections: ReadonlyMap<string, Rejection>
-  /** Holds for every node that is not in `rejections`. */
+  /** Applies to every node that is not in `rejections`. */
   readonly absentRejection: Rejection | undefined
-  /** Set when preFilter refused the pod as a whole. */
+  /** Set when preFilter rejected the pod. */
   readonly preFilterMessage: string
 }
 
-/** Every plugin that refused the pod somewhere: these decide when it is tried again. */
+/** Every plugin that rejected a node. Their queueing hints decide when the pod is retried. */
 export function rejectingPlugins(diagnosis: Diagnosis): ReadonlySet<string> {
   const names = new Set<string>()
   for (const rejection of diagnosis.rejections.values()) names.add(rejection.plugin)
@@ -25,7 +25,7 @@ export function rejectingPlugins(diagnosis: Diagnosis): ReadonlySet<string> {
   return names
 }
 
-/** Plugins that wait for something outside: pods of these skip their back-off when it has come. */
+/** Plugins that wait for an external event. The pod skips its backoff when that event arrives. */
 export function pendingPlugins(diagnosis: Diagnosis): ReadonlySet<string> {
   const names = new Set<string>()
   for (const rejection of diagnosis.rejections.values()) {

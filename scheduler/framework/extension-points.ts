@@ -1,13 +1,13 @@
 /**
- * The extension points, each an interface of one method. A plugin is an object with a name and any of
- * these methods; the framework finds them by their presence. The whole way of a pod, top down:
+ * The extension points, each a single-method interface. A plugin is an object with a name and any of
+ * these methods. A pod passes through them in this order:
  *
  *   queue:     preEnqueue → less (queue sort)
  *   cycle:     preFilter → filter (per node) → [postFilter when no node fits]
  *              → preScore → score (per node) → normalizeScore → reserve → permit
  *   binding:   preBind → bind → postBind        (unreserve when anything after reserve fails)
  *
- * Cycles run one after the other, each over one snapshot of the cluster. Bindings run side by side.
+ * Scheduling cycles run serially, each on one snapshot of the cluster. Binding cycles run concurrently.
  *
  * Source: KEP-624 (scheduling framework).
  */
@@ -38,12 +38,12 @@ export type ExtensionPoint = (typeof extensionPoints)[number]
 /** The best score a node can get from one plugin; the worst is 0. */
 export const maxNodeScore = 100
 
-/** A pod as the queue orders it. Times are monotonic milliseconds. */
+/** The fields that the queue sorts by. Times are monotonic milliseconds. */
 export interface Orderable {
   readonly info: PodInfo
   /** When it was queued last. */
   readonly queuedAtMs: number
-  /** Order of arrival, to tell pods of one millisecond apart. */
+  /** Arrival order, which breaks ties within a millisecond. */
   readonly sequence: number
 }
 
@@ -53,11 +53,11 @@ export interface QueueSortPoint {
 }
 
 export interface PreEnqueuePoint {
-  /** A rejection keeps the pod out of the active queue until one of the plugin's hints asks for it. */
+  /** A rejection keeps the pod out of the active queue until one of the plugin's hints requeues it. */
   preEnqueue(pod: PodInfo): Rejection | undefined
 }
 
-/** `skip`: nothing to filter for this pod. `nodeNames`: only these nodes need to be looked at. */
+/** `skip`: nothing to filter for this pod. `nodeNames`: only these nodes need to be evaluated. */
 export type PreFilterResult =
   | undefined
   | { readonly kind: 'skip' }
@@ -69,7 +69,7 @@ export interface PreFilterPoint {
 }
 
 export interface PreFilterAdjustPoint {
-  /** Corrects what `preFilter` computed as if `other` were added to or removed from `node`. */
+  /** Updates the `preFilter` state as if `other` were added to or removed from `node`. */
   adjust(
     state: CycleState,
     pod: PodInfo,
@@ -102,7 +102,7 @@ export interface PreScorePoint {
 }
 
 export interface ScorePoint {
-  /** An integer; after `normalizeScore`, where there is one, in [0, maxNodeScore]. */
+  /** An integer, which must be in [0, maxNodeScore] after normalization. */
   score(state: CycleState, pod: PodInfo, node: NodeInfo): number
 }
 
@@ -126,7 +126,7 @@ export interface UnreservePoint {
 }
 
 export interface PermitPoint {
-  /** A promise holds the binding back until it resolves; the framework bounds the wait. */
+  /** Returning a promise delays the binding until it resolves or times out. */
   permit(
     state: CycleState,
     pod: PodInfo,
@@ -147,7 +147,7 @@ export interface PreBindPoint {
 }
 
 export interface BindPoint {
-  /** `skip` hands on to the next bind plugin. @throws when the pod was not bound, or may not have been */
+  /** `skip` defers to the next bind plugin. @throws when binding failed or its outcome is unknown */
   bind(state: CycleState, pod: PodInfo, nodeName: string, signal: AbortSignal): Promise<'bound' | 'skip'>
 }
 
@@ -155,7 +155,7 @@ export interface PostBindPoint {
   postBind(state: CycleState, pod: PodInfo, nodeName: string): void
 }
 
-/** A plugin: a name, what should wake pods that it rejected, and the extension points it fills. */
+/** A plugin: its name, its queueing hints, and the extension points it implements. */
 export interface Plugin
   extends Partial<QueueSortPoint>,
     Partial<PreEnqueuePoint>,

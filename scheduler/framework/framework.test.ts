@@ -24,7 +24,7 @@ const pod = podInfoOf(podOf({ name: 'p', cpu: '1', priority: 5 }))
 const node = nodeInfoOf(nodeOf({ name: 'n1', cpu: '1' }))
 
 void t.test(
-  'room that is promised to an equally important pod is not given away, to a lesser one it is',
+  'a nominated pod reserves capacity against pods of equal or lower priority',
   (t) => {
     const { framework, nominator } = frameworkOf(nodeResourcesFit(fakeHandle()))
     nominator.nominate(podInfoOf(podOf({ name: 'equal', cpu: '1', priority: 5 })), 'n1')
@@ -35,13 +35,13 @@ void t.test(
     t.equal(
       framework.filterWithNominated(new CycleState(), pod, node),
       undefined,
-      'its own promise is no obstacle',
+      'a pod is not blocked by its own nomination',
     )
     t.end()
   },
 )
 
-void t.test('scores are weighted and summed, and a plugin that skips says nothing', (t) => {
+void t.test('scores are weighted and summed, ignoring skipped plugins', (t) => {
   const { framework } = frameworkOf(
     { name: 'one', score: () => 10 },
     { name: 'skips', preScore: () => 'skip', score: () => 100 },
@@ -51,13 +51,13 @@ void t.test('scores are weighted and summed, and a plugin that skips says nothin
   t.end()
 })
 
-void t.test('a score outside its bounds is a bug and is said to be one', (t) => {
+void t.test('an out-of-range score is reported as a bug', (t) => {
   const { framework } = frameworkOf({ name: 'wild', score: () => 101 })
   t.throws(() => framework.score(new CycleState(), pod, [node]), /wild scored n1 with 101/)
   t.end()
 })
 
-void t.test('what was reserved last is given back first', (t) => {
+void t.test('unreserve runs in reverse order', (t) => {
   const undone: string[] = []
   const reserving = (name: string): Plugin => ({ name, unreserve: () => void undone.push(name) })
   const { framework } = frameworkOf(reserving('a'), reserving('b'))
@@ -66,7 +66,7 @@ void t.test('what was reserved last is given back first', (t) => {
   t.end()
 })
 
-void t.test('a permit that takes too long is a rejection that names its plugin', async (t) => {
+void t.test('a permit timeout is a rejection that names its plugin', async (t) => {
   const { framework } = frameworkOf({
     name: 'slow',
     permit: () => ({
@@ -83,7 +83,7 @@ void t.test('a permit that takes too long is a rejection that names its plugin',
   })
 })
 
-void t.test('two plugins that leave no node in common say so', (t) => {
+void t.test('disjoint preFilter node sets produce a rejection that names both plugins', (t) => {
   const only = (name: string, nodeName: string): Plugin => ({
     name,
     preFilter: () => ({ kind: 'only', nodeNames: new Set([nodeName]) }),
@@ -96,7 +96,7 @@ void t.test('two plugins that leave no node in common say so', (t) => {
   t.end()
 })
 
-void t.test('the event text counts each reason, in the order of their text', (t) => {
+void t.test('the event message counts each reason and sorts them', (t) => {
   const rejections = new Map([
     ['n1', unschedulable('p', 'Insufficient memory', 'Insufficient cpu')],
     ['n2', unschedulable('p', 'Insufficient cpu')],

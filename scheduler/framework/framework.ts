@@ -1,9 +1,8 @@
 /**
- * Runs the plugins of one profile at each extension point, in the profile's order. It holds
- * no state of its own.
+ * Runs the plugins of one profile at each extension point, in the profile's order. Stateless.
  *
- * Invariants: a plugin that skipped in preFilter is not asked to filter in that cycle, one that skipped
- * in preScore not to score; every rejection carries its plugin's name.
+ * Invariants: a plugin that skips in preFilter or preScore is not called for filter or score in that cycle.
+ * Every rejection carries its plugin's name.
  *
  * Source: `pkg/scheduler/framework/runtime/framework.go`.
  */
@@ -31,7 +30,7 @@ export interface WeightedPlugin {
   readonly weight: number
 }
 
-/** `nodeNames`: undefined when every node is to be looked at. */
+/** `nodeNames` is undefined when every node must be evaluated. */
 export type PreFilterOutcome =
   | {
       readonly kind: 'go'
@@ -40,7 +39,7 @@ export type PreFilterOutcome =
     }
   | { readonly kind: 'rejected'; readonly rejection: Rejection }
 
-/** What one plugin or extender gave each of the scored nodes, in their order and before its weight. */
+/** The unweighted scores from one plugin or extender, in node order. */
 export interface PluginScores {
   readonly plugin: string
   readonly weight: number
@@ -54,15 +53,15 @@ export function totalAt(all: readonly PluginScores[], index: number): number {
   return total
 }
 
-/** Filters, as preemption needs them: on nodes that exist only on paper. */
+/** The filter methods that preemption runs on simulated nodes. */
 export type FilterRunner = Pick<Framework, 'filter' | 'filterWithNominated' | 'adjust'>
 
 export class Framework {
-  /** What wakes the pods that each plugin rejected, by its name. */
+  /** Queueing hints by plugin name. */
   readonly hints: ReadonlyMap<string, readonly QueueingHint[]>
   readonly #plugins: ReadonlyMap<ExtensionPoint, readonly WeightedPlugin[]>
   readonly #filters: readonly Plugin[]
-  /** Those of them that have something to check for a cycle's pod; unset until preFilter has passed. */
+  /** The filter plugins that did not skip this cycle. Unset until preFilter has passed. */
   readonly #needed = new StateSlot<readonly Plugin[]>()
   readonly #clock: Clock
   readonly #nominator: Nominator
@@ -139,8 +138,8 @@ export class Framework {
   }
 
   /**
-   * Filters twice where pods are nominated to the node: with them (they will come) and without them
-   * (they may not, and the pod may need what they would take along, such as affinity to them).
+   * Filters twice if pods are nominated to the node: once with them, and once without, because they may never
+   * arrive and the pod may depend on them through affinity.
    */
   filterWithNominated(state: CycleState, pod: PodInfo, node: NodeInfo): Rejection | undefined {
     const nominated = this.#nominator
@@ -178,7 +177,7 @@ export class Framework {
     return { nominatedNodeName, message: messages.join(', ') }
   }
 
-  /** Scores every node with every score plugin that has something to say, normalized. */
+  /** Returns normalized scores from every plugin that did not skip. */
   score(state: CycleState, pod: PodInfo, nodes: readonly NodeInfo[]): readonly PluginScores[] {
     const all: PluginScores[] = []
     for (const { plugin, weight } of this.#at('score')) {
@@ -201,12 +200,12 @@ export class Framework {
     return undefined
   }
 
-  /** In reverse order: what was reserved last is given back first. */
+  /** Runs in reverse order. */
   unreserve(state: CycleState, pod: PodInfo, nodeName: string): void {
     for (const { plugin } of this.#at('reserve').toReversed()) plugin.unreserve?.(state, pod, nodeName)
   }
 
-  /** Resolves when every plugin permits; a plugin whose time is over rejects. */
+  /** Resolves when every plugin permits the pod. A timeout counts as a rejection. */
   async permit(
     state: CycleState,
     pod: PodInfo,
@@ -243,12 +242,12 @@ export class Framework {
     return undefined
   }
 
-  /** @throws what the bind plugin threw; or when no plugin binds */
+  /** @throws the bind plugin's error, or an error if every plugin skipped */
   async bind(state: CycleState, pod: PodInfo, nodeName: string, signal: AbortSignal): Promise<void> {
     for (const { plugin } of this.#at('bind')) {
       if ((await plugin.bind?.(state, pod, nodeName, signal)) === 'bound') return
     }
-    throw new Error(`bind pod ${pod.key} to ${nodeName}: no bind plugin took it`)
+    throw new Error(`cannot bind pod ${pod.key} to ${nodeName}: every bind plugin skipped it`)
   }
 
   postBind(state: CycleState, pod: PodInfo, nodeName: string): void {

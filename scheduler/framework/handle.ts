@@ -1,4 +1,4 @@
-/** What a plugin may use beyond its arguments. Handed to its factory once, when the framework is built. */
+/** The scheduler services available to plugins. Passed to each plugin factory when the framework is built. */
 import type { Pod, PodDisruptionBudget } from '../../api/persisted.ts'
 import type { Selector } from '../../api/meta/selector.ts'
 import type { Clock } from '../../platform/clock.ts'
@@ -15,31 +15,28 @@ import type { StorageView } from '../storage-view.ts'
 import type { ExtensionPoint, Plugin } from './extension-points.ts'
 import type { FilterRunner } from './framework.ts'
 
-/** The API objects, besides pods and nodes, that plugins look at. Read from informers. */
+/** Informer-backed access to API objects other than pods and nodes. */
 export interface Listers {
   disruptionBudgets(): readonly PodDisruptionBudget[]
-  /**
-   * What the Services and the owning controller of a pod select together; matches nothing when there are
-   * none.
-   */
+  /** The combined selector of the pod's Services and controller. Matches nothing if it has neither. */
   defaultSelector(pod: PodInfo): Selector
   namespaceLabels(namespace: string): Readonly<Record<string, string>> | undefined
   readonly storage: StorageView
 }
 
 export interface Handle {
-  /** Of the profile that the plugin belongs to. */
+  /** The arguments from the plugin's profile. */
   readonly args: PluginArguments
   readonly extenders: Extenders
-  /** The snapshot of the cycle at hand. */
+  /** The current cycle's snapshot. */
   snapshot(): Snapshot
-  /** The pod as the informer has it now, if it still is the same one. */
+  /** The latest cached version of the pod, if its uid is unchanged. */
   podNow(pod: PodInfo): Pod | undefined
   readonly filters: FilterRunner
   readonly nominator: Nominator
   readonly listers: Listers
   readonly api: SchedulerApi
-  /** Tries a waiting pod at once. */
+  /** Moves a pending pod to the active queue. */
   activate(uid: string): void
   readonly clock: Clock
   readonly random: Random
@@ -47,12 +44,12 @@ export interface Handle {
   readonly tasks: TaskGroup
 }
 
-/** One line of the plugin catalogue. */
+/** An entry in the plugin registry. */
 export interface CatalogEntry {
   readonly name: string
   readonly create: (handle: Handle) => Plugin
   /** Where a profile can enable it. */
   readonly points: readonly ExtensionPoint[]
-  /** How much its score counts, unless a profile says otherwise. Default 1. */
+  /** The score weight, unless a profile overrides it. Default 1. */
   readonly weight?: number
 }

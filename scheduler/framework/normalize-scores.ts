@@ -1,7 +1,9 @@
-/** Scores of one plugin stretched over [0, maxNodeScore]. */
+/** Scales a plugin's scores to [0, maxNodeScore]. */
 import { maxNodeScore, type NodeScore } from './extension-points.ts'
 
-/** In place. `isReversed`: the highest becomes 0. All zero stays all zero, or all best when reversed. */
+/**
+ * Modifies `scores` in place. With `isReversed`, the highest score becomes 0 and zero becomes the maximum.
+ */
 export function normalizeScores(scores: readonly NodeScore[], isReversed: boolean): void {
   const highest = scores.reduce((max, { score }) => Math.max(max, score), 0)
   for (const entry of scores) {

@@ -1,14 +1,14 @@
 /**
- * What a plugin says when a pod must not go somewhere. A plugin that is content says nothing
- * (`undefined`); a plugin that is broken throws. Texts are upstream's to the letter: people search them.
+ * The result of a plugin that rejects a node. Plugins return `undefined` on success and throw on errors.
+ * Messages match upstream's exactly, because users search for them.
  *
  * Source: kube-scheduler framework `Status`.
  */
 
 /**
- * `unschedulable`: removing pods from the node may help (preemption looks there).
- * `unresolvable`: nothing that preemption can do helps on this node.
- * `pending`: the plugin waits for something outside and will ask for the pod when it has come.
+ * `unschedulable`: preemption on this node may help.
+ * `unresolvable`: preemption on this node cannot help.
+ * `pending`: the plugin waits for an external event, and requeues the pod when it arrives.
  */
 export type RejectionCode = 'unschedulable' | 'unresolvable' | 'pending'
 
@@ -19,12 +19,12 @@ export interface Rejection {
   readonly plugin: string
 }
 
-/** A rejection that preemption might lift. */
+/** A rejection that preemption might resolve. */
 export function unschedulable(plugin: string, ...reasons: string[]): Rejection {
   return { code: 'unschedulable', reasons, plugin }
 }
 
-/** A rejection that no preemption on this node can lift. */
+/** A rejection that preemption on this node cannot resolve. */
 export function unresolvable(plugin: string, ...reasons: string[]): Rejection {
   return { code: 'unresolvable', reasons, plugin }
 }

@@ -1,6 +1,6 @@
 /**
- * Every plugin, in the order in which each extension point asks them. A new plugin is a file in this folder
- * and a line here. Order and weights are kube-scheduler's defaults.
+ * The plugin registry, in execution order. To add a plugin, add a file to this directory and an entry here.
+ * Order and weights are kube-scheduler's defaults.
  */
 import type { CatalogEntry } from '../framework/handle.ts'
 import { defaultBinder } from './default-binder.ts'

@@ -1,4 +1,4 @@
-/** Binds a pod by POST to its `binding` subresource; the apiserver refuses a second binding. */
+/** Binds a pod through its `binding` subresource. The API server rejects a second binding. */
 import type { Plugin } from '../framework/extension-points.ts'
 import type { Handle } from '../framework/handle.ts'
 

@@ -1,7 +1,7 @@
 /**
- * Makes room for a pod that fits nowhere by deleting less important ones, and nominates the node to it.
- * The deciding is pure and at once (`preemption.ts`); the deleting goes on in the background, and until it
- * is done the pod is gated, so that it does not preempt a second time meanwhile.
+ * Deletes lower-priority pods to make room for an unschedulable pod, and nominates the node for it.
+ * Victims are selected synchronously (`preemption.ts`) and deleted in the background. The pod is gated until
+ * then, so that it does not preempt twice.
  *
  * Source: KEP-4832 (asynchronous preemption).
  */
@@ -21,7 +21,7 @@ import { type Candidate, pickCandidate, selectVictims } from '../preemption.ts'
 const name = 'DefaultPreemption'
 const disruptionReason = 'PreemptionByScheduler'
 
-/** A pod's victims; it is gated until the informer has seen each of them go, or on its way out. */
+/** A preemptor's victims. It is gated until the informer shows each of them as terminating or deleted. */
 interface Preemption {
   readonly pod: PodInfo
   readonly victims: readonly PodInfo[]
@@ -68,7 +68,7 @@ export function defaultPreemption(handle: Handle): Plugin {
       )
       signal.throwIfAborted()
       if (best === undefined) return nothingFound(handle, found.rejections)
-      // Nobody is evicted for a pod that was deleted or bound while extenders answered.
+      // Do not preempt for a pod that was deleted or bound during the extender calls.
       const now = handle.podNow(pod)
       if (now && !now.spec?.nodeName) start(pod, best)
       return { nominatedNodeName: best.nodeName, message: '' }
@@ -76,7 +76,7 @@ export function defaultPreemption(handle: Handle): Plugin {
   }
 }
 
-/** A pod whose victims are still on their way out waits for them rather than look for more. */
+/** A pod whose victims are still terminating waits for them instead of preempting again. */
 function whyNotEligible(handle: Handle, pod: PodInfo, diagnosis: Diagnosis): string | undefined {
   if (pod.pod.spec?.preemptionPolicy === 'Never') return 'not eligible due to preemptionPolicy=Never.'
   const nominated = handle.nominator.nodeOf(pod.uid)
@@ -129,7 +129,7 @@ function nothingFound(handle: Handle, rejections: ReadonlyMap<string, Rejection>
   return { nominatedNodeName: '', message: `preemption: ${text}` }
 }
 
-/** False when some victim could not be asked to go. */
+/** Returns false if a victim could not be deleted. */
 async function evict(
   handle: Handle,
   preemption: { readonly candidate: Candidate; readonly pod: PodInfo },
@@ -139,7 +139,7 @@ async function evict(
   let isDone = true
   for (const other of handle.nominator.podsOn(candidate.nodeName)) {
     if (other.priority >= pod.priority || other.uid === pod.uid) continue
-    // Its promise is void: it may look for another node.
+    // It loses its nomination and may be scheduled elsewhere.
     handle.nominator.remove(other.uid)
     await quietly(handle, 'clear the nomination of', other, () =>
       handle.api.patchStatus(other, { nominatedNodeName: '' }, signal),
@@ -160,7 +160,7 @@ async function evict(
   return isDone
 }
 
-/** A victim that is gone already is what was wanted. False: it failed, and the pod is to be tried again. */
+/** NotFound counts as success. Returns false on other errors, so that the preemptor is retried. */
 async function quietly(
   handle: Handle,
   what: string,

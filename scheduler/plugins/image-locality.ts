@@ -1,6 +1,6 @@
 /**
- * Prefers nodes that hold the pod's images already. An image counts by its size times the share of nodes
- * that have it, so that one that lies nearly nowhere does not draw every pod to one node.
+ * Prefers nodes that already have the pod's images. An image is weighted by its size times the fraction of
+ * nodes that have it, so that a rare image does not attract every pod to one node.
  */
 import type { NodeInfo } from '../cache/node-info.ts'
 import type { Snapshot } from '../cache/snapshot.ts'
@@ -44,7 +44,7 @@ function spreadBytes(name: string, node: NodeInfo, snapshot: Snapshot): number {
   return Math.floor(bytes * (snapshot.nodesWithImage(name) / snapshot.nodes.length))
 }
 
-/** With the tag `latest` when it has none. */
+/** Appends `:latest` if the image has no tag. */
 function normalizedImageName(image: string): string {
   return image.lastIndexOf(':') <= image.lastIndexOf('/') ? `${image}:latest` : image
 }

@@ -1,11 +1,11 @@
 /**
- * Affinity and anti-affinity between pods. Required terms filter, the pod's own as well as the anti-affinity
- * of pods that are there already; preferences of both sides score.
+ * Inter-pod affinity and anti-affinity. Filtering checks the pod's required terms and the required
+ * anti-affinity of existing pods. Scoring uses the preferred terms of both.
  *
- * A domain is a topology key with a value, such as (zone, a). Counted are, per domain:
- *   wanted    pods that all required terms of the incoming pod mean
- *   shunned   pods that some required anti-affinity term of the incoming pod means
- *   shunning  pods there whose required anti-affinity means the incoming pod
+ * A domain is a topology key and value, such as (zone, a). The state counts, per domain:
+ *   affinity              pods that match all required affinity terms of the incoming pod
+ *   antiAffinity          pods that match a required anti-affinity term of the incoming pod
+ *   existingAntiAffinity  pods whose required anti-affinity matches the incoming pod
  *
  * Source: `pkg/scheduler/framework/plugins/interpodaffinity`, KEP-2249 (namespaceSelector).
  */
@@ -24,7 +24,7 @@ import { type Rejection, unresolvable, unschedulable } from '../framework/reject
 
 const name = 'InterPodAffinity'
 
-/** Counts by topology key and then by its value. Nothing is kept for a count of zero. */
+/** Counts by topology key, then by value. Zero counts are removed. */
 type Counts = Map<string, Map<string, number>>
 
 interface FilterState {
@@ -87,7 +87,7 @@ function count(
 ): void {
   const { pod, node, means } = scope
   const { required, requiredAnti } = pod.affinity
-  // Most pods have no terms: then only those matter that shun others.
+  // Most pods have no terms, so only existing pods with anti-affinity matter.
   const others = required.length + requiredAnti.length > 0 ? node.pods : node.podsWithAffinity
   for (const other of others) countPod(state, { pod, other, node, means, delta: 1 })
 }
@@ -120,7 +120,7 @@ function check(state: FilterState, pod: PodInfo, node: NodeInfo, means: Means): 
     return value !== undefined && counts.get(topologyKey)?.has(value) === true
   }
   if (required.some((term) => node.labels[term.topologyKey] === undefined)) return affinityUnmet()
-  // The first of a group that wants to be together has nobody to be with: it may go anywhere.
+  // The first pod of a group with affinity to itself has no match yet, so it may go anywhere.
   const isFirst = state.wanted.size === 0 && required.every((term) => means(term, pod))
   if (!isFirst && !required.every((term) => has(state.wanted, term))) return affinityUnmet()
   if (requiredAnti.some((term) => has(state.shunned, term))) {
@@ -136,7 +136,7 @@ function affinityUnmet(): Rejection {
   return unresolvable(name, "node(s) didn't match pod affinity rules")
 }
 
-/** What each domain is worth, by the preferences of the pod and of those that are there. */
+/** Scores each domain by the preferred terms of the incoming pod and of existing pods. */
 function scoreDomains(pod: PodInfo, handle: Handle, means: Means): Counts {
   const scores: Counts = new Map()
   const { preferred } = pod.affinity
@@ -157,7 +157,7 @@ function scoreDomains(pod: PodInfo, handle: Handle, means: Means): Counts {
   return scores
 }
 
-/** From the worst to the best, whatever the sums are. All equal: all nothing. */
+/** Min-max normalization. If all scores are equal, they become 0. */
 function spreadOut(list: readonly NodeScore[]): void {
   const sums = list.map(({ score }) => score)
   const least = Math.min(...sums)
@@ -167,9 +167,7 @@ function spreadOut(list: readonly NodeScore[]): void {
   }
 }
 
-/**
- * A pod that came or changed may be one that is wanted; one that went or changed may have been in the way.
- */
+/** An added or updated pod may satisfy affinity. A deleted or updated one may resolve anti-affinity. */
 function concerns(pod: PodInfo, change: ClusterChange, means: Means): boolean {
   if (change.resource !== 'assignedPod') return true
   const { required, requiredAnti } = pod.affinity

@@ -1,7 +1,8 @@
 /**
- * `nodeSelector` and node affinity: required terms filter, preferred terms score by their weights. A pod
- * whose every required term names its node (as DaemonSets' do) is looked at only there. A profile's
- * `addedAffinity` holds for all its pods, besides their own.
+ * `nodeSelector` and node affinity: required terms filter, and preferred terms score by weight. If every
+ * required term names a node, as in DaemonSet pods, only those nodes are evaluated. A profile's
+ * `addedAffinity`
+ * applies in addition to the pod's own.
  */
 import {
   matchesNodeSelector,
@@ -66,7 +67,7 @@ function preferredTerms(pod: PodInfo) {
   return pod.pod.spec?.affinity?.nodeAffinity?.preferredDuringSchedulingIgnoredDuringExecution ?? []
 }
 
-/** The nodes that the terms name; undefined when some term names none. Terms are alternatives. */
+/** The union of the nodes that the terms name, or undefined if a term names none. */
 function namedNodes(terms: readonly NodeSelectorTerm[]): ReadonlySet<string> | undefined {
   if (terms.length === 0) return undefined
   const names = new Set<string>()

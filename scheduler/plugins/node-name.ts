@@ -1,4 +1,4 @@
-/** A pod that names its node fits only there. */
+/** Restricts a pod with `spec.nodeName` to that node. */
 import type { Plugin } from '../framework/extension-points.ts'
 import { unresolvable } from '../framework/rejection.ts'
 

@@ -1,4 +1,4 @@
-/** Two pods of one node cannot have the same host port. */
+/** Rejects nodes on which a requested host port is in use. */
 import { type PodInfo, podInfoOf, portsConflict } from '../cache/pod-info.ts'
 import type { NodeInfo } from '../cache/node-info.ts'
 import type { Plugin } from '../framework/extension-points.ts'

@@ -1,6 +1,6 @@
 /**
- * Prefers nodes on which, with the pod, the resources (CPU and memory by default) are used to the same
- * degree. Silent about pods that request none of them, which would otherwise heap up on one node.
+ * Prefers nodes whose resources (by default CPU and memory) would be evenly utilized with the pod added.
+ * Skips pods that request none of them, which would otherwise pile up on one node.
  */
 import { amountOf } from '../cache/amounts.ts'
 import { maxNodeScore, type Plugin } from '../framework/extension-points.ts'

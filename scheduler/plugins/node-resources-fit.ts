@@ -1,6 +1,6 @@
 /**
- * A node must have room for what a pod requests. Those that have are scored by the profile's strategy:
- * by default the emptier is better (LeastAllocated, CPU and memory counted alike).
+ * Rejects nodes that cannot satisfy the pod's requests, and scores the rest with the profile's strategy.
+ * The default is LeastAllocated, with equal weights for CPU and memory.
  */
 import { type Amounts, amountsOf } from '../cache/amounts.ts'
 import type { NodeInfo } from '../cache/node-info.ts'
@@ -12,13 +12,13 @@ import { allocationScore } from './resources/scoring.ts'
 
 const name = 'NodeResourcesFit'
 
-/** Something a node has too little of; `isHopeless` when the pod asks for more than the whole node has. */
+/** An insufficient resource. `isUnresolvable` means that the request exceeds the node's total allocatable. */
 interface Shortage {
   readonly reason: string
   readonly isHopeless: boolean
 }
 
-/** Whether an extended resource is left for somebody else to count. */
+/** Whether an extended resource is managed elsewhere, such as by an extender. */
 type IsIgnored = (resource: string) => boolean
 
 export function nodeResourcesFit(handle: Handle): Plugin {
@@ -47,7 +47,7 @@ export function nodeResourcesFit(handle: Handle): Plugin {
   }
 }
 
-/** What `node` is short of for `pod`, in the order in which users see it. */
+/** The insufficient resources, in the order in which they are reported. */
 function findShortages(pod: PodInfo, node: NodeInfo, isIgnored: IsIgnored): readonly Shortage[] {
   const shortages: Shortage[] = []
   if (node.pods.length + 1 > node.podsMax) shortages.push({ reason: 'Too many pods', isHopeless: false })
@@ -68,7 +68,7 @@ function findShortages(pod: PodInfo, node: NodeInfo, isIgnored: IsIgnored): read
 }
 
 /**
- * A pod that went or shrank helps when it held something that the waiting pod wants; its slot always helps.
+ * Whether a deleted or downsized pod freed a resource that `pod` requests. A freed pod slot always counts.
  */
 function isRoomMade(pod: PodInfo, change: ClusterChange): boolean {
   if (change.resource !== 'assignedPod' || change.previous === undefined) return true

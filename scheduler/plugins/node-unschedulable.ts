@@ -1,6 +1,4 @@
-/**
- * Keeps pods off cordoned nodes (`spec.unschedulable`), unless they tolerate the taint that stands for it.
- */
+/** Keeps pods off cordoned nodes (`spec.unschedulable`), unless they tolerate the unschedulable taint. */
 import { isTaintTolerated } from '../../api/core/taints.ts'
 import type { Node } from '../../api/persisted.ts'
 import type { PodInfo } from '../cache/pod-info.ts'

@@ -1,6 +1,6 @@
 /**
- * A node takes only as many volumes of a CSI driver as the driver says (CSINode, `allocatable.count`). A
- * volume that several pods of the node share counts once.
+ * Enforces each CSI driver's per-node volume limit (CSINode `allocatable.count`). A volume shared by several
+ * pods on the node counts once.
  *
  * Source: pkg/scheduler/framework/plugins/nodevolumelimits/csi.go.
  */
@@ -13,7 +13,7 @@ import type { StorageView } from '../storage-view.ts'
 
 const name = 'NodeVolumeLimits'
 
-/** The pod's CSI volumes: driver → what tells one volume from another. */
+/** The unique ids of the pod's CSI volumes, by driver. */
 function csiVolumesOf(view: StorageView, pod: PodInfo): ReadonlyMap<string, ReadonlySet<string>> {
   const found = new Map<string, Set<string>>()
   const add = (driver: string, handle: string) =>

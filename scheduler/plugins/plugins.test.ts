@@ -39,7 +39,7 @@ function frameworkOf(create: Create, nodes: readonly NodeInfo[], handle: Partial
   return new Framework({ pluginsAt: () => [{ plugin, weight: 1 }], clock, nominator })
 }
 
-/** `fits`, or what the plugin says about each node. */
+/** For each node, `fits` or the plugin's rejection. */
 function verdicts(create: Create, pod: PodInfo, nodes: readonly NodeInfo[]): readonly string[] {
   const framework = frameworkOf(create, nodes)
   const state = new CycleState()
@@ -68,7 +68,7 @@ function pod(shape: Partial<PodShape> & { spec?: Partial<PodSpec> } = {}): PodIn
 
 const noSchedule: Taint = { key: 'k', value: 'v', effect: 'NoSchedule' }
 
-void t.test('NodeName, NodeUnschedulable and TaintToleration say what users know', (t) => {
+void t.test('NodeName, NodeUnschedulable and TaintToleration use the upstream messages', (t) => {
   const here = nodeWith({ name: 'n1' })
   t.same(verdicts(nodeName, pod({ spec: { nodeName: 'n2' } }), [here]), [
     "unresolvable: node(s) didn't match the requested node name",
@@ -105,7 +105,7 @@ void t.test('TaintToleration prefers the node with fewer untolerated soft taints
   t.end()
 })
 
-void t.test('NodeAffinity filters by selector and required terms and looks only at named nodes', (t) => {
+void t.test('NodeAffinity filters by selector and required terms, and evaluates only named nodes', (t) => {
   const nodes = [nodeWith({ name: 'n1', labels: { disk: 'ssd' } }), nodeWith({ name: 'n2' })]
   const refused = "unresolvable: node(s) didn't match Pod's node affinity/selector"
   t.same(verdicts(nodeAffinity, pod({ spec: { nodeSelector: { disk: 'ssd' } } }), nodes), ['fits', refused])
@@ -140,7 +140,7 @@ void t.test('NodeAffinity scores by the weights of preferred terms', (t) => {
   t.end()
 })
 
-void t.test('NodePorts: one host port for one pod, unless address or protocol differ', (t) => {
+void t.test('NodePorts: equal host ports conflict unless address or protocol differ', (t) => {
   const nodes = [nodeWith({ name: 'n1' }, [{ name: 'a', hostPort: 80 }])]
   t.same(verdicts(nodePorts, pod({ hostPort: 80 }), nodes), [
     "unschedulable: node(s) didn't have free ports for the requested pod ports",
@@ -151,7 +151,7 @@ void t.test('NodePorts: one host port for one pod, unless address or protocol di
   t.end()
 })
 
-void t.test('NodeResourcesFit names everything a node is short of', (t) => {
+void t.test('NodeResourcesFit reports every insufficient resource', (t) => {
   const full = nodeWith({ name: 'n1', cpu: '2', memory: '1Gi', pods: 1 }, [{ name: 'a', cpu: '1500m' }])
   const wanted = pod({ cpu: '1', memory: '2Gi' })
   t.same(verdicts(nodeResourcesFit, wanted, [full]), [
@@ -175,7 +175,7 @@ void t.test('NodeResourcesFit names everything a node is short of', (t) => {
   t.end()
 })
 
-void t.test('init containers count by their most demanding moment, sidecars all the time', (t) => {
+void t.test('init containers count with their peak request, and sidecars are always added', (t) => {
   const container = (name: string, cpu: string, restartPolicy?: string) => ({
     name,
     restartPolicy,
@@ -202,7 +202,7 @@ void t.test('NodeResourcesFit prefers the emptier node, and counts pods without 
 })
 
 void t.test(
-  'BalancedAllocation prefers CPU and memory used alike, and is silent about pods that ask for nothing',
+  'BalancedAllocation prefers even CPU and memory use, and skips pods without requests',
   (t) => {
     const nodes = [
       nodeWith({ name: 'n1', cpu: '4', memory: '8Gi' }, [{ name: 'a', cpu: '2' }]),
@@ -247,7 +247,7 @@ const zones = [
   nodeWith({ name: 'none' }),
 ]
 
-void t.test('PodTopologySpread keeps the skew within bounds and asks for the label', (t) => {
+void t.test('PodTopologySpread enforces maxSkew and requires the topology label', (t) => {
   const skew = "unschedulable: node(s) didn't match pod topology spread constraints"
   const label = "unresolvable: node(s) didn't match pod topology spread constraints (missing required label)"
   t.same(verdicts(podTopologySpread, pod({ ...web, spec: spread({}) }), zones), [skew, 'fits', label])
@@ -261,7 +261,7 @@ void t.test('PodTopologySpread keeps the skew within bounds and asks for the lab
   t.end()
 })
 
-void t.test('PodTopologySpread follows pods that are tried out for preemption', (t) => {
+void t.test('PodTopologySpread updates its state during preemption dry runs', (t) => {
   const framework = frameworkOf(podTopologySpread, zones)
   const incoming = pod({ ...web, spec: spread({}) })
   const state = new CycleState()
@@ -276,7 +276,7 @@ void t.test('PodTopologySpread follows pods that are tried out for preemption', 
   t.end()
 })
 
-void t.test('PodTopologySpread scores the emptier domain higher, also by the system defaults', (t) => {
+void t.test('PodTopologySpread scores the emptier domain higher, including with default constraints', (t) => {
   const soft = pod({ ...web, spec: spread({ whenUnsatisfiable: 'ScheduleAnyway' }) })
   const [a = 0, b = 0, none = 0] = scores(podTopologySpread, soft, zones)
   t.ok(b > a)
@@ -295,7 +295,7 @@ function affinity(kind: 'podAffinity' | 'podAntiAffinity', app: string, more: ob
   return { affinity: { [kind]: { requiredDuringSchedulingIgnoredDuringExecution: [term] } } }
 }
 
-void t.test('InterPodAffinity: with those it wants, away from those it shuns, in whole domains', (t) => {
+void t.test('InterPodAffinity: required terms apply to whole topology domains', (t) => {
   const inA = (name: string, pods: readonly PodShape[] = []) =>
     nodeWith({ name, labels: { zone: 'a' } }, pods)
   const inB = (name: string, pods: readonly PodShape[] = []) =>
@@ -330,12 +330,12 @@ void t.test('InterPodAffinity: with those it wants, away from those it shuns, in
   t.same(
     verdicts(interPodAffinity, first, nodes),
     ['fits', 'fits', 'fits', unmet],
-    'the first of a group goes anywhere',
+    'the first pod of a group fits anywhere',
   )
   t.end()
 })
 
-void t.test('InterPodAffinity: pods that are there keep away those that they shun', (t) => {
+void t.test('InterPodAffinity: the anti-affinity of existing pods applies', (t) => {
   const loner = { name: 'loner', labels: { app: 'x' }, spec: affinity('podAntiAffinity', 'web') }
   const nodes = [
     nodeWith({ name: 'a', labels: { zone: 'a' } }, [loner]),
@@ -365,7 +365,7 @@ void t.test('InterPodAffinity: namespaces by name, by label, and all', (t) => {
   t.end()
 })
 
-void t.test('InterPodAffinity: a victim that is tried out no longer shuns', (t) => {
+void t.test('InterPodAffinity: the anti-affinity of a simulated victim is ignored', (t) => {
   const loner = { name: 'loner', labels: { app: 'x' }, spec: affinity('podAntiAffinity', 'web') }
   const node = nodeWith({ name: 'a', labels: { zone: 'a' } }, [loner])
   const framework = frameworkOf(interPodAffinity, [node])
@@ -380,7 +380,7 @@ void t.test('InterPodAffinity: a victim that is tried out no longer shuns', (t) 
   t.end()
 })
 
-void t.test('InterPodAffinity: preferences of both sides count', (t) => {
+void t.test('InterPodAffinity: preferred terms of both incoming and existing pods are scored', (t) => {
   const prefer = (kind: 'podAffinity' | 'podAntiAffinity', app: string): Partial<PodSpec> => ({
     affinity: {
       [kind]: {
@@ -405,7 +405,7 @@ void t.test('InterPodAffinity: preferences of both sides count', (t) => {
 })
 
 void t.test(
-  'InterPodAffinity: only a pod that is wanted and comes, or was shunned and goes, is worth a try',
+  'InterPodAffinity: requeues only when an affinity match is added or an anti-affinity match is deleted',
   (t) => {
     const [hint] = interPodAffinity(fakeHandle({})).hints ?? []
     const worth = (incoming: PodInfo, action: 'add' | 'delete', other: PodShape) => {

@@ -1,9 +1,9 @@
 /**
- * Spreads matching pods over topology domains (nodes, zones…). DoNotSchedule constraints filter,
- * ScheduleAnyway constraints score; a pod without any gets the system's defaults, by which replicas of
- * one Service or controller spread over nodes (and zones, where nodes have them).
+ * Spreads matching pods across topology domains. DoNotSchedule constraints filter, and ScheduleAnyway
+ * constraints score. A pod without constraints gets the defaults, which spread the replicas of a Service or
+ * controller across nodes and zones.
  *
- *   skew of a domain = matching pods there + 1 for the pod itself if it matches − the least of any domain
+ *   skew of a domain = its matching pods + 1 if the incoming pod matches − the global minimum
  *
  * Source: KEP-895, KEP-3022 (minDomains), KEP-3094 (node inclusion policies), KEP-3243 (matchLabelKeys).
  */
@@ -37,16 +37,16 @@ const labelReason = `${skewReason} (missing required label)`
 interface HardState {
   readonly constraints: readonly Constraint[]
   readonly counts: readonly Map<string, number>[]
-  /** The least count of any domain, by constraint; 0 while there are fewer domains than asked for. */
+  /** The global minimum for each constraint, or 0 if there are fewer domains than `minDomains`. */
   least: readonly number[]
 }
 
 interface SoftState {
   readonly constraints: readonly Constraint[]
   readonly ignored: ReadonlySet<string>
-  /** By domain; for the hostname by the node's name. */
+  /** Keyed by domain, or by node name for the hostname topology. */
   readonly counts: readonly ReadonlyMap<string, number>[]
-  /** Grows with the number of domains, so that small topologies are not drowned by large ones. */
+  /** Grows with the number of domains, to make topologies of different sizes comparable. */
   readonly weights: readonly number[]
 }
 
@@ -85,7 +85,7 @@ export function podTopologySpread(handle: Handle): Plugin {
     preScore(state, pod, feasible) {
       const constraints = constraintsOf(pod, 'ScheduleAnyway', handle)
       if (constraints.length === 0) return 'skip'
-      // Only the system's defaults also score nodes that lack a topology key.
+      // Nodes that lack a topology key are scored only under the system default constraints.
       const needsAllKeys =
         (pod.pod.spec?.topologySpreadConstraints?.length ?? 0) > 0 ||
         handle.args.PodTopologySpread.defaultConstraints !== 'System'
@@ -217,7 +217,7 @@ function rawScore(state: SoftState | undefined, node: NodeInfo): number {
   return Math.round(score)
 }
 
-/** The fewer matching pods, the better; ignored nodes get nothing. */
+/** Fewer matching pods give a higher score. Ignored nodes score 0. */
 function normalize(slot: StateSlot<SoftState>, state: CycleState, scores: readonly NodeScore[]): void {
   const ignored = slot.read(state)?.ignored ?? new Set()
   const counted = scores.filter(({ node }) => !ignored.has(node.name))

@@ -1,4 +1,4 @@
-/** The queue's order: the more important pod first, then the one that has waited longer. */
+/** Sorts the queue by priority, then by time spent waiting. */
 import type { Plugin } from '../framework/extension-points.ts'
 
 export function prioritySort(): Plugin {

@@ -1,6 +1,5 @@
 /**
- * Keeps pods off nodes with taints that they do not tolerate, and prefers nodes with fewer
- * PreferNoSchedule taints of that kind.
+ * Rejects nodes with untolerated taints, and prefers nodes with fewer untolerated PreferNoSchedule taints.
  */
 import { findUntoleratedTaint, isTaintTolerated } from '../../api/core/taints.ts'
 import type { Toleration } from '../../api/types.ts'

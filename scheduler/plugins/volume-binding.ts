@@ -1,10 +1,10 @@
 /**
- * A pod goes only where its volumes are, or can be had; and it is bound to the node only when they are.
+ * Schedules a pod where its volumes are available or can be provisioned, and binds them before the pod.
  *
- *   preFilter  every claim is there, and bound if it does not wait for the pod
- *   filter     the node reaches what is bound; the rest is found or can be made
- *   reserve    remembers the choice, so that the next pod does not make the same
- *   preBind    writes it (claimRef of a volume, or the node on the claim) and waits for the volume controller
+ *   preFilter  every claim exists, and is bound unless it uses WaitForFirstConsumer
+ *   filter     the node can access the bound volumes, and the others can be matched or provisioned
+ *   reserve    assumes the bindings, so that the next pod does not pick the same volumes
+ *   preBind    writes claimRef or the selected-node annotation, and waits for the volume controller
  *
  * Source: pkg/scheduler/framework/plugins/volumebinding.
  */
@@ -44,7 +44,7 @@ interface Assumed {
   readonly names: readonly string[]
 }
 
-/** Whether a claim of the pod was made or changed. */
+/** Whether one of the pod's claims was created or updated. */
 function isOwnClaim(pod: PodInfo, change: ClusterChange): boolean {
   if (change.resource !== 'persistentVolumeClaim') return true
   const { metadata } = change.next
@@ -125,7 +125,7 @@ function assume(view: StorageView, { ties, provisions }: NodeVolumes, nodeName: 
   return { volumes, claims, names }
 }
 
-/** Each write names the version that it was decided on: another's choice in between ends in a Conflict. */
+/** Each write carries the observed resourceVersion, so a concurrent binding causes a Conflict. */
 async function write({ api }: Handle, { volumes, claims }: Assumed, signal: AbortSignal): Promise<void> {
   for (const volume of volumes) await api.updateVolume(volume, signal)
   for (const claim of claims) await api.updateClaim(claim, signal)
@@ -137,7 +137,7 @@ interface Wait {
   readonly assumed: Assumed
 }
 
-/** Looks into the cache again and again. @throws Error when it will not happen for this node */
+/** Polls the cache until the claims are bound. @throws Error if they cannot be bound for this node */
 async function untilBound(handle: Handle, wait: Wait, signal: AbortSignal): Promise<void> {
   for (let delayMs = lookMinMs; !areBound(handle, wait); delayMs = Math.min(delayMs * 1.5, lookMaxMs))
     await sleep(handle.clock, delayMs, signal)
@@ -152,7 +152,7 @@ function areBound(handle: Handle, { pod, nodeName, assumed }: Wait): boolean {
     if (isClaimBound(claim)) return volumes.get(undefined, claim.spec?.volumeName ?? '') !== undefined
     const written = assumed.claims.find(({ metadata }) => metadata.name === claimName)
     const isSeen = written?.metadata.resourceVersion !== claim.metadata.resourceVersion
-    // A provisioner that cannot takes the annotation away.
+    // A provisioner signals failure by removing the annotation.
     if (written && isSeen && claim.metadata.annotations?.[selectedNodeAnnotation] !== nodeName)
       throw new Error(`provisioning failed for PVC "${claimName}"`)
     return false

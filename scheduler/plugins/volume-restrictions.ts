@@ -1,6 +1,6 @@
 /**
- * A claim with access mode ReadWriteOncePod is used by one pod in the whole cluster. Taking that pod away may
- * help, so preemption is told of each that goes.
+ * Enforces ReadWriteOncePod: only one pod in the cluster may use such a claim. Preempting that pod can
+ * resolve the conflict.
  *
  * Source: pkg/scheduler/framework/plugins/volumerestrictions; KEP-2485.
  */
@@ -14,9 +14,9 @@ const name = 'VolumeRestrictions'
 const reason = 'node has pod using PersistentVolumeClaim with the same name and ReadWriteOncePod access mode'
 
 interface Conflicts {
-  /** The pod's claims that admit no second pod. */
+  /** The pod's ReadWriteOncePod claims. */
   readonly claimNames: readonly string[]
-  /** Uses of them by other pods. */
+  /** The number of references to them from other pods. */
   readonly count: number
 }
 

@@ -1,6 +1,5 @@
 /**
- * A volume that is labelled with a zone or region is used from there only. Nodes without such labels take
- * part in nothing of the kind, and fit.
+ * Restricts a pod to the zones and regions in its volumes' labels. Nodes without topology labels always fit.
  *
  * Source: pkg/scheduler/framework/plugins/volumezone.
  */
@@ -12,12 +11,12 @@ import { unresolvable } from '../framework/rejection.ts'
 import type { StorageView } from '../storage-view.ts'
 
 const name = 'VolumeZone'
-/** Each label with the name that it had before. */
+/** Each label with its deprecated beta name. */
 const topologyLabels = [
   ['topology.kubernetes.io/zone', 'failure-domain.beta.kubernetes.io/zone'],
   ['topology.kubernetes.io/region', 'failure-domain.beta.kubernetes.io/region'],
 ] as const
-/** Between the zones of a volume that is in several. */
+/** Separates the zones of a multi-zone volume. */
 const separator = '__'
 
 type Labelled = Pick<Node | PersistentVolume, 'metadata'>

@@ -86,7 +86,7 @@ function putBound(cluster: FakeCluster, claim: PersistentVolumeClaim, volume: Pe
 }
 
 void t.test(
-  'a pod waits for a claim that is absent, lost or unbound, says so, and goes when it is bound',
+  'a pod reports a missing, lost or unbound claim, and is scheduled once it is bound',
   async (t) => {
     await withCluster(1, async (cluster) => {
       const { claims } = cluster.storage
@@ -112,7 +112,7 @@ void t.test(
 )
 
 void t.test(
-  'a pod follows its bound volume to the only node, or the only zone, that reaches it',
+  'a pod is scheduled to the node or zone that can access its bound volume',
   async (t) => {
     await withCluster(3, async (cluster) => {
       putBound(cluster, claimOf('local'), volumeOf('v1', onNode('n2')))
@@ -132,7 +132,7 @@ void t.test(
   },
 )
 
-void t.test('two pods in a row never get one volume, and are bound when the volumes are', async (t) => {
+void t.test('consecutive pods get different volumes, and are bound after their volumes', async (t) => {
   await withCluster(2, async (cluster) => {
     const { claims, volumes, classes } = cluster.storage
     cluster.put(classes, classOf('local', 'kubernetes.io/no-provisioner'))
@@ -144,7 +144,7 @@ void t.test('two pods in a row never get one volume, and are bound when the volu
     await cluster.run(50)
     const holders = volumes.list().map((volume) => volume.spec?.claimRef?.name)
     t.equal(new Set(holders).size, 2)
-    t.same(cluster.bindings, [], 'no pod before its volume is bound')
+    t.same(cluster.bindings, [], 'no pod is bound before its volume')
     const left = ['a', 'b', 'c'].find((name) => !holders.includes(name)) ?? ''
     t.match(cluster.messagesOf(left).at(-1), /node\(s\) didn't find available persistent volumes to bind/)
     for (const volume of volumes.list()) {
@@ -160,7 +160,7 @@ void t.test('two pods in a row never get one volume, and are bound when the volu
 })
 
 void t.test(
-  'a volume is made for the chosen node; when that fails the scheduler chooses again',
+  'a volume is provisioned for the selected node, and a failure causes rescheduling',
   async (t) => {
     await withCluster(1, async (cluster) => {
       const { claims, classes } = cluster.storage
@@ -183,7 +183,7 @@ void t.test(
   },
 )
 
-void t.test('hundreds of pods whose volumes are never made hold up nobody else', async (t) => {
+void t.test('hundreds of pods that wait for provisioning do not block other pods', async (t) => {
   await withCluster(1, async (cluster) => {
     const { claims, classes } = cluster.storage
     cluster.setNode(nodeOf({ name: 'big', cpu: '1000', memory: '1000Gi', pods: 1000 }))
@@ -199,7 +199,7 @@ void t.test('hundreds of pods whose volumes are never made hold up nobody else',
   })
 })
 
-void t.test('a claim for one pod is used by one pod of the cluster', async (t) => {
+void t.test('only one pod can use a ReadWriteOncePod claim', async (t) => {
   await withCluster(2, async (cluster) => {
     putBound(cluster, claimOf('own', { accessModes: ['ReadWriteOncePod'] }), volumeOf('v', {}))
     cluster.setPod(using('first', 'own'))
@@ -217,7 +217,7 @@ void t.test('a claim for one pod is used by one pod of the cluster', async (t) =
 })
 
 void t.test(
-  'a node takes as many volumes of a driver as the driver says; shared ones count once',
+  'the CSI volume limit is enforced, counting shared volumes once',
   async (t) => {
     await withCluster(1, async (cluster) => {
       const driver = 'csi.example.com'
@@ -242,7 +242,7 @@ void t.test(
   },
 )
 
-void t.test('a claim counts as bound only when it says so itself', async (t) => {
+void t.test('a claim counts as bound only when the claim itself records the binding', async (t) => {
   await withCluster(1, async (cluster) => {
     const half = claimOf('data', { volumeName: 'v' })
     cluster.put(cluster.storage.volumes, volumeOf('v', {}))

@@ -1,4 +1,4 @@
-/** A binary heap whose items are also found by key, so that one can be changed or taken out anywhere. */
+/** A binary heap indexed by key, so that any item can be updated or removed. */
 export class KeyedHeap<T> {
   readonly #items: T[] = []
   readonly #index = new Map<string, number>()
@@ -52,7 +52,7 @@ export class KeyedHeap<T> {
     return item
   }
 
-  /** All items, in no order. */
+  /** All items, unordered. */
   values(): readonly T[] {
     return this.#items
   }

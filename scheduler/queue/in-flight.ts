@@ -1,19 +1,16 @@
 /**
- * What happened while pods were out of the queue. A pod that is being scheduled sees one moment of the
- * cluster; when it comes back refused, the changes since then decide whether it must be tried again at
- * once. Without this list a change between pop and park would be missed and the pod would wait for
- * the five-minute flush.
+ * Records cluster changes while pods are being scheduled. When a pod is rejected, the changes since its pop
+ * decide whether it is retried immediately. Otherwise it could miss one and wait for the five-minute flush.
  *
  *    changes:   c1  c2  c3  c4  c5
  *                  ▲        ▲
- *              pod a out  pod b out        a has c2…c5 to look at, b has c4, c5; c1 is dropped
+ *                pop a    pop b        a checks c2…c5, b checks c4 and c5, c1 is dropped
  *
- * Bounded: when more than `changesMax` are kept, all pods in flight are marked as overtaken (they are
- * tried again, whatever happened) and the list is emptied.
+ * Beyond `changesMax` entries, the list is cleared and every in-flight pod is retried unconditionally.
  */
 import type { ClusterChange } from '../framework/cluster-change.ts'
 
-/** A change, and the only pod that it concerns, where it is about a waiting pod itself. */
+/** A change. An update of a pending pod applies only to that pod. */
 interface Recorded {
   readonly sequence: number
   readonly change: ClusterChange
@@ -22,7 +19,7 @@ interface Recorded {
 
 export class InFlight {
   readonly #changesMax: number
-  /** Uid to the sequence number of the next change when the pod was taken. */
+  /** By pod uid, the sequence number of the first change after its pop. */
   readonly #since = new Map<string, number>()
   readonly #overtaken = new Set<string>()
   #changes: Recorded[] = []
@@ -58,7 +55,7 @@ export class InFlight {
     this.#nextSequence += 1
   }
 
-  /** What happened while the pod was out; 'overtaken' when that was too much to keep. */
+  /** The changes since the pod was popped, or 'overtaken' if the list overflowed. */
   changesFor(uid: string): readonly ClusterChange[] | 'overtaken' {
     if (this.#overtaken.has(uid)) return 'overtaken'
     const since = this.#since.get(uid) ?? this.#nextSequence
@@ -67,7 +64,7 @@ export class InFlight {
       .map(({ change }) => change)
   }
 
-  /** The pod is back or gone for good. Changes that nobody needs any more are dropped. */
+  /** Stops tracking the pod and drops changes that are no longer needed. */
   end(uid: string): void {
     if (!this.#since.delete(uid)) return
     this.#overtaken.delete(uid)
@@ -75,7 +72,7 @@ export class InFlight {
       this.#changes = []
       return
     }
-    // Insertion order is order of departure, so the first one left is the oldest.
+    // Insertion order is pop order, so the first entry is the oldest.
     const [oldest] = this.#since.values()
     let drop = 0
     for (const { sequence } of this.#changes) {

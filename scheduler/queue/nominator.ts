@@ -1,6 +1,6 @@
 /**
- * Pods that preemption has promised a node to. Filters count them on their node when they are at least as
- * important as the pod at hand, so that nobody takes the room that was just made.
+ * Tracks nominated pods. Filters count them on their nominated node against pods of equal or lower priority,
+ * which protects the capacity that preemption freed.
  *
  * Source: `pkg/scheduler/backend/queue/nominator.go`.
  */
@@ -10,7 +10,7 @@ export class Nominator {
   readonly #nodeByUid = new Map<string, string>()
   readonly #podsByNode = new Map<string, Map<string, PodInfo>>()
 
-  /** Promises `nodeName` to the pod, or takes the promise back when it is ''. */
+  /** Nominates `nodeName` for the pod. '' clears the nomination. */
   nominate(info: PodInfo, nodeName: string): void {
     this.remove(info.uid)
     if (nodeName === '') return

@@ -1,6 +1,5 @@
 /**
- * The unschedulable pods, found by the kinds of change that they wait for: a change costs nothing for the
- * others.
+ * Unschedulable pods, indexed by the kinds of change they wait for, so that a change visits only those pods.
  */
 import type { ClusterChange, QueueingHint } from '../framework/cluster-change.ts'
 import type { QueuedPod } from './queued-pod.ts'
@@ -8,7 +7,7 @@ import type { QueuedPod } from './queued-pod.ts'
 export class ParkedPods {
   readonly #pods = new Map<string, QueuedPod>()
   readonly #gated = new Set<QueuedPod>()
-  /** By `resource/action`, of which there are some twenty. */
+  /** Keyed by `resource/action`, about twenty values. */
   readonly #listeners = new Map<string, Set<QueuedPod>>()
 
   get size(): number {
@@ -23,7 +22,7 @@ export class ParkedPods {
     return this.#pods.get(uid)
   }
 
-  /** `hints` are those of the plugins that refused the pod. */
+  /** `hints` come from the plugins that rejected the pod. */
   add(pod: QueuedPod, hints: readonly QueueingHint[]): void {
     this.#pods.set(pod.info.uid, pod)
     if (pod.isGated) this.#gated.add(pod)
@@ -42,12 +41,12 @@ export class ParkedPods {
     return pod
   }
 
-  /** A copy. */
+  /** Returns a copy. */
   all(): readonly QueuedPod[] {
     return [...this.#pods.values()]
   }
 
-  /** A copy of those with a hint for this kind of change. */
+  /** Returns the pods with a hint for this kind of change, as a copy. */
   waitingFor({ resource, action }: ClusterChange): readonly QueuedPod[] {
     return resource === '*' ? this.all() : [...(this.#listeners.get(`${resource}/${action}`) ?? [])]
   }

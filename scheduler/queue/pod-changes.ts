@@ -1,5 +1,5 @@
 /**
- * Which of the changes of a pod or node can matter to a pod that waits.
+ * Classifies the pod and node updates that can affect pending pods.
  * Source: `pkg/scheduler/framework/events.go`.
  */
 import { deepEqual } from '../../api/meta/json.ts'
@@ -7,7 +7,7 @@ import type { Node, Pod } from '../../api/persisted.ts'
 import { type Amounts, podAmounts } from '../cache/amounts.ts'
 import type { ClusterChange, NodeAction } from '../framework/cluster-change.ts'
 
-/** What changed of a waiting pod. */
+/** Classifies an update of a pending pod. */
 export function ownPodChanges(previous: Pod, next: Pod): readonly ClusterChange[] {
   const changes: ClusterChange[] = []
   if (!deepEqual(previous.metadata.labels, next.metadata.labels)) {
@@ -24,7 +24,7 @@ export function ownPodChanges(previous: Pod, next: Pod): readonly ClusterChange[
   return changes
 }
 
-/** What changed of a pod that occupies a node. */
+/** Classifies an update of an assigned pod. */
 export function assignedPodChanges(previous: Pod, next: Pod): readonly ClusterChange[] {
   const changes: ClusterChange[] = []
   if (!deepEqual(previous.metadata.labels, next.metadata.labels)) {
@@ -36,7 +36,7 @@ export function assignedPodChanges(previous: Pod, next: Pod): readonly ClusterCh
   return changes
 }
 
-/** What changed of a node; nothing for a mere heartbeat. */
+/** Classifies a node update. Heartbeats yield nothing. */
 export function nodeChanges(previous: Node, next: Node): readonly ClusterChange[] {
   const differs = (of: (node: Node) => unknown) => !deepEqual(of(previous), of(next))
   const actions: NodeAction[] = []

@@ -1,4 +1,4 @@
-/** A pod on its way through the queue. Owned and changed by the queue alone. */
+/** A pod's queue entry. Only the queue modifies it. */
 import type { PodInfo } from '../cache/pod-info.ts'
 
 export interface QueuedPod {
@@ -10,17 +10,17 @@ export interface QueuedPod {
   readonly firstSeenMs: number
   /** Order of arrival in the whole queue, which breaks ties. */
   sequence: number
-  /** How often it was taken out to be scheduled. */
+  /** The number of scheduling attempts. */
   attempts: number
   /** Start of the latest attempt. The scheduling cycle sets it, for metrics. */
   attemptStartedMs?: number
-  /** Rejections since it was first seen: what the back-off grows by. */
+  /** The total number of rejections, which determines the backoff. */
   rejections: number
-  /** Errors in a row; any rejection ends the row. */
+  /** Consecutive errors. A rejection resets the count. */
   errors: number
-  /** Plugins whose hints can bring it back; empty after an error. */
+  /** The plugins whose hints can requeue it. Empty after an error. */
   rejectedBy: ReadonlySet<string>
-  /** Those of them that waited for something outside. */
+  /** The subset that returned `pending`. */
   pendingOn: ReadonlySet<string>
   /** Held back by a preEnqueue plugin. */
   isGated: boolean

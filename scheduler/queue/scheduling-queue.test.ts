@@ -53,7 +53,7 @@ function popped(queue: SchedulingQueue): QueuedPod {
   return pod
 }
 
-void t.test('the more important pod comes first, then the one that came first', (t) => {
+void t.test('pods are popped by priority, then in arrival order', (t) => {
   const { queue, clock } = setup()
   queue.add(info({ name: 'old', priority: 0 }))
   clock.advance(5)
@@ -67,7 +67,7 @@ void t.test('the more important pod comes first, then the one that came first', 
   t.end()
 })
 
-void t.test('a refused pod waits until a change that its plugin cares about', (t) => {
+void t.test('a rejected pod waits for a change that its plugin registered for', (t) => {
   const { queue } = setup()
   queue.add(info({ name: 'a' }))
   queue.requeue(popped(queue), info({ name: 'a' }), byNode)
@@ -99,7 +99,7 @@ void t.test('a change before pop does not count', (t) => {
   t.end()
 })
 
-void t.test('a hint may say that a change does not concern this pod', (t) => {
+void t.test('a hint can skip a change that is irrelevant to the pod', (t) => {
   const isWorthTrying = (pod: PodInfo) => pod.name === 'b'
   const { queue } = setup({ hints: [['NeedsNode', [{ resource: 'node', actions: ['add'], isWorthTrying }]]] })
   for (const name of ['a', 'b']) {
@@ -112,7 +112,7 @@ void t.test('a hint may say that a change does not concern this pod', (t) => {
   t.end()
 })
 
-void t.test('after errors a pod sits out 1 s, 2 s, 4 s, 8 s, 10 s, 10 s', (t) => {
+void t.test('errors back off for 1 s, 2 s, 4 s, 8 s, 10 s, 10 s', (t) => {
   const { queue, clock } = setup()
   queue.add(info({ name: 'a' }))
   for (const seconds of [1, 2, 4, 8, 10, 10]) {
@@ -126,7 +126,7 @@ void t.test('after errors a pod sits out 1 s, 2 s, 4 s, 8 s, 10 s, 10 s', (t) =>
 })
 
 void t.test(
-  'a refused pod in back-off is taken early while nothing is active, and not before active pods',
+  'a rejected pod is popped from backoff early only when the active queue is empty',
   (t) => {
     const { queue } = setup()
     queue.add(info({ name: 'a' }))
@@ -140,7 +140,7 @@ void t.test(
   },
 )
 
-void t.test('a pod that no change concerns is tried again after five minutes', (t) => {
+void t.test('an unschedulable pod is retried after five minutes without a relevant change', (t) => {
   const { queue, clock } = setup()
   queue.add(info({ name: 'a' }))
   queue.requeue(popped(queue), info({ name: 'a' }), byNode)
@@ -151,7 +151,7 @@ void t.test('a pod that no change concerns is tried again after five minutes', (
   t.end()
 })
 
-void t.test('a gated pod is not tried, whatever happens, until its gate opens', (t) => {
+void t.test('a gated pod is never popped until it is ungated', (t) => {
   let isOpen = false
   const hints = [['Gate', [{ resource: 'ownPod', actions: ['updateGates'] }]]] as const
   const preEnqueue = (): Rejection | undefined =>
@@ -169,7 +169,7 @@ void t.test('a gated pod is not tried, whatever happens, until its gate opens', 
   t.end()
 })
 
-void t.test('when more happens than can be kept, pods in flight are tried again in any case', (t) => {
+void t.test('when the change list overflows, in-flight pods are retried unconditionally', (t) => {
   const { queue, clock } = setup({ changesInFlightMax: 3 })
   queue.add(info({ name: 'a' }))
   const pod = popped(queue)
@@ -180,7 +180,7 @@ void t.test('when more happens than can be kept, pods in flight are tried again 
   t.end()
 })
 
-void t.test('whoever waits for a pod is woken when one comes', async (t) => {
+void t.test('whenReady resolves when a pod is added', async (t) => {
   const { queue } = setup()
   const waiting = queue.whenReady(new AbortController().signal)
   queue.add(info({ name: 'a' }))
@@ -215,7 +215,7 @@ const operation = fc.oneof(
   { weight: 2, arbitrary: fc.record({ kind: fc.constant('advance' as const), ms: fc.nat(4000) }) },
 )
 
-/** What the queue must know: who waits, and who is out. The obvious model. */
+/** A reference model of which pods are queued and which are in flight. */
 class Model {
   readonly waiting = new Set<string>()
   readonly out = new Map<string, QueuedPod>()
@@ -226,7 +226,7 @@ class Model {
   }
 }
 
-void t.test('no pod is lost, none is given out twice, and every pod comes out in the end', (t) => {
+void t.test('no pod is lost or popped twice, and every pod is eventually popped', (t) => {
   const property = fc.property(fc.array(operation, { maxLength: 80 }), (operations) => {
     const { queue, clock } = setup()
     const model = new Model()

@@ -1,21 +1,20 @@
 /**
- * Pods that wait for a node, in three places:
+ * The scheduling queue. A pending pod is in one of three sub-queues:
  *
  *              add                                    pop
  *   ───────────────────────▶ active ─────────────────────────────▶ in flight ──done──▶
- *                             ▲  ▲ ▲                                  │
- *          back-off over      │  │ └──── a change worth trying ───┐   │ requeue
- *          or active is empty │  │                                │   ▼
- *                          backoff ◀── a change worth trying ── unschedulable
+ *                             ▲    ▲                                  │
+ *          backoff expired    │    └─────── relevant change ──────┐   │ requeue
+ *          or active is empty │                                   │   ▼
+ *                          backoff ◀───── relevant change ───── unschedulable
  *
- * active is a heap by the queue-sort plugin. backoff is where pods that were refused sit out 1 s, 2 s, …
- * 10 s when they become worth trying before that time is over; while nothing is active, a refused pod is
- * taken from there early (KEP-5142), a pod that failed by an error never. unschedulable holds pods that no
- * change concerns; after five minutes there they are tried in any case, so that a wrong hint delays a pod
- * and never loses it.
+ * `active` is a heap ordered by the queue-sort plugin. `backoff` holds pods for 1 s, 2 s, … 10 s. While
+ * `active`
+ * is empty, rejected pods are popped from it early (KEP-5142), but pods that hit an error are not.
+ * `unschedulable` is flushed after five minutes, so a wrong hint can delay a pod but never lose it.
  *
- * Invariants: each pod is in exactly one place, or in flight, or unknown; a gated pod is never active; a
- * change between pop and requeue is never missed (see in-flight.ts).
+ * Invariants: a known pod is in exactly one sub-queue or in flight. A gated pod is never active. A change
+ * between pop and requeue is never missed (see in-flight.ts).
  *
  * Source: `pkg/scheduler/backend/queue`, KEP-4247.
  */
@@ -44,13 +43,13 @@ export interface QueueOptions {
   readonly changesInFlightMax?: number
 }
 
-/** How a pod came back from its cycle. */
+/** The result of a failed scheduling attempt. */
 export interface Outcome {
   readonly rejectedBy: ReadonlySet<string>
   readonly pendingOn: ReadonlySet<string>
 }
 
-/** How many pods wait, by place. */
+/** The number of pending pods in each sub-queue. */
 export interface QueueLengths {
   readonly active: number
   readonly backoff: number
@@ -67,7 +66,7 @@ export class SchedulingQueue {
   readonly #errorBackoff: KeyedHeap<QueuedPod>
   readonly #unschedulable = new ParkedPods()
   readonly #inFlight: InFlight
-  /** Pods that were asked for by name while in flight. */
+  /** Pods that were activated while in flight. */
   readonly #activateWhenBack = new Set<string>()
   readonly #waiting = new Set<() => void>()
   #timer: Timer | undefined
@@ -108,7 +107,7 @@ export class SchedulingQueue {
     return this.#find(uid) !== undefined || this.#inFlight.has(uid)
   }
 
-  /** A pod without a node appeared. No-op when it is already known. */
+  /** Adds an unscheduled pod, unless it is already known. */
   add(info: PodInfo): void {
     if (this.has(info.uid)) return
     const nowMs = this.#nowMs()
@@ -128,7 +127,7 @@ export class SchedulingQueue {
     })
   }
 
-  /** A waiting pod changed. A pod not known here is added. */
+  /** Updates a pending pod, or adds it if it is unknown. */
   update(previous: PodInfo, next: PodInfo): void {
     const changes = ownPodChanges(previous.pod, next.pod)
     const nominated = next.pod.status?.nominatedNodeName ?? ''
@@ -151,7 +150,7 @@ export class SchedulingQueue {
     }
   }
 
-  /** The pod is gone, or has a node. */
+  /** Removes a pod that was deleted or assigned. */
   delete(uid: string): void {
     this.nominator.remove(uid)
     this.#takeOut(uid)
@@ -167,7 +166,7 @@ export class SchedulingQueue {
     return pod
   }
 
-  /** Resolves when `pop` may give a pod, or when the queue was closed. */
+  /** Resolves when `pop` may return a pod, or when the queue is closed. */
   whenReady(signal: AbortSignal): Promise<void> {
     this.#flushBackoff()
     if (this.#isReady() || this.#isClosed || signal.aborted) return Promise.resolve()
@@ -182,13 +181,13 @@ export class SchedulingQueue {
     })
   }
 
-  /** The pod was bound, or is nobody's business any more. */
+  /** Finishes a pod that was bound or no longer needs scheduling. */
   done(uid: string): void {
     this.#inFlight.end(uid)
     this.#activateWhenBack.delete(uid)
   }
 
-  /** The pod could not be placed and comes back, with what the informer knows of it now. */
+  /** Requeues a pod after a failed attempt. `info` is its latest version. */
   requeue(pod: QueuedPod, info: PodInfo, outcome: Outcome): void {
     const { uid } = info
     const changes = this.#inFlight.changesFor(uid)
@@ -216,13 +215,13 @@ export class SchedulingQueue {
     }
   }
 
-  /** Something happened in the cluster: wakes the pods that it concerns. */
+  /** Requeues the pods that a cluster change may have made schedulable. */
   move(change: ClusterChange): void {
     this.#inFlight.record(change)
     for (const pod of this.#unschedulable.waitingFor(change)) this.#moveIfWorthTrying(pod, change)
   }
 
-  /** Tries a pod at once, whatever it waits for (but not through a gate). */
+  /** Moves a pod to the active queue, unless it is gated. */
   activate(uid: string): void {
     if (this.#inFlight.has(uid)) {
       this.#activateWhenBack.add(uid)
@@ -233,7 +232,7 @@ export class SchedulingQueue {
     if (pod) this.#activate(pod)
   }
 
-  /** Ends all waits. Nothing comes out any more. */
+  /** Wakes all waiters and stops returning pods. */
   close(): void {
     this.#isClosed = true
     this.#timer?.cancel()
@@ -262,14 +261,14 @@ export class SchedulingQueue {
     return verdict
   }
 
-  /** To active, unless a preEnqueue plugin holds the pod back. */
+  /** Moves a pod to `active`, unless a preEnqueue plugin gates it. */
   #activate(pod: QueuedPod): void {
     if (!this.#passesGates(pod)) return
     this.#active.set(pod)
     this.#wake()
   }
 
-  /** To backoff, or to active when the back-off is over. */
+  /** Moves a pod to `backoff`, or to `active` if its backoff has expired. */
   #wait(pod: QueuedPod): void {
     if (pod.backoffUntilMs <= this.#nowMs()) {
       this.#activate(pod)
@@ -326,7 +325,7 @@ export class SchedulingQueue {
     for (const wake of Array.from(this.#waiting)) wake()
   }
 
-  /** Sees to it that the flushes run when the next pod is due. */
+  /** Schedules the next flush. */
   #arm(): void {
     if (this.#isClosed) return
     const nowMs = this.#nowMs()

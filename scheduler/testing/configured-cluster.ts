@@ -4,7 +4,7 @@ import { SimWorld } from '../../platform/sim/index.ts'
 import { parseConfiguration, type SchedulerConfiguration } from '../configuration/configuration-file.ts'
 import { FakeCluster } from './fake-cluster.ts'
 
-/** `body` is the file's YAML without `apiVersion` and `kind`. Each file that it names holds its own path. */
+/** `body` is YAML without `apiVersion` and `kind`. Reading a referenced file returns its path. */
 export function configurationOf(body: string): SchedulerConfiguration {
   const text = `apiVersion: kubescheduler.config.k8s.io/v1\nkind: KubeSchedulerConfiguration\n${body}`
   return parseConfiguration(text, { readText: (path) => path })

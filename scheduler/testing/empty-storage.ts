@@ -1,4 +1,4 @@
-/** A cluster without any storage, for tests: they put into the caches what they need. */
+/** Empty storage caches for tests to populate. */
 import type {
   CSIDriver,
   CSINode,

@@ -1,6 +1,6 @@
 /**
- * A cluster around one `SchedulerCore`, in virtual time: a server that keeps pods and refuses second
- * bindings, informers that hear of changes late, and binds that fail in every way a network knows.
+ * A fake cluster for one `SchedulerCore`, in virtual time: a pod store that rejects second bindings, delayed
+ * informers, and injectable bind failures.
  */
 import { conflict, notFound } from '../../api/meta/status.ts'
 import type { Node, Pod, PodDisruptionBudget } from '../../api/persisted.ts'
@@ -21,7 +21,7 @@ import { emptyStorage } from './empty-storage.ts'
 
 const subject = { group: '', resource: 'pods' }
 
-/** What becomes of one bind request. */
+/** The injected outcome of a bind request. */
 export type BindFate = 'ok' | 'refused' | 'lost before' | 'lost after' | 'hangs'
 
 export class FakeCluster {
@@ -33,23 +33,23 @@ export class FakeCluster {
   readonly nodeCache = new Cache<Node>()
   readonly podCache = new Cache<Pod>()
   readonly storage = emptyStorage()
-  /** How late informers hear. */
+  /** The delay of informer events. */
   informerDelayMs = 1
-  /** How long a deleted pod that has a node takes to end; 0: it is gone at once. */
+  /** How long an assigned pod takes to terminate. */
   graceMs = 0
-  /** The core's loop is over. */
+  /** Whether the scheduling loop has exited. */
   hasEnded = false
   fateOf: () => BindFate = () => 'ok'
   selectorOf: (pod: PodInfo) => Selector = () => nothing
   readonly #server = new Map<string, Pod>()
   readonly #stop = new AbortController()
   #revision = 0
-  /** Requests, ends of pods and news to informers that have not arrived yet. */
+  /** Pending requests, pod terminations and informer events. */
   #inFlight = 0
 
   readonly #run: (durationMs: number) => Promise<void>
 
-  /** `run` lets virtual time pass. */
+  /** `run` advances virtual time. */
   constructor(options: {
     readonly platform: Platform
     readonly run: (durationMs: number) => Promise<void>
@@ -120,15 +120,12 @@ export class FakeCluster {
     await this.#run(durationMs)
   }
 
-  /**
-   * Lets virtual time pass until nothing will happen by itself: no pod is being tried or waits for its
-   * next try, and nothing is under way. Throws when that takes more than ten minutes.
-   */
+  /** Advances virtual time until no pod is active, in backoff or in flight. Throws after ten minutes. */
   async runUntilAtRest(): Promise<void> {
     const endMs = this.platform.clock.monotonicMs() + 600_000
     while (!this.#isAtRest()) {
       if (this.platform.clock.monotonicMs() > endMs)
-        throw new Error(`no rest after ten minutes: ${JSON.stringify(this.core.queue.lengths)}`)
+        throw new Error(`still busy after ten minutes: ${JSON.stringify(this.core.queue.lengths)}`)
       await this.#run(100)
     }
   }
@@ -151,7 +148,7 @@ export class FakeCluster {
     })
   }
 
-  /** Puts an object into one of the caches of `storage`. @throws Conflict when it names another version */
+  /** Stores an object in a `storage` cache. @throws Conflict on a stale resourceVersion */
   put<T extends ApiObject>(cache: Cache<T>, object: T): void {
     const { namespace, name = '', resourceVersion } = object.metadata
     const known = cache.get(namespace, name)

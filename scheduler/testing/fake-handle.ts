@@ -1,4 +1,4 @@
-/** A plugin's surroundings, with nothing in them but what a test puts there. */
+/** An empty plugin handle for tests. */
 import { nothing } from '../../api/meta/selector.ts'
 import { silentLog } from '../../platform/log.ts'
 import { seededRandom } from '../../platform/random.ts'

@@ -1,4 +1,4 @@
-/** A clock that moves when it is told to. */
+/** A manually advanced clock. */
 import type { Clock, Timer } from '../../platform/clock.ts'
 
 export class ManualClock implements Clock {
@@ -19,7 +19,7 @@ export class ManualClock implements Clock {
     return { cancel: () => this.#timers.delete(timer) }
   }
 
-  /** Fires what is due on the way, in order. */
+  /** Fires due timers in order. */
   advance(durationMs: number): void {
     const endMs = this.#nowMs + durationMs
     for (;;) {

@@ -1,4 +1,4 @@
-/** Pods and nodes for tests, with just what a test says about them. */
+/** Minimal pod and node fixtures. */
 import type { Node, Pod } from '../../api/persisted.ts'
 import { persistedMeta } from '../../api/testing/persisted-meta.ts'
 import type { PodSpec, Taint } from '../../api/types.ts'

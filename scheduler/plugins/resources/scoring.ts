@@ -24,7 +24,7 @@ export function allocationScore(
     const capacity = scoredCapacity(name, pod, node)
     if (capacity === 0) continue
     const score = scoreOf(strategy, (100 * Math.min(capacity, usedWith(name, pod, node))) / capacity)
-    // kube-scheduler leaves out a resource to which the shape gives no points.
+    // kube-scheduler ignores a resource that the shape scores as 0.
     if (isShaped && score === 0) continue
     sum += score * weight
     weights += weight
@@ -33,7 +33,7 @@ export function allocationScore(
   return isShaped ? Math.round(sum / weights) : Math.floor(sum / weights)
 }
 
-/** What the node has of a resource. An extended resource that the pod does not ask for counts as absent. */
+/** The node's allocatable amount. An extended resource that the pod does not request counts as absent. */
 export function scoredCapacity(name: string, pod: PodInfo, { allocatable }: NodeInfo): number {
   const isBasic = name === 'cpu' || name === 'memory' || name === 'ephemeral-storage'
   return isBasic || amountOf(pod.requests, name) > 0 ? amountOf(allocatable, name) : 0
@@ -50,7 +50,7 @@ function scoreOf(strategy: ScoringStrategy, usedPercent: number): number {
   return Math.floor(strategy.type === 'MostAllocated' ? usedPercent : 100 - usedPercent)
 }
 
-/** Straight between two points, level before the first and after the last. */
+/** Interpolates linearly between points, and is constant outside them. */
 function shapeAt(shape: readonly ShapePoint[], utilization: number): number {
   const scale = maxNodeScore / maxShapeScore
   const left = shape.findLast((point) => point.utilization < utilization)

@@ -1,5 +1,5 @@
 /**
- * A topology spread constraint, ready to be counted with: its selector parsed, its defaults filled in.
+ * A topology spread constraint with its selector parsed and defaults applied.
  * Source: `pkg/scheduler/framework/plugins/podtopologyspread/common.go`.
  */
 import { matchesRequiredNodeAffinity } from '../../../api/core/node-affinity.ts'
@@ -36,8 +36,8 @@ const systemDefaults: readonly TopologySpreadConstraint[] = [
 ]
 
 /**
- * The pod's constraints of one strictness. A pod without any gets those of its profile, which count the pods
- * of its Services and its controller.
+ * The pod's constraints with one `whenUnsatisfiable` value. A pod without constraints gets the profile's
+ * defaults, which select the pods of its Services and controller.
  */
 export function constraintsOf(
   pod: PodInfo,
@@ -79,7 +79,7 @@ export function countsNode(constraint: Constraint, pod: PodInfo, { node }: NodeI
   return findUntoleratedTaint(node.spec?.taints, tolerations, ['NoSchedule', 'NoExecute']) === undefined
 }
 
-/** How many pods of the namespace on the node match; those on their way out do not count. */
+/** Counts the matching pods of the namespace on the node, excluding terminating ones. */
 export function countMatching(node: NodeInfo, selector: Selector, namespace: string): number {
   let count = 0
   for (const { pod, namespace: theirs, labels } of node.pods) {

@@ -1,11 +1,11 @@
 /**
- * What a pod's claims ask of nodes. Pure over the view of storage.
+ * The node requirements of a pod's claims. Pure functions of the storage view.
  *
- *   bound ──────────▶ the node must reach the volume
- *   waits for pods ─▶ a free volume that the node reaches, else one that can be made for the node
- *   anything else ──▶ the pod waits: the volume controller binds it, whatever the node
+ *   bound ─────────────────▶ the node must have access to the volume
+ *   WaitForFirstConsumer ──▶ match an available volume for the node, or provision one
+ *   unbound, Immediate ────▶ the pod waits for the volume controller to bind it
  *
- * Source: pkg/scheduler/framework/plugins/volumebinding/binder.go. Reasons are its words.
+ * Source: pkg/scheduler/framework/plugins/volumebinding/binder.go, including the messages.
  */
 import {
   claimClassOf,
@@ -29,13 +29,13 @@ import type { StorageView } from '../../storage-view.ts'
 
 export interface PodClaims {
   readonly bound: readonly PersistentVolumeClaim[]
-  /** Those that are bound when their pod has a node, smallest first. */
+  /** Unbound WaitForFirstConsumer claims, smallest first. */
   readonly waiting: readonly PersistentVolumeClaim[]
-  /** Those that should be bound already. */
+  /** Unbound claims with immediate binding. */
   readonly immediate: readonly PersistentVolumeClaim[]
 }
 
-/** The pod's claims by what they need, or why the pod cannot be scheduled at all. */
+/** Groups the pod's claims by binding state, or returns why the pod is unschedulable. */
 export function podClaims(view: StorageView, pod: PodInfo): PodClaims | string {
   const sorted: Record<keyof PodClaims, PersistentVolumeClaim[]> = { bound: [], waiting: [], immediate: [] }
   for (const volume of pod.pod.spec?.volumes ?? []) {
@@ -76,7 +76,7 @@ function claimProblem(
   return isEphemeral ? foreignClaimProblem(pod.pod, claim) : undefined
 }
 
-/** What has to be written for the pod to have its volumes on a node. */
+/** The bindings and provisioning that the pod needs on a node. */
 export interface NodeVolumes {
   readonly ties: readonly { readonly claim: PersistentVolumeClaim; readonly volume: PersistentVolume }[]
   readonly provisions: readonly PersistentVolumeClaim[]
@@ -124,7 +124,7 @@ function provisionProblem(view: StorageView, claim: PersistentVolumeClaim, node:
   return hasSpace(view, { claim, storageClass, node }) ? undefined : nodeReasons.noSpace
 }
 
-/** Only drivers that say so publish how much they can still give. */
+/** Capacity is checked only for drivers that set `storageCapacity`. */
 function hasSpace(
   view: StorageView,
   options: {
