@@ -30,14 +30,22 @@ export function addNodeSettingsFlags(command: Command): Command {
       'another OCI runtime, for RuntimeClasses with that handler; may be given again',
       collectPairs(/^([a-z0-9][a-z0-9-]*)=(.+)$/, 'crun=/usr/bin/crun'),
     )
-    .option('--allowed-unsafe-sysctls <name,…>', 'unsafe sysctls that pods may set; a name may end in *', parseSysctls)
+    .option(
+      '--allowed-unsafe-sysctls <name,…>',
+      'unsafe sysctls that pods may set; a name may end in *',
+      parseSysctls,
+    )
 }
 
 function parseSysctls(text: string): readonly string[] {
   const patterns = text.split(',').filter(Boolean)
-  const invalid = patterns.find((pattern) => !/^(net[./]|fs[./]mqueue[./]|kernel[./](shm|msg|sem))[\w./-]*\*?$/.test(pattern))
+  const invalid = patterns.find(
+    (pattern) => !/^(net[./]|fs[./]mqueue[./]|kernel[./](shm|msg|sem))[\w./-]*\*?$/.test(pattern),
+  )
   if (invalid === undefined) return patterns
-  throw new InvalidArgumentError(`${invalid} is not namespaced; use net.*, fs.mqueue.*, kernel.shm*, kernel.msg* or kernel.sem.`)
+  throw new InvalidArgumentError(
+    `${invalid} is not namespaced; use net.*, fs.mqueue.*, kernel.shm*, kernel.msg* or kernel.sem.`,
+  )
 }
 
 function collectPairs(pattern: RegExp, example: string): (text: string, before: Pairs | undefined) => Pairs {
@@ -93,7 +101,9 @@ export function nodeSettingsFlags(settings: NodeSettings = {}): readonly string[
   return [
     ...registryMirror.map((pair) => `--registry-mirror=${pair.join('=')}`),
     ...(registryCaFile ? [`--registry-ca-file=${registryCaFile}`] : []),
-    ...(allowedUnsafeSysctls.length > 0 ? [`--allowed-unsafe-sysctls=${allowedUnsafeSysctls.join(',')}`] : []),
+    ...(allowedUnsafeSysctls.length > 0
+      ? [`--allowed-unsafe-sysctls=${allowedUnsafeSysctls.join(',')}`]
+      : []),
     ...runtimeHandler.map((pair) => `--runtime-handler=${pair.join('=')}`),
   ]
 }

@@ -17,41 +17,41 @@ function policy(group: string, resource: string, expressions: readonly string[])
   })
 }
 
+void t.test('an expression that fails type checking gets a warning with the reason', async (t) => {
+  const given = policy('apps', 'deployments', [
+    'variables.spec.replicas > 1',
+    "object.spec.replicas > '1'",
+    "object.metadata.namespace == 'a' && object.spec.template.spec.containers.all(c, c.image != '')",
+    'object.spec.replicaz > 1',
+  ])
+  const status = policyStatus(given, [])
+  t.equal(status?.observedGeneration, 2)
+  const warnings = status?.typeChecking?.expressionWarnings ?? []
+  t.same(
+    warnings.map(({ fieldRef }) => fieldRef),
+    ['spec.validations[1].expression', 'spec.validations[3].expression'],
+  )
+  t.match(warnings[0]?.warning, /^apps\/v1, Kind=Deployment: ERROR: .*found no matching overload for '_>_'/)
+  t.match(warnings[1]?.warning, /undefined field 'replicaz'/)
+  t.equal(policyStatus({ ...given, status }, []), undefined, 'a second sync changes nothing')
+})
+
 void t.test(
-  'an expression that fails type checking gets a warning with the reason',
+  'custom resources are checked against their schema, and unknown resources are skipped',
   async (t) => {
-    const given = policy('apps', 'deployments', [
-      'variables.spec.replicas > 1',
-      "object.spec.replicas > '1'",
-      "object.metadata.namespace == 'a' && object.spec.template.spec.containers.all(c, c.image != '')",
-      'object.spec.replicaz > 1',
-    ])
-    const status = policyStatus(given, [])
-    t.equal(status?.observedGeneration, 2)
-    const warnings = status?.typeChecking?.expressionWarnings ?? []
-    t.same(
-      warnings.map(({ fieldRef }) => fieldRef),
-      ['spec.validations[1].expression', 'spec.validations[3].expression'],
-    )
-    t.match(warnings[0]?.warning, /^apps\/v1, Kind=Deployment: ERROR: .*found no matching overload for '_>_'/)
-    t.match(warnings[1]?.warning, /undefined field 'replicaz'/)
-    t.equal(policyStatus({ ...given, status }, []), undefined, 'a second sync changes nothing')
+    const schema = {
+      type: 'object',
+      properties: { spec: { type: 'object', properties: { size: { type: 'integer' } } } },
+    }
+    const definition = trusted<CustomResourceDefinition>({
+      spec: {
+        group: 'example.com',
+        names: { plural: 'widgets', kind: 'Widget' },
+        versions: [{ name: 'v1', schema: { openAPIV3Schema: schema } }],
+      },
+    })
+    const wrong = policy('example.com', 'widgets', ["object.spec.size == 'big'"])
+    t.match(policyStatus(wrong, [definition])?.typeChecking?.expressionWarnings?.[0]?.warning, /Kind=Widget/)
+    t.same(policyStatus(wrong, [])?.typeChecking, {})
   },
 )
-
-void t.test('custom resources are checked against their schema, and unknown resources are skipped', async (t) => {
-  const schema = {
-    type: 'object',
-    properties: { spec: { type: 'object', properties: { size: { type: 'integer' } } } },
-  }
-  const definition = trusted<CustomResourceDefinition>({
-    spec: {
-      group: 'example.com',
-      names: { plural: 'widgets', kind: 'Widget' },
-      versions: [{ name: 'v1', schema: { openAPIV3Schema: schema } }],
-    },
-  })
-  const wrong = policy('example.com', 'widgets', ["object.spec.size == 'big'"])
-  t.match(policyStatus(wrong, [definition])?.typeChecking?.expressionWarnings?.[0]?.warning, /Kind=Widget/)
-  t.same(policyStatus(wrong, [])?.typeChecking, {})
-})

@@ -65,8 +65,8 @@ export const admissionPolicyStatusController: Controller = {
     const queue = context.reconciler('validatingadmissionpolicy-status', {
       reconcile: (name, signal) => reconcile(context, name, signal),
     })
-    const look = (policy: ValidatingAdmissionPolicy) => queue.add(keyOf(policy))
-    policies.onChange({ add: look, update: (_, policy) => look(policy) })
+    const syncContext = (policy: ValidatingAdmissionPolicy) => queue.add(keyOf(policy))
+    policies.onChange({ add: syncContext, update: (_, policy) => syncContext(policy) })
   },
 }
 

@@ -12,23 +12,26 @@ function role(name: string, labels: Record<string, string>, resources: readonly 
   }
 }
 
-t.test('an aggregated role has the deduplicated rules of the selected roles, regardless of their order', (t) => {
-  const labels = { 'aggregate-to-admin': 'true' }
-  const admin: ClusterRole = {
-    ...role('admin', labels, []),
-    aggregationRule: { clusterRoleSelectors: [{ matchLabels: labels }] },
-  }
-  const all = [
-    role('b', labels, ['pods', 'secrets']),
-    admin,
-    role('a', labels, ['pods']),
-    role('c', {}, ['nodes']),
-  ]
-  const rules = aggregatedRules(admin, all)
-  t.same(
-    rules.map(({ resources }) => resources?.[0]),
-    ['pods', 'secrets'],
-  )
-  t.same(aggregatedRules(admin, [...all].reverse()), rules)
-  t.end()
-})
+t.test(
+  'an aggregated role has the deduplicated rules of the selected roles, regardless of their order',
+  (t) => {
+    const labels = { 'aggregate-to-admin': 'true' }
+    const admin: ClusterRole = {
+      ...role('admin', labels, []),
+      aggregationRule: { clusterRoleSelectors: [{ matchLabels: labels }] },
+    }
+    const all = [
+      role('b', labels, ['pods', 'secrets']),
+      admin,
+      role('a', labels, ['pods']),
+      role('c', {}, ['nodes']),
+    ]
+    const rules = aggregatedRules(admin, all)
+    t.same(
+      rules.map(({ resources }) => resources?.[0]),
+      ['pods', 'secrets'],
+    )
+    t.same(aggregatedRules(admin, [...all].reverse()), rules)
+    t.end()
+  },
+)

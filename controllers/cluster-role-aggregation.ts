@@ -31,10 +31,10 @@ export const clusterRoleAggregationController: Controller = {
     const queue = context.reconciler('clusterrole-aggregation', {
       reconcile: (name, signal) => reconcile(context, name, signal),
     })
-    const look = () => {
+    const syncContext = () => {
       for (const role of all.list()) if (role.aggregationRule) queue.add(keyOf(role))
     }
-    all.onChange({ add: look, update: look, delete: look })
+    all.onChange({ add: syncContext, update: syncContext, delete: syncContext })
   },
 }
 

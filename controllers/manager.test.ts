@@ -316,33 +316,30 @@ t.test('no pod is evicted after the manager was partitioned for a minute', async
   )
 })
 
-t.test(
-  'a ReplicaSet name collision leads to a new hash',
-  async (t) => {
-    const world = await ClusterWorld.start(9n)
-    world.createDeployment(deploymentOf('web'))
-    await world.until(() => isRolledOut(world, 3, 'web:1'), 'the rollout')
-    const [first] = world.cluster.all(replicaSets)
-    const name = first?.metadata.name ?? ''
-    world.cluster.remove(deployments, web.namespace, web.name)
-    await world.until(() => world.replicaSetCount() === 0, 'the collection')
-    const foreign = { labels: { app: 'foreign' } }
-    world.cluster.set(replicaSets, {
-      apiVersion: 'apps/v1',
-      kind: 'ReplicaSet',
-      metadata: { name, namespace: 'default', ...foreign },
-      spec: {
-        replicas: 0,
-        selector: { matchLabels: foreign.labels },
-        template: { metadata: foreign, spec: { containers: [] } },
-      },
-    })
-    world.createDeployment(deploymentOf('web'))
-    await world.until(() => isRolledOut(world, 3, 'web:1'), 'the rollout beside the foreign set')
-    t.equal(world.cluster.get(deployments, web.namespace, web.name)?.status?.collisionCount, 1)
-    t.equal(world.cluster.get(replicaSets, 'default', name)?.spec?.replicas, 0)
-  },
-)
+t.test('a ReplicaSet name collision leads to a new hash', async (t) => {
+  const world = await ClusterWorld.start(9n)
+  world.createDeployment(deploymentOf('web'))
+  await world.until(() => isRolledOut(world, 3, 'web:1'), 'the rollout')
+  const [first] = world.cluster.all(replicaSets)
+  const name = first?.metadata.name ?? ''
+  world.cluster.remove(deployments, web.namespace, web.name)
+  await world.until(() => world.replicaSetCount() === 0, 'the collection')
+  const foreign = { labels: { app: 'foreign' } }
+  world.cluster.set(replicaSets, {
+    apiVersion: 'apps/v1',
+    kind: 'ReplicaSet',
+    metadata: { name, namespace: 'default', ...foreign },
+    spec: {
+      replicas: 0,
+      selector: { matchLabels: foreign.labels },
+      template: { metadata: foreign, spec: { containers: [] } },
+    },
+  })
+  world.createDeployment(deploymentOf('web'))
+  await world.until(() => isRolledOut(world, 3, 'web:1'), 'the rollout beside the foreign set')
+  t.equal(world.cluster.get(deployments, web.namespace, web.name)?.status?.collisionCount, 1)
+  t.equal(world.cluster.get(replicaSets, 'default', name)?.spec?.replicas, 0)
+})
 
 t.test('orphaned sets and pods are adopted by a Deployment that selects them', async (t) => {
   const world = await ClusterWorld.start(10n)

@@ -131,14 +131,14 @@ export const namespaceController: Controller = {
       reconcile: (key, signal) => reconcile(context, key, signal),
       workers: 10,
     })
-    const look = (namespace: Namespace) => {
+    const syncContext = (namespace: Namespace) => {
       if (namespace.metadata.deletionTimestamp !== undefined) queue.add(keyOf(namespace))
     }
-    all.onChange({ add: look, update: (_, next) => look(next) })
+    all.onChange({ add: syncContext, update: (_, next) => syncContext(next) })
     context.informer(podResource).onChange({
       delete: (pod) => {
         const namespace = all.get(undefined, pod.metadata.namespace ?? '')
-        if (namespace) look(namespace)
+        if (namespace) syncContext(namespace)
       },
     })
   },

@@ -11,8 +11,8 @@ t.test('the TTL has hysteresis, so one node more or less does not flip it', (t) 
 
 t.test('every node is annotated', async (t) => {
   const world = await ClusterWorld.start(1n, { controllers: ['ttl-controller'] })
-  const isTold = () =>
+  const isReported = () =>
     world.cluster.all(nodes).every(({ metadata }) => metadata.annotations?.[ttlAnnotation] === '0')
-  await world.until(isTold, 'the annotation')
+  await world.until(isReported, 'the annotation')
   t.pass()
 })

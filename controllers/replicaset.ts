@@ -155,7 +155,7 @@ export const replicaSetController = replicaController({
 })
 
 /** The inputs of one reconcile. */
-interface Look<O extends ApiObject> {
+interface SyncContext<O extends ApiObject> {
   readonly context: ControllerContext
   readonly kind: ReplicaKind<O>
   readonly expectations: Expectations
@@ -163,8 +163,10 @@ interface Look<O extends ApiObject> {
   readonly signal: AbortSignal
 }
 
-async function reconcile<O extends ApiObject>(look: Look<O>): Promise<ReconcileResult | undefined> {
-  const { context, kind, expectations, key, signal } = look
+async function reconcile<O extends ApiObject>(
+  syncContext: SyncContext<O>,
+): Promise<ReconcileResult | undefined> {
+  const { context, kind, expectations, key, signal } = syncContext
   const { namespace, name } = splitKey(key)
   const object = context.informer(kind.resource).get(namespace, name)
   if (!object) {
@@ -172,8 +174,8 @@ async function reconcile<O extends ApiObject>(look: Look<O>): Promise<ReconcileR
     return undefined
   }
   const mayAct = expectations.isSatisfied(key)
-  const observed = await observe(look, object)
-  const failure = mayAct ? await act(look, object, observed) : undefined
+  const observed = await observe(syncContext, object)
+  const failure = mayAct ? await act(syncContext, object, observed) : undefined
   const status = replicaSetStatus(observed, failure, context.now())
   if (!deepEqual(status, observed.replicaSet.status)) {
     await context.client.resource(kind.resource, namespace).updateStatus({ ...object, status }, { signal })
@@ -186,7 +188,7 @@ async function reconcile<O extends ApiObject>(look: Look<O>): Promise<ReconcileR
 }
 
 async function observe<O extends ApiObject>(
-  { context, kind, signal }: Look<O>,
+  { context, kind, signal }: SyncContext<O>,
   object: Persisted<O>,
 ): Promise<ObservedReplicaSet> {
   const pods = context.informer(podResource)
@@ -208,7 +210,7 @@ async function observe<O extends ApiObject>(
 }
 
 async function act<O extends ApiObject>(
-  { context, kind, expectations, key, signal }: Look<O>,
+  { context, kind, expectations, key, signal }: SyncContext<O>,
   owner: O,
   observed: ObservedReplicaSet,
 ): Promise<unknown> {

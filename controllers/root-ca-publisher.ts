@@ -47,10 +47,10 @@ export const rootCaPublisher: Controller = {
       add: (namespace) => queue.add(keyOf(namespace)),
       update: (_, namespace) => queue.add(keyOf(namespace)),
     })
-    const look = ({ metadata }: ConfigMap) => {
+    const syncContext = ({ metadata }: ConfigMap) => {
       if (metadata.name === rootCaName) queue.add(metadata.namespace ?? '')
     }
-    context.informer(configMaps).onChange({ update: (_, map) => look(map), delete: look })
+    context.informer(configMaps).onChange({ update: (_, map) => syncContext(map), delete: syncContext })
   },
 }
 

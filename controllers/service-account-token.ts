@@ -70,13 +70,13 @@ export const serviceAccountTokenController: Controller = {
       reconcile: (key, signal) => reconcile(context, serviceAccountPrivateKey, key, signal),
     })
     const all = context.informer(secrets)
-    const look = (secret: Secret) => {
+    const syncContext = (secret: Secret) => {
       if (secret.type === tokenSecretType) queue.add(keyOf(secret))
     }
-    all.onChange({ add: look, update: (_, secret) => look(secret) })
+    all.onChange({ add: syncContext, update: (_, secret) => syncContext(secret) })
     context.informer(serviceAccounts).onChange({
-      add: ({ metadata }) => all.list(metadata.namespace).forEach(look),
-      delete: ({ metadata }) => all.list(metadata.namespace).forEach(look),
+      add: ({ metadata }) => all.list(metadata.namespace).forEach(syncContext),
+      delete: ({ metadata }) => all.list(metadata.namespace).forEach(syncContext),
     })
   },
 }

@@ -54,7 +54,7 @@ export const taintEvictionController: Controller = {
     const queue = context.reconciler('taint-eviction', {
       reconcile: (key, signal) => reconcile(context, tainted, key, signal),
     })
-    const lookAtNode = (node: Node) => {
+    const enqueueForNode = (node: Node) => {
       const name = keyOf(node)
       const known = tainted.get(name) ?? []
       const taints = datedTaints(node, known, context.now())
@@ -64,14 +64,14 @@ export const taintEvictionController: Controller = {
       for (const pod of pods.byIndex(nodeNameIndex, name)) queue.add(keyOf(pod))
     }
     context.informer(nodes).onChange({
-      add: lookAtNode,
-      update: (_, node) => lookAtNode(node),
+      add: enqueueForNode,
+      update: (_, node) => enqueueForNode(node),
       delete: (node) => tainted.delete(keyOf(node)),
     })
-    const lookAtPod = (pod: Pod) => {
+    const enqueueForPod = (pod: Pod) => {
       if (tainted.has(pod.spec?.nodeName ?? '')) queue.add(keyOf(pod))
     }
-    pods.onChange({ add: lookAtPod, update: (_, pod) => lookAtPod(pod) })
+    pods.onChange({ add: enqueueForPod, update: (_, pod) => enqueueForPod(pod) })
   },
 }
 

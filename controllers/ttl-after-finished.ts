@@ -27,10 +27,10 @@ export const ttlAfterFinishedController: Controller = {
     const queue = context.reconciler('ttl-after-finished', {
       reconcile: (key, signal) => reconcile(context, key, signal),
     })
-    const look = (job: Job) => {
+    const syncContext = (job: Job) => {
       if (expiryMs(job) !== undefined) queue.add(keyOf(job))
     }
-    context.informer(jobs).onChange({ add: look, update: (_, job) => look(job) })
+    context.informer(jobs).onChange({ add: syncContext, update: (_, job) => syncContext(job) })
   },
 }
 

@@ -90,7 +90,10 @@ t.test('the same host port on different host IPs does not conflict', async (t) =
 t.test('an unsafe sysctl must be allowlisted, and no sysctl may change a host namespace', async (t) => {
   const setting = (name: string) => ({ securityContext: { sysctls: [{ name, value: '1' }] } })
   t.equal(admit(setting('kernel/shm_rmid_forced')), undefined)
-  t.match(admit(setting('kernel.msgmax')), { reason: 'SysctlForbidden', message: '"kernel.msgmax" not allowlisted' })
+  t.match(admit(setting('kernel.msgmax')), {
+    reason: 'SysctlForbidden',
+    message: '"kernel.msgmax" not allowlisted',
+  })
   t.equal(admit(setting('kernel.msgmax'), { allowedUnsafeSysctls: ['kernel.msg*'] }), undefined)
   t.match(admit({ ...setting('net.ipv4.tcp_rmem'), hostNetwork: true })?.message, 'not allowed with host net')
 })

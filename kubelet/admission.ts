@@ -61,7 +61,13 @@ export function admitPod(input: AdmissionInput): Rejection | undefined {
         "Pod was rejected: Predicate NodeAffinity failed: node(s) didn't match Pod's node affinity/selector",
     }
   }
-  return pressureProblem(input) ?? securityContextProblem(input) ?? appArmorProblem(input) ?? resourceLack(input) ?? takenPort(pod, others)
+  return (
+    pressureProblem(input) ??
+    securityContextProblem(input) ??
+    appArmorProblem(input) ??
+    checkResources(input) ??
+    checkHostPorts(pod, others)
+  )
 }
 
 /**
@@ -81,11 +87,11 @@ function pressureProblem({ pod, pressures }: AdmissionInput): Rejection | undefi
 /** A pod that requests a profile must not run unconfined. */
 function appArmorProblem({ pod, hasAppArmor }: AdmissionInput): Rejection | undefined {
   const { spec } = pod
-  const asked = [spec, ...(spec?.initContainers ?? []), ...(spec?.containers ?? [])].some((one) => {
+  const needsAppArmor = [spec, ...(spec?.initContainers ?? []), ...(spec?.containers ?? [])].some((one) => {
     const type = one?.securityContext?.appArmorProfile?.type
     return type !== undefined && type !== 'Unconfined'
   })
-  if (hasAppArmor || !asked) return undefined
+  if (hasAppArmor || !needsAppArmor) return undefined
   return {
     reason: 'AppArmor',
     message: 'Pod was rejected: Cannot enforce AppArmor: AppArmor is not enabled on the host',
@@ -93,9 +99,9 @@ function appArmorProblem({ pod, hasAppArmor }: AdmissionInput): Rejection | unde
 }
 
 /** Rejects the pod if its requests do not fit. */
-export function resourceLack({ pod, others, allocatable, node }: AdmissionInput): Rejection | undefined {
+export function checkResources({ pod, others, allocatable, node }: AdmissionInput): Rejection | undefined {
   const podsMax = Number(allocatable.pods ?? 110)
-  if (others.length + 1 > podsMax) return lack('pods', 1, others.length, podsMax)
+  if (others.length + 1 > podsMax) return outOfResource('pods', 1, others.length, podsMax)
   for (const [name, wanted] of podRequests(pod)) {
     const available = allocatable[name] ?? node?.status?.allocatable?.[name]
     // An extended resource that the node does not advertise may be managed by a scheduler extender.
@@ -107,19 +113,24 @@ export function resourceLack({ pod, others, allocatable, node }: AdmissionInput)
     )
     if (compareQuantities(wanted, subtractQuantities(total, used)) <= 0) continue
     const number = (quantity: Quantity) => (name === 'cpu' ? toMilli(quantity) : toWhole(quantity))
-    return lack(name, number(wanted), number(used), number(total))
+    return outOfResource(name, number(wanted), number(used), number(total))
   }
   return undefined
 }
 
-function lack(name: string, requested: number, used: number, capacity: number): Rejection {
+function outOfResource(name: string, requested: number, used: number, capacity: number): Rejection {
   const message = `Pod was rejected: Node didn't have enough resource: ${name}, requested: ${requested}, used: ${used}, capacity: ${capacity}`
   return { reason: `OutOf${name}`, message }
 }
 
-function securityContextProblem({ pod, node, allowedUnsafeSysctls = [] }: AdmissionInput): Rejection | undefined {
+function securityContextProblem({
+  pod,
+  node,
+  allowedUnsafeSysctls = [],
+}: AdmissionInput): Rejection | undefined {
   const sysctl = forbiddenSysctl(pod.spec, allowedUnsafeSysctls)
-  if (sysctl !== undefined) return { reason: 'SysctlForbidden', message: `Pod was rejected: forbidden sysctl: ${sysctl}` }
+  if (sysctl !== undefined)
+    return { reason: 'SysctlForbidden', message: `Pod was rejected: forbidden sysctl: ${sysctl}` }
   const isStrict = pod.spec?.securityContext?.supplementalGroupsPolicy === 'Strict'
   if (!isStrict || node?.status?.features?.supplementalGroupsPolicy !== false) return undefined
   return {
@@ -145,7 +156,7 @@ function portsOf(pod: Pod): readonly HostPort[] {
   )
 }
 
-function takenPort(pod: Pod, others: readonly Pod[]): Rejection | undefined {
+function checkHostPorts(pod: Pod, others: readonly Pod[]): Rejection | undefined {
   const taken = others.flatMap(portsOf)
   const clash = portsOf(pod).find((port) =>
     taken.some(({ key, ip }) => key === port.key && (ip === '' || port.ip === '' || ip === port.ip)),

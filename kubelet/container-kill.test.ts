@@ -1,6 +1,6 @@
 import t from 'tap'
 import { SimWorld } from '../platform/sim/index.ts'
-import { Grace, signalText } from './container-kill.ts'
+import { GracePeriod, signalText } from './container-kill.ts'
 
 t.test('every spelling of STOPSIGNAL is normalized', async (t) => {
   t.equal(signalText('SIGTERM'), 'SIGTERM')
@@ -15,7 +15,7 @@ t.test('a grace period can be shortened, but not below its minimum', async (t) =
   const world = new SimWorld(1n)
   const { clock } = world.startProcess({ name: 'n1', machine: world.machine('n1') }).platform
   const nowMs = clock.wallMs()
-  const grace = new Grace(clock, nowMs + 30_000)
+  const grace = new GracePeriod(clock, nowMs + 30_000)
   grace.shorten(nowMs + 10_000)
   grace.shorten(nowMs + 20_000)
   t.equal(grace.remainingMs, 10_000)

@@ -18,7 +18,7 @@ const rtMin = 34
 const rtMax = 64
 
 /** A grace period that can be shortened, with an interruptible wait. */
-export class Grace {
+export class GracePeriod {
   readonly #clock: Clock
   readonly #waiters = new Set<() => void>()
   #deadlineMs: number
@@ -72,7 +72,7 @@ export interface KillRequest {
   readonly reference: ObjectReference
   readonly podIP: string
   readonly message: string
-  readonly grace: Grace
+  readonly grace: GracePeriod
   readonly signal: AbortSignal
 }
 

@@ -9,7 +9,7 @@ import { runHook } from './lifecycle-hooks.ts'
 import type { Sandbox } from './network/pod-network.ts'
 import { ephemeralContainersOf, type Waiting } from './pod-model.ts'
 import type { ContainerKind, ContainerMount, ContainerSpec } from './runtime/oci-runtime.ts'
-import { hostnameOf, hostsFile, kernelNameOf, resolvConf } from './volumes/pod-files.ts'
+import { hostnameOf, hostsFile, utsHostnameOf, resolvConf } from './volumes/pod-files.ts'
 import type { PodVolumes } from './volumes/pod-volumes.ts'
 import { withoutHookSecrets } from './runtime/fake/hook-secrets.ts'
 import type { WorkerContext } from './worker-context.ts'
@@ -138,7 +138,7 @@ async function specFor(context: WorkerContext, request: StartRequest, id: string
     blockDevices: volumes.devicesOf(container),
     grants: (await context.devices?.prepare(pod, container, signal)) ?? [],
     hugePages: context.hugePages,
-    hostname: kernelName(pod, config),
+    hostname: utsHostname(pod, config),
     nodeMemoryBytes: context.nodeMemoryBytes,
   })
 }
@@ -161,8 +161,8 @@ async function pidSharingOf(
   return { containerId: found.id }
 }
 
-function kernelName(pod: Pod, config: WorkerContext['config']): string {
-  return kernelNameOf(pod, hostnameOf(pod, config.nodeName), config.clusterDomain ?? 'cluster.local')
+function utsHostname(pod: Pod, config: WorkerContext['config']): string {
+  return utsHostnameOf(pod, hostnameOf(pod, config.nodeName), config.clusterDomain ?? 'cluster.local')
 }
 
 /**
@@ -181,7 +181,7 @@ async function systemMounts(
   const taken = new Set(own.map((mount) => mount.destination))
   const texts = {
     '/etc/hosts': hostsFile({ pod, podIP, hostname, clusterDomain, nodeText: host.hosts() }),
-    '/etc/hostname': `${kernelName(pod, config)}\n`,
+    '/etc/hostname': `${utsHostname(pod, config)}\n`,
     '/etc/resolv.conf': resolvConf({
       pod,
       clusterDns: config.clusterDns ?? [],

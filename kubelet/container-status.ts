@@ -13,7 +13,7 @@ import {
   type PodObservation,
   presentRecord,
   shouldRestart,
-  shownRecord,
+  reportedRecord,
 } from './pod-model.ts'
 import type { ContainerKind, ContainerRecord, ResolvedUser } from './runtime/oci-runtime.ts'
 
@@ -33,12 +33,12 @@ export function containerStatusOf(
   kind: ContainerKind,
 ): ContainerStatus {
   const { observed } = input
-  const record = shownRecord(observed, container.name)
+  const record = reportedRecord(observed, container.name)
   const before = observed.containers.find(
     (one) => one.containerName === container.name && one.attempt === (record?.attempt ?? 0) - 1,
   )
   const { state, last } = statesOf(input, container, kind, record, before)
-  const findings = record?.state === 'running' ? observed.work.get(container.name)?.findings : undefined
+  const probeState = record?.state === 'running' ? observed.work.get(container.name)?.probeState : undefined
   const isInitDone =
     kind === 'init' && !isSidecar(container) && record?.state === 'exited' && record.exitCode === 0
   return {
@@ -46,8 +46,8 @@ export function containerStatusOf(
     image: record?.image ?? container.image ?? '',
     imageID: record?.imageRef ?? record?.imageId ?? '',
     restartCount: record?.attempt ?? 0,
-    ready: kind !== 'ephemeral' && (isInitDone || (findings?.isReady === true && !record?.isUnready)),
-    ...(kind === 'ephemeral' ? {} : { started: findings?.isStarted ?? false }),
+    ready: kind !== 'ephemeral' && (isInitDone || (probeState?.isReady === true && !record?.isUnready)),
+    ...(kind === 'ephemeral' ? {} : { started: probeState?.isStarted ?? false }),
     state,
     lastState: last,
     ...(record?.resources !== undefined
@@ -152,7 +152,7 @@ function neverStarted(
 function isInitPending(input: ContainerStatusInput, container: Container): boolean {
   const record = presentRecord(input.observed, container.name)
   if (record === undefined) return true
-  if (isSidecar(container)) return !(input.observed.work.get(container.name)?.findings?.isStarted ?? false)
+  if (isSidecar(container)) return !(input.observed.work.get(container.name)?.probeState?.isStarted ?? false)
   return !(record.state === 'exited' && record.exitCode === 0)
 }
 

@@ -9,7 +9,7 @@ import { sleep } from '../platform/clock.ts'
 import { withAnySignal } from '../platform/signals.ts'
 import type { TaskGroup } from '../platform/tasks.ts'
 import { type Backoff, backoffAfterRestarts, type BackoffLimits, nextBackoff } from './backoff.ts'
-import { Grace, killContainer } from './container-kill.ts'
+import { GracePeriod, killContainer } from './container-kill.ts'
 import { containerResources, resourceTextsOf } from './container-spec.ts'
 import { startContainer } from './container-start.ts'
 import { containerIdText } from './container-status.ts'
@@ -17,7 +17,7 @@ import { podGroup } from './control-groups.ts'
 import { ensureImage } from './image-puller.ts'
 import type { Sandbox } from './network/pod-network.ts'
 import { referenceTo } from './pod-events.ts'
-import type { ContainerOperation, ContainerWork, Failure, ProbeFindings, Waiting } from './pod-model.ts'
+import type { ContainerOperation, ContainerWork, Failure, ProbeState, Waiting } from './pod-model.ts'
 import type { PodAction } from './pod-plan.ts'
 import { ContainerProbes } from './probes/container-probes.ts'
 import type { ContainerRecord } from './runtime/oci-runtime.ts'
@@ -29,7 +29,7 @@ export const quickBackoff: BackoffLimits = { initialMs: 500, maxMs: 60_000, forg
 const slowBackoff: BackoffLimits = { initialMs: 10_000, maxMs: 300_000, forgetAfterMs: 1_200_000 }
 
 /** The container worker's view of its pod worker. */
-export interface PodSide {
+export interface PodWorkerHandle {
   readonly context: WorkerContext
   readonly tasks: TaskGroup
   readonly volumes: PodVolumes
@@ -53,10 +53,10 @@ export interface ProbeCount {
 
 export class ContainerWorker implements ContainerWork {
   readonly #probeCounts = new Map<string, ProbeCount>()
-  readonly #side: PodSide
+  readonly #parent: PodWorkerHandle
   #operation: ContainerOperation | undefined
   #probes: { readonly containerId: string; readonly running: ContainerProbes } | undefined
-  #grace: Grace | undefined
+  #grace: GracePeriod | undefined
   /** Cancels a running postStart hook. */
   #hook: AbortController | undefined
   /** Set if the postStart hook failed, in which case the container must be killed. */
@@ -67,16 +67,16 @@ export class ContainerWorker implements ContainerWork {
   #backoffKey: Pick<ContainerRecord, 'image' | 'resources'> | undefined
   #failure: Failure | undefined
 
-  constructor(side: PodSide) {
-    this.#side = side
+  constructor(parent: PodWorkerHandle) {
+    this.#parent = parent
   }
 
   get operation(): ContainerOperation | undefined {
     return this.#operation
   }
 
-  get findings(): ProbeFindings | undefined {
-    if (this.#hookFailure === undefined) return this.#probes?.running.findings()
+  get probeState(): ProbeState | undefined {
+    if (this.#hookFailure === undefined) return this.#probes?.running.probeState()
     return { isStarted: false, isReady: false, failure: { probe: 'postStart', message: this.#hookFailure } }
   }
 
@@ -97,17 +97,17 @@ export class ContainerWorker implements ContainerWork {
   }
 
   /** Restores the crash backoff from a container that an earlier kubelet created. */
-  takeUp({ attempt, createdAtMs, image, resources = {} }: ContainerRecord): void {
-    const earned = backoffAfterRestarts(attempt, createdAtMs)
-    if (earned === undefined || createdAtMs < (this.#crashBackoff?.sinceMs ?? 0)) return
-    this.#crashBackoff = earned
+  adopt({ attempt, createdAtMs, image, resources = {} }: ContainerRecord): void {
+    const backoff = backoffAfterRestarts(attempt, createdAtMs)
+    if (backoff === undefined || createdAtMs < (this.#crashBackoff?.sinceMs ?? 0)) return
+    this.#crashBackoff = backoff
     this.#backoffKey = { image, resources }
   }
 
   /**
    * Updates backoffs and probes for the current spec and container. Probes start after the postStart hook.
    */
-  tend(container: Container | undefined, running: ContainerRecord | undefined): void {
+  sync(container: Container | undefined, running: ContainerRecord | undefined): void {
     if (container !== undefined && this.#operation === undefined) this.#resetBackoffOnChange(container)
     if (running === undefined) this.#hookFailure = undefined
     if (running?.id === this.#probes?.containerId) return
@@ -129,12 +129,12 @@ export class ContainerWorker implements ContainerWork {
       case 'kill-container':
         return this.#operate('killing', (signal) => this.#kill(action, signal))
       case 'remove-container':
-        return this.#operate('removing', () => this.#side.context.host.runtime.remove(action.record.id))
+        return this.#operate('removing', () => this.#parent.context.host.runtime.remove(action.record.id))
     }
   }
 
   /** The pod is terminating: cancels the postStart hook and shortens any running grace period. */
-  endBy(deadlineMs: number): void {
+  terminateBy(deadlineMs: number): void {
     this.#hook?.abort()
     this.#grace?.shorten(deadlineMs)
   }
@@ -162,24 +162,24 @@ export class ContainerWorker implements ContainerWork {
   #operate(operation: ContainerOperation, work: (signal: AbortSignal) => Promise<void>): void {
     if (this.#operation !== undefined) return
     this.#operation = operation
-    this.#side.tasks.run(operation, async (signal) => {
+    this.#parent.tasks.run(operation, async (signal) => {
       try {
         await work(signal)
       } catch (error) {
         // The plan repeats the action immediately, which would be a hot loop while the runtime is down.
-        await sleep(this.#side.context.platform.clock, quickBackoff.initialMs, signal)
+        await sleep(this.#parent.context.platform.clock, quickBackoff.initialMs, signal)
         throw error
       } finally {
         this.#operation = undefined
-        if (!this.#side.tasks.isClosed) this.#side.notify()
+        if (!this.#parent.tasks.isClosed) this.#parent.notify()
       }
     })
   }
 
   async #pull(container: Container, attempt: number, signal: AbortSignal): Promise<void> {
-    const pod = this.#side.pod()
+    const pod = this.#parent.pod()
     const reference = referenceTo(pod, container)
-    const result = await ensureImage(this.#side.context, { pod, container, reference, signal })
+    const result = await ensureImage(this.#parent.context, { pod, container, reference, signal })
     if ('waiting' in result) return this.#fail(result.waiting, slowBackoff)
     this.#failure = undefined
     this.#imageReadyFor = attempt
@@ -187,9 +187,9 @@ export class ContainerWorker implements ContainerWork {
 
   async #start(action: Extract<PodAction, { kind: 'start-container' }>, signal: AbortSignal): Promise<void> {
     const { container, attempt, type } = action
-    const { context, volumes, loadVolumes } = this.#side
-    const pod = this.#side.pod()
-    const sandbox = this.#side.sandbox()
+    const { context, volumes, loadVolumes } = this.#parent
+    const pod = this.#parent.pod()
+    const sandbox = this.#parent.sandbox()
     if (sandbox === undefined) return
     this.#hook = new AbortController()
     const result = await withAnySignal([signal, this.#hook.signal], (hookSignal) =>
@@ -209,7 +209,8 @@ export class ContainerWorker implements ContainerWork {
     if ('waiting' in result) {
       this.#fail(result.waiting, result.isQuick ? quickBackoff : slowBackoff)
       // The image may have been garbage collected since it was pulled.
-      if ((await context.host.images.find(container.image ?? '')) === undefined) this.#imageReadyFor = undefined
+      if ((await context.host.images.find(container.image ?? '')) === undefined)
+        this.#imageReadyFor = undefined
       return
     }
     this.#failure = undefined
@@ -218,9 +219,9 @@ export class ContainerWorker implements ContainerWork {
   }
 
   async #resize(container: Container, record: ContainerRecord): Promise<void> {
-    const { runtime } = this.#side.context.host
-    const { config, nodeMemoryBytes } = this.#side.context
-    const pod = this.#side.pod()
+    const { runtime } = this.#parent.context.host
+    const { config, nodeMemoryBytes } = this.#parent.context
+    const pod = this.#parent.pod()
     const group = podGroup(pod, config.podPidsLimit)
     const setGroup = () => runtime.setGroup(group.path, group.resources)
     try {
@@ -237,10 +238,10 @@ export class ContainerWorker implements ContainerWork {
 
   async #kill(action: Extract<PodAction, { kind: 'kill-container' }>, signal: AbortSignal): Promise<void> {
     const { record, container, deadlineMs, reason } = action
-    const { context } = this.#side
-    const grace = new Grace(context.platform.clock, deadlineMs)
+    const { context } = this.#parent
+    const grace = new GracePeriod(context.platform.clock, deadlineMs)
     this.#grace = grace
-    const probe = this.findings?.failure?.probe ?? 'liveness'
+    const probe = this.probeState?.failure?.probe ?? 'liveness'
     const messages: Readonly<Record<string, string>> = {
       Unhealthy:
         probe === 'postStart'
@@ -253,8 +254,8 @@ export class ContainerWorker implements ContainerWork {
       await killContainer(context, {
         record,
         container,
-        reference: referenceTo(this.#side.pod(), container),
-        podIP: this.#side.sandbox()?.ip || context.config.address,
+        reference: referenceTo(this.#parent.pod(), container),
+        podIP: this.#parent.sandbox()?.ip || context.config.address,
         message: messages[reason] ?? `Stopping container ${record.containerName}`,
         grace,
         signal,
@@ -265,13 +266,13 @@ export class ContainerWorker implements ContainerWork {
   }
 
   #fail(waiting: Waiting, limits: BackoffLimits): void {
-    const nowMs = this.#side.context.platform.clock.wallMs()
+    const nowMs = this.#parent.context.platform.clock.wallMs()
     this.#failure = { atMs: nowMs, backoff: nextBackoff(this.#failure?.backoff, nowMs, limits), waiting }
   }
 
   #openProbes(container: Container, record: ContainerRecord): ContainerProbes {
-    const { context, notify, tasks } = this.#side
-    const status = this.#side.status()
+    const { context, notify, tasks } = this.#parent
+    const status = this.#parent.status()
     const known = [...(status?.containerStatuses ?? []), ...(status?.initContainerStatuses ?? [])].find(
       (one) => one.containerID === containerIdText(record),
     )
@@ -279,18 +280,18 @@ export class ContainerWorker implements ContainerWork {
       context,
       container,
       containerId: record.id,
-      podIP: this.#side.sandbox()?.ip || context.config.address,
+      podIP: this.#parent.sandbox()?.ip || context.config.address,
       startedAtMs: record.startedAtMs ?? record.createdAtMs,
       wasReady: known?.ready === true,
       wasStarted: known?.started === true,
       onChange: notify,
       onResult: (probe, { isSuccess, message }) => {
         const name = `${probe.charAt(0).toUpperCase()}${probe.slice(1)}`
- const result = isSuccess ? 'successful' : 'failed'
- const count = (this.#probeCounts.get(name + result)?.count ?? 0) + 1
- this.#probeCounts.set(name + result, { container: container.name, probe_type: name, result, count })
- if (isSuccess) return
-        const reference = referenceTo(this.#side.pod(), container)
+        const result = isSuccess ? 'successful' : 'failed'
+        const count = (this.#probeCounts.get(name + result)?.count ?? 0) + 1
+        this.#probeCounts.set(name + result, { container: container.name, probe_type: name, result, count })
+        if (isSuccess) return
+        const reference = referenceTo(this.#parent.pod(), container)
         context.events.eventFor(reference, 'Warning', 'Unhealthy', `${name} probe failed: ${message}`)
       },
       signal: tasks.signal,

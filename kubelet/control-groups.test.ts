@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { ResourceRequirements } from '../api/types.ts'
-import { classGroups, podGroup } from './control-groups.ts'
+import { qosCgroups, podGroup } from './control-groups.ts'
 import { containerOf, podOf } from './testing/pod-fixtures.ts'
 
 const podWith = (...all: ResourceRequirements[]) =>
@@ -29,7 +29,7 @@ t.test('a pod is limited when each of its containers is', async (t) => {
 })
 
 t.test('the Burstable cgroup is weighted by total requests, and BestEffort has the minimum', async (t) => {
-  const groups = classGroups([asking('1'), asking('500m'), podOf()], 4000)
+  const groups = qosCgroups([asking('1'), asking('500m'), podOf()], 4000)
   t.same(
     groups.map(({ path, resources }) => [path, resources.cpuShares]),
     [

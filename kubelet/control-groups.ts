@@ -75,12 +75,12 @@ export function podGroup(pod: Pod, pidsLimit: number | undefined): ControlGroup 
 }
 
 /** The `kubepods` and QoS cgroups for the given active pods. */
-export function classGroups(pods: readonly Pod[], nodeCpuMillis: number): readonly ControlGroup[] {
+export function qosCgroups(pods: readonly Pod[], nodeCpuMillis: number): readonly ControlGroup[] {
   const burstable = pods.filter((pod) => qosClass(pod) === 'Burstable')
-  const asked = burstable.reduce((sum, pod) => sum + requestedCpu(pod), 0)
+  const requestedMillis = burstable.reduce((sum, pod) => sum + requestedCpu(pod), 0)
   return [
     { path: 'kubepods', resources: { cpuShares: cpuSharesOf(nodeCpuMillis), cpuPeriodUs } },
-    { path: 'kubepods/burstable', resources: { cpuShares: cpuSharesOf(asked), cpuPeriodUs } },
+    { path: 'kubepods/burstable', resources: { cpuShares: cpuSharesOf(requestedMillis), cpuPeriodUs } },
     { path: 'kubepods/besteffort', resources: { cpuShares: sharesMin, cpuPeriodUs } },
   ]
 }

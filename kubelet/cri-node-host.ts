@@ -59,10 +59,9 @@ export async function createCriNodeHost(
   } catch (error) {
     client.close()
     const hint = error instanceof RpcError ? '; check that it is running with its CRI plugin enabled' : ''
-    throw new Error(
-      `cannot use the container runtime at ${endpoint}: ${messageOf(error)}${hint}`,
-      { cause: error },
-    )
+    throw new Error(`cannot use the container runtime at ${endpoint}: ${messageOf(error)}${hint}`, {
+      cause: error,
+    })
   }
 }
 
@@ -74,5 +73,7 @@ async function checkCgroupDriver(client: RpcClient): Promise<void> {
     throw error
   })
   if (config?.linux === undefined || config.linux.cgroupDriver === 'cgroupfs') return
-  throw new Error('the systemd cgroup driver is not supported; set SystemdCgroup = false (containerd) or cgroup_manager = "cgroupfs" (CRI-O)')
+  throw new Error(
+    'the systemd cgroup driver is not supported; set SystemdCgroup = false (containerd) or cgroup_manager = "cgroupfs" (CRI-O)',
+  )
 }

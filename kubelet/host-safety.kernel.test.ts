@@ -48,12 +48,14 @@ for (const name of ['./dot', 'link/n1', 'a space\tand tab']) {
 }
 
 t.test('a persistent volume is not deleted through a bind mount', async (t) => {
-  const path = await new LinuxStorageHost({ files, processes, rootDir: `${dir}/link` }).makeFolder('pv')
+  const path = await new LinuxStorageHost({ files, processes, rootDir: `${dir}/link` }).createVolumeDirectory(
+    'pv',
+  )
   const host = new LinuxStorageHost({ files, processes, rootDir: `${dir}/real` })
   await processes.run({ command: 'mount', args: ['--bind', `${dir}/user`, path], timeoutMs: 10_000 })
-  await t.rejects(host.removeFolder(path), /is a mount point/)
+  await t.rejects(host.removeVolumeDirectory(path), /is a mount point/)
   await unmountUnder(platform, path)
-  await host.removeFolder(path)
+  await host.removeVolumeDirectory(path)
   t.same([files.exists(path), files.exists(userFile)], [false, true])
 })
 

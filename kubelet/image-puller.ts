@@ -4,7 +4,7 @@ import { isNotFound } from '../api/meta/status.ts'
 import type { Container, ObjectReference, Pod, Secret } from '../api/types.ts'
 import { messageOf } from '../platform/assert.ts'
 import { type Image, ImageError, type RegistryCredentials } from './images/image-service.ts'
-import { loginsFor } from './images/logins.ts'
+import { matchingCredentials } from './images/credentials.ts'
 import { parseReference } from './images/reference.ts'
 import { localRegistry } from './images/registry.ts'
 import type { Waiting } from './pod-model.ts'
@@ -120,5 +120,5 @@ async function credentialsFor(
       if (!isNotFound(error)) throw error
     }
   }
-  return loginsFor(parseReference(image), found)
+  return matchingCredentials(parseReference(image), found)
 }

@@ -106,12 +106,20 @@ t.test("a RuntimeClass's handler chooses the runtime", async (t) => {
 t.test('an image may have many layers and repeat one', async (t) => {
   const { platform, dir, machine } = node
   const architecture = machineArchitecture()
-  const layerOf = (path: string, content: string | Uint8Array) => [{ type: 'file', path, content, mode: 0o755 } as const]
+  const layerOf = (path: string, content: string | Uint8Array) => [
+    { type: 'file', path, content, mode: 0o755 } as const,
+  ]
   const versions = Array.from({ length: 21 }, (_, index) => layerOf('version', `${index % 20}\n`))
   const layers = [layerOf('cat', platform.files.readBytes('/bin/busybox')), ...versions]
   const image = 'skedia.local/layers:1'
-  await writeLayout(platform, `${dir}/layout`, [{ name: image, architecture, layers, config: { Cmd: ['/cat', '/version'] } }])
-  await loadImages(platform, { directory: `${machine.rootDir}/images`, architecture }, { path: `${dir}/layout` })
+  await writeLayout(platform, `${dir}/layout`, [
+    { name: image, architecture, layers, config: { Cmd: ['/cat', '/version'] } },
+  ])
+  await loadImages(
+    platform,
+    { directory: `${machine.rootDir}/images`, architecture },
+    { path: `${dir}/layout` },
+  )
   await node.create('layers', { containers: [containerOf('c', { image })] })
   await node.endOf('layers')
   t.same(await node.linesOf('layers'), ['0'])

@@ -293,23 +293,30 @@ t.test('the Node owns its Lease and reports its features', async (t) => {
   const found = await node.get(nodes, 'n1')
   t.same(found?.status?.features, { supplementalGroupsPolicy: true })
   const lease = await node.get(leases, 'n1', 'kube-node-lease')
-  t.same(lease?.metadata.ownerReferences, [{ apiVersion: 'v1', kind: 'Node', name: 'n1', uid: found?.metadata.uid }])
+  t.same(lease?.metadata.ownerReferences, [
+    { apiVersion: 'v1', kind: 'Node', name: 'n1', uid: found?.metadata.uid },
+  ])
 })
 
-t.test('a crashing container keeps its resources in the status, and a new image ends its backoff', async (t) => {
-  const node = await nodeWith()
-  const resources = { requests: { cpu: '100m' } }
-  const container = containerOf('c', { command: ['sh', '-c', 'exit 1'], resources })
-  await node.create('crash', { containers: [container] })
-  await node.run(100_000)
-  const api = node.api.resource(pods, 'default')
-  const pod = await api.get('crash')
-  t.match(pod.status?.containerStatuses, [{ state: { waiting: { reason: 'CrashLoopBackOff' } }, resources }])
-  const image = 'skedia.local/web:2'
-  await api.update({ ...pod, spec: { ...pod.spec, containers: [{ ...container, image }] } })
-  await node.run(3000)
-  t.match((await api.get('crash')).status?.containerStatuses, [{ image }])
-})
+t.test(
+  'a crashing container keeps its resources in the status, and a new image ends its backoff',
+  async (t) => {
+    const node = await nodeWith()
+    const resources = { requests: { cpu: '100m' } }
+    const container = containerOf('c', { command: ['sh', '-c', 'exit 1'], resources })
+    await node.create('crash', { containers: [container] })
+    await node.run(100_000)
+    const api = node.api.resource(pods, 'default')
+    const pod = await api.get('crash')
+    t.match(pod.status?.containerStatuses, [
+      { state: { waiting: { reason: 'CrashLoopBackOff' } }, resources },
+    ])
+    const image = 'skedia.local/web:2'
+    await api.update({ ...pod, spec: { ...pod.spec, containers: [{ ...container, image }] } })
+    await node.run(3000)
+    t.match((await api.get('crash')).status?.containerStatuses, [{ image }])
+  },
+)
 
 t.test('a pod with a long grace period does not suspend eviction', async (t) => {
   const node = await nodeWith()

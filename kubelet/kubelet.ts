@@ -26,7 +26,7 @@ import { CsiVolumes } from './csi/csi-volumes.ts'
 import { DeviceManager } from './devices/device-manager.ts'
 import { EvictionManager } from './eviction/eviction-manager.ts'
 import type { KubeletConfig } from './kubelet-config.ts'
-import { cleanImages } from './images/image-clean-up.ts'
+import { runImageGc } from './images/image-gc.ts'
 import { NodeAgent } from './node/node-agent.ts'
 import { allocatableOf, capacityOf } from './node/node-object.ts'
 import type { MachineFacts, NodeHost } from './node-host.ts'
@@ -187,7 +187,7 @@ class RunningKubelet implements Kubelet {
     })
     this.#agent.start()
     this.#tasks.run('eviction', (signal) => this.#eviction.run(signal))
-    this.#tasks.run('image clean-up', (signal) => cleanImages(platform, host, signal))
+    this.#tasks.run('image clean-up', (signal) => runImageGc(platform, host, signal))
     this.#informers.start()
     this.#tasks.run('first list', async (signal) => {
       await this.#informers.waitForSync(signal)
@@ -215,12 +215,12 @@ class RunningKubelet implements Kubelet {
     const sources = [staticPods, hostProcesses].filter((source) => source !== undefined)
     const { clock, log } = this.#parts.platform
     const periodMs = sources.length > 0 ? filesPeriodMs : idlePeriodMs
-    let hasLooked = false
+    let hasSynced = false
     this.#tasks.run('pods from files', async (signal) => {
       for (let problem = ''; ; await sleep(clock, periodMs, signal)) {
         try {
-          this.#mirrors.set((await Promise.all(sources.map((source) => source.look()))).flat())
-          hasLooked = true
+          this.#mirrors.set((await Promise.all(sources.map((source) => source.sync()))).flat())
+          hasSynced = true
           problem = ''
         } catch (error) {
           if (problem !== messageOf(error))
@@ -235,7 +235,7 @@ class RunningKubelet implements Kubelet {
         // Sleeping first keeps these writes from slowing down cluster startup.
         await sleep(clock, periodMs, signal)
         const { node } = this.#agent
-        if (hasLooked && node !== undefined) await this.#mirrors.sync(node, signal)
+        if (hasSynced && node !== undefined) await this.#mirrors.sync(node, signal)
       }
     })
   }

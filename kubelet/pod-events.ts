@@ -24,7 +24,7 @@ export function referenceTo(pod: Pod, container?: Container): ObjectReference {
 }
 
 /** The containers that have just entered a backoff, with the messages of their BackOff events. */
-export function backoffsBegun(
+export function newBackoffs(
   pod: Pod,
   before: PodStatus | undefined,
   after: PodStatus,

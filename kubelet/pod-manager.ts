@@ -13,11 +13,11 @@ import { messageOf } from '../platform/assert.ts'
 import { formatTime } from '../platform/clock.ts'
 import type { TaskGroup } from '../platform/tasks.ts'
 import { type AdmissionInput, admitPod, type Rejection } from './admission.ts'
-import { classGroups } from './control-groups.ts'
+import { qosCgroups } from './control-groups.ts'
 import type { Pressure } from './eviction/thresholds.ts'
 import type { Sandbox } from './network/pod-network.ts'
 import { graceSecondsOf } from './pod-plan.ts'
-import { judgeResize } from './resize.ts'
+import { admitResize } from './resize.ts'
 import { PodWorker } from './pod-worker.ts'
 import type { StatusManager } from './status-manager.ts'
 import type { WorkerContext } from './worker-context.ts'
@@ -48,7 +48,7 @@ export class PodManager {
   /** The status of each rejected pod by uid, kept so that it can be reported again. */
   readonly #rejected = new Map<string, PodStatus>()
   /** Pods whose admission is waiting for a fresh copy of the Node. */
-  readonly #asking = new Set<string>()
+  readonly #awaitingNode = new Set<string>()
   /** Pods whose final cleanup is in progress. */
   readonly #disposing = new Set<string>()
 
@@ -130,13 +130,13 @@ export class PodManager {
   /** A resize is applied only if it fits on the node. */
   #update(entry: Entry, wanted: Pod): void {
     const { worker } = entry
-    const { pod, pending, isResized } = judgeResize(wanted, worker.pod, () =>
+    const { pod, pending, isResized } = admitResize(wanted, worker.pod, () =>
       this.#admissionInput(this.#options.node(), wanted.metadata.uid),
     )
     entry.deferred = pending?.reason === 'Deferred' ? wanted : undefined
     worker.update(pod, pending)
     if (!worker.isFinished) this.#checkpoint(pod)
-    if (isResized) this.#weighClasses()
+    if (isResized) this.#updateQosCgroups()
   }
 
   /** Retries deferred resizes after a pod has released its resources. */
@@ -157,7 +157,7 @@ export class PodManager {
     const uid = pod.metadata.uid ?? ''
     this.#options.status.forget(uid)
     this.#rejected.delete(uid)
-    this.#asking.delete(uid)
+    this.#awaitingNode.delete(uid)
     const entry = this.#entries.get(uid)
     if (entry === undefined) return
     entry.isGone = true
@@ -194,7 +194,7 @@ export class PodManager {
       pod,
       sandbox,
       onFinished: () => {
-        this.#weighClasses()
+        this.#updateQosCgroups()
         this.#retryResizes()
         const entry = this.#entries.get(uid)
         if (entry?.isGone === true) this.#dispose(uid, entry)
@@ -202,18 +202,19 @@ export class PodManager {
     })
     this.#entries.set(uid, { worker, isGone: false, deferred: undefined })
     worker.update(pod)
-    this.#weighClasses()
+    this.#updateQosCgroups()
   }
 
   /** Sets the CPU weight of each QoS cgroup from the requests of its active pods. */
-  #weighClasses(): void {
+  #updateQosCgroups(): void {
     const { allocatable, context, tasks } = this.#options
     const running = Array.from(this.#entries.values(), ({ worker }) => worker)
       .filter((worker) => !worker.isFinished)
       .map(({ pod }) => pod)
-    const groups = classGroups(running, toMilli(parseQuantity(allocatable.cpu ?? 0)))
+    const groups = qosCgroups(running, toMilli(parseQuantity(allocatable.cpu ?? 0)))
     tasks.run('update QoS cgroups', async () => {
-      for (const { path, resources } of groups) await context.metrics.cgroup('update', () => context.host.runtime.setGroup(path, resources))
+      for (const { path, resources } of groups)
+        await context.metrics.cgroup('update', () => context.host.runtime.setGroup(path, resources))
     })
   }
 
@@ -260,16 +261,16 @@ export class PodManager {
   #admitByFreshNode(pod: Pod): void {
     const { tasks, fetchNode } = this.#options
     const uid = pod.metadata.uid ?? ''
-    if (this.#asking.has(uid)) return
-    this.#asking.add(uid)
+    if (this.#awaitingNode.has(uid)) return
+    this.#awaitingNode.add(uid)
     tasks.run('refresh the node for admission', async (signal) => {
       try {
         const rejection = this.#rejectionOf(pod, await fetchNode(signal))
-        if (!this.#asking.has(uid) || this.#entries.has(uid)) return
+        if (!this.#awaitingNode.has(uid) || this.#entries.has(uid)) return
         if (rejection === undefined) this.#accept(pod)
         else this.#reject(pod, rejection)
       } finally {
-        this.#asking.delete(uid)
+        this.#awaitingNode.delete(uid)
       }
     })
   }

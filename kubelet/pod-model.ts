@@ -19,7 +19,7 @@ export interface Waiting {
 }
 
 /** The probe results of a running container. */
-export interface ProbeFindings {
+export interface ProbeState {
   readonly isStarted: boolean
   readonly isReady: boolean
   /** Set if the container must be killed after a failed startup probe, liveness probe or postStart hook. */
@@ -51,7 +51,7 @@ export interface ContainerWork {
   /** The operation in flight. The plan starts no other until it completes. */
   readonly operation?: ContainerOperation | undefined
   /** Undefined unless the container is running. */
-  readonly findings?: ProbeFindings | undefined
+  readonly probeState?: ProbeState | undefined
   /** The attempt for which the image has been pulled. */
   readonly imageReadyFor?: number | undefined
   readonly crashBackoff?: Backoff | undefined
@@ -107,7 +107,7 @@ export function latestRecord(
  * The record to report in the status. While a container is being created or its postStart hook is running,
  * this is still the previous record.
  */
-export function shownRecord(observed: PodObservation, name: string): ContainerRecord | undefined {
+export function reportedRecord(observed: PodObservation, name: string): ContainerRecord | undefined {
   const isStarting = observed.work.get(name)?.operation === 'starting'
   const containers = observed.containers.filter(
     ({ state }) => state === 'exited' || (state === 'running' && !isStarting),

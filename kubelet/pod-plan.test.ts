@@ -15,7 +15,7 @@ import {
   sandboxOf,
 } from './testing/pod-fixtures.ts'
 
-function said(action: PodAction): string {
+function describeAction(action: PodAction): string {
   switch (action.kind) {
     case 'pull-image':
       return `pull ${action.container.name} for attempt ${action.attempt}`
@@ -33,13 +33,13 @@ function said(action: PodAction): string {
 }
 
 function plan(pod: Pod, observed: Partial<PodObservation>): readonly string[] {
-  return planPod({ pod, observed: observationOf(observed), nowMs }).actions.map(said)
+  return planPod({ pod, observed: observationOf(observed), nowMs }).actions.map(describeAction)
 }
 
 const work = (of: Readonly<Record<string, ContainerWork>>) => ({ work: new Map(Object.entries(of)) })
 const hasImage: ContainerWork = { imageReadyFor: 0 }
 const ready = (...names: string[]) => work(Object.fromEntries(names.map((name) => [name, hasImage])))
-const started: ContainerWork = { findings: { isStarted: true, isReady: true } }
+const started: ContainerWork = { probeState: { isStarted: true, isReady: true } }
 
 t.test('a new pod gets its sandbox first', async (t) => {
   t.same(plan(podOf(), { sandbox: undefined }), ['create-sandbox'])
@@ -130,7 +130,7 @@ t.test('a crash backoff delays the restart and sets the wake time', async (t) =>
   t.same(waiting.actions, [])
   t.equal(waiting.wakeAtMs, nowMs + 10_000)
   const later = planPod({ pod: podOf(), observed, nowMs: nowMs + 10_000 })
-  t.same(later.actions.map(said), ['pull c for attempt 2'])
+  t.same(later.actions.map(describeAction), ['pull c for attempt 2'])
 })
 
 t.test('a failed pull is retried after its backoff', async (t) => {
@@ -141,14 +141,14 @@ t.test('a failed pull is retried after its backoff', async (t) => {
   }
   const observed = observationOf(work({ c: { failure } }))
   t.equal(planPod({ pod: podOf(), observed, nowMs }).wakeAtMs, nowMs + 10_000)
-  t.same(planPod({ pod: podOf(), observed, nowMs: nowMs + 10_000 }).actions.map(said), [
+  t.same(planPod({ pod: podOf(), observed, nowMs: nowMs + 10_000 }).actions.map(describeAction), [
     'pull c for attempt 0',
   ])
 })
 
 t.test("a failed liveness probe kills with the probe's grace period", async (t) => {
   const failure = { probe: 'liveness', message: 'no', graceSeconds: 3 } as const
-  const unhealthy = work({ c: { findings: { isStarted: true, isReady: false, failure } } })
+  const unhealthy = work({ c: { probeState: { isStarted: true, isReady: false, failure } } })
   t.same(plan(podOf(), { containers: [recordOf('c')], ...unhealthy }), ['kill c Unhealthy in 3 s'])
 })
 
@@ -264,7 +264,7 @@ t.test(
             containers: [containerOf('a'), containerOf('b')],
           })
           const simulation = new PodSimulation(pod)
-          for (const event of happenings) simulation.happen(event)
+          for (const event of happenings) simulation.applyEvent(event)
           simulation.settle()
         },
       ),

@@ -126,7 +126,7 @@ class Planning {
       return
     }
     if (!sandbox.isReady) {
-      this.#leaveSandbox()
+      this.#discardSandbox()
       return
     }
     // Ephemeral containers come first, so that a pod with a failing init container can be debugged.
@@ -181,7 +181,7 @@ class Planning {
   }
 
   /** The sandbox is dead. Kills the remaining containers, then removes it so that a new one is created. */
-  #leaveSandbox(): void {
+  #discardSandbox(): void {
     const living = this.#observed.containers.filter(isAlive)
     for (const record of living) this.#kill(record, this.#nowMs, 'SandboxChanged')
     if (living.length === 0 && isIdle(this.#observed)) this.#actions.push({ kind: 'remove-sandbox' })
@@ -198,7 +198,7 @@ class Planning {
         this.#runContainer(container, 'init')
         const isStarted =
           record?.state === 'running' &&
-          (this.#observed.work.get(container.name)?.findings?.isStarted ?? false)
+          (this.#observed.work.get(container.name)?.probeState?.isStarted ?? false)
         if (!isStarted && !hasStartedMain) return false
         continue
       }
@@ -260,7 +260,7 @@ class Planning {
   }
 
   #keepRunning(container: Container, record: ContainerRecord): void {
-    const failure = this.#observed.work.get(container.name)?.findings?.failure
+    const failure = this.#observed.work.get(container.name)?.probeState?.failure
     const graceMs = (failure?.graceSeconds ?? graceSecondsOf(this.#pod)) * 1000
     if (failure !== undefined) this.#kill(record, this.#nowMs + graceMs, 'Unhealthy')
     else if (record.specHash !== containerSpecHash(container))

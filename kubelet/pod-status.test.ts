@@ -28,7 +28,7 @@ const conditions = (status: PodStatus) =>
       reason === undefined ? value : `${value} ${reason}`,
     ]),
   )
-const up = { work: new Map([['c', { findings: { isStarted: true, isReady: true } }]]) }
+const up = { work: new Map([['c', { probeState: { isStarted: true, isReady: true } }]]) }
 
 t.test('a pod is Pending with ContainerCreating while its container is created', async (t) => {
   const status = statusOf(podOf(), {})

@@ -19,7 +19,7 @@ import {
   mainContainersOf,
   type PodObservation,
   presentRecord,
-  shownRecord,
+  reportedRecord,
 } from './pod-model.ts'
 import { isPodDone } from './pod-plan.ts'
 import { type ResizePending, resizeOf } from './resize.ts'
@@ -116,7 +116,7 @@ export function phaseOf(input: PodStatusInput): Phase {
 function currentPhase({ pod, observed, previous }: PodStatusInput): Phase {
   if (previous?.phase === 'Running') return 'Running'
   const haveAllStarted = mainContainersOf(pod).every(
-    (container) => shownRecord(observed, container.name) !== undefined,
+    (container) => reportedRecord(observed, container.name) !== undefined,
   )
   return haveAllStarted ? 'Running' : 'Pending'
 }
@@ -157,7 +157,7 @@ function conditionsOf(input: WithPhase): readonly PodCondition[] {
 function resizeOfPod({ pod, observed, resizePending }: WithPhase): readonly PodCondition[] {
   const inFlight = [...initContainersOf(pod).filter(isSidecar), ...mainContainersOf(pod)].filter(
     (container) => {
-      const record = shownRecord(observed, container.name)
+      const record = reportedRecord(observed, container.name)
       return record?.state === 'running' && resizeOf(container, record.resources) !== 'none'
     },
   )
@@ -197,7 +197,7 @@ function initializedOf({ pod, observed, phase }: WithPhase): PodCondition {
     if (hasMain) return false
     const record = presentRecord(observed, container.name)
     if (record === undefined) return true
-    if (isSidecar(container)) return !(observed.work.get(container.name)?.findings?.isStarted ?? false)
+    if (isSidecar(container)) return !(observed.work.get(container.name)?.probeState?.isStarted ?? false)
     return !(record.state === 'exited' && record.exitCode === 0)
   })
   if (incomplete.length === 0) return { type: 'Initialized', status: 'True' }
@@ -219,7 +219,7 @@ function containersReadyOf({ pod, observed, phase }: WithPhase): PodCondition {
     return !(
       record?.state === 'running' &&
       !record.isUnready &&
-      (observed.work.get(container.name)?.findings?.isReady ?? false)
+      (observed.work.get(container.name)?.probeState?.isReady ?? false)
     )
   })
   if (unready.length === 0) return { type, status: 'True' }

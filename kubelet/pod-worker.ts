@@ -18,9 +18,9 @@ import { TaskGroup } from '../platform/tasks.ts'
 import { nextBackoff, retryAtMs } from './backoff.ts'
 import { pullErrorShownMs } from './container-status.ts'
 import { podGroup } from './control-groups.ts'
-import { ContainerWorker, type PodSide, type ProbeCount, quickBackoff } from './container-worker.ts'
+import { ContainerWorker, type PodWorkerHandle, type ProbeCount, quickBackoff } from './container-worker.ts'
 import type { Sandbox } from './network/pod-network.ts'
-import { backoffsBegun, referenceTo } from './pod-events.ts'
+import { newBackoffs, referenceTo } from './pod-events.ts'
 import {
   type Failure,
   allContainersOf,
@@ -67,7 +67,7 @@ export class PodWorker {
   readonly #volumes: PodVolumes
   readonly #firstSeenAtMs: number
   readonly #onFinished: () => void
-  readonly #side: PodSide
+  readonly #handle: PodWorkerHandle
   /** By container name. */
   readonly #workers = new Map<string, ContainerWorker>()
   #sandboxOperation: SandboxOperation | undefined
@@ -80,8 +80,8 @@ export class PodWorker {
   #volumesReady: Promise<void> | undefined
   #refreshAtMs: number
   #timer: Timer | undefined
-  #isPassing = false
-  #hasLooked = false
+  #isSyncing = false
+  #hasSynced = false
   #isDirty = false
   #isFinished = false
 
@@ -111,7 +111,7 @@ export class PodWorker {
       storage: context.storage,
       pod: () => this.#pod,
     })
-    this.#side = {
+    this.#handle = {
       context,
       tasks: this.#tasks,
       volumes: this.#volumes,
@@ -168,18 +168,18 @@ export class PodWorker {
     if (current !== undefined && current.startedAtMs + current.graceSeconds * 1000 <= deadlineMs) return
     const kept = current?.failure ?? failure
     this.#termination = { graceSeconds, startedAtMs: nowMs, ...(kept === undefined ? {} : { failure: kept }) }
-    for (const worker of this.#workers.values()) worker.endBy(deadlineMs)
+    for (const worker of this.#workers.values()) worker.terminateBy(deadlineMs)
     this.notify()
   }
 
   /** Requests a sync. */
   notify(): void {
     for (const worker of this.#workers.values()) worker.wake()
-    if (this.#isPassing) {
+    if (this.#isSyncing) {
       this.#isDirty = true
       return
     }
-    this.#isPassing = true
+    this.#isSyncing = true
     this.#tasks.run('pass', async () => {
       try {
         do {
@@ -187,7 +187,7 @@ export class PodWorker {
           await this.#context.metrics.podSync(() => this.#pass())
         } while (this.#isDirty && !this.#tasks.isClosed)
       } finally {
-        this.#isPassing = false
+        this.#isSyncing = false
       }
     })
   }
@@ -207,7 +207,7 @@ export class PodWorker {
     if (this.#sandbox?.isReady && this.#context.host.network.hasEnded?.(this.#sandbox.id))
       this.#sandbox = { ...this.#sandbox, isReady: false }
     this.#watchDeadline()
-    this.#tend(containers)
+    this.#sync(containers)
     const nowMs = clock.wallMs()
     const plan = planPod({ pod: this.#pod, observed: this.#observe(containers), nowMs })
     const mayStart = this.#context.mayStart() || isStaticPod(this.#pod)
@@ -219,21 +219,21 @@ export class PodWorker {
   }
 
   /** Creates the container workers and updates their probes. */
-  #tend(containers: readonly ContainerRecord[]): void {
-    if (!this.#hasLooked) for (const record of containers) this.#workerOf(record.containerName).takeUp(record)
-    this.#hasLooked = true
+  #sync(containers: readonly ContainerRecord[]): void {
+    if (!this.#hasSynced) for (const record of containers) this.#workerOf(record.containerName).adopt(record)
+    this.#hasSynced = true
     for (const container of allContainersOf(this.#pod)) {
       const running = containers.find(
         (record) => record.containerName === container.name && record.state === 'running',
       )
-      this.#workerOf(container.name).tend(container, running)
+      this.#workerOf(container.name).sync(container, running)
     }
   }
 
   #workerOf(name: string): ContainerWorker {
     const found = this.#workers.get(name)
     if (found !== undefined) return found
-    const made = new ContainerWorker(this.#side)
+    const made = new ContainerWorker(this.#handle)
     this.#workers.set(name, made)
     return made
   }
@@ -307,7 +307,9 @@ export class PodWorker {
     try {
       const runtimeHandler = await runtimeHandlerOf(this.#context, this.#pod, this.#tasks.signal)
       await this.#context.metrics.cgroup('create', () => host.runtime.setGroup(group.path, group.resources))
-      this.#sandbox = await this.#context.metrics.runtime('run_podsandbox', () => host.network.setUp(sandboxRequestOf(this.#pod, config, { id, runtimeHandler })))
+      this.#sandbox = await this.#context.metrics.runtime('run_podsandbox', () =>
+        host.network.setUp(sandboxRequestOf(this.#pod, config, { id, runtimeHandler })),
+      )
       const policy = spec?.dnsPolicy
       const wantsClusterDns =
         policy === 'ClusterFirstWithHostNet' || (policy === 'ClusterFirst' && !spec?.hostNetwork)
@@ -345,7 +347,9 @@ export class PodWorker {
   #loadVolumes(): Promise<void> {
     if (this.#volumesReady === undefined) {
       const facts = this.#context.facts(this.#sandbox)
-      const loading = this.#context.metrics.storage('volume_mount', () => this.#volumes.refresh(facts, this.#tasks.signal))
+      const loading = this.#context.metrics.storage('volume_mount', () =>
+        this.#volumes.refresh(facts, this.#tasks.signal),
+      )
       this.#volumesReady = loading
       loading.catch(() => {
         this.#volumesReady = undefined
@@ -366,7 +370,9 @@ export class PodWorker {
 
   async #finish(): Promise<void> {
     if (this.#isFinished) return
-    await this.#context.metrics.storage('volume_unmount', () => this.#context.storage.removePod(this.#pod.metadata.uid ?? ''))
+    await this.#context.metrics.storage('volume_unmount', () =>
+      this.#context.storage.removePod(this.#pod.metadata.uid ?? ''),
+    )
     this.#isFinished = true
     this.#onFinished()
   }
@@ -393,10 +399,11 @@ export class PodWorker {
       resizePending: this.#resizePending,
       isFinished: this.#isFinished,
     })
-    for (const { container, message } of backoffsBegun(this.#pod, this.#status, status))
+    for (const { container, message } of newBackoffs(this.#pod, this.#status, status))
       this.#context.events.eventFor(referenceTo(this.#pod, container), 'Warning', 'BackOff', message)
     const { metrics, platform } = this.#context
-    if (status.phase === 'Running' && known?.phase !== 'Running') metrics.podStartSeconds.observe((platform.clock.monotonicMs() - this.#firstSeenAtMs) / 1000)
+    if (status.phase === 'Running' && known?.phase !== 'Running')
+      metrics.podStartSeconds.observe((platform.clock.monotonicMs() - this.#firstSeenAtMs) / 1000)
     this.#status = status
     this.#context.report(this.#pod, status, this.#isFinished)
   }

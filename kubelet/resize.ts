@@ -11,7 +11,7 @@
 import { deepEqual } from '../api/meta/json.ts'
 import { compareQuantities, parseQuantity, zeroQuantity } from '../api/meta/quantity.ts'
 import type { Container, Pod } from '../api/types.ts'
-import { type AdmissionInput, type Rejection, resourceLack } from './admission.ts'
+import { type AdmissionInput, type Rejection, checkResources } from './admission.ts'
 import type { ResourceTexts } from './runtime/oci-runtime.ts'
 
 export interface ResizePending {
@@ -28,7 +28,7 @@ export interface ResizeVerdict {
 }
 
 /** `allocated` is the same pod with its previously allocated resources. */
-export function judgeResize(
+export function admitResize(
   wanted: Pod,
   allocated: Pod,
   nodeOf: () => Omit<AdmissionInput, 'pod'>,
@@ -41,9 +41,9 @@ export function judgeResize(
     pending: { reason, message: message.replace('Pod was rejected: ', '') },
     isResized: false,
   })
-  const never = resourceLack({ ...node, pod: wanted, others: [] })
+  const never = checkResources({ ...node, pod: wanted, others: [] })
   if (never !== undefined) return refused('Infeasible', never)
-  const now = resourceLack({ ...node, pod: wanted })
+  const now = checkResources({ ...node, pod: wanted })
   if (now !== undefined) return refused('Deferred', now)
   return { pod: wanted, pending: undefined, isResized: true }
 }

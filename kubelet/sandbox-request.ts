@@ -4,7 +4,7 @@ import { podGroupPath } from './control-groups.ts'
 import type { KubeletConfig } from './kubelet-config.ts'
 import type { SandboxRequest } from './network/pod-network.ts'
 import { allContainersOf } from './pod-model.ts'
-import { hostnameOf, kernelNameOf } from './volumes/pod-files.ts'
+import { hostnameOf, utsHostnameOf } from './volumes/pod-files.ts'
 
 /** @throws Error if the pod's FQDN is too long for a hostname */
 export function sandboxRequestOf(
@@ -22,7 +22,7 @@ export function sandboxRequestOf(
     usesHostIpc: spec?.hostIPC === true,
     usesHostPid: spec?.hostPID === true,
     hostPorts: hostPortsOf(pod),
-    hostname: kernelNameOf(pod, hostnameOf(pod, nodeName), clusterDomain),
+    hostname: utsHostnameOf(pod, hostnameOf(pod, nodeName), clusterDomain),
     cgroupParent: podGroupPath(pod),
     sysctls: sysctlsOf(pod),
     sharesPids: spec?.shareProcessNamespace === true,

@@ -6,7 +6,7 @@ import { StatusManager, withStatus } from './status-manager.ts'
 import { MemoryApi } from './testing/memory-api.ts'
 import { podOf } from './testing/pod-fixtures.ts'
 
-async function place(pendingDelayMs = 0) {
+async function setUp(pendingDelayMs = 0) {
   const world = new SimWorld(1n)
   const { platform } = world.startProcess({ name: 'n1', machine: world.machine('n1') })
   const api = new MemoryApi(platform.clock)
@@ -19,7 +19,7 @@ async function place(pendingDelayMs = 0) {
 const running: PodStatus = { phase: 'Running', conditions: [{ type: 'Ready', status: 'True' }] }
 
 t.test('an unchanged status is written only once', async (t) => {
-  const { world, manager, client, pod } = await place()
+  const { world, manager, client, pod } = await setUp()
   manager.set(pod, running, false)
   await world.run(100)
   const written = await client.get('web')
@@ -30,7 +30,7 @@ t.test('an unchanged status is written only once', async (t) => {
 })
 
 t.test("another writer's concurrent changes are preserved", async (t) => {
-  const { world, manager, client, pod } = await place()
+  const { world, manager, client, pod } = await setUp()
   const conditions = [{ type: 'PodScheduled', status: 'True' }]
   await client.updateStatus({ ...pod, status: { conditions } })
   manager.set(pod, running, false)
@@ -44,7 +44,7 @@ t.test("another writer's concurrent changes are preserved", async (t) => {
 })
 
 t.test('writes are retried until the apiserver is reachable, with the newest status', async (t) => {
-  const { world, api, manager, client, pod } = await place()
+  const { world, api, manager, client, pod } = await setUp()
   api.isDown = true
   manager.set(pod, running, false)
   await world.run(20_000)
@@ -55,7 +55,7 @@ t.test('writes are retried until the apiserver is reachable, with the newest sta
 })
 
 t.test('deletion completes only after the pod has terminated', async (t) => {
-  const { world, manager, client } = await place()
+  const { world, manager, client } = await setUp()
   await client.delete('web', { gracePeriodSeconds: 30 })
   const deleted = await client.get('web')
   manager.set(deleted, running, false)
@@ -67,7 +67,7 @@ t.test('deletion completes only after the pod has terminated', async (t) => {
 })
 
 t.test('a new pod of the same name is left alone', async (t) => {
-  const { world, manager, client, pod } = await place()
+  const { world, manager, client, pod } = await setUp()
   await client.delete('web', { gracePeriodSeconds: 0 })
   const namesake: Pod = { ...podOf(), metadata: { name: 'web', namespace: 'default', uid: 'another' } }
   await client.create(namesake)
@@ -99,7 +99,7 @@ t.test('pendingDelayMs delays only a Pending status', async (t) => {
     ['Pending', false],
     ['Running', true],
   ] as const) {
-    const { world, manager, client, pod } = await place(3_000)
+    const { world, manager, client, pod } = await setUp(3_000)
     const isWritten = async () => (await client.get('web')).status?.message === 'new'
     manager.set(pod, { phase, message: 'new' }, false)
     await world.run(100)

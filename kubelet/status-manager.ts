@@ -127,13 +127,13 @@ export class StatusManager {
           pod: entry.pod.metadata.name,
           error: messageOf(error),
         })
-        const isHopeless = error instanceof ApiError && (error.code === 422 || error.code === 403)
-        if (isHopeless)
+        const isPermanent = error instanceof ApiError && (error.code === 422 || error.code === 403)
+        if (isPermanent)
           this.#log.error('the apiserver rejected a pod status', {
             pod: entry.pod.metadata.name,
             error: messageOf(error),
           })
-        await sleep(this.#clock, isHopeless ? retryMaxMs * 6 : retryMs, signal)
+        await sleep(this.#clock, isPermanent ? retryMaxMs * 6 : retryMs, signal)
         retryMs = Math.min(retryMs * 2, retryMaxMs)
       }
     }
@@ -162,7 +162,9 @@ export class StatusManager {
         entry.pod = current
       }
     }
-    throw new Error(`updating the status of pod ${entry.pod.metadata.name} failed with ${conflictsMax} consecutive conflicts`)
+    throw new Error(
+      `updating the status of pod ${entry.pod.metadata.name} failed with ${conflictsMax} consecutive conflicts`,
+    )
   }
 
   async #delete(entry: Entry, signal: AbortSignal): Promise<void> {

@@ -18,14 +18,22 @@ const safeSysctls = [
 ] as const
 
 /** Returns why the pod's sysctls are forbidden, if they are. An allowed pattern may end in `*`. */
-export function forbiddenSysctl(spec: PodSpec | undefined, allowedUnsafe: readonly string[]): string | undefined {
+export function forbiddenSysctl(
+  spec: PodSpec | undefined,
+  allowedUnsafe: readonly string[],
+): string | undefined {
   const patterns = [...safeSysctls, ...allowedUnsafe.map(normalizeSysctl)]
   for (const sysctl of spec?.securityContext?.sysctls ?? []) {
     const name = normalizeSysctl(sysctl.name)
-    if (!patterns.some((pattern) => (pattern.endsWith('*') ? name.startsWith(pattern.slice(0, -1)) : name === pattern)))
+    if (
+      !patterns.some((pattern) =>
+        pattern.endsWith('*') ? name.startsWith(pattern.slice(0, -1)) : name === pattern,
+      )
+    )
       return `"${name}" not allowlisted`
     const isNetwork = name.startsWith('net.')
-    if (isNetwork ? spec?.hostNetwork : spec?.hostIPC) return `"${name}" not allowed with host ${isNetwork ? 'net' : 'ipc'} enabled`
+    if (isNetwork ? spec?.hostNetwork : spec?.hostIPC)
+      return `"${name}" not allowed with host ${isNetwork ? 'net' : 'ipc'} enabled`
   }
   return undefined
 }

@@ -44,7 +44,7 @@ export interface Binding {
 }
 
 /** The retry interval for reading a pod whose binding outcome is unknown. */
-const askAgainMs = 500
+const retryMs = 500
 
 /** @throws only the signal's reason, in which case the outcome is unknown */
 export async function bindPod(binding: Binding, signal: AbortSignal): Promise<BindingOutcome> {
@@ -84,7 +84,7 @@ async function findOut(binding: Binding, bindError: Error, signal: AbortSignal):
     } catch (error) {
       signal.throwIfAborted()
       if (isNotFound(error)) return { kind: 'gone' }
-      await sleep(clock, askAgainMs, signal)
+      await sleep(clock, retryMs, signal)
     }
   }
 }

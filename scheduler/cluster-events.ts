@@ -56,7 +56,7 @@ export function feedCore(core: SchedulerCore, sources: Sources): () => void {
 /** Forwards the storage events that can make a pod schedulable. */
 function feedStorage({ queue }: SchedulerCore, storage: StorageInformers): readonly (() => void)[] {
   const { claims, volumes, classes, csiNodes, capacities } = storage
-  const tell = <T>(
+  const report = <T>(
     informer: Informer<T>,
     resource: 'persistentVolume' | 'storageClass' | 'csiNode' | 'csiStorageCapacity',
   ) =>
@@ -69,10 +69,10 @@ function feedStorage({ queue }: SchedulerCore, storage: StorageInformers): reado
       add: (next) => queue.move({ resource: 'persistentVolumeClaim', action: 'add', next }),
       update: (_, next) => queue.move({ resource: 'persistentVolumeClaim', action: 'update', next }),
     }),
-    tell(volumes, 'persistentVolume'),
-    tell(classes, 'storageClass'),
-    tell(csiNodes, 'csiNode'),
-    tell(capacities, 'csiStorageCapacity'),
+    report(volumes, 'persistentVolume'),
+    report(classes, 'storageClass'),
+    report(csiNodes, 'csiNode'),
+    report(capacities, 'csiStorageCapacity'),
   ]
 }
 

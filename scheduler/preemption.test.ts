@@ -79,18 +79,21 @@ void t.test('at equal priority, the longest-running pod is spared', (t) => {
   t.end()
 })
 
-void t.test('a pod with an exhausted disruption budget is spared before a higher-priority pod without one', (t) => {
-  const pods = [
-    { name: 'guarded', cpu: '2', priority: 1, labels: { app: 'db' } },
-    { name: 'free', cpu: '2', priority: 5 },
-  ]
-  const incoming = { name: 'x', cpu: '2', priority: 10 }
-  t.same(victimsFor(incoming, pods, [budget('db', 0)]), { names: ['free'], violations: 0 })
-  t.same(victimsFor(incoming, pods, [budget('db', 1)]), { names: ['guarded'], violations: 0 })
-  const all = { name: 'x', cpu: '4', priority: 10 }
-  t.same(victimsFor(all, pods, [budget('db', 0)]), { names: ['free', 'guarded'], violations: 1 })
-  t.end()
-})
+void t.test(
+  'a pod with an exhausted disruption budget is spared before a higher-priority pod without one',
+  (t) => {
+    const pods = [
+      { name: 'guarded', cpu: '2', priority: 1, labels: { app: 'db' } },
+      { name: 'free', cpu: '2', priority: 5 },
+    ]
+    const incoming = { name: 'x', cpu: '2', priority: 10 }
+    t.same(victimsFor(incoming, pods, [budget('db', 0)]), { names: ['free'], violations: 0 })
+    t.same(victimsFor(incoming, pods, [budget('db', 1)]), { names: ['guarded'], violations: 0 })
+    const all = { name: 'x', cpu: '4', priority: 10 }
+    t.same(victimsFor(all, pods, [budget('db', 0)]), { names: ['free', 'guarded'], violations: 1 })
+    t.end()
+  },
+)
 
 void t.test(
   'nodes are ranked by budget violations, highest priority, priority sum, victim count and start time',

@@ -8,7 +8,7 @@ import { nodeOf, podOf, type PodShape } from './testing/objects.ts'
 /** Schedules the pod and returns the recorded explanation. */
 async function decide(cluster: FakeCluster, shape: PodShape): Promise<Explanation | undefined> {
   cluster.setPod(podOf(shape))
-  await cluster.runUntilAtRest()
+  await cluster.runUntilIdle()
   const found = cluster.events.findLast(
     ({ pod, event }) => pod === `default/${shape.name}` && event.annotations,
   )
@@ -72,7 +72,7 @@ void t.test("a profile's added affinity applies to a pod without affinity", asyn
   cluster.setNode(nodeOf({ name: 'n1' }))
   t.match(await decide(cluster, { name: 'p' }), { refused: [{ reason: /scheduler-enforced/ }] })
   cluster.setNode(nodeOf({ name: 'n1', labels: { pool: 'a' } }))
-  await cluster.runUntilAtRest()
+  await cluster.runUntilIdle()
   t.equal(cluster.nodeOf('p'), 'n1')
 })
 
@@ -91,7 +91,7 @@ void t.test("a profile's default constraints keep a replica waiting until the sk
     refused: [{ node: 'n1', plugin: 'PodTopologySpread' }],
   })
   cluster.removePod('default', 'a')
-  await cluster.runUntilAtRest()
+  await cluster.runUntilIdle()
   t.equal(cluster.nodeOf('b'), 'n1')
 })
 

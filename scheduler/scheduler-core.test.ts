@@ -4,7 +4,7 @@ import { labelSelectorFrom } from '../api/meta/selector.ts'
 import { SimWorld } from '../platform/sim/index.ts'
 import { runs } from '../platform/testing/runs.ts'
 import { podAmounts } from './cache/amounts.ts'
-import { type BindFate, FakeCluster } from './testing/fake-cluster.ts'
+import { type FakeBindResult, FakeCluster } from './testing/fake-cluster.ts'
 import { bindingsMax } from './scheduler-core.ts'
 import { nodeOf, podOf } from './testing/objects.ts'
 
@@ -184,21 +184,18 @@ void t.test('a preemptor does not preempt again while its victims terminate', as
   }
 })
 
-void t.test(
-  'hung bindings are limited in number and do not block shutdown',
-  async (t) => {
-    await withCluster(13n, async (cluster) => {
-      cluster.fateOf = () => 'hangs'
-      for (let index = 0; index < 4; index += 1) cluster.setNode(nodeOf({ name: `n${index}` }))
-      for (let index = 0; index < bindingsMax + 20; index += 1) cluster.setPod(podOf({ name: `p${index}` }))
-      await cluster.run(1000)
-      t.equal(cluster.core.queue.lengths.inFlight, bindingsMax)
-      t.equal(cluster.core.queue.lengths.active, 20)
-      await cluster.close()
-      t.ok(cluster.hasEnded)
-    })
-  },
-)
+void t.test('hung bindings are limited in number and do not block shutdown', async (t) => {
+  await withCluster(13n, async (cluster) => {
+    cluster.fateOf = () => 'hangs'
+    for (let index = 0; index < 4; index += 1) cluster.setNode(nodeOf({ name: `n${index}` }))
+    for (let index = 0; index < bindingsMax + 20; index += 1) cluster.setPod(podOf({ name: `p${index}` }))
+    await cluster.run(1000)
+    t.equal(cluster.core.queue.lengths.inFlight, bindingsMax)
+    t.equal(cluster.core.queue.lengths.active, 20)
+    await cluster.close()
+    t.ok(cluster.hasEnded)
+  })
+})
 
 void t.test('a pod with preemptionPolicy Never preempts nothing and reports why', async (t) => {
   await withCluster(11n, async (cluster) => {
@@ -221,19 +218,22 @@ const podPlan = fc.record({
   livesMs: fc.option(fc.integer({ min: 1, max: 4000 }), { nil: undefined }),
   priority: fc.constantFrom(0, 0, 0, 10),
 })
-const fates = fc.array(fc.constantFrom<BindFate[]>('ok', 'ok', 'refused', 'lost before', 'lost after'), {
-  maxLength: 30,
-})
+const bindResults = fc.array(
+  fc.constantFrom<FakeBindResult[]>('ok', 'ok', 'refused', 'lost before', 'lost after'),
+  {
+    maxLength: 30,
+  },
+)
 const smallPod = { cpu: 1, atMs: 0, livesMs: undefined, priority: 0 } as const
 /** The fourth pod's binding fails often enough for 45 s of total backoff. */
-const sevenRefusals: BindFate[] = ['ok', 'ok', 'ok', ...Array<BindFate>(7).fill('refused')]
+const sevenRefusals: FakeBindResult[] = ['ok', 'ok', 'ok', ...Array<FakeBindResult>(7).fill('refused')]
 
 void t.test(
   'under any failures, no node is overcommitted, no pod is bound twice, and every pod that fits is bound',
   async (t) => {
     const property = fc.asyncProperty(
       fc.array(podPlan, { minLength: 1, maxLength: 25 }),
-      fates,
+      bindResults,
       fc.integer({ min: 0, max: 300 }),
       fc.bigInt({ min: 0n, max: 1n << 32n }),
       async (plans, planned, informerDelayMs, seed) => {
@@ -256,7 +256,7 @@ void t.test(
           await cluster.run(100)
           assertNotOvercommitted(cluster)
         }
-        await cluster.runUntilAtRest()
+        await cluster.runUntilIdle()
         const boundTwice = cluster.bindings.filter(
           ({ pod }, index) => cluster.bindings.findIndex((b) => b.pod === pod) !== index,
         )
@@ -333,7 +333,7 @@ void t.test(
           ...podOf({ name: 'old', nodeName: 'n1', cpu: asked }),
           status: { containerStatuses, conditions },
         })
-        await cluster.runUntilAtRest()
+        await cluster.runUntilIdle()
         return cluster.nodeOf('new')
       }
       cluster.setNode(nodeOf({ name: 'n1', cpu: '4' }))

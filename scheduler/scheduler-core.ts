@@ -180,7 +180,7 @@ export class SchedulerCore {
 
   async #scheduleOne(queued: QueuedPod, signal: AbortSignal): Promise<void> {
     const { info } = queued
-    if (this.#isNotOurs(info)) {
+    if (this.#shouldSkip(info)) {
       this.queue.done(info.uid)
       return
     }
@@ -190,7 +190,7 @@ export class SchedulerCore {
     const decision = await this.#decide(info, state, signal).catch(errorFailure)
     this.#metrics.cycleMs(this.#options.platform.clock.monotonicMs() - startedMs)
     // During the extender calls, leadership may have been lost, or the pod deleted or bound.
-    if (signal.aborted || this.#isNotOurs(info)) this.queue.done(info.uid)
+    if (signal.aborted || this.#shouldSkip(info)) this.queue.done(info.uid)
     else if ('nodeName' in decision) this.#commit(queued, state, decision.nodeName)
     else this.#park(queued, decision)
     this.#metrics.pending(this.queue.lengths)
@@ -241,7 +241,7 @@ export class SchedulerCore {
     const framework = this.#frameworkOf(pod)
     const rejection = framework.reserve(state, pod, nodeName)
     if (rejection) {
-      this.#giveBack(state, pod)
+      this.#unreserve(state, pod)
       this.#park(queued, rejectionFailure(rejection))
       return
     }
@@ -275,7 +275,7 @@ export class SchedulerCore {
       this.#options.api.event(pod, { type: 'Normal', reason: 'Scheduled', message })
       return
     }
-    this.#giveBack(state, pod)
+    this.#unreserve(state, pod)
     if (outcome.kind === 'failed') this.#park(queued, bindFailure(outcome.error))
     else if (outcome.kind === 'rejected') this.#park(queued, rejectionFailure(outcome.rejection))
     else {
@@ -285,7 +285,7 @@ export class SchedulerCore {
   }
 
   /** Undoes reserve and assume, and requeues pods that may now fit. */
-  #giveBack(state: CycleState, pod: PodInfo): void {
+  #unreserve(state: CycleState, pod: PodInfo): void {
     this.#frameworkOf(pod).unreserve(state, pod, pod.pod.spec?.nodeName ?? '')
     if (!this.cache.forget(pod.uid)) return
     this.queue.move({ resource: 'assignedPod', action: 'delete', previous: pod.pod })
@@ -346,7 +346,7 @@ export class SchedulerCore {
   }
 
   /** Whether the pod is already assumed, deleted or terminating. */
-  #isNotOurs(info: PodInfo): boolean {
+  #shouldSkip(info: PodInfo): boolean {
     if (this.cache.nodeOf(info.uid) !== undefined || this.#stillWaiting(info) === undefined) return true
     if (info.pod.metadata.deletionTimestamp === undefined) return false
     const message = `skip schedule deleting pod: ${info.key}`
@@ -372,9 +372,7 @@ export class SchedulerCore {
     for (;;) {
       await sleep(this.#options.platform.clock, expiryCheckMs, signal)
       for (const pod of this.cache.expireAssumed()) {
-        this.#options.platform.log.warn(
-          `assumed pod ${pod.key} expired before its binding was observed`,
-        )
+        this.#options.platform.log.warn(`assumed pod ${pod.key} expired before its binding was observed`)
         this.queue.move({ resource: 'assignedPod', action: 'delete', previous: pod.pod })
         const waiting = this.#stillWaiting(pod)
         if (waiting) this.queue.add(waiting)

@@ -22,7 +22,7 @@ async function replica(world: TestWorld, identity: string): Promise<Replica> {
 }
 
 /** Binds every pod to n1 but responds with a Conflict, as a retrying proxy might. */
-function bindAnswersAreLost(world: TestWorld): string[] {
+function loseBindResponses(world: TestWorld): string[] {
   const bound: string[] = []
   world.cluster.intercept = ({ method, target }) => {
     if (method !== 'POST' || target.subresource !== 'binding') return undefined
@@ -42,7 +42,7 @@ function bindAnswersAreLost(world: TestWorld): string[] {
 
 void t.test('only the leader binds, and the standby takes over when it is killed', async (t) => {
   const world = await testWorld(1n)
-  const bound = bindAnswersAreLost(world)
+  const bound = loseBindResponses(world)
   world.cluster.set(nodes, nodeOf({ name: 'n1' }))
   const replicas = [await replica(world, 's1'), await replica(world, 's2')]
   world.cluster.set(pods, podOf({ name: 'first' }))
@@ -56,27 +56,24 @@ void t.test('only the leader binds, and the standby takes over when it is killed
   t.same(world.world.violations, [])
 })
 
-void t.test(
-  'a closed scheduler releases its Lease within seconds and stops binding',
-  async (t) => {
-    const world = await testWorld(2n)
-    const bound = bindAnswersAreLost(world)
-    world.cluster.set(nodes, nodeOf({ name: 'n1' }))
-    const first = await replica(world, 's1')
-    await world.until(() => first.scheduler.isLeading(), 'the first leads')
-    const second = await replica(world, 's2')
-    await world.settle(first.scheduler.close())
-    const sinceMs = world.world.nowMs
-    world.cluster.set(pods, podOf({ name: 'late' }))
-    await world.until(() => bound.includes('late'), 'the second takes over')
-    t.ok(second.scheduler.isLeading())
-    t.ok(world.world.nowMs - sinceMs < 6000)
-  },
-)
+void t.test('a closed scheduler releases its Lease within seconds and stops binding', async (t) => {
+  const world = await testWorld(2n)
+  const bound = loseBindResponses(world)
+  world.cluster.set(nodes, nodeOf({ name: 'n1' }))
+  const first = await replica(world, 's1')
+  await world.until(() => first.scheduler.isLeading(), 'the first leads')
+  const second = await replica(world, 's2')
+  await world.settle(first.scheduler.close())
+  const sinceMs = world.world.nowMs
+  world.cluster.set(pods, podOf({ name: 'late' }))
+  await world.until(() => bound.includes('late'), 'the second takes over')
+  t.ok(second.scheduler.isLeading())
+  t.ok(world.world.nowMs - sinceMs < 6000)
+})
 
 void t.test('a pod that names another scheduler is left alone', async (t) => {
   const world = await testWorld(3n)
-  const bound = bindAnswersAreLost(world)
+  const bound = loseBindResponses(world)
   world.cluster.set(nodes, nodeOf({ name: 'n1' }))
   await replica(world, 's1')
   world.cluster.set(pods, podOf({ name: 'foreign', spec: { schedulerName: 'other' } }))
@@ -88,7 +85,7 @@ void t.test('a pod that names another scheduler is left alone', async (t) => {
 
 void t.test('without leader election it schedules and takes no Lease', async (t) => {
   const world = await testWorld(4n)
-  const bound = bindAnswersAreLost(world)
+  const bound = loseBindResponses(world)
   const { process, client } = world.client('s1')
   world.cluster.set(nodes, nodeOf({ name: 'n1' }))
   world.cluster.set(pods, podOf({ name: 'p' }))

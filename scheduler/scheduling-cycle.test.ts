@@ -20,11 +20,11 @@ async function choose(
   nodes: number,
   options: { rotation?: Rotation; nominated?: string; seed?: bigint } = {},
 ) {
-  const looked: string[] = []
+  const evaluated: string[] = []
   const watcher: Plugin = {
     name: 'watcher',
     filter: (_state, _pod, node) => {
-      looked.push(node.name)
+      evaluated.push(node.name)
       return undefined
     },
   }
@@ -47,7 +47,7 @@ async function choose(
     rotation: options.rotation ?? { nextIndex: 0 },
     random: seededRandom(options.seed ?? 1n),
   })
-  return { choice, looked }
+  return { choice, evaluated }
 }
 
 void t.test('small clusters are evaluated in full, and large ones are sampled', async (t) => {
@@ -61,9 +61,9 @@ void t.test('each cycle starts where the last one ended, so that every node gets
   const rotation = { nextIndex: 0 }
   const seen = new Set<string>()
   for (let cycle = 0; cycle < 3; cycle += 1)
-    for (const name of (await choose([], 240, { rotation })).looked) seen.add(name)
+    for (const name of (await choose([], 240, { rotation })).evaluated) seen.add(name)
   t.equal(seen.size, 240)
-  t.equal((await choose([], 240, { rotation })).looked[0], 'n111')
+  t.equal((await choose([], 240, { rotation })).evaluated[0], 'n111')
 })
 
 void t.test('the highest score wins, and ties are broken randomly', async (t) => {
@@ -80,9 +80,9 @@ void t.test('the highest score wins, and ties are broken randomly', async (t) =>
 })
 
 void t.test('a nominated node that still fits is selected without evaluating others', async (t) => {
-  const { choice, looked } = await choose([], 5, { nominated: 'n3' })
+  const { choice, evaluated } = await choose([], 5, { nominated: 'n3' })
   t.match(choice, { nodeName: 'n3' })
-  t.same(looked, ['n3'])
+  t.same(evaluated, ['n3'])
   const closed: Plugin = {
     name: 'closed',
     filter: (_s, _p, node) => (node.name === 'n3' ? unschedulable('closed', 'no') : undefined),
@@ -90,18 +90,15 @@ void t.test('a nominated node that still fits is selected without evaluating oth
   t.match((await choose([closed], 5, { nominated: 'n3' })).choice, { nodeName: /n[0124]/ })
 })
 
-void t.test(
-  'only the nodes from preFilter are evaluated, and the message names the plugin',
-  async (t) => {
-    const narrow: Plugin = {
-      name: 'only',
-      preFilter: () => ({ kind: 'only', nodeNames: new Set(['n1']) }),
-      filter: () => unschedulable('only', 'too full'),
-    }
-    const { choice, looked } = await choose([narrow], 4)
-    t.same(looked, ['n1'])
-    t.equal(choice.nodeName, undefined)
-    t.equal(choice.diagnosis.rejections.size, 1)
-    t.same(choice.diagnosis.absentRejection?.reasons, ["node(s) didn't satisfy plugin(s) [only]"])
-  },
-)
+void t.test('only the nodes from preFilter are evaluated, and the message names the plugin', async (t) => {
+  const narrow: Plugin = {
+    name: 'only',
+    preFilter: () => ({ kind: 'only', nodeNames: new Set(['n1']) }),
+    filter: () => unschedulable('only', 'too full'),
+  }
+  const { choice, evaluated } = await choose([narrow], 4)
+  t.same(evaluated, ['n1'])
+  t.equal(choice.nodeName, undefined)
+  t.equal(choice.diagnosis.rejections.size, 1)
+  t.same(choice.diagnosis.absentRejection?.reasons, ["node(s) didn't satisfy plugin(s) [only]"])
+})

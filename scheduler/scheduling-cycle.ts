@@ -108,16 +108,16 @@ async function filterNodes(
   const enough = nodesToFind({ nodesTotal: candidates.length, percentage: cycle.percentageOfNodesToScore })
   const start = rotation.nextIndex
   let feasible: NodeInfo[] = []
-  let looked = 0
-  while (feasible.length === 0 && looked < candidates.length) {
-    for (; looked < candidates.length && feasible.length < enough; looked += 1) {
-      const node = candidates[(start + looked) % candidates.length]
+  let evaluated = 0
+  while (feasible.length === 0 && evaluated < candidates.length) {
+    for (; evaluated < candidates.length && feasible.length < enough; evaluated += 1) {
+      const node = candidates[(start + evaluated) % candidates.length]
       if (node === undefined) continue
       const rejection = framework.filterWithNominated(state, pod, node)
       if (rejection) rejections.set(node.name, rejection)
       else feasible.push(node)
     }
-    rotation.nextIndex = (start + looked) % snapshot.nodes.length
+    rotation.nextIndex = (start + evaluated) % snapshot.nodes.length
     const refused = await extenders.filter(pod, feasible, signal)
     for (const [name, rejection] of refused) rejections.set(name, rejection)
     if (refused.size > 0) feasible = feasible.filter(({ name }) => !refused.has(name))

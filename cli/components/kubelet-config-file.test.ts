@@ -1,7 +1,11 @@
 import t from 'tap'
 import { parseKubeletConfigFile } from './kubelet-config-file.ts'
 
-const parse = (yaml: string) => parseKubeletConfigFile(`apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\n${yaml}`, '/etc/k')
+const parse = (yaml: string) =>
+  parseKubeletConfigFile(
+    `apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\n${yaml}`,
+    '/etc/k',
+  )
 
 t.test('fields become flags, zero values are unset, and tuning fields are reported', async (t) => {
   const { flags, ignoredFields } = parse(`

@@ -65,7 +65,11 @@ export function parseKubeletConfigFile(text: string, directory: string): Kubelet
     throw new Error('expected kind KubeletConfiguration of kubelet.config.k8s.io/v1beta1')
   const flags = new Map<string, string>()
   const host = argumentOf(healthzBindAddress || '127.0.0.1')
-  if (healthzPort !== 0) flags.set('--healthz-bind-address', `${host.includes(':') ? `[${host}]` : host}:${argumentOf(healthzPort ?? 10_248)}`)
+  if (healthzPort !== 0)
+    flags.set(
+      '--healthz-bind-address',
+      `${host.includes(':') ? `[${host}]` : host}:${argumentOf(healthzPort ?? 10_248)}`,
+    )
   const ignoredFields: string[] = []
   const unsupported: string[] = []
   for (const [field, value] of leavesOf(fields, '')) {
@@ -83,7 +87,9 @@ export function parseKubeletConfigFile(text: string, directory: string): Kubelet
 
 function leavesOf(object: JsonObject, prefix: string): readonly (readonly [field: string, value: unknown])[] {
   return Object.entries(object).flatMap(([name, value]) =>
-    isObject(value) && name !== 'evictionHard' ? leavesOf(value, `${prefix}${name}.`) : [[prefix + name, value] as const],
+    isObject(value) && name !== 'evictionHard'
+      ? leavesOf(value, `${prefix}${name}.`)
+      : [[prefix + name, value] as const],
   )
 }
 
@@ -96,6 +102,7 @@ function argumentOf(value: unknown): string {
   if (isArray(value)) return value.map(argumentOf).join(',')
   if (!isObject(value)) return String(value)
   // The only objects are taints and eviction thresholds.
-  if ('effect' in value) return `${argumentOf(value['key'] ?? '')}=${argumentOf(value['value'] ?? '')}:${argumentOf(value['effect'])}`
+  if ('effect' in value)
+    return `${argumentOf(value['key'] ?? '')}=${argumentOf(value['value'] ?? '')}:${argumentOf(value['effect'])}`
   return argumentOf(Object.entries(value).map(([signal, amount]) => `${signal}<${argumentOf(amount)}`))
 }

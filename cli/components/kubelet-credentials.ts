@@ -28,7 +28,11 @@ const checkPeriodMs = 60_000
 const renewalFraction = 0.8
 
 /** Writes `--kubeconfig` unless it has unexpired credentials. Retries while the apiserver is unavailable. */
-export async function bootstrapKubeconfig(platform: Platform, flags: CredentialFlags, bootstrapPath: string): Promise<void> {
+export async function bootstrapKubeconfig(
+  platform: Platform,
+  flags: CredentialFlags,
+  bootstrapPath: string,
+): Promise<void> {
   const { clock, files, log } = platform
   if (files.exists(flags.kubeconfig)) {
     const { certificate } = withStoredCertificate(platform, flags, await readApiAccess(flags)).context.tls
@@ -53,7 +57,9 @@ export async function bootstrapKubeconfig(platform: Platform, flags: CredentialF
   const kubeconfig = {
     apiVersion: 'v1',
     kind: 'Config',
-    clusters: [{ name, cluster: { server, 'certificate-authority-data': btoa(tls.certificateAuthority ?? '') } }],
+    clusters: [
+      { name, cluster: { server, 'certificate-authority-data': btoa(tls.certificateAuthority ?? '') } },
+    ],
     users: [{ name, user: { 'client-certificate': pem, 'client-key': pem } }],
     contexts: [{ name, context: { cluster: name, user: name } }],
     'current-context': name,
@@ -62,7 +68,11 @@ export async function bootstrapKubeconfig(platform: Platform, flags: CredentialF
 }
 
 /** Returns a client that renews its certificate after 80% of its lifetime, and then reconnects. */
-export function openRotatingClient(platform: Platform, flags: CredentialFlags, initial: ApiAccess): { readonly client: ApiClient; close(): Promise<void> } {
+export function openRotatingClient(
+  platform: Platform,
+  flags: CredentialFlags,
+  initial: ApiAccess,
+): { readonly client: ApiClient; close(): Promise<void> } {
   const { clock, log, metrics, network } = platform
   let { tls } = withStoredCertificate(platform, flags, initial).context
   const connect = (): HttpClient => network.httpClient({ tls, connectTimeoutMs: retryMs, prefersHttp2: true })
@@ -76,7 +86,8 @@ export function openRotatingClient(platform: Platform, flags: CredentialFlags, i
   const prefix = 'kubelet_certificate_manager_client'
   const ttl = metrics.gauge({ name: `${prefix}_ttl_seconds`, help: 'Time until the certificate expires.' })
   const errors = metrics.counter({ name: `${prefix}_expiration_renew_errors`, help: 'Failed renewals.' })
-  const report = (error: unknown): void => log.warn('failed to rotate the client certificate', { error: messageOf(error) })
+  const report = (error: unknown): void =>
+    log.warn('failed to rotate the client certificate', { error: messageOf(error) })
   const tasks = new TaskGroup(report)
   tasks.run('rotate the client certificate', async (signal) => {
     while (tls.certificate !== undefined) {
@@ -118,24 +129,42 @@ function withStoredCertificate({ files }: Platform, flags: CredentialFlags, acce
   return { ...access, context: { ...access.context, tls: { ...tls, certificate: pem, privateKey: pem } } }
 }
 
-/** Requests a certificate for a new key and stores both. @throws Error if it is denied or not issued in time */
+/**
+ * Requests a certificate for a new key and stores both. @throws Error if it is denied or not issued in time
+ */
 async function requestCertificate(
   { clock, files, log }: Platform,
   flags: CredentialFlags,
   client: ApiClient,
   signal?: AbortSignal,
 ): Promise<{ readonly certificate: string; readonly privateKey: string }> {
-  const { request, privateKey } = await createSigningRequest(`system:node:${flags.hostnameOverride}`, 'system:nodes')
+  const { request, privateKey } = await createSigningRequest(
+    `system:node:${flags.hostnameOverride}`,
+    'system:nodes',
+  )
   const requests = client.resource(certificateSigningRequests)
-  const spec = { request: btoa(request), signerName: 'kubernetes.io/kube-apiserver-client-kubelet', usages: ['digital signature', 'client auth'] }
-  const { metadata } = await requests.create({ apiVersion: 'certificates.k8s.io/v1', kind: 'CertificateSigningRequest', metadata: { generateName: 'csr-' }, spec }, { signal })
+  const spec = {
+    request: btoa(request),
+    signerName: 'kubernetes.io/kube-apiserver-client-kubelet',
+    usages: ['digital signature', 'client auth'],
+  }
+  const { metadata } = await requests.create(
+    {
+      apiVersion: 'certificates.k8s.io/v1',
+      kind: 'CertificateSigningRequest',
+      metadata: { generateName: 'csr-' },
+      spec,
+    },
+    { signal },
+  )
   log.info('waiting for a client certificate', { csr: metadata.name })
   const deadlineMs = clock.monotonicMs() + approvalTimeoutMs
   while (clock.monotonicMs() < deadlineMs) {
     await sleep(clock, pollMs, signal)
     const { status } = await requests.get(metadata.name, { signal })
     const refusal = status?.conditions?.find(({ type }) => type === 'Denied' || type === 'Failed')
-    if (refusal !== undefined) throw new Error(`CSR ${metadata.name}: ${refusal.type}: ${refusal.message ?? ''}`)
+    if (refusal !== undefined)
+      throw new Error(`CSR ${metadata.name}: ${refusal.type}: ${refusal.message ?? ''}`)
     if (!status?.certificate) continue
     const certificate = atob(status.certificate)
     files.makeDirectory(`${flags.rootDir}/pki`, { mode: 0o711 })

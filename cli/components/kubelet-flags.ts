@@ -47,7 +47,10 @@ export interface KubeletFlags extends ComponentFlags, ApiAccessFlags, DnsFlags, 
 export function addKubeletFlags(command: Command): Command {
   addApiAccessFlags(command)
     .option('--config <file>', 'KubeletConfiguration file; flags override it')
-    .option('--bootstrap-kubeconfig <file>', 'credentials for requesting a certificate if --kubeconfig is missing')
+    .option(
+      '--bootstrap-kubeconfig <file>',
+      'credentials for requesting a certificate if --kubeconfig is missing',
+    )
     .option('--rotate-certificates [bool]', 'renew the client certificate before it expires', parseBoolean)
     .option('--hostname-override <name>', 'node name; with --config, defaults to the hostname', 'n1')
     .option('--node-ip <ip,…>', 'node IP, one per family; with --config, it is detected', '127.0.0.1')
@@ -65,11 +68,24 @@ export function addKubeletFlags(command: Command): Command {
     .option('--register-with-taints <key=value:effect,…>', 'taints to register the Node with', parseTaints)
     .option('--eviction-hard <signal<amount,…>', "hard eviction thresholds (default: Kubernetes')")
     .option('--max-pods <n>', 'maximum number of pods', parseCount)
-    .addOption(new Option('--container-runtime <kind>', 'fake simulates containers').choices(['runc', 'fake']).default('runc'))
+    .addOption(
+      new Option('--container-runtime <kind>', 'fake simulates containers')
+        .choices(['runc', 'fake'])
+        .default('runc'),
+    )
     .addOption(
       new Option('--container-runtime-endpoint <unix:///path>', 'use a CRI runtime, such as containerd')
         .argParser(parseEndpoint)
-        .conflicts(['cniBinDir', 'containerRuntime', 'fakeNodes', 'imageDir', 'registryCaFile', 'registryMirror', 'runtimeHandler', 'runtimeRoot']),
+        .conflicts([
+          'cniBinDir',
+          'containerRuntime',
+          'fakeNodes',
+          'imageDir',
+          'registryCaFile',
+          'registryMirror',
+          'runtimeHandler',
+          'runtimeRoot',
+        ]),
     )
     .option('--pod-infra-container-image <image>', 'ignored; a CRI runtime chooses its own sandbox image')
     .option('--pod-max-pids <n>', 'maximum number of processes per pod', parseCount)
@@ -97,7 +113,8 @@ export async function resolveKubeletFlags(command: Command, cwd: string): Promis
     '--pod-cidr': flags.podCidr || flags.containerRuntimeEndpoint,
   }
   const missing = Object.entries(required).flatMap(([flag, value]) => (value ? [] : [flag]))
-  if (missing.length > 0) throw usageError('skedia kubelet: required option not specified', missing.join(', '))
+  if (missing.length > 0)
+    throw usageError('skedia kubelet: required option not specified', missing.join(', '))
   // Runtimes and plugins receive paths under the root, and have their own working directories.
   return { ...flags, ignoredFields, rootDir: absolute(flags.rootDir) }
 }
@@ -164,4 +181,3 @@ function parseEndpoint(text: string): string {
   if (path.startsWith('/')) return path
   throw new InvalidArgumentError('expected a socket, such as unix:///run/containerd/containerd.sock.')
 }
-

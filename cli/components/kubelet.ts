@@ -34,7 +34,9 @@ const fakeStartsMax = 32
 
 export const kubelet: Subcommand = {
   define: (command, choose) => {
-    addKubeletFlags(command).action(() => choose(async (shell) => runKubelet(shell, await resolveKubeletFlags(command, shell.cwd))))
+    addKubeletFlags(command).action(() =>
+      choose(async (shell) => runKubelet(shell, await resolveKubeletFlags(command, shell.cwd))),
+    )
   },
 }
 
@@ -50,7 +52,8 @@ function runKubelet(shell: Shell, flags: KubeletFlags): Promise<number> {
 
 async function startOne(platform: Platform, flags: KubeletFlags, shell: Shell): Promise<Component> {
   const { ignoredFields, resolvConf } = flags
-  if (ignoredFields.length > 0) platform.log.warn('ignoring unsupported fields of --config', { fields: ignoredFields.join(', ') })
+  if (ignoredFields.length > 0)
+    platform.log.warn('ignoring unsupported fields of --config', { fields: ignoredFields.join(', ') })
   const host = await hostOf(platform, flags, shell)
   const { client, close: closeClient } = await openClient(platform, flags)
   const running = await startKubelet(
@@ -73,10 +76,14 @@ async function startOne(platform: Platform, flags: KubeletFlags, shell: Shell): 
   }
 }
 
-async function openClient(platform: Platform, flags: KubeletFlags): Promise<{ readonly client: ApiClient; readonly close: () => Promise<void> }> {
+async function openClient(
+  platform: Platform,
+  flags: KubeletFlags,
+): Promise<{ readonly client: ApiClient; readonly close: () => Promise<void> }> {
   // The X.509 library is slow to load, and the nodes of a managed cluster do not need it.
   const load = () => import('./kubelet-credentials.ts')
-  if (flags.bootstrapKubeconfig !== undefined) await (await load()).bootstrapKubeconfig(platform, flags, flags.bootstrapKubeconfig)
+  if (flags.bootstrapKubeconfig !== undefined)
+    await (await load()).bootstrapKubeconfig(platform, flags, flags.bootstrapKubeconfig)
   const access = { ...(await readApiAccess(flags)), rateLimit }
   if (flags.rotateCertificates) return (await load()).openRotatingClient(platform, flags, access)
   const client = clientOf(platform, access, 'skedia-kubelet')
@@ -86,9 +93,15 @@ async function openClient(platform: Platform, flags: KubeletFlags): Promise<{ re
 /** Without a serving certificate the kubelet uses a self-signed one, as upstream does. */
 async function ownServerIdentity({ files }: Platform, flags: KubeletFlags): Promise<TlsIdentity> {
   const { tlsCertFile, tlsPrivateKeyFile, hostnameOverride: name } = flags
-  if (tlsCertFile || tlsPrivateKeyFile || files.exists(`${flags.rootDir}/kubelet.crt`)) return serverIdentity(flags, tlsCertFile, tlsPrivateKeyFile)
+  if (tlsCertFile || tlsPrivateKeyFile || files.exists(`${flags.rootDir}/kubelet.crt`))
+    return serverIdentity(flags, tlsCertFile, tlsPrivateKeyFile)
   const { createSelfSigned } = await import('../../platform/node/certificates.ts')
-  const pair = await createSelfSigned({ commonName: name, dnsNames: [name], ipAddresses: flags.nodeIp.split(','), days: 365 })
+  const pair = await createSelfSigned({
+    commonName: name,
+    dnsNames: [name],
+    ipAddresses: flags.nodeIp.split(','),
+    days: 365,
+  })
   return { ...pair, certificateAuthority: readFlagFile(files, '--client-ca-file', flags.clientCaFile) }
 }
 

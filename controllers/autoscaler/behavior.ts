@@ -28,7 +28,7 @@ export interface Request {
   readonly behavior: HorizontalPodAutoscalerBehavior | undefined
   readonly currentReplicas: number
   /** The recommendation from the metrics. */
-  readonly askedReplicas: number
+  readonly proposedReplicas: number
   readonly minReplicas: number
   readonly maxReplicas: number
   readonly nowMs: number
@@ -50,10 +50,10 @@ export interface Decision {
 
 /** Computes the desired replica count. */
 export function decide(request: Request, history: ScaleHistory): Decision {
-  const { askedReplicas, nowMs } = request
+  const { proposedReplicas, nowMs } = request
   const { replicas: steady, stabilized, windowSeconds } = stabilize(request, history)
   const allowed = request.behavior ? limitByRules(request, steady, history) : limitByDefault(request, steady)
-  const asked = [...history.asked, { atMs: nowMs, replicas: askedReplicas }]
+  const asked = [...history.asked, { atMs: nowMs, replicas: proposedReplicas }]
   return {
     replicas: allowed.replicas,
     stabilized,
@@ -93,17 +93,17 @@ const heldDown: Reason = {
 
 /** The most conservative recommendation within the stabilization window. */
 function stabilize(
-  { behavior, askedReplicas, currentReplicas, nowMs }: Request,
+  { behavior, proposedReplicas, currentReplicas, nowMs }: Request,
   { asked }: ScaleHistory,
 ): { readonly replicas: number; readonly stabilized: Reason; readonly windowSeconds: number } {
   const upSeconds = behavior?.scaleUp?.stabilizationWindowSeconds ?? 0
   const downSeconds = behavior?.scaleDown?.stabilizationWindowSeconds ?? downscaleWindowSeconds
-  const isUp = behavior !== undefined && askedReplicas >= currentReplicas
+  const isUp = behavior !== undefined && proposedReplicas >= currentReplicas
   const past = recent(asked, isUp ? upSeconds : downSeconds, nowMs).map(({ replicas }) => replicas)
-  const replicas = isUp ? Math.min(askedReplicas, ...past) : Math.max(askedReplicas, ...past)
+  const replicas = isUp ? Math.min(proposedReplicas, ...past) : Math.max(proposedReplicas, ...past)
   const held = isUp ? heldUp : heldDown
   const windowSeconds = Math.max(upSeconds, downSeconds)
-  return { replicas, stabilized: replicas === askedReplicas ? ready : held, windowSeconds }
+  return { replicas, stabilized: replicas === proposedReplicas ? ready : held, windowSeconds }
 }
 
 interface Allowed {

@@ -59,7 +59,7 @@ export const horizontalPodAutoscalerController: Controller = {
 }
 
 /** The inputs of one reconcile. */
-interface Look {
+interface SyncContext {
   readonly state: State
   readonly key: string
   readonly autoscaler: HorizontalPodAutoscaler
@@ -84,11 +84,11 @@ async function reconcile(
 }
 
 /** Rescales the target if necessary and returns the status. Failures become conditions and events. */
-async function follow(look: Look): Promise<HorizontalPodAutoscalerStatus> {
-  const { state, key, autoscaler, signal } = look
+async function follow(syncContext: SyncContext): Promise<HorizontalPodAutoscalerStatus> {
+  const { state, key, autoscaler, signal } = syncContext
   const { context, memories } = state
-  const target = await readTarget(look)
-  if ('failure' in target) return withFailure(look, 'AbleToScale', 'FailedGetScale', target.failure)
+  const target = await readTarget(syncContext)
+  if ('failure' in target) return withFailure(syncContext, 'AbleToScale', 'FailedGetScale', target.failure)
   const { scale } = target
   const size = { specReplicas: scale.spec?.replicas ?? 0, statusReplicas: scale.status?.replicas ?? 0 }
   const selector = scale.status?.selector ?? ''
@@ -98,8 +98,9 @@ async function follow(look: Look): Promise<HorizontalPodAutoscalerStatus> {
   let pods: readonly Pod[] = []
   let readings: readonly Reading[] = []
   if (needsMetrics(autoscaler, size)) {
-    const selected = selectPods(look, selector)
-    if ('reason' in selected) return withFailure(look, 'ScalingActive', selected.reason, selected.message)
+    const selected = selectPods(syncContext, selector)
+    if ('reason' in selected)
+      return withFailure(syncContext, 'ScalingActive', selected.reason, selected.message)
     pods = selected.pods
     const { namespace = '' } = autoscaler.metadata
     const scope = { client: context.client, namespace, selector, signal }
@@ -109,7 +110,7 @@ async function follow(look: Look): Promise<HorizontalPodAutoscalerStatus> {
   const recorder = context.recorder(component)
   for (const { type, reason, message } of plan.events) recorder.event(autoscaler, type, reason, message)
   memories.set(key, { history: plan.history, selector })
-  return plan.rescale ? await rescale(look, target, { plan, rescale: plan.rescale }) : plan.status
+  return plan.rescale ? await rescale(syncContext, target, { plan, rescale: plan.rescale }) : plan.status
 }
 
 interface Target {
@@ -121,7 +122,7 @@ async function readTarget({
   state: { context },
   autoscaler,
   signal,
-}: Look): Promise<Target | { readonly failure: string }> {
+}: SyncContext): Promise<Target | { readonly failure: string }> {
   const reference = autoscaler.spec?.scaleTargetRef ?? { kind: '', name: '' }
   try {
     const resource = await findResource(context.client, reference, signal)
@@ -140,7 +141,7 @@ async function readTarget({
 
 /** Records a failed reconcile in the status and as an event. */
 function withFailure(
-  { state: { context }, autoscaler }: Look,
+  { state: { context }, autoscaler }: SyncContext,
   type: 'AbleToScale' | 'ScalingActive',
   reason: string,
   message: string,
@@ -156,7 +157,7 @@ function withFailure(
 
 /** Selects the target's pods. Fails if the selector is invalid or overlaps with another HPA's. */
 function selectPods(
-  { state: { context, memories }, key, autoscaler }: Look,
+  { state: { context, memories }, key, autoscaler }: SyncContext,
   text: string,
 ): { readonly pods: readonly Pod[] } | { readonly reason: string; readonly message: string } {
   if (text === '')
@@ -210,7 +211,7 @@ function podsReading(readings: Awaited<ReturnType<typeof readResourceMetric>>): 
 
 /** Updates the scale and returns the resulting status. */
 async function rescale(
-  { state: { context, memories }, key, autoscaler, signal }: Look,
+  { state: { context, memories }, key, autoscaler, signal }: SyncContext,
   { resource, scale }: Target,
   { plan, rescale: wanted }: { plan: AutoscalerPlan; rescale: { replicas: number; reason: string } },
 ): Promise<HorizontalPodAutoscalerStatus> {

@@ -87,7 +87,7 @@ function usageOf(
 export async function readPodsMetric(scope: MetricsScope, metric: MetricIdentifier): Promise<PodReadings> {
   const parameters = { labelSelector: scope.selector, metricLabelSelector: selectorText(metric) }
   const path = `namespaces/${scope.namespace}/pods/*/${encodeURIComponent(metric.name)}${query(parameters)}`
-  const items = itemsOf(await askCustom(scope, path))
+  const items = itemsOf(await queryCustomMetric(scope, path))
   if (items.length === 0) throw new MetricError('no metrics returned from custom metrics API')
   const readings = new Map<string, PodReading>()
   for (const item of items) {
@@ -114,7 +114,7 @@ export async function readObjectMetric(
     ? 'metrics'
     : `${await resourceNameOf(scope, object)}/${encodeURIComponent(object.name)}`
   const path = `namespaces/${namespace}/${place}/${encodeURIComponent(metric.name)}${parameters}`
-  const [item] = itemsOf(await askCustom(scope, path))
+  const [item] = itemsOf(await queryCustomMetric(scope, path))
   const milli = milliAt(item, 'value')
   if (milli === undefined) throw new MetricError('no metrics returned from custom metrics API')
   return milli
@@ -147,7 +147,7 @@ async function resourceNameOf(
 }
 
 /** Queries the newer API version, and falls back to the older one if it is not served. */
-async function askCustom({ client, signal }: MetricsScope, path: string): Promise<unknown> {
+async function queryCustomMetric({ client, signal }: MetricsScope, path: string): Promise<unknown> {
   const failed = 'unable to fetch metrics from custom metrics API'
   try {
     return await client.read(`/apis/custom.metrics.k8s.io/v1beta2/${path}`, { signal })

@@ -67,24 +67,27 @@ function plan(
 const reasonOf = ({ status }: ReturnType<typeof plan>, type: string) =>
   findCondition(status.conditions, type)?.reason
 
-t.test('usage above the target scales up, below it scales down, and within the tolerance does nothing', (t) => {
-  const up = plan(podsOf(2), [usage(900, 700)])
-  t.same(up.rescale, {
-    replicas: 4,
-    reason: 'cpu resource utilization (percentage of request) above target',
-  })
-  t.match(up.status.currentMetrics, [
-    { type: 'Resource', resource: { current: { averageUtilization: 80, averageValue: '800m' } } },
-  ])
-  t.equal(plan(podsOf(2), [usage(540, 540)]).rescale, undefined)
-  const tolerant = { spec: { behavior: { scaleUp: { tolerance: '700m' } } } }
-  t.equal(plan(podsOf(2), [usage(900, 700)], tolerant).rescale, undefined, 'a tolerance is a quantity')
-  t.same(plan(podsOf(4), [usage(100, 100, 100, 100)]).rescale, {
-    replicas: 1,
-    reason: 'All metrics below target',
-  })
-  t.end()
-})
+t.test(
+  'usage above the target scales up, below it scales down, and within the tolerance does nothing',
+  (t) => {
+    const up = plan(podsOf(2), [usage(900, 700)])
+    t.same(up.rescale, {
+      replicas: 4,
+      reason: 'cpu resource utilization (percentage of request) above target',
+    })
+    t.match(up.status.currentMetrics, [
+      { type: 'Resource', resource: { current: { averageUtilization: 80, averageValue: '800m' } } },
+    ])
+    t.equal(plan(podsOf(2), [usage(540, 540)]).rescale, undefined)
+    const tolerant = { spec: { behavior: { scaleUp: { tolerance: '700m' } } } }
+    t.equal(plan(podsOf(2), [usage(900, 700)], tolerant).rescale, undefined, 'a tolerance is a quantity')
+    t.same(plan(podsOf(4), [usage(100, 100, 100, 100)]).rescale, {
+      replicas: 1,
+      reason: 'All metrics below target',
+    })
+    t.end()
+  },
+)
 
 t.test('a target at zero is not scaled, and one out of bounds is clamped without reading metrics', (t) => {
   const off = plan([], [], { replicas: 0 })
@@ -108,33 +111,30 @@ t.test('the CPU usage of starting pods does not cause a scale-up', (t) => {
   t.end()
 })
 
-t.test(
-  'the highest recommendation wins, and an unavailable metric prevents scale-down',
-  (t) => {
-    const queue: MetricSpec = {
-      type: 'External',
-      external: { metric: { name: 'queue' }, target: { type: 'AverageValue', averageValue: '10' } },
-    }
-    const spec = { metrics: [cpu, queue] }
-    const both = plan(podsOf(2), [usage(500, 500), { type: 'value', milli: 55_000n }], { spec })
-    t.match(
-      both.rescale,
-      { replicas: 4, reason: /^external metric queue/ },
-      'six are recommended, four are allowed',
-    )
-    t.equal(reasonOf(both, 'ScalingLimited'), 'ScaleUpLimit')
-    const unknown: Reading = { type: 'error', message: 'no adapter' }
-    const idle = plan(podsOf(2), [usage(10, 10), unknown], { spec })
-    t.equal(idle.rescale, undefined)
-    t.equal(reasonOf(idle, 'ScalingActive'), 'FailedGetExternalMetric')
-    t.same(
-      idle.events.map(({ reason }) => reason),
-      ['FailedGetExternalMetric', 'FailedComputeMetricsReplicas'],
-    )
-    t.equal(plan(podsOf(2), [usage(1000, 1000), unknown], { spec }).rescale?.replicas, 4)
-    t.end()
-  },
-)
+t.test('the highest recommendation wins, and an unavailable metric prevents scale-down', (t) => {
+  const queue: MetricSpec = {
+    type: 'External',
+    external: { metric: { name: 'queue' }, target: { type: 'AverageValue', averageValue: '10' } },
+  }
+  const spec = { metrics: [cpu, queue] }
+  const both = plan(podsOf(2), [usage(500, 500), { type: 'value', milli: 55_000n }], { spec })
+  t.match(
+    both.rescale,
+    { replicas: 4, reason: /^external metric queue/ },
+    'six are recommended, four are allowed',
+  )
+  t.equal(reasonOf(both, 'ScalingLimited'), 'ScaleUpLimit')
+  const unknown: Reading = { type: 'error', message: 'no adapter' }
+  const idle = plan(podsOf(2), [usage(10, 10), unknown], { spec })
+  t.equal(idle.rescale, undefined)
+  t.equal(reasonOf(idle, 'ScalingActive'), 'FailedGetExternalMetric')
+  t.same(
+    idle.events.map(({ reason }) => reason),
+    ['FailedGetExternalMetric', 'FailedComputeMetricsReplicas'],
+  )
+  t.equal(plan(podsOf(2), [usage(1000, 1000), unknown], { spec }).rescale?.replicas, 4)
+  t.end()
+})
 
 t.test('Object, Pods and ContainerResource metrics and value targets are supported', (t) => {
   const pods = podsOf(2)
@@ -161,9 +161,9 @@ t.test('utilization requires requests, and the condition names the container tha
   t.end()
 })
 
-const request = (askedReplicas: number, currentReplicas: number, more = {}) => ({
+const request = (proposedReplicas: number, currentReplicas: number, more = {}) => ({
   behavior: undefined,
-  askedReplicas,
+  proposedReplicas,
   currentReplicas,
   minReplicas: 1,
   maxReplicas: 100,
@@ -214,13 +214,13 @@ t.test('the scale stays within bounds and never moves away from the recommendati
     fc.property(fc.array(size, { minLength: 1, maxLength: 30 }), behaviors, (asked, behavior) => {
       let current = 10
       let history = emptyHistory
-      for (const [index, askedReplicas] of asked.entries()) {
+      for (const [index, proposedReplicas] of asked.entries()) {
         const at = nowMs + index * 15_000
         const bounds = { behavior, nowMs: at, minReplicas: 2, maxReplicas: 40 }
-        const found = decide(request(askedReplicas, current, bounds), history)
+        const found = decide(request(proposedReplicas, current, bounds), history)
         if (found.replicas < 2 || found.replicas > 40) throw new Error(`out of bounds: ${found.replicas}`)
         const isUp = found.replicas > current
-        if (isUp && askedReplicas <= current && !history.asked.some(({ replicas }) => replicas > current))
+        if (isUp && proposedReplicas <= current && !history.asked.some(({ replicas }) => replicas > current))
           throw new Error('up, though nobody asked')
         history = withChange(found.history, { from: current, to: found.replicas, nowMs: at }, behavior)
         current = found.replicas

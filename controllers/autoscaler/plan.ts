@@ -99,12 +99,12 @@ export function planAutoscaler(observed: ObservedAutoscaler): AutoscalerPlan {
   return { status: withStatusCondition(status, 'ScalingActive', disabled, nowMs), events: [], history }
 }
 
-interface Judgement {
+interface Evaluation {
   readonly proposals: readonly (Proposal | undefined)[]
   readonly failures: readonly Reason[]
 }
 
-function judge({ autoscaler, scale, pods, readings, nowMs }: ObservedAutoscaler): Judgement {
+function evaluate({ autoscaler, scale, pods, readings, nowMs }: ObservedAutoscaler): Evaluation {
   const { metrics = [], behavior } = autoscaler.spec ?? {}
   const tolerance = {
     up: toNumber(parseQuantity(behavior?.scaleUp?.tolerance ?? toleranceDefault)),
@@ -133,7 +133,7 @@ function planByMetrics(
   gotScale: HorizontalPodAutoscalerStatus,
 ): AutoscalerPlan {
   const { autoscaler, scale, history, nowMs } = observed
-  const { proposals, failures } = judge(observed)
+  const { proposals, failures } = evaluate(observed)
   const found = proposals.flatMap((proposal) => (proposal ? [proposal] : []))
   const highest = found.reduce<Proposal | undefined>(
     (best, each) => (best && best.replicas >= each.replicas ? best : each),
@@ -184,7 +184,7 @@ function resize(
     {
       behavior: spec?.behavior,
       currentReplicas: current,
-      askedReplicas: highest.replicas,
+      proposedReplicas: highest.replicas,
       minReplicas: spec?.minReplicas ?? 1,
       maxReplicas: spec?.maxReplicas ?? 0,
       nowMs,

@@ -37,7 +37,7 @@ export const failureReasons: Readonly<Record<string, string>> = {
   External: 'FailedGetExternalMetric',
 }
 
-interface Judged {
+interface Evaluated {
   readonly metric: MetricSpec
   readonly reading: Reading
   readonly scaled: ScaledPods
@@ -45,7 +45,7 @@ interface Judged {
 }
 
 /** @throws MetricError */
-export function propose(judged: Judged): Proposal {
+export function propose(judged: Evaluated): Proposal {
   const { resource, containerResource, pods, object, external } = judged.metric
   if (resource) return byResource(judged, resource)
   if (containerResource) return byResource(judged, containerResource)
@@ -81,7 +81,7 @@ function readingsOf(reading: Reading, failed: string): PodReadings {
 }
 
 function byResource(
-  { metric: { type }, reading, scaled }: Judged,
+  { metric: { type }, reading, scaled }: Evaluated,
   source: { readonly name: string; readonly target: MetricTarget; readonly container?: string },
 ): Proposal {
   const { name: resource, target, container } = source
@@ -119,7 +119,7 @@ function byResource(
 }
 
 function byPods(
-  { reading, scaled }: Judged,
+  { reading, scaled }: Evaluated,
   { metric, target }: { readonly metric: MetricIdentifier; readonly target: MetricTarget },
 ): Proposal {
   const readings = readingsOf(reading, `unable to get metric ${metric.name}`)
@@ -132,7 +132,7 @@ function byPods(
 
 /** Handles Object and External metrics, whose target is a total value or an average per pod. */
 function byValue(
-  { reading, scaled, statusReplicas }: Judged,
+  { reading, scaled, statusReplicas }: Evaluated,
   { name }: MetricIdentifier,
   target: MetricTarget,
 ): { readonly replicas: number; readonly current: { value?: string; averageValue?: string } } {

@@ -45,9 +45,9 @@ export const bootstrapSignerController: Controller = {
     const queue = context.reconciler('bootstrap-signer', {
       reconcile: (_, signal) => reconcile(context, signal),
     })
-    const look = () => queue.add(place.name)
-    tokenInformer(context).onChange({ add: look, update: look, delete: look })
-    clusterInfo(context).onChange({ add: look, update: look })
+    const syncContext = () => queue.add(place.name)
+    tokenInformer(context).onChange({ add: syncContext, update: syncContext, delete: syncContext })
+    clusterInfo(context).onChange({ add: syncContext, update: syncContext })
   },
 }
 

@@ -14,22 +14,22 @@ import { ignoreNotFound } from '../framework/errors.ts'
 import { kubeletClientProblem, kubeletClientSigner } from './signers.ts'
 
 /** A permission that allows auto-approval: `create` on this subresource. */
-export interface ApprovalGround {
+export interface ApprovalRule {
   readonly subresource: 'selfnodeclient' | 'nodeclient'
   readonly message: string
 }
 
-const renewal: ApprovalGround = {
+const renewal: ApprovalRule = {
   subresource: 'selfnodeclient',
   message: 'Auto approving self kubelet client certificate after SubjectAccessReview.',
 }
-const joining: ApprovalGround = {
+const joining: ApprovalRule = {
   subresource: 'nodeclient',
   message: 'Auto approving kubelet client certificate after SubjectAccessReview.',
 }
 
 /** The permissions to check, in order. Empty if the CSR needs manual approval. Pure. */
-export function approvalGrounds({ spec, status }: CertificateSigningRequest): readonly ApprovalGround[] {
+export function approvalRules({ spec, status }: CertificateSigningRequest): readonly ApprovalRule[] {
   const isDecided = (status?.conditions ?? []).some(({ type }) => type === 'Approved' || type === 'Denied')
   if (!spec || isDecided || status?.certificate || spec.signerName !== kubeletClientSigner) return []
   try {
@@ -57,13 +57,13 @@ export const certificateApprovingController: Controller = {
 
 async function reconcile(context: ControllerContext, name: string, signal: AbortSignal): Promise<void> {
   const request = context.informer(certificateSigningRequests).get(undefined, name)
-  for (const ground of request ? approvalGrounds(request) : []) {
-    if (!request || !(await isAllowed(context, request, ground, signal))) continue
+  for (const rule of request ? approvalRules(request) : []) {
+    if (!request || !(await isAllowed(context, request, rule, signal))) continue
     const approved = {
       type: 'Approved',
       status: 'True',
       reason: 'AutoApproved',
-      message: ground.message,
+      message: rule.message,
     }
     const conditions = [...(request.status?.conditions ?? []), approved]
     const next = { ...request, status: { ...request.status, conditions } }
@@ -76,7 +76,7 @@ async function reconcile(context: ControllerContext, name: string, signal: Abort
 async function isAllowed(
   { client }: ControllerContext,
   { spec }: CertificateSigningRequest,
-  { subresource }: ApprovalGround,
+  { subresource }: ApprovalRule,
   signal: AbortSignal,
 ): Promise<boolean> {
   const review = await client.resource(subjectAccessReviews).create(

@@ -10,7 +10,7 @@ import type { CertificateOptions } from '../../platform/crypto.ts'
 import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import { startControllerManager } from '../manager.ts'
 import { epochMs } from '../testing/objects.ts'
-import { approvalGrounds } from './approving.ts'
+import { approvalRules } from './approving.ts'
 import { isOver } from './cleaner.ts'
 import { clientSigner, kubeletClientSigner, kubeletServingSigner } from './signers.ts'
 import { planSigning, signingDurationMsDefault } from './signing.ts'
@@ -40,37 +40,40 @@ const condition = (type: string) => ({ type, status: 'True', lastUpdateTime: for
 const approved = { conditions: [condition('Approved')] }
 const options = { nowMs: epochMs, durationMs: signingDurationMsDefault }
 
-void t.test('approved CSRs are signed for the requested duration, subject to the rules of the signer', (t) => {
-  t.equal(planSigning(requestOf({}), options).type, 'none')
-  t.match(planSigning(requestOf({ expirationSeconds: 3600 }, approved), options), {
-    type: 'sign',
-    requested: { usages: clientUsages, notBeforeMs: epochMs - 300_000, notAfterMs: epochMs + 3_600_000 },
-  })
-  const refused = (spec: Partial<CertificateSigningRequestSpec>, message: RegExp) =>
-    t.match(planSigning(requestOf(spec, approved), options), { type: 'refuse', message })
-  refused({ usages: ['client auth', 'server auth'] }, /invalid usage for client certificate: server auth/)
-  refused({ signerName: kubeletClientSigner }, /organization is not system:nodes/)
-  const request = certificateRequest(node)
-  refused({ request, signerName: kubeletServingSigner }, /DNS or IP subjectAltName is required/)
-  refused({ request, signerName: kubeletClientSigner, usages: ['client auth'] }, /usages did not match/)
-  t.equal(planSigning(requestOf({ signerName: 'example.com/own' }, approved), options).type, 'none')
-  t.end()
-})
+void t.test(
+  'approved CSRs are signed for the requested duration, subject to the rules of the signer',
+  (t) => {
+    t.equal(planSigning(requestOf({}), options).type, 'none')
+    t.match(planSigning(requestOf({ expirationSeconds: 3600 }, approved), options), {
+      type: 'sign',
+      requested: { usages: clientUsages, notBeforeMs: epochMs - 300_000, notAfterMs: epochMs + 3_600_000 },
+    })
+    const refused = (spec: Partial<CertificateSigningRequestSpec>, message: RegExp) =>
+      t.match(planSigning(requestOf(spec, approved), options), { type: 'refuse', message })
+    refused({ usages: ['client auth', 'server auth'] }, /invalid usage for client certificate: server auth/)
+    refused({ signerName: kubeletClientSigner }, /organization is not system:nodes/)
+    const request = certificateRequest(node)
+    refused({ request, signerName: kubeletServingSigner }, /DNS or IP subjectAltName is required/)
+    refused({ request, signerName: kubeletClientSigner, usages: ['client auth'] }, /usages did not match/)
+    t.equal(planSigning(requestOf({ signerName: 'example.com/own' }, approved), options).type, 'none')
+    t.end()
+  },
+)
 
 void t.test('only kubelet client certificates are auto-approved', (t) => {
   const request = certificateRequest(node)
-  const grounds = (
+  const rules = (
     spec: Partial<CertificateSigningRequestSpec>,
     status?: CertificateSigningRequest['status'],
   ) =>
-    approvalGrounds(requestOf({ request, signerName: kubeletClientSigner, ...spec }, status)).map(
+    approvalRules(requestOf({ request, signerName: kubeletClientSigner, ...spec }, status)).map(
       ({ subresource }) => subresource,
     )
-  t.same(grounds({ username: 'system:node:n1' }), ['selfnodeclient', 'nodeclient'])
-  t.same(grounds({ username: 'system:bootstrap:abcdef' }), ['nodeclient'])
-  t.same(grounds({ username: 'system:node:n1' }, { conditions: [condition('Denied')] }), [])
-  t.same(grounds({ signerName: clientSigner }), [])
-  t.same(grounds({ request: certificateRequest({ commonName: 'jane' }) }), [])
+  t.same(rules({ username: 'system:node:n1' }), ['selfnodeclient', 'nodeclient'])
+  t.same(rules({ username: 'system:bootstrap:abcdef' }), ['nodeclient'])
+  t.same(rules({ username: 'system:node:n1' }, { conditions: [condition('Denied')] }), [])
+  t.same(rules({ signerName: clientSigner }), [])
+  t.same(rules({ request: certificateRequest({ commonName: 'jane' }) }), [])
   t.end()
 })
 

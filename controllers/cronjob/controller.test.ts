@@ -27,31 +27,34 @@ const minutely: CronJob = {
   },
 }
 
-t.test('exactly one Job runs per minute, despite leader crashes and immediate deletion of finished Jobs', async (t) => {
-  const names = ['cronjob-controller', 'job-controller']
-  const world = await ClusterWorld.start(1n, { managers: 2, controllers: names })
-  world.outcomeOf = () => 'Succeeded'
-  const made: string[] = []
-  world.cluster.admit = (object) => {
-    if (object.kind === 'Job') made.push(object.metadata.name ?? '')
-    return object
-  }
-  world.cluster.set(cronJobs, minutely)
-  for (let minute = 0; minute < 4; minute += 1) {
-    await world.base.world.run(58_000 + minute * 1000)
-    const leader = world.managers.find(({ manager }) => manager.isLeading())
-    if (!leader) continue
-    world.kill(leader)
-    await world.startManager(`c${minute + 10}`)
-  }
-  await world.base.world.run(10_000)
-  const minutes = made.map((name) => Number(name.slice('cj-'.length)))
-  t.ok(minutes.length >= 4, `${minutes.length} Jobs`)
-  t.same(
-    minutes,
-    Array.from(minutes, (_, index) => (minutes[0] ?? 0) + index),
-    'in consecutive minutes',
-  )
-  t.equal(world.cluster.all(jobs).length, 0, 'the history limit is zero')
-  t.equal(world.cluster.get(cronJobs, 'default', 'cj')?.status?.active, undefined)
-})
+t.test(
+  'exactly one Job runs per minute, despite leader crashes and immediate deletion of finished Jobs',
+  async (t) => {
+    const names = ['cronjob-controller', 'job-controller']
+    const world = await ClusterWorld.start(1n, { managers: 2, controllers: names })
+    world.outcomeOf = () => 'Succeeded'
+    const made: string[] = []
+    world.cluster.admit = (object) => {
+      if (object.kind === 'Job') made.push(object.metadata.name ?? '')
+      return object
+    }
+    world.cluster.set(cronJobs, minutely)
+    for (let minute = 0; minute < 4; minute += 1) {
+      await world.base.world.run(58_000 + minute * 1000)
+      const leader = world.managers.find(({ manager }) => manager.isLeading())
+      if (!leader) continue
+      world.kill(leader)
+      await world.startManager(`c${minute + 10}`)
+    }
+    await world.base.world.run(10_000)
+    const minutes = made.map((name) => Number(name.slice('cj-'.length)))
+    t.ok(minutes.length >= 4, `${minutes.length} Jobs`)
+    t.same(
+      minutes,
+      Array.from(minutes, (_, index) => (minutes[0] ?? 0) + index),
+      'in consecutive minutes',
+    )
+    t.equal(world.cluster.all(jobs).length, 0, 'the history limit is zero')
+    t.equal(world.cluster.get(cronJobs, 'default', 'cj')?.status?.active, undefined)
+  },
+)

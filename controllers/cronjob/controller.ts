@@ -35,11 +35,11 @@ export const cronJobController: Controller = {
       update: (_, cronJob) => queue.add(keyOf(cronJob)),
     })
     const ownerKey = ownerKeyIn(all, 'CronJob')
-    const look = (job: Job) => {
+    const syncContext = (job: Job) => {
       const key = ownerKey(job)
       if (key !== undefined) queue.add(key)
     }
-    jobs.onChange({ add: look, update: (_, job) => look(job), delete: look })
+    jobs.onChange({ add: syncContext, update: (_, job) => syncContext(job), delete: syncContext })
   },
 }
 
@@ -57,7 +57,7 @@ async function reconcile(
   if (!live || live.metadata.uid !== cached.metadata.uid) return undefined
   const isSame = live.metadata.resourceVersion === cached.metadata.resourceVersion
   const latest = isSame ? first : await plan(context, live, signal)
-  await carryOut({ context, cronJob: live, signal }, latest)
+  await execute({ context, cronJob: live, signal }, latest)
   return { requeueAfterMs: latest.requeueAfterMs }
 }
 
@@ -84,7 +84,7 @@ interface Performing {
   readonly signal: AbortSignal
 }
 
-async function carryOut(performing: Performing, { status, ...plan }: CronJobPlan): Promise<void> {
+async function execute(performing: Performing, { status, ...plan }: CronJobPlan): Promise<void> {
   const { context, cronJob, signal } = performing
   const recorder = context.recorder(component)
   for (const { type, reason, message } of plan.events) recorder.event(cronJob, type, reason, message)

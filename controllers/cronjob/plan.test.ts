@@ -70,13 +70,16 @@ t.test('a Job is named after its scheduled minute and annotated with the time in
   t.end()
 })
 
-t.test('nothing is due before the first scheduled time, while suspended, or after the run was created', (t) => {
-  t.equal(plan(cronJobOf(), minuteMs - 1).run, undefined)
-  t.equal(plan(cronJobOf({ suspend: true }), 5 * minuteMs).run, undefined)
-  const lastScheduleTime = formatTime(epochMs + minuteMs)
-  t.equal(plan(cronJobOf({}, { lastScheduleTime }), minuteMs + 1).run, undefined)
-  t.end()
-})
+t.test(
+  'nothing is due before the first scheduled time, while suspended, or after the run was created',
+  (t) => {
+    t.equal(plan(cronJobOf(), minuteMs - 1).run, undefined)
+    t.equal(plan(cronJobOf({ suspend: true }), 5 * minuteMs).run, undefined)
+    const lastScheduleTime = formatTime(epochMs + minuteMs)
+    t.equal(plan(cronJobOf({}, { lastScheduleTime }), minuteMs + 1).run, undefined)
+    t.end()
+  },
+)
 
 t.test('only the latest missed run is started, with a warning if there are over 100', (t) => {
   t.same(reasons(plan(cronJobOf(), 50 * minuteMs)), [])
@@ -140,30 +143,26 @@ t.test('an invalid schedule or time zone is reported in an event', (t) => {
   t.end()
 })
 
-t.test(
-  'whenever syncs happen, each scheduled time runs at most once, and the latest always runs',
-  (t) => {
-    const schedules = ['* * * * *', '*/7 * * * *', '@every 90s', '0 3 * * 1-5']
-    const steps = fc.array(fc.integer({ min: 1, max: 400_000 }), { minLength: 1, maxLength: 40 })
-    fc.assert(
-      fc.property(fc.constantFrom(...schedules), steps, (schedule, delays) => {
-        const made = new Set<number>()
-        let cronJob = cronJobOf({ schedule })
-        let nowMs = 0
-        for (const delayMs of delays) {
-          nowMs += delayMs
-          const { run, requeueAfterMs } = plan(cronJob, nowMs)
-          if (requeueAfterMs === undefined || requeueAfterMs <= 0) throw new Error('no next look')
-          if (!run) continue
-          if (made.has(run.scheduledMs) || run.scheduledMs > epochMs + nowMs)
-            throw new Error('twice, or early')
-          made.add(run.scheduledMs)
-          cronJob = cronJobOf({ schedule }, { lastScheduleTime: formatTime(run.scheduledMs) })
-          if (plan(cronJob, nowMs).run) throw new Error('one more run was due')
-        }
-      }),
-      { numRuns: runs(100) },
-    )
-    t.end()
-  },
-)
+t.test('whenever syncs happen, each scheduled time runs at most once, and the latest always runs', (t) => {
+  const schedules = ['* * * * *', '*/7 * * * *', '@every 90s', '0 3 * * 1-5']
+  const steps = fc.array(fc.integer({ min: 1, max: 400_000 }), { minLength: 1, maxLength: 40 })
+  fc.assert(
+    fc.property(fc.constantFrom(...schedules), steps, (schedule, delays) => {
+      const made = new Set<number>()
+      let cronJob = cronJobOf({ schedule })
+      let nowMs = 0
+      for (const delayMs of delays) {
+        nowMs += delayMs
+        const { run, requeueAfterMs } = plan(cronJob, nowMs)
+        if (requeueAfterMs === undefined || requeueAfterMs <= 0) throw new Error('no next look')
+        if (!run) continue
+        if (made.has(run.scheduledMs) || run.scheduledMs > epochMs + nowMs) throw new Error('twice, or early')
+        made.add(run.scheduledMs)
+        cronJob = cronJobOf({ schedule }, { lastScheduleTime: formatTime(run.scheduledMs) })
+        if (plan(cronJob, nowMs).run) throw new Error('one more run was due')
+      }
+    }),
+    { numRuns: runs(100) },
+  )
+  t.end()
+})

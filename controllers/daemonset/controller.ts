@@ -111,8 +111,8 @@ async function reconcile(
       .resource(daemonSets, namespace)
       .updateStatus({ ...set, status: plan.status }, { signal })
   }
-  if (mayAct) await carryOut(state, { key, set, hash, plan, signal })
-  const requeueAfterMs = nextLookMs(state, key) ?? expectations.retryAfterMs(key)
+  if (mayAct) await execute(state, { key, set, hash, plan, signal })
+  const requeueAfterMs = nextSyncMs(state, key) ?? expectations.retryAfterMs(key)
   const { numberReady: ready, numberAvailable: available } = plan.status
   const waitMs = untilAvailableMs(set.spec?.minReadySeconds, { ready, available })
   return {
@@ -166,7 +166,7 @@ const emptyStatus = {
   numberReady: 0,
 }
 
-async function carryOut(
+async function execute(
   state: DaemonState,
   work: { key: string; set: DaemonSet; hash: string; plan: DaemonSetPlan; signal: AbortSignal },
 ): Promise<void> {
@@ -187,7 +187,7 @@ async function carryOut(
 }
 
 /** When the DaemonSet's earliest backoff expires. Also drops old entries. */
-function nextLookMs({ context, failures }: DaemonState, key: string): number | undefined {
+function nextSyncMs({ context, failures }: DaemonState, key: string): number | undefined {
   const nowMs = context.platform.clock.monotonicMs()
   for (const [each, { untilMs }] of failures) if (nowMs - untilMs > failedBackoffMaxMs) failures.delete(each)
   const waits = [...failures]

@@ -90,14 +90,14 @@ async function reconcile(
     hasRunningPods: (uid) => pods.byIndex(controllerIndex, uid).some((pod) => !isPodTerminal(pod)),
     nowMs: context.nowMs(),
   })
-  await carryOut({ context, deployment, signal }, plan)
+  await execute({ context, deployment, signal }, plan)
   return { requeueAfterMs: plan.requeueAfterMs }
 }
 
 /**
  * Writes ReplicaSets, then the status, then annotations. The reverse order would make the status conflict.
  */
-async function carryOut(performing: Performing, plan: DeploymentPlan): Promise<void> {
+async function execute(performing: Performing, plan: DeploymentPlan): Promise<void> {
   const { context, deployment, signal } = performing
   let status = plan.status
   let failure: unknown

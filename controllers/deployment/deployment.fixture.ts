@@ -111,7 +111,7 @@ export class DeploymentModel {
       nowMs: this.nowMs,
     })
     this.lastPlan = plan
-    for (const action of plan.actions) this.#carryOut(action)
+    for (const action of plan.actions) this.#execute(action)
     const isChanged = JSON.stringify(plan.status) !== JSON.stringify(this.deployment.status)
     this.deployment = { ...this.deployment, status: plan.status }
     return plan.actions.length > 0 || isChanged
@@ -163,7 +163,7 @@ export class DeploymentModel {
     throw new Error(`not converged after ${stepsMax} rounds: ${JSON.stringify(this.sizes())}`)
   }
 
-  #carryOut(action: DeploymentPlan['actions'][number]): void {
+  #execute(action: DeploymentPlan['actions'][number]): void {
     switch (action.type) {
       case 'create-replica-set': {
         this.#uids += 1

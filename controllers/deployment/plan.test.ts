@@ -24,20 +24,23 @@ t.test('the first plan creates the set with its hash, revision and owner', (t) =
   t.end()
 })
 
-t.test('a rollout ends with one active ReplicaSet, NewReplicaSetAvailable and an incremented revision', (t) => {
-  const model = new DeploymentModel(deploymentOf('web'))
-  model.settle()
-  model.setImage('web:2')
-  model.settle()
-  t.same(model.sizes(), { 'web:1': 0, 'web:2': 3 })
-  t.match(findCondition(model.deployment.status?.conditions, 'Progressing'), {
-    status: 'True',
-    reason: 'NewReplicaSetAvailable',
-  })
-  t.match(findCondition(model.deployment.status?.conditions, 'Available'), { status: 'True' })
-  t.equal(model.deployment.metadata.annotations?.['deployment.kubernetes.io/revision'], '2')
-  t.end()
-})
+t.test(
+  'a rollout ends with one active ReplicaSet, NewReplicaSetAvailable and an incremented revision',
+  (t) => {
+    const model = new DeploymentModel(deploymentOf('web'))
+    model.settle()
+    model.setImage('web:2')
+    model.settle()
+    t.same(model.sizes(), { 'web:1': 0, 'web:2': 3 })
+    t.match(findCondition(model.deployment.status?.conditions, 'Progressing'), {
+      status: 'True',
+      reason: 'NewReplicaSetAvailable',
+    })
+    t.match(findCondition(model.deployment.status?.conditions, 'Available'), { status: 'True' })
+    t.equal(model.deployment.metadata.annotations?.['deployment.kubernetes.io/revision'], '2')
+    t.end()
+  },
+)
 
 t.test('a rollback reuses the old ReplicaSet with the next revision number', (t) => {
   const model = new DeploymentModel(deploymentOf('web'))
@@ -233,24 +236,21 @@ function midway(
   return model
 }
 
-t.test(
-  'unavailable old pods are deleted first, unless new pods have exhausted maxUnavailable',
-  (t) => {
-    const healthyNew = midway(10, { 'web:1': [10, 8], 'web:2': [0, 0] })
-    healthyNew.makeSized()
-    healthyNew.planOnce()
-    t.match(healthyNew.sizes(), { 'web:2': 3 })
-    const cleaned = midway(10, { 'web:1': [10, 8], 'web:2': [3, 0] })
-    cleaned.makeSized()
-    cleaned.planOnce()
-    t.match(cleaned.sizes(), { 'web:1': 8, 'web:2': 3 }, 'the two that are not available')
-    const waiting = midway(10, { 'web:1': [8, 6], 'web:2': [5, 0] })
-    waiting.makeSized()
-    waiting.planOnce()
-    t.match(waiting.sizes(), { 'web:1': 8, 'web:2': 5 }, 'nothing: 13 - 8 - 5 = 0')
-    t.end()
-  },
-)
+t.test('unavailable old pods are deleted first, unless new pods have exhausted maxUnavailable', (t) => {
+  const healthyNew = midway(10, { 'web:1': [10, 8], 'web:2': [0, 0] })
+  healthyNew.makeSized()
+  healthyNew.planOnce()
+  t.match(healthyNew.sizes(), { 'web:2': 3 })
+  const cleaned = midway(10, { 'web:1': [10, 8], 'web:2': [3, 0] })
+  cleaned.makeSized()
+  cleaned.planOnce()
+  t.match(cleaned.sizes(), { 'web:1': 8, 'web:2': 3 }, 'the two that are not available')
+  const waiting = midway(10, { 'web:1': [8, 6], 'web:2': [5, 0] })
+  waiting.makeSized()
+  waiting.planOnce()
+  t.match(waiting.sizes(), { 'web:1': 8, 'web:2': 5 }, 'nothing: 13 - 8 - 5 = 0')
+  t.end()
+})
 
 t.test('proportional scaling totals exactly replicas plus surge, despite rounding', (t) => {
   const size = fc.integer({ min: 1, max: 20 })

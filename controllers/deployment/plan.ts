@@ -16,7 +16,7 @@ import {
   type ObservedDeployment,
 } from './draft.ts'
 import { createCurrentSet, isScalingEvent, planCleanup, syncCurrentSet } from './revision.ts'
-import { areOldPodsRunning, scaleCurrentSet, scaleOldSets, scaleOldSetsToNothing } from './rolling.ts'
+import { areOldPodsRunning, scaleCurrentSet, scaleOldSets, scaleOldSetsToZero } from './rolling.ts'
 import { canScale, scaleToReplicas } from './scaling.ts'
 import { countedStatus, isComplete, notePause, progressCheckAfterMs, rolloutStatus } from './status.ts'
 
@@ -55,7 +55,7 @@ function planRolling(draft: Draft): DeploymentPlan {
 
 function planRecreate(draft: Draft): DeploymentPlan {
   if (draft.current && syncCurrentSet(draft)) return finish(draft)
-  if (scaleOldSetsToNothing(draft) || areOldPodsRunning(draft)) return finish(draft)
+  if (scaleOldSetsToZero(draft) || areOldPodsRunning(draft)) return finish(draft)
   if (!draft.current) {
     createCurrentSet(draft)
     return finish(draft)

@@ -80,7 +80,7 @@ function shrinkAvailable(draft: Draft, minAvailable: number): number {
 }
 
 /** The first phase of Recreate. Returns true if any old ReplicaSet was scaled down. */
-export function scaleOldSetsToNothing(draft: Draft): boolean {
+export function scaleOldSetsToZero(draft: Draft): boolean {
   let isScaled = false
   for (const set of [...draft.old]) {
     if (sizeOf(set) > 0) isScaled = scale(draft, set, 0) || isScaled

@@ -26,11 +26,11 @@ export const disruptionController: Controller = {
       add: (budget) => queue.add(keyOf(budget)),
       update: (_, budget) => queue.add(keyOf(budget)),
     })
-    const look = (...versions: readonly Pod[]) => {
+    const syncContext = (...versions: readonly Pod[]) => {
       for (const budget of budgets.list(versions[0]?.metadata.namespace))
         if (versions.some((pod) => selects(budget, pod))) queue.add(keyOf(budget))
     }
-    context.informer(podResource).onChange({ add: look, update: look, delete: look })
+    context.informer(podResource).onChange({ add: syncContext, update: syncContext, delete: syncContext })
     for (const workloads of workloadInformers(context).values()) {
       workloads.onChange({
         update: (previous, { metadata, spec }) => {

@@ -14,7 +14,7 @@ import { keyOf, objectKey, splitKey, type WorkQueue } from '../../client/index.t
 import type { Controller, ControllerContext } from '../framework/controller.ts'
 import { createOnce, ignoreNotFound } from '../framework/errors.ts'
 import { applySlicePlan } from './apply-slices.ts'
-import { isMadeHere, planEndpoints } from './endpoints-plan.ts'
+import { isProvisionedHere, planEndpoints } from './endpoints-plan.ts'
 import { managedBy, planSlices } from './slice-plan.ts'
 import { managedByLabel } from './slices.ts'
 import { capacityOf, isTopologyAware, zoneLabel } from './zone-hints.ts'
@@ -33,11 +33,11 @@ export const endpointSliceController: Controller = {
       reconcile: (key, signal) => reconcileSlices(context, key, signal),
     })
     watchBackends(context, queue)
-    const look = (slice: EndpointSlice) => {
+    const syncContext = (slice: EndpointSlice) => {
       const name = ownService(slice)
       if (name !== undefined) queue.add(name)
     }
-    slices.onChange({ add: look, update: (_, slice) => look(slice), delete: look })
+    slices.onChange({ add: syncContext, update: (_, slice) => syncContext(slice), delete: syncContext })
     watchZones(context, queue)
   },
 }
@@ -50,10 +50,12 @@ export const endpointsController: Controller = {
     })
     watchBackends(context, queue)
     // Ignore Endpoints that have no Service and were not created by this controller.
-    const look = (object: Endpoints) => {
-      if (isMadeHere(object) || keptService(context, keyOf(object))) queue.add(keyOf(object))
+    const syncContext = (object: Endpoints) => {
+      if (isProvisionedHere(object) || managedService(context, keyOf(object))) queue.add(keyOf(object))
     }
-    context.informer(endpoints).onChange({ add: look, update: (_, object) => look(object), delete: look })
+    context
+      .informer(endpoints)
+      .onChange({ add: syncContext, update: (_, object) => syncContext(object), delete: syncContext })
   },
 }
 
@@ -72,24 +74,25 @@ function watchBackends(context: ControllerContext, queue: WorkQueue): void {
     update: (_, service) => queue.add(keyOf(service)),
     delete: (service) => queue.add(keyOf(service)),
   })
-  const look = (pod: Pod) => {
+  const syncContext = (pod: Pod) => {
     for (const service of all.list(pod.metadata.namespace))
       if (selects(service, pod)) queue.add(keyOf(service))
   }
   context.informer(podResource).onChange({
-    add: look,
+    add: syncContext,
     update: (previous, next) => {
-      if (previous.metadata.labels !== next.metadata.labels) look(previous)
-      look(next)
+      if (previous.metadata.labels !== next.metadata.labels) syncContext(previous)
+      syncContext(next)
     },
-    delete: look,
+    delete: syncContext,
   })
 }
 
 /** Endpoints name their node's zone, and hints follow the zones' shares of CPU. */
 function watchZones(context: ControllerContext, queue: WorkQueue): void {
-  const enqueue = (isMeant: (service: Service) => boolean) => {
-    for (const service of context.informer(services).list()) if (isMeant(service)) queue.add(keyOf(service))
+  const enqueue = (isSelected: (service: Service) => boolean) => {
+    for (const service of context.informer(services).list())
+      if (isSelected(service)) queue.add(keyOf(service))
   }
   context.informer(nodes).onChange({
     add: () => enqueue(isTopologyAware),
@@ -107,7 +110,7 @@ function selects({ spec }: Service, { metadata }: Pod): boolean {
 }
 
 /** Returns the Service if its endpoints are managed: it has a selector and is not an ExternalName. */
-function keptService(context: ControllerContext, key: string): Service | undefined {
+function managedService(context: ControllerContext, key: string): Service | undefined {
   const { namespace, name } = splitKey(key)
   const service = context.informer(services).get(namespace, name)
   if (!service || service.spec?.type === 'ExternalName' || service.metadata.deletionTimestamp)
@@ -121,7 +124,7 @@ function backendsOf(context: ControllerContext, service: Service): readonly Pod[
 }
 
 async function reconcileSlices(context: ControllerContext, key: string, signal: AbortSignal): Promise<void> {
-  const service = keptService(context, key)
+  const service = managedService(context, key)
   // The garbage collector deletes the slices of a deleted Service.
   if (!service) return
   const plan = planSlices({
@@ -142,7 +145,7 @@ async function reconcileEndpoints(
   const { namespace, name } = splitKey(key)
   const resource = context.client.resource(endpoints, namespace)
   const existing = context.informer(endpoints).get(namespace, name)
-  const service = keptService(context, key)
+  const service = managedService(context, key)
   if (!service) {
     // Endpoints have no owner reference, so this controller deletes them with their Service.
     const isServiceGone = !context.informer(services).get(namespace, name)

@@ -15,7 +15,7 @@ const endpointsManager = 'endpoint-controller'
 const overCapacityAnnotation = 'endpoints.kubernetes.io/over-capacity'
 
 /** Whether this controller created the object. */
-export function isMadeHere({ metadata }: Endpoints): boolean {
+export function isProvisionedHere({ metadata }: Endpoints): boolean {
   return metadata.labels?.[endpointsManagedByLabel] === endpointsManager
 }
 

@@ -30,11 +30,15 @@ export const endpointSliceMirroringController: Controller = {
       const key = mirrored(slice)
       return key === undefined ? [] : [key]
     })
-    const lookAtSlice = (slice: EndpointSlice) => {
+    const enqueueForSlice = (slice: EndpointSlice) => {
       const key = mirrored(slice)
       if (key !== undefined) queue.add(key)
     }
-    slices.onChange({ add: lookAtSlice, update: (_, slice) => lookAtSlice(slice), delete: lookAtSlice })
+    slices.onChange({
+      add: enqueueForSlice,
+      update: (_, slice) => enqueueForSlice(slice),
+      delete: enqueueForSlice,
+    })
     for (const informer of [context.informer(endpoints), context.informer(services)]) {
       informer.onChange({
         add: (object) => queue.add(keyOf(object)),

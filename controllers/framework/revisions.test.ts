@@ -14,23 +14,20 @@ const template = (image: string) => ({ spec: { containers: [{ name: 'c', image }
 const plan = (image: string, revisions: readonly ControllerRevision[], collisionCount?: number) =>
   planHistory({ owner, resource: daemonSets, template: template(image), collisionCount, revisions })
 
-t.test(
-  'a new template gets the next revision, and a rolled-back one is renumbered',
-  (t) => {
-    const first = plan('a', [])
-    t.equal(first.type, 'create')
-    t.equal(first.revision.revision, 1)
-    t.equal(plan('a', [first.revision].map(persisted)).type, 'keep')
-    const second = plan('b', [first.revision].map(persisted))
-    t.same([second.type, second.revision.revision], ['create', 2])
-    const back = plan('a', [second.revision, first.revision].map(persisted))
-    t.same(
-      [back.type, back.revision.revision, back.revision.metadata.name],
-      ['renumber', 3, first.revision.metadata.name],
-    )
-    t.end()
-  },
-)
+t.test('a new template gets the next revision, and a rolled-back one is renumbered', (t) => {
+  const first = plan('a', [])
+  t.equal(first.type, 'create')
+  t.equal(first.revision.revision, 1)
+  t.equal(plan('a', [first.revision].map(persisted)).type, 'keep')
+  const second = plan('b', [first.revision].map(persisted))
+  t.same([second.type, second.revision.revision], ['create', 2])
+  const back = plan('a', [second.revision, first.revision].map(persisted))
+  t.same(
+    [back.type, back.revision.revision, back.revision.metadata.name],
+    ['renumber', 3, first.revision.metadata.name],
+  )
+  t.end()
+})
 
 t.test('a collision changes the name, and the label is the hash', (t) => {
   const plain = plan('a', []).revision

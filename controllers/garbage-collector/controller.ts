@@ -154,19 +154,19 @@ async function collect(collector: Collector, uid: string, signal: AbortSignal): 
   }
   const owners: OwnerFinding[] = []
   for (const reference of live.metadata.ownerReferences ?? []) {
-    owners.push({ reference, state: await lookAtOwner(collector, { reference, live, signal }) })
+    owners.push({ reference, state: await enqueueOwner(collector, { reference, live, signal }) })
   }
   const action = decide({ live, owners, dependents: graph.dependentsOf(uid) })
-  await carryOut(collector, { kind, live, action, signal })
+  await execute(collector, { kind, live, action, signal })
 }
 
-interface LookAt {
+interface Enqueue {
   readonly reference: OwnerReference
   readonly live: KubeObject
   readonly signal: AbortSignal
 }
 
-async function lookAtOwner(collector: Collector, { reference, live, signal }: LookAt): Promise<OwnerState> {
+async function enqueueOwner(collector: Collector, { reference, live, signal }: Enqueue): Promise<OwnerState> {
   const identity = ownerIdentity(reference, live.metadata.namespace)
   const kind = kindOf(collector, identity, live.metadata.uid ?? '')
   if (!kind) return 'unknown'
@@ -200,14 +200,14 @@ function reportInvalid(
   context.recorder('garbage-collector-controller').event(live, 'Warning', 'OwnerRefInvalidNamespace', message)
 }
 
-interface CarryOut {
+interface ApplyAction {
   readonly kind: Resource
   readonly live: KubeObject
   readonly action: CollectAction
   readonly signal: AbortSignal
 }
 
-async function carryOut(collector: Collector, { kind, live, action, signal }: CarryOut): Promise<void> {
+async function execute(collector: Collector, { kind, live, action, signal }: ApplyAction): Promise<void> {
   switch (action.type) {
     case 'none':
       return

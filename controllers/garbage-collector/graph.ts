@@ -125,22 +125,22 @@ export class OwnerGraph {
   #setOwners(uid: string, node: MutableNode, owners: readonly OwnerReference[]): readonly string[] {
     const before = new Map(node.owners.map((owner) => [owner.uid, owner]))
     const after = new Map(owners.map((owner) => [owner.uid, owner]))
-    const look: string[] = []
+    const syncContext: string[] = []
     for (const [ownerUid, owner] of before) {
       const next = after.get(ownerUid)
       const isUnblocked = owner.blockOwnerDeletion === true && next?.blockOwnerDeletion !== true
-      if (isUnblocked && this.#nodes.get(ownerUid)?.isWaiting) look.push(ownerUid)
+      if (isUnblocked && this.#nodes.get(ownerUid)?.isWaiting) syncContext.push(ownerUid)
       if (!next) this.#unlink(ownerUid, uid)
     }
     for (const [ownerUid, owner] of after) {
       const known = this.#nodes.get(ownerUid)
       const ownerNode = known ?? this.#insert(ownerIdentity(owner, node.identity.namespace))
       ownerNode.dependents.add(uid)
-      if (!known) look.push(ownerUid)
-      else if (known.isWaiting && !before.has(ownerUid)) look.push(uid)
+      if (!known) syncContext.push(ownerUid)
+      else if (known.isWaiting && !before.has(ownerUid)) syncContext.push(uid)
     }
     node.owners = owners
-    return look
+    return syncContext
   }
 
   #unlink(ownerUid: string, uid: string): void {

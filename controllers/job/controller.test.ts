@@ -3,15 +3,18 @@ import { pods } from '../../api/core/pod.ts'
 import { ClusterWorld } from '../testing/cluster-world.ts'
 import { podOf } from '../testing/objects.ts'
 
-void t.test('the tracking finalizer is removed from an orphaned pod every time that it is added', async (t) => {
-  const world = await ClusterWorld.start(1n, { controllers: ['job-controller'] })
-  const { cluster } = world
-  cluster.set(pods, { ...podOf({ name: 'a' }), metadata: { name: 'a', namespace: 'default' } })
-  const finalizers = ['batch.kubernetes.io/job-tracking']
-  // In some rounds, the watch event arrives before the patch response.
-  for (let round = 0; round < 20; round += 1) {
-    cluster.change(pods, 'default', 'a', (pod) => ({ ...pod, metadata: { ...pod.metadata, finalizers } }))
-    await world.base.world.run(2_000)
-    t.same(cluster.get(pods, 'default', 'a')?.metadata.finalizers ?? [], [])
-  }
-})
+void t.test(
+  'the tracking finalizer is removed from an orphaned pod every time that it is added',
+  async (t) => {
+    const world = await ClusterWorld.start(1n, { controllers: ['job-controller'] })
+    const { cluster } = world
+    cluster.set(pods, { ...podOf({ name: 'a' }), metadata: { name: 'a', namespace: 'default' } })
+    const finalizers = ['batch.kubernetes.io/job-tracking']
+    // In some rounds, the watch event arrives before the patch response.
+    for (let round = 0; round < 20; round += 1) {
+      cluster.change(pods, 'default', 'a', (pod) => ({ ...pod, metadata: { ...pod.metadata, finalizers } }))
+      await world.base.world.run(2_000)
+      t.same(cluster.get(pods, 'default', 'a')?.metadata.finalizers ?? [], [])
+    }
+  },
+)

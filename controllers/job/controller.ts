@@ -90,12 +90,12 @@ function watchOrphans(
   orphans: WorkQueue,
   ownerKey: (pod: Pod) => string | undefined,
 ): void {
-  const look = (pod: Pod) => {
+  const syncContext = (pod: Pod) => {
     if (!isTracked(pod) || ownerKey(pod) !== undefined) return
     const controller = controllerOf(pod)
     if (controller === undefined || controller.kind === 'Job') orphans.add(keyOf(pod))
   }
-  context.informer(podResource).onChange({ add: look, update: (_, pod) => look(pod) })
+  context.informer(podResource).onChange({ add: syncContext, update: (_, pod) => syncContext(pod) })
 }
 
 async function releaseOrphan(state: JobState, key: string, signal: AbortSignal): Promise<void> {
@@ -150,11 +150,11 @@ async function reconcile(
     isReleased: (uid) => released.has(uid),
     nowMs: context.nowMs(),
   })
-  await carryOut(state, { key, job, plan, signal })
+  await execute(state, { key, job, plan, signal })
   return { requeueAfterMs: plan.requeueAfterMs ?? expectations.retryAfterMs(key) }
 }
 
-async function carryOut(
+async function execute(
   state: JobState,
   { key, job, plan, signal }: { key: string; job: Job; plan: JobPlan; signal: AbortSignal },
 ): Promise<void> {

@@ -4,7 +4,7 @@
  */
 import { isPodActive } from '../../api/core/pod-conditions.ts'
 import type { Job, Pod } from '../../api/persisted.ts'
-import { meaningOf } from './failure-policy.ts'
+import { failureActionOf } from './failure-policy.ts'
 import { awaitingSuccessor, hasLimitPerIndex, lostIndexes } from './index-failures.ts'
 import { parseIndexes } from './indexes.ts'
 import {
@@ -80,7 +80,7 @@ export function factsOf({ job, pods, isReleased }: ObservedJob): JobFacts {
     failed:
       (status?.failed ?? 0) +
       (status?.uncountedTerminatedPods?.failed ?? []).length +
-      freshFailed.filter((pod) => meaningOf(job, pod).isCounted).length,
+      freshFailed.filter((pod) => failureActionOf(job, pod).isCounted).length,
     succeededIndexes,
     failedIndexes,
     predecessors: failedIndexes ? awaitingSuccessor(job, tracked, isTaken) : new Map(),

@@ -10,7 +10,7 @@ import type {
   PodFailurePolicyRule,
 } from '../../api/types.ts'
 
-export interface FailureMeaning {
+export interface FailureAction {
   /** Counts towards the back-off limits. */
   readonly isCounted: boolean
   /** FailIndex: the index is not retried. */
@@ -19,9 +19,9 @@ export interface FailureMeaning {
   readonly jobFailure?: string
 }
 
-const counted: FailureMeaning = { isCounted: true, isIndexLost: false }
+const counted: FailureAction = { isCounted: true, isIndexLost: false }
 
-export function meaningOf(job: Job, pod: Pod): FailureMeaning {
+export function failureActionOf(job: Job, pod: Pod): FailureAction {
   for (const [index, rule] of (job.spec?.podFailurePolicy?.rules ?? []).entries()) {
     const match = matchRule(rule, pod)
     if (match === undefined) continue

@@ -7,7 +7,7 @@
  * Source: KEP-3850; Kubernetes pkg/controller/job/indexed_job_utils.go.
  */
 import type { Job, Pod } from '../../api/persisted.ts'
-import { meaningOf } from './failure-policy.ts'
+import { failureActionOf } from './failure-policy.ts'
 import { parseIndexes } from './indexes.ts'
 import { finishedMs, indexOf, isFailed } from './job-pods.ts'
 
@@ -31,7 +31,7 @@ export function failuresBefore(pod: Pod): number {
 /** The annotations for the pod that replaces `previous`, or for the first pod. */
 export function failureAnnotations(job: Job, previous: Pod | undefined): Readonly<Record<string, string>> {
   if (!previous) return { [countAnnotation]: '0' }
-  const { isCounted } = meaningOf(job, previous)
+  const { isCounted } = failureActionOf(job, previous)
   const ignored = annotated(previous, ignoredAnnotation) + (isCounted ? 0 : 1)
   const count = annotated(previous, countAnnotation) + (isCounted ? 1 : 0)
   return {
@@ -47,7 +47,7 @@ export function lostIndexes(job: Job, tracked: readonly Pod[]): ReadonlySet<numb
   for (const pod of tracked) {
     const index = indexOf(pod)
     if (index === undefined || index >= completions || !isFailed(pod, job)) continue
-    const { isCounted, isIndexLost } = meaningOf(job, pod)
+    const { isCounted, isIndexLost } = failureActionOf(job, pod)
     const isPast = isCounted && annotated(pod, countAnnotation) >= (job.spec?.backoffLimitPerIndex ?? 0)
     if (isIndexLost || isPast) lost.add(index)
   }

@@ -7,7 +7,7 @@ import { findCondition } from '../../api/meta/conditions.ts'
 import { parseTime } from '../../api/meta/time.ts'
 import type { Job } from '../../api/persisted.ts'
 import type { JobFacts, ObservedJob } from './facts.ts'
-import { meaningOf } from './failure-policy.ts'
+import { failureActionOf } from './failure-policy.ts'
 import { isFailed, isIndexed } from './job-pods.ts'
 import { metCriterion } from './success-policy.ts'
 
@@ -37,7 +37,7 @@ function failed(reason: string, message: string): Outcome {
 
 function failureOf({ job, pods, nowMs }: ObservedJob, facts: JobFacts): Outcome | undefined {
   for (const pod of job.spec?.podFailurePolicy ? pods : []) {
-    const message = isFailed(pod, job) ? meaningOf(job, pod).jobFailure : undefined
+    const message = isFailed(pod, job) ? failureActionOf(job, pod).jobFailure : undefined
     if (message !== undefined) return failed('PodFailurePolicy', message)
   }
   if (isPastBackoffLimit(job, facts))

@@ -39,23 +39,26 @@ function plan(job: Job, pods: readonly Pod[], nowMs = epochMs) {
   return planJob({ job, pods, mayAct: true, isReleased: () => false, nowMs })
 }
 
-t.test('a finished pod is recorded as uncounted before its finalizer is removed, and counted afterwards', (t) => {
-  const ended = podAt('a', 'Succeeded')
-  const first = plan(jobOf({}), [ended])
-  t.same(first.status.uncountedTerminatedPods, { succeeded: ['uid-a'] })
-  t.equal(first.status.succeeded, 0)
-  t.same(
-    first.release.map(({ metadata }) => metadata.name),
-    ['a'],
-  )
-  const released = podAt('a', 'Succeeded', { finalizers: [] })
-  const second = plan(jobOf({}, first.status), [released])
-  t.same(second.status.uncountedTerminatedPods, {})
-  t.equal(second.status.succeeded, 1)
-  const third = plan(jobOf({}, second.status), [released])
-  t.equal(third.status.succeeded, 1)
-  t.end()
-})
+t.test(
+  'a finished pod is recorded as uncounted before its finalizer is removed, and counted afterwards',
+  (t) => {
+    const ended = podAt('a', 'Succeeded')
+    const first = plan(jobOf({}), [ended])
+    t.same(first.status.uncountedTerminatedPods, { succeeded: ['uid-a'] })
+    t.equal(first.status.succeeded, 0)
+    t.same(
+      first.release.map(({ metadata }) => metadata.name),
+      ['a'],
+    )
+    const released = podAt('a', 'Succeeded', { finalizers: [] })
+    const second = plan(jobOf({}, first.status), [released])
+    t.same(second.status.uncountedTerminatedPods, {})
+    t.equal(second.status.succeeded, 1)
+    const third = plan(jobOf({}, second.status), [released])
+    t.equal(third.status.succeeded, 1)
+    t.end()
+  },
+)
 
 t.test('a pod that was deleted before it ended counts as failed', (t) => {
   const { status } = plan(jobOf({}), [podAt('a', 'Running', { deleted: true })])

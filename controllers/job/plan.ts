@@ -20,7 +20,7 @@ import type { JobCondition, JobStatus } from '../../api/types.ts'
 import { rankForDeletion } from '../framework/pod-ranking.ts'
 import { podBurstMax } from '../framework/pod-control.ts'
 import { factsOf, hasPlace, type JobFacts, type ObservedJob, uidOf } from './facts.ts'
-import { meaningOf } from './failure-policy.ts'
+import { failureActionOf } from './failure-policy.ts'
 import { failureAnnotations, failuresBefore, hasLimitPerIndex } from './index-failures.ts'
 import { formatIndexes } from './indexes.ts'
 import {
@@ -103,7 +103,7 @@ function countPods(observed: ObservedJob, facts: JobFacts, outcome: Outcome | un
       !isSucceeded(pod) &&
       (isFailure || isFailed(pod, job)) &&
       hasPlace(job, pod) &&
-      meaningOf(job, pod).isCounted,
+      failureActionOf(job, pod).isCounted,
   )
   const succeededNow = isIndexed(job) ? [] : taken.filter(isSucceeded)
   const uncounted = {

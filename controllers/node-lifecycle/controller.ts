@@ -16,14 +16,14 @@ import type { Controller, ControllerContext } from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
 import { addNodeNameIndex, nodeNameIndex } from '../framework/pods-by-node.ts'
 import {
-  carriedNoExecute,
-  earnedNoExecute,
+  currentNoExecute,
+  desiredNoExecute,
   evictionRate,
-  isSilent,
+  isUnresponsive,
   type NodeHealth,
   nextHealth,
   nextTaints,
-  silentConditions,
+  unknownConditions,
   zoneOf,
   zoneState,
 } from './plan.ts'
@@ -68,15 +68,15 @@ export const nodeLifecycleController: Controller = {
         )
       },
     })
-    context.every('node-monitor', monitorPeriodMs, (signal) => look(monitor, signal))
+    context.every('node-monitor', monitorPeriodMs, (signal) => syncContext(monitor, signal))
   },
 }
 
 /** Checks all nodes, in name order. */
-async function look(monitor: Monitor, signal: AbortSignal): Promise<void> {
+async function syncContext(monitor: Monitor, signal: AbortSignal): Promise<void> {
   const { context } = monitor
   const nodes = [...context.informer(nodeResource).list()].sort(byName)
-  for (const node of nodes) await lookAtNode(monitor, node, signal)
+  for (const node of nodes) await enqueueForNode(monitor, node, signal)
   rateZones(monitor, nodes)
   for (const node of nodes) {
     await syncTaints(monitor, node.metadata.name, signal).catch((error: unknown) => {
@@ -85,7 +85,7 @@ async function look(monitor: Monitor, signal: AbortSignal): Promise<void> {
   }
 }
 
-async function lookAtNode(monitor: Monitor, node: Node, signal: AbortSignal): Promise<void> {
+async function enqueueForNode(monitor: Monitor, node: Node, signal: AbortSignal): Promise<void> {
   const { context, health } = monitor
   const name = node.metadata.name
   const monotonicMs = context.platform.clock.monotonicMs()
@@ -102,8 +102,8 @@ async function lookAtNode(monitor: Monitor, node: Node, signal: AbortSignal): Pr
       `Node ${name} event: Registered Node ${name} in Controller`,
     )
   }
-  if (!isSilent(node, next, monotonicMs)) return
-  const conditions = silentConditions(node, context.now())
+  if (!isUnresponsive(node, next, monotonicMs)) return
+  const conditions = unknownConditions(node, context.now())
   if (conditions !== node.status?.conditions) {
     const status = { ...node.status, conditions }
     try {
@@ -176,8 +176,8 @@ async function syncTaints(monitor: Monitor, name: string, signal: AbortSignal): 
 
 /** The NoExecute taint that the node should have. Adding one is subject to the zone's rate limit. */
 function chooseNoExecute({ zones, isAllDown }: Monitor, node: Node): string | undefined {
-  const earned = earnedNoExecute(node)
-  if (earned === undefined || isAllDown) return undefined
-  if (carriedNoExecute(node) !== undefined) return earned
-  return zones.get(zoneOf(node))?.bucket.tryTake() ? earned : undefined
+  const desired = desiredNoExecute(node)
+  if (desired === undefined || isAllDown) return undefined
+  if (currentNoExecute(node) !== undefined) return desired
+  return zones.get(zoneOf(node))?.bucket.tryTake() ? desired : undefined
 }

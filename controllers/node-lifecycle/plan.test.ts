@@ -1,13 +1,13 @@
 import t from 'tap'
 import { epochMs, nodeOf } from '../testing/objects.ts'
 import {
-  earnedNoExecute,
+  desiredNoExecute,
   evictionRate,
   graceMs,
-  isSilent,
+  isUnresponsive,
   nextHealth,
   nextTaints,
-  silentConditions,
+  unknownConditions,
   startupGraceMs,
   unreachableTaint,
   zoneState,
@@ -21,17 +21,17 @@ t.test('only a changed Lease counts as a heartbeat', (t) => {
   const first = nextHealth(undefined, { node, lease: lease('a'), monotonicMs: 0 })
   const same = nextHealth(first, { node, lease: lease('a'), monotonicMs: 30_000 })
   t.equal(same.seenMs, 0)
-  t.notOk(isSilent(node, same, graceMs))
-  t.ok(isSilent(node, same, graceMs + 1))
+  t.notOk(isUnresponsive(node, same, graceMs))
+  t.ok(isUnresponsive(node, same, graceMs + 1))
   t.equal(nextHealth(same, { node, lease: lease('b'), monotonicMs: 40_000 }).seenMs, 40_000)
   const fresh = { ...node, status: {} }
-  t.notOk(isSilent(fresh, same, startupGraceMs))
+  t.notOk(isUnresponsive(fresh, same, startupGraceMs))
   t.end()
 })
 
 t.test('the conditions of an unresponsive node are set to Unknown once', (t) => {
   const node = nodeOf('n1')
-  const conditions = silentConditions(node, now)
+  const conditions = unknownConditions(node, now)
   t.match(
     conditions.find(({ type }) => type === 'Ready'),
     {
@@ -41,8 +41,8 @@ t.test('the conditions of an unresponsive node are set to Unknown once', (t) => 
     },
   )
   const silent = { ...node, status: { conditions } }
-  t.equal(silentConditions(silent, now), conditions)
-  t.equal(earnedNoExecute(silent), unreachableTaint)
+  t.equal(unknownConditions(silent, now), conditions)
+  t.equal(desiredNoExecute(silent), unreachableTaint)
   t.end()
 })
 

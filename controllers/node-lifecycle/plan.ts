@@ -46,7 +46,7 @@ function readyCondition(node: Node): NodeCondition | undefined {
 }
 
 /** Whether the node's grace period has expired. */
-export function isSilent(node: Node, health: NodeHealth, monotonicMs: number): boolean {
+export function isUnresponsive(node: Node, health: NodeHealth, monotonicMs: number): boolean {
   const limitMs = readyCondition(node) ? graceMs : startupGraceMs
   return monotonicMs - health.seenMs > limitMs
 }
@@ -54,7 +54,7 @@ export function isSilent(node: Node, health: NodeHealth, monotonicMs: number): b
 const silentTypes = ['Ready', 'MemoryPressure', 'DiskPressure', 'PIDPressure']
 
 /** Sets the node's conditions to Unknown. Returns the same list if they already are. */
-export function silentConditions(node: Node, now: string): readonly NodeCondition[] {
+export function unknownConditions(node: Node, now: string): readonly NodeCondition[] {
   let conditions = node.status?.conditions ?? []
   for (const type of silentTypes) {
     const known = findCondition(conditions, type)
@@ -94,7 +94,7 @@ function noScheduleTaints(node: Node): readonly Taint[] {
 }
 
 /** The NoExecute taint key for the node's Ready condition; undefined if it is ready. */
-export function earnedNoExecute(node: Node): string | undefined {
+export function desiredNoExecute(node: Node): string | undefined {
   switch (readyCondition(node)?.status) {
     case 'True':
     case undefined:
@@ -128,7 +128,7 @@ function isOurs(taint: Taint): boolean {
 }
 
 /** The managed NoExecute taint that the node currently has. */
-export function carriedNoExecute(node: Node): string | undefined {
+export function currentNoExecute(node: Node): string | undefined {
   return node.spec?.taints?.find((taint) => taint.effect === 'NoExecute' && isOurs(taint))?.key
 }
 

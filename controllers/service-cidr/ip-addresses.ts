@@ -17,12 +17,12 @@ export function publishAddresses(context: ControllerContext): void {
   const queue = context.reconciler('ip-addresses', {
     reconcile: (name, signal) => reconcile(context, name, signal),
   })
-  const look = (...changed: readonly Service[]) => {
+  const syncContext = (...changed: readonly Service[]) => {
     for (const address of changed.flatMap(addressesOf)) queue.add(address)
   }
   const enqueue = (address: IPAddress) => queue.add(keyOf(address))
   context.informer(services).addIndex(addressIndex, addressesOf)
-  context.informer(services).onChange({ add: look, update: look, delete: look })
+  context.informer(services).onChange({ add: syncContext, update: syncContext, delete: syncContext })
   context.informer(ipAddresses).onChange({ add: enqueue, delete: enqueue })
 }
 

@@ -77,7 +77,7 @@ async function reconcile(
   })
   const plan = planStatefulSet({ set, pods, ...revisions, nowMs: context.nowMs() })
   await keepClaimOwners(context, { set, pods }, signal)
-  await carryOut(context, { set, plan, signal })
+  await execute(context, { set, plan, signal })
   if (!deepEqual(plan.status, set.status)) {
     await context.client
       .resource(statefulSets, namespace)
@@ -126,7 +126,7 @@ async function syncRevisions(
   return { current, update }
 }
 
-async function carryOut(
+async function execute(
   context: ControllerContext,
   { set, plan, signal }: { set: StatefulSet; plan: StatefulSetPlan; signal: AbortSignal },
 ): Promise<void> {

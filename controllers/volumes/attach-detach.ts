@@ -18,14 +18,14 @@ import { keyOf, objectKey, splitKey, type WorkQueue } from '../../client/index.t
 import { toHex } from '../../platform/hex.ts'
 import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
 import { createOnce, ignoreNotFound } from '../framework/errors.ts'
-import { nodeIndex, tellAttached } from './attached-volumes.ts'
+import { nodeIndex, reportAttached } from './attached-volumes.ts'
 import { planAttachments } from './attachment-plan.ts'
 import { fulfil } from './attacher.ts'
 import { addClaimIndex, claimKeysOf, podsUsing } from './claim-pods.ts'
 
 const component = 'attachdetach-controller'
 const volumeIndex = 'volume'
-const lookAgainMs = 2000
+const requeueAfterMs = 2000
 
 /** By volume and node, the monotonic time at which the wait for an unmount began. */
 type Waits = Map<string, ReadonlyMap<string, number>>
@@ -50,18 +50,18 @@ export const attachDetachController: Controller = {
     const requested = context.reconciler('volume-attachments', {
       reconcile: (name, signal) => fulfil(context, name, signal),
     })
-    const told = context.reconciler('volumes-attached', {
-      reconcile: (name, signal) => tellAttached(context, name, signal),
+    const reported = context.reconciler('volumes-attached', {
+      reconcile: (name, signal) => reportAttached(context, name, signal),
     })
-    const lookAtPod = (pod: Pod) => {
+    const enqueueForPod = (pod: Pod) => {
       if (!pod.spec?.nodeName) return
       for (const key of claimKeysOf(pod)) enqueueVolumeOf(context, queue, key)
     }
-    pods.onChange({ add: lookAtPod, update: (_, pod) => lookAtPod(pod), delete: lookAtPod })
+    pods.onChange({ add: enqueueForPod, update: (_, pod) => enqueueForPod(pod), delete: enqueueForPod })
     claims.onChange({ update: (_, claim) => enqueueVolumeOf(context, queue, keyOf(claim)) })
     const syncDesiredAttachment = (attachment: VolumeAttachment) => {
       requested.add(keyOf(attachment))
-      told.add(attachment.spec.nodeName)
+      reported.add(attachment.spec.nodeName)
       queue.add(attachment.spec.source.persistentVolumeName ?? '')
     }
     attachments.onChange({
@@ -111,7 +111,7 @@ async function reconcile(
   const message = `Multi-Attach error for volume "${name}" Volume is already exclusively attached to one node and can't be attached to another`
   for (const pod of plan.blocked)
     context.recorder(component).event(pod, 'Warning', 'FailedAttachVolume', message)
-  return plan.awaited.length + plan.blocked.length > 0 ? { requeueAfterMs: lookAgainMs } : undefined
+  return plan.awaited.length + plan.blocked.length > 0 ? { requeueAfterMs } : undefined
 }
 
 function attachmentOf(

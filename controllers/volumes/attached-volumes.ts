@@ -28,7 +28,7 @@ export function attachedVolumes(
 }
 
 /** Patches the Node's status if it differs. @throws ApiError, NetworkError */
-export async function tellAttached(
+export async function reportAttached(
   context: ControllerContext,
   nodeName: string,
   signal: AbortSignal,

@@ -64,33 +64,33 @@ export const persistentVolumeBinder: Controller = {
         workers: provisionWorkers,
       }),
     }
-    const lookAtClaim = (claim: PersistentVolumeClaim) => {
+    const enqueueClaim = (claim: PersistentVolumeClaim) => {
       queues.claims.add(keyOf(claim))
       if (claim.spec?.volumeName) queues.volumes.add(claim.spec.volumeName)
     }
     claims.onChange({
-      add: lookAtClaim,
-      update: (_, claim) => lookAtClaim(claim),
+      add: enqueueClaim,
+      update: (_, claim) => enqueueClaim(claim),
       delete: (claim) => {
         for (const volume of volumes.byIndex(claimIndex, keyOf(claim))) queues.volumes.add(keyOf(volume))
       },
     })
-    const lookAtVolume = (volume: PersistentVolume) => {
+    const enqueueVolume = (volume: PersistentVolume) => {
       queues.volumes.add(keyOf(volume))
       for (const key of waitingFor(context, volume)) queues.claims.add(key)
     }
     volumes.onChange({
-      add: lookAtVolume,
-      update: (_, volume) => lookAtVolume(volume),
-      delete: lookAtVolume,
+      add: enqueueVolume,
+      update: (_, volume) => enqueueVolume(volume),
+      delete: enqueueVolume,
     })
-    const lookAtClass = (name: string) => {
+    const enqueueForClass = (name: string) => {
       for (const claim of [...claims.byIndex(classIndex, name), ...claims.byIndex(classIndex, '')])
         if (claim.status?.phase !== 'Bound') queues.claims.add(keyOf(claim))
     }
     classes.onChange({
-      add: ({ metadata }) => lookAtClass(metadata.name),
-      update: (_, { metadata }) => lookAtClass(metadata.name),
+      add: ({ metadata }) => enqueueForClass(metadata.name),
+      update: (_, { metadata }) => enqueueForClass(metadata.name),
     })
     publishCapacities(context)
   },
@@ -131,10 +131,10 @@ async function reconcileClaim(
       .filter((pod) => isPodActive(pod) && !isPodScheduled(pod))
       .map(({ metadata }) => metadata.name),
   })
-  return await carryOut(context, queues, { claim, plan }, signal)
+  return await execute(context, queues, { claim, plan }, signal)
 }
 
-async function carryOut(
+async function execute(
   context: ControllerContext,
   queues: Queues,
   { claim, plan }: { readonly claim: PersistentVolumeClaim; readonly plan: ClaimPlan },
@@ -183,13 +183,13 @@ async function reconcileVolume(
     case 'phase':
       await setVolumePhase(context, volume, { phase: plan.phase }, signal)
       return undefined
-    case 'look-at-claim':
+    case 'sync-claim':
       queues.claims.add(reservedKey(volume))
       return undefined
     case 'mismatch':
-      if (claim) tellMismatch(context, volume, claim)
+      if (claim) reportMismatch(context, volume, claim)
       return undefined
-    case 'untie': {
+    case 'unbind': {
       const volumes = context.client.resource(persistentVolumes)
       const free = await volumes.update(volumeUntied(volume), { signal })
       await setVolumePhase(context, free, { phase: 'Available' }, signal)
@@ -202,7 +202,7 @@ async function reconcileVolume(
   }
 }
 
-function tellMismatch(
+function reportMismatch(
   context: ControllerContext,
   volume: PersistentVolume,
   claim: PersistentVolumeClaim,

@@ -43,42 +43,39 @@ t.test('nodes with the same topology share a segment, and unlabeled nodes are sk
   t.end()
 })
 
-t.test(
-  'capacity is published per zone, refreshed, and deleted with its StorageClass',
-  async (t) => {
-    const world = await ClusterWorld.start(1n, { controllers: ['persistentvolume-binder-controller'] })
-    let freeInA = 5 * gibibyte
-    world.cluster.intercept = ({ target, body }) => {
-      if (target.subresource !== 'storage') return undefined
-      const { zone } = Object(body).request.accessibleTopology.segments
-      // proto3 omits zero values.
-      return { type: 'answer', body: zone === 'a' ? { availableCapacity: freeInA } : {} }
-    }
-    for (const [name, zone] of [
-      ['n1', 'a'],
-      ['n2', 'b'],
-    ] as const) {
-      world.cluster.set(nodes, inZone(name, zone))
-      world.cluster.set(csiNodes, driverOn(name, ['zone']))
-    }
-    world.cluster.set(csiDrivers, {
-      apiVersion: 'storage.k8s.io/v1',
-      kind: 'CSIDriver',
-      metadata: { name: driver },
-      spec: { storageCapacity: true },
-    })
-    world.cluster.set(storageClasses, classOf('disks', { provisioner: driver }))
-    const published = () =>
-      Object.fromEntries(
-        world.cluster
-          .all(csiStorageCapacities)
-          .map(({ nodeTopology, capacity }) => [nodeTopology?.matchLabels?.['zone'], capacity]),
-      )
-    await world.until(() => Object.keys(published()).length === 2, 'both zones to be published')
-    t.same(published(), { a: '5Gi', b: '0' })
-    freeInA = 2 * gibibyte
-    await world.until(() => published()['a'] === '2Gi', 'the next look')
-    world.cluster.remove(storageClasses, undefined, 'disks')
-    await world.until(() => Object.keys(published()).length === 0, 'the capacities to go')
-  },
-)
+t.test('capacity is published per zone, refreshed, and deleted with its StorageClass', async (t) => {
+  const world = await ClusterWorld.start(1n, { controllers: ['persistentvolume-binder-controller'] })
+  let freeInA = 5 * gibibyte
+  world.cluster.intercept = ({ target, body }) => {
+    if (target.subresource !== 'storage') return undefined
+    const { zone } = Object(body).request.accessibleTopology.segments
+    // proto3 omits zero values.
+    return { type: 'answer', body: zone === 'a' ? { availableCapacity: freeInA } : {} }
+  }
+  for (const [name, zone] of [
+    ['n1', 'a'],
+    ['n2', 'b'],
+  ] as const) {
+    world.cluster.set(nodes, inZone(name, zone))
+    world.cluster.set(csiNodes, driverOn(name, ['zone']))
+  }
+  world.cluster.set(csiDrivers, {
+    apiVersion: 'storage.k8s.io/v1',
+    kind: 'CSIDriver',
+    metadata: { name: driver },
+    spec: { storageCapacity: true },
+  })
+  world.cluster.set(storageClasses, classOf('disks', { provisioner: driver }))
+  const published = () =>
+    Object.fromEntries(
+      world.cluster
+        .all(csiStorageCapacities)
+        .map(({ nodeTopology, capacity }) => [nodeTopology?.matchLabels?.['zone'], capacity]),
+    )
+  await world.until(() => Object.keys(published()).length === 2, 'both zones to be published')
+  t.same(published(), { a: '5Gi', b: '0' })
+  freeInA = 2 * gibibyte
+  await world.until(() => published()['a'] === '2Gi', 'the next look')
+  world.cluster.remove(storageClasses, undefined, 'disks')
+  await world.until(() => Object.keys(published()).length === 0, 'the capacities to go')
+})

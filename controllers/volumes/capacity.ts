@@ -66,29 +66,29 @@ export function publishCapacities(context: ControllerContext): void {
   const queue = context.reconciler('storage-capacities', {
     reconcile: (name, signal) => reconcile(context, name, signal),
   })
-  const lookAtAll = () => {
+  const enqueueAll = () => {
     for (const { metadata } of classes.list()) queue.add(metadata.name)
   }
-  const look = (name: string | undefined) => queue.add(name ?? '')
+  const syncContext = (name: string | undefined) => queue.add(name ?? '')
   classes.onChange({
-    add: ({ metadata }) => look(metadata.name),
-    delete: ({ metadata }) => look(metadata.name),
+    add: ({ metadata }) => syncContext(metadata.name),
+    delete: ({ metadata }) => syncContext(metadata.name),
   })
   published.onChange({
-    add: ({ storageClassName }) => look(storageClassName),
-    delete: ({ storageClassName }) => look(storageClassName),
+    add: ({ storageClassName }) => syncContext(storageClassName),
+    delete: ({ storageClassName }) => syncContext(storageClassName),
   })
   for (const informer of [context.informer(csiDrivers), context.informer(csiNodes)])
-    informer.onChange({ add: lookAtAll, update: lookAtAll, delete: lookAtAll })
+    informer.onChange({ add: enqueueAll, update: enqueueAll, delete: enqueueAll })
   context.informer(nodes).onChange({
     update: (last, node) => {
-      if (!deepEqual(last.metadata.labels, node.metadata.labels)) lookAtAll()
+      if (!deepEqual(last.metadata.labels, node.metadata.labels)) enqueueAll()
     },
   })
   // Creating or deleting a volume changes the free capacity.
   context.informer(persistentVolumes).onChange({
-    add: (volume) => look(volumeClassOf(volume)),
-    delete: (volume) => look(volumeClassOf(volume)),
+    add: (volume) => syncContext(volumeClassOf(volume)),
+    delete: (volume) => syncContext(volumeClassOf(volume)),
   })
 }
 

@@ -56,8 +56,16 @@ t.test('a volume is attached to the nodes of its pods, and a single-node volume 
   t.same(plan(once, ['n2'], ['n1']), { attach: [], detach: ['n1'], blocked: ['on-n2'] })
   t.same(plan(once, ['n2'], ['n1'], 'n1'), { attach: [], detach: [], blocked: ['on-n2'] })
   t.same(plan(once, [], ['n1'], 'n1', { taint: 'node.kubernetes.io/out-of-service' }).detach, ['n1'])
-  t.same(plan(once, [], ['n1'], 'n1', { waitedMs: 360_000 }).detach, ['n1'], 'a NotReady node is force-detached')
-  t.same(plan(once, [], ['n1'], 'n1', { waitedMs: 360_000, ready: 'True' }).detach, [], 'a Ready node never is')
+  t.same(
+    plan(once, [], ['n1'], 'n1', { waitedMs: 360_000 }).detach,
+    ['n1'],
+    'a NotReady node is force-detached',
+  )
+  t.same(
+    plan(once, [], ['n1'], 'n1', { waitedMs: 360_000, ready: 'True' }).detach,
+    [],
+    'a Ready node never is',
+  )
   t.same(plan(['ReadWriteMany'], ['n1', 'n2'], []), { attach: ['n1', 'n2'], detach: [], blocked: [] })
   t.end()
 })

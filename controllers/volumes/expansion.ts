@@ -35,10 +35,10 @@ export const volumeExpander: Controller = {
     const queue = context.reconciler('volume-expansion', {
       reconcile: (key, signal) => reconcile(context, key, signal),
     })
-    const look = (claim: PersistentVolumeClaim) => {
+    const syncContext = (claim: PersistentVolumeClaim) => {
       if (wantsToGrow(claim)) queue.add(keyOf(claim))
     }
-    claims.onChange({ add: look, update: (_, claim) => look(claim) })
+    claims.onChange({ add: syncContext, update: (_, claim) => syncContext(claim) })
   },
 }
 
@@ -50,7 +50,7 @@ async function reconcile(context: ControllerContext, key: string, signal: AbortS
   if (volume === undefined || volume.spec?.claimRef?.uid !== claim.metadata.uid) return
   const recorder = context.recorder(component)
   const driver = driverFor(context, volume.metadata.annotations?.[provisionedByAnnotation] ?? '')
-  if (driver === undefined) return tellExternal(context, claim)
+  if (driver === undefined) return reportExternal(context, claim)
   // Only the kubelet's filesystem expansion remains.
   if (waitsForNode(claim)) return
   const write = (of: PersistentVolumeClaim, growth: Growth) =>
@@ -61,7 +61,7 @@ async function reconcile(context: ControllerContext, key: string, signal: AbortS
   } catch (error) {
     signal.throwIfAborted()
     if (isConflict(error)) throw error
-    if (error instanceof NoControllerService) return tellExternal(context, claim)
+    if (error instanceof NoControllerService) return reportExternal(context, claim)
     const message = `resize volume "${volume.metadata.name}" failed: ${messageOf(error)}`
     recorder.event(claim, 'Warning', 'VolumeResizeFailed', message)
     await write(noted, { state: 'failed', message })
@@ -69,7 +69,7 @@ async function reconcile(context: ControllerContext, key: string, signal: AbortS
   }
 }
 
-function tellExternal(context: ControllerContext, claim: PersistentVolumeClaim): void {
+function reportExternal(context: ControllerContext, claim: PersistentVolumeClaim): void {
   const message = 'waiting for an external controller to expand this PVC'
   context.recorder(component).event(claim, 'Normal', 'ExternalExpanding', message)
 }

@@ -95,7 +95,7 @@ t.test("a PV's phase tracks its PVC", (t) => {
   const volume = volumeOf('v', { claimRef })
   t.match(planVolume({ volume: volumeOf('v'), claim: undefined }), { type: 'phase', phase: 'Available' })
   t.match(planVolume({ volume, claim: undefined }), { type: 'reclaim' })
-  t.match(planVolume({ volume, claim: claimOf('c') }), { type: 'look-at-claim' })
+  t.match(planVolume({ volume, claim: claimOf('c') }), { type: 'sync-claim' })
   t.match(planVolume({ volume, claim: claimOf('c', { volumeName: 'v' }) }), { phase: 'Bound' })
   t.match(planVolume({ volume, claim: claimOf('c', { volumeMode: 'Block' }) }), { type: 'mismatch' })
   t.end()
@@ -105,7 +105,7 @@ t.test('a second PV for the same PVC is unbound, or deleted if it was provisione
   const claimRef = { namespace: 'default', name: 'c', uid: 'uid-c' }
   const claim = claimOf('c', { volumeName: 'other' })
   const chosen = volumeOf('v', { claimRef }, { annotations: { [boundByControllerAnnotation]: 'yes' } })
-  t.match(planVolume({ volume: chosen, claim }), { type: 'untie' })
+  t.match(planVolume({ volume: chosen, claim }), { type: 'unbind' })
   const made = volumeOf(
     'v',
     { claimRef, persistentVolumeReclaimPolicy: 'Delete' },

@@ -50,16 +50,16 @@ export const claimProtectionController: Controller = {
     const queue = context.reconciler('claim-protection', {
       reconcile: (key, signal) => reconcileClaim(context, key, signal),
     })
-    const look = (claim: PersistentVolumeClaim) => queue.add(keyOf(claim))
-    claims.onChange({ add: look, update: (_, claim) => look(claim) })
-    const lookAtPod = (pod: Pod) => {
+    const syncContext = (claim: PersistentVolumeClaim) => queue.add(keyOf(claim))
+    claims.onChange({ add: syncContext, update: (_, claim) => syncContext(claim) })
+    const enqueueForPod = (pod: Pod) => {
       for (const key of claimKeysOf(pod)) queue.add(key)
     }
     pods.onChange({
       update: (_, pod) => {
-        if (pod.metadata.deletionTimestamp !== undefined) lookAtPod(pod)
+        if (pod.metadata.deletionTimestamp !== undefined) enqueueForPod(pod)
       },
-      delete: lookAtPod,
+      delete: enqueueForPod,
     })
   },
 }
@@ -98,7 +98,7 @@ export const volumeProtectionController: Controller = {
         await ignoreNotFound(context.client.resource(persistentVolumes).update(next, { signal }))
       },
     })
-    const look = (volume: PersistentVolume) => queue.add(keyOf(volume))
-    volumes.onChange({ add: look, update: (_, volume) => look(volume) })
+    const syncContext = (volume: PersistentVolume) => queue.add(keyOf(volume))
+    volumes.onChange({ add: syncContext, update: (_, volume) => syncContext(volume) })
   },
 }

@@ -55,7 +55,9 @@ export async function provision(context: ControllerContext, key: string, signal:
   if (waitsForConsumer(storageClass) && !hasAnnotation(claim, selectedNodeAnnotation)) return
   const { provisioner } = storageClass
   if (provisioner === noProvisioner)
-    return fail(`no volume matches, and class "${className}" cannot provision one: its provisioner is ${noProvisioner}`)
+    return fail(
+      `no volume matches, and class "${className}" cannot provision one: its provisioner is ${noProvisioner}`,
+    )
   const noted = await noteProvisioner(context, claim, provisioner, signal)
   const driver = driverFor(context, provisioner)
   try {
@@ -102,7 +104,7 @@ async function makeVolume(context: ControllerContext, work: Work, signal: AbortS
     nodeName !== undefined && node === undefined ? `node "${nodeName}" not found` : driver.refusal(request)
   if (refusal !== undefined) {
     recorder.event(claim, 'Warning', 'ProvisioningFailed', describe(refusal))
-    await askForAnotherNode(context, claim, signal)
+    await requestRescheduling(context, claim, signal)
     return
   }
   let spec: ProvisionedSpec
@@ -112,7 +114,7 @@ async function makeVolume(context: ControllerContext, work: Work, signal: AbortS
     signal.throwIfAborted()
     if (error instanceof NoControllerService) throw error
     recorder.event(claim, 'Warning', 'ProvisioningFailed', describe(messageOf(error)))
-    await askForAnotherNode(context, claim, signal)
+    await requestRescheduling(context, claim, signal)
     throw error
   }
   const volume = volumeFrom(request, spec)
@@ -159,7 +161,7 @@ export function volumeFrom(request: ProvisionRequest, made: ProvisionedSpec): Un
 }
 
 /** Removing the selected-node annotation makes the scheduler choose again. */
-async function askForAnotherNode(
+async function requestRescheduling(
   context: ControllerContext,
   claim: PersistentVolumeClaim,
   signal: AbortSignal,

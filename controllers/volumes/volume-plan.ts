@@ -23,11 +23,11 @@ export interface ObservedVolume {
 export type VolumePlan =
   | { readonly type: 'phase'; readonly phase: 'Available' | 'Bound' }
   /** The binding is partial. Syncing the PVC completes it. */
-  | { readonly type: 'look-at-claim' }
+  | { readonly type: 'sync-claim' }
   /** The volume modes differ. Both objects get an event. */
   | { readonly type: 'mismatch' }
   /** The claim got another volume. */
-  | { readonly type: 'untie' }
+  | { readonly type: 'unbind' }
   | { readonly type: 'reclaim' }
 
 export function planVolume({ volume, claim }: ObservedVolume): VolumePlan {
@@ -37,7 +37,7 @@ export function planVolume({ volume, claim }: ObservedVolume): VolumePlan {
   const volumeName = claim.spec?.volumeName ?? ''
   if (volumeName === volume.metadata.name) return { type: 'phase', phase: 'Bound' }
   if (volumeName === '')
-    return isVolumeModeDifferent(claim, volume) ? { type: 'mismatch' } : { type: 'look-at-claim' }
+    return isVolumeModeDifferent(claim, volume) ? { type: 'mismatch' } : { type: 'sync-claim' }
   const isSpare = hasAnnotation(volume, provisionedByAnnotation) && persistentVolumeReclaimPolicy === 'Delete'
-  return isSpare ? { type: 'reclaim' } : { type: 'untie' }
+  return isSpare ? { type: 'reclaim' } : { type: 'unbind' }
 }

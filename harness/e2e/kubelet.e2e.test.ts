@@ -29,8 +29,14 @@ function write(name: string, content: string | object): string {
 
 async function tokenOf(account: string): Promise<string> {
   await kubectl(`create serviceaccount ${account}`)
-  const request = write('token.json', { apiVersion: 'authentication.k8s.io/v1', kind: 'TokenRequest', spec: {} })
-  const response = await kubectl(`create --raw /api/v1/namespaces/default/serviceaccounts/${account}/token -f ${request}`)
+  const request = write('token.json', {
+    apiVersion: 'authentication.k8s.io/v1',
+    kind: 'TokenRequest',
+    spec: {},
+  })
+  const response = await kubectl(
+    `create --raw /api/v1/namespaces/default/serviceaccounts/${account}/token -f ${request}`,
+  )
   return parsed<{ status: { token: string } }>(response).status.token
 }
 
@@ -68,13 +74,16 @@ const token = await tokenOf('scraper')
 await kubectl(`create -f ${write('objects.yaml', manifests)}`)
 await kubectl('create clusterrolebinding scraper --clusterrole=scraper --serviceaccount=default:scraper')
 await kubectl('wait pod/web --for=condition=Ready --timeout=90s')
-const base = await kubectl('get node n1 -o jsonpath=https://{.status.addresses[0].address}:{.status.daemonEndpoints.kubeletEndpoint.Port}')
+const base = await kubectl(
+  'get node n1 -o jsonpath=https://{.status.addresses[0].address}:{.status.daemonEndpoints.kubeletEndpoint.Port}',
+)
 const scrape = async (path: string): Promise<string> => (await get(base + path, token)).body
 
 void t.test('a token can access exactly the endpoints that RBAC grants', { timeout }, async (t) => {
   t.equal((await get(`${base}/healthz`)).status, 401)
   t.equal((await get(`${base}/metrics`, 'invalid')).status, 401)
-  for (const path of ['/healthz', '/pods', '/configz', '/exec/default/web/web', '/storage']) t.equal((await get(base + path, token)).status, 403, path)
+  for (const path of ['/healthz', '/pods', '/configz', '/exec/default/web/web', '/storage'])
+    t.equal((await get(base + path, token)).status, 403, path)
   const metrics = await scrape('/metrics')
   t.match(metrics, 'kubelet_running_pods 1\n')
   t.match(metrics, 'kubelet_pod_start_duration_seconds_count 1\n')
@@ -85,32 +94,46 @@ void t.test('a token can access exactly the endpoints that RBAC grants', { timeo
   t.match(await kubectl('get --raw /api/v1/nodes/n1/proxy/runningpods/'), '"image":"skedia.local/web:1"')
 })
 
-void t.test('memory, network, volume usage and log files of real containers are served', { timeout }, async (t) => {
-  if (!cluster.hasRealPods) return skip(t, 'needs real containers')
-  const cadvisor = await scrape('/metrics/cadvisor')
-  t.match(cadvisor, /container_memory_rss\{container="web".*\} [1-9]/)
-  t.match(cadvisor, /container_network_receive_bytes_total\{.*pod="web",interface="eth0"\} [1-9]/)
-  t.match(await scrape('/metrics'), /kubelet_volume_stats_capacity_bytes\{.*"data"\} [1-9]/)
-  t.match(await scrape('/stats/summary'), /"podRef".*"rssBytes":[1-9].*"pvcRef"/)
-  const [, directory] = /href="(.*)"/.exec(await scrape('/logs/pods/')) ?? []
-  t.match(await scrape(`/logs/pods/${directory}web/0.log`), 'listening on port 8080')
-  files.symlink(`${cluster.dir}/objects.yaml`, `${cluster.dir}/nodes/n1/logs/link`)
-  t.match(await scrape('/logs/pods/link'), /^no such log/)
-})
+void t.test(
+  'memory, network, volume usage and log files of real containers are served',
+  { timeout },
+  async (t) => {
+    if (!cluster.hasRealPods) return skip(t, 'needs real containers')
+    const cadvisor = await scrape('/metrics/cadvisor')
+    t.match(cadvisor, /container_memory_rss\{container="web".*\} [1-9]/)
+    t.match(cadvisor, /container_network_receive_bytes_total\{.*pod="web",interface="eth0"\} [1-9]/)
+    t.match(await scrape('/metrics'), /kubelet_volume_stats_capacity_bytes\{.*"data"\} [1-9]/)
+    t.match(await scrape('/stats/summary'), /"podRef".*"rssBytes":[1-9].*"pvcRef"/)
+    const [, directory] = /href="(.*)"/.exec(await scrape('/logs/pods/')) ?? []
+    t.match(await scrape(`/logs/pods/${directory}web/0.log`), 'listening on port 8080')
+    files.symlink(`${cluster.dir}/objects.yaml`, `${cluster.dir}/nodes/n1/logs/link`)
+    t.match(await scrape('/logs/pods/link'), /^no such log/)
+  },
+)
 
-void t.test('a port-forward to a deleted pod fails without dialing its old address', { timeout }, async (t) => {
-  if (!cluster.hasRealPods) return skip(t, 'needs real containers')
-  const forward = await cluster.spawn('kubectl', ['port-forward', 'web', ':8080'])
-  t.teardown(() => void forward.kill('SIGKILL'))
-  const lines: string[] = []
-  forward.onLine = (line) => void lines.push(line)
-  const address = await cluster.waitFor('the local port', waitMs, async () => /127[\d.:]+/.exec(lines.join())?.[0])
-  t.match((await get(`http://${address}/`)).body, 'web version 1')
-  await kubectl('delete pod web')
-  await t.rejects(get(`http://${address}/`))
-  const error = await cluster.waitFor('the error', waitMs, async () => lines.find((line) => line.includes('to the pod')))
-  t.match(error, /is not running/)
-})
+void t.test(
+  'a port-forward to a deleted pod fails without dialing its old address',
+  { timeout },
+  async (t) => {
+    if (!cluster.hasRealPods) return skip(t, 'needs real containers')
+    const forward = await cluster.spawn('kubectl', ['port-forward', 'web', ':8080'])
+    t.teardown(() => void forward.kill('SIGKILL'))
+    const lines: string[] = []
+    forward.onLine = (line) => void lines.push(line)
+    const address = await cluster.waitFor(
+      'the local port',
+      waitMs,
+      async () => /127[\d.:]+/.exec(lines.join())?.[0],
+    )
+    t.match((await get(`http://${address}/`)).body, 'web version 1')
+    await kubectl('delete pod web')
+    await t.rejects(get(`http://${address}/`))
+    const error = await cluster.waitFor('the error', waitMs, async () =>
+      lines.find((line) => line.includes('to the pod')),
+    )
+    t.match(error, /is not running/)
+  },
+)
 
 function kubeconfigOf(credentials: object): object {
   return {
@@ -138,7 +161,9 @@ async function join(t: Test, name: string, ...flags: readonly string[]): Promise
   const kubelet = await cluster.spawn(process.execPath, [...common.split(' '), ...paths, ...flags])
   kubelet.onLine = (line) => t.comment(line)
   t.teardown(() => void kubelet.kill('SIGKILL'))
-  await cluster.waitFor('a certificate', waitMs, async () => files.exists(`${root}/pki/kubelet-client-current.pem`))
+  await cluster.waitFor('a certificate', waitMs, async () =>
+    files.exists(`${root}/pki/kubelet-client-current.pem`),
+  )
   await kubectl(`run ${name} --image=web --overrides={"spec":{"nodeName":"${name}"}}`)
   await kubectl(`wait pod/${name} --for=condition=Ready --timeout=90s`)
   t.equal(await kubectl(`get node ${name} -o jsonpath={.status.capacity.pods}`), '7')
@@ -148,18 +173,41 @@ async function join(t: Test, name: string, ...flags: readonly string[]): Promise
 
 const approval = 'system:certificates.k8s.io:certificatesigningrequests'
 
-void t.test('a kubelet with --config and --bootstrap-kubeconfig joins the cluster', { timeout }, async (t) => {
-  const bootstrap = write('bootstrap.conf', kubeconfigOf({ token: await tokenOf('joiner') }))
-  for (const [name, role] of Object.entries({ request: 'system:node-bootstrapper', approve: `${approval}:nodeclient` }))
-    await kubectl(`create clusterrolebinding ${name} --clusterrole=${role} --serviceaccount=default:joiner`)
-  await join(t, 'joined', `--bootstrap-kubeconfig=${bootstrap}`)
-})
+void t.test(
+  'a kubelet with --config and --bootstrap-kubeconfig joins the cluster',
+  { timeout },
+  async (t) => {
+    const bootstrap = write('bootstrap.conf', kubeconfigOf({ token: await tokenOf('joiner') }))
+    for (const [name, role] of Object.entries({
+      request: 'system:node-bootstrapper',
+      approve: `${approval}:nodeclient`,
+    }))
+      await kubectl(`create clusterrolebinding ${name} --clusterrole=${role} --serviceaccount=default:joiner`)
+    await join(t, 'joined', `--bootstrap-kubeconfig=${bootstrap}`)
+  },
+)
 
-void t.test('an expiring client certificate is rotated, without the bootstrap credentials', { timeout }, async (t) => {
-  await kubectl(`create clusterrolebinding renew --clusterrole=${approval}:selfnodeclient --group=system:nodes`)
-  const ca = { certificate: files.readText(`${cluster.dir}/pki/ca.crt`), privateKey: files.readText(`${cluster.dir}/pki/ca.key`) }
-  const subject = { commonName: 'system:node:aging', organizations: ['system:nodes'] }
-  const { certificate, privateKey } = await issueCertificate(ca, { ...subject, usages: ['client'], days: 0.01 })
-  write('aging.conf', kubeconfigOf({ 'client-certificate-data': btoa(certificate), 'client-key-data': btoa(privateKey) }))
-  await join(t, 'aging', `--bootstrap-kubeconfig=${cluster.dir}/deleted.conf`)
-})
+void t.test(
+  'an expiring client certificate is rotated, without the bootstrap credentials',
+  { timeout },
+  async (t) => {
+    await kubectl(
+      `create clusterrolebinding renew --clusterrole=${approval}:selfnodeclient --group=system:nodes`,
+    )
+    const ca = {
+      certificate: files.readText(`${cluster.dir}/pki/ca.crt`),
+      privateKey: files.readText(`${cluster.dir}/pki/ca.key`),
+    }
+    const subject = { commonName: 'system:node:aging', organizations: ['system:nodes'] }
+    const { certificate, privateKey } = await issueCertificate(ca, {
+      ...subject,
+      usages: ['client'],
+      days: 0.01,
+    })
+    write(
+      'aging.conf',
+      kubeconfigOf({ 'client-certificate-data': btoa(certificate), 'client-key-data': btoa(privateKey) }),
+    )
+    await join(t, 'aging', `--bootstrap-kubeconfig=${cluster.dir}/deleted.conf`)
+  },
+)

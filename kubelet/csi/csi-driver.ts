@@ -10,7 +10,7 @@ import { type MethodName, methods } from './messages.ts'
 import { RpcClient } from '../rpc/socket-rpc.ts'
 
 /** The upstream kubelet's default root directory. */
-export const usualRoot = '/var/lib/kubelet'
+export const defaultKubeletRoot = '/var/lib/kubelet'
 
 export interface CsiDriverOptions {
   readonly network: Pick<Network, 'grpcChannel'>
@@ -27,15 +27,15 @@ export class CsiDriver {
   /** Connects lazily. */
   constructor({ network, rootDir, endpoint }: CsiDriverOptions) {
     this.#rootDir = rootDir
-    this.#isInPod = rootDir !== usualRoot && endpoint.startsWith(`${usualRoot}/`)
-    const host = this.#isInPod ? `${rootDir}${endpoint.slice(usualRoot.length)}` : endpoint
+    this.#isInPod = rootDir !== defaultKubeletRoot && endpoint.startsWith(`${defaultKubeletRoot}/`)
+    const host = this.#isInPod ? `${rootDir}${endpoint.slice(defaultKubeletRoot.length)}` : endpoint
     this.#client = new RpcClient(network, host)
   }
 
   /** Translates a path under the kubelet's root to the driver's view. */
-  pathSeen(path: string): string {
+  toDriverPath(path: string): string {
     return this.#isInPod && path.startsWith(`${this.#rootDir}/`)
-      ? `${usualRoot}${path.slice(this.#rootDir.length)}`
+      ? `${defaultKubeletRoot}${path.slice(this.#rootDir.length)}`
       : path
   }
 

@@ -54,7 +54,7 @@ export class CsiRegistry {
   readonly #registrations = new Map<string, Registration>()
   #watch: { close(): void } | undefined
   #timer: Timer | undefined
-  #isLooking = false
+  #isSyncing = false
   #isDirty = false
   #isWritten = false
 
@@ -65,9 +65,9 @@ export class CsiRegistry {
   /** Registers existing drivers and watches for new ones until the task group closes. */
   start(): void {
     const { host, tasks } = this.#options
-    this.#watch = host.watchSockets(() => this.#look())
+    this.#watch = host.watchSockets(() => this.#requestSync())
     tasks.signal.addEventListener('abort', () => this.#close(), { once: true })
-    this.#look()
+    this.#requestSync()
   }
 
   get(name: string): RegisteredDriver | undefined {
@@ -80,10 +80,10 @@ export class CsiRegistry {
     for (const { driver } of this.#registrations.values()) driver.close()
   }
 
-  #look(): void {
+  #requestSync(): void {
     this.#isDirty = true
-    if (this.#isLooking) return
-    this.#isLooking = true
+    if (this.#isSyncing) return
+    this.#isSyncing = true
     const { tasks, platform } = this.#options
     tasks.run('storage drivers', async (signal) => {
       try {
@@ -94,9 +94,9 @@ export class CsiRegistry {
       } catch (error) {
         if (signal.aborted) return
         platform.log.debug('CSI driver registration failed; retrying', { error: messageOf(error) })
-        this.#timer = platform.clock.setTimer(retryMs, () => this.#look())
+        this.#timer = platform.clock.setTimer(retryMs, () => this.#requestSync())
       } finally {
-        this.#isLooking = false
+        this.#isSyncing = false
       }
     })
   }
@@ -126,22 +126,22 @@ export class CsiRegistry {
   async #register(socket: string, signal: AbortSignal): Promise<void> {
     const { host, platform } = this.#options
     const { network, log } = platform
-    const door = new CsiDriver({ network, rootDir: host.rootDir, endpoint: socket })
+    const registrar = new CsiDriver({ network, rootDir: host.rootDir, endpoint: socket })
     try {
-      const { type, name = '', endpoint = '' } = await door.call<PluginInfo>('GetInfo', {}, signal)
+      const { type, name = '', endpoint = '' } = await registrar.call<PluginInfo>('GetInfo', {}, signal)
       if (type !== 'CSIPlugin') {
         const error = `unsupported plugin type ${type}: expected CSIPlugin`
-        await door.call('NotifyRegistrationStatus', { error }, signal)
+        await registrar.call('NotifyRegistrationStatus', { error }, signal)
         return
       }
       const driver = new CsiDriver({ network, rootDir: host.rootDir, endpoint })
       this.#registrations.set(socket, await describe(name, driver, signal))
       this.#isWritten = false
       await this.#write(signal)
-      await door.call('NotifyRegistrationStatus', { pluginRegistered: true }, signal)
+      await registrar.call('NotifyRegistrationStatus', { pluginRegistered: true }, signal)
       log.info('CSI driver registered', { driver: name, endpoint })
     } finally {
-      door.close()
+      registrar.close()
     }
   }
 

@@ -59,7 +59,7 @@ export class CsiVolumes {
   /** Mounts made by this process. Recorded ones may have been lost in a reboot. */
   readonly #mounted = new Set<string>()
   /** The tail of each volume's operation queue. */
-  readonly #turns = new Map<string, Promise<unknown>>()
+  readonly #queues = new Map<string, Promise<unknown>>()
 
   constructor(options: CsiVolumesOptions) {
     this.#options = options
@@ -73,7 +73,7 @@ export class CsiVolumes {
 
   /** Returns the host path. Idempotent. @throws VolumeError, RpcError, ApiError, NetworkError */
   mount(mount: CsiMount, signal: AbortSignal): Promise<string> {
-    return this.#inTurn(mount.csi, () => this.#mount(mount, signal))
+    return this.#serialized(mount.csi, () => this.#mount(mount, signal))
   }
 
   /** Forwards a controller's call to a driver's controller service. @throws ApiError; RpcError */
@@ -97,7 +97,7 @@ export class CsiVolumes {
    */
   expand(mount: CsiMount, sizeBytes: number, signal: AbortSignal): Promise<number> {
     const { csi, pod, volume } = mount
-    return this.#inTurn(csi, async () => {
+    return this.#serialized(csi, async () => {
       const { driver, capabilities } = this.#driver(csi.driver)
       if (!capabilities.has('EXPAND_VOLUME')) return 0
       const known = this.#options.host
@@ -105,8 +105,8 @@ export class CsiVolumes {
         .find((one) => one.podUid === pod.metadata.uid && one.volume === volume)
       const request = {
         volumeId: csi.volumeHandle,
-        volumePath: driver.pathSeen(known?.target ?? ''),
-        stagingTargetPath: driver.pathSeen(known?.staging ?? ''),
+        volumePath: driver.toDriverPath(known?.target ?? ''),
+        stagingTargetPath: driver.toDriverPath(known?.staging ?? ''),
         capacityRange: { requiredBytes: sizeBytes },
         secrets: await this.#secret(csi.nodeExpandSecretRef, signal),
         volumeCapability: volumeCapabilityOf({ ...mount.spec, fsType: csi.fsType }),
@@ -117,7 +117,7 @@ export class CsiVolumes {
   }
 
   /** Whether fsGroup applies to the volume, according to the driver's fsGroupPolicy. */
-  async takesGroup({ csi, spec }: CsiMount, signal: AbortSignal): Promise<boolean> {
+  async supportsFsGroup({ csi, spec }: CsiMount, signal: AbortSignal): Promise<boolean> {
     if (spec.volumeMode === 'Block') return false
     const { fsGroupPolicy } = await this.#featuresOf(csi.driver, signal)
     if (fsGroupPolicy === 'File' || fsGroupPolicy === 'None') return fsGroupPolicy === 'File'
@@ -127,20 +127,20 @@ export class CsiVolumes {
   /** Unpublishes and unstages a pod's volumes. Idempotent. @throws VolumeError, RpcError */
   async release(podUid: string): Promise<void> {
     const own = this.#options.host.publications().filter((one) => one.podUid === podUid)
-    for (const publication of own) await this.#inTurn(publication, () => this.#unmount(publication))
+    for (const publication of own) await this.#serialized(publication, () => this.#unmount(publication))
   }
 
-  async #inTurn<T>(
+  async #serialized<T>(
     { driver, volumeHandle }: { readonly driver: string; readonly volumeHandle: string },
     work: () => Promise<T>,
   ): Promise<T> {
     const key = `${driver}^${volumeHandle}`
-    const turn = (this.#turns.get(key) ?? Promise.resolve()).then(work, work)
-    this.#turns.set(key, turn)
+    const turn = (this.#queues.get(key) ?? Promise.resolve()).then(work, work)
+    this.#queues.set(key, turn)
     try {
       return await turn
     } finally {
-      if (this.#turns.get(key) === turn) this.#turns.delete(key)
+      if (this.#queues.get(key) === turn) this.#queues.delete(key)
     }
   }
 
@@ -183,7 +183,7 @@ export class CsiVolumes {
       volumeCapability: volumeCapabilityOf({ ...mount.spec, fsType: csi.fsType }),
       volumeContext: { ...csi.volumeAttributes, ...podContext(mount, features) },
     }
-    const stagingTargetPath = driver.pathSeen(publication.staging)
+    const stagingTargetPath = driver.toDriverPath(publication.staging)
     if (isStaged) {
       host.makeDirectory(publication.staging)
       const staging = { secrets: await this.#secret(csi.nodeStageSecretRef, signal), stagingTargetPath }
@@ -193,7 +193,7 @@ export class CsiVolumes {
     const publish = {
       secrets: await this.#secret(csi.nodePublishSecretRef, signal),
       stagingTargetPath,
-      targetPath: driver.pathSeen(publication.target),
+      targetPath: driver.toDriverPath(publication.target),
       readonly: mount.isReadOnly,
       volumeContext: { ...request.volumeContext, ...(await this.#tokens(pod, features, signal)) },
     }
@@ -206,10 +206,10 @@ export class CsiVolumes {
     const { host } = this.#options
     const { driver } = this.#driver(publication.driver)
     const { volumeHandle: volumeId, target, staging } = publication
-    await driver.call('NodeUnpublishVolume', { volumeId, targetPath: driver.pathSeen(target) })
+    await driver.call('NodeUnpublishVolume', { volumeId, targetPath: driver.toDriverPath(target) })
     const isShared = host.publications().some((one) => one.staging === staging && one.target !== target)
     if (staging !== '' && !isShared) {
-      await driver.call('NodeUnstageVolume', { volumeId, stagingTargetPath: driver.pathSeen(staging) })
+      await driver.call('NodeUnstageVolume', { volumeId, stagingTargetPath: driver.toDriverPath(staging) })
       await host.removeDirectory(staging)
       await host.removeDirectory(parentOf(staging))
     }

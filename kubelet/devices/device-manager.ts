@@ -50,7 +50,7 @@ export class DeviceManager {
   /** By resource. The key remains after a plugin disconnects, so that the node reports a count of zero. */
   #assignments: ReadonlyMap<string, readonly Assignment[]> = new Map()
   /** The tail of each resource's allocation queue. */
-  readonly #turns = new Map<string, Promise<unknown>>()
+  readonly #queues = new Map<string, Promise<unknown>>()
 
   constructor(options: DeviceManagerOptions) {
     this.#options = options
@@ -96,8 +96,8 @@ export class DeviceManager {
       const count = this.#assignments.has(resource) ? toWhole(parseQuantity(amount)) : 0
       if (count === 0) continue
       const assign = () => this.#assign({ pod, container, resource, count, signal })
-      const turn = (this.#turns.get(resource) ?? Promise.resolve()).then(assign, assign)
-      this.#turns.set(resource, turn)
+      const turn = (this.#queues.get(resource) ?? Promise.resolve()).then(assign, assign)
+      this.#queues.set(resource, turn)
       try {
         const { ids, needsPreStart, grant } = await turn
         if (needsPreStart)
@@ -125,9 +125,11 @@ export class DeviceManager {
     // The scheduler assumes that app containers reuse the devices of init containers.
     const mustInclude = available.filter((id) => held.some(({ ids }) => ids.includes(id))).slice(0, count)
     const options = await client.call(deviceMethods.options, {}, { signal })
-    const question = { containers: [{ available, mustInclude, size: count }] }
-    const advice = options.hasPreferences ? await client.call(deviceMethods.prefer, question, { signal }) : {}
-    const preferred = (advice.containers?.[0]?.ids ?? []).filter((id) => available.includes(id))
+    const preferenceRequest = { containers: [{ available, mustInclude, size: count }] }
+    const preference = options.hasPreferences
+      ? await client.call(deviceMethods.prefer, preferenceRequest, { signal })
+      : {}
+    const preferred = (preference.containers?.[0]?.ids ?? []).filter((id) => available.includes(id))
     const ids = [...new Set([...mustInclude, ...preferred, ...available])].slice(0, count)
     const answer = await client.call(deviceMethods.allocate, { containers: [{ ids }] }, { signal })
     const [grant] = answer.containers ?? []

@@ -5,7 +5,7 @@
  */
 import { messageOf } from '../../platform/assert.ts'
 import { sleep } from '../../platform/clock.ts'
-import { removeUnusedImages } from '../images/image-clean-up.ts'
+import { removeUnusedImages } from '../images/image-gc.ts'
 import type { PodManager } from '../pod-manager.ts'
 import type { PodWorker } from '../pod-worker.ts'
 import type { WorkerContext } from '../worker-context.ts'
@@ -54,7 +54,7 @@ export class EvictionManager {
     const { clock, log } = this.#context.platform
     for (;;) {
       try {
-        await this.look()
+        await this.sync()
       } catch (error) {
         if (signal.aborted) return
         log.warn('eviction check failed; retrying', { error: messageOf(error) })
@@ -63,16 +63,16 @@ export class EvictionManager {
     }
   }
 
-  async look(): Promise<void> {
+  async sync(): Promise<void> {
     const { host, nodeMemoryBytes, platform } = this.#context
     const shortages = shortagesOf(this.#thresholds, await host.usage(), nodeMemoryBytes)
     for (const { pressure } of shortages) this.#seenAtMs.set(pressure, platform.clock.monotonicMs())
-    await this.#endWasteful()
+    await this.#enforceStorageLimits()
     const [shortage] = shortages
-    if (shortage !== undefined) await this.#relieve(shortage)
+    if (shortage !== undefined) await this.#reclaim(shortage)
   }
 
-  async #endWasteful(): Promise<void> {
+  async #enforceStorageLimits(): Promise<void> {
     for (const worker of this.#running()) {
       if (!hasStorageLimit(worker.pod)) continue
       const excess = storageExcess(worker.pod, await this.#storageUse(worker))
@@ -80,7 +80,7 @@ export class EvictionManager {
     }
   }
 
-  async #relieve(shortage: Shortage): Promise<void> {
+  async #reclaim(shortage: Shortage): Promise<void> {
     const { host, platform, nodeMemoryBytes } = this.#context
     if (shortage.pressure === 'Disk') {
       const isRelieved = async () =>
@@ -91,7 +91,8 @@ export class EvictionManager {
       if (await isRelieved()) return
     }
     const workers = this.#running()
-    // Wait only for this manager's own evictions. A pod that is being deleted may have hours of grace left, so it
+    // Wait only for this manager's own evictions. A pod that is being deleted may have hours of grace left,
+    // so it
     // remains a candidate.
     const nowMs = platform.clock.monotonicMs()
     const evictionTimes = workers.flatMap((worker) => this.#evictedAtMs.get(worker) ?? [])
@@ -129,19 +130,19 @@ export class EvictionManager {
   async #storageUse({ pod }: PodWorker): Promise<StorageUse> {
     const { runtime, volumes } = this.#context.host
     const uid = pod.metadata.uid ?? ''
-    const places = new Map<string, string>()
+    const paths = new Map<string, string>()
     for (const { name, emptyDir } of pod.spec?.volumes ?? []) {
       const path = emptyDir === undefined ? undefined : await volumes.find(uid, name)
-      if (path !== undefined) places.set(`volume/${name}`, path)
+      if (path !== undefined) paths.set(`volume/${name}`, path)
     }
     const records = await runtime.list(uid)
     for (const { id, containerName } of records)
       for (const [index, path] of runtime.writablePaths(id).entries())
-        places.set(`container/${containerName}/${id}/${index}`, path)
-    const sizes = await volumes.measure([...places.values()])
+        paths.set(`container/${containerName}/${id}/${index}`, path)
+    const sizes = await volumes.measure([...paths.values()])
     const use = { volumes: new Map<string, number>(), containers: new Map<string, number>() }
-    for (const [index, place] of [...places.keys()].entries()) {
-      const [kind = '', name = ''] = place.split('/')
+    for (const [index, key] of [...paths.keys()].entries()) {
+      const [kind = '', name = ''] = key.split('/')
       const group = kind === 'volume' ? use.volumes : use.containers
       group.set(name, (group.get(name) ?? 0) + (sizes[index] ?? 0))
     }

@@ -12,12 +12,12 @@ const mebibyte = 1024 ** 2
 t.test('a threshold is a quantity or a percentage, and an unknown signal is rejected', async (t) => {
   const world = new SimWorld(1n)
   const { clock } = world.startProcess({ name: 'n1', machine: world.machine('n1') }).platform
-  const usual = await createFakeNodeHost({ clock }, { podCidr: '10.244.0.0/24' }).usage()
+  const baseline = await createFakeNodeHost({ clock }, { podCidr: '10.244.0.0/24' }).usage()
   const short = (more: object, text = thresholdsDefault) =>
-    shortagesOf(parseThresholds(text), { ...usual, ...more }, 8000 * mebibyte).map(({ signal }) => signal)
+    shortagesOf(parseThresholds(text), { ...baseline, ...more }, 8000 * mebibyte).map(({ signal }) => signal)
   t.same(short({}), [])
   t.same(short({ memoryAvailableBytes: 99 * mebibyte }), ['memory.available'])
-  t.same(short({ diskAvailableBytes: usual.diskCapacityBytes * 0.12 }), ['imagefs.available'])
+  t.same(short({ diskAvailableBytes: baseline.diskCapacityBytes * 0.12 }), ['imagefs.available'])
   t.same(short({ memoryAvailableBytes: 700 * mebibyte }, 'memory.available<10%'), ['memory.available'])
   t.throws(() => parseThresholds('memory.free<1'), /invalid eviction threshold "memory.free<1"/)
 })

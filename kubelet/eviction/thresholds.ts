@@ -10,7 +10,7 @@ export type Pressure = 'Memory' | 'Disk' | 'PID'
 export interface Threshold {
   readonly signal: string
   /** The minimum that must be available: bytes, inodes or PIDs, or a fraction of the capacity. */
-  readonly least: { readonly amount: number } | { readonly share: number }
+  readonly minimum: { readonly amount: number } | { readonly share: number }
   /** The original text of the value. */
   readonly text: string
 }
@@ -56,10 +56,10 @@ export function parseThresholds(text: string): readonly Threshold[] {
         )
       }
       const isShare = value.endsWith('%')
-      const least = isShare
+      const minimum = isShare
         ? { share: Number(value.slice(0, -1)) / 100 }
         : { amount: toWhole(parseQuantity(value)) }
-      return { signal, least, text: value }
+      return { signal, minimum, text: value }
     })
 }
 
@@ -77,11 +77,11 @@ export function shortagesOf(
   usage: MachineUsage,
   memoryBytes: number,
 ): readonly Shortage[] {
-  return thresholds.flatMap(({ signal, least, text }) => {
+  return thresholds.flatMap(({ signal, minimum, text }) => {
     const known = signals[signal]
     if (known === undefined) return []
     const { left, total } = known.of(usage, memoryBytes)
-    const amount = 'share' in least ? total * least.share : least.amount
+    const amount = 'share' in minimum ? total * minimum.share : minimum.amount
     return left < amount ? [{ pressure: known.pressure, signal, threshold: text, left }] : []
   })
 }

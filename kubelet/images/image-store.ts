@@ -140,7 +140,7 @@ export class ImageStore implements ImageService {
     } finally {
       for (const layer of options.layers) if (layer.path !== '') this.#files.remove(layer.path)
     }
-    const top = this.#correct(id, layers)
+    const top = this.#addCorrectionLayer(id, layers)
     if (top !== undefined) layers.push(top)
     const stored: StoredImage = {
       version: 1,
@@ -264,7 +264,7 @@ export class ImageStore implements ImageService {
   }
 
   /** Creates the layer that restores the attributes of implied directories, if the image needs one. */
-  #correct(id: string, layers: readonly string[]): string | undefined {
+  #addCorrectionLayer(id: string, layers: readonly string[]): string | undefined {
     const wanted = corrections(
       this.#files,
       layers.map((directory) => {

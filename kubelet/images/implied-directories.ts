@@ -46,8 +46,8 @@ export function corrections(
   const wrong = new Map<string, Attributes>()
   for (const path of new Set(layers.flatMap((layer) => [...layer.implied]))) {
     const seen = attributesOf(files, layers, path, false)
-    const meant = attributesOf(files, layers, path, true)
-    if (seen === undefined || meant === undefined || isSame(seen, meant)) continue
+    const intended = attributesOf(files, layers, path, true)
+    if (seen === undefined || intended === undefined || isSame(seen, intended)) continue
     // The top layer also shadows the directory's parents, so it must repeat their attributes.
     for (const parent of withParents(path)) {
       const own = attributesOf(files, layers, parent, true) ?? attributesOf(files, layers, parent, false)

@@ -50,7 +50,8 @@ export async function unpackLayer(
     await extract(archive)
   } catch (error) {
     if (signal?.aborted) throw error
-    // Some image builders omit the padding after the last file. Go's tar reader accepts that; GNU tar does not.
+    // Some image builders omit the padding after the last file. Go's tar reader accepts that; GNU tar does
+    // not.
     const padded = `${directory}.tar`
     try {
       await writePadded(platform, { archive, padded, signal })

@@ -1,4 +1,7 @@
-/** Pulls over real sockets. The `.test` names are never resolved: the proxy serves them. Needs root to unpack. */
+/**
+ * Pulls over real sockets. The `.test` names are never resolved: the proxy serves them. Needs root to
+ * unpack.
+ */
 import { once } from 'node:events'
 import { createServer, type RequestListener } from 'node:http'
 import { createServer as createTlsServer } from 'node:https'

@@ -24,7 +24,7 @@ t.test('an HTTPS probe accepts any certificate', async (t) => {
 })
 
 t.test('a gRPC probe distinguishes serving, not serving and unimplemented', async (t) => {
-  const asked: string[] = []
+  const calls: string[] = []
   const listener = await network.listenClients({
     address,
     tls: undefined,
@@ -35,7 +35,7 @@ t.test('a gRPC probe distinguishes serving, not serving and unimplemented', asyn
     grpc: (call) => {
       call.onMessage = (message) => {
         const service = new TextDecoder().decode(message.subarray(2))
-        asked.push(`${call.path} ${service}`)
+        calls.push(`${call.path} ${service}`)
         if (service === 'plain') call.finish({ code: grpcCodes.unimplemented, message: 'no' })
         else call.reply(Uint8Array.from(service === 'ill' ? [8, 2] : [8, 1]))
       }
@@ -47,7 +47,7 @@ t.test('a gRPC probe distinguishes serving, not serving and unimplemented', asyn
   await check('well')
   await t.rejects(check('ill'), /service unhealthy \(responded with "NOT_SERVING"\)/)
   await t.rejects(check('plain'), /does not implement the grpc health protocol/)
-  t.equal(asked[1], '/grpc.health.v1.Health/Check well')
+  t.equal(calls[1], '/grpc.health.v1.Health/Check well')
   await listener.close()
   await t.rejects(check(''), /health rpc probe failed/)
 })

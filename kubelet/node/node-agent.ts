@@ -57,7 +57,7 @@ export class NodeAgent {
   #node: Node | undefined
   #lease: Lease | undefined
   /** Aborted to trigger a status update early. */
-  #news = new AbortController()
+  #statusChanged = new AbortController()
   #reportedAtMs = 0
   /** The last status as it was sent, and as it was stored. */
   #reported: readonly unknown[] = []
@@ -92,7 +92,7 @@ export class NodeAgent {
 
   /** Triggers an immediate status update. */
   notify(): void {
-    this.#news.abort()
+    this.#statusChanged.abort()
   }
 
   /** Runs until the task group closes. */
@@ -101,11 +101,11 @@ export class NodeAgent {
     const { clock } = platform
     tasks.run('node status', (signal) =>
       this.#repeat('node status', signal, async () => {
-        this.#news = new AbortController()
-        await this.#tell(signal)
-        await withAnySignal([signal, this.#news.signal], (either) => sleep(clock, statusMs, either)).catch(
-          () => signal.throwIfAborted(),
-        )
+        this.#statusChanged = new AbortController()
+        await this.#syncStatus(signal)
+        await withAnySignal([signal, this.#statusChanged.signal], (either) =>
+          sleep(clock, statusMs, either),
+        ).catch(() => signal.throwIfAborted())
       }),
     )
     tasks.run('node lease', (signal) =>
@@ -132,7 +132,7 @@ export class NodeAgent {
     }
   }
 
-  async #tell(signal: AbortSignal): Promise<void> {
+  async #syncStatus(signal: AbortSignal): Promise<void> {
     const { client, config, platform } = this.#options
     const observation = await this.#observe()
     const resource = client.resource(nodes)
@@ -208,9 +208,11 @@ export class NodeAgent {
       renewTime: formatMicroTime(platform.clock.wallMs()),
     }
     const { nodeName: name } = config
-    // The Lease may be created before the Node, and the Node may be recreated, so every renewal sets the owner.
+    // The Lease may be created before the Node, and the Node may be recreated, so every renewal sets the
+    // owner.
     const uid = this.node?.metadata.uid
-    const owner = uid === undefined ? {} : { ownerReferences: [{ apiVersion: 'v1', kind: 'Node', name, uid }] }
+    const owner =
+      uid === undefined ? {} : { ownerReferences: [{ apiVersion: 'v1', kind: 'Node', name, uid }] }
     const lease: Lease = {
       apiVersion: 'coordination.k8s.io/v1',
       kind: 'Lease',
@@ -218,7 +220,10 @@ export class NodeAgent {
       spec: { ...this.#lease?.spec, ...spec },
     }
     try {
-      this.#lease = this.#lease === undefined ? await resource.create(lease, { signal }) : await resource.update(lease, { signal })
+      this.#lease =
+        this.#lease === undefined
+          ? await resource.create(lease, { signal })
+          : await resource.update(lease, { signal })
     } catch (error) {
       // Updating a deleted Lease is also a conflict, in which case the get fails and the retry creates it.
       if (isConflict(error) || isNotFound(error)) this.#lease = undefined

@@ -115,7 +115,9 @@ export function newNode(observation: NodeObservation): Node {
       annotations: { 'volumes.kubernetes.io/controller-managed-attach-detach': 'true' },
     },
     spec: {
-      ...(config.podCidr === '' ? {} : { podCIDR: config.podCidr.replace(/,.*$/, ''), podCIDRs: config.podCidr.split(',') }),
+      ...(config.podCidr === ''
+        ? {}
+        : { podCIDR: config.podCidr.replace(/,.*$/, ''), podCIDRs: config.podCidr.split(',') }),
       ...(taints === undefined ? {} : { taints }),
     },
   }

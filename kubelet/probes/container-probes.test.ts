@@ -13,9 +13,9 @@ function probed(more: Partial<Container>, wasReady = false) {
   const world = new SimWorld(1n)
   const { platform } = world.startProcess({ name: 'n1', machine: world.machine('n1') })
   const fake = createFakeNodeHost(platform, { podCidr: '10.244.0.0/24' })
-  const state = { status: 200, asked: 0, changes: 0 }
+  const state = { status: 200, attempts: 0, changes: 0 }
   const get = async () => {
-    state.asked += 1
+    state.attempts += 1
     return { status: state.status, body: '' }
   }
   const host = {
@@ -44,22 +44,22 @@ function probed(more: Partial<Container>, wasReady = false) {
 const httpGet = { port: 80, path: '/' }
 
 t.test('a container without probes is started and ready at once', async (t) => {
-  t.same(probed({}).probes.findings(), { isStarted: true, isReady: true })
+  t.same(probed({}).probes.probeState(), { isStarted: true, isReady: true })
 })
 
 t.test('a container becomes ready after one success and unready after three failures', async (t) => {
   const { world, probes, state } = probed({ readinessProbe: { httpGet, periodSeconds: 1 } })
-  t.equal(probes.findings().isReady, false)
+  t.equal(probes.probeState().isReady, false)
   await world.run(100)
-  t.equal(probes.findings().isReady, true)
+  t.equal(probes.probeState().isReady, true)
   state.status = 500
   await world.run(2000)
-  t.equal(probes.findings().isReady, true, 'two failures are not enough')
+  t.equal(probes.probeState().isReady, true, 'two failures are not enough')
   await world.run(1000)
-  t.equal(probes.findings().isReady, false)
+  t.equal(probes.probeState().isReady, false)
   state.status = 204
   await world.run(1000)
-  t.equal(probes.findings().isReady, true)
+  t.equal(probes.probeState().isReady, true)
   t.equal(state.changes, 3)
 })
 
@@ -69,12 +69,12 @@ t.test('a liveness failure is reported once, with the grace period of the probe'
   })
   state.status = 503
   await world.run(500)
-  t.equal(probes.findings().failure, undefined)
+  t.equal(probes.probeState().failure, undefined)
   await world.run(1000)
-  t.match(probes.findings().failure, { probe: 'liveness', graceSeconds: 7, message: /503/ })
-  const { asked } = state
+  t.match(probes.probeState().failure, { probe: 'liveness', graceSeconds: 7, message: /503/ })
+  const { attempts } = state
   await world.run(10_000)
-  t.equal(state.asked, asked, 'probing stops')
+  t.equal(state.attempts, attempts, 'probing stops')
 })
 
 t.test('the other probes wait for the startup probe', async (t) => {
@@ -84,23 +84,23 @@ t.test('the other probes wait for the startup probe', async (t) => {
   })
   state.status = 500
   await world.run(5000)
-  t.same(probes.findings(), { isStarted: false, isReady: false }, 'it is neither started nor killed')
+  t.same(probes.probeState(), { isStarted: false, isReady: false }, 'it is neither started nor killed')
   state.status = 200
   await world.run(1100)
-  t.same(probes.findings(), { isStarted: true, isReady: true })
+  t.same(probes.probeState(), { isStarted: true, isReady: true })
 })
 
 t.test('initialDelaySeconds is honored', async (t) => {
   const { world, state } = probed({ readinessProbe: { httpGet, initialDelaySeconds: 5 } })
   await world.run(4900)
-  t.equal(state.asked, 0)
+  t.equal(state.attempts, 0)
   await world.run(200)
-  t.equal(state.asked, 1)
+  t.equal(state.attempts, 1)
 })
 
 t.test('an adopted container stays ready until its probe fails', async (t) => {
   t.equal(
-    probed({ readinessProbe: { httpGet, initialDelaySeconds: 5 } }, true).probes.findings().isReady,
+    probed({ readinessProbe: { httpGet, initialDelaySeconds: 5 } }, true).probes.probeState().isReady,
     true,
   )
 })

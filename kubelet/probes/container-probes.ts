@@ -9,7 +9,7 @@
 import type { Container, Probe } from '../../api/types.ts'
 import { messageOf } from '../../platform/assert.ts'
 import type { Timer } from '../../platform/clock.ts'
-import type { ProbeFindings } from '../pod-model.ts'
+import type { ProbeState } from '../pod-model.ts'
 import type { WorkerContext } from '../worker-context.ts'
 import { type ProbeResult, runProbe } from './run-probe.ts'
 
@@ -42,7 +42,7 @@ export class ContainerProbes {
   readonly #tallies = new Map<ProbeName, Tally>()
   #isStarted: boolean
   #isReady: boolean
-  #failure: ProbeFindings['failure']
+  #failure: ProbeState['failure']
   #isStopped = false
 
   /** Starts probing. */
@@ -55,7 +55,7 @@ export class ContainerProbes {
     else if (container.startupProbe !== undefined) this.#begin('startup', container.startupProbe)
   }
 
-  findings(): ProbeFindings {
+  probeState(): ProbeState {
     return {
       isStarted: this.#isStarted,
       isReady: this.#isStarted && this.#isReady,
@@ -104,12 +104,12 @@ export class ContainerProbes {
       tally.successes = 0
     }
     this.#options.onResult(name, result)
-    this.#judge(name, tally, result.message)
+    this.#applyThresholds(name, tally, result.message)
     const isOver = this.#tallies.get(name) !== tally || this.#failure !== undefined
     if (!isOver) this.#schedule(name, tally, (tally.probe.periodSeconds ?? 10) * 1000)
   }
 
-  #judge(name: ProbeName, tally: Tally, message: string): void {
+  #applyThresholds(name: ProbeName, tally: Tally, message: string): void {
     const { probe } = tally
     const hasSucceeded = tally.successes >= (probe.successThreshold ?? 1)
     const hasFailed = tally.failures >= (probe.failureThreshold ?? 3)

@@ -12,7 +12,7 @@ import { type RealNode, script } from '../testing/real-node.ts'
 import { dongles, TestDevicePlugin } from '../testing/test-device-plugin.ts'
 
 export function testRuntime(node: RealNode): void {
-  for (const group of [starting, ending, surroundings, sharing, devices]) group(node)
+  for (const group of [starting, ending, configuration, sharing, devices]) group(node)
 }
 
 function starting(node: RealNode): void {
@@ -57,9 +57,9 @@ function starting(node: RealNode): void {
     'a privileged pod with limits runs and has the host devices, even if the kubelet lacks capabilities',
     async (t) => {
       const resources = { limits: { cpu: '1', memory: '64Mi' } }
-      const look = script('test -c /dev/kmsg && echo $(ls /dev | wc -l)')
+      const commands = script('test -c /dev/kmsg && echo $(ls /dev | wc -l)')
       await node.create('strong', {
-        containers: [containerOf('c', { ...look, resources, securityContext: { privileged: true } })],
+        containers: [containerOf('c', { ...commands, resources, securityContext: { privileged: true } })],
       })
       t.match(await node.endOf('strong'), { exitCode: 0 })
       const count = Number((await node.logOf('strong')).split(' ').at(-1))
@@ -108,7 +108,7 @@ function ending(node: RealNode): void {
   })
 }
 
-function surroundings(node: RealNode): void {
+function configuration(node: RealNode): void {
   void t.test('volumes, environment, user and read-only root follow the pod spec', async (t) => {
     await node.api.resource(configMaps, 'default').create({
       apiVersion: 'v1',
@@ -116,7 +116,7 @@ function surroundings(node: RealNode): void {
       metadata: { name: 'settings', namespace: 'default' },
       data: { colour: 'blue' },
     })
-    const look = [
+    const commands = [
       'echo "$COLOUR $(cat /settings/colour) $(id -u):$(id -g)"',
       'touch /root-is-writable 2>/dev/null || echo read-only',
       'echo shared > /shared/file && cat /shared/file',
@@ -132,7 +132,7 @@ function surroundings(node: RealNode): void {
       ],
       containers: [
         containerOf('c', {
-          ...script(look),
+          ...script(commands),
           env: [{ name: 'COLOUR', valueFrom: { configMapKeyRef: { name: 'settings', key: 'colour' } } }],
           volumeMounts: [
             { name: 'settings', mountPath: '/settings' },
@@ -163,11 +163,11 @@ function sharing(node: RealNode): void {
       await node.untilPod('two', 'to be ready', isPodReady)
       const find = async () =>
         (await node.host.runtime.list()).find((one) => one.podName === 'two' && one.containerName === 'c')
-      const said = await node.until('the answer', async () => {
+      const logText = await node.until('the answer', async () => {
         const log = new TextDecoder().decode(node.host.runtime.readLog((await find())?.id ?? '', 0, 10_000))
         return log.includes('first') ? log : undefined
       })
-      t.match(said, /web version 1 on pod two/)
+      t.match(logText, /web version 1 on pod two/)
       const { output, exitCode } = await node.host.runtime.exec(
         (await find())?.id ?? '',
         ['sh', '-c', 'ps | grep -q [h]ttpd && cat /shared/who; exit 4'],

@@ -45,7 +45,7 @@ export class HostProcesses implements LogReader {
    * Reads the file, reports status changes, and returns a pod for each process.
    * @throws FilesError, SyntaxError
    */
-  async look(): Promise<readonly Pod[]> {
+  async sync(): Promise<readonly Pod[]> {
     const { platform, config, report } = this.#context
     const text = platform.files.exists(this.#path) ? platform.files.readText(this.#path) : '[]'
     if (text !== this.#text) {

@@ -30,7 +30,7 @@ export class StaticPods {
   /** By path. */
   #manifests = new Map<string, Manifest>()
   /** The pods passed to the manager, by namespace and name. An entry remains until its pod is cleaned up. */
-  readonly #given = new Map<string, { readonly pod: Pod; readonly isEnding: boolean }>()
+  readonly #active = new Map<string, { readonly pod: Pod; readonly isEnding: boolean }>()
 
   /** `path` is a directory or a file. The manager must already have adopted existing pods. */
   constructor(context: WorkerContext, manager: PodManager, path: string) {
@@ -41,7 +41,7 @@ export class StaticPods {
       const file = manifestPathOf(pod)
       if (file === undefined) continue
       this.#manifests.set(file, { pod })
-      this.#given.set(keyOf(pod), { pod, isEnding: false })
+      this.#active.set(keyOf(pod), { pod, isEnding: false })
     }
   }
 
@@ -49,20 +49,20 @@ export class StaticPods {
    * Reconciles the static pods with the manifests, and returns the current ones.
    * @throws FilesError
    */
-  async look(): Promise<readonly Pod[]> {
+  async sync(): Promise<readonly Pod[]> {
     const wanted = await this.#read()
-    for (const [key, { pod, isEnding }] of this.#given) {
+    for (const [key, { pod, isEnding }] of this.#active) {
       if (!isEnding && wanted.get(key)?.metadata.uid === pod.metadata.uid) continue
       this.#manager.delete(pod)
-      if (this.#manager.has(pod.metadata.uid ?? '')) this.#given.set(key, { pod, isEnding: true })
-      else this.#given.delete(key)
+      if (this.#manager.has(pod.metadata.uid ?? '')) this.#active.set(key, { pod, isEnding: true })
+      else this.#active.delete(key)
     }
     for (const [key, pod] of wanted) {
-      if (this.#given.has(key)) continue
-      this.#given.set(key, { pod, isEnding: false })
+      if (this.#active.has(key)) continue
+      this.#active.set(key, { pod, isEnding: false })
       this.#manager.set(pod)
     }
-    return Array.from(this.#given.values(), ({ pod }) => pod)
+    return Array.from(this.#active.values(), ({ pod }) => pod)
   }
 
   /** Returns the pods by namespace and name. Of duplicates, the alphabetically first file wins. */
@@ -73,7 +73,7 @@ export class StaticPods {
       let manifest = await this.#readFile(path)
       const { pod } = manifest
       if (pod !== undefined && wanted.has(keyOf(pod)))
-        manifest = this.#complain(path, manifest, `pod ${keyOf(pod)} is already defined in another file`)
+        manifest = this.#reportProblem(path, manifest, `pod ${keyOf(pod)} is already defined in another file`)
       else if (pod !== undefined) wanted.set(keyOf(pod), pod)
       manifests.set(path, manifest)
     }
@@ -108,11 +108,11 @@ export class StaticPods {
       for (const warning of warnings) log.warn('ignoring part of a static pod manifest', { path, warning })
       return { text, pod }
     } catch (error) {
-      return this.#complain(path, manifest, messageOf(error))
+      return this.#reportProblem(path, manifest, messageOf(error))
     }
   }
 
-  #complain(path: string, manifest: Manifest, problem: string): Manifest {
+  #reportProblem(path: string, manifest: Manifest, problem: string): Manifest {
     if (problem !== manifest.problem)
       this.#context.platform.log.error('ignoring an invalid static pod manifest', { path, problem })
     return { ...manifest, problem }

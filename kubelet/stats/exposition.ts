@@ -7,7 +7,14 @@ import type { Pod } from '../../api/types.ts'
 import type { Labels } from '../../platform/metrics.ts'
 import { podGroupPath } from '../control-groups.ts'
 import type { FilesystemStats } from '../volumes/volume-host.ts'
-import { type ContainerUsage, type NodeUsage, type PodUsage, totalOf, type Usage, type VolumeUsage } from './summary.ts'
+import {
+  type ContainerUsage,
+  type NodeUsage,
+  type PodUsage,
+  totalOf,
+  type Usage,
+  type VolumeUsage,
+} from './summary.ts'
 
 type Row<T> = readonly [labels: Labels, source: T]
 type Column<T> = readonly [name: string, help: string, read: (source: T) => number | undefined]
@@ -23,13 +30,30 @@ export function family(name: string, help: string, samples: readonly Row<number 
 }
 
 function table<T>(prefix: string, rows: readonly Row<T>[], columns: readonly Column<T>[]): string {
-  const render = ([name, help, read]: Column<T>): string => family(`${prefix}_${name}`, help, rows.map(([labels, source]) => [labels, read(source)]))
+  const render = ([name, help, read]: Column<T>): string =>
+    family(
+      `${prefix}_${name}`,
+      help,
+      rows.map(([labels, source]) => [labels, read(source)]),
+    )
   return columns.map(render).join('')
 }
 
-const cpu: Column<Usage> = ['cpu_usage_seconds_total', 'CPU time consumed.', (usage) => usage.cpuNanoseconds / 1e9]
-const workingSet: Column<Usage> = ['memory_working_set_bytes', 'Working set.', (usage) => usage.workingSetBytes]
-const startTime: Column<ContainerUsage> = ['start_time_seconds', 'Start time.', ({ startedAtMs }) => startedAtMs / 1000]
+const cpu: Column<Usage> = [
+  'cpu_usage_seconds_total',
+  'CPU time consumed.',
+  (usage) => usage.cpuNanoseconds / 1e9,
+]
+const workingSet: Column<Usage> = [
+  'memory_working_set_bytes',
+  'Working set.',
+  (usage) => usage.workingSetBytes,
+]
+const startTime: Column<ContainerUsage> = [
+  'start_time_seconds',
+  'Start time.',
+  ({ startedAtMs }) => startedAtMs / 1000,
+]
 
 const cadvisorColumns: readonly Column<Usage>[] = [
   workingSet,
@@ -46,7 +70,9 @@ const cadvisorColumns: readonly Column<Usage>[] = [
 /** `/metrics/resource`, which metrics-server scrapes. */
 export function resourceMetrics(node: NodeUsage, pods: readonly PodUsage[]): string {
   const containers = pods.flatMap(({ pod, containers: own }) =>
-    own.map((container): Row<ContainerUsage> => [{ container: container.name, ...podLabels(pod) }, container]),
+    own.map(
+      (container): Row<ContainerUsage> => [{ container: container.name, ...podLabels(pod) }, container],
+    ),
   )
   const totals = pods.flatMap(({ pod, containers: own }): readonly Row<Usage>[] => {
     const total = totalOf(own)
@@ -92,7 +118,9 @@ export function cadvisorMetrics(pods: readonly PodUsage[]): string {
 function networkMetrics(pods: readonly PodUsage[], direction: 'receive' | 'transmit'): string {
   const rows = pods.flatMap(({ pod, containers: [first] }) => {
     const labels = { container: '', id: `/${podGroupPath(pod)}`, ...podLabels(pod) }
-    return (first?.usage.interfaces ?? []).map((link) => [{ ...labels, interface: link.name }, link[direction]] as const)
+    return (first?.usage.interfaces ?? []).map(
+      (link) => [{ ...labels, interface: link.name }, link[direction]] as const,
+    )
   })
   return table(`container_network_${direction}`, rows, [
     ['bytes_total', `Bytes (${direction}).`, ({ bytes }) => bytes],
@@ -105,15 +133,23 @@ function networkMetrics(pods: readonly PodUsage[], direction: 'receive' | 'trans
 /** `kubelet_volume_stats_*`. A PVC that several pods mount is reported once. */
 export function volumeMetrics(volumes: readonly VolumeUsage[]): string {
   const rows = new Map<string, Row<FilesystemStats>>()
-  for (const { pvcRef: { namespace, name }, ...stats } of volumes) rows.set(`${namespace}/${name}`, [{ namespace, persistentvolumeclaim: name }, stats])
-  return table('kubelet_volume_stats', [...rows.values()], [
-    ['capacity_bytes', "Size of the volume's filesystem.", (stats) => stats.capacityBytes],
-    ['available_bytes', 'Available bytes.', (stats) => stats.availableBytes],
-    ['used_bytes', 'Used bytes.', (stats) => stats.usedBytes],
-    ['inodes', 'Total inodes.', (stats) => stats.inodes],
-    ['inodes_free', 'Free inodes.', (stats) => stats.inodesFree],
-    ['inodes_used', 'Used inodes.', (stats) => stats.inodesUsed],
-  ])
+  for (const {
+    pvcRef: { namespace, name },
+    ...stats
+  } of volumes)
+    rows.set(`${namespace}/${name}`, [{ namespace, persistentvolumeclaim: name }, stats])
+  return table(
+    'kubelet_volume_stats',
+    [...rows.values()],
+    [
+      ['capacity_bytes', "Size of the volume's filesystem.", (stats) => stats.capacityBytes],
+      ['available_bytes', 'Available bytes.', (stats) => stats.availableBytes],
+      ['used_bytes', 'Used bytes.', (stats) => stats.usedBytes],
+      ['inodes', 'Total inodes.', (stats) => stats.inodes],
+      ['inodes_free', 'Free inodes.', (stats) => stats.inodesFree],
+      ['inodes_used', 'Used inodes.', (stats) => stats.inodesUsed],
+    ],
+  )
 }
 
 function usagesOf(containers: readonly Row<ContainerUsage>[], extra: Labels = {}): readonly Row<Usage>[] {

@@ -22,18 +22,28 @@ export class KubeletMetrics {
 
   constructor({ clock, metrics }: Pick<KubeletPlatform, 'clock' | 'metrics'>) {
     const registry = metrics.another()
-    const counter = (name: string, help: string, labels = ['operation_type']): Counter => registry.counter({ name, help, labels })
-    const histogram = (name: string, help: string, labels = ['operation_type']): Histogram => registry.histogram({ name, help, labels, buckets })
+    const counter = (name: string, help: string, labels = ['operation_type']): Counter =>
+      registry.counter({ name, help, labels })
+    const histogram = (name: string, help: string, labels = ['operation_type']): Histogram =>
+      registry.histogram({ name, help, labels, buckets })
     this.registry = registry
     this.#clock = clock
-    this.podStartSeconds = histogram('kubelet_pod_start_duration_seconds', 'Time from first seeing a pod until it runs.', [])
+    this.podStartSeconds = histogram(
+      'kubelet_pod_start_duration_seconds',
+      'Time from first seeing a pod until it runs.',
+      [],
+    )
     this.evictions = counter('kubelet_evictions', 'Node-pressure evictions.', ['eviction_signal'])
     this.#runtimeOperations = counter('kubelet_runtime_operations_total', 'Runtime operations.')
     this.#runtimeErrors = counter('kubelet_runtime_operations_errors_total', 'Failed runtime operations.')
     this.#runtimeSeconds = histogram('kubelet_runtime_operations_duration_seconds', 'Runtime latency.')
     this.#syncSeconds = histogram('kubelet_pod_worker_duration_seconds', 'Time to sync one pod.')
     this.#cgroupSeconds = histogram('kubelet_cgroup_manager_duration_seconds', 'Cgroup operation latency.')
-    this.#storageSeconds = histogram('storage_operation_duration_seconds', "Time to set up or tear down a pod's volumes.", ['operation_name', 'status'])
+    this.#storageSeconds = histogram(
+      'storage_operation_duration_seconds',
+      "Time to set up or tear down a pod's volumes.",
+      ['operation_name', 'status'],
+    )
   }
 
   runtime<T>(operation: string, work: () => Promise<T>): Promise<T> {
@@ -55,15 +65,22 @@ export class KubeletMetrics {
 
   storage(operation: 'volume_mount' | 'volume_unmount', work: () => Promise<void>): Promise<void> {
     return this.#time(work, (seconds, hasFailed) =>
-      this.#storageSeconds.observe(seconds, { operation_name: operation, status: hasFailed ? 'fail-unknown' : 'success' }),
+      this.#storageSeconds.observe(seconds, {
+        operation_name: operation,
+        status: hasFailed ? 'fail-unknown' : 'success',
+      }),
     )
   }
 
   #time<T>(work: () => Promise<T>, record: (seconds: number, hasFailed: boolean) => void): Promise<T> {
     const startMs = this.#clock.monotonicMs()
-    const finish = (hasFailed: boolean): void => record((this.#clock.monotonicMs() - startMs) / 1000, hasFailed)
+    const finish = (hasFailed: boolean): void =>
+      record((this.#clock.monotonicMs() - startMs) / 1000, hasFailed)
     const result = work()
-    result.then(() => finish(false), () => finish(true))
+    result.then(
+      () => finish(false),
+      () => finish(true),
+    )
     return result
   }
 }

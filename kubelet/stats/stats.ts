@@ -77,7 +77,10 @@ export class Stats {
   async serve(path: string): Promise<HttpResponse | undefined> {
     switch (path) {
       case '/stats/summary': {
-        const pods = (await this.#pods()).map(async (usage) => ({ ...usage, volumes: await this.#volumes(usage.pod) }))
+        const pods = (await this.#pods()).map(async (usage) => ({
+          ...usage,
+          volumes: await this.#volumes(usage.pod),
+        }))
         const body = JSON.stringify(summaryOf(await this.#node(), await Promise.all(pods)))
         return { status: 200, headers: { 'content-type': 'application/json' }, body }
       }
@@ -101,7 +104,10 @@ export class Stats {
     const { pods } = this.#manager
     const records = await host.runtime.list()
     const running = pods.filter((pod) => this.#manager.worker(pod.metadata.uid ?? '')?.sandbox?.isReady)
-    const byState = ['created', 'running', 'exited'].map((state) => [{ container_state: state }, records.filter((record) => record.state === state).length] as const)
+    const byState = ['created', 'running', 'exited'].map(
+      (state) =>
+        [{ container_state: state }, records.filter((record) => record.state === state).length] as const,
+    )
     return [
       await platform.metrics.expose(),
       await metrics.registry.expose(),
@@ -115,7 +121,9 @@ export class Stats {
   #probeMetrics(): string {
     const samples = this.#manager.pods.flatMap((pod) => {
       const uid = pod.metadata.uid ?? ''
-      return (this.#manager.worker(uid)?.probeCounts ?? []).map(({ count, ...labels }) => [{ ...podLabels(pod), pod_uid: uid, ...labels }, count] as const)
+      return (this.#manager.worker(uid)?.probeCounts ?? []).map(
+        ({ count, ...labels }) => [{ ...podLabels(pod), pod_uid: uid, ...labels }, count] as const,
+      )
     })
     return family('prober_probe_total', 'Probe attempts by result.', samples)
   }
@@ -130,7 +138,10 @@ export class Stats {
 
   async #machineMetrics(): Promise<string> {
     const { cpuMillis, memoryBytes } = await this.#context.host.facts()
-    return family('machine_cpu_cores', 'Logical CPUs.', [[{}, cpuMillis / 1000]]) + family('machine_memory_bytes', 'Installed memory.', [[{}, memoryBytes]])
+    return (
+      family('machine_cpu_cores', 'Logical CPUs.', [[{}, cpuMillis / 1000]]) +
+      family('machine_memory_bytes', 'Installed memory.', [[{}, memoryBytes]])
+    )
   }
 
   async #volumes(pod: Pod): Promise<readonly VolumeUsage[]> {
@@ -142,7 +153,8 @@ export class Stats {
       const name = claimNameOf(pod, volume)
       if (name === undefined) continue
       const stats = await host.volumes.filesystemStats?.(pod.metadata.uid ?? '', volume.name)
-      if (stats !== undefined) volumes.push({ ...stats, time, name: volume.name, pvcRef: { name, namespace } })
+      if (stats !== undefined)
+        volumes.push({ ...stats, time, name: volume.name, pvcRef: { name, namespace } })
     }
     return volumes
   }

@@ -50,11 +50,24 @@ function cpuOf({ atMs, cpuNanoseconds, cpuNanoCores }: Usage): object {
 function memoryOf(usage: Usage): object {
   // Go clients dereference these fields without a nil check.
   const { workingSetBytes, rssBytes = 0, pageFaults = 0, majorPageFaults = 0 } = usage
-  return { time: formatTime(usage.atMs), usageBytes: usage.memoryBytes, workingSetBytes, rssBytes, pageFaults, majorPageFaults }
+  return {
+    time: formatTime(usage.atMs),
+    usageBytes: usage.memoryBytes,
+    workingSetBytes,
+    rssBytes,
+    pageFaults,
+    majorPageFaults,
+  }
 }
 
 function networkOf({ atMs, interfaces: links = [] }: Usage): object | undefined {
-  const interfaces = links.map(({ name, receive, transmit }) => ({ name, rxBytes: receive.bytes, rxErrors: receive.errors, txBytes: transmit.bytes, txErrors: transmit.errors }))
+  const interfaces = links.map(({ name, receive, transmit }) => ({
+    name,
+    rxBytes: receive.bytes,
+    rxErrors: receive.errors,
+    txBytes: transmit.bytes,
+    txErrors: transmit.errors,
+  }))
   if (interfaces.length === 0) return undefined
   return { time: formatTime(atMs), ...interfaces.find(({ name }) => name === 'eth0'), interfaces }
 }
@@ -71,10 +84,10 @@ export function totalOf(containers: readonly ContainerUsage[]): Usage | undefine
       cpuNanoCores: isRated ? (sum.cpuNanoCores ?? 0) + (usage.cpuNanoCores ?? 0) : undefined,
       memoryBytes: sum.memoryBytes + usage.memoryBytes,
       workingSetBytes: sum.workingSetBytes + usage.workingSetBytes,
-rssBytes: (sum.rssBytes ?? 0) + (usage.rssBytes ?? 0),
-pageFaults: (sum.pageFaults ?? 0) + (usage.pageFaults ?? 0),
-majorPageFaults: (sum.majorPageFaults ?? 0) + (usage.majorPageFaults ?? 0),
-interfaces: sum.interfaces ?? [],
+      rssBytes: (sum.rssBytes ?? 0) + (usage.rssBytes ?? 0),
+      pageFaults: (sum.pageFaults ?? 0) + (usage.pageFaults ?? 0),
+      majorPageFaults: (sum.majorPageFaults ?? 0) + (usage.majorPageFaults ?? 0),
+      interfaces: sum.interfaces ?? [],
     }
   }, first)
 }
@@ -103,7 +116,7 @@ export function summaryOf(node: NodeUsage, pods: readonly PodUsage[]): object {
           memory: memoryOf(container.usage),
         })),
         ...(total ? { cpu: cpuOf(total), memory: memoryOf(total), network: networkOf(total) } : {}),
- ...(volumes.length > 0 ? { volume: volumes } : {}),
+        ...(volumes.length > 0 ? { volume: volumes } : {}),
       }
     }),
   }

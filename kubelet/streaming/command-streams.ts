@@ -15,7 +15,7 @@ export type CommandInput =
 export interface CommandStreams {
   send(name: OutputName, bytes: Uint8Array): Promise<void>
   /** Sends the final status. Call it once, after all output. */
-  finish(ending: CommandEnding): Promise<void>
+  finish(ending: CommandResult): Promise<void>
   /** Returns undefined when the client disconnects. Only one read may be pending. */
   read(): Promise<CommandInput | undefined>
   /** Ends the connection. Idempotent. */
@@ -30,34 +30,34 @@ export interface WantedStreams {
   readonly tty: boolean
 }
 
-export type CommandEnding =
+export type CommandResult =
   | { readonly kind: 'exited'; readonly code: number }
   | { readonly kind: 'failed'; readonly message: string }
 
 /** Parses a boolean query parameter as the apiserver does: true if present and neither "false" nor "0". */
-export function isAsked(query: URLSearchParams, name: string): boolean {
+export function isEnabled(query: URLSearchParams, name: string): boolean {
   const value = query.get(name)
   return value !== null && value.toLowerCase() !== 'false' && value !== '0'
 }
 
 /** With a TTY there is no separate stderr. */
 export function wantedStreams(query: URLSearchParams): WantedStreams {
-  const tty = isAsked(query, 'tty')
+  const tty = isEnabled(query, 'tty')
   return {
-    stdin: isAsked(query, 'stdin'),
-    stdout: isAsked(query, 'stdout'),
-    stderr: isAsked(query, 'stderr') && !tty,
+    stdin: isEnabled(query, 'stdin'),
+    stdout: isEnabled(query, 'stdout'),
+    stderr: isEnabled(query, 'stderr') && !tty,
     tty,
   }
 }
 
 /** Encodes the result as a Status, for v4 and later. A non-zero exit is a failure that includes the code. */
-export function endingAsStatus(ending: CommandEnding): Uint8Array {
+export function resultAsStatus(ending: CommandResult): Uint8Array {
   return new TextEncoder().encode(JSON.stringify(statusOf(ending)))
 }
 
 /** Encodes the result for v1 to v3: a message on failure, and nothing on success. */
-export function endingAsText(ending: CommandEnding): Uint8Array {
+export function resultAsText(ending: CommandResult): Uint8Array {
   if (ending.kind === 'failed') return new TextEncoder().encode(ending.message)
   if (ending.code === 0) return new Uint8Array()
   return new TextEncoder().encode(exitText(ending.code))
@@ -67,7 +67,7 @@ function exitText(code: number): string {
   return `command terminated with non-zero exit code: exit status ${code}`
 }
 
-function statusOf(ending: CommandEnding): unknown {
+function statusOf(ending: CommandResult): unknown {
   const head = { kind: 'Status', apiVersion: 'v1', metadata: {} }
   if (ending.kind === 'failed')
     return { ...head, status: 'Failure', message: ending.message, reason: 'InternalError', code: 500 }

@@ -45,14 +45,20 @@ export function runningPods(records: readonly ContainerRecord[]): readonly objec
  * Serves `/logs/pods/…`; undefined if there is no such file. Upstream serves all of /var/log, but here that
  * belongs to the user's machine and not to the node.
  */
-export function nodeLogs(files: Files, rootDir: string, [top = '', ...rest]: readonly string[]): HttpResponse | undefined {
+export function nodeLogs(
+  files: Files,
+  rootDir: string,
+  [top = '', ...rest]: readonly string[],
+): HttpResponse | undefined {
   if (top === '') return listing(['pods/'])
   const root = canonicalPath(files, `${rootDir}/logs`)
   const path = canonicalPath(files, [root, ...rest].join('/'))
   if (top !== 'pods' || !`${path}/`.startsWith(`${root}/`) || !files.exists(path)) return undefined
   const isDirectory = (entry: string): boolean => files.stat(entry)?.type === 'directory'
   if (isDirectory(path))
-    return listing(files.list(path).map((name) => encodeURIComponent(name) + (isDirectory(`${path}/${name}`) ? '/' : '')))
+    return listing(
+      files.list(path).map((name) => encodeURIComponent(name) + (isDirectory(`${path}/${name}`) ? '/' : '')),
+    )
   if (files.stat(path)?.type !== 'file') return undefined
   let position = 0
   const read = async (): Promise<Uint8Array | undefined> => {
@@ -65,5 +71,9 @@ export function nodeLogs(files: Files, rootDir: string, [top = '', ...rest]: rea
 
 function listing(names: readonly string[]): HttpResponse {
   const links = names.map((name) => `<a href="${name}">${name}</a>\n`).join('')
-  return { status: 200, headers: { 'content-type': 'text/html; charset=utf-8' }, body: `<pre>\n${links}</pre>\n` }
+  return {
+    status: 200,
+    headers: { 'content-type': 'text/html; charset=utf-8' },
+    body: `<pre>\n${links}</pre>\n`,
+  }
 }

@@ -37,7 +37,7 @@ t.test('the tail begins at the right line', async (t) => {
 })
 
 /** A simulated container that prints `one` and exits after 5 s. */
-async function containerSaying(t: SimWorld) {
+async function loggingContainer(t: SimWorld) {
   const { platform } = t.startProcess({ name: 'n1', machine: t.machine('n1') })
   const runtime = new FakeRuntime({ clock: platform.clock, createMs: 0, terminateMs: 0 })
   const owner = {
@@ -113,7 +113,7 @@ async function all(source: LogSource): Promise<string> {
 }
 
 t.test('without follow the stream stops at the end of the file, or at limitBytes', async (t) => {
-  const runtime = await containerSaying(new SimWorld(1n))
+  const runtime = await loggingContainer(new SimWorld(1n))
   t.match(await all(new LogSource(runtime, 'c', plain)), /\none\n$/)
   t.equal(await all(new LogSource(runtime, 'c', { ...plain, tailLines: 1 })), 'one\n')
   t.equal(await all(new LogSource(runtime, 'c', { ...plain, tailLines: 1, limitBytes: 2 })), 'on')
@@ -121,7 +121,7 @@ t.test('without follow the stream stops at the end of the file, or at limitBytes
 
 t.test('with follow the stream ends when the container exits', async (t) => {
   const world = new SimWorld(1n)
-  const runtime = await containerSaying(world)
+  const runtime = await loggingContainer(world)
   let text: string | undefined
   const reading = all(new LogSource(runtime, 'c', { ...plain, isFollowed: true, tailLines: 1 })).then(
     (found) => {

@@ -56,14 +56,14 @@ class Tunnel {
   async run(): Promise<void> {
     try {
       for (let event = await this.#session.read(); event !== undefined; event = await this.#session.read())
-        await this.#take(event)
+        await this.#handle(event)
     } finally {
       for (const { pod } of this.#forwarded.values()) pod?.cancel()
       await this.#session.close()
     }
   }
 
-  async #take(event: SpdyEvent): Promise<void> {
+  async #handle(event: SpdyEvent): Promise<void> {
     if (event.kind === 'opened') this.#open(event.streamId, event.headers)
     else if (event.kind === 'data') await this.#forward(event.streamId, (pod) => pod.write(event.bytes))
     else if (event.isReset) this.#end(event.streamId)

@@ -12,14 +12,14 @@ import type { TaskGroup } from '../../platform/tasks.ts'
 import type { PodConnection } from '../network/pod-network.ts'
 import type { PodManager } from '../pod-manager.ts'
 import type { ContainerRecord } from '../runtime/oci-runtime.ts'
-import { answerDriverCall } from '../volumes/driver-calls.ts'
+import { serveDriverCall } from '../volumes/driver-calls.ts'
 import { waitingReasonOf } from '../pod-events.ts'
 import type { HostProcesses } from '../static/host-processes.ts'
 import type { Stats } from '../stats/stats.ts'
 import type { WorkerContext } from '../worker-context.ts'
 import { configz, nodeLogs, runningPods } from './introspection.ts'
 import { LogSource } from './logs.ts'
-import { isAsked, wantedStreams } from './command-streams.ts'
+import { isEnabled, wantedStreams } from './command-streams.ts'
 import { permissionsFor } from './permissions.ts'
 import { portsOf } from './port-channels.ts'
 import { relayStream } from './relay.ts'
@@ -36,7 +36,7 @@ export interface ServerOptions {
 }
 
 /** A connection upgrade request. */
-interface Asked {
+interface UpgradeRequest {
   /** Namespace, pod and, except for port-forward, container. */
   readonly path: readonly string[]
   readonly query: URLSearchParams
@@ -96,13 +96,13 @@ class KubeletServer {
     const url = new URL(request.url, 'https://kubelet')
     const refusal = await this.#authorize(request, url)
     if (refusal !== undefined) return refusal
-    const [, verb, ...rest] = url.pathname.split('/')
+    const [, route, ...rest] = url.pathname.split('/')
     const { config, host, platform } = this.#context
-    switch (verb) {
+    switch (route) {
       case 'containerLogs':
         return await this.#logs(rest.map(decodeURIComponent), url.searchParams, request.signal)
       case storagePath:
-        return await answerDriverCall(request, (call, signal) => this.#context.storage.call(call, signal))
+        return await serveDriverCall(request, (call, signal) => this.#context.storage.call(call, signal))
       case 'healthz':
         return text(200, 'ok')
       case 'pods':
@@ -122,34 +122,38 @@ class KubeletServer {
     const url = new URL(request.url, 'https://kubelet')
     const refusal = await this.#authorize(request, url)
     if (refusal !== undefined) return refusal
-    const [, verb, ...rest] = url.pathname.split('/')
+    const [, route, ...rest] = url.pathname.split('/')
     const path = rest.map(decodeURIComponent)
-    const found = await this.#upgrade(verb, { path, query: url.searchParams, request })
+    const found = await this.#upgrade(route, { path, query: url.searchParams, request })
     if (found === undefined) return text(404, `${url.pathname} does not support connection upgrades`)
     return 'message' in found ? text(found.status, found.message) : found
   }
 
   async #upgrade(
-    verb: string | undefined,
-    asked: Asked,
+    route: string | undefined,
+    upgrade: UpgradeRequest,
   ): Promise<HttpResponse | HttpUpgrade | Refusal | undefined> {
-    switch (verb) {
+    switch (route) {
       case 'exec':
-        return await this.#exec(asked)
+        return await this.#exec(upgrade)
       case 'attach':
-        return await this.#attach(asked)
+        return await this.#attach(upgrade)
       case 'portforward':
-        return await this.#portForward(asked)
+        return await this.#portForward(upgrade)
       case 'containerLogs': {
-        const log = await this.#log(asked.path, asked.query)
-        return 'refusal' in log ? log.refusal : upgradeLog(asked.request, log.source)
+        const log = await this.#log(upgrade.path, upgrade.query)
+        return 'refusal' in log ? log.refusal : upgradeLog(upgrade.request, log.source)
       }
       default:
         return undefined
     }
   }
 
-  async #portForward({ path, query, request }: Asked): Promise<HttpResponse | HttpUpgrade | Refusal> {
+  async #portForward({
+    path,
+    query,
+    request,
+  }: UpgradeRequest): Promise<HttpResponse | HttpUpgrade | Refusal> {
     const [namespace = '', name = ''] = path
     const worker = this.#manager.find(namespace, name)
     if (worker === undefined) return this.#noContainers({ namespace, name })
@@ -174,7 +178,7 @@ class KubeletServer {
     return upgradePortForward(request, query, { dial, tasks: this.#tasks })
   }
 
-  async #exec({ path, query, request }: Asked): Promise<HttpResponse | HttpUpgrade | Refusal> {
+  async #exec({ path, query, request }: UpgradeRequest): Promise<HttpResponse | HttpUpgrade | Refusal> {
     const found = await this.#running(path)
     if ('refusal' in found) return found.refusal
     const command = query.getAll('command')
@@ -205,7 +209,7 @@ class KubeletServer {
     return upgrade
   }
 
-  async #attach({ path, query, request }: Asked): Promise<HttpResponse | HttpUpgrade | Refusal> {
+  async #attach({ path, query, request }: UpgradeRequest): Promise<HttpResponse | HttpUpgrade | Refusal> {
     const found = await this.#running(path)
     if ('refusal' in found) return found.refusal
     const { runtime } = this.#context.host
@@ -278,10 +282,10 @@ class KubeletServer {
     query: URLSearchParams,
   ): Promise<{ readonly source: LogSource } | { readonly refusal: HttpResponse }> {
     const [namespace = '', name = '', container = ''] = path
-    const isPrevious = isAsked(query, 'previous')
+    const isPrevious = isEnabled(query, 'previous')
     const options = {
-      isFollowed: isAsked(query, 'follow'),
-      hasTimestamps: isAsked(query, 'timestamps'),
+      isFollowed: isEnabled(query, 'follow'),
+      hasTimestamps: isEnabled(query, 'timestamps'),
       tailLines: numberOf(query.get('tailLines')),
       limitBytes: numberOf(query.get('limitBytes')),
       sinceMs: this.#since(query),

@@ -52,7 +52,7 @@ export class SpdySession {
       if (event !== undefined) return event
       const bytes = await this.#transport.read()
       if (bytes === undefined) return undefined
-      for (const frame of this.#parser.push(bytes)) this.#events.push(...(await this.#take(frame)))
+      for (const frame of this.#parser.push(bytes)) this.#events.push(...(await this.#handle(frame)))
     }
   }
 
@@ -69,7 +69,7 @@ export class SpdySession {
     await this.#transport.close()
   }
 
-  async #take(frame: SpdyFrame): Promise<readonly SpdyEvent[]> {
+  async #handle(frame: SpdyFrame): Promise<readonly SpdyEvent[]> {
     switch (frame.kind) {
       case 'syn-stream': {
         const { streamId, headers, isFinal } = frame

@@ -6,11 +6,11 @@
 import type { Clock } from '../../platform/clock.ts'
 import { withDeadline } from '../../platform/clock.ts'
 import {
-  type CommandEnding,
+  type CommandResult,
   type CommandInput,
   type CommandStreams,
-  endingAsStatus,
-  endingAsText,
+  resultAsStatus,
+  resultAsText,
   type OutputName,
   resizeOf,
   type WantedStreams,
@@ -64,14 +64,14 @@ export class SpdyStreams implements CommandStreams {
     if (id !== undefined) await this.#session.write(id, bytes)
   }
 
-  async finish(ending: CommandEnding): Promise<void> {
+  async finish(ending: CommandResult): Promise<void> {
     for (const name of ['stdout', 'stderr']) {
       const id = this.#ids.get(name)
       if (id !== undefined) await this.#session.end(id)
     }
     const id = this.#ids.get('error')
     if (id !== undefined)
-      await this.#session.end(id, this.#hasStatus ? endingAsStatus(ending) : endingAsText(ending))
+      await this.#session.end(id, this.#hasStatus ? resultAsStatus(ending) : resultAsText(ending))
   }
 
   async read(): Promise<CommandInput | undefined> {

@@ -30,7 +30,7 @@ function requestWith(headers: Readonly<Record<string, string>>): HttpRequest {
 
 /** A process that prints "out" and "err", echoes its input after EOF, and exits with `code`. */
 function session(code: number): ExecSession {
-  let heard = ''
+  let received = ''
   let finish = () => {}
   const inputEnded = new Promise<void>((resolve) => {
     finish = resolve
@@ -40,13 +40,13 @@ function session(code: number): ExecSession {
     async () => ({ stream: 'stderr', bytes: bytes('err') }),
     async () => {
       await inputEnded
-      return { stream: 'stdout', bytes: bytes(heard) }
+      return { stream: 'stdout', bytes: bytes(received) }
     },
   ]
   return {
     read: async () => await chunks.shift()?.(),
     write: async (given) => {
-      heard += textOf(given)
+      received += textOf(given)
     },
     endInput: () => finish(),
     resize: () => {},
@@ -73,11 +73,12 @@ function exec(headers: Readonly<Record<string, string>>, query: string, code = 0
 /** What the client was sent, by stream or channel. */
 function bySpdyStream(connection: ScriptedConnection): Readonly<Record<number, string>> {
   const parser = new SpdyParser()
-  const heard: Record<number, string> = {}
+  const received: Record<number, string> = {}
   for (const sent of connection.sent)
     for (const frame of parser.push(sent))
-      if (frame.kind === 'data') heard[frame.streamId] = (heard[frame.streamId] ?? '') + textOf(frame.payload)
-  return heard
+      if (frame.kind === 'data')
+        received[frame.streamId] = (received[frame.streamId] ?? '') + textOf(frame.payload)
+  return received
 }
 
 void t.test('exec over SPDY: input, output and exit code, each on its stream', async (t) => {
@@ -100,10 +101,13 @@ void t.test('exec over SPDY: input, output and exit code, each on its stream', a
     writer.data(3, bytes('llo'), true),
   ])
   await upgrade.serve(connection)
-  const heard = bySpdyStream(connection)
-  t.equal(heard[5], 'outhello')
-  t.equal(heard[7], 'err')
-  t.match(JSON.parse(heard[1] ?? ''), { reason: 'NonZeroExitCode', details: { causes: [{ message: '3' }] } })
+  const received = bySpdyStream(connection)
+  t.equal(received[5], 'outhello')
+  t.equal(received[7], 'err')
+  t.match(JSON.parse(received[1] ?? ''), {
+    reason: 'NonZeroExitCode',
+    details: { causes: [{ message: '3' }] },
+  })
 })
 
 void t.test('the v1 SPDY protocol reports a failure as text and sends nothing on success', async (t) => {

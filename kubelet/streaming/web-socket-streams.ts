@@ -7,11 +7,11 @@
  */
 import { fromBase64, toBase64 } from './base64.ts'
 import {
-  type CommandEnding,
+  type CommandResult,
   type CommandInput,
   type CommandStreams,
-  endingAsStatus,
-  endingAsText,
+  resultAsStatus,
+  resultAsText,
   type OutputName,
   resizeOf,
   type WantedStreams,
@@ -20,7 +20,7 @@ import type { WebSocket } from '../../platform/web-socket.ts'
 
 const channels = { stdin: 0, stdout: 1, stderr: 2, error: 3, resize: 4, close: 255 } as const
 
-interface Dialect {
+interface Subprotocol {
   readonly name: string
   readonly isText: boolean
   /** Whether the result is sent as a Status object. */
@@ -28,7 +28,7 @@ interface Dialect {
 }
 
 /** In order of preference. A client that offers no subprotocol uses v1. */
-const dialects: readonly Dialect[] = [
+const subprotocols: readonly Subprotocol[] = [
   { name: 'v5.channel.k8s.io', isText: false, hasStatus: true },
   { name: 'v4.channel.k8s.io', isText: false, hasStatus: true },
   { name: 'v4.base64.channel.k8s.io', isText: true, hasStatus: true },
@@ -37,7 +37,7 @@ const dialects: readonly Dialect[] = [
   { name: '', isText: false, hasStatus: false },
 ]
 
-export const commandProtocols: readonly string[] = dialects.map((dialect) => dialect.name)
+export const commandProtocols: readonly string[] = subprotocols.map((subprotocol) => subprotocol.name)
 
 /** Negotiates the subprotocol. Returns undefined if there is none in common. */
 export function chooseProtocol(offered: string | undefined, known: readonly string[]): string | undefined {
@@ -47,18 +47,18 @@ export function chooseProtocol(offered: string | undefined, known: readonly stri
 
 export class WebSocketStreams implements CommandStreams {
   readonly #socket: WebSocket
-  readonly #dialect: Dialect
+  readonly #subprotocol: Subprotocol
 
-  private constructor(socket: WebSocket, dialect: Dialect) {
+  private constructor(socket: WebSocket, subprotocol: Subprotocol) {
     this.#socket = socket
-    this.#dialect = dialect
+    this.#subprotocol = subprotocol
   }
 
   /** An empty message per output tells the client that it is open. @throws NetworkError */
   static async open(socket: WebSocket, protocol: string, wanted: WantedStreams): Promise<WebSocketStreams> {
-    const dialect = dialects.find((one) => one.name === protocol)
-    if (dialect === undefined) throw new Error(`unknown remote command protocol ${protocol}`)
-    const streams = new WebSocketStreams(socket, dialect)
+    const subprotocol = subprotocols.find((one) => one.name === protocol)
+    if (subprotocol === undefined) throw new Error(`unknown remote command protocol ${protocol}`)
+    const streams = new WebSocketStreams(socket, subprotocol)
     await streams.send('stdout', new Uint8Array())
     if (!wanted.tty) await streams.send('stderr', new Uint8Array())
     return streams
@@ -68,9 +68,9 @@ export class WebSocketStreams implements CommandStreams {
     await this.#send(channels[name], bytes)
   }
 
-  async finish(ending: CommandEnding): Promise<void> {
-    if (this.#dialect.hasStatus) return await this.#send(channels.error, endingAsStatus(ending))
-    const text = endingAsText(ending)
+  async finish(ending: CommandResult): Promise<void> {
+    if (this.#subprotocol.hasStatus) return await this.#send(channels.error, resultAsStatus(ending))
+    const text = resultAsText(ending)
     if (text.length > 0) await this.#send(channels.error, text)
   }
 
@@ -90,13 +90,13 @@ export class WebSocketStreams implements CommandStreams {
   }
 
   async #send(channel: number, bytes: Uint8Array): Promise<void> {
-    if (this.#dialect.isText) return await this.#socket.writeText(`${channel}${toBase64(bytes)}`)
+    if (this.#subprotocol.isText) return await this.#socket.writeText(`${channel}${toBase64(bytes)}`)
     await this.#socket.writeTo(channel, bytes)
   }
 
   #parse(message: Uint8Array): { readonly channel: number; readonly payload: Uint8Array } {
     const first = message[0] ?? 0
-    if (!this.#dialect.isText) return { channel: first, payload: message.subarray(1) }
+    if (!this.#subprotocol.isText) return { channel: first, payload: message.subarray(1) }
     const text = new TextDecoder().decode(message.subarray(1))
     return { channel: first - '0'.charCodeAt(0), payload: fromBase64(text) }
   }

@@ -7,7 +7,7 @@ import { type GrpcServerCall, grpcCodes } from '../../platform/grpc.ts'
 import type { Listener } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { decodeMessage, encodeMessage } from '../../platform/protobuf/sparse.ts'
-import { usualRoot } from '../csi/csi-driver.ts'
+import { defaultKubeletRoot } from '../csi/csi-driver.ts'
 import { type MethodName, methods } from '../csi/messages.ts'
 import { listenRpc } from '../rpc/socket-rpc.ts'
 
@@ -69,14 +69,14 @@ export class CsiTestDriver {
     return this.calls.map(({ method }) => method)
   }
 
-  #seen(path: string): string {
+  #toDriverPath(path: string): string {
     const { isInPod, rootDir } = this.#options
-    return isInPod === true ? path.replace(rootDir, usualRoot) : path
+    return isInPod === true ? path.replace(rootDir, defaultKubeletRoot) : path
   }
 
-  #real(path: string): string {
+  #toHostPath(path: string): string {
     const { isInPod, rootDir } = this.#options
-    return isInPod === true ? path.replace(usualRoot, rootDir) : path
+    return isInPod === true ? path.replace(defaultKubeletRoot, rootDir) : path
   }
 
   #endpoint(): string {
@@ -99,7 +99,7 @@ export class CsiTestDriver {
       }
       const request = decodeMessage(methods[method].request, bytes)
       this.calls.push({ method, request })
-      this.#answer(method, request).then(
+      this.#handle(method, request).then(
         (answer) => call.reply(encodeMessage(methods[method].response, answer)),
         (error: unknown) => {
           const code = error instanceof Refusal ? error.code : grpcCodes.internal
@@ -109,7 +109,7 @@ export class CsiTestDriver {
     }
   }
 
-  async #answer(method: MethodName, request: Readonly<Record<string, unknown>>): Promise<object> {
+  async #handle(method: MethodName, request: Readonly<Record<string, unknown>>): Promise<object> {
     const failure = this.failing[method]
     if (failure !== undefined) throw new Refusal(grpcCodes.internal, failure)
     const { name, nodeId, dataDir, platform } = this.#options
@@ -122,7 +122,7 @@ export class CsiTestDriver {
         return {
           type: 'CSIPlugin',
           name,
-          endpoint: this.#seen(this.#endpoint()),
+          endpoint: this.#toDriverPath(this.#endpoint()),
           supportedVersions: ['1.0.0'],
         }
       case 'NodeGetInfo':
@@ -167,10 +167,10 @@ export class CsiTestDriver {
       case 'GetCapacity':
         return { availableCapacity: 10 * 1024 ** 3 }
       case 'NodePublishVolume':
-        await this.#publish(text('volumeId'), this.#real(text('targetPath')), text('stagingTargetPath'))
+        await this.#publish(text('volumeId'), this.#toHostPath(text('targetPath')), text('stagingTargetPath'))
         return {}
       case 'NodeUnpublishVolume':
-        await this.#unpublish(this.#real(text('targetPath')))
+        await this.#unpublish(this.#toHostPath(text('targetPath')))
         return {}
       default:
         return {}

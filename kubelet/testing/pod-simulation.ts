@@ -23,7 +23,7 @@ import type { PodStatus } from '../../api/types.ts'
 import type { ContainerRecord } from '../runtime/oci-runtime.ts'
 import { nowMs as startMs, recordOf, sandboxOf } from './pod-fixtures.ts'
 
-export type Happening =
+export type PodEvent =
   | { readonly kind: 'finish'; readonly pick: number; readonly fails: boolean }
   | { readonly kind: 'exit'; readonly pick: number; readonly code: number }
   | { readonly kind: 'wait'; readonly ms: number }
@@ -52,7 +52,7 @@ export class PodSimulation {
   }
 
   /** Applies an event, then plans again. */
-  happen(event: Happening): void {
+  applyEvent(event: PodEvent): void {
     this.#apply(event)
     this.#pass()
   }
@@ -72,7 +72,7 @@ export class PodSimulation {
     assert(false, 'the plan does not converge')
   }
 
-  #apply(event: Happening): void {
+  #apply(event: PodEvent): void {
     switch (event.kind) {
       case 'finish': {
         const found = this.#inFlight[event.pick % Math.max(1, this.#inFlight.length)]
@@ -89,10 +89,11 @@ export class PodSimulation {
         this.#nowMs += event.ms
         return
       case 'unhealthy': {
-        const names = Array.from(this.#work).flatMap(([name, { findings }]) => (findings ? [name] : []))
+        const names = Array.from(this.#work).flatMap(([name, { probeState }]) => (probeState ? [name] : []))
         const name = names[event.pick % Math.max(1, names.length)]
         const failure = { probe: 'liveness', message: '' } as const
-        if (name !== undefined) this.#change(name, { findings: { isStarted: true, isReady: false, failure } })
+        if (name !== undefined)
+          this.#change(name, { probeState: { isStarted: true, isReady: false, failure } })
         return
       }
       case 'reboot':
@@ -254,13 +255,13 @@ export class PodSimulation {
     const before = this.#work.get(container.name)?.crashBackoff
     this.#change(container.name, {
       failure: undefined,
-      findings: { isStarted: true, isReady: true },
+      probeState: { isStarted: true, isReady: true },
       crashBackoff: attempt > 0 ? nextBackoff(before, this.#nowMs) : before,
     })
   }
 
   #end(record: ContainerRecord, exitCode: number): void {
-    this.#change(record.containerName, { findings: undefined })
+    this.#change(record.containerName, { probeState: undefined })
     this.#records = this.#records.map((one) =>
       one.id === record.id && one.state !== 'exited'
         ? { ...one, state: 'exited', exitCode, finishedAtMs: this.#nowMs }
@@ -293,10 +294,10 @@ export class PodSimulation {
       const records = this.#records
         .filter((one) => one.containerName === container.name)
         .sort((a, b) => b.attempt - a.attempt)
-      const isAtWork =
+      const isActive =
         records[0] !== undefined &&
         (isAlive(records[0]) || !shouldRestart(this.#pod, container, 'main', records[0].exitCode))
-      assert(isAtWork || waitsForInit, `${container.name} should be running`)
+      assert(isActive || waitsForInit, `${container.name} should be running`)
     }
   }
 }

@@ -46,8 +46,8 @@ export class RealNode<Host extends NodeHost = NodeHost> {
 
   async start(): Promise<void> {
     const host = await this.#openHost()
-    const authority = await createCa({ commonName: 'test' })
-    const issued = await issueCertificate(authority, {
+    const ca = await createCa({ commonName: 'test' })
+    const issued = await issueCertificate(ca, {
       commonName: 'test',
       organizations: ['system:masters'],
       dnsNames: ['n1'],
@@ -55,7 +55,7 @@ export class RealNode<Host extends NodeHost = NodeHost> {
       usages: ['server', 'client'],
       days: 1,
     })
-    const tls = { ...issued, certificateAuthority: authority.certificate }
+    const tls = { ...issued, certificateAuthority: ca.certificate }
     // A hugetlbfs volume can be mounted even if no huge pages are reserved.
     const config = { ...this.machine, address: '127.0.0.1', port: 0, capacity: { 'hugepages-2Mi': '4Mi' } }
     const kubelet = await startKubelet(this.platform, { ...config, client: this.api, serverTls: tls }, host)
@@ -80,11 +80,11 @@ export class RealNode<Host extends NodeHost = NodeHost> {
     this.platform.files.remove(this.dir)
   }
 
-  async until<T>(what: string, look: () => Promise<T | false | undefined>): Promise<T> {
+  async until<T>(what: string, poll: () => Promise<T | false | undefined>): Promise<T> {
     const { clock } = this.platform
     const endMs = clock.monotonicMs() + waitMsMax
     while (clock.monotonicMs() < endMs) {
-      const found = await look()
+      const found = await poll()
       if (found !== undefined && found !== false) return found
       await sleep(clock, 20)
     }

@@ -16,7 +16,7 @@ const bodyBytesMax = 1 << 20
 /** Handles a call in a driver. @throws ApiError, Error */
 export type DriverCall = (call: CsiCall, signal: AbortSignal) => Promise<unknown>
 
-export async function answerDriverCall(request: HttpRequest, handle: DriverCall): Promise<HttpResponse> {
+export async function serveDriverCall(request: HttpRequest, handle: DriverCall): Promise<HttpResponse> {
   try {
     if (request.method !== 'POST') throw badRequest('storage driver calls must use POST')
     return json(200, await handle(parseCall(await readText(request.body)), request.signal))
@@ -62,11 +62,11 @@ export function localPathCall(host: StorageHost): DriverCall {
       case 'CreateVolume': {
         const { name, parameters } = trusted<CsiCall<'CreateVolume'>>(call).request
         const owner = ownerParameters.map((key) => parameters?.[key] ?? '').filter((part) => part !== '')
-        const folder = [name, ...owner].join('_').slice(0, nameLengthMax)
-        return { volume: { volumeId: await host.makeFolder(folder) } }
+        const directory = [name, ...owner].join('_').slice(0, nameLengthMax)
+        return { volume: { volumeId: await host.createVolumeDirectory(directory) } }
       }
       case 'DeleteVolume':
-        await host.removeFolder(trusted<CsiCall<'DeleteVolume'>>(call).request.volumeId)
+        await host.removeVolumeDirectory(trusted<CsiCall<'DeleteVolume'>>(call).request.volumeId)
         return {}
       default:
         throw badRequest(`the driver ${localPathDriver} does not support ${String(call.method)}`)

@@ -15,36 +15,37 @@ const groupBits = 0o2070
 export class LinuxStorageHost implements StorageHost {
   readonly #files: Files
   readonly #processes: Processes
-  readonly #folders: string
+  readonly #volumesDir: string
   readonly #pods: string
 
   constructor(options: { readonly files: Files; readonly processes: Processes; readonly rootDir: string }) {
     this.#files = options.files
     this.#processes = options.processes
-    this.#folders = `${options.rootDir}/volumes`
+    this.#volumesDir = `${options.rootDir}/volumes`
     this.#pods = `${options.rootDir}/pods`
   }
 
-  async makeFolder(name: string): Promise<string> {
-    const path = this.#inFolders(`${this.#folders}/${name}`)
+  async createVolumeDirectory(name: string): Promise<string> {
+    const path = this.#checkVolumePath(`${this.#volumesDir}/${name}`)
     if (this.#files.exists(path)) return path
-    this.#files.makeDirectory(this.#folders, { mode: 0o711 })
+    this.#files.makeDirectory(this.#volumesDir, { mode: 0o711 })
     this.#files.makeDirectory(path)
     // Unlike mkdir, chmod is not affected by the umask.
     this.#files.chmod(path, 0o777)
     return path
   }
 
-  async removeFolder(path: string): Promise<void> {
-    const folder = this.#inFolders(path)
-    if (!this.#files.exists(folder)) return
-    const [mountPoint] = mountPointsUnder(this.#files, folder)
-    if (mountPoint !== undefined) throw new Error(`cannot delete ${folder}: ${mountPoint} is a mount point`)
-    const args = ['-rf', '--one-file-system', '--', folder]
+  async removeVolumeDirectory(path: string): Promise<void> {
+    const directory = this.#checkVolumePath(path)
+    if (!this.#files.exists(directory)) return
+    const [mountPoint] = mountPointsUnder(this.#files, directory)
+    if (mountPoint !== undefined)
+      throw new Error(`cannot delete ${directory}: ${mountPoint} is a mount point`)
+    const args = ['-rf', '--one-file-system', '--', directory]
     await this.#processes.run({ command: 'rm', args, timeoutMs: treeTimeoutMs })
   }
 
-  async giveToGroup(path: string, group: number): Promise<void> {
+  async applyFsGroup(path: string, group: number): Promise<void> {
     const run = (command: string, ...args: string[]) =>
       this.#processes.run({ command, args, timeoutMs: treeTimeoutMs })
     await run('chgrp', '-R', '-h', String(group), '--', path)
@@ -52,7 +53,7 @@ export class LinuxStorageHost implements StorageHost {
     await run('find', path, '-type', 'd', '-exec', 'chmod', 'g+s', '{}', '+')
   }
 
-  belongsToGroup(path: string, group: number): boolean {
+  hasFsGroup(path: string, group: number): boolean {
     const found = this.#files.stat(path)
     return found?.gid === group && (found.mode & groupBits) === groupBits
   }
@@ -64,13 +65,13 @@ export class LinuxStorageHost implements StorageHost {
   }
 
   /** @throws Error unless the path is a direct child of the volumes directory */
-  #inFolders(path: string): string {
+  #checkVolumePath(path: string): string {
     const name = path.slice(path.lastIndexOf('/') + 1)
     // A PersistentVolume may spell the parent directory differently, for example through a symbolic link.
     const parent = canonicalPath(this.#files, path.slice(0, path.lastIndexOf('/')))
-    const isFolder =
-      path.startsWith('/') && parent === canonicalPath(this.#files, this.#folders) && !/^\.*$/.test(name)
-    if (!isFolder) throw new Error(`${path} is not a volume directory under ${this.#folders}`)
+    const isVolumeDirectory =
+      path.startsWith('/') && parent === canonicalPath(this.#files, this.#volumesDir) && !/^\.*$/.test(name)
+    if (!isVolumeDirectory) throw new Error(`${path} is not a volume directory under ${this.#volumesDir}`)
     return path
   }
 }

@@ -25,7 +25,7 @@ import { messageOf } from '../../platform/assert.ts'
 import { type Clock, formatTime } from '../../platform/clock.ts'
 import type { Crypto } from '../../platform/crypto.ts'
 import { toHex } from '../../platform/hex.ts'
-import { usualRoot } from '../csi/csi-driver.ts'
+import { defaultKubeletRoot } from '../csi/csi-driver.ts'
 import type { CsiMount, CsiVolumes } from '../csi/csi-volumes.ts'
 import { type DriverCall, localPathCall, unknownDriver } from './driver-calls.ts'
 import type { StorageHost } from './storage-host.ts'
@@ -69,8 +69,8 @@ export class NodeStorage {
   /** Maps a hostPath under /var/lib/kubelet, where drivers expect the kubelet's state, to the actual root. */
   hostPath(path: string): string {
     const { rootDir } = this.#options
-    return path === usualRoot || path.startsWith(`${usualRoot}/`)
-      ? `${rootDir}${path.slice(usualRoot.length)}`
+    return path === defaultKubeletRoot || path.startsWith(`${defaultKubeletRoot}/`)
+      ? `${rootDir}${path.slice(defaultKubeletRoot.length)}`
       : path
   }
 
@@ -116,7 +116,7 @@ export class NodeStorage {
     const path = await this.#pathOf(bound)
     if (isMounted) return path
     // fsGroup does not apply to hostPath or block volumes.
-    if (spec.hostPath === undefined && !isBlock) await this.#giveToGroup(pod, path)
+    if (spec.hostPath === undefined && !isBlock) await this.#applyFsGroup(pod, path)
     this.#options.host.remember(podUid, volume.name, path)
     return path
   }
@@ -146,7 +146,7 @@ export class NodeStorage {
       throw new VolumeError(`volume "${mount.specName}" is of type csi, and this node has no storage drivers`)
     const path = await csi.mount(mount, signal)
     if (isMounted) return path
-    if (await csi.takesGroup(mount, signal)) await this.#giveToGroup(mount.pod, path)
+    if (await csi.supportsFsGroup(mount, signal)) await this.#applyFsGroup(mount.pod, path)
     host.remember(mount.pod.metadata.uid ?? '', mount.volume, path)
     return path
   }
@@ -214,12 +214,12 @@ export class NodeStorage {
     )
   }
 
-  async #giveToGroup(pod: Pod, path: string): Promise<void> {
+  async #applyFsGroup(pod: Pod, path: string): Promise<void> {
     const { fsGroup, fsGroupChangePolicy } = pod.spec?.securityContext ?? {}
     const { host } = this.#options
     if (fsGroup === undefined) return
-    if (fsGroupChangePolicy === 'OnRootMismatch' && host.belongsToGroup(path, fsGroup)) return
-    await host.giveToGroup(path, fsGroup)
+    if (fsGroupChangePolicy === 'OnRootMismatch' && host.hasFsGroup(path, fsGroup)) return
+    await host.applyFsGroup(path, fsGroup)
   }
 }
 

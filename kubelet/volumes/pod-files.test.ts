@@ -1,7 +1,7 @@
 import t from 'tap'
 import type { Pod } from '../../api/types.ts'
 import { podOf } from '../testing/pod-fixtures.ts'
-import { hostnameOf, hostsFile, kernelNameOf, resolvConf } from './pod-files.ts'
+import { hostnameOf, hostsFile, utsHostnameOf, resolvConf } from './pod-files.ts'
 
 const nodeText = 'search example.com\nnameserver 1.1.1.1\noptions rotate\n'
 const conf = (spec: Parameters<typeof podOf>[0], clusterDns = ['10.96.0.10']) =>
@@ -25,9 +25,9 @@ t.test('the hostname is truncated to a DNS label', async (t) => {
 
 t.test('setHostnameAsFQDN uses the FQDN if it fits', async (t) => {
   const pod = podOf({ subdomain: 'sub', setHostnameAsFQDN: true })
-  t.equal(kernelNameOf(pod, 'web', 'cluster.local'), 'web.sub.default.svc.cluster.local')
-  t.equal(kernelNameOf(podOf({ subdomain: 'sub' }), 'web', 'cluster.local'), 'web')
-  t.throws(() => kernelNameOf(pod, 'w'.repeat(40), 'cluster.local'), /70 characters.* at most 64/)
+  t.equal(utsHostnameOf(pod, 'web', 'cluster.local'), 'web.sub.default.svc.cluster.local')
+  t.equal(utsHostnameOf(podOf({ subdomain: 'sub' }), 'web', 'cluster.local'), 'web')
+  t.throws(() => utsHostnameOf(pod, 'w'.repeat(40), 'cluster.local'), /70 characters.* at most 64/)
 })
 
 t.test('the hosts file has the pod, its subdomain and its aliases', async (t) => {

@@ -12,19 +12,19 @@ export function hostnameOf(pod: Pod, nodeName: string): string {
   return wanted.slice(0, 63).replace(/[-.]+$/, '')
 }
 
-const kernelNameMax = 64
+const hostnameLengthMax = 64
 
 /**
  * The UTS hostname: the short name, or the FQDN with `setHostnameAsFQDN`.
  * @throws Error if it is too long
  */
-export function kernelNameOf(pod: Pod, hostname: string, clusterDomain: string): string {
+export function utsHostnameOf(pod: Pod, hostname: string, clusterDomain: string): string {
   const domain = domainOf(pod, clusterDomain)
   if (pod.spec?.setHostnameAsFQDN !== true || domain === '') return hostname
   const full = `${hostname}.${domain}`
-  if (full.length <= kernelNameMax) return full
+  if (full.length <= hostnameLengthMax) return full
   throw new Error(
-    `setHostnameAsFQDN: ${full} has ${full.length} characters, but a hostname may have at most ${kernelNameMax}`,
+    `setHostnameAsFQDN: ${full} has ${full.length} characters, but a hostname may have at most ${hostnameLengthMax}`,
   )
 }
 

@@ -163,7 +163,9 @@ export class PodVolumes {
     for (const [index, mount] of (container.volumeMounts ?? []).entries()) {
       const path = this.#paths.get(mount.name)
       if (path === undefined)
-        throw new ContainerConfigError(`volumeMounts refers to "${mount.name}", which is not a volume of the pod`)
+        throw new ContainerConfigError(
+          `volumeMounts refers to "${mount.name}", which is not a volume of the pod`,
+        )
       if (mount.recursiveReadOnly === 'Enabled')
         throw new ContainerConfigError(
           `volumeMount "${mount.name}" requires recursiveReadOnly, which this node does not support; use IfPossible`,
@@ -194,7 +196,9 @@ export class PodVolumes {
       const volume = this.#pod.spec?.volumes?.find((one) => one.name === name)
       const hostPath = this.#paths.get(name)
       if (hostPath === undefined || (volume?.persistentVolumeClaim ?? volume?.ephemeral) === undefined)
-        throw new ContainerConfigError(`volumeDevices refers to "${name}", which is not a PersistentVolumeClaim volume of the pod`)
+        throw new ContainerConfigError(
+          `volumeDevices refers to "${name}", which is not a PersistentVolumeClaim volume of the pod`,
+        )
       return { hostPath, containerPath: devicePath, permissions: this.#isReadOnlyVolume(name) ? 'r' : 'rwm' }
     })
   }
@@ -233,12 +237,12 @@ export class PodVolumes {
     if (volume.emptyDir !== undefined) {
       const { medium = '', sizeLimit } = volume.emptyDir
       const huge = medium.startsWith('HugePages') ? hugePageVolumeOf(this.#pod, medium) : undefined
-      const usual = medium === 'Memory' ? 'memory' : 'disk'
+      const plainMedium = medium === 'Memory' ? 'memory' : 'disk'
       const limitBytes = sizeLimit === undefined ? undefined : toWhole(parseQuantity(sizeLimit))
       return await this.#host.prepareDirectory({
         podUid,
         volume: volume.name,
-        medium: huge === undefined ? usual : { hugePageBytes: huge.pageBytes },
+        medium: huge === undefined ? plainMedium : { hugePageBytes: huge.pageBytes },
         sizeLimitBytes: huge?.limitBytes ?? limitBytes,
         fsGroup,
       })

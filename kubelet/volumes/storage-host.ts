@@ -2,13 +2,13 @@
 
 export interface StorageHost {
   /** Creates a world-writable volume directory if it does not exist, and returns its host path. */
-  makeFolder(name: string): Promise<string>
+  createVolumeDirectory(name: string): Promise<string>
   /** Deletes a volume directory recursively. Idempotent. @throws Error for any other path */
-  removeFolder(path: string): Promise<void>
+  removeVolumeDirectory(path: string): Promise<void>
   /** Applies fsGroup recursively: group ownership, group write access, and setgid on directories. */
-  giveToGroup(path: string, group: number): Promise<void>
+  applyFsGroup(path: string, group: number): Promise<void>
   /** Whether fsGroup is already applied to the volume's root. */
-  belongsToGroup(path: string, group: number): boolean
+  hasFsGroup(path: string, group: number): boolean
   /** Records `path` as a volume of the pod, so that `VolumeHost.find` returns it even after a restart. */
   remember(podUid: string, volume: string, path: string): void
 }

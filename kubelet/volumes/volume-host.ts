@@ -12,7 +12,9 @@ export interface VolumeFile {
   readonly uid?: number | undefined
 }
 
-export type FilesystemStats = Readonly<Record<'capacityBytes' | 'availableBytes' | 'usedBytes' | 'inodes' | 'inodesFree' | 'inodesUsed', number>>
+export type FilesystemStats = Readonly<
+  Record<'capacityBytes' | 'availableBytes' | 'usedBytes' | 'inodes' | 'inodesFree' | 'inodesUsed', number>
+>
 
 export interface VolumeHost {
   /** The usage of the filesystem that holds a volume; undefined if it is not mounted or is a block device. */

@@ -203,7 +203,10 @@ export function notBeforeMs(certificate: string): number {
 }
 
 /** Generates a key and a PKCS #10 request for it, both as PEM. */
-export async function createSigningRequest(commonName: string, organization: string): Promise<{ readonly request: string; readonly privateKey: string }> {
+export async function createSigningRequest(
+  commonName: string,
+  organization: string,
+): Promise<{ readonly request: string; readonly privateKey: string }> {
   const { keys, privateKey } = await generateKeys()
   const name = `O=${escapeName(organization)}, CN=${escapeName(commonName)}`
   const request = await Pkcs10CertificateRequestGenerator.create({ name, keys, signingAlgorithm: algorithm })

@@ -61,26 +61,26 @@ export function affinityTermsOf(pod: Pod): AffinityTerms {
 /**
  * Whether the term matches `other`. `labelsOf` returns a namespace's labels, or undefined if it is unknown.
  */
-export function meansPod(
+export function termMatchesPod(
   term: AffinityTerm,
   other: { readonly namespace: string; readonly labels: Readonly<Record<string, string>> },
   labelsOf: (namespace: string) => Readonly<Record<string, string>> | undefined,
 ): boolean {
   const { namespaces, namespaceSelector, selector } = term
-  const isNamespaceMeant =
+  const isNamespaceSelected =
     namespaces.has(other.namespace) ||
     isEverything(namespaceSelector) ||
     (namespaceSelector.nothing !== true && matchesLabels(namespaceSelector, labelsOf(other.namespace) ?? {}))
-  return isNamespaceMeant && matchesLabels(selector, other.labels)
+  return isNamespaceSelected && matchesLabels(selector, other.labels)
 }
 
 function parseTerm(term: PodAffinityTerm, pod: Pod): AffinityTerm {
   const { namespaces = [], namespaceSelector } = term
-  const isSilent = namespaces.length === 0 && namespaceSelector === undefined
+  const isUnresponsive = namespaces.length === 0 && namespaceSelector === undefined
   return {
     topologyKey: term.topologyKey,
     selector: withOwnLabels(selectorOf(term.labelSelector), term, pod),
-    namespaces: new Set(isSilent ? [pod.metadata.namespace ?? ''] : namespaces),
+    namespaces: new Set(isUnresponsive ? [pod.metadata.namespace ?? ''] : namespaces),
     namespaceSelector: selectorOf(namespaceSelector),
   }
 }

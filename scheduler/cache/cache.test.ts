@@ -35,32 +35,29 @@ void t.test('an informer event overrides an assumption', (t) => {
   t.end()
 })
 
-void t.test(
-  'an unconfirmed assumed pod expires, but not while it is being bound',
-  (t) => {
-    const clock = new ManualClock()
-    const cache = new SchedulerCache(clock)
-    cache.setNode(nodeOf({ name: 'n1' }))
-    cache.assume(assumed('bound', 'n1'))
-    cache.assume(assumed('binding', 'n1'))
-    cache.finishBinding('uid-bound')
-    clock.advance(assumedPodExpiryMs - 1)
-    t.same(cache.expireAssumed(), [])
-    clock.advance(1)
-    t.same(
-      cache.expireAssumed().map((pod) => pod.name),
-      ['bound'],
-    )
-    t.same(
-      cache
-        .snapshot()
-        .get('n1')
-        ?.pods.map((pod) => pod.name),
-      ['binding'],
-    )
-    t.end()
-  },
-)
+void t.test('an unconfirmed assumed pod expires, but not while it is being bound', (t) => {
+  const clock = new ManualClock()
+  const cache = new SchedulerCache(clock)
+  cache.setNode(nodeOf({ name: 'n1' }))
+  cache.assume(assumed('bound', 'n1'))
+  cache.assume(assumed('binding', 'n1'))
+  cache.finishBinding('uid-bound')
+  clock.advance(assumedPodExpiryMs - 1)
+  t.same(cache.expireAssumed(), [])
+  clock.advance(1)
+  t.same(
+    cache.expireAssumed().map((pod) => pod.name),
+    ['bound'],
+  )
+  t.same(
+    cache
+      .snapshot()
+      .get('n1')
+      ?.pods.map((pod) => pod.name),
+    ['binding'],
+  )
+  t.end()
+})
 
 void t.test('a snapshot does not change when the cache does', (t) => {
   const cache = new SchedulerCache(new ManualClock())
@@ -103,49 +100,46 @@ const event = fc.oneof(
   fc.record({ kind: fc.constantFrom('node' as const, 'no node' as const), node: fc.nat(2) }),
 )
 
-void t.test(
-  'totals match the existing pods for any order of node and pod events',
-  (t) => {
-    const property = fc.property(fc.array(event, { maxLength: 60 }), (events) => {
-      const cache = new SchedulerCache(new ManualClock())
-      /** The obvious model: pods by name, nodes by name. */
-      const pods = new Map<string, { node: string; milliCpu: number; isAssumed: boolean }>()
-      const nodes = new Set<string>()
-      for (const step of events) {
-        const name = 'pod' in step ? `p${step.pod}` : ''
-        const node = 'node' in step ? `n${step.node}` : ''
-        if (step.kind === 'set') {
-          cache.setPod(podOf({ name, nodeName: node, cpu: String(step.cpu) }))
-          pods.set(name, { node, milliCpu: step.cpu * 1000, isAssumed: false })
-        } else if (step.kind === 'remove') {
-          cache.removePod(`uid-${name}`)
-          pods.delete(name)
-        } else if (step.kind === 'assume') {
-          if (pods.has(name)) continue
-          cache.assume(assumed(name, node))
-          pods.set(name, { node, milliCpu: 1000, isAssumed: true })
-        } else if (step.kind === 'forget') {
-          cache.forget(`uid-${name}`)
-          if (pods.get(name)?.isAssumed) pods.delete(name)
-        } else if (step.kind === 'node') {
-          cache.setNode(nodeOf({ name: node }))
-          nodes.add(node)
-        } else {
-          cache.removeNode(node)
-          nodes.delete(node)
-        }
-        const snapshot = cache.snapshot()
-        const found = snapshot.nodes
-          .map((one) => `${one.name} ${one.requested.milliCpu} ${one.pods.length}`)
-          .sort()
-        const expected = Array.from(nodes, (one) => {
-          const there = Array.from(pods.values()).filter((pod) => pod.node === one)
-          return `${one} ${there.reduce((sum, pod) => sum + pod.milliCpu, 0)} ${there.length}`
-        }).sort()
-        if (found.join() !== expected.join()) throw new Error(`${found.join()} instead of ${expected.join()}`)
+void t.test('totals match the existing pods for any order of node and pod events', (t) => {
+  const property = fc.property(fc.array(event, { maxLength: 60 }), (events) => {
+    const cache = new SchedulerCache(new ManualClock())
+    /** The obvious model: pods by name, nodes by name. */
+    const pods = new Map<string, { node: string; milliCpu: number; isAssumed: boolean }>()
+    const nodes = new Set<string>()
+    for (const step of events) {
+      const name = 'pod' in step ? `p${step.pod}` : ''
+      const node = 'node' in step ? `n${step.node}` : ''
+      if (step.kind === 'set') {
+        cache.setPod(podOf({ name, nodeName: node, cpu: String(step.cpu) }))
+        pods.set(name, { node, milliCpu: step.cpu * 1000, isAssumed: false })
+      } else if (step.kind === 'remove') {
+        cache.removePod(`uid-${name}`)
+        pods.delete(name)
+      } else if (step.kind === 'assume') {
+        if (pods.has(name)) continue
+        cache.assume(assumed(name, node))
+        pods.set(name, { node, milliCpu: 1000, isAssumed: true })
+      } else if (step.kind === 'forget') {
+        cache.forget(`uid-${name}`)
+        if (pods.get(name)?.isAssumed) pods.delete(name)
+      } else if (step.kind === 'node') {
+        cache.setNode(nodeOf({ name: node }))
+        nodes.add(node)
+      } else {
+        cache.removeNode(node)
+        nodes.delete(node)
       }
-    })
-    fc.assert(property, { numRuns: runs(500) })
-    t.end()
-  },
-)
+      const snapshot = cache.snapshot()
+      const found = snapshot.nodes
+        .map((one) => `${one.name} ${one.requested.milliCpu} ${one.pods.length}`)
+        .sort()
+      const expected = Array.from(nodes, (one) => {
+        const there = Array.from(pods.values()).filter((pod) => pod.node === one)
+        return `${one} ${there.reduce((sum, pod) => sum + pod.milliCpu, 0)} ${there.length}`
+      }).sort()
+      if (found.join() !== expected.join()) throw new Error(`${found.join()} instead of ${expected.join()}`)
+    }
+  })
+  fc.assert(property, { numRuns: runs(500) })
+  t.end()
+})

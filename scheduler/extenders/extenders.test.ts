@@ -6,7 +6,7 @@ import { SimWorld } from '../../platform/sim/index.ts'
 import { configuredCluster } from '../testing/configured-cluster.ts'
 import { nodeOf, podOf } from '../testing/objects.ts'
 
-const answerDelayMs = 200
+const responseDelayMs = 200
 
 /** Three nodes, and an extender that returns `answers` by verb, or 500 for other verbs. */
 async function setup(t: Test, fields: string, answers: Record<string, unknown>) {
@@ -15,7 +15,7 @@ async function setup(t: Test, fields: string, answers: Record<string, unknown>) 
   const calls: unknown[] = []
   const request = async ({ url, body, signal }: HttpRequest): Promise<HttpResponse> => {
     calls.push(JSON.parse(await readAllText(body, { sizeBytesMax: 1e6, signal })))
-    await sleep(clock, answerDelayMs)
+    await sleep(clock, responseDelayMs)
     const answer = answers[url.replace('/api/', '')]
     return { status: answer === undefined ? 500 : 200, headers: {}, body: JSON.stringify(answer ?? null) }
   }
@@ -36,7 +36,7 @@ void t.test('an extender filters, scores and binds', async (t) => {
     },
   )
   cluster.setPod(podOf({ name: 'p' }))
-  await cluster.runUntilAtRest()
+  await cluster.runUntilIdle()
   t.match(calls, [
     { Pod: { metadata: { name: 'p' } }, NodeNames: ['n1', 'n2', 'n3'] },
     { NodeNames: ['n2', 'n3'] },
@@ -66,13 +66,13 @@ void t.test(
         spec: { containers: [{ name: 'c', resources: { requests: { 'x.test/gpu': '1' } } }] },
       }),
     )
-    await cluster.runUntilAtRest()
+    await cluster.runUntilIdle()
     t.match(calls, [{ Pod: { metadata: { name: 'gpu' } }, Nodes: { items: { length: 3 } } }])
     t.match(cluster.messagesOf('gpu'), [/3 cold\. .* 3 Preemption is not helpful/])
     const node = nodeOf({ name: 'n2' })
     answers['f'] = { Nodes: { items: [node] } }
     cluster.setNode({ ...node, metadata: { ...node.metadata, annotations: { warm: 'yes' } } })
-    await cluster.runUntilAtRest()
+    await cluster.runUntilIdle()
     t.equal(cluster.nodeOf('gpu'), 'n2')
   },
 )
@@ -81,7 +81,7 @@ void t.test('filtering continues if an extender rejects the entire first sample'
   const { cluster } = await setup(t, 'filterVerb: f', { f: { NodeNames: ['n250'] } })
   for (let index = 4; index <= 250; index += 1) cluster.setNode(nodeOf({ name: `n${index}` }))
   cluster.setPod(podOf({ name: 'p' }))
-  await cluster.runUntilAtRest()
+  await cluster.runUntilIdle()
   t.equal(cluster.nodeOf('p'), 'n250')
 })
 
@@ -116,13 +116,13 @@ void t.test(
     for (const priority of [1, 2, 3])
       cluster.setPod(podOf({ name: `on-n${priority}`, nodeName: `n${priority}`, cpu: '4', priority }))
     cluster.setPod(podOf({ name: 'brief', cpu: '4', priority: 9 }))
-    await cluster.run(answerDelayMs / 2)
+    await cluster.run(responseDelayMs / 2)
     cluster.removePod('default', 'brief')
-    await cluster.runUntilAtRest()
+    await cluster.runUntilIdle()
     t.match(calls, [{ NodeNameToVictims: { n1: { Pods: [{ metadata: { name: 'on-n1' } }] } } }])
     t.equal(cluster.pods().length, 3)
     cluster.setPod(podOf({ name: 'p', cpu: '4', priority: 9 }))
-    await cluster.runUntilAtRest()
+    await cluster.runUntilIdle()
     t.equal(cluster.nodeOf('p'), 'n3')
   },
 )
@@ -130,8 +130,8 @@ void t.test(
 void t.test('a pod that is bound elsewhere during an extender call is not bound again', async (t) => {
   const { cluster } = await setup(t, 'filterVerb: f', { f: { NodeNames: ['n1'] } })
   cluster.setPod(podOf({ name: 'p' }))
-  await cluster.run(answerDelayMs / 2)
+  await cluster.run(responseDelayMs / 2)
   cluster.setPod(podOf({ name: 'p', nodeName: 'n2' }))
-  await cluster.runUntilAtRest()
+  await cluster.runUntilIdle()
   t.same([cluster.core.cache.nodeOf('uid-p'), cluster.bindings], ['n2', []])
 })

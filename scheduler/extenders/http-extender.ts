@@ -24,7 +24,7 @@ export const extenderName = 'Extender'
 export type ExtenderVerb = 'filterVerb' | 'prioritizeVerb' | 'preemptVerb' | 'bindVerb'
 
 /** A `filter` response can contain thousands of Node objects. */
-const answerBytesMax = 128 * 1024 * 1024
+const responseBytesMax = 128 * 1024 * 1024
 
 /** Errors include the URL. */
 export class HttpExtender {
@@ -144,7 +144,7 @@ export class HttpExtender {
       body: stringifyJson(body),
       signal,
     })
-    const bytes = await readAll(response.body, { sizeBytesMax: answerBytesMax, signal })
+    const bytes = await readAll(response.body, { sizeBytesMax: responseBytesMax, signal })
     if (response.status !== 200) throw new Error(`it returned status ${response.status}`)
     return JSON.parse(new TextDecoder().decode(bytes))
   }
@@ -161,7 +161,8 @@ function candidateOf(answer: unknown, nodeName: string, snapshot: Snapshot): Can
   const victims = listOf(field(answer, 'Pods')).map((entry) => {
     const uid = field(entry, 'UID')
     const victim = snapshot.get(nodeName)?.pods.find((pod) => pod.uid === uid)
-    if (victim === undefined) throw new Error(`it returned the victim ${uid}, which is not on node ${nodeName}`)
+    if (victim === undefined)
+      throw new Error(`it returned the victim ${uid}, which is not on node ${nodeName}`)
     return victim
   })
   if (victims.length === 0) throw new Error(`it returned no victim on node ${nodeName}`)

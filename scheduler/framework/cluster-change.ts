@@ -60,7 +60,7 @@ export interface QueueingHint {
   readonly resource: ClusterChange['resource']
   readonly actions: readonly ClusterChange['action'][]
   /** Whether to requeue `pod`; true by default. It runs for every unschedulable pod, so it must be cheap. */
-  readonly isWorthTrying?: (pod: PodInfo, change: ClusterChange) => boolean
+  readonly shouldRequeue?: (pod: PodInfo, change: ClusterChange) => boolean
 }
 
 /** Whether the hint applies to the event's resource and action. */

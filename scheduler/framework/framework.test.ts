@@ -23,23 +23,20 @@ function frameworkOf(...plugins: readonly Plugin[]): { framework: Framework; nom
 const pod = podInfoOf(podOf({ name: 'p', cpu: '1', priority: 5 }))
 const node = nodeInfoOf(nodeOf({ name: 'n1', cpu: '1' }))
 
-void t.test(
-  'a nominated pod reserves capacity against pods of equal or lower priority',
-  (t) => {
-    const { framework, nominator } = frameworkOf(nodeResourcesFit(fakeHandle()))
-    nominator.nominate(podInfoOf(podOf({ name: 'equal', cpu: '1', priority: 5 })), 'n1')
-    t.match(framework.filterWithNominated(new CycleState(), pod, node), { reasons: ['Insufficient cpu'] })
-    nominator.nominate(podInfoOf(podOf({ name: 'equal', cpu: '1', priority: 4 })), 'n1')
-    t.equal(framework.filterWithNominated(new CycleState(), pod, node), undefined)
-    nominator.nominate(pod, 'n1')
-    t.equal(
-      framework.filterWithNominated(new CycleState(), pod, node),
-      undefined,
-      'a pod is not blocked by its own nomination',
-    )
-    t.end()
-  },
-)
+void t.test('a nominated pod reserves capacity against pods of equal or lower priority', (t) => {
+  const { framework, nominator } = frameworkOf(nodeResourcesFit(fakeHandle()))
+  nominator.nominate(podInfoOf(podOf({ name: 'equal', cpu: '1', priority: 5 })), 'n1')
+  t.match(framework.filterWithNominated(new CycleState(), pod, node), { reasons: ['Insufficient cpu'] })
+  nominator.nominate(podInfoOf(podOf({ name: 'equal', cpu: '1', priority: 4 })), 'n1')
+  t.equal(framework.filterWithNominated(new CycleState(), pod, node), undefined)
+  nominator.nominate(pod, 'n1')
+  t.equal(
+    framework.filterWithNominated(new CycleState(), pod, node),
+    undefined,
+    'a pod is not blocked by its own nomination',
+  )
+  t.end()
+})
 
 void t.test('scores are weighted and summed, ignoring skipped plugins', (t) => {
   const { framework } = frameworkOf(

@@ -9,7 +9,7 @@
  *
  * Source: `pkg/scheduler/framework/plugins/interpodaffinity`, KEP-2249 (namespaceSelector).
  */
-import { type AffinityTerm, meansPod } from '../cache/affinity-terms.ts'
+import { type AffinityTerm, termMatchesPod } from '../cache/affinity-terms.ts'
 import type { NodeInfo } from '../cache/node-info.ts'
 import { type PodInfo, podInfoOf } from '../cache/pod-info.ts'
 import { StateSlot } from '../framework/cycle-state.ts'
@@ -28,48 +28,54 @@ const name = 'InterPodAffinity'
 type Counts = Map<string, Map<string, number>>
 
 interface FilterState {
-  readonly wanted: Counts
-  readonly shunned: Counts
-  readonly shunning: Counts
+  readonly affinity: Counts
+  readonly antiAffinity: Counts
+  readonly existingAntiAffinity: Counts
 }
 
 export function interPodAffinity(handle: Handle): Plugin {
   const { namespaceLabels } = handle.listers
-  const means = (term: AffinityTerm, other: PodInfo) => meansPod(term, other, namespaceLabels)
+  const matchesTerm = (term: AffinityTerm, other: PodInfo) => termMatchesPod(term, other, namespaceLabels)
   const filterState = new StateSlot<FilterState>((state) => ({
-    wanted: copyOf(state.wanted),
-    shunned: copyOf(state.shunned),
-    shunning: copyOf(state.shunning),
+    affinity: copyOf(state.affinity),
+    antiAffinity: copyOf(state.antiAffinity),
+    existingAntiAffinity: copyOf(state.existingAntiAffinity),
   }))
   const scores = new StateSlot<Counts>()
-  const isWorthTrying = (pod: PodInfo, change: ClusterChange) => concerns(pod, change, means)
+  const shouldRequeue = (pod: PodInfo, change: ClusterChange) => concerns(pod, change, matchesTerm)
   return {
     name,
     hints: [
-      { resource: 'assignedPod', actions: ['add', 'delete', 'updateLabel'], isWorthTrying },
+      { resource: 'assignedPod', actions: ['add', 'delete', 'updateLabel'], shouldRequeue },
       { resource: 'node', actions: ['add', 'updateLabel'] },
       { resource: 'ownPod', actions: ['updateLabel'] },
       { resource: 'namespace', actions: ['add', 'update'] },
     ],
     preFilter(state, pod) {
-      const found: FilterState = { wanted: new Map(), shunned: new Map(), shunning: new Map() }
+      const found: FilterState = {
+        affinity: new Map(),
+        antiAffinity: new Map(),
+        existingAntiAffinity: new Map(),
+      }
       const { required, requiredAnti } = pod.affinity
       const selectors = [...required, ...requiredAnti].map(({ selector }) => selector)
-      for (const node of handle.snapshot().nodesWithPods(selectors, pod)) count(found, { pod, node, means })
-      if (required.length + requiredAnti.length + found.shunning.size === 0) return { kind: 'skip' }
+      for (const node of handle.snapshot().nodesWithPods(selectors, pod))
+        count(found, { pod, node, matchesTerm })
+      if (required.length + requiredAnti.length + found.existingAntiAffinity.size === 0)
+        return { kind: 'skip' }
       filterState.write(state, found)
       return undefined
     },
     adjust(state, pod, { kind, other, node }) {
       const current = filterState.read(state)
-      if (current) countPod(current, { pod, other, node, means, delta: kind === 'added' ? 1 : -1 })
+      if (current) countPod(current, { pod, other, node, matchesTerm, delta: kind === 'added' ? 1 : -1 })
     },
     filter(state, pod, node) {
       const current = filterState.read(state)
-      return current && check(current, pod, node, means)
+      return current && check(current, pod, node, matchesTerm)
     },
     preScore(state, pod) {
-      const found = scoreDomains(pod, handle, means)
+      const found = scoreDomains(pod, handle, matchesTerm)
       if (found.size === 0) return 'skip'
       scores.write(state, found)
       return undefined
@@ -79,17 +85,17 @@ export function interPodAffinity(handle: Handle): Plugin {
   }
 }
 
-type Means = (term: AffinityTerm, other: PodInfo) => boolean
+type TermMatcher = (term: AffinityTerm, other: PodInfo) => boolean
 
 function count(
   state: FilterState,
-  scope: { readonly pod: PodInfo; readonly node: NodeInfo; readonly means: Means },
+  scope: { readonly pod: PodInfo; readonly node: NodeInfo; readonly matchesTerm: TermMatcher },
 ): void {
-  const { pod, node, means } = scope
+  const { pod, node, matchesTerm } = scope
   const { required, requiredAnti } = pod.affinity
   // Most pods have no terms, so only existing pods with anti-affinity matter.
   const others = required.length + requiredAnti.length > 0 ? node.pods : node.podsWithAffinity
-  for (const other of others) countPod(state, { pod, other, node, means, delta: 1 })
+  for (const other of others) countPod(state, { pod, other, node, matchesTerm, delta: 1 })
 }
 
 function countPod(
@@ -98,22 +104,27 @@ function countPod(
     readonly pod: PodInfo
     readonly other: PodInfo
     readonly node: NodeInfo
-    readonly means: Means
+    readonly matchesTerm: TermMatcher
     readonly delta: 1 | -1
   },
 ): void {
-  const { pod, other, node, means, delta } = change
+  const { pod, other, node, matchesTerm, delta } = change
   const { required, requiredAnti } = pod.affinity
-  if (required.length > 0 && required.every((term) => means(term, other))) {
-    for (const term of required) add(state.wanted, node, term, delta)
+  if (required.length > 0 && required.every((term) => matchesTerm(term, other))) {
+    for (const term of required) add(state.affinity, node, term, delta)
   }
-  for (const term of requiredAnti) if (means(term, other)) add(state.shunned, node, term, delta)
+  for (const term of requiredAnti) if (matchesTerm(term, other)) add(state.antiAffinity, node, term, delta)
   for (const term of other.affinity.requiredAnti) {
-    if (means(term, pod)) add(state.shunning, node, term, delta)
+    if (matchesTerm(term, pod)) add(state.existingAntiAffinity, node, term, delta)
   }
 }
 
-function check(state: FilterState, pod: PodInfo, node: NodeInfo, means: Means): Rejection | undefined {
+function check(
+  state: FilterState,
+  pod: PodInfo,
+  node: NodeInfo,
+  matchesTerm: TermMatcher,
+): Rejection | undefined {
   const { required, requiredAnti } = pod.affinity
   const has = (counts: Counts, { topologyKey }: AffinityTerm) => {
     const value = node.labels[topologyKey]
@@ -121,12 +132,12 @@ function check(state: FilterState, pod: PodInfo, node: NodeInfo, means: Means): 
   }
   if (required.some((term) => node.labels[term.topologyKey] === undefined)) return affinityUnmet()
   // The first pod of a group with affinity to itself has no match yet, so it may go anywhere.
-  const isFirst = state.wanted.size === 0 && required.every((term) => means(term, pod))
-  if (!isFirst && !required.every((term) => has(state.wanted, term))) return affinityUnmet()
-  if (requiredAnti.some((term) => has(state.shunned, term))) {
+  const isFirst = state.affinity.size === 0 && required.every((term) => matchesTerm(term, pod))
+  if (!isFirst && !required.every((term) => has(state.affinity, term))) return affinityUnmet()
+  if (requiredAnti.some((term) => has(state.antiAffinity, term))) {
     return unschedulable(name, "node(s) didn't match pod anti-affinity rules")
   }
-  if (sumAt(state.shunning, node) > 0) {
+  if (sumAt(state.existingAntiAffinity, node) > 0) {
     return unschedulable(name, "node(s) didn't satisfy existing pods anti-affinity rules")
   }
   return undefined
@@ -137,7 +148,7 @@ function affinityUnmet(): Rejection {
 }
 
 /** Scores each domain by the preferred terms of the incoming pod and of existing pods. */
-function scoreDomains(pod: PodInfo, handle: Handle, means: Means): Counts {
+function scoreDomains(pod: PodInfo, handle: Handle, matchesTerm: TermMatcher): Counts {
   const scores: Counts = new Map()
   const { preferred } = pod.affinity
   const { hardPodAffinityWeight, ignorePreferredTermsOfExistingPods } = handle.args.InterPodAffinity
@@ -145,12 +156,12 @@ function scoreDomains(pod: PodInfo, handle: Handle, means: Means): Counts {
   const selectors = preferred.map(({ term }) => term.selector)
   for (const node of handle.snapshot().nodesWithPods(selectors, pod)) {
     for (const other of preferred.length > 0 ? node.pods : node.podsWithAffinity) {
-      for (const { term, weight } of preferred) if (means(term, other)) add(scores, node, term, weight)
+      for (const { term, weight } of preferred) if (matchesTerm(term, other)) add(scores, node, term, weight)
       for (const term of other.affinity.required) {
-        if (means(term, pod)) add(scores, node, term, hardPodAffinityWeight)
+        if (matchesTerm(term, pod)) add(scores, node, term, hardPodAffinityWeight)
       }
       for (const { term, weight } of other.affinity.preferred) {
-        if (means(term, pod)) add(scores, node, term, weight)
+        if (matchesTerm(term, pod)) add(scores, node, term, weight)
       }
     }
   }
@@ -168,16 +179,16 @@ function spreadOut(list: readonly NodeScore[]): void {
 }
 
 /** An added or updated pod may satisfy affinity. A deleted or updated one may resolve anti-affinity. */
-function concerns(pod: PodInfo, change: ClusterChange, means: Means): boolean {
+function concerns(pod: PodInfo, change: ClusterChange, matchesTerm: TermMatcher): boolean {
   if (change.resource !== 'assignedPod') return true
   const { required, requiredAnti } = pod.affinity
   const came = change.next && podInfoOf(change.next)
-  if (came && required.some((term) => means(term, came))) return true
+  if (came && required.some((term) => matchesTerm(term, came))) return true
   const went = change.previous && podInfoOf(change.previous)
   if (went === undefined) return false
   return (
-    requiredAnti.some((term) => means(term, went)) ||
-    went.affinity.requiredAnti.some((term) => means(term, pod))
+    requiredAnti.some((term) => matchesTerm(term, went)) ||
+    went.affinity.requiredAnti.some((term) => matchesTerm(term, pod))
   )
 }
 

@@ -29,7 +29,7 @@ export function nodeAffinity({ args }: Handle): Plugin {
       {
         resource: 'node',
         actions: ['add', 'updateLabel'],
-        isWorthTrying: (pod, change) =>
+        shouldRequeue: (pod, change) =>
           change.resource !== 'node' ||
           change.next === undefined ||
           matchesRequiredNodeAffinity(pod.pod, change.next),

@@ -13,7 +13,7 @@ export function nodePorts(): Plugin {
       {
         resource: 'assignedPod',
         actions: ['delete'],
-        isWorthTrying: (pod, change) =>
+        shouldRequeue: (pod, change) =>
           change.resource !== 'assignedPod' ||
           change.previous === undefined ||
           collides(pod, podInfoOf(change.previous)),

@@ -15,7 +15,7 @@ const name = 'NodeResourcesFit'
 /** An insufficient resource. `isUnresolvable` means that the request exceeds the node's total allocatable. */
 interface Shortage {
   readonly reason: string
-  readonly isHopeless: boolean
+  readonly isUnresolvable: boolean
 }
 
 /** Whether an extended resource is managed elsewhere, such as by an extender. */
@@ -29,18 +29,18 @@ export function nodeResourcesFit(handle: Handle): Plugin {
   return {
     name,
     hints: [
-      { resource: 'assignedPod', actions: ['delete', 'updateScaleDown'], isWorthTrying: isRoomMade },
+      { resource: 'assignedPod', actions: ['delete', 'updateScaleDown'], shouldRequeue: freesResources },
       { resource: 'ownPod', actions: ['updateScaleDown'] },
       {
         resource: 'node',
         actions: ['add', 'updateAllocatable'],
-        isWorthTrying: (pod, change) => couldFitEmptyNode(pod, change, isIgnored),
+        shouldRequeue: (pod, change) => couldFitEmptyNode(pod, change, isIgnored),
       },
     ],
     filter(_state, pod, node) {
       const shortages = findShortages(pod, node, isIgnored)
       if (shortages.length === 0) return undefined
-      const code = shortages.some(({ isHopeless }) => isHopeless) ? 'unresolvable' : 'unschedulable'
+      const code = shortages.some(({ isUnresolvable }) => isUnresolvable) ? 'unresolvable' : 'unschedulable'
       return { code, plugin: name, reasons: shortages.map(({ reason }) => reason) } satisfies Rejection
     },
     score: (_state, pod, node) => allocationScore(args, pod, node),
@@ -50,12 +50,12 @@ export function nodeResourcesFit(handle: Handle): Plugin {
 /** The insufficient resources, in the order in which they are reported. */
 function findShortages(pod: PodInfo, node: NodeInfo, isIgnored: IsIgnored): readonly Shortage[] {
   const shortages: Shortage[] = []
-  if (node.pods.length + 1 > node.podsMax) shortages.push({ reason: 'Too many pods', isHopeless: false })
+  if (node.pods.length + 1 > node.podsMax) shortages.push({ reason: 'Too many pods', isUnresolvable: false })
   const { requests } = pod
   const { allocatable, requested } = node
   const check = (resource: string, wanted: number, capacity: number, used: number) => {
     if (wanted === 0 || wanted <= capacity - used) return
-    shortages.push({ reason: `Insufficient ${resource}`, isHopeless: wanted > capacity })
+    shortages.push({ reason: `Insufficient ${resource}`, isUnresolvable: wanted > capacity })
   }
   check('cpu', requests.milliCpu, allocatable.milliCpu, requested.milliCpu)
   check('memory', requests.memoryBytes, allocatable.memoryBytes, requested.memoryBytes)
@@ -70,7 +70,7 @@ function findShortages(pod: PodInfo, node: NodeInfo, isIgnored: IsIgnored): read
 /**
  * Whether a deleted or downsized pod freed a resource that `pod` requests. A freed pod slot always counts.
  */
-function isRoomMade(pod: PodInfo, change: ClusterChange): boolean {
+function freesResources(pod: PodInfo, change: ClusterChange): boolean {
   if (change.resource !== 'assignedPod' || change.previous === undefined) return true
   if (change.action === 'delete') return true
   const before = podInfoOf(change.previous).requests

@@ -15,7 +15,7 @@ export function nodeUnschedulable(): Plugin {
       {
         resource: 'node',
         actions: ['add', 'updateTaint'],
-        isWorthTrying: (pod, change) =>
+        shouldRequeue: (pod, change) =>
           change.resource !== 'node' || change.next === undefined || isWelcome(pod, change.next),
       },
       { resource: 'ownPod', actions: ['updateTolerations'] },

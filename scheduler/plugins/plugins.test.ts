@@ -201,18 +201,15 @@ void t.test('NodeResourcesFit prefers the emptier node, and counts pods without 
   t.end()
 })
 
-void t.test(
-  'BalancedAllocation prefers even CPU and memory use, and skips pods without requests',
-  (t) => {
-    const nodes = [
-      nodeWith({ name: 'n1', cpu: '4', memory: '8Gi' }, [{ name: 'a', cpu: '2' }]),
-      nodeWith({ name: 'n2', cpu: '4', memory: '8Gi' }, [{ name: 'b', cpu: '2', memory: '4Gi' }]),
-    ]
-    t.same(scores(nodeResourcesBalancedAllocation, pod({ cpu: '1', memory: '2Gi' }), nodes), [75, 100])
-    t.same(scores(nodeResourcesBalancedAllocation, pod(), nodes), [0, 0])
-    t.end()
-  },
-)
+void t.test('BalancedAllocation prefers even CPU and memory use, and skips pods without requests', (t) => {
+  const nodes = [
+    nodeWith({ name: 'n1', cpu: '4', memory: '8Gi' }, [{ name: 'a', cpu: '2' }]),
+    nodeWith({ name: 'n2', cpu: '4', memory: '8Gi' }, [{ name: 'b', cpu: '2', memory: '4Gi' }]),
+  ]
+  t.same(scores(nodeResourcesBalancedAllocation, pod({ cpu: '1', memory: '2Gi' }), nodes), [75, 100])
+  t.same(scores(nodeResourcesBalancedAllocation, pod(), nodes), [0, 0])
+  t.end()
+})
 
 void t.test('ImageLocality prefers the node that has a large image', (t) => {
   const images = [{ names: ['i:latest'], sizeBytes: 800 * 1024 * 1024 }]
@@ -307,7 +304,7 @@ void t.test('InterPodAffinity: required terms apply to whole topology domains', 
     nodeWith({ name: 'none' }),
   ]
   const unmet = "unresolvable: node(s) didn't match pod affinity rules"
-  const shunned = "unschedulable: node(s) didn't match pod anti-affinity rules"
+  const antiAffinity = "unschedulable: node(s) didn't match pod anti-affinity rules"
   t.same(verdicts(interPodAffinity, pod({ spec: affinity('podAffinity', 'db') }), nodes), [
     'fits',
     'fits',
@@ -315,8 +312,8 @@ void t.test('InterPodAffinity: required terms apply to whole topology domains', 
     unmet,
   ])
   t.same(verdicts(interPodAffinity, pod({ spec: affinity('podAntiAffinity', 'db') }), nodes), [
-    shunned,
-    shunned,
+    antiAffinity,
+    antiAffinity,
     'fits',
     'fits',
   ])
@@ -411,7 +408,7 @@ void t.test(
     const worth = (incoming: PodInfo, action: 'add' | 'delete', other: PodShape) => {
       const object = podOf(other)
       const side = action === 'add' ? { next: object } : { previous: object }
-      return hint?.isWorthTrying?.(incoming, { resource: 'assignedPod', action, ...side })
+      return hint?.shouldRequeue?.(incoming, { resource: 'assignedPod', action, ...side })
     }
     const db = { name: 'db', labels: { app: 'db' } }
     const wants = pod({ spec: affinity('podAffinity', 'db') })
@@ -419,9 +416,9 @@ void t.test(
       [worth(wants, 'add', db), worth(wants, 'delete', db), worth(wants, 'add', { name: 'x' })],
       [true, false, false],
     )
-    const shuns = pod({ spec: affinity('podAntiAffinity', 'db') })
+    const avoids = pod({ spec: affinity('podAntiAffinity', 'db') })
     t.same(
-      [worth(shuns, 'add', db), worth(shuns, 'delete', db), worth(shuns, 'delete', { name: 'x' })],
+      [worth(avoids, 'add', db), worth(avoids, 'delete', db), worth(avoids, 'delete', { name: 'x' })],
       [false, true, false],
     )
     const loner = { name: 'loner', spec: affinity('podAntiAffinity', 'web') }

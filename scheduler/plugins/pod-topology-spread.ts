@@ -63,7 +63,7 @@ export function podTopologySpread(handle: Handle): Plugin {
       {
         resource: 'assignedPod',
         actions: ['add', 'delete', 'updateLabel'],
-        isWorthTrying: (pod, change) => concernsConstraints(pod, change, handle),
+        shouldRequeue: (pod, change) => concernsConstraints(pod, change, handle),
       },
       { resource: 'node', actions: ['add', 'delete', 'updateLabel', 'updateTaint'] },
       { resource: 'ownPod', actions: ['updateLabel', 'updateTolerations'] },

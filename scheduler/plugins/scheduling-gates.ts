@@ -11,7 +11,7 @@ export function schedulingGates(): Plugin {
       {
         resource: 'ownPod',
         actions: ['updateGates'],
-        isWorthTrying: (pod) => (pod.pod.spec?.schedulingGates?.length ?? 0) === 0,
+        shouldRequeue: (pod) => (pod.pod.spec?.schedulingGates?.length ?? 0) === 0,
       },
     ],
     preEnqueue(pod) {

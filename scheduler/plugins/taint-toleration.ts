@@ -19,7 +19,7 @@ export function taintToleration(): Plugin {
       {
         resource: 'node',
         actions: ['add', 'updateTaint'],
-        isWorthTrying: (pod, change) =>
+        shouldRequeue: (pod, change) =>
           change.resource !== 'node' ||
           findUntoleratedTaint(change.next?.spec?.taints, pod.pod.spec?.tolerations, hardEffects) ===
             undefined,

@@ -27,8 +27,8 @@ import type { StorageView } from '../storage-view.ts'
 import { type NodeVolumes, type PodClaims, podClaims, volumesOnNode } from './volumes/pod-claims.ts'
 
 const name = 'VolumeBinding'
-const lookMinMs = 20
-const lookMaxMs = 1000
+const pollMinMs = 20
+const pollMaxMs = 1000
 
 interface Findings {
   readonly claims: PodClaims
@@ -58,7 +58,7 @@ export function volumeBinding(handle: Handle): Plugin {
     name,
     hints: [
       { resource: 'node', actions: ['add', 'updateLabel'] },
-      { resource: 'persistentVolumeClaim', actions: ['add', 'update'], isWorthTrying: isOwnClaim },
+      { resource: 'persistentVolumeClaim', actions: ['add', 'update'], shouldRequeue: isOwnClaim },
       { resource: 'persistentVolume', actions: ['add', 'update'] },
       { resource: 'storageClass', actions: ['add', 'update'] },
       { resource: 'csiStorageCapacity', actions: ['add', 'update'] },
@@ -139,7 +139,7 @@ interface Wait {
 
 /** Polls the cache until the claims are bound. @throws Error if they cannot be bound for this node */
 async function untilBound(handle: Handle, wait: Wait, signal: AbortSignal): Promise<void> {
-  for (let delayMs = lookMinMs; !areBound(handle, wait); delayMs = Math.min(delayMs * 1.5, lookMaxMs))
+  for (let delayMs = pollMinMs; !areBound(handle, wait); delayMs = Math.min(delayMs * 1.5, pollMaxMs))
     await sleep(handle.clock, delayMs, signal)
 }
 

@@ -34,7 +34,7 @@ export function volumeRestrictions(handle: Handle): Plugin {
       {
         resource: 'assignedPod',
         actions: ['delete'],
-        isWorthTrying: (pod, change) =>
+        shouldRequeue: (pod, change) =>
           change.resource !== 'assignedPod' || change.previous?.metadata.namespace === pod.namespace,
       },
       { resource: 'persistentVolumeClaim', actions: ['add', 'update'] },

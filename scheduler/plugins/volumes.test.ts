@@ -111,26 +111,23 @@ void t.test(
   },
 )
 
-void t.test(
-  'a pod is scheduled to the node or zone that can access its bound volume',
-  async (t) => {
-    await withCluster(3, async (cluster) => {
-      putBound(cluster, claimOf('local'), volumeOf('v1', onNode('n2')))
-      const zoned = volumeOf('v2', {}, { 'topology.kubernetes.io/zone': 'z3' })
-      putBound(cluster, claimOf('zoned'), zoned)
-      cluster.setPod(using('a', 'local'))
-      cluster.setPod(using('b', 'zoned'))
-      cluster.setPod(using('c', 'local', 'zoned'))
-      await cluster.run(20)
-      t.equal(cluster.nodeOf('a'), 'n2')
-      t.equal(cluster.nodeOf('b'), 'n3')
-      t.match(
-        cluster.messagesOf('c').at(-1),
-        /1 node\(s\) had no available volume zone, 2 node\(s\) had volume node affinity conflict/,
-      )
-    })
-  },
-)
+void t.test('a pod is scheduled to the node or zone that can access its bound volume', async (t) => {
+  await withCluster(3, async (cluster) => {
+    putBound(cluster, claimOf('local'), volumeOf('v1', onNode('n2')))
+    const zoned = volumeOf('v2', {}, { 'topology.kubernetes.io/zone': 'z3' })
+    putBound(cluster, claimOf('zoned'), zoned)
+    cluster.setPod(using('a', 'local'))
+    cluster.setPod(using('b', 'zoned'))
+    cluster.setPod(using('c', 'local', 'zoned'))
+    await cluster.run(20)
+    t.equal(cluster.nodeOf('a'), 'n2')
+    t.equal(cluster.nodeOf('b'), 'n3')
+    t.match(
+      cluster.messagesOf('c').at(-1),
+      /1 node\(s\) had no available volume zone, 2 node\(s\) had volume node affinity conflict/,
+    )
+  })
+})
 
 void t.test('consecutive pods get different volumes, and are bound after their volumes', async (t) => {
   await withCluster(2, async (cluster) => {
@@ -159,29 +156,26 @@ void t.test('consecutive pods get different volumes, and are bound after their v
   })
 })
 
-void t.test(
-  'a volume is provisioned for the selected node, and a failure causes rescheduling',
-  async (t) => {
-    await withCluster(1, async (cluster) => {
-      const { claims, classes } = cluster.storage
-      cluster.put(classes, classOf('made', 'example.com/disks'))
-      cluster.put(claims, claimOf('data', { storageClassName: 'made' }))
-      cluster.setPod(using('web', 'data'))
-      await cluster.run(50)
-      const chosen = claims.get('default', 'data')
-      t.equal(chosen?.metadata.annotations?.[selectedNodeAnnotation], 'n1')
-      if (chosen) cluster.put(claims, withAnnotation(chosen, selectedNodeAnnotation, undefined))
-      await cluster.run(1500)
-      t.match(cluster.messagesOf('web').at(-1), /provisioning failed for PVC "data"/)
-      await cluster.run(3000)
-      const again = claims.get('default', 'data')
-      t.equal(again?.metadata.annotations?.[selectedNodeAnnotation], 'n1')
-      if (again) putBound(cluster, again, volumeOf('v', { storageClassName: 'made' }))
-      await cluster.run(2000)
-      t.equal(cluster.nodeOf('web'), 'n1')
-    })
-  },
-)
+void t.test('a volume is provisioned for the selected node, and a failure causes rescheduling', async (t) => {
+  await withCluster(1, async (cluster) => {
+    const { claims, classes } = cluster.storage
+    cluster.put(classes, classOf('made', 'example.com/disks'))
+    cluster.put(claims, claimOf('data', { storageClassName: 'made' }))
+    cluster.setPod(using('web', 'data'))
+    await cluster.run(50)
+    const chosen = claims.get('default', 'data')
+    t.equal(chosen?.metadata.annotations?.[selectedNodeAnnotation], 'n1')
+    if (chosen) cluster.put(claims, withAnnotation(chosen, selectedNodeAnnotation, undefined))
+    await cluster.run(1500)
+    t.match(cluster.messagesOf('web').at(-1), /provisioning failed for PVC "data"/)
+    await cluster.run(3000)
+    const again = claims.get('default', 'data')
+    t.equal(again?.metadata.annotations?.[selectedNodeAnnotation], 'n1')
+    if (again) putBound(cluster, again, volumeOf('v', { storageClassName: 'made' }))
+    await cluster.run(2000)
+    t.equal(cluster.nodeOf('web'), 'n1')
+  })
+})
 
 void t.test('hundreds of pods that wait for provisioning do not block other pods', async (t) => {
   await withCluster(1, async (cluster) => {
@@ -216,31 +210,28 @@ void t.test('only one pod can use a ReadWriteOncePod claim', async (t) => {
   })
 })
 
-void t.test(
-  'the CSI volume limit is enforced, counting shared volumes once',
-  async (t) => {
-    await withCluster(1, async (cluster) => {
-      const driver = 'csi.example.com'
-      cluster.put(cluster.storage.csiNodes, {
-        apiVersion: 'storage.k8s.io/v1',
-        kind: 'CSINode',
-        metadata: persistedMeta({ name: 'n1' }),
-        spec: { drivers: [{ name: driver, nodeID: 'n1', allocatable: { count: 1 } }] },
-      })
-      for (const name of ['a', 'b']) {
-        const claim = claimOf(name)
-        putBound(cluster, claim, volumeOf(`v-${name}`, { csi: { driver, volumeHandle: name } }))
-      }
-      cluster.setPod(using('one', 'a'))
-      cluster.setPod(using('same', 'a'))
-      await cluster.run(20)
-      cluster.setPod(using('other', 'b'))
-      await cluster.run(20)
-      t.equal(cluster.nodeOf('same'), 'n1')
-      t.match(cluster.messagesOf('other').at(-1), /1 node\(s\) exceed max volume count/)
+void t.test('the CSI volume limit is enforced, counting shared volumes once', async (t) => {
+  await withCluster(1, async (cluster) => {
+    const driver = 'csi.example.com'
+    cluster.put(cluster.storage.csiNodes, {
+      apiVersion: 'storage.k8s.io/v1',
+      kind: 'CSINode',
+      metadata: persistedMeta({ name: 'n1' }),
+      spec: { drivers: [{ name: driver, nodeID: 'n1', allocatable: { count: 1 } }] },
     })
-  },
-)
+    for (const name of ['a', 'b']) {
+      const claim = claimOf(name)
+      putBound(cluster, claim, volumeOf(`v-${name}`, { csi: { driver, volumeHandle: name } }))
+    }
+    cluster.setPod(using('one', 'a'))
+    cluster.setPod(using('same', 'a'))
+    await cluster.run(20)
+    cluster.setPod(using('other', 'b'))
+    await cluster.run(20)
+    t.equal(cluster.nodeOf('same'), 'n1')
+    t.match(cluster.messagesOf('other').at(-1), /1 node\(s\) exceed max volume count/)
+  })
+})
 
 void t.test('a claim counts as bound only when the claim itself records the binding', async (t) => {
   await withCluster(1, async (cluster) => {

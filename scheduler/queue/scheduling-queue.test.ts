@@ -100,8 +100,8 @@ void t.test('a change before pop does not count', (t) => {
 })
 
 void t.test('a hint can skip a change that is irrelevant to the pod', (t) => {
-  const isWorthTrying = (pod: PodInfo) => pod.name === 'b'
-  const { queue } = setup({ hints: [['NeedsNode', [{ resource: 'node', actions: ['add'], isWorthTrying }]]] })
+  const shouldRequeue = (pod: PodInfo) => pod.name === 'b'
+  const { queue } = setup({ hints: [['NeedsNode', [{ resource: 'node', actions: ['add'], shouldRequeue }]]] })
   for (const name of ['a', 'b']) {
     queue.add(info({ name }))
     queue.requeue(popped(queue), info({ name }), byNode)
@@ -125,20 +125,17 @@ void t.test('errors back off for 1 s, 2 s, 4 s, 8 s, 10 s, 10 s', (t) => {
   t.end()
 })
 
-void t.test(
-  'a rejected pod is popped from backoff early only when the active queue is empty',
-  (t) => {
-    const { queue } = setup()
-    queue.add(info({ name: 'a' }))
-    queue.requeue(popped(queue), info({ name: 'a' }), byNode)
-    queue.move(nodeAdded)
-    t.equal(queue.lengths.backoff, 1)
-    queue.add(info({ name: 'b' }))
-    t.equal(popped(queue).info.name, 'b')
-    t.equal(popped(queue).info.name, 'a')
-    t.end()
-  },
-)
+void t.test('a rejected pod is popped from backoff early only when the active queue is empty', (t) => {
+  const { queue } = setup()
+  queue.add(info({ name: 'a' }))
+  queue.requeue(popped(queue), info({ name: 'a' }), byNode)
+  queue.move(nodeAdded)
+  t.equal(queue.lengths.backoff, 1)
+  queue.add(info({ name: 'b' }))
+  t.equal(popped(queue).info.name, 'b')
+  t.equal(popped(queue).info.name, 'a')
+  t.end()
+})
 
 void t.test('an unschedulable pod is retried after five minutes without a relevant change', (t) => {
   const { queue, clock } = setup()

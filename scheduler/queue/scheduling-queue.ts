@@ -145,7 +145,7 @@ export class SchedulingQueue {
     if (this.#active.get(next.uid)) this.#active.set(pod)
     else if (this.#unschedulable.get(next.uid)) {
       for (const change of changes) {
-        if (this.#moveIfWorthTrying(pod, change)) break
+        if (this.#requeueIfRelevant(pod, change)) break
       }
     }
   }
@@ -210,7 +210,7 @@ export class SchedulingQueue {
     else {
       this.#park(pod)
       for (const change of changes) {
-        if (this.#moveIfWorthTrying(pod, change)) break
+        if (this.#requeueIfRelevant(pod, change)) break
       }
     }
   }
@@ -218,7 +218,7 @@ export class SchedulingQueue {
   /** Requeues the pods that a cluster change may have made schedulable. */
   move(change: ClusterChange): void {
     this.#inFlight.record(change)
-    for (const pod of this.#unschedulable.waitingFor(change)) this.#moveIfWorthTrying(pod, change)
+    for (const pod of this.#unschedulable.waitingFor(change)) this.#requeueIfRelevant(pod, change)
   }
 
   /** Moves a pod to the active queue, unless it is gated. */
@@ -239,7 +239,7 @@ export class SchedulingQueue {
     for (const wake of Array.from(this.#waiting)) wake()
   }
 
-  #moveIfWorthTrying(pod: QueuedPod, change: ClusterChange): boolean {
+  #requeueIfRelevant(pod: QueuedPod, change: ClusterChange): boolean {
     const verdict = this.#verdictOn(pod, change)
     if (verdict === 'skip') return false
     this.#unschedulable.delete(pod.info.uid)
@@ -253,7 +253,7 @@ export class SchedulingQueue {
     let verdict: 'skip' | 'after back-off' = 'skip'
     for (const plugin of pod.rejectedBy) {
       for (const hint of this.#options.hintsOf(pod.info, plugin)) {
-        if (!hintCovers(hint, change) || hint.isWorthTrying?.(pod.info, change) === false) continue
+        if (!hintCovers(hint, change) || hint.shouldRequeue?.(pod.info, change) === false) continue
         if (pod.pendingOn.has(plugin)) return 'at once'
         verdict = 'after back-off'
       }

@@ -22,7 +22,7 @@ import { emptyStorage } from './empty-storage.ts'
 const subject = { group: '', resource: 'pods' }
 
 /** The injected outcome of a bind request. */
-export type BindFate = 'ok' | 'refused' | 'lost before' | 'lost after' | 'hangs'
+export type FakeBindResult = 'ok' | 'refused' | 'lost before' | 'lost after' | 'hangs'
 
 export class FakeCluster {
   readonly platform: Platform
@@ -39,7 +39,7 @@ export class FakeCluster {
   graceMs = 0
   /** Whether the scheduling loop has exited. */
   hasEnded = false
-  fateOf: () => BindFate = () => 'ok'
+  fateOf: () => FakeBindResult = () => 'ok'
   selectorOf: (pod: PodInfo) => Selector = () => nothing
   readonly #server = new Map<string, Pod>()
   readonly #stop = new AbortController()
@@ -88,14 +88,14 @@ export class FakeCluster {
   setPod(pod: Pod): void {
     const stamped = this.#stamped(pod)
     this.#server.set(`${pod.metadata.namespace}/${pod.metadata.name}`, stamped)
-    this.#tell('MODIFIED', stamped)
+    this.#report('MODIFIED', stamped)
   }
 
   removePod(namespace: string, name: string): void {
     const pod = this.#server.get(`${namespace}/${name}`)
     if (pod === undefined) return
     this.#server.delete(`${namespace}/${name}`)
-    this.#tell('DELETED', this.#stamped(pod))
+    this.#report('DELETED', this.#stamped(pod))
   }
 
   pod(name: string, namespace = 'default'): Pod | undefined {
@@ -121,9 +121,9 @@ export class FakeCluster {
   }
 
   /** Advances virtual time until no pod is active, in backoff or in flight. Throws after ten minutes. */
-  async runUntilAtRest(): Promise<void> {
+  async runUntilIdle(): Promise<void> {
     const endMs = this.platform.clock.monotonicMs() + 600_000
-    while (!this.#isAtRest()) {
+    while (!this.#isIdle()) {
       if (this.platform.clock.monotonicMs() > endMs)
         throw new Error(`still busy after ten minutes: ${JSON.stringify(this.core.queue.lengths)}`)
       await this.#run(100)
@@ -135,7 +135,7 @@ export class FakeCluster {
     await this.#run(1)
   }
 
-  #isAtRest(): boolean {
+  #isIdle(): boolean {
     const { active, backoff, inFlight } = this.core.queue.lengths
     return this.#inFlight + active + backoff + inFlight === 0
   }
@@ -162,7 +162,7 @@ export class FakeCluster {
     return { ...object, metadata: { ...object.metadata, resourceVersion: String(this.#revision) } }
   }
 
-  #tell(type: 'MODIFIED' | 'DELETED', object: Pod): void {
+  #report(type: 'MODIFIED' | 'DELETED', object: Pod): void {
     this.#later(this.informerDelayMs, () => this.podCache.apply({ type, object }))
   }
 
@@ -197,12 +197,12 @@ export class FakeCluster {
     const flight = () => new Promise<void>((resolve) => this.#later(1, resolve))
     return {
       bind: async (pod, nodeName, signal) => {
-        const fate = this.fateOf()
-        if (fate === 'hangs') await sleep(this.platform.clock, 3_600_000, signal)
+        const bindResult = this.fateOf()
+        if (bindResult === 'hangs') await sleep(this.platform.clock, 3_600_000, signal)
         await flight()
-        if (fate === 'refused') throw conflict(subject, pod.name, 'no luck')
-        if (fate !== 'lost before') this.#bind(pod, nodeName)
-        if (fate !== 'ok')
+        if (bindResult === 'refused') throw conflict(subject, pod.name, 'no luck')
+        if (bindResult !== 'lost before') this.#bind(pod, nodeName)
+        if (bindResult !== 'ok')
           throw new NetworkError({ code: 'ECONNRESET', message: 'cut', maybeDelivered: true })
       },
       get: async (pod) => {

@@ -12,10 +12,10 @@ import type { ContainerConfig, CriResources, SandboxConfig, SecurityContext } fr
 const noteAnnotation = 'skedia.dev/note'
 
 /** The annotation of a container. A sandbox stores its entire request instead. */
-export type ContainerNote = Pick<ContainerSpec, 'id' | 'owner' | 'fallsBackToLogs'>
+export type ContainerAnnotation = Pick<ContainerSpec, 'id' | 'owner' | 'fallsBackToLogs'>
 
 /** Parses the annotation of a sandbox or container that this node created. */
-export function noteOf<T extends ContainerNote | SandboxRequest>(
+export function parseAnnotation<T extends ContainerAnnotation | SandboxRequest>(
   annotations: Readonly<Record<string, string>> = {},
 ): T {
   return trusted<T>(JSON.parse(annotations[noteAnnotation] ?? ''))
@@ -28,7 +28,7 @@ export function nodeLabels(nodeName: string): Readonly<Record<string, string>> {
 
 export function sandboxConfigOf(
   request: SandboxRequest,
-  place: {
+  settings: {
     readonly nodeName: string
     readonly cgroupRoot: string
     readonly logDirectory: string
@@ -38,22 +38,22 @@ export function sandboxConfigOf(
   const { podName: name, podUid: uid, podNamespace: namespace, usesHostNetwork } = request
   const ownPids = request.sharesPids ? 'POD' : 'CONTAINER'
   return {
-    metadata: { name, uid, namespace, attempt: place.attempt },
+    metadata: { name, uid, namespace, attempt: settings.attempt },
     hostname: usesHostNetwork ? '' : request.hostname,
-    logDirectory: place.logDirectory,
+    logDirectory: settings.logDirectory,
     portMappings: request.hostPorts.map(({ protocol, ...port }) => ({
       ...port,
       protocol: protocol === 'udp' || protocol === 'sctp' ? protocol : 'tcp',
     })),
     labels: {
-      ...nodeLabels(place.nodeName),
+      ...nodeLabels(settings.nodeName),
       'io.kubernetes.pod.name': name,
       'io.kubernetes.pod.namespace': namespace,
       'io.kubernetes.pod.uid': uid,
     },
     annotations: { [noteAnnotation]: JSON.stringify(request) },
     linux: {
-      cgroupParent: `${place.cgroupRoot}/${request.cgroupParent}`,
+      cgroupParent: `${settings.cgroupRoot}/${request.cgroupParent}`,
       sysctls: request.sysctls,
       securityContext: {
         privileged: request.isPrivileged,
@@ -84,7 +84,7 @@ export function containerConfigOf(spec: ContainerSpec, facts: ContainerFacts): C
   const { id, owner, fallsBackToLogs, terminationMessagePath, mounts } = spec
   if (spec.hasStrictGroups)
     throw new Error('supplementalGroupsPolicy Strict is not passed to CRI runtimes; use Merge')
-  const note: ContainerNote = { id, owner, fallsBackToLogs }
+  const note: ContainerAnnotation = { id, owner, fallsBackToLogs }
   const isCovered = mounts.some(({ destination }) => destination === terminationMessagePath)
   return {
     metadata: { name: owner.containerName, attempt: owner.attempt },
@@ -104,7 +104,11 @@ export function containerConfigOf(spec: ContainerSpec, facts: ContainerFacts): C
     stdinOnce: spec.isStdinOnce,
     tty: spec.hasTty,
     linux: {
-      resources: { ...criResourcesOf(spec.resources), hugePageLimits: spec.hugePageLimits, unified: facts.cgroupVersion === 2 ? { 'memory.oom.group': '1' } : {} },
+      resources: {
+        ...criResourcesOf(spec.resources),
+        hugePageLimits: spec.hugePageLimits,
+        unified: facts.cgroupVersion === 2 ? { 'memory.oom.group': '1' } : {},
+      },
       securityContext: securityContextOf(spec, facts),
     },
   }

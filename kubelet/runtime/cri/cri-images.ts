@@ -11,7 +11,10 @@ import { cri, type CriImage } from './messages.ts'
 const pullTimeoutMs = 6 * 3_600_000
 
 export function createCriImages(client: RpcClient): ImageService {
-  const specOf = (name: string) => ({ image: formatReference(parseReference(name)), userSpecifiedImage: name })
+  const specOf = (name: string) => ({
+    image: formatReference(parseReference(name)),
+    userSpecifiedImage: name,
+  })
   return {
     find: async (name) => await describe(client, specOf(name)),
     async pull(name, { credentials: auth, signal }) {

@@ -28,7 +28,13 @@ import {
   type RuntimeInfo,
   type StreamRequest,
 } from '../oci-runtime.ts'
-import { containerConfigOf, type ContainerNote, criResourcesOf, nodeLabels, noteOf } from './configs.ts'
+import {
+  containerConfigOf,
+  type ContainerAnnotation,
+  criResourcesOf,
+  nodeLabels,
+  parseAnnotation,
+} from './configs.ts'
 import type { CriSandboxes } from './cri-sandboxes.ts'
 import { cri, type CriStatus } from './messages.ts'
 
@@ -243,8 +249,8 @@ export class CriRuntime implements RemoteRuntime {
         workingSetBytes: memory.workingSetBytes?.value ?? 0,
         cpuNanoseconds: cpu?.nanoseconds?.value ?? 0,
         rssBytes: memory.rssBytes?.value,
- pageFaults: memory.pageFaults?.value,
- majorPageFaults: memory.majorPageFaults?.value,
+        pageFaults: memory.pageFaults?.value,
+        majorPageFaults: memory.majorPageFaults?.value,
         processes: 0,
       }
     )
@@ -286,11 +292,11 @@ export class CriRuntime implements RemoteRuntime {
     return `${this.#options.rootDir}/terminations/${id}`
   }
 
-  #tell(podUid: string): void {
+  #notify(podUid: string): void {
     for (const listener of [...this.#listeners]) listener(podUid)
   }
 
-  #add(criId: string, { id, owner, fallsBackToLogs }: ContainerNote): Entry {
+  #add(criId: string, { id, owner, fallsBackToLogs }: ContainerAnnotation): Entry {
     const { info, clock } = this.#options
     const record = {
       ...owner,
@@ -312,14 +318,14 @@ export class CriRuntime implements RemoteRuntime {
 
   async #relist(): Promise<void> {
     const { sandboxes, nodeName, logs } = this.#options
-    for (const podUid of await sandboxes.relist()) this.#tell(podUid)
+    for (const podUid of await sandboxes.relist()) this.#notify(podUid)
     // Snapshot before listing, so that a container that is removed concurrently is not adopted again.
     const known = new Map(Array.from(this.#entries.values(), (entry) => [entry.criId, entry]))
     const { items = [] } = await this.#client.call(cri.listContainers, {
       filter: { labels: nodeLabels(nodeName) },
     })
     for (const { id = '', annotations } of items) {
-      const note = known.has(id) ? undefined : noteOf<ContainerNote>(annotations)
+      const note = known.has(id) ? undefined : parseAnnotation<ContainerAnnotation>(annotations)
       if (note !== undefined && !this.#entries.has(note.id)) known.set(id, this.#add(id, note))
     }
     const states = new Map(items.map(({ id, state = 'created' }) => [id, state]))
@@ -338,7 +344,7 @@ export class CriRuntime implements RemoteRuntime {
     const record = this.#recordOf(entry, answer?.status)
     if (stateOrder.indexOf(record.state) <= stateOrder.indexOf(entry.record.state)) return
     entry.record = record
-    this.#tell(record.podUid)
+    this.#notify(record.podUid)
   }
 
   /** An undefined `status` means that the container was removed externally. */

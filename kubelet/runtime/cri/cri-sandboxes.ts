@@ -18,7 +18,7 @@ import type {
 } from '../../network/pod-network.ts'
 import { type RpcClient, unlessNotFound } from '../../rpc/socket-rpc.ts'
 import type { ContainerLogs } from '../oci/container-logs.ts'
-import { nodeLabels, noteOf, sandboxConfigOf } from './configs.ts'
+import { nodeLabels, parseAnnotation, sandboxConfigOf } from './configs.ts'
 import { cri, type SandboxConfig } from './messages.ts'
 
 const statusTimeoutMs = 10_000
@@ -146,7 +146,7 @@ export class CriSandboxes implements PodNetwork {
     return items
       .map(({ id = '', annotations, metadata, isNotReady }) => ({
         id,
-        request: noteOf<SandboxRequest>(annotations),
+        request: parseAnnotation<SandboxRequest>(annotations),
         attempt: metadata?.attempt ?? 0,
         isReady: !isNotReady,
       }))

@@ -60,7 +60,10 @@ t.test('a pod that needs a feature that the runtime lacks is refused', async (t)
   const pod = await node.untilPod('strict', 'to fail', ({ status }) => status?.phase === 'Failed')
   t.equal(pod.status?.reason, 'SupplementalGroupsPolicyNotSupported')
   const spec = { containers: [], hostUsers: false }
-  await t.rejects(runtimeHandlerOf({ client: node.api, host: node.host }, { spec }, new AbortController().signal), /hostUsers/)
+  await t.rejects(
+    runtimeHandlerOf({ client: node.api, host: node.host }, { spec }, new AbortController().signal),
+    /hostUsers/,
+  )
 })
 
 t.test('while containerd is down the node reports it, and containers keep running', async (t) => {

@@ -139,7 +139,12 @@ export const cri = {
       handlers: many(3, { name: text(1) }),
     },
   ),
-  config: method(runtime, 'RuntimeConfig', {}, { linux: one(1, { cgroupDriver: enumField(1, { systemd: 0, cgroupfs: 1 }) }) }),
+  config: method(
+    runtime,
+    'RuntimeConfig',
+    {},
+    { linux: one(1, { cgroupDriver: enumField(1, { systemd: 0, cgroupfs: 1 }) }) },
+  ),
   updateConfig: method(
     runtime,
     'UpdateRuntimeConfig',
@@ -198,7 +203,13 @@ export const cri = {
   stats: method(runtime, 'ContainerStats', byId, {
     stats: one(1, {
       cpu: one(2, { nanoseconds: one(2, boxed) }),
-      memory: one(3, { workingSetBytes: one(2, boxed), usageBytes: one(4, boxed), rssBytes: one(5, boxed), pageFaults: one(6, boxed), majorPageFaults: one(7, boxed) }),
+      memory: one(3, {
+        workingSetBytes: one(2, boxed),
+        usageBytes: one(4, boxed),
+        rssBytes: one(5, boxed),
+        pageFaults: one(6, boxed),
+        majorPageFaults: one(7, boxed),
+      }),
       writableLayer: one(4, { usedBytes: one(3, boxed) }),
     }),
   }),

@@ -235,10 +235,10 @@ function createFakeVolumes(): VolumeHost {
 }
 
 const fakeStorage: StorageHost = {
-  makeFolder: async (name) => `/simulated/volumes/${name}`,
-  removeFolder: async () => {},
-  giveToGroup: async () => {},
-  belongsToGroup: () => true,
+  createVolumeDirectory: async (name) => `/simulated/volumes/${name}`,
+  removeVolumeDirectory: async () => {},
+  applyFsGroup: async () => {},
+  hasFsGroup: () => true,
   remember: () => {},
 }
 

@@ -83,13 +83,7 @@ export async function makeBundle(
         ...spec.devices.flatMap(grantedDevices),
       ],
       oomScoreAdj,
-      seccomp: seccompOf(
-        files,
-        seccompDirsOf(rootDir),
-        spec.security,
-        granted,
-        architecture,
-      ),
+      seccomp: seccompOf(files, seccompDirsOf(rootDir), spec.security, granted, architecture),
     },
   )
   writeJson(files, `${directory}/config.json`, config)

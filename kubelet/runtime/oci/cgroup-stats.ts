@@ -60,7 +60,10 @@ function blockDevicesV2(read: ReadFile): readonly BlockDeviceStats[] {
 }
 
 /** Replaces device numbers with names, which dashboards filter on. */
-export function withDeviceNames(files: Files, disks: readonly BlockDeviceStats[]): readonly BlockDeviceStats[] {
+export function withDeviceNames(
+  files: Files,
+  disks: readonly BlockDeviceStats[],
+): readonly BlockDeviceStats[] {
   return disks.map((disk) => {
     const link = `/sys/dev/block/${disk.device}`
     return files.exists(link) ? { ...disk, device: `/dev/${files.readLink(link).split('/').at(-1)}` } : disk

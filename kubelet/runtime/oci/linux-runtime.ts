@@ -76,7 +76,13 @@ class LinuxRuntime implements OciRuntime {
     })
     const [, name = 'runc', version = 'unknown'] = /^(\S+) version (\S+)/.exec(stdout) ?? []
     const handlers = Object.keys(this.#options.runtimes)
-    return { name, version: `${name}://${version}`, handlers, isReal: true, features: ['supplementalGroupsPolicy'] }
+    return {
+      name,
+      version: `${name}://${version}`,
+      handlers,
+      isReal: true,
+      features: ['supplementalGroupsPolicy'],
+    }
   }
 
   async create(spec: ContainerSpec): Promise<readonly string[]> {
@@ -100,10 +106,14 @@ class LinuxRuntime implements OciRuntime {
     try {
       this.#containers.setRecord(record)
       const joined = { ...spec, namespaces: { ...spec.namespaces, pidPath: await this.#pidPathOf(spec) } }
-      const { warnings, ...bundle } = await makeBundle({ ...this.#options, privileges: this.#privileges }, joined, {
-        directory,
-        cgroupsPath: record.cgroupsPath,
-      })
+      const { warnings, ...bundle } = await makeBundle(
+        { ...this.#options, privileges: this.#privileges },
+        joined,
+        {
+          directory,
+          cgroupsPath: record.cgroupsPath,
+        },
+      )
       this.#containers.setRecord({ ...record, ...bundle })
       return warnings
     } catch (error) {
@@ -257,7 +267,13 @@ class LinuxRuntime implements OciRuntime {
     if (stored?.process === undefined) return undefined
     const usage = this.#options.cgroups.usage(stored.record.cgroupsPath)
     const blockDevices = withDeviceNames(this.#options.files, usage?.blockDevices ?? [])
-    return usage && { ...usage, blockDevices, interfaces: readNetworkStats(this.#options.files, stored.process.pid) }
+    return (
+      usage && {
+        ...usage,
+        blockDevices,
+        interfaces: readNetworkStats(this.#options.files, stored.process.pid),
+      }
+    )
   }
 
   writablePaths(id: string): readonly string[] {

@@ -99,5 +99,12 @@ export async function readFilesystemStats(path: string): Promise<FilesystemStats
   const stats = await statfs(`${path}/`).catch(() => undefined)
   if (stats === undefined) return undefined
   const { bsize, blocks, bavail, bfree, files, ffree } = stats
-  return { capacityBytes: blocks * bsize, availableBytes: bavail * bsize, usedBytes: (blocks - bfree) * bsize, inodes: files, inodesFree: ffree, inodesUsed: files - ffree }
+  return {
+    capacityBytes: blocks * bsize,
+    availableBytes: bavail * bsize,
+    usedBytes: (blocks - bfree) * bsize,
+    inodes: files,
+    inodesFree: ffree,
+    inodesUsed: files - ffree,
+  }
 }

@@ -64,14 +64,14 @@ export function openInside(root: string, path: string, options: OpenInsideOption
 /** Pushes a descriptor for each path component onto `opened`, which starts with the root. */
 function walk(opened: number[], path: string, { createsMissing, onEscape }: OpenInsideOptions): void {
   const makeMode = createsMissing ? fstatSync(opened[0] ?? -1).mode & 0o7777 : undefined
-  const leadsOut = (target: string) => new Error(`"${path}" escapes its volume through ${target}`)
+  const escapeError = (target: string) => new Error(`"${path}" escapes its volume through ${target}`)
   const pending = path.split('/').reverse()
   let linkCount = 0
   for (let name = pending.pop(); name !== undefined; name = pending.pop()) {
     if (name === '' || name === '.') continue
     if (name === '..') {
       if (opened.length > 1) closeSync(opened.pop() ?? -1)
-      else if (onEscape === 'refuse') throw leadsOut('its parent')
+      else if (onEscape === 'refuse') throw escapeError('its parent')
       continue
     }
     const entryPath = `/proc/self/fd/${opened.at(-1)}/${name}`
@@ -85,7 +85,7 @@ function walk(opened: number[], path: string, { createsMissing, onEscape }: Open
     if (linkCount > linksMax) throw new Error(`"${path}" goes through more than ${linksMax} links`)
     const target = readlinkSync(entryPath)
     if (target.startsWith('/')) {
-      if (onEscape === 'refuse') throw leadsOut(target)
+      if (onEscape === 'refuse') throw escapeError(target)
       for (const left of opened.splice(1)) closeSync(left)
     }
     pending.push(...target.split('/').reverse())

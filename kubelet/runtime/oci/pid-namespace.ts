@@ -112,7 +112,16 @@ export function createPidNamespaces(options: {
       const known = find(podUid)
       if (known !== undefined) return `/proc/${known}/ns/pid`
       const calls = (systemCalls[architecture] ?? []).map(String)
-      const args = ['-e', program, pause, `${directory}/root`, networkPath, ipcPath, user?.path ?? '', ...calls]
+      const args = [
+        '-e',
+        program,
+        pause,
+        `${directory}/root`,
+        networkPath,
+        ipcPath,
+        user?.path ?? '',
+        ...calls,
+      ]
       const { stdout, stderr } = await processes.run({ command: 'perl', args, timeoutMs: startTimeoutMs })
       const pid = Number(/^pid (\d+)$/m.exec(stdout)?.[1] ?? 0)
       if (pid === 0 || !stdout.includes('ready'))

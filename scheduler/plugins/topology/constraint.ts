@@ -45,11 +45,12 @@ export function constraintsOf(
   { args, listers }: Handle,
 ): readonly Constraint[] {
   const own = pod.pod.spec?.topologySpreadConstraints ?? []
-  const isMeant = (constraint: TopologySpreadConstraint) => constraint.whenUnsatisfiable === whenUnsatisfiable
+  const isSelected = (constraint: TopologySpreadConstraint) =>
+    constraint.whenUnsatisfiable === whenUnsatisfiable
   if (own.length > 0)
-    return own.filter(isMeant).map((constraint) => parsed(constraint, selectorOf(constraint, pod)))
+    return own.filter(isSelected).map((constraint) => parsed(constraint, selectorOf(constraint, pod)))
   const { defaultConstraints } = args.PodTopologySpread
-  const defaults = (defaultConstraints === 'System' ? systemDefaults : defaultConstraints).filter(isMeant)
+  const defaults = (defaultConstraints === 'System' ? systemDefaults : defaultConstraints).filter(isSelected)
   if (defaults.length === 0) return []
   const selector = listers.defaultSelector(pod)
   return selector.requirements.length === 0 ? [] : defaults.map((constraint) => parsed(constraint, selector))

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { silentLog } from '../../platform/log.ts'
 import { recordOf } from '../testing/pod-fixtures.ts'
-import { cleanOnce, removable } from './image-clean-up.ts'
+import { cleanOnce, removable } from './image-gc.ts'
 import type { Image } from './image-service.ts'
 
 const imageOf = (id: string, sizeBytes: number, more: Partial<Image> = {}): Image => ({

@@ -14,7 +14,7 @@ const lowShare = 0.8
 const periodMs = 300_000
 
 /** Runs every five minutes until `signal` aborts. */
-export async function cleanImages(
+export async function runImageGc(
   platform: { readonly clock: Clock; readonly log: Log },
   host: NodeHost,
   signal: AbortSignal,

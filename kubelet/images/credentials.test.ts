@@ -1,15 +1,15 @@
 import t from 'tap'
-import { loginsFor } from './logins.ts'
+import { matchingCredentials } from './credentials.ts'
 import { parseReference } from './reference.ts'
 
 const secret = (key: string, content: object) => ({ data: { [key]: btoa(JSON.stringify(content)) } })
 const as = (username: string) => ({ username, password: 'x' })
 const who = (image: string, ...secrets: ReturnType<typeof secret>[]) =>
-  loginsFor(parseReference(image), secrets).map(({ username }) => username)
+  matchingCredentials(parseReference(image), secrets).map(({ username }) => username)
 
 t.test('credentials are matched by registry, in both encodings and both Secret formats', async (t) => {
   const docker = { 'https://index.docker.io/v1/': { auth: btoa('me:secret:word') } }
-  t.same(loginsFor(parseReference('nginx'), [secret('.dockerconfigjson', { auths: docker })]), [
+  t.same(matchingCredentials(parseReference('nginx'), [secret('.dockerconfigjson', { auths: docker })]), [
     { username: 'me', password: 'secret:word' },
   ])
   t.same(who('nginx', secret('.dockercfg', docker)), ['me'])

@@ -10,19 +10,19 @@ import type { RegistryCredentials } from './image-service.ts'
 import type { ImageReference } from './reference.ts'
 
 interface Login {
-  readonly place: string
+  readonly scope: string
   readonly credentials: RegistryCredentials
 }
 
 /** Returns all matches, longest key first. Malformed Secrets are skipped. */
-export function loginsFor(
+export function matchingCredentials(
   image: Pick<ImageReference, 'registry' | 'repository'>,
   secrets: readonly Pick<Secret, 'type' | 'data'>[],
 ): readonly RegistryCredentials[] {
   return secrets
     .flatMap(loginsIn)
-    .filter(({ place }) => fits(place, image))
-    .sort((a, b) => (a.place < b.place ? 1 : a.place > b.place ? -1 : 0))
+    .filter(({ scope }) => fits(scope, image))
+    .sort((a, b) => (a.scope < b.scope ? 1 : a.scope > b.scope ? -1 : 0))
     .map(({ credentials }) => credentials)
 }
 
@@ -30,11 +30,11 @@ export function loginsFor(
 function loginsIn({ data }: Pick<Secret, 'data'>): readonly Login[] {
   const current = data?.['.dockerconfigjson']
   const old = data?.['.dockercfg']
-  const places = current !== undefined ? parse(current).auths : old !== undefined ? parse(old) : undefined
-  return Object.entries(record(places)).flatMap(([key, value]) => {
+  const entries = current !== undefined ? parse(current).auths : old !== undefined ? parse(old) : undefined
+  return Object.entries(record(entries)).flatMap(([key, value]) => {
     const credentials = credentialsOf(record(value))
-    const place = key.replace(/^https?:\/\//, '').replace(/\/(v1|v2)?\/?$/, '')
-    return credentials === undefined ? [] : [{ place, credentials }]
+    const scope = key.replace(/^https?:\/\//, '').replace(/\/(v1|v2)?\/?$/, '')
+    return credentials === undefined ? [] : [{ scope, credentials }]
   })
 }
 
@@ -48,12 +48,12 @@ function credentialsOf(login: Readonly<Record<string, unknown>>): RegistryCreden
 }
 
 function fits(
-  place: string,
+  scope: string,
   { registry, repository }: Pick<ImageReference, 'registry' | 'repository'>,
 ): boolean {
-  const slash = place.indexOf('/')
-  const host = slash === -1 ? place : place.slice(0, slash)
-  const path = slash === -1 ? '' : place.slice(slash + 1)
+  const slash = scope.indexOf('/')
+  const host = slash === -1 ? scope : scope.slice(0, slash)
+  const path = slash === -1 ? '' : scope.slice(slash + 1)
   if (!`${repository}/`.startsWith(path)) return false
   if (registry === 'docker.io' && (host === 'index.docker.io' || host === 'registry-1.docker.io')) return true
   const [wanted = '', wantedPort] = host.split(':')
