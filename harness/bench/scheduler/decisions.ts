@@ -28,7 +28,7 @@ export async function decisionMicroseconds(
   }
   const before = process.cpuUsage()
   for (let index = 0; index < pods; index += 1) cluster.setPod(benchPod(present + index, workload))
-  await cluster.runUntilAtRest()
+  await cluster.runUntilIdle()
   const { user, system } = process.cpuUsage(before)
   await cluster.close()
   if (cluster.bindings.length !== pods)

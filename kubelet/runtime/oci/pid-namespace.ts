@@ -19,7 +19,7 @@ export interface PidNamespaces {
    */
   open(
     podUid: string,
-    namespaces: Pick<SandboxNamespaces, 'user' | 'networkPath' | 'ipcPath'>,
+    namespaces: Pick<SandboxNamespaces, 'networkPath' | 'ipcPath'>,
     join: (pid: number) => void,
   ): Promise<string>
   /** Kills every process in the namespace. Idempotent. */
@@ -37,8 +37,8 @@ const systemCalls: Readonly<Record<string, readonly number[]>> = {
 
 /** Creates the namespaces and forks the pause process into them. */
 const program = String.raw`
-my ($next, $root, $network, $ipc, $user, @calls) = @ARGV;
-my ($mount, $setgid, $setuid, $unshare, $setns) = map { $_ + 0 } @calls[0, 4, 5, 7, 8];
+my ($next, $root, $network, $ipc, @calls) = @ARGV;
+my ($mount, $unshare, $setns) = map { $_ + 0 } @calls[0, 7, 8];
 sub enter {
   my ($path, $kind) = @_;
   return if $path eq '';
@@ -47,12 +47,6 @@ sub enter {
 }
 enter($network, 0x40000000);
 enter($ipc, 0x08000000);
-if ($user ne '') {
-  enter($user, 0x10000000);
-  syscall($_, 0, 0, 0) == 0 or die "cannot become the pod's root: $!\n" for $setgid, $setuid;
-  # The pod's root cannot reach the kubelet's directory. Any directory works as a private mount point.
-  $root = '/dev';
-}
 syscall($unshare, 0x00020000 | 0x02000000 | 0x04000000 | 0x20000000) == 0 or die "unshare: $!\n";
 my ($none, $top, $perl) = ('none', '/', $^X);
 syscall($mount, $none, $top, 0, 0x44000, 0) == 0 or die "mount --make-rprivate /: $!\n";
@@ -108,20 +102,11 @@ export function createPidNamespaces(options: {
     return processes.find(pid)?.startTicks === ticks ? pid : undefined
   }
   return {
-    open: async (podUid, { networkPath = '', ipcPath = '', user }, join) => {
+    open: async (podUid, { networkPath = '', ipcPath = '' }, join) => {
       const known = find(podUid)
       if (known !== undefined) return `/proc/${known}/ns/pid`
       const calls = (systemCalls[architecture] ?? []).map(String)
-      const args = [
-        '-e',
-        program,
-        pause,
-        `${directory}/root`,
-        networkPath,
-        ipcPath,
-        user?.path ?? '',
-        ...calls,
-      ]
+      const args = ['-e', program, pause, `${directory}/root`, networkPath, ipcPath, ...calls]
       const { stdout, stderr } = await processes.run({ command: 'perl', args, timeoutMs: startTimeoutMs })
       const pid = Number(/^pid (\d+)$/m.exec(stdout)?.[1] ?? 0)
       if (pid === 0 || !stdout.includes('ready'))
