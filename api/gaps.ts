@@ -13,7 +13,7 @@ import { deepEqual, fieldOf, isArray } from './meta/json.ts'
  * Declares a gap for a field of pods and pod templates. In `path`, `*` matches any item, and a leading `*`
  * matches any container. If `only` is set, only that value triggers the warning.
  */
-function ofPods(path: string, instead: string, only?: string | boolean): Gap {
+function podFieldGap(path: string, instead: string, only?: string | boolean): Gap {
   const steps = path.split('.')
   return {
     what: `${steps[0] === '*' ? 'containers' : 'pods'}: ${steps.at(-1)}${only === undefined ? '' : ` ${only}`}`,
@@ -50,40 +50,40 @@ function findField(value: unknown, steps: readonly string[], at: string, only: u
 const noSeLinux = 'SELinux labels are not applied; confine the container with seccomp and capabilities'
 
 export const gaps: readonly Gap[] = [
-  ofPods(
+  podFieldGap(
     'resourceClaims',
     'devices are not allocated, because resource.k8s.io is not served; request an extended resource from a device plugin',
   ),
-  ofPods(
+  podFieldGap(
     'hostnameOverride',
     'it is newer than Kubernetes 1.33 and has no effect; use hostname and subdomain',
   ),
-  ofPods(
+  podFieldGap(
     'hostUsers',
     'the kubelet does not create user namespaces for pods, so the pod will not start; use runAsNonRoot',
     false,
   ),
-  ofPods(
+  podFieldGap(
     '*.volumeMounts.*.recursiveReadOnly',
     'the kubelet cannot make mounts recursively read-only, so the pod will not start; use IfPossible',
     'Enabled',
   ),
-  ofPods('securityContext.seLinuxOptions', noSeLinux),
-  ofPods('*.securityContext.seLinuxOptions', noSeLinux),
-  ofPods('workloadRef', 'pods are scheduled individually; use schedulingGates to delay a group'),
-  ofPods(
+  podFieldGap('securityContext.seLinuxOptions', noSeLinux),
+  podFieldGap('*.securityContext.seLinuxOptions', noSeLinux),
+  podFieldGap('workloadRef', 'pods are scheduled individually; use schedulingGates to delay a group'),
+  podFieldGap(
     '*.restartPolicyRules',
     "only the pod's restartPolicy applies; use a Job's podFailurePolicy to act on exit codes",
   ),
-  ofPods(
+  podFieldGap(
     '*.env.*.valueFrom.fileKeyRef',
     'variables are not read from files; use configMapKeyRef or secretKeyRef',
   ),
-  ofPods(
+  podFieldGap(
     'volumes.*.projected.sources.*.clusterTrustBundle',
     'ClusterTrustBundles are not served; project a ConfigMap',
   ),
-  ofPods('volumes.*.projected.sources.*.podCertificate', 'no certificate is issued; project a Secret'),
+  podFieldGap('volumes.*.projected.sources.*.podCertificate', 'no certificate is issued; project a Secret'),
   ofSpecs(
     ['PersistentVolume', 'PersistentVolumeClaim'],
     'volumeAttributesClassName',

@@ -53,8 +53,8 @@ export function validateMatchResources(at: string, match: MatchResources | undef
 /** A DELETE request has no object to mutate. */
 export function forbidDeletions(at: string, match: MatchResources | undefined): Problems {
   const supported = operations.filter((operation) => operation !== 'DELETE')
-  return checkEach(`${at}.resourceRules`, match?.resourceRules, (place, rule) =>
-    checkEach(`${place}.operations`, rule.operations, (field, operation) =>
+  return checkEach(`${at}.resourceRules`, match?.resourceRules, (itemPath, rule) =>
+    checkEach(`${itemPath}.operations`, rule.operations, (field, operation) =>
       operation === 'DELETE' ? [notSupported(field, operation, supported)] : [],
     ),
   )

@@ -27,7 +27,7 @@ function thing(spec: unknown): KubeObject {
   return { apiVersion: 'example.test/v1', kind: 'Thing', metadata: { name: 'a' }, spec }
 }
 
-function settled(schema: Schema, spec: unknown): unknown {
+function pruned(schema: Schema, spec: unknown): unknown {
   return decodeValue(thing(spec), kindOf(schema)).object['spec']
 }
 
@@ -67,7 +67,7 @@ void t.test('unknown fields are pruned unless the schema preserves them', (t) =>
     list: [{ a: 'x', typo: 1 }],
     pod: { apiVersion: 'v1', kind: 'Pod', metadata: { name: 'p' }, spec: {}, typo: 1 },
   }
-  t.same(settled(schema, spec), {
+  t.same(pruned(schema, spec), {
     known: 'x',
     free: { any: { thing: 1 }, in: {} },
     map: { one: { a: 'x' } },
@@ -87,8 +87,8 @@ void t.test('defaults apply to missing fields, to non-nullable nulls and inside 
       plain: { type: 'string' },
     },
   }
-  t.same(settled(schema, {}), { mode: 'fast', nested: { depth: 2 }, maybe: 'x' })
-  t.same(settled(schema, { mode: null, maybe: null, plain: null }), {
+  t.same(pruned(schema, {}), { mode: 'fast', nested: { depth: 2 }, maybe: 'x' })
+  t.same(pruned(schema, { mode: null, maybe: null, plain: null }), {
     mode: 'fast',
     nested: { depth: 2 },
     maybe: null,

@@ -182,8 +182,8 @@ function storedFormOf(
   const pruned = (object: KubeObject, to: Schema) =>
     trusted<KubeObject>(pruneAndDefault(object, to, true, { withoutDefaults: true }))
   const read = (object: KubeObject) => {
-    const settled = filled(object)
-    return object.apiVersion === own ? settled : pruned({ ...settled, apiVersion: own }, schema)
+    const defaulted = filled(object)
+    return object.apiVersion === own ? defaulted : pruned({ ...defaulted, apiVersion: own }, schema)
   }
   if (convert === undefined)
     return {
@@ -203,11 +203,11 @@ function storedFormOf(
       return converted ?? object
     },
     convert: async (objects) => {
-      const settled = objects.map(filled)
-      const foreign = settled.filter((object) => object.apiVersion !== own)
+      const defaulted = objects.map(filled)
+      const foreign = defaulted.filter((object) => object.apiVersion !== own)
       const converted = foreign.length === 0 ? [] : await convertTo(foreign, own, schema)
       const byObject = new Map(foreign.map((object, index) => [object, converted[index] ?? object]))
-      return settled.map((object) => byObject.get(object) ?? object)
+      return defaulted.map((object) => byObject.get(object) ?? object)
     },
   }
 }

@@ -28,8 +28,8 @@ function ownProblems(schema: Schema, path: string): readonly FieldError[] {
   const { default: value } = schema
   if (value === undefined || value === null) return []
   const isResource = schema['x-kubernetes-embedded-resource'] === true
-  const settled = pruneAndDefault(value, schema, isResource, { withoutDefaults: true })
-  if (!deepEqual(settled, value)) return [invalidValue(path, value, 'must not have unknown fields')]
+  const pruned = pruneAndDefault(value, schema, isResource, { withoutDefaults: true })
+  if (!deepEqual(pruned, value)) return [invalidValue(path, value, 'must not have unknown fields')]
   return [
     ...valueProblems(value, schema, path),
     ...embeddedProblems(value, schema, path),

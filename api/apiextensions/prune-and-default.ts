@@ -36,61 +36,61 @@ export function pruneAndDefault(
   isResource: boolean,
   options: PruneOptions = {},
 ): unknown {
-  return settleValue(value, schema, { keepsUnknown: false, isResource, path: '' }, options)
+  return normalizeValue(value, schema, { keepsUnknown: false, isResource, path: '' }, options)
 }
 
-function settleValue(
+function normalizeValue(
   value: unknown,
   schema: Schema | undefined,
-  place: Location,
+  location: Location,
   options: PruneOptions,
 ): unknown {
   if (options.skipsPreserved && preserves(schema)) return value
-  if (isArray(value)) return settleList(value, schema, place, options)
+  if (isArray(value)) return normalizeList(value, schema, location, options)
   if (!isObject(value)) return value
-  const isResource = place.isResource || schema?.['x-kubernetes-embedded-resource'] === true
-  const keepsUnknown = preserves(schema) || place.keepsUnknown
-  return settleObject(value, schema, { ...place, isResource, keepsUnknown }, options)
+  const isResource = location.isResource || schema?.['x-kubernetes-embedded-resource'] === true
+  const keepsUnknown = preserves(schema) || location.keepsUnknown
+  return normalizeObject(value, schema, { ...location, isResource, keepsUnknown }, options)
 }
 
-function settleList(
+function normalizeList(
   list: readonly unknown[],
   schema: Schema | undefined,
-  place: Location,
+  location: Location,
   options: PruneOptions,
 ): readonly unknown[] {
-  const keepsUnknown = place.keepsUnknown || preserves(schema)
+  const keepsUnknown = location.keepsUnknown || preserves(schema)
   let isChanged = false
   const next = list.map((item, index) => {
-    const path = `${place.path}[${index}]`
-    const settled = settleValue(
+    const path = `${location.path}[${index}]`
+    const normalized = normalizeValue(
       orDefault(item, schema?.items, options),
       schema?.items,
       { keepsUnknown, isResource: false, path },
       options,
     )
-    if (settled !== item) isChanged = true
-    return settled
+    if (normalized !== item) isChanged = true
+    return normalized
   })
   return isChanged ? next : list
 }
 
-function settleObject(
+function normalizeObject(
   object: JsonObject,
   schema: Schema | undefined,
-  place: Location,
+  location: Location,
   options: PruneOptions,
 ): JsonObject {
   const result: Record<string, unknown> = {}
   let isChanged = false
   for (const name of Object.keys(object)) {
     const value = object[name]
-    if (place.isResource && metaFields.has(name)) {
+    if (location.isResource && metaFields.has(name)) {
       setField(result, name, value)
       continue
     }
-    const path = place.path === '' ? name : `${place.path}.${name}`
-    if (!isKnown(schema, name) && !place.keepsUnknown) {
+    const path = location.path === '' ? name : `${location.path}.${name}`
+    if (!isKnown(schema, name) && !location.keepsUnknown) {
       options.unknownFields?.push(path)
       isChanged = true
       continue
@@ -101,14 +101,14 @@ function settleObject(
       isChanged = true
       continue
     }
-    const settled =
-      own === undefined && place.keepsUnknown
+    const normalized =
+      own === undefined && location.keepsUnknown
         ? value
-        : settleValue(given, own, { keepsUnknown: false, isResource: false, path }, options)
-    if (settled !== value) isChanged = true
-    setField(result, name, settled)
+        : normalizeValue(given, own, { keepsUnknown: false, isResource: false, path }, options)
+    if (normalized !== value) isChanged = true
+    setField(result, name, normalized)
   }
-  const hasDefaults = options.withoutDefaults !== true && fillDefaults(result, schema, place, options)
+  const hasDefaults = options.withoutDefaults !== true && fillDefaults(result, schema, location, options)
   return isChanged || hasDefaults ? result : object
 }
 
@@ -136,7 +136,7 @@ function defaultedNames(schema: Schema): readonly string[] {
 function fillDefaults(
   object: Record<string, unknown>,
   schema: Schema | undefined,
-  place: Location,
+  location: Location,
   options: PruneOptions,
 ): boolean {
   if (schema === undefined) return false
@@ -144,8 +144,8 @@ function fillDefaults(
   for (const name of defaultedNames(schema)) {
     if (Object.hasOwn(object, name)) continue
     const own = ownProperty(schema, name)
-    const inner = { keepsUnknown: false, isResource: false, path: `${place.path}.${name}` }
-    setField(object, name, settleValue(deepClone(own?.default), own, inner, options))
+    const inner = { keepsUnknown: false, isResource: false, path: `${location.path}.${name}` }
+    setField(object, name, normalizeValue(deepClone(own?.default), own, inner, options))
     isChanged = true
   }
   return isChanged

@@ -13,7 +13,7 @@ import { compiledRules } from './rules.ts'
 const expressionCostMax = 10_000_000
 const schemaCostMax = 100_000_000
 /** How many of the most expensive expressions to report when the total exceeds the limit. */
-const blamedMax = 4
+const reportedMax = 4
 
 export interface ExpressionCost {
   readonly path: string
@@ -22,12 +22,12 @@ export interface ExpressionCost {
 }
 
 /** The worst-case costs of a schema's own expressions, excluding its descendants. */
-export function ruleCosts(schema: Schema, place: SchemaLocation): readonly ExpressionCost[] {
+export function ruleCosts(schema: Schema, location: SchemaLocation): readonly ExpressionCost[] {
   const extent = schemaExtent(schema)
-  const occurrences = Number.isFinite(place.occurrences) ? place.occurrences : occurrencesMax(schema)
-  return compiledRules(schema, place.level === 'root').flatMap(
+  const occurrences = Number.isFinite(location.occurrences) ? location.occurrences : occurrencesMax(schema)
+  return compiledRules(schema, location.level === 'root').flatMap(
     ({ program, message }, index): readonly ExpressionCost[] => {
-      const path = `${place.path}.x-kubernetes-validations[${index}]`
+      const path = `${location.path}.x-kubernetes-validations[${index}]`
       return [
         { path, field: 'rule', cost: (program?.estimateCost(extent) ?? 0) * occurrences },
         { path, field: 'messageExpression', cost: message?.estimateCost(extent) ?? 0 },
@@ -44,13 +44,13 @@ export function costProblems(costs: readonly ExpressionCost[], rootPath: string)
     )
   const total = costs.reduce((sum, { cost }) => sum + cost, 0)
   if (total <= schemaCostMax) return single
-  const dearest = costs
+  const mostExpensive = costs
     .filter(({ cost }) => cost >= schemaCostMax / 100)
     .sort((a, b) => b.cost - a.cost)
-    .slice(0, blamedMax)
+    .slice(0, reportedMax)
   return collect(
     single,
-    dearest.map(({ path, field }) =>
+    mostExpensive.map(({ path, field }) =>
       forbiddenField(
         `${path}.${field}`,
         'contributed to estimated rule cost total exceeding cost limit for entire OpenAPIv3 schema',

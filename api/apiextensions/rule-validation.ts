@@ -14,15 +14,15 @@ const reasons = ['FieldValueDuplicate', 'FieldValueForbidden', 'FieldValueInvali
 /** @param isBroken the schema or a descendant is invalid, so compiling would only add redundant errors */
 export function ruleDefinitionProblems(
   schema: Schema,
-  place: SchemaLocation,
+  location: SchemaLocation,
   isBroken: boolean,
 ): readonly FieldError[] {
   const rules = schema['x-kubernetes-validations'] ?? []
-  const at = (index: number) => `${place.path}.x-kubernetes-validations[${index}]`
+  const at = (index: number) => `${location.path}.x-kubernetes-validations[${index}]`
   const problems = rules.flatMap((rule, index) => textProblems(rule, schema, at(index)))
   if (problems.length > 0 || isBroken) return problems
-  return compiledRules(schema, place.level === 'root').flatMap((compiled, index) =>
-    compilerProblems(compiled, place, at(index)),
+  return compiledRules(schema, location.level === 'root').flatMap((compiled, index) =>
+    compilerProblems(compiled, location, at(index)),
   )
 }
 
@@ -45,17 +45,17 @@ function textProblems(rule: ValidationRule, schema: Schema, path: string): reado
   if (reason !== undefined && !reasons.includes(reason))
     problems.push(notSupported(`${path}.reason`, reason, reasons))
   if (fieldPath) {
-    const say = (text: string) => problems.push(invalidValue(`${path}.fieldPath`, fieldPath, text))
-    if (fieldPath.trim() === '') say('fieldPath must be non-empty if specified')
-    else if (hasLineBreak(fieldPath)) say('fieldPath must not contain line breaks')
-    else if ('problem' in fieldPathSchema(fieldPath, schema)) say('fieldPath must be a valid path')
+    const report = (text: string) => problems.push(invalidValue(`${path}.fieldPath`, fieldPath, text))
+    if (fieldPath.trim() === '') report('fieldPath must be non-empty if specified')
+    else if (hasLineBreak(fieldPath)) report('fieldPath must not contain line breaks')
+    else if ('problem' in fieldPathSchema(fieldPath, schema)) report('fieldPath must be a valid path')
   }
   return problems
 }
 
 function compilerProblems(
   compiled: CompiledRule,
-  place: SchemaLocation,
+  location: SchemaLocation,
   path: string,
 ): readonly FieldError[] {
   const { rule, usesOldSelf } = compiled
@@ -65,12 +65,12 @@ function compilerProblems(
   if (problem !== undefined) problems.push(invalidValue(`${path}.rule`, rule, problem))
   if (messageProblem !== undefined)
     problems.push(invalidValue(`${path}.messageExpression`, rule, `messageExpression ${messageProblem}`))
-  if (usesOldSelf && place.uncorrelatable !== undefined)
+  if (usesOldSelf && location.uncorrelatable !== undefined)
     problems.push(
       invalidValue(
         `${path}.rule`,
         rule.rule,
-        `oldSelf cannot be used on the uncorrelatable portion of the schema within ${place.uncorrelatable}`,
+        `oldSelf cannot be used on the uncorrelatable portion of the schema within ${location.uncorrelatable}`,
       ),
     )
   if (!usesOldSelf && rule.optionalOldSelf !== undefined)

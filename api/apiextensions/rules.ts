@@ -37,7 +37,7 @@ const messageBytesMax = 5 * 1024
 const known = new WeakMap<Schema, readonly CompiledRule[]>()
 
 /** Whether the expression uses the variable `oldSelf`. String literals and field names do not count. */
-function namesOldSelf(text: string): boolean {
+function referencesOldSelf(text: string): boolean {
   const withoutTexts = text.replace(/"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'/g, '""')
   return /(?<![\w.])oldSelf\b/.test(withoutTexts)
 }
@@ -69,7 +69,7 @@ function compileRule(rule: ValidationRule, self: CelType): CompiledRule {
     problem,
     message: message.program,
     messageProblem: message.problem,
-    usesOldSelf: namesOldSelf(rule.rule),
+    usesOldSelf: referencesOldSelf(rule.rule),
   }
 }
 
@@ -115,7 +115,7 @@ interface Location {
 }
 
 /** Aborts the traversal when the cost budget is exhausted. */
-class BudgetSpent extends Error {}
+class BudgetExhausted extends Error {}
 
 class Run {
   readonly problems: FieldError[] = []
@@ -127,79 +127,80 @@ class Run {
   }
 
   /** Evaluates the rules for a value and its descendants. */
-  walk(value: unknown, schema: Schema, place: Location): void {
+  walk(value: unknown, schema: Schema, location: Location): void {
     if (value === null || value === undefined || !reachesRules(schema)) return
-    this.#runRules(value, schema, place)
-    if (isArray(value)) this.#walkList(value, schema, place)
-    else if (isObject(value)) this.#walkObject(value, schema, place)
+    this.#runRules(value, schema, location)
+    if (isArray(value)) this.#walkList(value, schema, location)
+    else if (isObject(value)) this.#walkObject(value, schema, location)
   }
 
-  #walkList(list: readonly unknown[], schema: Schema, place: Location): void {
+  #walkList(list: readonly unknown[], schema: Schema, location: Location): void {
     const { items } = schema
     if (items === undefined) return
-    const oldOf = oldItems(schema, place.old)
+    const oldOf = oldItems(schema, location.old)
     for (const [index, item] of list.entries()) {
       const old = oldOf(item)
       this.walk(item, items, {
-        path: `${place.path}[${index}]`,
+        path: `${location.path}[${index}]`,
         isRoot: false,
         old,
-        isUnchanged: old ? () => deepEqual(old.value, item) : place.isUnchanged,
+        isUnchanged: old ? () => deepEqual(old.value, item) : location.isUnchanged,
       })
     }
   }
 
-  #walkObject(object: JsonObject, schema: Schema, place: Location): void {
+  #walkObject(object: JsonObject, schema: Schema, location: Location): void {
     const values = valueSchema(schema)
     for (const [name, value] of Object.entries(object)) {
       const own = ownProperty(schema, name)
       const inner = own ?? values
       if (inner === undefined) continue
-      const old = oldField(place.old, name)
+      const old = oldField(location.old, name)
       this.walk(value, inner, {
-        path: own === undefined ? `${place.path}[${name}]` : join(place.path, name),
+        path: own === undefined ? `${location.path}[${name}]` : join(location.path, name),
         isRoot: false,
         old,
-        isUnchanged: old ? () => deepEqual(old.value, value) : place.isUnchanged,
+        isUnchanged: old ? () => deepEqual(old.value, value) : location.isUnchanged,
       })
     }
   }
 
-  #runRules(value: unknown, schema: Schema, place: Location): void {
-    const rules = compiledRules(schema, place.isRoot)
+  #runRules(value: unknown, schema: Schema, location: Location): void {
+    const rules = compiledRules(schema, location.isRoot)
     if (rules.length === 0) return
-    const isResource = place.isRoot || schema['x-kubernetes-embedded-resource'] === true
+    const isResource = location.isRoot || schema['x-kubernetes-embedded-resource'] === true
     const type = schemaType(trusted<JsonObject>(schema), { isResource })
     const self = fromJson(value, type)
-    const oldSelf = place.old && place.old.value !== null ? fromJson(place.old.value, type) : undefined
-    for (const compiled of rules) this.#runRule(compiled, { self, oldSelf, schema, place })
+    const oldSelf =
+      location.old && location.old.value !== null ? fromJson(location.old.value, type) : undefined
+    for (const compiled of rules) this.#runRule(compiled, { self, oldSelf, schema, location })
   }
 
   #runRule(compiled: CompiledRule, at: RuleInput): void {
     const { rule, program, usesOldSelf, problem } = compiled
-    const { schema, place } = at
-    const shown = place.path === '' ? '<nil>' : place.path
-    const say = (text: string) => this.problems.push(invalidValue(shown, schema.type ?? '', text))
+    const { schema, location } = at
+    const shown = location.path === '' ? '<nil>' : location.path
+    const report = (text: string) => this.problems.push(invalidValue(shown, schema.type ?? '', text))
     if (problem !== undefined) {
-      say(`rule compile error: ${problem}`)
+      report(`rule compile error: ${problem}`)
       return
     }
     const isOptional = rule.optionalOldSelf === true
     if (program === undefined || (usesOldSelf && at.oldSelf === undefined && !isOptional)) return
     const variables = variablesOf(at, isOptional)
-    const outcome = this.#evaluate(program, variables, { what: `rule: ${nameOf(rule)}`, say })
+    const outcome = this.#evaluate(program, variables, { what: `rule: ${nameOf(rule)}`, report })
     if (outcome === true || outcome === undefined) return
-    if (!usesOldSelf && place.isUnchanged()) return
+    if (!usesOldSelf && location.isUnchanged()) return
     const text = this.#messageOf(compiled, variables) ?? defaultMessage(rule)
-    const field = rule.fieldPath ? join(place.path, rule.fieldPath.replace(/^\./, '')) : shown
+    const field = rule.fieldPath ? join(location.path, rule.fieldPath.replace(/^\./, '')) : shown
     this.problems.push(problemFor(rule.reason, { field, value: schema.type ?? '', text }))
   }
 
-  /** If evaluation fails, records the error and returns undefined. @throws BudgetSpent */
+  /** If evaluation fails, records the error and returns undefined. @throws BudgetExhausted */
   #evaluate(
     program: Program,
     variables: Variables,
-    { what, say }: { readonly what: string; readonly say: (text: string) => void },
+    { what, report }: { readonly what: string; readonly report: (text: string) => void },
   ): CelValue | undefined {
     const limit = Math.min(costPerCallMax, this.#budget)
     const meter = new CostMeter(limit, this.#onCost)
@@ -207,15 +208,15 @@ class Run {
       return program.evaluate(variables, meter)
     } catch (error) {
       if (error instanceof CostError) {
-        say(
+        report(
           limit < costPerCallMax
             ? 'validation failed due to running out of cost budget, no further validation rules will be run'
             : `'${error.message}': no further validation rules will be run due to call cost exceeds limit for ${what}`,
         )
-        throw new BudgetSpent()
+        throw new BudgetExhausted()
       }
       if (!(error instanceof CelError)) throw error
-      say(
+      report(
         error.message.startsWith('no such overload')
           ? `'${error.message}': call arguments did not match a supported operator, function or macro signature for ${what}`
           : `${error.message} evaluating ${what}`,
@@ -230,7 +231,7 @@ class Run {
     if (message === undefined) return undefined
     const value = this.#evaluate(message, variables, {
       what: `messageExpression: ${JSON.stringify(rule.messageExpression)}`,
-      say: () => {},
+      report: () => {},
     })
     const text = typeof value === 'string' ? value.trim() : ''
     return text === '' || text.length > messageBytesMax || text.includes('\n') ? undefined : text
@@ -243,7 +244,7 @@ interface RuleInput {
   readonly self: CelValue
   readonly oldSelf: CelValue | undefined
   readonly schema: Schema
-  readonly place: Location
+  readonly location: Location
 }
 
 function variablesOf({ self, oldSelf }: RuleInput, isOptional: boolean): Variables {
@@ -295,7 +296,7 @@ export function ruleProblems(
   try {
     run.walk(object, schema, { path: '', isRoot: true, old, isUnchanged })
   } catch (error) {
-    if (!(error instanceof BudgetSpent)) throw error
+    if (!(error instanceof BudgetExhausted)) throw error
   }
   return run.problems
 }

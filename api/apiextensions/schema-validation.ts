@@ -64,18 +64,18 @@ export function* schemaProblems(
   const pending: (readonly [Schema, SchemaLocation])[] = [[schema, root]]
   for (let next = pending.pop(); next !== undefined; next = pending.pop()) {
     yield
-    const [part, place] = next
-    problems.push(...problemsAt(part, place))
+    const [part, location] = next
+    problems.push(...problemsAt(part, location))
     if ((part['x-kubernetes-validations'] ?? []).length > 0) ruled.push(next)
-    pending.push(...partsBelow(part, place).reverse())
+    pending.push(...partsBelow(part, location).reverse())
   }
   const costs: ExpressionCost[] = []
-  for (const [part, place] of ruled) {
+  for (const [part, location] of ruled) {
     yield
-    const isBroken = problems.some(({ field }) => field.startsWith(place.path))
-    const ofRules = ruleDefinitionProblems(part, place, isBroken)
+    const isBroken = problems.some(({ field }) => field.startsWith(location.path))
+    const ofRules = ruleDefinitionProblems(part, location, isBroken)
     problems.push(...ofRules)
-    if (!isBroken && ofRules.length === 0) costs.push(...ruleCosts(part, place))
+    if (!isBroken && ofRules.length === 0) costs.push(...ruleCosts(part, location))
   }
   problems.push(...costProblems(costs, path), ...incompleteness(schema, schema, path, path))
   if (problems.length === 0) problems.push(...defaultProblems(schema, path))
@@ -83,27 +83,27 @@ export function* schemaProblems(
 }
 
 /** Validates one schema node, excluding its descendants. */
-function problemsAt(schema: Schema, place: SchemaLocation): readonly FieldError[] {
-  const { path } = place
+function problemsAt(schema: Schema, location: SchemaLocation): readonly FieldError[] {
+  const { path } = location
   return [
-    ...unsupported(schema, place),
-    ...shapeProblems(schema, place),
+    ...unsupported(schema, location),
+    ...shapeProblems(schema, location),
     ...listTypeProblems(schema, path),
     ...junctorProblems(schema, path, isLooseIntOrString(schema)),
   ]
 }
 
-function partsBelow(schema: Schema, place: SchemaLocation): (readonly [Schema, SchemaLocation])[] {
-  const { path, level } = place
+function partsBelow(schema: Schema, location: SchemaLocation): (readonly [Schema, SchemaLocation])[] {
+  const { path, level } = location
   const parts: (readonly [Schema, SchemaLocation])[] = []
   const values = valueSchema(schema)
-  const occurrences = place.occurrences * ((values ? schema.maxProperties : schema.maxItems) ?? Infinity)
+  const occurrences = location.occurrences * ((values ? schema.maxProperties : schema.maxItems) ?? Infinity)
   if (values !== undefined) {
     const reason = 'inside additionalProperties applying to object metadata'
-    const noDefaults = place.isInsideMeta ? reason : place.noDefaults
+    const noDefaults = location.isInsideMeta ? reason : location.noDefaults
     parts.push([
       values,
-      { ...place, path: `${path}.additionalProperties`, level: 'field', noDefaults, occurrences },
+      { ...location, path: `${path}.additionalProperties`, level: 'field', noDefaults, occurrences },
     ])
   }
   const isResource = level === 'root' || schema['x-kubernetes-embedded-resource'] === true
@@ -112,26 +112,26 @@ function partsBelow(schema: Schema, place: SchemaLocation): (readonly [Schema, S
     parts.push([
       property,
       {
-        ...place,
+        ...location,
         path: `${path}.properties[${name}]`,
         level: 'field',
-        isInsideMeta: place.isInsideMeta || isMeta,
-        noDefaults: isMeta && level === 'root' ? `in top-level ${name}` : place.noDefaults,
+        isInsideMeta: location.isInsideMeta || isMeta,
+        noDefaults: isMeta && level === 'root' ? `in top-level ${name}` : location.noDefaults,
       },
     ])
   }
   if (isObject(schema.items)) {
     const isMap = schema['x-kubernetes-list-type'] === 'map'
-    const uncorrelatable = place.uncorrelatable ?? (isMap ? undefined : path)
+    const uncorrelatable = location.uncorrelatable ?? (isMap ? undefined : path)
     parts.push([
       schema.items,
-      { ...place, path: `${path}.items`, level: 'item', uncorrelatable, occurrences },
+      { ...location, path: `${path}.items`, level: 'item', uncorrelatable, occurrences },
     ])
   }
   return parts
 }
 
-const notThere = [
+const unsupportedKeywords = [
   'id',
   'additionalItems',
   'patternProperties',
@@ -145,7 +145,7 @@ function unsupported(
   schema: Schema,
   { path, noDefaults, isInsideMeta }: SchemaLocation,
 ): readonly FieldError[] {
-  const problems: FieldError[] = notThere
+  const problems: FieldError[] = unsupportedKeywords
     .filter((name) => schema[name] !== undefined && schema[name] !== '')
     .map((name) => forbiddenField(`${path}.${name}`, `${name} is not supported`))
   const { type } = schema
@@ -179,8 +179,8 @@ const emptyTypeTexts: Readonly<Record<SchemaLocation['level'], string>> = {
 }
 
 /** Checks that the schema specifies exactly one structure for its value. */
-function shapeProblems(schema: Schema, place: SchemaLocation): readonly FieldError[] {
-  const { path, level } = place
+function shapeProblems(schema: Schema, location: SchemaLocation): readonly FieldError[] {
+  const { path, level } = location
   const { type = '', additionalProperties, properties = {} } = schema
   const problems: FieldError[] = []
   const isEmbedded = schema['x-kubernetes-embedded-resource'] === true
@@ -223,7 +223,7 @@ function shapeProblems(schema: Schema, place: SchemaLocation): readonly FieldErr
         'must not be empty if x-kubernetes-embedded-resource is true without x-kubernetes-preserve-unknown-fields',
       ),
     )
-  return [...problems, ...intOrStringProblems(schema, path), ...metaProblems(schema, place, isEmbedded)]
+  return [...problems, ...intOrStringProblems(schema, path), ...metaProblems(schema, location, isEmbedded)]
 }
 
 function intOrStringProblems(schema: Schema, path: string): readonly FieldError[] {

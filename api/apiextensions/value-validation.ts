@@ -48,8 +48,8 @@ function check(value: unknown, schema: Schema, path: string, old: Old | undefine
   ]
   const problems = parts.flatMap((part) => part.problems)
   const matches = parts.reduce((sum, part) => sum + part.matches, 1)
-  const isExcused = problems.length > 0 && old !== undefined && deepEqual(old.value, value)
-  return { problems: isExcused ? [] : problems, matches }
+  const isRatcheted = problems.length > 0 && old !== undefined && deepEqual(old.value, value)
+  return { problems: isRatcheted ? [] : problems, matches }
 }
 
 function fits(matches = 1): Result {
@@ -88,8 +88,8 @@ function checkType(value: unknown, schema: Schema, path: string): Result {
   const found = typeOf(value)
   if (found === 'null')
     return schema.nullable === true ? fits() : fails(typeError(path, wanted.join(','), found))
-  const isFit = wanted.includes(found) || (found === 'integer' && wanted.includes('number'))
-  return isFit ? fits() : fails(typeError(path, wanted.join(','), found))
+  const hasExpectedType = wanted.includes(found) || (found === 'integer' && wanted.includes('number'))
+  return hasExpectedType ? fits() : fails(typeError(path, wanted.join(','), found))
 }
 
 function checkEnum(value: unknown, { enum: allowed }: Schema, path: string): Result {
@@ -131,15 +131,16 @@ function checkNumber(value: number, schema: Schema, path: string): Result {
   const { maximum, minimum, multipleOf } = schema
   const exact = exactValue(value)
   const problems: FieldError[] = []
-  const say = (detail: string) => problems.push(invalidValue(path, value, `${path} in body ${detail}`))
-  if (multipleOf !== undefined && !isMultiple(value, multipleOf)) say(`should be a multiple of ${multipleOf}`)
+  const report = (detail: string) => problems.push(invalidValue(path, value, `${path} in body ${detail}`))
+  if (multipleOf !== undefined && !isMultiple(value, multipleOf))
+    report(`should be a multiple of ${multipleOf}`)
   if (minimum !== undefined) {
     if (schema.exclusiveMinimum === true ? exact <= minimum : exact < minimum)
-      say(`should be greater than ${schema.exclusiveMinimum === true ? '' : 'or equal to '}${minimum}`)
+      report(`should be greater than ${schema.exclusiveMinimum === true ? '' : 'or equal to '}${minimum}`)
   }
   if (maximum !== undefined) {
     if (schema.exclusiveMaximum === true ? exact >= maximum : exact > maximum)
-      say(`should be less than ${schema.exclusiveMaximum === true ? '' : 'or equal to '}${maximum}`)
+      report(`should be less than ${schema.exclusiveMaximum === true ? '' : 'or equal to '}${maximum}`)
   }
   return { problems, matches: problems.length === 0 ? 1 : 0 }
 }
@@ -222,7 +223,7 @@ function checkJunctors(value: unknown, schema: Schema, path: string, old: Old | 
   if (allOf.length + anyOf.length + oneOf.length === 0 && not === undefined) return fits()
   const problems: FieldError[] = []
   // Upstream reports the field as `<nil>` and includes the path only in the message.
-  const say = (text: string) => problems.push(invalidValue('<nil>', '', `${JSON.stringify(path)} ${text}`))
+  const report = (text: string) => problems.push(invalidValue('<nil>', '', `${JSON.stringify(path)} ${text}`))
   let matches = 1
   const add = (result: Result) => {
     problems.push(...result.problems)
@@ -231,7 +232,7 @@ function checkJunctors(value: unknown, schema: Schema, path: string, old: Old | 
   if (anyOf.length > 0) {
     const results = anyOf.map((one) => check(value, one, path, old))
     const fit = results.find((result) => result.problems.length === 0)
-    if (!fit) say('must validate at least one schema (anyOf)')
+    if (!fit) report('must validate at least one schema (anyOf)')
     add(fit ?? nearest(results))
   }
   if (oneOf.length > 0) {
@@ -239,15 +240,16 @@ function checkJunctors(value: unknown, schema: Schema, path: string, old: Old | 
     const fitting = results.filter((result) => result.problems.length === 0)
     if (fitting.length !== 1) {
       const found = fitting.length === 0 ? 'none valid' : `${fitting.length} valid alternatives`
-      say(`must validate one and only one schema (oneOf). Found ${found}`)
+      report(`must validate one and only one schema (oneOf). Found ${found}`)
     }
     add(fitting[0] ?? nearest(results))
   }
   const all = allOf.map((one) => check(value, one, path, old))
   for (const result of all) add(result)
   const wrong = all.filter((result) => result.problems.length > 0).length
-  if (wrong > 0) say(`must validate all the schemas (allOf)${wrong === all.length ? '. None validated' : ''}`)
+  if (wrong > 0)
+    report(`must validate all the schemas (allOf)${wrong === all.length ? '. None validated' : ''}`)
   if (not !== undefined && check(value, not, path, undefined).problems.length === 0)
-    say('must not validate the schema (not)')
+    report('must not validate the schema (not)')
   return { problems, matches }
 }

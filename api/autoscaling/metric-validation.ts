@@ -74,14 +74,14 @@ export function validateScalingRules(at: string, rules: HPAScalingRules | undefi
 }
 
 function targetProblems(at: string, source: Source, target: Partial<MetricTarget> = {}): Problems {
-  const ways = amounts[source]
-  const given = ways.filter((name) => target[name] !== undefined)
+  const targetFields = amounts[source]
+  const given = targetFields.filter((name) => target[name] !== undefined)
   return collect(
     requireEnum(`${at}.type`, target.type, ['AverageValue', 'Utilization', 'Value']),
-    given.length === 0 && required(`${at}.${ways[0]}`, `must set ${ways.join(' or ')}`),
+    given.length === 0 && required(`${at}.${targetFields[0]}`, `must set ${targetFields.join(' or ')}`),
     given.length > 1 &&
       source !== 'object' &&
-      forbiddenField(`${at}.${ways[1]}`, `may not set both ${ways.join(' and ')}`),
+      forbiddenField(`${at}.${targetFields[1]}`, `may not set both ${targetFields.join(' and ')}`),
     given
       .filter((name) => (tryParseQuantity(target[name])?.nano ?? 0n) <= 0n)
       .map((name) => invalidValue(`${at}.${name}`, target[name], 'must be positive')),

@@ -71,8 +71,10 @@ function validate({ spec }: Job): readonly FieldError[] {
 function validateUpdate(next: Job, previous: Job): readonly FieldError[] {
   const [after, before] = [next.spec, previous.spec]
   // Scheduling directives are mutable while the Job is suspended and has not started.
-  const isSteerable = before?.suspend === true && previous.status?.startTime === undefined
-  const template = isSteerable ? steeredAs(before?.template, after?.template) : before?.template
+  const hasMutableScheduling = before?.suspend === true && previous.status?.startTime === undefined
+  const template = hasMutableScheduling
+    ? withSchedulingOf(before?.template, after?.template)
+    : before?.template
   const isElastic = before?.completionMode === 'Indexed' && after?.completions === after?.parallelism
   return [
     ...(isElastic ? [] : immutableProblems(after?.completions, before?.completions, 'spec.completions')),
@@ -91,7 +93,7 @@ function validateUpdate(next: Job, previous: Job): readonly FieldError[] {
 }
 
 /** Returns `template` with the scheduling directives, labels and annotations of `other`. */
-function steeredAs(
+function withSchedulingOf(
   template: PodTemplateSpec | undefined,
   other: PodTemplateSpec | undefined,
 ): PodTemplateSpec | undefined {

@@ -207,9 +207,9 @@ t.test('a pathological regular expression does not block the process', async (t)
 })
 
 t.test('the authorizer receives all request attributes', async (t) => {
-  const asked: unknown[] = []
+  const checks: unknown[] = []
   const authorizer = authorizerValue((question) => {
-    asked.push(question)
+    checks.push(question)
     return { allowed: question.verb === 'get', reason: 'because' }
   })
   const program = compile(
@@ -217,7 +217,7 @@ t.test('the authorizer receives all request attributes', async (t) => {
     { variables: new Map([['authorizer', authorizerVariable]]) },
   )
   t.equal(program.evaluate(new Map([['authorizer', authorizer]])), true)
-  t.same(asked, [
+  t.same(checks, [
     {
       serviceAccount: { namespace: 'ns', name: 'sa' },
       group: 'apps',

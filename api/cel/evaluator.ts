@@ -48,7 +48,7 @@ export const listCost = 10
 export const mapCost = 30
 export const messageCost = 40
 /** The overhead of one loop iteration, for its condition and accumulator. */
-const roundCost = 3
+const iterationCost = 3
 const traversalFactor = 0.1
 
 /** The length of a string, list or map, and 1 for other values. */
@@ -311,7 +311,7 @@ export class Evaluator {
     if (range instanceof CelList) {
       let index = 0n
       for (const item of range) {
-        this.#meter.charge(roundCost)
+        this.#meter.charge(iterationCost)
         if (second === undefined) yield withVariable(variables, first, item)
         else yield withVariable(withVariable(variables, first, index), second, item)
         index += 1n
@@ -320,7 +320,7 @@ export class Evaluator {
     }
     if (!(range instanceof CelMap)) throw noSuchOverload()
     for (const key of range.keys()) {
-      this.#meter.charge(roundCost)
+      this.#meter.charge(iterationCost)
       const scope = withVariable(variables, first, key)
       yield second === undefined ? scope : withVariable(scope, second, range.get(mapKeyOf(key) ?? '') ?? null)
     }
@@ -408,7 +408,7 @@ function keyText(key: CelValue): string {
 
 function operatorCost(operator: string, left: CelValue, right: CelValue): number {
   if (operator === 'in') return right instanceof CelList ? Math.max(1, right.size) : 1
-  const isJoining = operator === '+' && (typeof left === 'string' || left instanceof CelList)
-  const size = isJoining ? sizeOf(left) + sizeOf(right) : Math.min(sizeOf(left), sizeOf(right))
+  const isConcatenation = operator === '+' && (typeof left === 'string' || left instanceof CelList)
+  const size = isConcatenation ? sizeOf(left) + sizeOf(right) : Math.min(sizeOf(left), sizeOf(right))
   return Math.max(1, Math.ceil(size * traversalFactor))
 }

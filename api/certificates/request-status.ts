@@ -28,7 +28,7 @@ export function approvalProblems(
   next: CertificateSigningRequest,
   previous: CertificateSigningRequest,
 ): readonly FieldError[] {
-  return [...conditionProblems(next), ...lostProblems(next, previous)]
+  return [...conditionProblems(next), ...removedConditionProblems(next, previous)]
 }
 
 /**
@@ -40,7 +40,7 @@ export function signingProblems(
 ): readonly FieldError[] {
   return [
     ...conditionProblems(next),
-    ...lostProblems(next, previous),
+    ...removedConditionProblems(next, previous),
     ...decisions.flatMap((type) =>
       decisionProblems(type, conditionsOf(next, type), conditionsOf(previous, type)),
     ),
@@ -77,7 +77,7 @@ function conditionProblems({ status }: CertificateSigningRequest): readonly Fiel
 }
 
 /** Final conditions cannot be removed. Otherwise a denied request could later be signed. */
-function lostProblems(
+function removedConditionProblems(
   next: CertificateSigningRequest,
   previous: CertificateSigningRequest,
 ): readonly FieldError[] {

@@ -11,7 +11,7 @@ import {
   requireText,
 } from '../meta/field-checks.ts'
 import { required } from '../meta/field-error.ts'
-import { ordinaryAddressProblems } from '../meta/ip-validation.ts'
+import { nonSpecialIpProblems } from '../meta/ip-validation.ts'
 import { mapList, withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import { dns1123LabelProblems, dns1123SubdomainProblems, qualifiedNameProblems } from '../meta/names.ts'
@@ -30,7 +30,7 @@ function setDefaults(endpointsObject: Endpoints): Endpoints {
 
 function validateSubset({ addresses, notReadyAddresses, ports = [] }: EndpointSubset, at: string): Problems {
   const addressProblems = (field: string, address: EndpointAddress): Problems =>
-    collect(ordinaryAddressProblems(`${field}.ip`, address.ip ?? ''), endpointNameProblems(field, address))
+    collect(nonSpecialIpProblems(`${field}.ip`, address.ip ?? ''), endpointNameProblems(field, address))
   return collect(
     !addresses?.length &&
       !notReadyAddresses?.length &&

@@ -49,8 +49,10 @@ function orderProblems(field: string, { next, previous }: Change<Container>): re
 
 /** A kubelet that supports resizing reports resources in the container status. */
 function supportProblems({ status }: Pod): readonly FieldError[] {
-  const isBlind = (status?.containerStatuses ?? []).some((container) => container.resources === undefined)
-  if (status?.phase !== 'Running' || !isBlind) return []
+  const lacksResizeSupport = (status?.containerStatuses ?? []).some(
+    (container) => container.resources === undefined,
+  )
+  if (status?.phase !== 'Running' || !lacksResizeSupport) return []
   return [forbiddenField('spec', 'Pod running on node without support for resize')]
 }
 

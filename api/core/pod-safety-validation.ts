@@ -47,8 +47,8 @@ export function podSafetyProblems(spec: PodSpec, field: string): readonly FieldE
     ...dnsProblems(spec, field),
     ...aliasProblems(spec, `${field}.hostAliases`),
     ...spreadProblems(spec, `${field}.topologySpreadConstraints`),
-    ...containersByField(spec).flatMap(([place, container]) =>
-      containerProblems(container, `${field}.${place}`),
+    ...containersByField(spec).flatMap(([itemPath, container]) =>
+      containerProblems(container, `${field}.${itemPath}`),
     ),
   ]
 }
@@ -61,18 +61,19 @@ function profileProblems(
 ): readonly FieldError[] {
   if (profile === undefined) return []
   const { type = '', localhostProfile } = profile
-  const place = `${at}.localhostProfile`
+  const profileField = `${at}.localhostProfile`
   if (type === '') return [required(`${at}.type`)]
   if (type !== 'Localhost') {
     return [
       ...checkEnum(`${at}.type`, type, profileTypes),
       ...(localhostProfile === undefined
         ? []
-        : [invalidValue(place, localhostProfile, `can only be set when ${sort} type is Localhost`)]),
+        : [invalidValue(profileField, localhostProfile, `can only be set when ${sort} type is Localhost`)]),
     ]
   }
-  if ((localhostProfile ?? '') === '') return [required(place, `must be set when ${sort} type is Localhost`)]
-  return sort === 'seccomp' ? checkText(place, localhostProfile, localPathProblems) : []
+  if ((localhostProfile ?? '') === '')
+    return [required(profileField, `must be set when ${sort} type is Localhost`)]
+  return sort === 'seccomp' ? checkText(profileField, localhostProfile, localPathProblems) : []
 }
 
 function namespaceProblems(spec: PodSpec, field: string): Problems {
@@ -118,17 +119,17 @@ function dnsProblems({ dnsConfig, dnsPolicy }: PodSpec, field: string): Problems
     searches.length > searchesMax &&
       invalidValue(`${at}.searches`, searches, `must not have more than ${searchesMax} search paths`),
     checkEach(`${at}.nameservers`, nameservers, ipAddressProblems),
-    checkEach(`${at}.searches`, searches, (place, name) => checkText(place, name, searchProblems)),
-    checkEach(`${at}.options`, options, (place, { name }) => requireText(place, name)),
+    checkEach(`${at}.searches`, searches, (itemPath, name) => checkText(itemPath, name, searchProblems)),
+    checkEach(`${at}.options`, options, (itemPath, { name }) => requireText(itemPath, name)),
   )
 }
 
 function aliasProblems(spec: PodSpec, at: string): readonly FieldError[] {
   return (spec.hostAliases ?? []).flatMap(({ ip, hostnames = [] }, index) => [
     ...ipAddressProblems(`${at}[${index}].ip`, ip),
-    ...hostnames.flatMap((name, place) =>
+    ...hostnames.flatMap((name, nameIndex) =>
       dns1123SubdomainProblems(name).map((text) =>
-        invalidValue(`${at}[${index}].hostnames[${place}]`, name, text),
+        invalidValue(`${at}[${index}].hostnames[${nameIndex}]`, name, text),
       ),
     ),
   ])
@@ -171,7 +172,7 @@ function containerProblems(container: Container | EphemeralContainer, at: string
 }
 
 function contextProblems(context: SecurityContext, at: string): readonly FieldError[] {
-  const isHeld = context.allowPrivilegeEscalation === false
+  const forbidsEscalation = context.allowPrivilegeEscalation === false
   const hasAdmin = context.capabilities?.add?.includes('CAP_SYS_ADMIN')
   const ids = (['runAsUser', 'runAsGroup'] as const).flatMap((name) => {
     const id = context[name]
@@ -184,10 +185,10 @@ function contextProblems(context: SecurityContext, at: string): readonly FieldEr
     ...checkEnum(`${at}.procMount`, context.procMount, procMounts),
     ...profileProblems(context.seccompProfile, `${at}.seccompProfile`, 'seccomp'),
     ...profileProblems(context.appArmorProfile, `${at}.appArmorProfile`, 'AppArmor'),
-    ...(isHeld && context.privileged === true
+    ...(forbidsEscalation && context.privileged === true
       ? [invalidValue(at, 'false', 'cannot set `allowPrivilegeEscalation` to false and `privileged` to true')]
       : []),
-    ...(isHeld && hasAdmin
+    ...(forbidsEscalation && hasAdmin
       ? [
           invalidValue(
             at,

@@ -87,7 +87,7 @@ function changedFields(a: PodSpec, b: PodSpec): string {
 }
 
 /** The mirror annotation is immutable, because it affects admission and authorization. */
-export function validateMirrorMark(next: Pod, previous: Pod): readonly FieldError[] {
+export function validateMirrorAnnotation(next: Pod, previous: Pod): readonly FieldError[] {
   const [after, before] = [next, previous].map(({ metadata }) => metadata?.annotations?.[mirrorAnnotation])
   if (after === before) return []
   const verb = before === undefined ? 'add' : after === undefined ? 'remove' : 'update'
@@ -100,7 +100,7 @@ export function validatePodStatusUpdate(next: Pod, previous: Pod): Problems {
   const { status = {} } = next
   const [host] = status.hostIPs ?? []
   return collect(
-    validateMirrorMark(next, previous),
+    validateMirrorAnnotation(next, previous),
     checkEach('status.conditions', status.conditions, (at, { type }) =>
       requireText(`${at}.type`, type, qualifiedNameProblems),
     ),
@@ -134,7 +134,7 @@ export function validatePodUpdate(next: Pod, previous: Pod): readonly FieldError
     ...deadlineProblems(after, before),
     ...tolerationProblems(after, before),
     ...gateProblems(after, before),
-    ...(before.schedulingGates?.length ? steeringProblems(after, before) : []),
+    ...(before.schedulingGates?.length ? nodeSelectionProblems(after, before) : []),
   ]
   const rest = withoutAllowedChanges(after, before)
   if (!deepEqual(rest, before)) {
@@ -149,7 +149,7 @@ function withNodeAffinityOf(next: PodSpec, previous: PodSpec): Affinity | undefi
 }
 
 /** Node selection may only be narrowed. Widening it would bypass admission, which checked the original. */
-function steeringProblems(next: PodSpec, previous: PodSpec): Problems {
+function nodeSelectionProblems(next: PodSpec, previous: PodSpec): Problems {
   const field = 'spec.affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms'
   const [after = [], before = []] = [next, previous].map(
     ({ affinity }) =>

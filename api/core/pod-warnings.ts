@@ -103,8 +103,8 @@ function labelWarning(field: string, label: string): readonly string[] {
 function termWarnings(term: NodeSelectorTerm | undefined, field: string): readonly string[] {
   return (term?.matchExpressions ?? []).flatMap(({ key, values = [] }, index) => {
     const at = `${field}.matchExpressions[${index}]`
-    const invalid = values.flatMap((value, place) =>
-      labelValueProblems(value).map((text) => `${at}.values[${place}]: ${value} is invalid, ${text}`),
+    const invalid = values.flatMap((value, valueIndex) =>
+      labelValueProblems(value).map((text) => `${at}.values[${valueIndex}]: ${value} is invalid, ${text}`),
     )
     return Object.hasOwn(nodeLabels, key) ? [`${at}.key: ${key} is ${nodeLabels[key]}`, ...invalid] : invalid
   })
@@ -194,9 +194,9 @@ function repeated<T>(
 /** Patches identify ports only by number and protocol. */
 function portWarnings(spec: PodSpec, at: string): readonly string[] {
   const seen = new Map<string, { readonly field: string; readonly host: string }>()
-  return containersByField(spec).flatMap(([place, { ports = [] }]) =>
+  return containersByField(spec).flatMap(([valueIndex, { ports = [] }]) =>
     ports.flatMap(({ name = '', containerPort, protocol, hostIP = '', hostPort = 0 }, index) => {
-      const own = { field: `${at}.${place}.ports[${index}]`, host: `${hostIP}:${hostPort}` }
+      const own = { field: `${at}.${valueIndex}.ports[${index}]`, host: `${hostIP}:${hostPort}` }
       const key = `${containerPort}/${protocol}`
       const other = seen.get(key)
       seen.set(key, own)

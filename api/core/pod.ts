@@ -13,7 +13,11 @@ import { podColumns } from './pod-columns.ts'
 import { qosClass } from './pod-resources.ts'
 import { setPodSpecDefaults } from './pod-spec-defaults.ts'
 import { validatePodSpec } from './pod-spec-validation.ts'
-import { validateMirrorMark, validatePodStatusUpdate, validatePodUpdate } from './pod-update-validation.ts'
+import {
+  validateMirrorAnnotation,
+  validatePodStatusUpdate,
+  validatePodUpdate,
+} from './pod-update-validation.ts'
 import { hostnameWarnings } from './pod-warnings.ts'
 
 /** A missing request defaults to the limit. */
@@ -130,7 +134,7 @@ export const pods = defineKind<Pod>({
   validateUpdate: (next, previous) => [
     ...appArmorChangeProblems(next, previous),
     ...validatePodUpdate(next, previous),
-    ...validateMirrorMark(next, previous),
+    ...validateMirrorAnnotation(next, previous),
   ],
   validateStatusUpdate: validatePodStatusUpdate,
   columns: podColumns,

@@ -74,8 +74,10 @@ function validateScopes(spec: ResourceQuotaSpec | undefined): FieldError[] {
   if (opposites.some((pair) => pair.every((scope) => all.includes(scope)))) {
     problems.push(invalidValue('spec.scopes', scopes, 'conflicting scopes'))
   }
-  const misfit = Object.keys(spec?.hard ?? {}).some((name) => all.some((scope) => !isForScope(name, scope)))
-  if (misfit && problems.length === 0) {
+  const hasUnsupportedScope = Object.keys(spec?.hard ?? {}).some((name) =>
+    all.some((scope) => !isForScope(name, scope)),
+  )
+  if (hasUnsupportedScope && problems.length === 0) {
     problems.push(invalidValue('spec.scopes', scopes, 'unsupported scope applied to resource'))
   }
   return problems

@@ -116,8 +116,8 @@ function validateNodeSelectorTerm(term: NodeSelectorTerm, at: string): Problems 
             `${field}.values`,
             "must be only one value when `operator` is 'In' or 'NotIn' for node field selector",
           ),
-        checkEach(`${field}.values`, values, (place, name) =>
-          checkText(place, name, dns1123SubdomainProblems),
+        checkEach(`${field}.values`, values, (itemPath, name) =>
+          checkText(itemPath, name, dns1123SubdomainProblems),
         ),
       ),
     ),
@@ -230,10 +230,10 @@ export function validateTopologySpread(
 export function validateNodeSelector(at: string, { nodeSelectorTerms: terms }: NodeSelector): Problems {
   const field = `${at}.nodeSelectorTerms`
   if (!terms?.length) return [required(field, 'must have at least one node selector term')]
-  return checkEach(field, terms, (place, term) =>
+  return checkEach(field, terms, (itemPath, term) =>
     collect(
-      validateNodeSelectorTerm(term, place),
-      checkEach(`${place}.matchExpressions`, term.matchExpressions, valueProblems),
+      validateNodeSelectorTerm(term, itemPath),
+      checkEach(`${itemPath}.matchExpressions`, term.matchExpressions, valueProblems),
     ),
   )
 }

@@ -9,7 +9,7 @@
 import type { FieldError } from '../meta/field-error.ts'
 import { duplicate, forbiddenField, invalidValue, notSupported, required } from '../meta/field-error.ts'
 import { parseIpAddress } from '../meta/ip-address.ts'
-import { ipAddressProblems, ordinaryAddressProblems } from '../meta/ip-validation.ts'
+import { ipAddressProblems, nonSpecialIpProblems } from '../meta/ip-validation.ts'
 import { dns1123SubdomainProblems } from '../meta/names.ts'
 import type { Service, ServiceSpec } from '../types.ts'
 
@@ -21,7 +21,7 @@ export function addressProblems(spec: ServiceSpec): readonly FieldError[] {
   return [
     ...(spec.type === 'ExternalName' ? externalNameProblems(spec) : clusterAddressProblems(spec)),
     ...(spec.externalIPs ?? []).flatMap((address, index) =>
-      ordinaryAddressProblems(`spec.externalIPs[${index}]`, address),
+      nonSpecialIpProblems(`spec.externalIPs[${index}]`, address),
     ),
   ]
 }
@@ -33,15 +33,19 @@ export function addressChangeProblems(next: Service, previous: Service): readonl
   return [
     ...(isHeadless(after) && isHeadless(before)
       ? []
-      : keptProblems(at, before.clusterIPs ?? [], after.clusterIPs ?? [])),
+      : primaryChangeProblems(at, before.clusterIPs ?? [], after.clusterIPs ?? [])),
     // A headless Service without a selector may have any families.
     ...(isHeadless(after)
       ? []
-      : keptProblems('spec.ipFamilies', before.ipFamilies ?? [], after.ipFamilies ?? [])),
+      : primaryChangeProblems('spec.ipFamilies', before.ipFamilies ?? [], after.ipFamilies ?? [])),
   ]
 }
 
-function keptProblems(field: string, before: readonly string[], after: readonly string[]): FieldError[] {
+function primaryChangeProblems(
+  field: string,
+  before: readonly string[],
+  after: readonly string[],
+): FieldError[] {
   if (before.length > 0 && after.length === 0) {
     return [
       invalidValue(

@@ -1,4 +1,4 @@
-/** Volume and claim features that are accepted but not implemented. See `api/gaps.ts`. */
+/** Volume and claim features that are accepted with a warning. See `api/gaps.ts`. */
 import type { Gap } from '../gap.ts'
 import type { KubeObject } from '../kind.ts'
 import { isArray, isObject, trusted, valueAt } from '../meta/json.ts'

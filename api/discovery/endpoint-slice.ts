@@ -9,7 +9,7 @@ import { ageColumn, column, nameColumn, unset } from '../meta/columns.ts'
 import { checkEach, checkText, checkUnique, collect, type Problems } from '../meta/field-checks.ts'
 import { type FieldError, invalidValue, notSupported, required, tooMany } from '../meta/field-error.ts'
 import { parseIpAddress } from '../meta/ip-address.ts'
-import { ordinaryAddressProblems } from '../meta/ip-validation.ts'
+import { nonSpecialIpProblems } from '../meta/ip-validation.ts'
 import { mapList, withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import { labelValueProblems } from '../meta/names.ts'
@@ -46,7 +46,7 @@ function validate(slice: EndpointSlice): readonly FieldError[] {
     addresses.forEach((address, addressIndex) => {
       if (type === 'FQDN') return
       const field = `${at}[${addressIndex}]`
-      if (parseIpAddress(address)?.family === type) problems.push(...ordinaryAddressProblems(field, address))
+      if (parseIpAddress(address)?.family === type) problems.push(...nonSpecialIpProblems(field, address))
       else problems.push(invalidValue(field, address, `must be an ${type} address`))
     })
   })
@@ -83,8 +83,8 @@ function hintProblems(at: string, { hints }: Endpoint): Problems {
   const field = `${at}.hints.forZones`
   return collect(
     checkUnique(field, hints?.forZones, 'name'),
-    checkEach(field, hints?.forZones, (place, { name }) =>
-      checkText(`${place}.name`, name, labelValueProblems),
+    checkEach(field, hints?.forZones, (itemPath, { name }) =>
+      checkText(`${itemPath}.name`, name, labelValueProblems),
     ),
   )
 }

@@ -86,7 +86,7 @@ function duplicateFieldText(path: string): string {
 }
 
 /** JSON.parse turns `1.0` into 1, so this check decodes a second copy that preserves such literals. */
-function refuseFloatsAsIntegers(bytes: Uint8Array, expected: ExpectedKind): void {
+function rejectFloatsAsIntegers(bytes: Uint8Array, expected: ExpectedKind): void {
   const read = (literal: string) => (/[.eE]/.test(literal) ? new FloatLiteral(literal) : readNumber(literal))
   decodeObject(parseWith(utf8.decode(bytes), read), expected)
 }
@@ -223,7 +223,11 @@ interface FieldsResult {
 }
 
 /** Prunes and defaults a custom resource. */
-function settleCustom(body: Record<string, unknown>, schema: Schema, unknownOfMetadata: readonly string[]) {
+function normalizeCustomResource(
+  body: Record<string, unknown>,
+  schema: Schema,
+  unknownOfMetadata: readonly string[],
+) {
   const unknownFields: string[] = []
   const object = trusted<KubeObject>(pruneAndDefault(body, schema, true, { unknownFields }))
   return { object, unknownFields: [...unknownOfMetadata, ...unknownFields.sort()] }
@@ -245,7 +249,7 @@ function decodeObject(value: unknown, expected: ExpectedKind): FieldsResult {
     if (definition !== undefined) withMetadata(body, definition)
     body['apiVersion'] = apiVersionText(actual)
     body['kind'] = actual.kind
-    if (expected.schema !== undefined) return settleCustom(body, expected.schema, unknownFields)
+    if (expected.schema !== undefined) return normalizeCustomResource(body, expected.schema, unknownFields)
     return { object: trusted<KubeObject>(body), unknownFields }
   } catch (error) {
     if (error instanceof FieldTypeError)
@@ -264,14 +268,14 @@ export function decodeValue(
   fieldValidation: FieldValidation = 'Ignore',
 ): Decoded {
   const { object, unknownFields } = decodeObject(value, expected)
-  return judged(object, expected, unknownFieldTexts(unknownFields), fieldValidation)
+  return applyFieldValidation(object, expected, unknownFieldTexts(unknownFields), fieldValidation)
 }
 
 function unknownFieldTexts(paths: readonly string[]): readonly string[] {
   return paths.map((path) => `unknown field ${JSON.stringify(path)}`)
 }
 
-function judged(
+function applyFieldValidation(
   object: KubeObject,
   expected: GroupVersionKind,
   problems: readonly string[],
@@ -306,12 +310,12 @@ export function decode(
   const parsed = parseText(bytes, mediaType, expected, fieldValidation !== 'Ignore')
   const { object, unknownFields } = decodeObject(parsed.value, expected)
   const isTypedJson = mediaType === jsonMediaType && definitionByGvk(expected) !== undefined
-  if (isTypedJson && parsed.hasFloats) refuseFloatsAsIntegers(bytes, expected)
+  if (isTypedJson && parsed.hasFloats) rejectFloatsAsIntegers(bytes, expected)
   const problems =
     isTypedJson && parsed.duplicates.length > 0
       ? inDocumentOrder(bytes, unknownFields)
       : [...parsed.duplicates, ...unknownFieldTexts(unknownFields)]
-  return judged(object, expected, problems, fieldValidation)
+  return applyFieldValidation(object, expected, problems, fieldValidation)
 }
 
 /**
@@ -334,7 +338,7 @@ export function decodeIntent(
   if (schema)
     pruneAndDefault(object, schema, true, { unknownFields, withoutDefaults: true, skipsPreserved: true })
   if (unknownFields.length === 0)
-    return judged(
+    return applyFieldValidation(
       trusted({ ...trusted<object>(value), metadata: fieldOf(value, 'metadata') ?? {} }),
       expected,
       duplicates,

@@ -100,23 +100,23 @@ function goType(type: TypeSchema): string {
   }
 }
 
-function mismatch(value: unknown, type: TypeSchema, place: Location, found = goKind(value)): never {
-  const field = place.goPath === '' ? 'value' : `struct field ${place.struct}.${place.goPath}`
+function mismatch(value: unknown, type: TypeSchema, location: Location, found = goKind(value)): never {
+  const field = location.goPath === '' ? 'value' : `struct field ${location.struct}.${location.goPath}`
   throw new FieldTypeError(`json: cannot unmarshal ${found} into Go ${field} of type ${goType(type)}`)
 }
 
-function decodeInteger(value: unknown, type: TypeSchema, place: Location): number {
-  if (value instanceof FloatLiteral) return mismatch(value, type, place, `number ${value.text}`)
-  if (!isNumber(value)) return mismatch(value, type, place)
+function decodeInteger(value: unknown, type: TypeSchema, location: Location): number {
+  if (value instanceof FloatLiteral) return mismatch(value, type, location, `number ${value.text}`)
+  if (!isNumber(value)) return mismatch(value, type, location)
   const isTooLarge = type.kind === 'int32' && (value > int32Max || value < -int32Max - 1)
-  if (!isInteger(value) || isTooLarge) return mismatch(value, type, place, `number ${value}`)
+  if (!isInteger(value) || isTooLarge) return mismatch(value, type, location, `number ${value}`)
   return value
 }
 
 const base64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/
 
-function decodeBytes(value: unknown, type: TypeSchema, place: Location): string {
-  if (typeof value !== 'string') return mismatch(value, type, place)
+function decodeBytes(value: unknown, type: TypeSchema, location: Location): string {
+  if (typeof value !== 'string') return mismatch(value, type, location)
   const text = value.replace(/[\r\n]/g, '')
   if (!base64.test(text)) {
     const bad = text.search(/[^A-Za-z0-9+/=]/)
@@ -127,8 +127,8 @@ function decodeBytes(value: unknown, type: TypeSchema, place: Location): string 
   return text
 }
 
-function decodeTimeText(value: unknown, type: TypeSchema, place: Location): string {
-  if (typeof value !== 'string') return mismatch(value, type, place)
+function decodeTimeText(value: unknown, type: TypeSchema, location: Location): string {
+  if (typeof value !== 'string') return mismatch(value, type, location)
   if (!isValidTime(value) || (type.kind === 'microTime' && !/\.\d{6}\D/.test(value))) {
     const layout = type.kind === 'time' ? '2006-01-02T15:04:05Z07:00' : '2006-01-02T15:04:05.000000Z07:00'
     throw new FieldTypeError(
@@ -169,32 +169,32 @@ function decodeQuantityText(value: unknown): string {
 function decodeScalar(
   value: unknown,
   type: TypeSchema & { readonly kind: ScalarKind },
-  place: Location,
+  location: Location,
 ): unknown {
   switch (type.kind) {
     case 'string':
-      return typeof value === 'string' ? value : mismatch(value, type, place)
+      return typeof value === 'string' ? value : mismatch(value, type, location)
     case 'boolean':
-      return typeof value === 'boolean' ? value : mismatch(value, type, place)
+      return typeof value === 'boolean' ? value : mismatch(value, type, location)
     case 'int32':
     case 'int64':
-      return decodeInteger(value, type, place)
+      return decodeInteger(value, type, location)
     case 'double':
       if (value instanceof FloatLiteral) return Number(value.text)
-      return isNumber(value) ? readNumber(value.toExponential()) : mismatch(value, type, place)
+      return isNumber(value) ? readNumber(value.toExponential()) : mismatch(value, type, location)
     case 'bytes':
-      return decodeBytes(value, type, place)
+      return decodeBytes(value, type, location)
     case 'time':
     case 'microTime':
-      return decodeTimeText(value, type, place)
+      return decodeTimeText(value, type, location)
     case 'quantity':
       return decodeQuantityText(value)
     case 'intOrString':
       if (typeof value === 'string') return value
-      return decodeInteger(value, { kind: 'int32' }, place)
+      return decodeInteger(value, { kind: 'int32' }, location)
     case 'raw':
     case 'fields':
-      return isObject(value) ? value : mismatch(value, type, place)
+      return isObject(value) ? value : mismatch(value, type, location)
     default:
       return value
   }
@@ -221,41 +221,41 @@ function zeroOf(type: TypeSchema): unknown {
   }
 }
 
-function decodeList(list: unknown[], item: TypeSchema, place: Location, context: Context): void {
+function decodeList(list: unknown[], item: TypeSchema, location: Location, context: Context): void {
   for (let i = 0; i < list.length; i += 1) {
     const value = list[i]
-    const itemLocation = { ...place, path: `${place.path}[${i}]` }
+    const itemLocation = { ...location, path: `${location.path}[${i}]` }
     list[i] = value === null ? zeroOf(item) : decodeValue(value, item, itemLocation, context)
   }
 }
 
-function decodeMap(map: MutableObject, type: TypeSchema, place: Location, context: Context): void {
+function decodeMap(map: MutableObject, type: TypeSchema, location: Location, context: Context): void {
   for (const key of Object.keys(map)) {
     const value = map[key]
-    const valueLocation = { ...place, path: `${place.path}.${key}` }
+    const valueLocation = { ...location, path: `${location.path}.${key}` }
     const decoded = value === null ? zeroOf(type) : decodeValue(value, type, valueLocation, context)
     // Every map of quantities is a resource list.
     map[key] = type.kind === 'quantity' ? canonicalAmount(String(decoded)) : decoded
   }
 }
 
-function decodeValue(value: unknown, type: TypeSchema, place: Location, context: Context): unknown {
+function decodeValue(value: unknown, type: TypeSchema, location: Location, context: Context): unknown {
   switch (type.kind) {
     case 'struct': {
-      if (!isObject(value)) return mismatch(value, type, place)
-      decodeStruct(trusted<MutableObject>(value), definitionOf(type.name), place, context)
+      if (!isObject(value)) return mismatch(value, type, location)
+      decodeStruct(trusted<MutableObject>(value), definitionOf(type.name), location, context)
       return value
     }
     case 'list':
-      if (!isArray(value)) return mismatch(value, type, place)
-      decodeList(trusted<unknown[]>(value), type.item, place, context)
+      if (!isArray(value)) return mismatch(value, type, location)
+      decodeList(trusted<unknown[]>(value), type.item, location, context)
       return value
     case 'map':
-      if (!isObject(value)) return mismatch(value, type, place)
-      decodeMap(trusted<MutableObject>(value), type.value, place, context)
+      if (!isObject(value)) return mismatch(value, type, location)
+      decodeMap(trusted<MutableObject>(value), type.value, location, context)
       return value
     default:
-      return isLegacyValue(value, type, context) ? value : decodeScalar(value, type, place)
+      return isLegacyValue(value, type, context) ? value : decodeScalar(value, type, location)
   }
 }
 
@@ -285,13 +285,13 @@ function isAbsent(value: unknown, field: FieldSchema): boolean {
 function decodeStruct(
   object: MutableObject,
   definition: Definition,
-  place: Location,
+  location: Location,
   context: Context,
 ): void {
   const struct = shortName(definition.name)
   for (const name of Object.keys(object)) {
     const field = definition.fields.get(name)
-    const path = place.path === '' ? name : `${place.path}.${name}`
+    const path = location.path === '' ? name : `${location.path}.${name}`
     if (field === undefined) {
       if (context.unknownFields.length < fieldProblemsMax) context.unknownFields.push(path)
       delete object[name]
@@ -302,7 +302,7 @@ function decodeStruct(
       delete object[name]
       continue
     }
-    const goPath = place.goPath === '' ? name : `${place.goPath}.${name}`
+    const goPath = location.goPath === '' ? name : `${location.goPath}.${name}`
     const decoded = decodeValue(value, field.type, { path, goPath, struct }, context)
     if (isAbsent(decoded, field)) delete object[name]
     else if (decoded !== value) object[name] = decoded

@@ -38,8 +38,8 @@ export function parseIpBlock(text: string): IpBlock | undefined {
   const prefixLength = Number(length)
   const bits = bitsOf[address.family]
   if (prefixLength > bits) return undefined
-  const behind = BigInt(bits - prefixLength)
-  const first = (address.value >> behind) << behind
+  const hostBits = BigInt(bits - prefixLength)
+  const first = (address.value >> hostBits) << hostBits
   return { family: address.family, first, prefixLength, hasHostBits: first !== address.value }
 }
 

@@ -29,7 +29,7 @@ const specialBlocks: readonly { readonly text: string; readonly blocks: readonly
 )
 
 /** Also rejects unspecified, loopback and link-local addresses, which are unsafe as traffic targets. */
-export function ordinaryAddressProblems(field: string, text: string): readonly FieldError[] {
+export function nonSpecialIpProblems(field: string, text: string): readonly FieldError[] {
   const address = parseIpAddress(text)
   if (address === undefined) return ipAddressProblems(field, text)
   return specialBlocks

@@ -161,7 +161,7 @@ export function isSameManager(
 }
 
 /** Clients clear managedFields by sending `[{}]`. */
-function asksForReset(object: KubeObject): boolean {
+function isResetRequest(object: KubeObject): boolean {
   const entries = object.metadata.managedFields
   return entries !== undefined && entries.length === 1 && Object.keys(entries[0] ?? {}).length === 0
 }
@@ -194,7 +194,7 @@ export function updateManagedFields({
   schema,
   ...writer
 }: UpdateOptions): KubeObject {
-  if (asksForReset(next)) return withManagers(next, [])
+  if (isResetRequest(next)) return withManagers(next, [])
   const managers = startingManagers(live, next)
   // An existing object without managers is not tracked until its first apply.
   if (live !== undefined && managers.length === 0) return withManagers(next, [])

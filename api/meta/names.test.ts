@@ -101,16 +101,16 @@ void t.test('lastTransitionTime changes only when the status does', (t) => {
     't2',
   )
   t.equal(findCondition(same, 'Ready')?.lastTransitionTime, 't1')
-  const turned = setCondition(
+  const transitioned = setCondition(
     [{ type: 'A', status: 'True' }, ...same],
     { type: 'Ready', status: 'True' },
     't3',
   )
   t.same(
-    turned.map(({ type }) => type),
+    transitioned.map(({ type }) => type),
     ['A', 'Ready'],
   )
-  t.equal(findCondition(turned, 'Ready')?.lastTransitionTime, 't3')
+  t.equal(findCondition(transitioned, 'Ready')?.lastTransitionTime, 't3')
   t.end()
 })
 

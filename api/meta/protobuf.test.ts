@@ -45,11 +45,11 @@ void t.test('every kind round-trips through protobuf and the JSON decoder', (t) 
 void t.test('truncated or corrupted input either decodes or fails cleanly', (t) => {
   const definition = definitionOf('io.k8s.api.core.v1.Pod')
   fc.assert(
-    fc.property(definitionArbitrary(definition), fc.nat(), fc.nat({ max: 255 }), (object, place, byte) => {
+    fc.property(definitionArbitrary(definition), fc.nat(), fc.nat({ max: 255 }), (object, offset, byte) => {
       const bytes = encodeMessage(object, definition).slice()
       if (bytes.length === 0) return true
-      bytes[place % bytes.length] = byte
-      for (const broken of [bytes, bytes.subarray(0, place % bytes.length)]) {
+      bytes[offset % bytes.length] = byte
+      for (const broken of [bytes, bytes.subarray(0, offset % bytes.length)]) {
         try {
           decodeMessage(broken, definition)
         } catch (error) {

@@ -159,13 +159,13 @@ function itemProblems(list: readonly unknown[], shape: Shape, path: readonly str
   return list.flatMap((item, index) => {
     const omitted = omittedKey(item, shape)
     const element = elementOf(item, shape)
-    const isTwice = seen.has(element)
+    const isDuplicate = seen.has(element)
     seen.add(element)
     if (omitted !== undefined) {
       const why = `omits key field ${JSON.stringify(omitted)} (and doesn't have default value)`
       return [`${formatPath(path)}: element ${index}: associative list with keys has an element that ${why}`]
     }
-    return isTwice ? [`${formatPath(path)}: duplicate entries for key ${formatPath([element])}`] : []
+    return isDuplicate ? [`${formatPath(path)}: duplicate entries for key ${formatPath([element])}`] : []
   })
 }
 
@@ -230,8 +230,8 @@ export function compareValues(before: unknown, after: unknown, typed: Typed, add
     if (after === undefined) return { ...noDifference, removed: leafSet }
     return deepEqual(before, after) ? noDifference : { ...noDifference, modified: leafSet }
   }
-  const olds = childrenOf(addsZeros ? withGoZeros(before, typed.type) : before, typed, oldShape)
-  const news = childrenOf(addsZeros ? withGoZeros(after, typed.type) : after, typed, newShape)
+  const oldChildren = childrenOf(addsZeros ? withGoZeros(before, typed.type) : before, typed, oldShape)
+  const newChildren = childrenOf(addsZeros ? withGoZeros(after, typed.type) : after, typed, newShape)
   const added = new Map<string, FieldSet>()
   const modified = new Map<string, FieldSet>()
   const removed = new Map<string, FieldSet>()
@@ -243,13 +243,14 @@ export function compareValues(before: unknown, after: unknown, typed: Typed, add
   }
   const isPair = (a: Child, b: Child | undefined) =>
     b && (a.typed === duplicated) === (b.typed === duplicated)
-  for (const [element, old] of olds) if (!isPair(old, news.get(element))) record(old, old.value, undefined)
-  for (const [element, next] of news) {
-    const old = olds.get(element)
+  for (const [element, old] of oldChildren)
+    if (!isPair(old, newChildren.get(element))) record(old, old.value, undefined)
+  for (const [element, next] of newChildren) {
+    const old = oldChildren.get(element)
     record(next, isPair(next, old) ? old?.value : undefined, next.value)
   }
   const isRetyped = before !== undefined && after !== undefined && oldShape.kind !== newShape.kind
-  const isNullWithParts = (before === null || after === null) && olds.size + news.size > 0
+  const isNullWithParts = (before === null || after === null) && oldChildren.size + newChildren.size > 0
   return {
     added: { isMember: before === undefined, children: added },
     modified: { isMember: isRetyped && !isNullWithParts, children: modified },
@@ -289,18 +290,18 @@ function mergeLists(
   shape: Shape,
 ): unknown[] {
   const bases = childrenOf(base, typed, shape)
-  const overs = childrenOf(over, typed, shape)
-  const shared = [...overs.keys()].filter((element) => bases.has(element)).reverse()
+  const overChildren = childrenOf(over, typed, shape)
+  const shared = [...overChildren.keys()].filter((element) => bases.has(element)).reverse()
   const result: unknown[] = []
   let position = 0
   const copyBaseUpTo = (stop: string | undefined) => {
     for (; position < base.length; position += 1) {
       const element = elementOf(base[position], shape)
       if (element === stop) return
-      if (!overs.has(element)) result.push(base[position])
+      if (!overChildren.has(element)) result.push(base[position])
     }
   }
-  for (const [element, child] of overs) {
+  for (const [element, child] of overChildren) {
     copyBaseUpTo(shared.at(-1))
     const known = bases.get(element)
     if (known) shared.pop()

@@ -95,10 +95,10 @@ function topologyProblems(
   if (!expressions) return [required(field)]
   return collect(
     checkUnique(field, expressions, 'key'),
-    checkEach(field, expressions, (place, { key, values }) =>
+    checkEach(field, expressions, (itemPath, { key, values }) =>
       collect(
-        requireText(`${place}.key`, key, qualifiedNameProblems),
-        values?.length ? checkUnique(`${place}.values`, values) : required(`${place}.values`),
+        requireText(`${itemPath}.key`, key, qualifiedNameProblems),
+        values?.length ? checkUnique(`${itemPath}.values`, values) : required(`${itemPath}.values`),
       ),
     ),
   )

@@ -1,5 +1,5 @@
 /** Builds PKCS #10 certificate requests for tests. The signatures are not valid. */
-export interface WantedRequest {
+export interface CertificateRequestOptions {
   readonly commonName?: string
   readonly organizations?: readonly string[]
   readonly dnsNames?: readonly string[]
@@ -13,7 +13,7 @@ export interface WantedRequest {
 }
 
 /** Returns base64-encoded PEM, as in `spec.request`. */
-export function certificateRequest(wanted: WantedRequest): string {
+export function certificateRequest(wanted: CertificateRequestOptions): string {
   const name = (id: readonly number[], text: string) =>
     der(0x31, der(0x30, der(0x06, id), stringOf(wanted, text)))
   const subject = der(
@@ -35,7 +35,7 @@ export function certificateRequest(wanted: WantedRequest): string {
   return Buffer.from(pem).toString('base64')
 }
 
-function extensions(wanted: WantedRequest): readonly Uint8Array[] {
+function extensions(wanted: CertificateRequestOptions): readonly Uint8Array[] {
   const texts = (tag: number, names: readonly string[] | undefined) =>
     (names ?? []).map((text) => der(tag, Buffer.from(text)))
   const names = [
@@ -49,7 +49,7 @@ function extensions(wanted: WantedRequest): readonly Uint8Array[] {
   return [der(0x30, id, der(0x31, der(0x30, extension)))]
 }
 
-function stringOf({ stringTag = 0x0c }: WantedRequest, text: string): Uint8Array {
+function stringOf({ stringTag = 0x0c }: CertificateRequestOptions, text: string): Uint8Array {
   if (stringTag === 0x1e) return der(stringTag, Buffer.from(text, 'utf16le').swap16())
   return der(stringTag, Buffer.from(text))
 }

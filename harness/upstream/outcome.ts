@@ -28,8 +28,10 @@ export function outcomeOf({ variation, expected, reply: { status, body, warnings
     .filter((path) => before.get(path) !== after.get(path))
     .map((path) => `${path}=${after.get(path) ?? ''}`)
   // Ignore Skedia's own warnings about unimplemented features.
-  const told = warnings.filter((text) => !text.includes(': accepted, but ')).map((text) => `! ${text}`)
-  return [status, ...changes, ...told.sort()].join(' | ').replace(/a{64,}/g, 'a…')
+  const warningLines = warnings
+    .filter((text) => !text.includes(': accepted, but '))
+    .map((text) => `! ${text}`)
+  return [status, ...changes, ...warningLines.sort()].join(' | ').replace(/a{64,}/g, 'a…')
 }
 
 /** Empty strings, lists and objects count as absent, because Go omits them depending on the field's type. */

@@ -28,16 +28,16 @@ export const patchTypes: Readonly<Record<string, string>> = {
  */
 export async function requestOutcomes(send: Send): Promise<ReadonlyMap<string, string>> {
   const text = readFileSync('harness/upstream/requests.yaml', 'utf8')
-  const stories = trusted<Record<string, Record<string, Step>>>(parse(text, { merge: true }))
+  const scenarios = trusted<Record<string, Record<string, Step>>>(parse(text, { merge: true }))
   const outcomes = new Map<string, string>()
-  for (const [story, steps] of Object.entries(stories)) {
-    await send('POST', '/api/v1/namespaces', { metadata: { name: story } })
+  for (const [scenario, steps] of Object.entries(scenarios)) {
+    await send('POST', '/api/v1/namespaces', { metadata: { name: scenario } })
     for (const [name, step] of Object.entries(steps)) {
-      const [verb = '', path = ''] = step.send.replace('~', `namespaces/${story}`).split(' ')
+      const [verb = '', path = ''] = step.send.replace('~', `namespaces/${scenario}`).split(' ')
       const type = patchTypes[verb]
       const headers = { 'content-type': type ?? 'application/json', 'user-agent': 'test', ...step.headers }
       const reply = await send(type ? 'PATCH' : verb, path, step.body, headers)
-      outcomes.set(`${story}: ${name} = ${verb}`, outcomeOf(step, reply))
+      outcomes.set(`${scenario}: ${name} = ${verb}`, outcomeOf(step, reply))
     }
   }
   return outcomes

@@ -17,18 +17,18 @@ export interface Subject {
   readonly updates?: boolean
 }
 
-const folder = 'harness/upstream'
+const directory = 'harness/upstream'
 
 /** The file names in `objects/`, without extensions. */
 export function topics(): readonly string[] {
-  return readdirSync(`${folder}/objects`).map((file) => file.replace(/\.yaml$/, ''))
+  return readdirSync(`${directory}/objects`).map((file) => file.replace(/\.yaml$/, ''))
 }
 
 export function subjectsOf(topic: string): readonly Subject[] {
-  return trusted(parse(readFileSync(`${folder}/objects/${topic}.yaml`, 'utf8')))
+  return trusted(parse(readFileSync(`${directory}/objects/${topic}.yaml`, 'utf8')))
 }
 
 /** The path of the recorded outcomes for a topic. */
 export function answersPath(topic: string): string {
-  return `${folder}/answers/${topic}.tsv`
+  return `${directory}/answers/${topic}.tsv`
 }

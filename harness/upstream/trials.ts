@@ -37,7 +37,7 @@ const unchanged: Variation = { path: ['unchanged'], label: 'valid', value: undef
  */
 export async function* trialsOf(send: Send, subject: Subject): AsyncGenerator<Trial> {
   const { status } = subject.object
-  const { object, collection } = await placeOf(send, subject)
+  const { object, collection } = await prepareSubject(send, subject)
 
   async function* attempt(
     verb: Trial['verb'],
@@ -48,13 +48,13 @@ export async function* trialsOf(send: Send, subject: Subject): AsyncGenerator<Tr
     const dryRun = (body: unknown): Promise<Reply> =>
       send(verb === 'create' ? 'POST' : 'PUT', `${url}?dryRun=All`, body)
     const reply = await dryRun(base)
-    const settled = accepted(reply)
+    const baseline = accepted(reply)
     yield { verb, variation: unchanged, expected: base, reply }
     for (const variation of variations)
       yield {
         verb,
         variation,
-        expected: varied(settled, variation),
+        expected: varied(baseline, variation),
         reply: await dryRun(varied(base, variation)),
       }
   }
@@ -81,7 +81,7 @@ export async function* trialsOf(send: Send, subject: Subject): AsyncGenerator<Tr
 }
 
 /** Creates the subject's namespace. Returns the object without its status, and its collection path. */
-export async function placeOf(
+export async function prepareSubject(
   send: Send,
   subject: Subject,
 ): Promise<{ readonly kind: Kind; readonly object: KubeObject; readonly collection: string }> {

@@ -9,7 +9,7 @@ import { atField, outcomeOf } from './outcome.ts'
 import { requestOutcomes } from './requests.ts'
 import { startSkedia } from './servers.ts'
 import { answersPath, subjectsOf, topics } from './subjects.ts'
-import { comparedKinds, placeOf, trialsOf } from './trials.ts'
+import { comparedKinds, prepareSubject, trialsOf } from './trials.ts'
 
 const differences = parseAnswers(readFileSync(answersPath('differences'), 'utf8'))
 
@@ -42,7 +42,7 @@ void t.test(
     await using server = await startSkedia('DefaultTolerationSeconds')
     const headers = { 'content-type': 'application/apply-patch+yaml' }
     for (const subject of topics().flatMap(subjectsOf)) {
-      const { kind, object, collection } = await placeOf(server.send, subject)
+      const { kind, object, collection } = await prepareSubject(server.send, subject)
       if (kind.isAction) continue
       const annotation = ['metadata', 'annotations', 'kubectl.kubernetes.io/last-applied-configuration']
       const made = await server.send(

@@ -86,7 +86,7 @@ export function authorizerValue(ask: AskAccess, request: Partial<AccessQuestion>
 
 interface Step {
   readonly on: string
-  readonly gives: string
+  readonly resultType: string
   readonly change: (text: string) => Partial<AccessQuestion>
 }
 
@@ -96,25 +96,31 @@ function notEmpty(name: string, text: string): string {
 }
 
 const steps: readonly (readonly [string, Step])[] = [
-  ['path', { on: authorizerType, gives: pathCheck, change: (text) => ({ path: notEmpty('path', text) }) }],
-  ['group', { on: authorizerType, gives: groupCheck, change: (group) => ({ group }) }],
+  [
+    'path',
+    { on: authorizerType, resultType: pathCheck, change: (text) => ({ path: notEmpty('path', text) }) },
+  ],
+  ['group', { on: authorizerType, resultType: groupCheck, change: (group) => ({ group }) }],
   [
     'resource',
     {
       on: groupCheck,
-      gives: resourceCheckType,
+      resultType: resourceCheckType,
       change: (text) => ({ resource: notEmpty('resource', text) }),
     },
   ],
   [
     'subresource',
-    { on: resourceCheckType, gives: resourceCheckType, change: (subresource) => ({ subresource }) },
+    { on: resourceCheckType, resultType: resourceCheckType, change: (subresource) => ({ subresource }) },
   ],
-  ['namespace', { on: resourceCheckType, gives: resourceCheckType, change: (namespace) => ({ namespace }) }],
-  ['name', { on: resourceCheckType, gives: resourceCheckType, change: (name) => ({ name }) }],
+  [
+    'namespace',
+    { on: resourceCheckType, resultType: resourceCheckType, change: (namespace) => ({ namespace }) },
+  ],
+  ['name', { on: resourceCheckType, resultType: resourceCheckType, change: (name) => ({ name }) }],
   // As upstream, RBAC ignores selectors, so they cannot affect the decision.
-  ['fieldSelector', { on: resourceCheckType, gives: resourceCheckType, change: () => ({}) }],
-  ['labelSelector', { on: resourceCheckType, gives: resourceCheckType, change: () => ({}) }],
+  ['fieldSelector', { on: resourceCheckType, resultType: resourceCheckType, change: () => ({}) }],
+  ['labelSelector', { on: resourceCheckType, resultType: resourceCheckType, change: () => ({}) }],
 ]
 
 function next(value: CelValue | undefined, type: string, change: Partial<AccessQuestion>): Opaque {
@@ -155,11 +161,11 @@ const answers: readonly Overload[] = [
 ]
 
 export const authorizerLibrary: readonly Overload[] = [
-  ...steps.map(([name, { on, gives, change }]) =>
+  ...steps.map(([name, { on, resultType, change }]) =>
     memberFunction(name, {
       parameters: `${on}, string`,
-      result: gives,
-      run: (value, text) => next(value, gives, change(textOf(text))),
+      result: resultType,
+      run: (value, text) => next(value, resultType, change(textOf(text))),
     }),
   ),
   memberFunction('serviceAccount', {

@@ -78,16 +78,18 @@ export type ChargeResult =
   | { readonly outcome: 'refused'; readonly message: string }
 
 /** If a quota covers one of these resources, every container must specify it. */
-const demanded = new Set(['cpu', 'memory'].flatMap((name) => [name, `requests.${name}`, `limits.${name}`]))
+const mandatoryResources = new Set(
+  ['cpu', 'memory'].flatMap((name) => [name, `requests.${name}`, `limits.${name}`]),
+)
 
 function missingNames({ resources }: Container, wanted: readonly string[]): readonly string[] {
-  const said = computeUsage(parseResources(resources?.requests), parseResources(resources?.limits))
-  return wanted.filter((name) => !said.has(name))
+  const specified = computeUsage(parseResources(resources?.requests), parseResources(resources?.limits))
+  return wanted.filter((name) => !specified.has(name))
 }
 
 /** Lists the containers that omit a required resource: `limits.cpu for: web,db`. */
-function unsaidText({ spec }: Pod, names: readonly string[]): string {
-  const wanted = names.filter((name) => demanded.has(name))
+function unspecifiedText({ spec }: Pod, names: readonly string[]): string {
+  const wanted = names.filter((name) => mandatoryResources.has(name))
   const podLevel = computeUsage(
     parseResources(spec?.resources?.requests),
     parseResources(spec?.resources?.limits),
@@ -149,9 +151,9 @@ export function chargeQuota(quota: ResourceQuota, charge: Charge): ChargeResult 
   if (names.length === 0 || !isInScopes(quota.spec, subject, object)) return { outcome: 'free' }
   const name = quota.metadata?.name ?? ''
   const isPod = subject.group === '' && subject.resource === 'pods'
-  const unsaid = isPod ? unsaidText(asKind('Pod', object), names) : ''
-  if (unsaid !== '') {
-    return { outcome: 'refused', message: `failed quota: ${name}: must specify ${unsaid}` }
+  const unspecified = isPod ? unspecifiedText(asKind('Pod', object), names) : ''
+  if (unspecified !== '') {
+    return { outcome: 'refused', message: `failed quota: ${name}: must specify ${unspecified}` }
   }
   const unknown = names.filter((each) => used[each] === undefined)
   if (unknown.length > 0) {

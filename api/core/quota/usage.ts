@@ -94,10 +94,10 @@ function serviceUsage({ spec }: Service): Resources {
 
 /** Rounded to whole bytes. During a resize, the larger of the requested and allocated size counts. */
 function storageOf({ spec, status }: PersistentVolumeClaim): Quantity | undefined {
-  const asked = tryParseQuantity(spec?.resources?.requests?.['storage'])
-  if (asked === undefined) return undefined
-  const allocated = tryParseQuantity(status?.allocatedResources?.['storage']) ?? asked
-  const size = maxQuantity(asked, allocated)
+  const requested = tryParseQuantity(spec?.resources?.requests?.['storage'])
+  if (requested === undefined) return undefined
+  const allocated = tryParseQuantity(status?.allocatedResources?.['storage']) ?? requested
+  const size = maxQuantity(requested, allocated)
   return quantityOf(toWhole(size), size.format)
 }
 

@@ -119,13 +119,13 @@ function canonical(merged: unknown, name: string | undefined): KubeObject {
   return copy
 }
 
-function refuseManagedFields(applied: KubeObject): void {
+function rejectManagedFields(applied: KubeObject): void {
   if ((applied.metadata.managedFields ?? []).length > 0) {
     throw badRequest('metadata.managedFields must be nil')
   }
 }
 
-function refuseAmbiguous(applied: KubeObject, typed: Typed): void {
+function rejectAmbiguous(applied: KubeObject, typed: Typed): void {
   const problems = ambiguities(applied, typed)
   if (problems.length === 0) return
   const { apiVersion, kind, metadata } = applied
@@ -136,11 +136,11 @@ function refuseAmbiguous(applied: KubeObject, typed: Typed): void {
 
 const lastAppliedAnnotation = 'kubectl.kubernetes.io/last-applied-configuration'
 /** The field manager that may take over fields from client-side apply. */
-const takingOver = 'kubectl'
+const kubectlManager = 'kubectl'
 const clientSideManager = 'kubectl-client-side-apply'
 
 function lastAppliedOf(manager: string, live: KubeObject | undefined): string | undefined {
-  return manager === takingOver ? live?.metadata.annotations?.[lastAppliedAnnotation] : undefined
+  return manager === kubectlManager ? live?.metadata.annotations?.[lastAppliedAnnotation] : undefined
 }
 
 /**
@@ -195,25 +195,25 @@ function managersBefore(options: ApplyOptions, live: KubeObject): readonly Manag
  */
 export function applyServerSide(options: ApplyOptions): KubeObject {
   const { live, definition, schema, force, manager, apiVersion, subresource, nowMs } = options
-  refuseManagedFields(options.applied)
+  rejectManagedFields(options.applied)
   const typed = typedRoot(definition, schema)
   const applied = withoutIgnored(options.applied, options.ignoredFields ?? [])
-  refuseAmbiguous(applied, typed)
+  rejectAmbiguous(applied, typed)
   const self = { manager, operation: 'Apply' as const, apiVersion, subresource }
   const managers = live === undefined ? [] : managersBefore(options, live)
   const previous = managers.find((known) => isSameManager(known, self))
   const others = managers.filter((known) => !isSameManager(known, self))
-  const stated = fieldsOf(applied, typed)
-  const fields = withoutUnmanaged(stated, definition)
+  const appliedFields = fieldsOf(applied, typed)
+  const fields = withoutUnmanaged(appliedFields, definition)
   // Conflict detection includes the zero values that Go would serialize. They are not stored.
   const base = inGoForm(live, typed.type)
-  const kept = others.reduce((set, other) => unionSets(set, other.fields), unionSets(stated, identity))
+  const kept = others.reduce((set, other) => unionSets(set, other.fields), unionSets(appliedFields, identity))
   const applyTo = (object: unknown) =>
     removeFields(mergeValues(object, applied, typed), previous?.fields ?? emptySet, kept, typed)
   const comparison = compareValues(base, applyTo(base), typed)
   const changed = withoutUnmanaged(unionSets(comparison.added, comparison.modified))
-  const disputed = subtractSets(changed, lastAppliedFields(manager, live, typed))
-  const conflicts = live === undefined ? [] : findConflicts(others, disputed)
+  const conflictCandidates = subtractSets(changed, lastAppliedFields(manager, live, typed))
+  const conflicts = live === undefined ? [] : findConflicts(others, conflictCandidates)
   if (conflicts.length > 0 && !force) throw applyConflict(causesOf(conflicts), conflictText(conflicts))
   const remaining = others.map((other) => ({
     ...other,

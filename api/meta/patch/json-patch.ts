@@ -80,7 +80,7 @@ interface Location {
   readonly key: string
 }
 
-function placeOf(root: Root, path: string): Location | undefined {
+function locate(root: Root, path: string): Location | undefined {
   const steps = path.split('/').map((step) => step.replaceAll('~1', '/').replaceAll('~0', '~'))
   const key = steps.pop() ?? ''
   let parent: unknown = root
@@ -125,7 +125,7 @@ function remove({ parent, key }: Location): boolean {
 }
 
 /** Applies operations in order to a private copy of the document. */
-class Application {
+class Patcher {
   readonly #root: Root
   #copiedBytes = 0
 
@@ -166,36 +166,36 @@ class Application {
     }
   }
 
-  #placeOf(op: string, path: string): Location {
-    const place = placeOf(this.#root, path)
-    if (!place) throw missing(op, path)
-    return place
+  #locate(op: string, path: string): Location {
+    const location = locate(this.#root, path)
+    if (!location) throw missing(op, path)
+    return location
   }
 
   #valueOf(op: string, path: string): unknown {
-    const { parent, key } = this.#placeOf(op, path)
+    const { parent, key } = this.#locate(op, path)
     const value = valueAt(parent, key)
     if (value === undefined) throw missing(op, path)
     return value
   }
 
   #add(op: string, path: string, value: unknown): void {
-    if (!add(this.#placeOf(op, path), value)) throw missing(op, path)
+    if (!add(this.#locate(op, path), value)) throw missing(op, path)
   }
 
   #remove(op: string, path: string): void {
-    if (!remove(this.#placeOf(op, path))) throw missing(op, path)
+    if (!remove(this.#locate(op, path))) throw missing(op, path)
   }
 
   /** Kubernetes deviates from the RFC: a missing key reads as null, so it can be replaced or copied. */
   #valueOrNull(op: string, path: string): unknown {
-    const { parent, key } = this.#placeOf(op, path)
+    const { parent, key } = this.#locate(op, path)
     return isArray(parent) ? this.#valueOf(op, path) : (valueAt(parent, key) ?? null)
   }
 
   #replace(path: string, value: unknown): void {
     this.#valueOrNull('replace', path)
-    const { parent, key } = this.#placeOf('replace', path)
+    const { parent, key } = this.#locate('replace', path)
     if (isArray(parent)) trusted<unknown[]>(parent).splice(Number(key), 1, value)
     else setField(parent, key, value)
   }
@@ -220,7 +220,7 @@ function missing(op: string, path: string): ApiError {
  * @throws ApiError 400 for a malformed patch, 413 for too many operations, 422 if an operation fails
  */
 export function applyJsonPatch<T>(document: T, patch: unknown): T {
-  const application = new Application(deepClone(document))
+  const application = new Patcher(deepClone(document))
   for (const operation of parseOperations(patch)) application.apply(operation)
   return trusted<T>(application.document)
 }

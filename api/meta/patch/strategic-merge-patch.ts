@@ -55,11 +55,13 @@ function withoutDirective(patch: JsonObject, key: string): JsonObject {
 }
 
 /** Strips nulls and directives from a patch that has no live value to merge into. */
-function settled(patch: unknown, rules: Rules): unknown {
+function withoutDirectives(patch: unknown, rules: Rules): unknown {
   if (isObject(patch)) return mergeObject({}, patch, rules.type)
   if (!isArray(patch)) return patch
   const item = { type: rules.type?.kind === 'list' ? rules.type.item : undefined, field: undefined }
-  return patch.filter((one) => fieldOf(one, patchDirective) === undefined).map((one) => settled(one, item))
+  return patch
+    .filter((one) => fieldOf(one, patchDirective) === undefined)
+    .map((one) => withoutDirectives(one, item))
 }
 
 function retainKeys(original: JsonObject, patch: JsonObject): JsonObject {
@@ -83,7 +85,7 @@ function mergeField(original: unknown, patch: unknown, rules: Rules, order: unkn
     return mergeObject(original, patch, rules.type)
   if (isArray(patch) && isArray(original) && mergesList(rules))
     return mergeList(original, patch, rules, order)
-  return settled(patch, rules)
+  return withoutDirectives(patch, rules)
 }
 
 function applyListDirectives(
@@ -156,13 +158,13 @@ function ordered(
   mergeKey: string | undefined,
 ): readonly unknown[] {
   const rank = (item: unknown) => indexIn(patchOrder, item, mergeKey)
-  const place = (item: unknown) => indexIn(liveOrder, item, mergeKey)
+  const liveIndexOf = (item: unknown) => indexIn(liveOrder, item, mergeKey)
   const patched = merged.filter((item) => rank(item) >= 0).sort((a, b) => rank(a) - rank(b))
   const liveOnly = merged.filter((item) => rank(item) < 0)
   const result: unknown[] = []
   while (patched.length > 0 && liveOnly.length > 0) {
-    const liveIndex = place(liveOnly[0])
-    const patchedIndex = place(patched[0])
+    const liveIndex = liveIndexOf(liveOnly[0])
+    const patchedIndex = liveIndexOf(patched[0])
     const liveFirst = liveIndex >= 0 && patchedIndex >= 0 && liveIndex < patchedIndex
     result.push(liveFirst ? liveOnly.shift() : patched.shift())
   }
