@@ -5,7 +5,7 @@ import { pemBlocks } from './pem.ts'
 const utcTimeTag = 0x17
 
 /** The expiry of the first certificate in a base64-encoded PEM chain, or undefined if it is malformed. */
-export function certificateEndMs(base64: string): number | undefined {
+export function certificateExpiryMs(base64: string): number | undefined {
   try {
     const [block] = pemBlocks(Buffer.from(base64, 'base64').toString('latin1'))
     const [body] = derInside(derElements(block?.bytes ?? new Uint8Array())[0], derTags.sequence)

@@ -1,13 +1,13 @@
 import t from 'tap'
 import type { Node, PersistentVolume, PersistentVolumeClaim, PersistentVolumeSpec } from '../types.ts'
 import {
-  claimTiedTo,
+  claimBoundTo,
   findVolumeFor,
   isClaimBound,
   matchesTopologies,
   mismatchOf,
-  volumeTiedTo,
-  volumeUntied,
+  volumeBoundTo,
+  unboundVolume,
 } from './volume-binding.ts'
 
 const claim: PersistentVolumeClaim = {
@@ -95,17 +95,17 @@ t.test('a mismatch with an explicitly named volume is explained', (t) => {
 
 t.test('binding is idempotent, and unbinding keeps only a reservation made by a user', (t) => {
   const free = volume('v', '5Gi')
-  const tied = volumeTiedTo(free, claim)
+  const tied = volumeBoundTo(free, claim)
   t.match(tied.spec?.claimRef, { namespace: 'shop', name: 'data', uid: 'u1' })
-  t.equal(volumeTiedTo(tied, claim), tied)
-  t.equal(volumeUntied(tied).spec?.claimRef, undefined)
-  t.notOk(volumeUntied(tied).metadata.annotations?.['pv.kubernetes.io/bound-by-controller'])
-  const bound = claimTiedTo(claim, tied)
+  t.equal(volumeBoundTo(tied, claim), tied)
+  t.equal(unboundVolume(tied).spec?.claimRef, undefined)
+  t.notOk(unboundVolume(tied).metadata.annotations?.['pv.kubernetes.io/bound-by-controller'])
+  const bound = claimBoundTo(claim, tied)
   t.ok(isClaimBound(bound))
   t.notOk(isClaimBound(claim))
-  t.equal(claimTiedTo(bound, tied), bound)
+  t.equal(claimBoundTo(bound, tied), bound)
   const reserved = volume('v', '5Gi', { claimRef: { namespace: 'shop', name: 'data' } })
-  t.same(volumeUntied(volumeTiedTo(reserved, claim)).spec?.claimRef, {
+  t.same(unboundVolume(volumeBoundTo(reserved, claim)).spec?.claimRef, {
     apiVersion: 'v1',
     kind: 'PersistentVolumeClaim',
     namespace: 'shop',

@@ -176,7 +176,7 @@ function bySize(a: PersistentVolume, b: PersistentVolume): number {
 }
 
 /** Sets the volume's side of the binding. Returns the same object if it is already set. */
-export function volumeTiedTo<V extends PersistentVolume>(volume: V, claim: PersistentVolumeClaim): V {
+export function volumeBoundTo<V extends PersistentVolume>(volume: V, claim: PersistentVolumeClaim): V {
   const { namespace, name, uid, resourceVersion } = claim.metadata
   const known = volume.spec?.claimRef
   if (known?.uid === uid && known?.name === name && known?.namespace === namespace) return volume
@@ -186,7 +186,7 @@ export function volumeTiedTo<V extends PersistentVolume>(volume: V, claim: Persi
 }
 
 /** Sets the claim's side of the binding. Returns the same object if it is already set. */
-export function claimTiedTo<C extends PersistentVolumeClaim>(claim: C, volume: PersistentVolume): C {
+export function claimBoundTo<C extends PersistentVolumeClaim>(claim: C, volume: PersistentVolume): C {
   const volumeName = volume.metadata.name ?? ''
   const named =
     claim.spec?.volumeName === volumeName
@@ -196,7 +196,7 @@ export function claimTiedTo<C extends PersistentVolumeClaim>(claim: C, volume: P
 }
 
 /** Unbinds a volume. If a user pre-bound it, it stays reserved for the claim's name. */
-export function volumeUntied(volume: PersistentVolume): PersistentVolume {
+export function unboundVolume(volume: PersistentVolume): PersistentVolume {
   const { claimRef, ...spec } = volume.spec ?? {}
   if (hasAnnotation(volume, boundByControllerAnnotation))
     return withAnnotation({ ...volume, spec }, boundByControllerAnnotation, undefined)

@@ -10,11 +10,11 @@ import type { IPAddress } from '../types.ts'
 
 const managedByLabel = 'ipaddress.kubernetes.io/managed-by'
 /** Marks IPAddresses created by the Service IP allocator. */
-export const ofServiceLabels = { [managedByLabel]: 'ipallocator.k8s.io' } as const
+export const serviceAllocatorLabels = { [managedByLabel]: 'ipallocator.k8s.io' } as const
 
 /** Whether the Service IP allocator manages this IPAddress. */
 export function isOfService({ metadata }: Pick<IPAddress, 'metadata'>): boolean {
-  return metadata.labels?.[managedByLabel] === ofServiceLabels[managedByLabel]
+  return metadata.labels?.[managedByLabel] === serviceAllocatorLabels[managedByLabel]
 }
 
 function validate({ metadata, spec }: IPAddress): readonly FieldError[] {

@@ -3,7 +3,7 @@
  * Source: Kubernetes pkg/controller/certificates/cleaner/cleaner.go.
  */
 import { certificateSigningRequests } from '../../api/certificates/certificate-signing-request.ts'
-import { certificateEndMs } from '../../api/certificates/certificate.ts'
+import { certificateExpiryMs } from '../../api/certificates/certificate.ts'
 import { parseTime } from '../../api/meta/time.ts'
 import type { CertificateSigningRequest } from '../../api/persisted.ts'
 import type { Controller, ControllerContext } from '../framework/controller.ts'
@@ -21,7 +21,7 @@ export function isOver({ metadata, status }: CertificateSigningRequest, nowMs: n
       return condition.type === type && atMs !== undefined && nowMs - atMs > hourMs
     })
   if (isOld('Denied') || isOld('Failed')) return true
-  if (certificate) return isOld('Approved') || (certificateEndMs(certificate) ?? nowMs) < nowMs
+  if (certificate) return isOld('Approved') || (certificateExpiryMs(certificate) ?? nowMs) < nowMs
   const isPending = conditions.length === 0
   return isPending && nowMs - (parseTime(metadata.creationTimestamp) ?? nowMs) > pendingMsMax
 }

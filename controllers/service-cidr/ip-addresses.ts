@@ -4,7 +4,7 @@
  */
 import { services } from '../../api/core/service.ts'
 import { parseIpAddress } from '../../api/meta/ip-address.ts'
-import { ipAddresses, isOfService, ofServiceLabels } from '../../api/networking/ip-address.ts'
+import { ipAddresses, isOfService, serviceAllocatorLabels } from '../../api/networking/ip-address.ts'
 import type { IPAddress, Service, Unsaved } from '../../api/persisted.ts'
 import { keyOf, objectKey } from '../../client/index.ts'
 import type { ControllerContext } from '../framework/controller.ts'
@@ -49,7 +49,10 @@ function ipAddressOf(address: string, { metadata: { namespace, name } }: Service
   return {
     apiVersion: 'networking.k8s.io/v1',
     kind: 'IPAddress',
-    metadata: { name: address, labels: { ...ofServiceLabels, 'ipaddress.kubernetes.io/ip-family': family } },
+    metadata: {
+      name: address,
+      labels: { ...serviceAllocatorLabels, 'ipaddress.kubernetes.io/ip-family': family },
+    },
     spec: { parentRef: { group: '', resource: 'services', namespace, name } },
   }
 }

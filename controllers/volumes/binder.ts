@@ -10,7 +10,7 @@ import { persistentVolumes } from '../../api/core/persistent-volume.ts'
 import { isPodActive, isPodScheduled } from '../../api/core/pod-conditions.ts'
 import { pods as podResource } from '../../api/core/pod.ts'
 import { nodes } from '../../api/core/node.ts'
-import { claimClassOf, volumeClassOf, volumeUntied } from '../../api/core/volume-binding.ts'
+import { claimClassOf, volumeClassOf, unboundVolume } from '../../api/core/volume-binding.ts'
 import { isConflict, isNotFound } from '../../api/meta/status.ts'
 import { csiNodes } from '../../api/storage/csi-node.ts'
 import { defaultStorageClassOf, storageClasses } from '../../api/storage/storage-class.ts'
@@ -191,7 +191,7 @@ async function reconcileVolume(
       return undefined
     case 'unbind': {
       const volumes = context.client.resource(persistentVolumes)
-      const free = await volumes.update(volumeUntied(volume), { signal })
+      const free = await volumes.update(unboundVolume(volume), { signal })
       await setVolumePhase(context, free, { phase: 'Available' }, signal)
       return undefined
     }

@@ -4,7 +4,7 @@
  */
 import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.ts'
 import { persistentVolumes } from '../../api/core/persistent-volume.ts'
-import { claimTiedTo, volumeTiedTo } from '../../api/core/volume-binding.ts'
+import { claimBoundTo, volumeBoundTo } from '../../api/core/volume-binding.ts'
 import { deepEqual, withFields } from '../../api/meta/json.ts'
 import type { PersistentVolume, PersistentVolumeClaim } from '../../api/persisted.ts'
 import type { PersistentVolumeClaimStatus } from '../../api/types.ts'
@@ -75,11 +75,11 @@ export async function bind(
   { claim, volume }: { readonly claim: PersistentVolumeClaim; readonly volume: PersistentVolume },
   signal: AbortSignal,
 ): Promise<void> {
-  const tied = volumeTiedTo(volume, claim)
+  const tied = volumeBoundTo(volume, claim)
   const written =
     tied === volume ? volume : await context.client.resource(persistentVolumes).update(tied, { signal })
   await setVolumePhase(context, written, { phase: 'Bound' }, signal)
-  const named = claimTiedTo(claim, volume)
+  const named = claimBoundTo(claim, volume)
   const claims = context.client.resource(persistentVolumeClaims, claim.metadata.namespace)
   const known = named === claim ? claim : await claims.update(named, { signal })
   await setClaimStatus(context, known, statusWithVolume(known, volume), signal)

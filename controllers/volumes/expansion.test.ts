@@ -1,8 +1,8 @@
 import t from 'tap'
-import { grownStatus } from '../../api/core/claim-growth.ts'
+import { expansionStatus } from '../../api/core/claim-expansion.ts'
 import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.ts'
 import { persistentVolumes } from '../../api/core/persistent-volume.ts'
-import { claimTiedTo, provisionedByAnnotation, volumeTiedTo } from '../../api/core/volume-binding.ts'
+import { claimBoundTo, provisionedByAnnotation, volumeBoundTo } from '../../api/core/volume-binding.ts'
 import { localPathDriver } from '../../api/storage/csi-calls.ts'
 import { ClusterWorld } from '../testing/cluster-world.ts'
 import { claimOf, volumeOf } from './objects.fixture.ts'
@@ -14,18 +14,22 @@ t.test("the PVC's status reports the progress of an expansion", (t) => {
     ...claimOf('c', { storage: '5Gi' }),
     status: { phase: 'Bound', capacity: { storage: '1Gi' } },
   }
-  const asked = grownStatus(claim, { state: 'asked' }, now)
+  const asked = expansionStatus(claim, { state: 'asked' }, now)
   t.match(asked, {
     capacity: { storage: '1Gi' },
     allocatedResources: { storage: '5Gi' },
     conditions: [{ type: 'Resizing', status: 'True' }],
   })
-  const waiting = grownStatus({ ...claim, status: asked }, { state: 'waits-for-node', storage: '5Gi' }, now)
+  const waiting = expansionStatus(
+    { ...claim, status: asked },
+    { state: 'waits-for-node', storage: '5Gi' },
+    now,
+  )
   t.same(
     waiting.conditions?.map(({ type }) => type),
     ['FileSystemResizePending'],
   )
-  const done = grownStatus({ ...claim, status: waiting }, { state: 'done', storage: '5Gi' }, now)
+  const done = expansionStatus({ ...claim, status: waiting }, { state: 'done', storage: '5Gi' }, now)
   t.same(done, { phase: 'Bound', capacity: { storage: '5Gi' }, allocatedResources: { storage: '5Gi' } })
   t.end()
 })
@@ -34,10 +38,10 @@ t.test('a local-path PVC and its PV are expanded immediately', async (t) => {
   const world = await ClusterWorld.start(1n, { controllers: ['persistentvolume-expander-controller'] })
   const annotations = { [provisionedByAnnotation]: localPathDriver }
   const claim = claimOf('c')
-  const volume = volumeTiedTo(volumeOf('v', {}, { annotations }), claim)
+  const volume = volumeBoundTo(volumeOf('v', {}, { annotations }), claim)
   const status = { phase: 'Bound', capacity: { storage: '1Gi' } }
   world.cluster.set(persistentVolumes, volume)
-  world.cluster.set(persistentVolumeClaims, { ...claimTiedTo(claim, volume), status })
+  world.cluster.set(persistentVolumeClaims, { ...claimBoundTo(claim, volume), status })
   await world.base.world.run(5000)
   world.cluster.change(persistentVolumeClaims, 'default', 'c', (known) => ({
     ...known,

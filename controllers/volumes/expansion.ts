@@ -7,7 +7,12 @@
  *
  * Source: KEP-284, KEP-1790; external-resizer's controller.
  */
-import { type Growth, grownStatus, waitsForNode, wantsToGrow } from '../../api/core/claim-growth.ts'
+import {
+  type ExpansionStage,
+  expansionStatus,
+  waitsForNode,
+  needsExpansion,
+} from '../../api/core/claim-expansion.ts'
 import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.ts'
 import { persistentVolumes } from '../../api/core/persistent-volume.ts'
 import { provisionedByAnnotation, requestedStorage, storageOf } from '../../api/core/volume-binding.ts'
@@ -36,7 +41,7 @@ export const volumeExpander: Controller = {
       reconcile: (key, signal) => reconcile(context, key, signal),
     })
     const syncContext = (claim: PersistentVolumeClaim) => {
-      if (wantsToGrow(claim)) queue.add(keyOf(claim))
+      if (needsExpansion(claim)) queue.add(keyOf(claim))
     }
     claims.onChange({ add: syncContext, update: (_, claim) => syncContext(claim) })
   },
@@ -45,7 +50,7 @@ export const volumeExpander: Controller = {
 async function reconcile(context: ControllerContext, key: string, signal: AbortSignal): Promise<void> {
   const { namespace, name } = splitKey(key)
   const claim = context.informer(persistentVolumeClaims).get(namespace, name)
-  if (claim === undefined || !wantsToGrow(claim)) return
+  if (claim === undefined || !needsExpansion(claim)) return
   const volume = context.informer(persistentVolumes).get(undefined, claim.spec?.volumeName ?? '')
   if (volume === undefined || volume.spec?.claimRef?.uid !== claim.metadata.uid) return
   const recorder = context.recorder(component)
@@ -53,8 +58,8 @@ async function reconcile(context: ControllerContext, key: string, signal: AbortS
   if (driver === undefined) return reportExternal(context, claim)
   // Only the kubelet's filesystem expansion remains.
   if (waitsForNode(claim)) return
-  const write = (of: PersistentVolumeClaim, growth: Growth) =>
-    setClaimStatus(context, of, grownStatus(of, growth, context.now()), signal)
+  const write = (of: PersistentVolumeClaim, growth: ExpansionStage) =>
+    setClaimStatus(context, of, expansionStatus(of, growth, context.now()), signal)
   const noted = await write(claim, { state: 'asked' })
   try {
     await write(noted, await grow(context, { claim, volume, driver }, signal))
@@ -84,7 +89,7 @@ async function grow(
   context: ControllerContext,
   { claim, volume, driver }: Work,
   signal: AbortSignal,
-): Promise<Growth> {
+): Promise<ExpansionStage> {
   const wanted = requestedStorage(claim)
   const { sizeBytes, needsNode } = await driver.expand(volume, toWhole(wanted), signal)
   const size = sizeBytes > toWhole(wanted) ? quantityOf(sizeBytes, 'BinarySI') : wanted

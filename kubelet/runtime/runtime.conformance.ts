@@ -5,7 +5,7 @@ import { nodes } from '../../api/core/node.ts'
 import { persistentVolumes } from '../../api/core/persistent-volume.ts'
 import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.ts'
 import { isPodReady } from '../../api/core/pod-conditions.ts'
-import { claimTiedTo, volumeTiedTo } from '../../api/core/volume-binding.ts'
+import { claimBoundTo, volumeBoundTo } from '../../api/core/volume-binding.ts'
 import type { PersistentVolume, PersistentVolumeClaim } from '../../api/types.ts'
 import { containerOf } from '../testing/pod-fixtures.ts'
 import { type RealNode, script } from '../testing/real-node.ts'
@@ -205,8 +205,8 @@ function devices(node: RealNode): void {
       metadata: { name: 'raw' },
       spec: { local: { path: block }, volumeMode: 'Block' },
     }
-    await node.api.resource(persistentVolumes).create(volumeTiedTo(volume, claim))
-    await node.api.resource(persistentVolumeClaims, 'default').create(claimTiedTo(claim, volume))
+    await node.api.resource(persistentVolumes).create(volumeBoundTo(volume, claim))
+    await node.api.resource(persistentVolumeClaims, 'default').create(claimBoundTo(claim, volume))
     const limits = { [dongles]: '2', 'hugepages-2Mi': '4Mi' }
     await node.create('devices', {
       volumes: [

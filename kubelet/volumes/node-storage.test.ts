@@ -2,7 +2,7 @@ import t from 'tap'
 import { nodes } from '../../api/core/node.ts'
 import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.ts'
 import { persistentVolumes } from '../../api/core/persistent-volume.ts'
-import { claimTiedTo, volumeTiedTo } from '../../api/core/volume-binding.ts'
+import { claimBoundTo, volumeBoundTo } from '../../api/core/volume-binding.ts'
 import type {
   PersistentVolume,
   PersistentVolumeClaim,
@@ -63,8 +63,8 @@ async function nodeIn(t: { testdir(): string }): Promise<Node> {
         metadata: { name: 'pv' },
         spec,
       }
-      await client.resource(persistentVolumes).create(volumeTiedTo(volume, claim))
-      await client.resource(persistentVolumeClaims, 'default').create(claimTiedTo(claim, volume))
+      await client.resource(persistentVolumes).create(volumeBoundTo(volume, claim))
+      await client.resource(persistentVolumeClaims, 'default').create(claimBoundTo(claim, volume))
       return await storage.mount(podOf({ securityContext }), mounted, signal)
     },
   }

@@ -6,7 +6,7 @@
  * Source: kubelet `volumemanager/populator`, `volume/local`, `volume/hostpath`.
  */
 import { nodes } from '../../api/core/node.ts'
-import { grownStatus, waitsForNode } from '../../api/core/claim-growth.ts'
+import { expansionStatus, waitsForNode } from '../../api/core/claim-expansion.ts'
 import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.ts'
 import { persistentVolumes, sourcesOf } from '../../api/core/persistent-volume.ts'
 import { isClaimBound, isVolumeReachable, requestedStorage } from '../../api/core/volume-binding.ts'
@@ -158,7 +158,7 @@ export class NodeStorage {
     const sizeBytes = (await csi?.expand(mount, toWhole(wanted), signal)) ?? 0
     const grown = sizeBytes > toWhole(wanted) ? quantityOf(sizeBytes, 'BinarySI') : wanted
     const now = formatTime(clock.wallMs())
-    const status = grownStatus(claim, { state: 'done', storage: formatQuantity(grown) }, now)
+    const status = expansionStatus(claim, { state: 'done', storage: formatQuantity(grown) }, now)
     await client
       .resource(persistentVolumeClaims, claim.metadata.namespace)
       .updateStatus({ ...claim, status }, { signal })

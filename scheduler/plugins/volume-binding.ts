@@ -11,7 +11,7 @@
 import {
   isClaimBound,
   selectedNodeAnnotation,
-  volumeTiedTo,
+  volumeBoundTo,
   withAnnotation,
 } from '../../api/core/volume-binding.ts'
 import type { PersistentVolume, PersistentVolumeClaim } from '../../api/persisted.ts'
@@ -117,7 +117,7 @@ export function volumeBinding(handle: Handle): Plugin {
 }
 
 function assume(view: StorageView, { ties, provisions }: NodeVolumes, nodeName: string): Assumed {
-  const volumes = ties.map(({ claim, volume }) => volumeTiedTo(volume, claim))
+  const volumes = ties.map(({ claim, volume }) => volumeBoundTo(volume, claim))
   const claims = provisions.map((claim) => withAnnotation(claim, selectedNodeAnnotation, nodeName))
   for (const volume of volumes) view.assumeVolume(volume)
   for (const claim of claims) view.assumeClaim(claim)

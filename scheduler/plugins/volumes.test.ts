@@ -1,9 +1,9 @@
 import t from 'tap'
 import {
   bindCompletedAnnotation,
-  claimTiedTo,
+  claimBoundTo,
   selectedNodeAnnotation,
-  volumeTiedTo,
+  volumeBoundTo,
   withAnnotation,
 } from '../../api/core/volume-binding.ts'
 import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../api/persisted.ts'
@@ -81,8 +81,8 @@ function classOf(name: string, provisioner: string): StorageClass {
 
 /** A claim and its volume, both bound. */
 function putBound(cluster: FakeCluster, claim: PersistentVolumeClaim, volume: PersistentVolume): void {
-  cluster.put(cluster.storage.volumes, volumeTiedTo(volume, claim))
-  cluster.put(cluster.storage.claims, claimTiedTo(claim, volume))
+  cluster.put(cluster.storage.volumes, volumeBoundTo(volume, claim))
+  cluster.put(cluster.storage.claims, claimBoundTo(claim, volume))
 }
 
 void t.test(
@@ -146,7 +146,7 @@ void t.test('consecutive pods get different volumes, and are bound after their v
     t.match(cluster.messagesOf(left).at(-1), /node\(s\) didn't find available persistent volumes to bind/)
     for (const volume of volumes.list()) {
       const claim = claims.get('default', volume.spec?.claimRef?.name ?? '')
-      if (claim) cluster.put(claims, claimTiedTo(claim, volume))
+      if (claim) cluster.put(claims, claimBoundTo(claim, volume))
     }
     await cluster.run(1000)
     t.same(

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { claimTiedTo, volumeTiedTo } from '../../../api/core/volume-binding.ts'
+import { claimBoundTo, volumeBoundTo } from '../../../api/core/volume-binding.ts'
 import type { PersistentVolume, PersistentVolumeClaim } from '../../../api/types.ts'
 import { bindingProblem } from './claims.ts'
 
@@ -15,8 +15,8 @@ const volume = (name: string): PersistentVolume => ({
 })
 
 t.test('a claim must be bound, to one volume, and to the one that it names', (t) => {
-  const bound = { ...claimTiedTo(claim, volume('a')), status: { phase: 'Bound' } }
-  const [a, b] = [volumeTiedTo(volume('a'), claim), volumeTiedTo(volume('b'), claim)]
+  const bound = { ...claimBoundTo(claim, volume('a')), status: { phase: 'Bound' } }
+  const [a, b] = [volumeBoundTo(volume('a'), claim), volumeBoundTo(volume('b'), claim)]
   t.equal(bindingProblem([bound], [a, volume('b')], ['c']), undefined)
   t.equal(bindingProblem([], [], ['c']), 'claim c is lost')
   t.equal(bindingProblem([bound], [a, b], ['c']), 'claim c is held by 2 volumes')

@@ -11,22 +11,22 @@ import type { PersistentVolumeClaim, PersistentVolumeClaimStatus } from '../type
 import { isClaimBound, requestedStorage, storageOf } from './volume-binding.ts'
 
 /** The stage that an expansion has reached. */
-export type Growth =
+export type ExpansionStage =
   | { readonly state: 'asked' }
   | { readonly state: 'failed'; readonly message: string }
   | { readonly state: 'waits-for-node'; readonly storage: string }
   | { readonly state: 'done'; readonly storage: string }
 
 /** Whether a bound claim requests more than its current capacity. */
-export function wantsToGrow(claim: PersistentVolumeClaim): boolean {
+export function needsExpansion(claim: PersistentVolumeClaim): boolean {
   if (!isClaimBound(claim) || claim.status?.phase !== 'Bound') return false
   return compareQuantities(requestedStorage(claim), storageOf(claim.status.capacity)) > 0
 }
 
 /** Returns the claim's status for a stage of the expansion. */
-export function grownStatus(
+export function expansionStatus(
   claim: PersistentVolumeClaim,
-  growth: Growth,
+  growth: ExpansionStage,
   now: string,
 ): PersistentVolumeClaimStatus {
   const { status = {} } = claim
