@@ -1,4 +1,4 @@
-/** What an apiserver is started with, and what it gives back. */
+/** The API server's configuration, and the handle to a running server. */
 import type { Address, HttpResponse, TlsIdentity } from '../platform/network.ts'
 import type { Component } from '../platform/platform.ts'
 import type { AdmissionOptions } from './admission/admission-options.ts'
@@ -15,17 +15,17 @@ import type { StoreClient } from '../store/client/store-client.ts'
 export interface ServiceAccountKey {
   /** PEM; signs new tokens. */
   readonly privateKey: string
-  /** PEM; all are accepted. */
+  /** PEM; used to verify tokens. */
   readonly publicKeys: readonly string[]
 }
 
-/** Seats for requests under way; the priority levels share the sum of both. */
+/** In-flight request limits. Their sum is divided among the priority levels. */
 export interface FlowLimits {
   readonly readsMax: number
   readonly writesMax: number
 }
 
-/** A request as it can be copied to another thread. */
+/** A request in a form that can be sent to a worker thread. */
 export interface SideRequest {
   readonly method: string
   readonly url: string
@@ -42,14 +42,14 @@ export interface SideResponse {
   readonly annotations: Readonly<Record<string, string>>
 }
 
-/** Serves what would hold the event loop for long: `side-server.ts`, on another thread. */
+/** Serves expensive requests on a worker thread. See `side-server.ts`. */
 export interface SideServer {
-  /** Undefined: it does not know the resource, or not yet. Aborting ends the wait, not always the work. */
+  /** Returns undefined for an unknown resource. Aborting stops the wait but may not cancel the work. */
   serve(request: SideRequest, signal: AbortSignal): Promise<SideResponse | undefined>
   close(): Promise<void>
 }
 
-/** What is written down of requests, and where. */
+/** The audit policy and backends. */
 export interface AuditOptions {
   readonly policy: AuditPolicy
   readonly log?: AuditLogOptions | undefined
@@ -57,36 +57,36 @@ export interface AuditOptions {
 }
 
 export interface ApiserverConfig {
-  /** Names this replica: `a1`. */
+  /** The replica's name, such as `a1`. */
   readonly name: string
   readonly bindAddresses: readonly Address[]
-  /** Where pods reach this replica: the endpoint of Service `kubernetes`. */
+  /** The address published as an endpoint of the `kubernetes` Service. */
   readonly advertiseAddress: Address
-  /** The server's certificate, and the authority that client certificates come from. */
+  /** The serving certificate and the client CA. */
   readonly tls: TlsIdentity
-  /** PEM of the authority of client certificates, as given to pods (`kube-root-ca.crt`). */
+  /** The client CA in PEM, as published to pods in `kube-root-ca.crt`. */
   readonly clientCa: string
   readonly store: StoreClient
   readonly serviceAccountKey: ServiceAccountKey
   readonly serviceAccountIssuer: string
   /** Whether the tokens that pods get by default stay valid for a year. Default: true. */
   readonly extendsTokenExpiration?: boolean
-  /** For whom tokens are that name nobody; default: the issuer. */
+  /** The default token audiences. Defaults to the issuer. */
   readonly apiAudiences?: readonly string[] | undefined
-  /** How the apiserver presents itself to kubelets. */
+  /** The client credentials for connections to kubelets. */
   readonly kubeletClientTls: TlsIdentity
   /** Node address types for reaching kubelets, in order of preference. */
   readonly kubeletAddressTypes?: readonly string[] | undefined
   /** Inclusive. Defaults to 30000-32767. */
   readonly nodePortRange?: { readonly min: number; readonly max: number } | undefined
-  /** Virtual addresses of Services: `10.96.0.0/16`; for two IP families `10.96.0.0/16,fd00:96::/108`. */
+  /** The cluster IP range, such as `10.96.0.0/16`, or `10.96.0.0/16,fd00:96::/108` for dual-stack. */
   readonly serviceCidr: string
-  /** The front proxy's certificate towards aggregated API servers; without it they know no user. */
+  /** The front proxy client certificate, which extension servers require to trust the forwarded user. */
   readonly proxyClientTls?: Partial<TlsIdentity> | undefined
-  /** What fields are for, for `kubectl explain`; read when first asked for. */
+  /** Field descriptions for `kubectl explain`, loaded on first use. */
   readonly descriptions?: () => DescriptionTable
   readonly clusterDomain: string
-  /** Further ways to know callers; certificates and ServiceAccount tokens are always known. */
+  /** Additional authenticators. Client certificates and ServiceAccount tokens are always enabled. */
   readonly authentication?: AuthenticationOptions | undefined
   /** Default: Node, RBAC. */
   readonly authorization?: readonly AuthorizerConfig[] | undefined
@@ -95,16 +95,16 @@ export interface ApiserverConfig {
   readonly admission?: AdmissionOptions | undefined
   readonly flowLimits?: FlowLimits
   readonly audit?: AuditOptions | undefined
-  /** Without one all requests are served in place. */
+  /** If unset, all requests are served on the main thread. */
   readonly side?: SideServer
   readonly requestTimeoutMs?: number
   readonly compactionIntervalMs?: number
 }
 
 export interface Apiserver extends Component {
-  /** Where it listens, one per bind address. */
+  /** The listening addresses, one per bind address. */
   readonly addresses: readonly Address[]
-  /** True once `/readyz` says ok. */
+  /** Whether `/readyz` passes. */
   isReady(): boolean
   /** True while requests arrive faster than they are served. */
   isOverloaded(): boolean

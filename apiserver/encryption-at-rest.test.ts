@@ -1,4 +1,4 @@
-/** Encryption at rest, as clients of two replicas and readers of the store see it. */
+/** Tests encryption at rest through two replicas, and by inspecting the store. */
 import t from 'tap'
 import { simIdentity, simTokenKey, SimWorld } from '../platform/sim/index.ts'
 import { readEvents, ServerWorld } from './server.fixture.ts'
@@ -13,7 +13,7 @@ function secret(name: string) {
   return { apiVersion: 'v1', kind: 'Secret', metadata: { name }, data }
 }
 
-/** Secrets are encrypted by the first of these keys; all are known, and plain text is read. */
+/** Encrypts Secrets with the first key. All listed keys, and plaintext, are accepted on read. */
 function encryption(...names: readonly string[]) {
   const keys = names.map((name) => ({ name, secret: Buffer.from(name.repeat(32)).toString('base64') }))
   const file = {
@@ -46,7 +46,7 @@ async function replaceAll(world: ServerWorld, server: string): Promise<readonly 
 }
 
 void t.test(
-  'Secrets from before the configuration are read, and encrypted once they are replaced',
+  'existing plaintext Secrets are readable, and are encrypted when replaced',
   async (t) => {
     const world = await newWorld().start('a1')
     await world.call('POST', secrets, secret('old'))
@@ -64,7 +64,7 @@ void t.test(
 
     await replaceAll(world, 'a2')
     const again = await world.call('GET', `${secrets}/old`, undefined, { server: 'a2' })
-    t.same(again.json, after.json, 'what is no longer stale is not written again')
+    t.same(again.json, after.json, 'an up-to-date value is not rewritten')
     await world.close()
   },
 )
@@ -83,7 +83,7 @@ void t.test('lists and watches show encrypted Secrets in plain text', async (t) 
   await world.close()
 })
 
-void t.test('a key is replaced by a new one without a gap', async (t) => {
+void t.test('a key can be rotated without downtime', async (t) => {
   const world = await newWorld().start('a1', encryption('a', 'b'))
   await world.call('POST', secrets, secret('s'))
   await world.start('a2', encryption('b', 'a'))
@@ -96,7 +96,7 @@ void t.test('a key is replaced by a new one without a gap', async (t) => {
   await world.close()
 })
 
-void t.test('a replica without the key says so for that Secret, and serves the others', async (t) => {
+void t.test('a replica that lacks a key fails only requests that need it', async (t) => {
   const world = await newWorld().start('a1', encryption('a'))
   await world.call('POST', secrets, secret('locked'))
   for (const more of [{}, encryption('b')]) {
@@ -106,18 +106,18 @@ void t.test('a replica without the key says so for that Secret, and serves the o
     t.equal(locked.status, 500)
     t.match(locked.json['message'], /secrets\/default\/locked is encrypted .* aesgcm with key "a"/)
     const list = await world.call('GET', secrets, undefined, { server })
-    t.equal(list.status, 500, 'a list that leaves it out would tell that it is gone')
+    t.equal(list.status, 500, 'the list fails, since omitting the Secret would look like a deletion')
     t.match(list.json['message'], /secrets\/default\/locked is encrypted/)
     t.equal((await world.call('POST', secrets, secret(`free-${server}`), { server })).status, 201)
     t.equal((await world.call('GET', `${secrets}/free-${server}`, undefined, { server })).status, 200)
     t.equal((await world.call('PUT', `${secrets}/locked`, secret('locked'), { server })).status, 500)
     t.equal((await world.call('DELETE', `${secrets}/locked`, undefined, { server })).status, 500)
   }
-  t.same((await world.call('GET', `${secrets}/locked`)).json['data'], data, 'it was not harmed')
+  t.same((await world.call('GET', `${secrets}/locked`)).json['data'], data, 'the Secret is intact')
   await world.close()
 })
 
-/** An API server whose secrets are encrypted through a plugin on its machine. */
+/** Starts an API server that encrypts Secrets through a local KMS plugin. */
 async function startWithPlugin(world: ServerWorld, name: string): Promise<TestKmsPlugin> {
   const { platform } = world.world.startProcess({
     name: `kms of ${name}`,
@@ -134,7 +134,7 @@ async function startWithPlugin(world: ServerWorld, name: string): Promise<TestKm
   return plugin
 }
 
-void t.test('a KMS plugin is called once per seed, and its new key rewrites what is replaced', async (t) => {
+void t.test('a KMS plugin is called once per seed, and a replace re-encrypts after key rotation', async (t) => {
   const world = newWorld()
   const [writer, reader] = [await startWithPlugin(world, 'a1'), await startWithPlugin(world, 'a2')]
   for (const name of ['a', 'b']) await world.call('POST', secrets, secret(name))

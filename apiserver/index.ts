@@ -1,4 +1,4 @@
-/** The front door of the apiserver. */
+/** The public entry point of the apiserver module. */
 export type {
   Apiserver,
   ApiserverConfig,

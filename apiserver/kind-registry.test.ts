@@ -11,7 +11,7 @@ const widget = (version: string) => ({
   kind: 'Widget',
 })
 
-void t.test('kinds come, change and go while the server runs; the catalogue stays', (t) => {
+void t.test('custom kinds can be added, changed and removed without affecting built-in kinds', (t) => {
   const kinds = new KindRegistry()
   const builtIn = kinds.all().length
   const start = kinds.version
@@ -26,6 +26,6 @@ void t.test('kinds come, change and go while the server runs; the catalogue stay
   t.equal(kinds.all().length, builtIn)
   const quiet = kinds.version
   kinds.setCustom('never.example.test', [])
-  t.equal(kinds.version, quiet, 'what changes nothing is no change')
+  t.equal(kinds.version, quiet, 'a no-op keeps the version')
   t.end()
 })

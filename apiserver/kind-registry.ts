@@ -1,8 +1,8 @@
 /**
- * The kinds that this server serves now: those of the catalogue, and those that CustomResourceDefinitions
- * bring and take away while it runs. Whoever wants a kind by name asks here, never the catalogue.
+ * The kinds currently served: the built-in catalog plus those defined by CRDs. Look kinds up here, since the
+ * catalog has no custom resources.
  *
- * What is derived from all kinds (discovery, OpenAPI) is kept under `version`, which grows with every change.
+ * Derived data, such as discovery and OpenAPI, uses `version` for cache invalidation.
  */
 import { catalog } from '../api/catalog.ts'
 import type { Kind } from '../api/kind.ts'
@@ -16,18 +16,18 @@ export class KindRegistry {
   #version = 1
   #all: readonly Kind[] | undefined
 
-  /** `gated`: built-in kinds that are served only because a feature gate is on. */
+  /** @param gated additional built-in kinds enabled by feature gates */
   constructor(gated: readonly Kind[] = []) {
     this.#builtIn = [...catalog, ...gated, ...metricsKinds]
     for (const kind of this.#builtIn) this.#add(kind)
   }
 
-  /** Grows with every change of the kinds. */
+  /** Incremented whenever the kinds change. */
   get version(): number {
     return this.#version
   }
 
-  /** All kinds: the catalogue's first, then the custom ones by the name of their definition. */
+  /** Returns the built-in kinds, followed by the custom kinds sorted by CRD name. */
   all(): readonly Kind[] {
     this.#all ??= [
       ...this.#builtIn,
@@ -36,24 +36,24 @@ export class KindRegistry {
     return this.#all
   }
 
-  /** The kind served at group, version and resource ('pods'), or undefined. */
+  /** Looks up a kind by its plural resource name, such as 'pods'. */
   find(group: string, version: string, resource: string): Kind | undefined {
     return this.#byResource.get(`${group}/${version}/${resource}`)
   }
 
-  /** The kind of group, version and kind ('Pod'), or undefined. */
+  /** Looks up a kind by its name, such as 'Pod'. */
   findByGvk(group: string, version: string, kind: string): Kind | undefined {
     return this.#byKind.get(`${group}/${version}/${kind}`)
   }
 
-  /** The catalogue's kinds of a group. Their names are not given away. */
+  /** Returns a group's built-in kinds, whose names CRDs cannot use. */
   builtIn(group: string): readonly Kind[] {
     return this.#builtIn.filter((kind) => kind.group === group)
   }
 
   /**
-   * Replaces the kinds of one definition (one per served version); none: the definition is gone. Those of the
-   * catalogue stay what they are.
+   * Replaces a CRD's kinds, one per served version. An empty list removes the CRD. Built-in kinds are never
+   * replaced.
    */
   setCustom(definition: string, wanted: readonly Kind[]): void {
     const kinds = wanted.filter(

@@ -1,6 +1,6 @@
 /**
- * Test-only: a store in memory with the store's contract (revisions, compare, history, watch, compaction)
- * and faults on demand. No clock: leases never run out. Watches deliver at the next microtask.
+ * Test fixture: an in-memory store with revisions, transactions, history, watches, compaction and fault
+ * injection. Leases never expire. Watch events are delivered on the next microtask.
  */
 import {
   type Compare,
@@ -25,15 +25,15 @@ interface Change {
   readonly events: readonly WatchEvent[]
 }
 
-/** What a fault does to the next transaction: lose its answer before or after it is applied. */
+/** A fault for the next transaction: drop the request, drop the response, or reject it. */
 export type Fault = 'lose-before' | 'lose-after' | 'no-leader'
 
 export class MemoryStore implements StoreClient {
   readonly faults: Fault[] = []
-  /** Called before every transaction; may change the store itself. */
+  /** Called before every transaction. It may write to the store. */
   beforeTxn: ((request: TxnRequest) => void) | undefined
   txnCount = 0
-  /** False: as an etcd before 3.4.31 and 3.5.13. */
+  /** Set to false to emulate etcd before 3.4.31 and 3.5.13. */
   canTellProgress = true
   #revision = 1
   #compactRevision = 0
@@ -58,13 +58,13 @@ export class MemoryStore implements StoreClient {
     this.beforeTxn?.(request)
     const fault = this.faults.shift()
     if (fault === 'no-leader') throw new StoreError('no-leader', 'no leader')
-    if (fault === 'lose-before') throw new StoreError('unknown-outcome', 'the answer was lost')
+    if (fault === 'lose-before') throw new StoreError('unknown-outcome', 'the response was lost')
     const response = this.apply(request)
-    if (fault === 'lose-after') throw new StoreError('unknown-outcome', 'the answer was lost')
+    if (fault === 'lose-after') throw new StoreError('unknown-outcome', 'the response was lost')
     return response
   }
 
-  /** Applies at once, past all faults. */
+  /** Applies a transaction synchronously, bypassing faults. */
   apply(request: TxnRequest): TxnResponse {
     const succeeded = request.compare.every((compare) => this.#holds(compare))
     const operations = succeeded ? request.success : request.failure
@@ -79,13 +79,13 @@ export class MemoryStore implements StoreClient {
     return { revision: this.#revision, succeeded, results }
   }
 
-  /** Writes a key, past all faults. */
+  /** Bypasses faults. */
   put(key: string, value: string): number {
     const put: Operation = { type: 'put', key: keyBytes(key), value: keyBytes(value) }
     return this.apply({ compare: [], success: [put], failure: [] }).revision
   }
 
-  /** Deletes a key, past all faults. */
+  /** Bypasses faults. */
   remove(key: string): number {
     const remove: Operation = { type: 'delete', key: keyBytes(key) }
     return this.apply({ compare: [], success: [remove], failure: [] }).revision
@@ -108,7 +108,7 @@ export class MemoryStore implements StoreClient {
     return watch
   }
 
-  /** Ends every watch as a compaction beyond it would. */
+  /** Fails every watch with a compaction error. */
   failWatches(): void {
     for (const watch of [...this.#watches])
       watch.fail(new StoreError('compacted', 'compacted', { revision: this.#revision }))
@@ -142,7 +142,7 @@ export class MemoryStore implements StoreClient {
 
   #range(request: RangeRequest): RangeResponse {
     const revision = request.revision ? request.revision : this.#revision
-    if (revision > this.#revision) throw new StoreError('future-revision', `revision ${revision} is ahead`)
+    if (revision > this.#revision) throw new StoreError('future-revision', `revision ${revision} is in the future`)
     if (revision < this.#compactRevision)
       throw new StoreError('compacted', 'compacted', { revision: this.#compactRevision })
     const from = keyText(request.key)
@@ -174,7 +174,7 @@ export class MemoryStore implements StoreClient {
 
   #run(operation: Operation, revision: number, events: WatchEvent[]): OperationResult {
     if (operation.type === 'range') return { type: 'range', ...this.#range(operation) }
-    if (operation.type === 'txn') throw new Error('the store in memory does not nest transactions')
+    if (operation.type === 'txn') throw new Error('the in-memory store does not support nested transactions')
     const key = keyText(operation.key)
     const previous = this.#at(key, this.#revision)
     if (operation.type === 'put') {

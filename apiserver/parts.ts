@@ -1,4 +1,4 @@
-/** What the parts of one apiserver share. Built once in `server`; no part keeps module state. */
+/** The dependencies shared within one API server, built in `server.ts`. */
 import type { HttpClient } from '../platform/network.ts'
 import type { Platform } from '../platform/platform.ts'
 import type { TaskGroup } from '../platform/tasks.ts'
@@ -24,7 +24,7 @@ export interface Parts {
   readonly platform: Platform
   readonly config: ApiserverConfig
   readonly tasks: TaskGroup
-  /** What is served now, custom resources included. */
+  /** The served kinds, including custom resources. */
   readonly kinds: KindRegistry
   readonly customResources: CustomResources
   readonly store: StoreClient
@@ -34,17 +34,14 @@ export interface Parts {
   readonly pacer: Pacer
   readonly cachers: CacherSet
   readonly registry: RegistryParts
-  /** Speaks TLS to kubelets. */
+  /** The TLS client for kubelets. */
   readonly kubelets: HttpClient
-  /** Asks the webhooks of the API's objects. */
+  /** The client for admission and conversion webhooks. */
   readonly webhooks: WebhookClient
-  /** Speaks plain HTTP to pods, for `proxy`. */
+  /** The client that the `proxy` subresource uses to reach pods. */
   readonly plain: HttpClient
-  /** Other servers that answer for group versions of their own. */
   readonly aggregator: Aggregator
-  /** Issues tokens of ServiceAccounts. */
   readonly tokens: ServiceAccountTokens
-  /** Knows callers, by tokens of every kind among others. */
   readonly authentication: AuthenticatorParts
   readonly rbac: RbacAuthorizer
   readonly authorizer: Authorizer
@@ -52,7 +49,7 @@ export interface Parts {
   readonly health: HealthRecord
 }
 
-/** What `/readyz` tells. */
+/** The state reported by `/readyz`. */
 export interface Readiness {
   /** Bootstrap objects are written and checked. */
   isBootstrapped: boolean

@@ -1,4 +1,4 @@
-/** Who may do what, asked of a real server over TLS with real certificates and tokens. */
+/** Tests authentication and authorization against a real server, with TLS, certificates and tokens. */
 import t from 'tap'
 import type { HttpClient } from '../platform/network.ts'
 import { createCa, createTokenKey, issueCertificate } from '../platform/node/certificates.ts'
@@ -7,9 +7,9 @@ import { startApiserver } from './index.ts'
 import { MemoryStore } from './memory-store.fixture.ts'
 
 /**
- * `+` allowed, `.` 403, `-` 401. What has no `/` is in namespace default, where jane has edit and joe view.
- * Bodies are empty: what a kubelet may put into them is admission's to say, and a pod that is missing is no
- * kubelet's own.
+ * `+` is allowed, `.` is 403 and `-` is 401. Relative paths are in the default namespace, where jane has the
+ * edit role and joe has view. Bodies are empty, so admission is not tested. A nonexistent pod is not related
+ * to any node.
  */
 const matrix = `
                                                      nobody eve joe jane root kubelet scheduler manager proxy deployer
@@ -123,7 +123,7 @@ async function started() {
         platform.network.httpClient({ tls: bare, connectTimeoutMs }),
         token === undefined ? {} : { authorization: `Bearer ${token}` },
       ),
-    /** What names somebody else, with a certificate of the front proxies' authority or of the cluster's. */
+    /** Sends front proxy headers, with a certificate from either the front proxy CA or the cluster CA. */
     speakingFor: async (user: string, groups: string, isProxy: boolean) => {
       const tls = await identityOf('somebody', [], isProxy ? proxies : authority)
       const headers = { 'x-remote-user': user, 'x-remote-group': groups }
@@ -138,7 +138,7 @@ async function started() {
 
 type Call = ReturnType<Awaited<ReturnType<typeof started>>['withToken']>
 
-/** Rights and a ServiceAccount, made by root. */
+/** Creates the role bindings and a ServiceAccount. */
 async function prepare(root: Call): Promise<string> {
   const group = 'rbac.authorization.k8s.io'
   for (const [name, role] of [
@@ -162,7 +162,7 @@ async function prepare(root: Call): Promise<string> {
   return String(JSON.parse(issued.text).status?.token)
 }
 
-void t.test('who may do what, over the wire', async (t) => {
+void t.test('each identity has exactly the permissions in the matrix', async (t) => {
   const world = await started()
   const root = await world.withCertificate('kubernetes-admin', ['system:masters'])
   while (!world.server.isReady()) await root('GET', '/readyz')
@@ -196,8 +196,8 @@ void t.test('who may do what, over the wire', async (t) => {
   const [proxied, pretended] = [true, false].map((isProxy) =>
     world.speakingFor('x', 'system:masters', isProxy),
   )
-  t.equal((await (await proxied)?.('GET', secrets))?.status, 200, 'a front proxy speaks for its users')
-  t.equal((await (await pretended)?.('GET', secrets))?.status, 403, 'nobody else does')
-  t.equal((await world.withToken('nonsense')('GET', '/version')).status, 401, 'a bad token is nobody at all')
+  t.equal((await (await proxied)?.('GET', secrets))?.status, 200, 'headers from a front proxy are trusted')
+  t.equal((await (await pretended)?.('GET', secrets))?.status, 403, 'headers from other clients are ignored')
+  t.equal((await world.withToken('nonsense')('GET', '/version')).status, 401, 'an invalid token is not treated as anonymous')
   await world.close()
 })

@@ -1,6 +1,4 @@
-/**
- * Requests for resources: finds the kind, checks that it knows the verb, and calls the verb's file.
- */
+/** Routes a resource request: resolves the kind, checks that it supports the verb, and calls the handler. */
 import { subresourcesOf } from '../api/meta/kind-definition.ts'
 import { methodNotSupported, pageNotFound } from '../api/meta/status.ts'
 import type { Kind, Verb } from '../api/kind.ts'
@@ -42,22 +40,22 @@ export async function serveResource(parts: Parts, exchange: Exchange): Promise<H
 }
 
 /**
- * One creates in a collection and changes an object: a name in the path would be authorized and then mean
- * nothing.
+ * A create must target a collection, and an update a named object. Otherwise the request could be authorized
+ * for a name that the handler ignores.
  */
 function isMisplaced({ verb, name }: RequestInfo): boolean {
   return verb === 'create' ? name !== '' : name === '' && (verb === 'update' || verb === 'patch')
 }
 
 /**
- * `/api/v1/namespaces/a` is in `a`, as far as rights go. No other path leads from a namespace to what is in
- * none, other namespaces least of all.
+ * `/api/v1/namespaces/a` is authorized as a request in namespace `a`. It is the only namespaced path that may
+ * reach a cluster-scoped object.
  */
 function isNamespaceItself({ group, resource, name, namespace }: RequestInfo): boolean {
   return group === '' && resource === 'namespaces' && name === namespace
 }
 
-/** Whether a path names a resource, and a subresource, that is served. */
+/** Whether the request's resource and subresource are served. */
 export function isInstalled(parts: Pick<Parts, 'kinds'>, info: RequestInfo): boolean {
   const { group, version, resource, subresource } = info
   const kind = parts.kinds.find(group, version, resource)
@@ -68,7 +66,7 @@ export function isInstalled(parts: Pick<Parts, 'kinds'>, info: RequestInfo): boo
   )
 }
 
-/** A kind that nobody knows yet may have come a moment ago, at another replica. @throws ApiError 404 */
+/** Syncs CRDs on a miss, since another replica may have just established the kind. @throws ApiError 404 */
 async function findKind(parts: Parts, { info, signal }: Exchange): Promise<Kind> {
   const { group, version, resource } = info
   const known = parts.kinds.find(group, version, resource)
@@ -79,7 +77,7 @@ async function findKind(parts: Parts, { info, signal }: Exchange): Promise<Kind>
   return found
 }
 
-/** Verbs that work over all namespaces at once. */
+/** Whether the verb can span all namespaces. */
 function isCrossNamespace(verb: string): boolean {
   return verb === 'list' || verb === 'watch'
 }
@@ -120,7 +118,7 @@ async function serveVerb(parts: Parts, request: ResourceExchange, verb: Verb): P
   }
 }
 
-/** `/status` is the object seen from its other side; everything else has a file of its own. */
+/** `/status` uses the generic handlers. Other subresources have their own. */
 async function serveSubresource(parts: Parts, request: ResourceExchange): Promise<HttpResponse> {
   const { kind, info } = request
   const known = subresourcesOf(kind).find((candidate) => candidate.name === info.subresource)

@@ -1,4 +1,4 @@
-/** Test-only: one apiserver over a store in memory, in a simulated world, and clients that talk to it. */
+/** Test fixture: API servers and clients in a simulation, backed by an in-memory store. */
 import { parseJsonText, stringifyJson } from '../api/meta/json-text.ts'
 import { trusted } from '../api/meta/json.ts'
 import type { ByteSource, HttpClient, TlsIdentity } from '../platform/network.ts'
@@ -13,26 +13,26 @@ export interface Answer {
   readonly status: number
   readonly headers: Readonly<Record<string, string>>
   readonly text: string
-  // biome-ignore lint: a test looks into whatever came back
+  // biome-ignore lint: tests inspect arbitrary responses
   readonly json: Body
 }
 
-/** What a test sees of a JSON body: any path, each step perhaps absent. */
+/** A loosely typed JSON body in which every property is optional. */
 export interface Body {
   readonly [field: string]: Body
 }
 
 export interface CallOptions {
-  /** Which apiserver; default `a1`. */
+  /** The API server to call. Default: `a1`. */
   readonly server?: string
   readonly user?: string
   readonly groups?: readonly string[]
   readonly headers?: Readonly<Record<string, string | readonly string[]>>
-  /** Who has issued the caller's certificate; default: the cluster's authority. */
+  /** The issuer of the client certificate. Default: the cluster CA. */
   readonly authority?: string
 }
 
-/** What is asked of the simulated world, so that no file but a test imports the simulation. */
+/** Declared structurally, because only test files may import the simulation. */
 export interface Simulation {
   readonly world: {
     machine(name: string): unknown
@@ -50,7 +50,7 @@ export class ServerWorld {
   readonly world: Simulation['world']
   readonly #simulation: Simulation
   readonly store: MemoryStore
-  /** To be changed before the start. */
+  /** Set this before calling `start`. */
   serviceCidr = '10.96.0.0/16'
   readonly #clients = new Map<string, HttpClient>()
   readonly #servers: Apiserver[] = []
@@ -72,7 +72,7 @@ export class ServerWorld {
     return this
   }
 
-  /** Starts an apiserver; the world must run for it to come up. */
+  /** Starts an API server without advancing the simulation. */
   async launch(name: string, more: Partial<ApiserverConfig> = {}): Promise<Apiserver> {
     const { platform } = this.world.startProcess({ name, machine: this.world.machine(name) })
     const server = await startApiserver(platform, { ...this.configOf(name), ...more })
@@ -99,17 +99,17 @@ export class ServerWorld {
     }
   }
 
-  /** Powers on a machine of the world: for what a test puts beside the apiserver. */
+  /** Returns the platform of a simulated machine, for running test servers such as webhooks. */
   platformOn(machine: string): Platform {
     return this.world.startProcess({ name: machine, machine: this.world.machine(machine) }).platform
   }
 
-  /** An identity of the cluster's authority. */
+  /** Issues a certificate from the cluster CA. */
   identity(commonName: string, organizations: readonly string[] = []): TlsIdentity {
     return this.#simulation.identity(authority, commonName, organizations)
   }
 
-  /** Runs the world until a promise settles. */
+  /** Runs the simulation until the promise settles. */
   async settle<T>(promise: Promise<T>, timeoutMs = 120_000): Promise<T> {
     let isSettled = false
     const watched = promise.finally(() => {
@@ -117,7 +117,7 @@ export class ServerWorld {
     })
     watched.catch(() => {})
     if (!(await this.world.runUntil(() => isSettled, timeoutMs)))
-      throw new Error(`it never settled: ${this.world.violations.map((found) => found.message).join('; ')}`)
+      throw new Error(`the promise never settled: ${this.world.violations.map((found) => found.message).join('; ')}`)
     return await promise
   }
 
@@ -125,7 +125,7 @@ export class ServerWorld {
     for (const server of this.#servers) await this.settle(server.close())
   }
 
-  /** The open body of a response: for watches. */
+  /** Returns the response body as a stream, for watches. */
   async open(method: string, path: string, options: CallOptions = {}): Promise<ByteSource> {
     const response = await this.settle(
       this.#client(options).request({
@@ -137,13 +137,13 @@ export class ServerWorld {
     return response.body
   }
 
-  /** Asks to leave HTTP for a WebSocket. */
+  /** Requests a WebSocket upgrade. */
   upgrade(path: string): ReturnType<HttpClient['upgrade']> {
     const headers = { connection: 'Upgrade', upgrade: 'websocket' }
     return this.settle(this.#client({}).upgrade({ method: 'GET', url: `https://a1:6443${path}`, headers }))
   }
 
-  /** One request, answered. Objects are sent as JSON. */
+  /** Sends a request and reads the whole response. Objects are sent as JSON. */
   async call(method: string, path: string, body?: unknown, options: CallOptions = {}): Promise<Answer> {
     const text = typeof body === 'string' ? body : stringifyJson(body)
     const answer = async (): Promise<Answer> => {
@@ -178,7 +178,7 @@ export class ServerWorld {
   }
 }
 
-/** Whole lines of a watch, parsed, until `count` have come. */
+/** Reads and parses `count` watch events. */
 export async function readEvents(
   world: ServerWorld,
   body: ByteSource,

@@ -48,7 +48,7 @@ void t.test('a fresh cluster has its namespaces, Service, roles and endpoints', 
   await world.close()
 })
 
-void t.test('free data comes back in the bytes that Go writes, in the order of the writing', async (t) => {
+void t.test('free-form data is encoded as Go encodes it, with key order preserved', async (t) => {
   const world = await started()
   const data = {
     spec: { template: { $patch: 'replace', args: ['a && b'], metadata: { creationTimestamp: null } } },
@@ -68,7 +68,7 @@ void t.test('free data comes back in the bytes that Go writes, in the order of t
   await world.close()
 })
 
-void t.test('the life of an object: create, get, update, stale update, patch, delete', async (t) => {
+void t.test('object lifecycle: create, get, update, stale update, patch, delete', async (t) => {
   const world = await started()
   const created = await world.call('POST', configMaps, configMap('a', { x: '1' }))
   t.equal(created.status, 201)
@@ -80,7 +80,7 @@ void t.test('the life of an object: create, get, update, stale update, patch, de
   t.equal(
     same.json['metadata']?.['resourceVersion'],
     got.json['metadata']?.['resourceVersion'],
-    'a no-op keeps it',
+    'a no-op keeps the resourceVersion',
   )
   const changed = await world.call('PUT', `${configMaps}/a`, { ...got.json, data: { x: '2' } })
   t.equal(changed.status, 200)
@@ -129,7 +129,7 @@ void t.test('bad input gets the status and reason that Kubernetes uses', async (
   await world.close()
 })
 
-void t.test('who is not known is 401, who may not is 403, and anyone may ask for health', async (t) => {
+void t.test('invalid credentials get 401, missing permissions get 403, and health is public', async (t) => {
   const world = await started()
   const bad = await world.call('GET', pods, undefined, { user: '', headers: { authorization: 'Bearer x' } })
   t.same([bad.status, bad.json['reason']], [401, 'Unauthorized'])
@@ -161,7 +161,7 @@ void t.test('who is not known is 401, who may not is 403, and anyone may ask for
   await world.close()
 })
 
-void t.test('nobody gives away more than they have', async (t) => {
+void t.test('a user cannot grant permissions that they do not hold', async (t) => {
   const world = await started()
   const group = 'rbac.authorization.k8s.io'
   const path = `/apis/${group}/v1/namespaces/default`
@@ -191,7 +191,7 @@ void t.test('nobody gives away more than they have', async (t) => {
   await world.close()
 })
 
-void t.test('a service account token works until its account is gone', async (t) => {
+void t.test('a token is valid until its ServiceAccount is deleted', async (t) => {
   const world = await started()
   const account = '/api/v1/namespaces/default/serviceaccounts/default'
   const request = { apiVersion: 'authentication.k8s.io/v1', kind: 'TokenRequest', spec: {} }
@@ -245,7 +245,7 @@ void t.test('a pod gets its account, its token volume and its tolerations, and i
   await world.close()
 })
 
-void t.test('pods go at once, gracefully, or with their last finalizer', async (t) => {
+void t.test('pods are deleted immediately, gracefully, or after their last finalizer', async (t) => {
   const world = await started()
   await world.call('POST', pods, pod('unscheduled'))
   t.equal((await world.call('DELETE', `${pods}/unscheduled`)).status, 200)
@@ -273,7 +273,7 @@ void t.test('pods go at once, gracefully, or with their last finalizer', async (
 })
 
 void t.test(
-  'a watch shows what a list does not, bookmarks included, and old versions are Expired',
+  'a watch continues from a list, sends bookmarks, and reports old versions as Expired',
   async (t) => {
     const world = await started()
     const list = await world.call('GET', configMaps)
@@ -301,7 +301,7 @@ void t.test(
   },
 )
 
-void t.test('pages of a list are of one revision, whatever is written between them', async (t) => {
+void t.test('all pages of a list have the same revision despite concurrent writes', async (t) => {
   const world = await started()
   for (const name of ['a', 'b', 'c', 'd', 'e']) await world.call('POST', configMaps, configMap(name))
   const first = await world.call('GET', `${configMaps}?limit=2`)
@@ -332,7 +332,7 @@ void t.test('pages of a list are of one revision, whatever is written between th
   await world.close()
 })
 
-void t.test('patches that lose a race are applied again, up to thirty times', async (t) => {
+void t.test('a patch is retried on conflict, up to thirty times', async (t) => {
   const world = await started()
   await world.call('POST', configMaps, configMap('a', { n: '0' }))
   let races = 29
@@ -358,7 +358,7 @@ void t.test('patches that lose a race are applied again, up to thirty times', as
   await world.close()
 })
 
-void t.test('a write without quorum is a 503 that says so, and an unknown outcome a 504', async (t) => {
+void t.test('a write returns 503 without quorum, and 504 if its outcome is unknown', async (t) => {
   const world = await started()
   world.store.faults.push('no-leader')
   const refused = await world.call('POST', configMaps, configMap('a'))
@@ -367,7 +367,7 @@ void t.test('a write without quorum is a 503 that says so, and an unknown outcom
   t.equal(
     refused.headers['retry-after'],
     undefined,
-    'the store was waited for: client-go must not repeat it ten times',
+    'the server already waited for the store, so client-go must not retry',
   )
   world.store.faults.push('lose-before', 'no-leader')
   t.equal((await world.call('POST', configMaps, configMap('a'))).status, 504)
@@ -376,7 +376,7 @@ void t.test('a write without quorum is a 503 that says so, and an unknown outcom
   await world.close()
 })
 
-void t.test('services get addresses and ports once each, and dry runs and refusals keep none', async (t) => {
+void t.test('Service IPs and ports are unique, and dry runs and rejected writes leak none', async (t) => {
   const world = await started()
   const path = '/api/v1/namespaces/default/services'
   const service = (name: string, spec: Readonly<Record<string, unknown>>) => ({
@@ -407,7 +407,7 @@ void t.test('services get addresses and ports once each, and dry runs and refusa
   await world.close()
 })
 
-void t.test('Tables, metadata only, YAML, discovery and OpenAPI are served as asked', async (t) => {
+void t.test('serves Tables, partial metadata, YAML, discovery and OpenAPI', async (t) => {
   const world = await started()
   await world.call('POST', pods, pod('p'))
   const table = { accept: 'application/json;as=Table;v=v1;g=meta.k8s.io,application/json' }
@@ -465,7 +465,7 @@ void t.test('Tables, metadata only, YAML, discovery and OpenAPI are served as as
   await world.close()
 })
 
-void t.test('server-side apply creates, merges, and says who is in the way', async (t) => {
+void t.test('server-side apply creates, merges and reports conflicting managers', async (t) => {
   const world = await started()
   const apply = (manager: string, data: Readonly<Record<string, string>>, force = false) =>
     world.call('PATCH', `${configMaps}/a?fieldManager=${manager}&force=${force}`, configMap('a', data), {
@@ -483,7 +483,7 @@ void t.test('server-side apply creates, merges, and says who is in the way', asy
   await world.close()
 })
 
-void t.test('what the server sets belongs to nobody, so that it survives an apply without it', async (t) => {
+void t.test('server-set fields have no manager and survive an apply that omits them', async (t) => {
   const world = await started()
   const template = { spec: { restartPolicy: 'Never', containers: [{ name: 'c', image: 'x' }] } }
   const jobs = '/apis/batch/v1/namespaces/default/jobs'
@@ -491,7 +491,7 @@ void t.test('what the server sets belongs to nobody, so that it survives an appl
   const made = await world.call('POST', `${jobs}?fieldManager=kubectl-client-side-apply`, job)
   const owned = JSON.stringify(made.json['metadata']?.['managedFields'])
   t.match(owned, /f:template/)
-  t.notMatch(owned, /f:selector/, 'made by the strategy')
+  t.notMatch(owned, /f:selector/, 'set by the strategy')
   const pods = '/api/v1/namespaces/default/pods'
   const pod = { apiVersion: 'v1', kind: 'Pod', metadata: { name: 'p' }, spec: template.spec }
   const running = await world.call('POST', pods, pod)
@@ -500,7 +500,7 @@ void t.test('what the server sets belongs to nobody, so that it survives an appl
   await world.close()
 })
 
-void t.test('a namespace that is going away takes nothing new and goes with its finalizer', async (t) => {
+void t.test('a terminating namespace rejects creates and is removed once finalized', async (t) => {
   const world = await started()
   await world.call('POST', '/api/v1/namespaces', {
     apiVersion: 'v1',

@@ -1,8 +1,8 @@
 /**
- * `startApiserver`: builds the parts, listens, and boots in the background. It serves as soon as it
- * listens; it is ready (`/readyz`) once the bootstrap objects are checked.
+ * Assembles and starts an API server. It serves requests as soon as it listens, and `/readyz` passes once
+ * bootstrap has completed in the background.
  *
- * Stateless: everything it knows it has read from the store, so any replica may die at any time.
+ * All persistent state is in the store, so a replica can safely crash at any time.
  */
 import { mutatingPolicyKinds } from '../api/catalog.ts'
 import { messageOf } from '../platform/assert.ts'
@@ -60,18 +60,17 @@ import { WebhookClient } from './webhooks/webhook-client.ts'
 
 const requestTimeoutMsDefault = 60_000
 const flowLimitsDefault: FlowLimits = { readsMax: 400, writesMax: 200 }
-/** Smaller answers cost more to compress than to send. Upstream's value. */
+/** Smaller responses are not worth compressing. The threshold matches upstream. */
 const gzipAboveBytes = 128 * 1024
 const compactionIntervalMsDefault = 5 * 60_000
 const kubeletConnectTimeoutMs = 5_000
-/** Replicas that start at once may get into one another's way for a moment. */
+/** Retry quickly at first, since replicas that start together can conflict briefly. */
 const bootstrapRetryMsMin = 30
 const bootstrapRetryMsMax = 1_000
 
 /**
- * Starts one replica.
- * @throws NetworkError when an address cannot be bound, RangeError on a bad service range; nothing is left
- *   running then
+ * Starts one replica. On failure, nothing is left running.
+ * @throws NetworkError if an address cannot be bound; RangeError if the Service CIDR is invalid
  */
 export async function startApiserver(platform: Platform, config: ApiserverConfig): Promise<Apiserver> {
   const log = platform.log.child({ apiserver: config.name })
@@ -88,7 +87,7 @@ export async function startApiserver(platform: Platform, config: ApiserverConfig
   }
 }
 
-/** Serves requests about resources and about everything else. */
+/** Routes resource and non-resource requests. */
 export function routeOf(parts: Parts): Route {
   const { platform, config, kinds } = parts
   const documents: Documents = {
@@ -168,7 +167,7 @@ function flowControlOf({ platform, config, cachers, kinds, pacer }: Parts): Flow
   return flow
 }
 
-/** What all requests share. */
+/** Builds the dependencies shared by all requests. */
 export function buildParts(platform: Platform, config: ApiserverConfig, tasks: TaskGroup): Parts {
   const { clock, metrics } = platform
   const store = measuredStore(config.store, clock, metrics)
@@ -287,10 +286,10 @@ async function bootstrapUntilDone(parts: Parts, signal: AbortSignal): Promise<vo
     try {
       await bootstrap(parts)
       parts.readiness.isBootstrapped = true
-      log.info('bootstrap objects are in place')
+      log.info('bootstrap complete')
       return
     } catch (error) {
-      log.info('bootstrap is not done, trying again', { error: messageOf(error) })
+      log.info('bootstrap failed, retrying', { error: messageOf(error) })
       await sleep(clock, retryMs, signal)
       retryMs = Math.min(retryMs * 2, bootstrapRetryMsMax)
     }

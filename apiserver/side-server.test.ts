@@ -11,7 +11,7 @@ function configMap(name: string, bytes: number) {
   return { apiVersion: 'v1', kind: 'ConfigMap', metadata: { name }, data: { x: 'x'.repeat(bytes) } }
 }
 
-/** An apiserver with a side server, and what the latter was asked. */
+/** Starts an API server with a side server, and records the offloaded requests. */
 async function started() {
   const world = new ServerWorld({ world: new SimWorld(7n), identity: simIdentity, tokenKey: simTokenKey })
   const server = startSideServer(world.platformOn('a1'), world.configOf('a1'))
@@ -111,7 +111,7 @@ void t.test('offloads a resource after its CEL rule or policy ran long', async (
   })
   await world.world.run(500)
   for (const field of Object.keys(properties)) {
-    await world.world.run(601_000) // Earlier expensive requests are forgotten.
+    await world.world.run(601_000) // Let the history of expensive requests expire.
     for (const [length, offloaded] of [
       [10, 0],
       [200, 0],

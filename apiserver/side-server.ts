@@ -3,9 +3,8 @@
  * block the main event loop (see `side-route.ts`). Requests arrive authenticated and authorized. Simulations
  * have no side server and serve everything on the main thread.
  *
- *     listeners → authenticate → authorize → flow control → route ─┬─ small: here
- *                                                                  └─ large: side server ──▶ the answer's
- * bytes
+ *     listeners → authenticate → authorize → flow control → route ─┬─ cheap: main thread
+ *                                                                  └─ expensive: side server
  */
 import type { Platform } from '../platform/platform.ts'
 import { TaskGroup } from '../platform/tasks.ts'

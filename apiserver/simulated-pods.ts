@@ -8,7 +8,7 @@ import { isInBlock, parseIpAddress, parseIpBlock } from '../api/meta/ip-address.
 import type { Node } from '../api/types.ts'
 import { findObject, type Lookup, listObjectsOf } from './admission/lookup.ts'
 
-/** A hand-written endpoint may name no node; then the nodes' pod CIDRs decide. */
+/** If the endpoint has no node name, its address is matched against the nodes' pod CIDRs. */
 export async function isSimulatedAddress(
   lookup: Lookup,
   { host, nodeName }: { readonly host: string; readonly nodeName?: string | undefined },

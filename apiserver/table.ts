@@ -1,6 +1,6 @@
 /**
- * Tables: what `kubectl get` shows, with the columns of the kind. A row's object is the object's
- * metadata, the whole object, or nothing, as `includeObject` says.
+ * Builds the Table responses that `kubectl get` prints. `includeObject` selects whether each row carries the
+ * object's metadata, the whole object or neither.
  * Source: k8s.io/apiserver pkg/endpoints/handlers/response.go, k8s.io/apimachinery pkg/apis/meta/v1 Table.
  */
 import { fieldOf } from '../api/meta/json.ts'
@@ -14,7 +14,7 @@ export interface TableOptions {
   readonly version: string
   readonly includeObject: IncludeObject
   readonly nowMs: number
-  /** Watch events after the first one leave the definitions out. */
+  /** Whether to include column definitions. A watch sends them only in its first event. */
   readonly withDefinitions: boolean
 }
 
@@ -25,7 +25,6 @@ export function parseIncludeObject(text: string | null): IncludeObject {
   throw badRequest(`unrecognized includeObject value: ${JSON.stringify(text)}`)
 }
 
-/** The Table of some objects with the metadata of their list. */
 export function tableOf(
   kind: Kind,
   objects: readonly KubeObject[],
@@ -41,7 +40,7 @@ export function tableOf(
   }
 }
 
-/** An object's metadata with its type: PartialObjectMetadata. */
+/** Converts an object to PartialObjectMetadata. */
 export function partialMetadata(object: KubeObject, version = 'v1'): Readonly<Record<string, unknown>> {
   return {
     kind: 'PartialObjectMetadata',

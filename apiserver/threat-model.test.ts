@@ -1,10 +1,10 @@
-/** docs/security.md names a test for each guard: these tests exist. */
+/** Checks that the tests cited in docs/security.md exist. */
 import { readFileSync } from 'node:fs'
 import t from 'tap'
 
-void t.test('every guard in docs/security.md has the test that it names', (t) => {
+void t.test('every test cited in docs/security.md exists', (t) => {
   const named = [...readFileSync('docs/security.md', 'utf8').matchAll(/`([\w/-]+\.test\.ts)`: (.+) \|$/gm)]
-  t.ok(named.length >= 20, 'the table is read')
+  t.ok(named.length >= 20, 'the tables are parsed')
   for (const [, file = '', claim = ''] of named) t.match(readFileSync(file, 'utf8'), `'${claim}'`, claim)
   t.end()
 })

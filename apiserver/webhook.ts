@@ -1,6 +1,6 @@
 /**
- * Asks another server about tokens and permissions: TokenReview and SubjectAccessReview, posted to one
- * address. Answers are remembered for a while, a yes and a no each for its own time.
+ * The client and cache shared by the TokenReview and SubjectAccessReview webhooks. Positive and negative
+ * responses have separate TTLs.
  * Source: k8s.io/apiserver pkg/util/webhook, plugin/pkg/{authenticator/token,authorizer}/webhook.
  */
 import { fieldOf } from '../api/meta/json.ts'
@@ -15,13 +15,13 @@ const retryMs = 500
 const answerBytesMax = 1024 * 1024
 const rememberedMax = 4_096
 
-/** Where a webhook is, and how the API server presents itself: a kubeconfig's `clusters` and `users`. */
+/** A webhook's address and client credentials, as read from a kubeconfig. */
 export interface WebhookConfig {
   readonly url: string
   readonly tls: Partial<TlsIdentity>
   readonly bearerToken?: string | undefined
   readonly version: 'v1' | 'v1beta1'
-  /** For one answer. */
+  /** The timeout per attempt. */
   readonly timeoutMs?: number | undefined
 }
 
@@ -39,7 +39,7 @@ export class Webhook {
   }
 
   /**
-   * The `status` of an answered review. Tried again while the server is in trouble.
+   * Sends a review and returns its `status`. Retries transient failures.
    * @throws Error, NetworkError
    */
   async ask(review: object): Promise<unknown> {
@@ -82,10 +82,10 @@ export class Webhook {
   }
 }
 
-/** An answer that would be the same the next time. */
+/** A failure that retrying cannot fix. */
 class Refusal extends Error {}
 
-/** Answers by their question, each until its time is over; the oldest make room. */
+/** A bounded TTL cache that evicts the oldest entry first. */
 export class Remembered<Answer> {
   readonly #clock: Clock
   readonly #answers = new Map<string, { readonly answer: Answer; readonly untilMs: number }>()

@@ -1,13 +1,14 @@
 /**
- * What an administrator says of admission: which plugins run, and AdmissionConfiguration
- * (apiserver.config.k8s.io/v1), the file of `--admission-control-config-file`:
+ * Admission settings: the enabled plugins and the AdmissionConfiguration (apiserver.config.k8s.io/v1) passed
+ * with `--admission-control-config-file`:
  *
  *     plugins:
  *     - name: PodSecurity
- *       configuration: {apiVersion: pod-security.admission.config.k8s.io/v1, kind: PodSecurityConfiguration,
- *       …}
+ *       configuration:
+ *         apiVersion: pod-security.admission.config.k8s.io/v1
+ *         kind: PodSecurityConfiguration
  *
- * Source: k8s.io/apiserver pkg/admission/config.go; k8s.io/pod-security-admission admission/api. Pure.
+ * Source: k8s.io/apiserver pkg/admission/config.go; k8s.io/pod-security-admission admission/api.
  */
 import { parseYaml } from '../../api/meta/yaml.ts'
 import { listAt, objectAt, textAt } from '../../api/meta/file-fields.ts'
@@ -15,7 +16,7 @@ import { configurationOf } from '../configuration-file.ts'
 import type { PodSecurityConfig } from './pod-security/pod-security.ts'
 import { policyOf } from './pod-security/policy.ts'
 
-/** Those that run unless they are disabled. */
+/** Plugins that are enabled by default. */
 const usualPlugins = [
   'CertificateApproval',
   'CertificateSigning',
@@ -39,24 +40,24 @@ const usualPlugins = [
   'ValidatingAdmissionPolicy',
   'ValidatingAdmissionWebhook',
 ]
-/** Those that run if they are enabled. */
+/** Plugins that are disabled by default. */
 const furtherPlugins = ['AlwaysPullImages', 'DenyServiceExternalIPs']
 
-/** Every plugin that an administrator can name. */
+/** The plugins that flags can enable or disable. */
 export const admissionPluginNames: readonly string[] = [...usualPlugins, ...furtherPlugins].sort()
 
-/** Plain data. */
+/** Must be serializable. */
 export interface AdmissionOptions {
   readonly enabled?: readonly string[]
   readonly disabled?: readonly string[]
-  /** The feature gate MutatingAdmissionPolicy: its kinds are served, and its plugin runs. */
+  /** The MutatingAdmissionPolicy feature gate, which enables both the API and the plugin. */
   readonly hasMutatingPolicies?: boolean
   /** Default: true. */
   readonly allowsPrivileged?: boolean | undefined
   readonly podSecurity?: PodSecurityConfig | undefined
 }
 
-/** True for plugins that run; those that no administrator can name always do. */
+/** Internal plugins, which are not in `admissionPluginNames`, are always enabled. */
 export function isPluginOn(name: string, { enabled = [], disabled = [] }: AdmissionOptions): boolean {
   return !disabled.includes(name) && (!furtherPlugins.includes(name) || enabled.includes(name))
 }
@@ -68,9 +69,8 @@ const podSecurityVersions = ['v1', 'v1beta1', 'v1alpha1'].map(
 const modes = ['enforce', 'audit', 'warn']
 
 /**
- * Reads the file.
- * @param readFile a plugin's own file, where the configuration names one
- * @throws Error that names the field
+ * @param readFile reads the file referenced by a plugin's `path`
+ * @throws Error naming the invalid field
  */
 export function parseAdmissionConfiguration(
   text: string,
@@ -80,12 +80,12 @@ export function parseAdmissionConfiguration(
   const plugins = listAt(root['plugins'], 'plugins').map((item, index) => {
     const at = `plugins[${index}]`
     const { name, path, configuration } = objectAt(item, at, ['name', 'path', 'configuration'])
-    if (name !== 'PodSecurity') throw new Error(`${at}.name: only PodSecurity takes a configuration here`)
+    if (name !== 'PodSecurity') throw new Error(`${at}.name: only PodSecurity is configurable`)
     if (path === undefined || path === '') return podSecurityAt(configuration, `${at}.configuration`)
     if (configuration !== undefined) throw new Error(`${at}: path and configuration can't both be set`)
     return podSecurityAt(parseYaml(readFile(textAt(path, `${at}.path`)), nestingMax).value, `${at}.path`)
   })
-  if (plugins.length > 1) throw new Error('plugins: PodSecurity is there twice')
+  if (plugins.length > 1) throw new Error('plugins: PodSecurity is duplicated')
   return { podSecurity: plugins[0] }
 }
 

@@ -49,7 +49,7 @@ function pod(spec: object = {}, metadata: object = {}): KubeObject {
   })
 }
 
-void t.test('plugins mutate in order, each seeing what the one before made', async (t) => {
+void t.test('mutating plugins run in order, each on the output of the previous one', async (t) => {
   const label = (name: string): AdmissionPlugin => ({
     name,
     mutate: async (_attributes, object) =>
@@ -69,7 +69,7 @@ void t.test('plugins mutate in order, each seeing what the one before made', asy
   t.same(object?.metadata.labels, { a: '0', b: '1' })
 })
 
-void t.test('pods tolerate five minutes of trouble unless they say otherwise', async (t) => {
+void t.test('pods tolerate not-ready and unreachable nodes for five minutes by default', async (t) => {
   const { mutate } = defaultTolerationSeconds()
   const tolerations = async (given: readonly object[]) => {
     const object = pod({ tolerations: given })
@@ -85,7 +85,7 @@ void t.test('pods tolerate five minutes of trouble unless they say otherwise', a
   t.equal(await tolerations([{ key: 'node.kubernetes.io/not-ready', effect: 'NoSchedule' }]), 3)
 })
 
-void t.test('a new node is not ready until somebody has seen it so', async (t) => {
+void t.test('a new node gets the not-ready taint', async (t) => {
   const { mutate } = taintNodesByCondition()
   const node = asObject({ kind: 'Node', apiVersion: 'v1', metadata: { name: 'n' } })
   const tainted = await mutate?.(attributesOf('', 'nodes', node), node)
@@ -96,7 +96,7 @@ void t.test('a new node is not ready until somebody has seen it so', async (t) =
   t.equal(again, tainted)
 })
 
-void t.test('the token is mounted where nothing is, and its volume is there only when it is used', (t) => {
+void t.test('the token is mounted only at a free path, and its volume is added only if mounted', (t) => {
   const mountPath = '/var/run/secrets/kubernetes.io/serviceaccount'
   const spec = withTokenMounts(
     { containers: [{ name: 'a' }], initContainers: [{ name: 'i' }] },
@@ -118,7 +118,7 @@ void t.test('the token is mounted where nothing is, and its volume is there only
   t.end()
 })
 
-void t.test('with AlwaysPullImages no image is taken from the node unasked', async (t) => {
+void t.test('AlwaysPullImages forces imagePullPolicy to Always', async (t) => {
   const { mutate, validate } = alwaysPullImages()
   const given = pod({ containers: [{ name: 'c', image: 'x', imagePullPolicy: 'Never' }] })
   const changed = await mutate?.(attributesOf('', 'pods', given), given)
@@ -128,10 +128,10 @@ void t.test('with AlwaysPullImages no image is taken from the node unasked', asy
     /spec\.containers\[0\]\.imagePullPolicy: Unsupported value: "Never": supported values: "Always"/,
   )
   const labelled = attributesOf('', 'pods', given, { operation: 'UPDATE', oldObject: given })
-  t.equal(await mutate?.(labelled, given), given, 'a pod that exists keeps its policy')
+  t.equal(await mutate?.(labelled, given), given, 'an existing pod keeps its policy')
 })
 
-void t.test('with DenyServiceExternalIPs a Service keeps external addresses, and gets none', async (t) => {
+void t.test('DenyServiceExternalIPs allows existing external IPs and rejects new ones', async (t) => {
   const { validate } = denyServiceExternalIPs()
   const service = (...externalIPs: readonly string[]) =>
     asObject({ kind: 'Service', apiVersion: 'v1', metadata: { name: 's' }, spec: { externalIPs } })
@@ -142,7 +142,7 @@ void t.test('with DenyServiceExternalIPs a Service keeps external addresses, and
   await t.resolves(update(service('1.1.1.1'), service('1.1.1.1', '2.2.2.2')))
 })
 
-void t.test('an administrator can name every plugin that upstream has', async (t) => {
+void t.test('upstream plugins can be enabled and disabled by name', async (t) => {
   const parts = trusted<AdmissionParts>({
     kinds: new KindRegistry(),
     options: { hasMutatingPolicies: true, enabled: admissionPluginNames },
@@ -154,7 +154,7 @@ void t.test('an administrator can name every plugin that upstream has', async (t
   t.same(admissionPlugins(without).length, names.length - 3)
 })
 
-void t.test('a pod waits a moment for the default account of its namespace', async (t) => {
+void t.test('pod creation waits briefly for the default ServiceAccount', async (t) => {
   const world = await new ServerWorld({
     world: new SimWorld(1n),
     identity: simIdentity,

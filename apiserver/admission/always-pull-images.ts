@@ -1,6 +1,6 @@
 /**
- * AlwaysPullImages, off by default: every image is pulled with the pod's own credentials, so that nobody runs
- * a private image only because it is on the node already.
+ * AlwaysPullImages (disabled by default) forces every image to be pulled with the pod's own credentials, so a
+ * pod cannot run a private image just because the node has it cached.
  * Source: kubernetes plugin/pkg/admission/alwayspullimages.
  */
 import type { KubeObject } from '../../api/kind.ts'

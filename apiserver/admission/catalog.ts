@@ -1,4 +1,4 @@
-/** The admission plugins, in upstream's order, one line each. */
+/** The admission plugins, in upstream's order. */
 import type { Clock } from '../../platform/clock.ts'
 import type { Log } from '../../platform/log.ts'
 import type { Metrics } from '../../platform/metrics.ts'
@@ -41,7 +41,7 @@ import { taintNodesByCondition } from './taint-nodes-by-condition.ts'
 import { mutatingWebhooks } from './webhooks/mutating.ts'
 import { validatingWebhooks } from './webhooks/validating.ts'
 
-/** What plugins may look at. */
+/** The dependencies of the plugins. */
 export interface AdmissionParts {
   readonly storage: ObjectStorage
   readonly cachers: CacherSet
@@ -56,7 +56,7 @@ export interface AdmissionParts {
   readonly options?: AdmissionOptions | undefined
 }
 
-/** Every plugin that is on, in order. */
+/** Returns the enabled plugins in execution order. */
 export function admissionPlugins(parts: AdmissionParts): readonly AdmissionPlugin[] {
   const webhookParts = { ...parts, client: parts.webhooks, equivalents: equivalentsIn(parts.kinds) }
   const { options = {} } = parts
@@ -92,7 +92,6 @@ export function admissionPlugins(parts: AdmissionParts): readonly AdmissionPlugi
   return plugins.filter(({ name }) => isPluginOn(name, options))
 }
 
-/** The chain of all plugins that are on. */
 export function createAdmission(parts: AdmissionParts): Admission {
   return admissionChain(admissionPlugins(parts), pluginTimer(parts))
 }

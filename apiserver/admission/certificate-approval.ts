@@ -1,5 +1,5 @@
 /**
- * CertificateApproval: who decides over a certificate request may `approve` for its signer.
+ * CertificateApproval requires the `approve` verb on a CSR's signer to approve or deny the CSR.
  * Source: k8s.io/kubernetes plugin/pkg/admission/certificates/approval.
  */
 import { fieldOf } from '../../api/meta/json.ts'

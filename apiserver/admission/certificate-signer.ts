@@ -1,6 +1,5 @@
 /**
- * Who may act for a signer: verbs `approve` and `sign` on its name, or on all of its domain
- * (`example.com/*`).
+ * Authorizes the `approve` and `sign` verbs against a signer's name or its domain wildcard (`example.com/*`).
  */
 import type { User } from '../authn/user.ts'
 import type { Authorizer } from '../authz/authorizer.ts'

@@ -1,6 +1,6 @@
 /**
- * CertificateSigning: who writes a certificate, or conditions, into a request's status may `sign` for its
- * signer.
+ * CertificateSigning requires the `sign` verb on a CSR's signer to change the certificate or conditions in
+ * its status.
  * Source: k8s.io/kubernetes plugin/pkg/admission/certificates/signing.
  */
 import { deepEqual, fieldOf } from '../../api/meta/json.ts'

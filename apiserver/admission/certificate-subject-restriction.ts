@@ -1,6 +1,6 @@
 /**
- * CertificateSubjectRestriction: nobody gets a client certificate of group `system:masters` through signer
- * `kubernetes.io/kube-apiserver-client`, for RBAC could never take back what it gives.
+ * CertificateSubjectRestriction rejects `kubernetes.io/kube-apiserver-client` CSRs for the `system:masters`
+ * group, whose access RBAC cannot revoke.
  * Source: k8s.io/kubernetes plugin/pkg/admission/certificates/subjectrestriction.
  */
 import { parseCertificateRequest } from '../../api/certificates/certificate-request.ts'

@@ -1,7 +1,6 @@
 /**
- * Admission of connections: exec, attach, port-forward and proxy. What is asked for stands in the query;
- * plugins see it as an object of its own (PodExecOptions), and may refuse it. What they would change of it is
- * not used.
+ * Admission for CONNECT requests: exec, attach, port-forward and proxy. Plugins receive the query parameters
+ * as an options object, such as PodExecOptions. They can reject the request, but mutations are ignored.
  *
  * Source: k8s.io/apiserver pkg/endpoints/handlers/rest.go (ConnectResource).
  */
@@ -20,7 +19,7 @@ const optionNames: Readonly<Record<string, string>> = {
 }
 const streams = ['stdin', 'stdout', 'stderr', 'tty'] as const
 
-/** `kubectl exec -it web -- sh` as PodExecOptions. Pure. */
+/** Builds the options object from the query parameters. */
 export function connectOptions({ info }: Pick<Exchange, 'info'>): KubeObject {
   const { query, subresource, resource, rest } = info
   const kind = `${resourceNames[resource] ?? ''}${optionNames[subresource] ?? ''}`
@@ -39,7 +38,7 @@ export function connectOptions({ info }: Pick<Exchange, 'info'>): KubeObject {
   })
 }
 
-/** @throws ApiError of the plugin that refuses */
+/** @throws ApiError if a plugin rejects the request */
 export async function admitConnect(admission: Admission, exchange: Exchange, kind: Kind): Promise<void> {
   const { info, user, warnings, annotations } = exchange
   const attributes = {

@@ -1,5 +1,5 @@
 /**
- * DefaultIngressClass: an Ingress that names no class gets the default one; of several the newest.
+ * DefaultIngressClass assigns the default class to an Ingress that specifies none.
  * Source: k8s.io/kubernetes plugin/pkg/admission/network/defaultingressclass.
  */
 import { asKind } from '../../api/meta/as-kind.ts'
@@ -28,7 +28,7 @@ export function defaultIngressClass(lookup: Lookup): AdmissionPlugin {
   }
 }
 
-/** The newest default class, the first by name among those of one age. Pure. */
+/** Returns the newest default class. Ties are broken by name. */
 export function defaultClassName(classes: readonly IngressClass[]): string | undefined {
   const [first] = classes
     .filter(({ metadata }) => metadata?.annotations?.[defaultAnnotation] === 'true')

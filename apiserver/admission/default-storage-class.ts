@@ -1,6 +1,6 @@
 /**
- * DefaultStorageClass: a claim that names no class gets the default one. Source: k8s.io/kubernetes
- * plugin/pkg/admission/storage/storageclass/setdefault.
+ * DefaultStorageClass assigns the default class to a PersistentVolumeClaim that specifies none.
+ * Source: k8s.io/kubernetes plugin/pkg/admission/storage/storageclass/setdefault.
  */
 import { asKind } from '../../api/meta/as-kind.ts'
 import { fieldOf } from '../../api/meta/json.ts'

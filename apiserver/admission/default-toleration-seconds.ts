@@ -1,6 +1,7 @@
 /**
- * DefaultTolerationSeconds: a pod stays five minutes on a node that is not ready or unreachable, unless
- * it says otherwise. Source: k8s.io/kubernetes plugin/pkg/admission/defaulttolerationseconds.
+ * DefaultTolerationSeconds adds five-minute tolerations for the not-ready and unreachable taints to pods that
+ * lack them.
+ * Source: k8s.io/kubernetes plugin/pkg/admission/defaulttolerationseconds.
  */
 import { asKind } from '../../api/meta/as-kind.ts'
 import type { KubeObject } from '../../api/kind.ts'

@@ -1,4 +1,4 @@
-/** `--allow-privileged=false`: no pod or template gets a privileged container. Those that are there stay. */
+/** Implements `--allow-privileged=false`: rejects new privileged containers in pods and pod templates. */
 import { containersByField } from '../../api/core/pod-containers.ts'
 import { podIn } from '../../api/core/pod-warnings.ts'
 import type { KubeObject } from '../../api/kind.ts'

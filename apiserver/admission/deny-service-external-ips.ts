@@ -1,6 +1,6 @@
 /**
- * DenyServiceExternalIPs, off by default: Services get no further external addresses, with which one could
- * draw traffic that is meant for others (CVE-2020-8554).
+ * DenyServiceExternalIPs (disabled by default) rejects new external IPs on Services, because they can be used
+ * to intercept traffic (CVE-2020-8554).
  * Source: kubernetes plugin/pkg/admission/network/denyserviceexternalips.
  */
 import type { KubeObject } from '../../api/kind.ts'

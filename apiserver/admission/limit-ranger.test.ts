@@ -1,4 +1,4 @@
-/** LimitRanges at the API: what pods and claims get by default, and what they are refused. */
+/** Tests LimitRange defaulting and enforcement through the API. */
 import t from 'tap'
 import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import { type Answer, ServerWorld } from '../server.fixture.ts'
@@ -26,7 +26,7 @@ const container = (name: string, requests: object, limits: object = {}) => ({
   resources: { requests, limits },
 })
 
-void t.test('containers that say nothing get the defaults, and the pod a note of it', async (t) => {
+void t.test('missing requests and limits are defaulted and recorded in an annotation', async (t) => {
   const defaults = { default: { cpu: '1', memory: '1Gi' }, defaultRequest: { cpu: '500m' } }
   const world = await limited({ type: 'Container', ...defaults })
   const made = await create(world, {
@@ -47,7 +47,7 @@ void t.test('containers that say nothing get the defaults, and the pod a note of
   await world.close()
 })
 
-void t.test('a pod is held to its bounds by what its containers ask for together', async (t) => {
+void t.test('pod constraints apply to the sum over all containers', async (t) => {
   const world = await limited({
     type: 'Pod',
     min: { cpu: '200m' },
@@ -69,7 +69,7 @@ void t.test('a pod is held to its bounds by what its containers ask for together
   await world.close()
 })
 
-void t.test('a claim is held to them by its request alone', async (t) => {
+void t.test('claim constraints apply to the request only', async (t) => {
   const world = await limited({
     type: 'PersistentVolumeClaim',
     min: { storage: '1Gi' },

@@ -1,6 +1,7 @@
 /**
- * LimitRanger: a namespace's LimitRange fills missing requests and limits of containers and bounds what
- * containers, pods and claims may ask for. Source: k8s.io/kubernetes plugin/pkg/admission/limitranger.
+ * LimitRanger defaults missing container requests and limits from the namespace's LimitRanges, and enforces
+ * their constraints on containers, pods and claims.
+ * Source: k8s.io/kubernetes plugin/pkg/admission/limitranger.
  */
 import { limitRanges } from '../../api/core/limit-range.ts'
 import { podLimits, podRequests, parseResources, type Resources } from '../../api/core/pod-resources.ts'
@@ -37,7 +38,7 @@ export function limitRanger(lookup: Lookup): AdmissionPlugin {
       return withDefaults(object, await itemsOf(attributes))
     },
     async validate(attributes) {
-      // A pod that exists changes its resources by a resize alone.
+      // Only a resize can change the resources of an existing pod.
       const isUpdate = attributes.operation === 'UPDATE' && attributes.subresource !== 'resize'
       if (isUpdate && isCore(attributes, 'pods')) return
       const { object } = attributes
@@ -55,7 +56,7 @@ export function limitRanger(lookup: Lookup): AdmissionPlugin {
 
 type Holder = Pick<Container, 'name' | 'resources'>
 
-/** A container with what the defaults add, and the notes of it: `cpu, memory request for container web`. */
+/** A defaulted container, with annotation entries such as `cpu, memory request for container web`. */
 interface Filled<C> {
   readonly container: C
   readonly notes: readonly string[]
@@ -83,7 +84,7 @@ function fill<C extends Holder>(container: C, item: LimitRangeItem, role: string
   }
 }
 
-/** The pod with the defaults for containers, and an annotation that says which ones it got. */
+/** Applies the container defaults and records them in an annotation. */
 function withDefaults(object: KubeObject, items: readonly LimitRangeItem[]): KubeObject {
   return items.filter((item) => item.type === 'Container').reduce(withItem, object)
 }
@@ -131,7 +132,7 @@ function problemsOf(attributes: Attributes, object: KubeObject, item: LimitRange
   ])
 }
 
-/** What a limit of this type is held against; a pod's own overhead is not. */
+/** Returns the requests and limits that a constraint of this type applies to. Excludes pod overhead. */
 function askedOf(pod: Pod, type: string): readonly Asked[] {
   const { spec } = pod
   if (type === 'Pod') {

@@ -1,4 +1,4 @@
-/** How plugins look at other objects: the watch cache first, the store where that says no. */
+/** Object lookups for admission plugins. */
 import type { Kind, KubeObject } from '../../api/kind.ts'
 import { trusted } from '../../api/meta/json.ts'
 import type { Persisted } from '../../api/persisted.ts'
@@ -15,7 +15,7 @@ export interface Lookup {
 
 type StorageLocation<T> = Pick<Kind<T>, 'storagePath' | 'namespaced' | '__type'>
 
-/** One object, perhaps a little old if it is there; surely absent if it is not. */
+/** Reads from the watch cache, so a hit may be stale. A miss is confirmed against the store. */
 export async function findObject<T>(
   lookup: Lookup,
   kind: StorageLocation<T>,
@@ -29,7 +29,7 @@ export async function findObject<T>(
   return trusted(stored?.object())
 }
 
-/** All objects of a namespace (or of all), perhaps a little old. */
+/** Lists one namespace, or all, from the watch cache. The result may be stale. */
 export async function listObjectsOf<T>(
   lookup: Lookup,
   kind: StorageLocation<T>,

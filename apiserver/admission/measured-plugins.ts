@@ -1,7 +1,4 @@
-/**
- * Admission plugins with their time measured, under upstream's names
- * (k8s.io/apiserver/pkg/admission/metrics).
- */
+/** Admission plugin latency metrics. The names match k8s.io/apiserver/pkg/admission/metrics. */
 import type { Clock } from '../../platform/clock.ts'
 import type { Metrics } from '../../platform/metrics.ts'
 import type { PluginTimer } from './plugin.ts'
@@ -15,7 +12,7 @@ export function pluginTimer({
 }): PluginTimer {
   const seconds = metrics.histogram({
     name: 'apiserver_admission_controller_admission_duration_seconds',
-    help: 'Time that each admission plugin takes, by operation and what it came to.',
+    help: 'Admission plugin latency, by operation and outcome.',
     labels: ['name', 'type', 'operation', 'rejected'],
     buckets: [0.005, 0.025, 0.1, 0.5, 1, 2.5],
   })

@@ -1,6 +1,6 @@
 /**
- * NamespaceLifecycle: nothing is created in a namespace that does not exist or is going away; the
- * namespaces that the system needs cannot be deleted.
+ * NamespaceLifecycle rejects creates in missing or terminating namespaces, and protects the system namespaces
+ * from deletion.
  * Source: k8s.io/apiserver pkg/admission/plugin/namespace/lifecycle.
  */
 import { namespaces } from '../../api/core/namespace.ts'
@@ -12,7 +12,7 @@ import { findObject, type Lookup } from './lookup.ts'
 import { type AdmissionPlugin, type Attributes, isCore } from './plugin.ts'
 
 const immortal = new Set(['default', 'kube-system', 'kube-public'])
-/** Reviews ask about namespaces, they create nothing in them. */
+/** Access reviews are exempt because they persist nothing. */
 const questions = new Set(['localsubjectaccessreviews'])
 
 export function namespaceLifecycle(lookup: Lookup): AdmissionPlugin {

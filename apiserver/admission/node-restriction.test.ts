@@ -11,7 +11,7 @@ import type { Attributes } from './plugin.ts'
 
 type Write = Partial<Attributes> & { readonly object?: KubeObject | undefined }
 
-/** What admission is asked when n1 writes `resource.group`. */
+/** Builds the admission attributes for a write to `resource.group` by node n1. */
 function asked(resource: string, write: Write): Attributes {
   const [plural = '', ...group] = resource.split('.')
   return {
@@ -50,7 +50,7 @@ function check(t: Checks, rows: readonly (readonly [string, Attributes, RegExp |
   }
 }
 
-void t.test('a kubelet changes its own node, but not what keeps pods off it or who owns it', (t) => {
+void t.test('a kubelet can update its own Node, except for taints and owners', (t) => {
   const change = (metadata: object, fields: object = {}, before: object = {}) =>
     asked('nodes', { object: object(metadata, fields), oldObject: object({}, before) })
   const taint = { spec: { taints: [{ key: 'a' }] } }
@@ -63,25 +63,25 @@ void t.test('a kubelet changes its own node, but not what keeps pods off it or w
     ['registers it with taints', asked('nodes', { object: object({}, taint) }), undefined],
     ['another', asked('nodes', { object: object({ name: 'n2' }) }), /not allowed to modify node "n2"/],
     ['deletes it', asked('nodes', { oldObject: object() }), /delete itself/],
-    ['takes a taint away', change({}, {}, taint), /modify taints/],
+    ['removes a taint', change({}, {}, taint), /modify taints/],
     ['status keeps taints', change({}, { status: { phase: 'x' } }), undefined],
-    ['gives it an owner', change({ ownerReferences: [owner] }), /modify ownerReferences/],
+    ['adds an owner', change({ ownerReferences: [owner] }), /modify ownerReferences/],
     [
-      'is control plane',
+      'adds the control plane label',
       change({ labels: { 'node-role.kubernetes.io/control-plane': '' } }),
       /modify labels/,
     ],
     [
-      'says so at the start',
+      'registers with a restricted label',
       asked('nodes', { object: object({ labels: { 'node-role.kubernetes.io/x': '' } }) }),
       /set the following labels: node-role/,
     ],
-    ['a label of its own', change({ labels: { 'example.com/rack': '7' } }), undefined],
+    ['custom label', change({ labels: { 'example.com/rack': '7' } }), undefined],
   ])
   t.end()
 })
 
-void t.test('labels of Kubernetes are an administrator’s, but for those that say what a machine is', (t) => {
+void t.test('a kubelet can set only allowlisted labels under the Kubernetes prefixes', (t) => {
   for (const label of [
     'plain',
     'example.com/x',
@@ -102,36 +102,36 @@ void t.test('labels of Kubernetes are an administrator’s, but for those that s
   t.end()
 })
 
-void t.test('a kubelet makes the mirrors of its static pods, which refer to nothing in the API', (t) => {
+void t.test('a kubelet can create only mirror pods that reference no API objects', (t) => {
   const make = (spec: object, metadata: object = {}) => asked('pods', { object: mirror(spec, metadata) })
   const volume = (source: object) => make({ volumes: [{ name: 'v', ...source }] })
   const env = (valueFrom: object) => make({ containers: [{ name: 'c', env: [{ name: 'E', valueFrom }] }] })
   check(t, [
-    ['a mirror', volume({ hostPath: { path: '/x' } }), undefined],
-    ['no mirror', make({}, { annotations: {} }), /can only create mirror pods/],
+    ['mirror pod', volume({ hostPath: { path: '/x' } }), undefined],
+    ['regular pod', make({}, { annotations: {} }), /can only create mirror pods/],
     ['on another node', make({ nodeName: 'n2' }), /spec.nodeName set to itself/],
-    ['owned by nobody', make({}, { ownerReferences: [] }), /owner reference set to itself/],
-    ['owned by another', make({}, { ownerReferences: [{ ...owner, name: 'n2' }] }), /owner reference/],
-    ['owned by two', make({}, { ownerReferences: [owner, owner] }), /single owner reference/],
+    ['no owner', make({}, { ownerReferences: [] }), /owner reference set to itself/],
+    ['owned by another node', make({}, { ownerReferences: [{ ...owner, name: 'n2' }] }), /owner reference/],
+    ['two owners', make({}, { ownerReferences: [owner, owner] }), /single owner reference/],
     ['not controlled', make({}, { ownerReferences: [{ ...owner, controller: false }] }), /controller owner/],
     ['account', make({ serviceAccountName: 'boss' }), /reference serviceaccounts/],
     ['Secret', volume({ secret: { secretName: 's' } }), /reference secrets/],
-    ['Secret by a variable', env({ secretKeyRef: { name: 's', key: 'k' } }), /reference secrets/],
-    ['Secret by a driver', volume({ csi: { driver: 'd', nodePublishSecretRef: { name: 's' } } }), /secrets/],
+    ['Secret in env', env({ secretKeyRef: { name: 's', key: 'k' } }), /reference secrets/],
+    ['Secret in a CSI volume', volume({ csi: { driver: 'd', nodePublishSecretRef: { name: 's' } } }), /secrets/],
     ['ConfigMap', env({ configMapKeyRef: { name: 's', key: 'k' } }), /reference configmaps/],
     ['claim', volume({ persistentVolumeClaim: { claimName: 'c' } }), /reference persistentvolumeclaims/],
-    ['claim to be', volume({ ephemeral: {} }), /reference persistentvolumeclaims/],
+    ['ephemeral volume', volume({ ephemeral: {} }), /reference persistentvolumeclaims/],
     [
       'token',
       volume({ projected: { sources: [{ serviceAccountToken: { path: 't' } }] } }),
       /serviceaccounts/,
     ],
-    ['a type to come', volume({ novel: {} }), /not known/],
+    ['unknown volume type', volume({ novel: {} }), /unknown type/],
   ])
   t.end()
 })
 
-void t.test('a kubelet reports on its own pods and mounted claims, and changes nothing else of them', (t) => {
+void t.test('a kubelet can update only the status of its pods and claims', (t) => {
   const pod = (nodeName: string, metadata: object = {}) => object(metadata, { spec: { nodeName } })
   const status = { subresource: 'status' }
   const claim = (metadata: object, state: object) => object(metadata, { spec: {}, status: state })
@@ -174,7 +174,7 @@ void t.test('a kubelet reports on its own pods and mounted claims, and changes n
   t.end()
 })
 
-void t.test('Leases, CSINodes and certificates of a kubelet bear its name', (t) => {
+void t.test('a kubelet can write Leases, CSINodes and CSRs only under its own name', (t) => {
   const lease = (namespace: string, name: string) =>
     asked('leases.coordination.k8s.io', { namespace, object: object({ name }) })
   const csr = (commonName: string, signerName: string) =>
@@ -184,13 +184,13 @@ void t.test('Leases, CSINodes and certificates of a kubelet bear its name', (t) 
   const signer = 'kubernetes.io/kube-apiserver-client-kubelet'
   check(t, [
     ['Lease', lease('kube-node-lease', 'n1'), undefined],
-    ['Lease of another', lease('kube-node-lease', 'n2'), /same name/],
-    ['Lease elsewhere', lease('kube-system', 'n1'), /system namespace/],
+    ['Lease of another node', lease('kube-node-lease', 'n2'), /same name/],
+    ['Lease in another namespace', lease('kube-system', 'n1'), /system namespace/],
     ['CSINode', asked('csinodes.storage.k8s.io', { object: object() }), undefined],
-    ['CSINode of another', asked('csinodes.storage.k8s.io', { object: object({ name: 'n2' }) }), /same name/],
+    ['CSINode of another node', asked('csinodes.storage.k8s.io', { object: object({ name: 'n2' }) }), /same name/],
     ['certificate', csr('system:node:n1', signer), undefined],
-    ['certificate of another', csr('system:node:n2', signer), /CN=system:node:n1/],
-    ['for somebody else to sign', csr('joe', 'example.com/own'), undefined],
+    ['certificate of another node', csr('system:node:n2', signer), /CN=system:node:n1/],
+    ['CSR for another signer', csr('joe', 'example.com/own'), undefined],
     ['events', asked('events', { object: object({ name: 'e' }) }), undefined],
   ])
   t.end()
@@ -213,7 +213,7 @@ async function started(): Promise<ServerWorld> {
   return world
 }
 
-void t.test('a kubelet owns its mirrors by the uid of its node', async (t) => {
+void t.test('the owner reference of a mirror pod must have the UID of the Node', async (t) => {
   const world = await started()
   const uid = (await world.call('GET', '/api/v1/nodes/n1')).json['metadata']?.['uid']
   const body = (owned: unknown) => ({
@@ -227,7 +227,7 @@ void t.test('a kubelet owns its mirrors by the uid of its node', async (t) => {
   await world.close()
 })
 
-void t.test('a mirror pod names no account and no Secret, whoever makes it', async (t) => {
+void t.test('no user can create a mirror pod that references a ServiceAccount or Secret', async (t) => {
   const world = await started()
   for (const spec of [
     { serviceAccountName: 'boss' },
@@ -243,12 +243,12 @@ void t.test('a mirror pod names no account and no Secret, whoever makes it', asy
   await world.call('POST', pods, object({ name: 'plain' }, plain))
   const mark = { metadata: { annotations: { 'kubernetes.io/config.mirror': 'x' } } }
   for (const path of ['plain', 'plain/status'])
-    t.equal((await world.call('PATCH', `${pods}/${path}`, mark, merge)).status, 422, 'nor does it become one')
+    t.equal((await world.call('PATCH', `${pods}/${path}`, mark, merge)).status, 422, 'an update cannot turn a pod into a mirror pod')
   await world.close()
 })
 
 void t.test(
-  'a kubelet gets tokens that are bound to its pods, for the audiences that they use',
+  'a kubelet can request only tokens bound to its pods, for audiences they use',
   async (t) => {
     const world = await started()
     const vault = { projected: { sources: [{ serviceAccountToken: { path: 't', audience: 'vault' } }] } }
@@ -266,16 +266,16 @@ void t.test(
     }
     t.equal(await ask('default', { boundObjectRef: mine }), 201, 'for the API server')
     t.equal(await ask('default', { boundObjectRef: mine, audiences: ['vault'] }), 201)
-    t.equal(await ask('default', { boundObjectRef: mine, audiences: ['bank'] }), 403, 'no volume asks for it')
+    t.equal(await ask('default', { boundObjectRef: mine, audiences: ['bank'] }), 403, 'no volume uses the audience')
     t.equal(await ask('default', { boundObjectRef: mine, audiences: ['vault', 'bank'] }), 403)
-    t.equal(await ask('default', {}), 403, 'bound to nothing')
-    t.equal(await ask('default', { boundObjectRef: other }), 403, 'of another node')
-    t.equal(await ask('boss', { boundObjectRef: mine }), 403, 'of another account')
+    t.equal(await ask('default', {}), 403, 'unbound token')
+    t.equal(await ask('default', { boundObjectRef: other }), 403, 'pod on another node')
+    t.equal(await ask('boss', { boundObjectRef: mine }), 403, 'pod with another ServiceAccount')
     await world.close()
   },
 )
 
-void t.test('a kubelet evicts its own pods alone', async (t) => {
+void t.test('a kubelet can evict only its own pods', async (t) => {
   const world = await started()
   const evict = async (name: string, nodeName: string) => {
     const spec = { nodeName, containers: [{ name: 'c', image: 'x' }] }

@@ -1,7 +1,12 @@
 /**
- * NodeRestriction: a kubelet writes what belongs to its own node, and nothing by which it would get more: no
- * taints, owners or system labels of its node, no labels of its pods, no pod that refers to anything, no
- * token but of its pods. What it may read is the Node authorizer's to say.
+ * NodeRestriction limits a kubelet to writing the objects of its own node. To prevent privilege escalation, a
+ * kubelet also cannot:
+ * - change its Node's taints, owners or restricted labels
+ * - change pod labels
+ * - create pods that reference API objects
+ * - request tokens that are not bound to its pods
+ *
+ * Reads are restricted by the Node authorizer.
  * Source: k8s.io/kubernetes plugin/pkg/admission/noderestriction.
  */
 import { parseCertificateRequest } from '../../api/certificates/certificate-request.ts'
@@ -35,7 +40,7 @@ export function nodeRestriction(parts: NodeTokenParts): AdmissionPlugin {
 
 type Check = (node: string, attributes: Attributes) => string | undefined
 
-/** `resource.group` → what is wrong with a write of a node. */
+/** Keyed by `resource.group`. A check returns the reason for rejection, if any. */
 const checks: Readonly<Record<string, Check>> = {
   'certificatesigningrequests.certificates.k8s.io': certificateProblem,
   'csinodes.storage.k8s.io': (node, { name }) =>
@@ -46,7 +51,7 @@ const checks: Readonly<Record<string, Check>> = {
   pods: podProblem,
 }
 
-/** Why a kubelet may not do this, or undefined, as far as the objects at hand tell. Pure. */
+/** Runs the checks that need only the request. Returns the reason for rejection, if any. */
 export function problemOf(node: string, attributes: Attributes): string | undefined {
   if (node === '') return `could not determine node from user ${JSON.stringify(attributes.user.name)}`
   const { group, resource } = attributes.kind
@@ -54,7 +59,7 @@ export function problemOf(node: string, attributes: Attributes): string | undefi
   return Object.hasOwn(checks, key) ? checks[key]?.(node, attributes) : undefined
 }
 
-/** What only other objects can tell. */
+/** Runs the checks that need to read other objects. */
 async function relatedProblem(
   parts: NodeTokenParts,
   node: string,
@@ -108,7 +113,7 @@ function changedLabels(object: KubeObject, oldObject: KubeObject | undefined): r
   return [...all].filter((label) => before[label] !== after[label]).sort()
 }
 
-/** System labels that say what a machine is, and steer nothing that somebody relies on. */
+/** Well-known labels that describe the machine and that a kubelet may set. */
 const machineLabels = new Set([
   'beta.kubernetes.io/arch',
   'beta.kubernetes.io/instance-type',
@@ -123,7 +128,7 @@ const machineLabels = new Set([
   'topology.kubernetes.io/zone',
 ])
 
-/** Whether a node may give itself a label: any but those of Kubernetes, and of these the ones made for it. */
+/** A kubelet may set any label outside the Kubernetes prefixes, and allowlisted labels within them. */
 export function isNodesOwnLabel(label: string): boolean {
   const slash = label.indexOf('/')
   const domain = slash < 0 ? '' : label.slice(0, slash)
@@ -147,7 +152,7 @@ function podProblem(node: string, attributes: Attributes): string | undefined {
     case 'DELETE ':
       return only('delete pods')
     case 'CREATE eviction':
-      return undefined // Says which pod, not where that runs: `relatedProblem` looks.
+      return undefined // An Eviction does not identify the pod's node, so `relatedProblem` checks it.
     case 'UPDATE status':
       return only('update pod status for pods') ?? podStatusProblem(who, attributes)
     default:
@@ -155,7 +160,7 @@ function podProblem(node: string, attributes: Attributes): string | undefined {
   }
 }
 
-/** What is wrong with the picture of a static pod that a node puts into the API. */
+/** Validates a mirror pod created by a kubelet. */
 function mirrorProblem(node: string, { metadata, spec }: Pod): string | undefined {
   const who = `node ${JSON.stringify(node)}`
   if (metadata?.annotations?.[mirrorAnnotation] === undefined)
@@ -181,7 +186,7 @@ function podStatusProblem(who: string, { object, oldObject }: Attributes): strin
   return undefined
 }
 
-/** Fields of a claim's status that the node that mounts it reports. */
+/** The PersistentVolumeClaim status fields that a kubelet may update. */
 const reportedOfClaims = ['allocatedResourceStatuses', 'allocatedResources', 'capacity', 'conditions']
 
 function claimProblem(node: string, attributes: Attributes): string | undefined {

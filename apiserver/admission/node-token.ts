@@ -1,8 +1,8 @@
 /**
- * Which ServiceAccount tokens a node gets: those of its own pods, bound to them, for the audiences that their
- * volumes ask for.
+ * Restricts TokenRequests from kubelets. The token must be bound to a pod on that node, and its audience must
+ * be used by one of the pod's volumes.
  * Source: k8s.io/kubernetes plugin/pkg/admission/noderestriction, with ServiceAccountNodeAudienceRestriction
- * (on since 1.33).
+ * (enabled since 1.33).
  */
 import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.ts'
 import { persistentVolumes } from '../../api/core/persistent-volume.ts'
@@ -17,11 +17,11 @@ import { findObject, type Lookup } from './lookup.ts'
 import type { Attributes } from './plugin.ts'
 
 export interface NodeTokenParts extends Lookup {
-  /** Says who may have tokens for audiences that no pod of theirs names. */
+  /** Can grant audiences that the pod does not use. */
   readonly authorizer: Authorizer
 }
 
-/** Why a node does not get the token that `request` asks for, or undefined. */
+/** Returns the reason to reject the TokenRequest, if any. */
 export async function tokenProblem(
   parts: NodeTokenParts,
   node: string,
@@ -67,10 +67,7 @@ async function audienceProblem(
   return `${user.name} is not authorized to request tokens for audience ${JSON.stringify(audience)}`
 }
 
-/**
- * Whether a volume of the pod, or the driver behind it, asks for tokens of an audience ('': the API
- * server's).
- */
+/** Whether one of the pod's volumes, or its CSI driver, uses the audience. '' means the API server. */
 async function usesAudience(parts: NodeTokenParts, pod: Pod, audience: string): Promise<boolean> {
   const volumes = pod.spec?.volumes ?? []
   const isProjected = volumes
@@ -86,10 +83,7 @@ async function usesAudience(parts: NodeTokenParts, pod: Pod, audience: string): 
   return false
 }
 
-/**
- * The CSI driver that serves a volume: named by the pod, or by the PersistentVolume that its claim is bound
- * to.
- */
+/** Returns the CSI driver of an inline volume, or of the PersistentVolume bound to the volume's claim. */
 async function driverOf(parts: Lookup, pod: Pod, volume: Volume): Promise<string | undefined> {
   if (volume.csi) return volume.csi.driver
   const { name = '', namespace = '' } = pod.metadata ?? {}

@@ -1,6 +1,6 @@
 /**
- * Tells the author of an object what it will not do (`api/gaps`) and what means something else than it seems
- * to. Refuses nothing. An update hears only what is new.
+ * Warns about unsupported fields (`api/gaps`) and misleading values. Never rejects a request. An update gets
+ * only the warnings that it introduces.
  */
 import { podIn, podWarnings } from '../../api/core/pod-warnings.ts'
 import { gapWarnings } from '../../api/gaps.ts'
@@ -12,12 +12,11 @@ function warningsFor(kind: Kind, object: KubeObject): readonly string[] {
   return [...gapWarnings(object), ...(kind.warnings?.(object) ?? []), ...(pod ? podWarnings(pod) : [])]
 }
 
-/** The plugin. */
 export function objectWarnings(): AdmissionPlugin {
   return {
     name: 'ObjectWarnings',
     validate: async ({ kind, object, oldObject, subresource, warnings }) => {
-      // What looks like a pod in a custom resource has not been validated as one.
+      // Skip custom resources: their embedded pod specs have not been validated.
       if (object === undefined || subresource !== '' || kind.schema !== undefined) return
       const found = warningsFor(kind, object)
       const known = new Set(oldObject && found.length > 0 ? warningsFor(kind, oldObject) : [])

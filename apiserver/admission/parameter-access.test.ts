@@ -5,7 +5,7 @@ import { ServerWorld } from '../server.fixture.ts'
 const group = 'admissionregistration.k8s.io'
 const rbac = 'rbac.authorization.k8s.io'
 
-/** `eve` writes policies, and reads ConfigMaps everywhere and Secrets in `default`. */
+/** `eve` can write policies, read all ConfigMaps, and read Secrets in `default`. */
 async function started(): Promise<ServerWorld> {
   const world = await new ServerWorld({
     world: new SimWorld(71n),
@@ -32,7 +32,7 @@ async function started(): Promise<ServerWorld> {
   return world
 }
 
-void t.test('a policy shows nobody parameters that its writer could not read', async (t) => {
+void t.test('the author of a policy or binding must be able to read its parameters', async (t) => {
   const world = await started()
   const write = async (user: string, kind: string, name: string, spec: object) => {
     const body = { apiVersion: `${group}/v1`, kind: `ValidatingAdmission${kind}`, metadata: { name }, spec }

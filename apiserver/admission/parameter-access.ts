@@ -1,7 +1,7 @@
 /**
- * A policy may show in its messages what its parameters hold. So who writes one needs to be able to read
- * every object of the kind of its parameters, and who writes a binding the objects that it names. Upstream
- * does this in the registry of the policies.
+ * A policy can leak its parameters through its messages. The author of a policy must therefore be able to
+ * read all objects of its `paramKind`, and the author of a binding the objects in its `paramRef`. Upstream
+ * checks this in the registry.
  * Source: k8s.io/kubernetes pkg/registry/admissionregistration/validatingadmissionpolicy{,binding}/authz.go.
  */
 import { mutatingAdmissionPolicies } from '../../api/admissionregistration/mutating-admission-policy.ts'
@@ -66,14 +66,14 @@ async function checkBinding(
   const paramKind = trusted<AdmissionPolicy | undefined>(policy)?.spec?.paramKind
   const { name = '', namespace = '' } = paramRef
   const verb = name === '' ? 'list' : 'get'
-  // Without a namespace it is that of each request.
+  // An empty namespace resolves to that of each request, so require access to all namespaces.
   const place = { verb, namespace: namespace || '*', name }
   if (await mayRead(parts, attributes, paramKind, place)) return
   const text = `user ${attributes.user.name} does not have "${verb}" permission on the object referenced by paramRef`
   throw refusal(attributes, 'spec.paramRef', text)
 }
 
-/** What is not known yet could become anything: reading it all is then asked for. */
+/** An unresolved kind could later be any resource, so it requires wildcard access. */
 async function mayRead(
   { kinds, authorizer }: ParameterAccessParts,
   { user }: Attributes,

@@ -1,5 +1,5 @@
 /**
- * PersistentVolumeClaimResize: a claim grows only where its class lets volumes grow.
+ * PersistentVolumeClaimResize rejects expansion of a claim unless its StorageClass allows it.
  * Source: k8s.io/kubernetes plugin/pkg/admission/storage/persistentvolume/resize.
  */
 import { asKind } from '../../api/meta/as-kind.ts'

@@ -1,7 +1,7 @@
 /**
- * Admission: after authorization, before the registry. Mutating plugins give changed objects in a fixed
- * order, validating ones refuse. Nothing here may write, except through what the registry offers.
- * Order: upstream's `kubeapiserver/options/plugins.go`.
+ * The admission plugin interface and chain. Admission runs after authorization and before an object is
+ * persisted. Mutating plugins return a modified object, and validating plugins can reject it. The order
+ * follows upstream's `kubeapiserver/options/plugins.go`.
  */
 import type { CostListener, Kind, KubeObject } from '../../api/kind.ts'
 import type { JsonObject } from '../../api/meta/json.ts'
@@ -9,44 +9,44 @@ import type { User } from '../authn/user.ts'
 
 export type Operation = 'CREATE' | 'UPDATE' | 'DELETE' | 'CONNECT'
 
-/** What a plugin is asked about. */
+/** The request being admitted. */
 export interface Attributes {
   readonly operation: Operation
   readonly kind: Kind
-  /** '' for the object itself. */
+  /** '' for the main resource. */
   readonly subresource: string
   readonly namespace: string
-  /** '' while a name is still to be generated. */
+  /** '' if the name has not been generated yet. */
   readonly name: string
   readonly user: User
   readonly dryRun: boolean
-  /** The object as it is to be; undefined for DELETE. */
+  /** Undefined for DELETE. */
   readonly object: KubeObject | undefined
-  /** The object as it is; undefined for CREATE. */
+  /** Undefined for CREATE. */
   readonly oldObject: KubeObject | undefined
   readonly fieldManager?: string
-  /** Of a DELETE: the fields of its DeleteOptions. */
+  /** Set only for DELETE. */
   readonly deleteOptions?: JsonObject
-  /** Hears what expressions about the request cost. */
+  /** Receives the cost of the CEL expressions evaluated for this request. */
   readonly onCost?: CostListener | undefined
-  /** Texts for the client's `Warning` headers are added here. */
+  /** Plugins append messages here to send them as `Warning` headers. */
   readonly warnings?: string[]
-  /** What the audit log will say of the request; absent: nothing is written down. */
+  /** Audit annotations. Undefined if the request is not audited. */
   readonly annotations?: Record<string, string> | undefined
-  /** What the mutating plugins of one request tell one another; the chain sets it. */
+  /** Reinvocation state, set by the chain. */
   readonly rounds?: MutationRounds
 }
 
 /**
- * Mutating plugins run once, and once more after a webhook has changed the object: what the built-in ones see
- * to has to hold for what the webhook added.
+ * Tracks reinvocation. If a webhook modifies the object, the mutating plugins run a second time so that the
+ * built-in plugins also process the webhook's changes.
  */
 export class MutationRounds {
   #isAsked = false
-  /** What a plugin remembers between the rounds, by its name. */
+  /** State kept between rounds, keyed by plugin name. */
   readonly memory = new Map<string, unknown>()
 
-  /** Called by a plugin after whose change the others should look again. */
+  /** Requests a second round. A plugin calls this after modifying the object. */
   askForAnother(): void {
     this.#isAsked = true
   }
@@ -58,13 +58,13 @@ export class MutationRounds {
 
 export interface AdmissionPlugin {
   readonly name: string
-  /** The object, changed or not. Only called with an object. @throws ApiError to refuse */
+  /** Called only if the request has an object. @throws ApiError to reject the request */
   readonly mutate?: (attributes: Attributes, object: KubeObject) => Promise<KubeObject>
-  /** @throws ApiError to refuse */
+  /** @throws ApiError to reject the request */
   readonly validate?: (attributes: Attributes) => Promise<void>
 }
 
-/** The chain as the registry sees it. */
+/** The interface through which the registry calls the chain. */
 export interface Admission {
   mutate(attributes: Attributes): Promise<KubeObject | undefined>
   validate(attributes: Attributes): Promise<void>
@@ -116,7 +116,7 @@ export function admissionChain(plugins: readonly AdmissionPlugin[], timer?: Plug
   }
 }
 
-/** True for the object itself of a resource in the core group. */
+/** Whether the request targets this core-group resource rather than one of its subresources. */
 export function isCore(attributes: Attributes, resource: string): boolean {
   const { kind } = attributes
   return kind.group === '' && kind.resource === resource

@@ -1,6 +1,6 @@
 /**
- * Priority: a pod's priority comes from its class, or from the default class, or is 0. Only the system's
- * namespaces may use the system's classes unless a quota says so (not checked here).
+ * Priority sets a pod's priority from its PriorityClass, falling back to the default class and then to 0. It
+ * does not restrict which namespaces can use the system classes.
  * Source: k8s.io/kubernetes plugin/pkg/admission/priority.
  */
 import { asKind } from '../../api/meta/as-kind.ts'

@@ -22,7 +22,7 @@ function binding(name: string, to: string, kind = 'RoleBinding', roleKind = 'Clu
   }
 }
 
-/** A cluster where `eve` may do what `rules` say everywhere, beside what everybody may. */
+/** Starts a server that grants `rules` to `eve` cluster-wide. */
 async function withEve(rules: readonly object[]): Promise<ServerWorld> {
   const simulation = { world: new SimWorld(21n), identity: simIdentity, tokenKey: simTokenKey }
   const world = await new ServerWorld(simulation).start()
@@ -40,19 +40,19 @@ const changesRoles = {
 }
 const binds = { apiGroups: [group], resources: ['rolebindings', 'clusterrolebindings'], verbs: ['*'] }
 
-void t.test('a role that one does not hold takes no label that would aggregate it', async (t) => {
+void t.test('adding an aggregation label to a role requires holding its permissions', async (t) => {
   const world = await withEve([changesRoles])
   const path = `${api}/clusterroles/cluster-admin`
   const patch = (body: unknown) => world.call('PATCH', path, body, { ...eve, ...merge })
   t.equal((await patch({ metadata: { labels: label('view') } })).status, 403)
   t.equal((await patch({ metadata: { annotations: { a: 'b' } } })).status, 403)
-  t.equal((await patch({ metadata: { finalizers: ['example.com/a'] } })).status, 200, 'for the collector')
+  t.equal((await patch({ metadata: { finalizers: ['example.com/a'] } })).status, 200, 'garbage collection fields are exempt')
   const held = role('held', [changesRoles], { labels: label('view') }, 'ClusterRole')
   t.equal((await world.call('POST', `${api}/clusterroles`, held, eve)).status, 201)
   await world.close()
 })
 
-void t.test('an aggregation gathers anything: who sets or takes one away holds everything', async (t) => {
+void t.test('setting or removing an aggregationRule requires cluster-admin', async (t) => {
   const world = await withEve([changesRoles])
   const aggregationRule = { clusterRoleSelectors: [{ matchLabels: { a: 'b' } }] }
   const wide = { ...role('wide', [], {}, 'ClusterRole'), aggregationRule }
@@ -71,7 +71,7 @@ void t.test('an aggregation gathers anything: who sets or takes one away holds e
   await world.close()
 })
 
-void t.test('a role that does not exist yet cannot be bound without the right to bind it', async (t) => {
+void t.test('binding a nonexistent role requires the bind verb', async (t) => {
   const world = await withEve([binds])
   const future = binding('future', 'future', 'RoleBinding', 'Role')
   t.equal((await world.call('POST', `${local}/rolebindings`, future, eve)).status, 404)
@@ -81,11 +81,11 @@ void t.test('a role that does not exist yet cannot be bound without the right to
   const apply = { ...eve, headers: { 'content-type': 'application/apply-patch+yaml' } }
   const applied = await world.call('PATCH', `${local}/rolebindings/future?fieldManager=x`, future, apply)
   t.equal(applied.status, 404)
-  t.equal((await world.call('POST', `${local}/rolebindings`, future)).status, 201, 'an administrator may')
+  t.equal((await world.call('POST', `${local}/rolebindings`, future)).status, 201, 'allowed for an administrator')
   await world.close()
 })
 
-void t.test('`bind` and `escalate` are given by name', async (t) => {
+void t.test('`bind` and `escalate` respect resourceNames', async (t) => {
   const world = await withEve([
     binds,
     changesRoles,
@@ -100,7 +100,7 @@ void t.test('`bind` and `escalate` are given by name', async (t) => {
   t.equal(
     (await world.call('POST', `${api}/clusterroles`, mine, eve)).status,
     403,
-    'a new one has no name yet',
+    'resourceNames does not match a create',
   )
   await world.call('POST', `${api}/clusterroles`, role('mine', [], {}, 'ClusterRole'))
   t.equal((await world.call('PUT', `${api}/clusterroles/mine`, mine, eve)).status, 200)

@@ -1,9 +1,10 @@
 /**
- * Nobody gives away more than they have. Who writes a role needs every permission in it, or the verb
- * `escalate` on it; who binds one needs the same, or the verb `bind`. That holds for every write of these
- * objects but one that only lets the garbage collector at them: a label can make a role part of another
- * (aggregation), and a write of what is there already is a vote for it. Upstream does this in the registry of
- * RBAC.
+ * Prevents RBAC privilege escalation. Writing a role requires all of its permissions or the `escalate` verb.
+ * Binding a role requires all of its permissions or the `bind` verb.
+ *
+ * Writes that leave the rules unchanged are checked too, because a label can aggregate one role into another.
+ * Only updates limited to owner references and finalizers are exempt. Upstream checks this in the RBAC
+ * registry.
  * Source: k8s.io/kubernetes pkg/registry/rbac/{role,clusterrole,rolebinding,…}/policybased/storage.go.
  */
 import { anyKind } from '../../api/meta/kind-definition.ts'
@@ -21,16 +22,15 @@ import { findObject, type Lookup } from './lookup.ts'
 import type { AdmissionPlugin, Attributes } from './plugin.ts'
 
 const rbacGroup = 'rbac.authorization.k8s.io'
-/** What an aggregation may gather: anything. */
+/** An aggregation rule can collect any permission, so it requires all of them. */
 const everything: readonly PolicyRule[] = [
   { verbs: ['*'], apiGroups: ['*'], resources: ['*'] },
   { verbs: ['*'], nonResourceURLs: ['*'] },
 ]
 
 export interface EscalationParts extends Lookup {
-  /** Says who holds which rules. */
   readonly rbac: Pick<RbacAuthorizer, 'rulesFor'>
-  /** Says who may `escalate` and `bind`. */
+  /** Authorizes the `escalate` and `bind` verbs. */
   readonly authorizer: Authorizer
 }
 
@@ -49,7 +49,7 @@ export function rbacEscalation(parts: EscalationParts): AdmissionPlugin {
   }
 }
 
-/** True when a change is of owners and finalizers alone. Pure. */
+/** Whether an update changes only owner references and finalizers. */
 export function isForCollectorOnly(object: KubeObject, oldObject: KubeObject): boolean {
   const rest = ({ metadata, ...fields }: KubeObject) => {
     const {
@@ -65,7 +65,7 @@ export function isForCollectorOnly(object: KubeObject, oldObject: KubeObject): b
 }
 
 async function checkRole(parts: EscalationParts, attributes: Attributes, role: ClusterRole): Promise<void> {
-  // On create a name is no place yet that somebody could have been given.
+  // `resourceNames` does not apply to creates.
   const name = attributes.operation === 'CREATE' ? '' : attributes.name
   if (await may(parts, attributes, 'escalate', attributes.kind.resource, name)) return
   await demandCover(parts, attributes, role.rules ?? [])
@@ -83,7 +83,7 @@ function gathers(role: ClusterRole): boolean {
   return (role.aggregationRule?.clusterRoleSelectors ?? []).length > 0
 }
 
-/** @throws ApiError 404 for a role that does not exist: nobody knows yet what would be given away */
+/** @throws ApiError 404 if the role does not exist, since its permissions cannot be checked */
 async function checkBinding(
   parts: EscalationParts,
   attributes: Attributes,

@@ -1,7 +1,7 @@
 /**
- * Runs the mutating webhooks, or policies, of one plugin in order. When one of them changes the object the
- * chain has a second round, in which those run again that wish it (`reinvocationPolicy: IfNeeded`) and have
- * not seen the last change.
+ * Runs a plugin's mutating webhooks or policies in order. If one modifies the object, the chain runs a second
+ * round. That round reinvokes a mutator only if it has `reinvocationPolicy: IfNeeded` and the object changed
+ * after its first call.
  * Source: k8s.io/apiserver pkg/admission/plugin/webhook/mutating/reinvocationcontext.go.
  */
 import type { KubeObject } from '../../api/kind.ts'
@@ -9,21 +9,21 @@ import { deepEqual } from '../../api/meta/json.ts'
 import type { Attributes } from './plugin.ts'
 
 export interface Mutator {
-  /** The same in both rounds. */
+  /** Stable across rounds. */
   readonly id: string
   readonly reinvocationPolicy: string | undefined
-  /** Gives the very same object when it changes nothing, and undefined when it is not about this one. */
+  /** Returns the same reference if nothing changed, or undefined if the mutator does not match. */
   readonly mutate: (object: KubeObject) => Promise<KubeObject | undefined>
 }
 
-/** What the first round leaves to the second. */
+/** State carried from the first round to the second. */
 class Progress {
-  /** Those that wish to be asked again and have not seen a change made since. */
+  /** The IDs of the mutators to reinvoke. */
   readonly due = new Set<string>()
   readonly asked = new Set<string>()
   last: KubeObject | undefined
 
-  /** All that were asked and wish it are due again. */
+  /** Marks every IfNeeded mutator called so far for reinvocation. */
   requireAll(): void {
     for (const id of this.asked) this.due.add(id)
     this.asked.clear()

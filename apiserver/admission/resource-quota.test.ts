@@ -1,4 +1,4 @@
-/** Quotas at the API: nothing beyond them, whoever writes at once, and a dry run charges nothing. */
+/** Tests ResourceQuota admission through the API. */
 import t from 'tap'
 import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import { ServerWorld } from '../server.fixture.ts'
@@ -16,7 +16,7 @@ async function limited(hard: object, used: object): Promise<ServerWorld> {
   return world
 }
 
-void t.test('writes at once through two apiservers never use more than there is', async (t) => {
+void t.test('concurrent writes through two API servers never exceed the quota', async (t) => {
   const world = await limited({ 'count/configmaps': '5' }, { 'count/configmaps': '0' })
   const answers = await Promise.all(
     Array.from({ length: 16 }, (_, index) => {
@@ -33,7 +33,7 @@ void t.test('writes at once through two apiservers never use more than there is'
   await world.close()
 })
 
-void t.test('a dry run is refused like any write, and charges nothing', async (t) => {
+void t.test('a dry run is checked against the quota but not charged', async (t) => {
   const world = await limited(
     { services: '1', 'services.nodeports': '0' },
     { services: '0', 'services.nodeports': '0' },

@@ -1,10 +1,10 @@
 /**
- * ResourceQuota: what a write adds is charged to the namespace's quotas before the object is written.
+ * ResourceQuota charges a write's additional usage to the namespace's quotas before the object is persisted.
  *
- * A charge is one compare-and-swap on the quota's status, so that no two writes use one allowance, whichever
- * replicas take part. Within one replica the writes of a namespace have their turns, or many at once would
- * only make one another lose. What is charged and then not written is given back by the quota controller,
- * which counts anew. The arithmetic is `api/core/quota/quota.ts`.
+ * Each charge is a compare-and-swap on the quota's status, so concurrent writes through different replicas
+ * cannot exceed it. Each replica serializes charges per namespace to avoid needless conflicts. If a write
+ * fails after being charged, the quota controller corrects the usage. Usage is computed in
+ * `api/core/quota/quota.ts`.
  * Source: k8s.io/apiserver pkg/admission/plugin/resourcequota.
  */
 import { chargeQuota, type Charge } from '../../api/core/quota/quota.ts'
@@ -20,12 +20,12 @@ import { encodeForStore, type StoredObject } from '../storage/stored-object.ts'
 import { listObjectsOf, type Lookup } from './lookup.ts'
 import type { AdmissionPlugin, Attributes } from './plugin.ts'
 
-/** Lost races with other replicas before a write gives up. */
+/** The number of conflicts after which the write fails. */
 const racesMax = 30
 const kind = anyKind(resourceQuotas)
-/** What comes and goes by itself, or is stored nowhere. */
+/** Resources that expire automatically or are never persisted. */
 const uncounted = new Set(['events', 'bindings'])
-/** Of these an update may use more than the object did; of all others only their creation counts. */
+/** Resources whose usage can grow on update. All others are charged only on create. */
 const growing = new Set([
   'services/',
   'persistentvolumeclaims/',
@@ -48,14 +48,14 @@ export function resourceQuota(parts: Lookup & { readonly clock: Clock }): Admiss
   }
 }
 
-/** One after another per key, in the order of asking. */
+/** Serializes tasks per key, in FIFO order. */
 class Turns {
   readonly #last = new Map<string, Promise<void>>()
 
   async take(key: string, work: () => Promise<void>): Promise<void> {
     const before = this.#last.get(key) ?? Promise.resolve()
     const turn = before.then(work)
-    // Whoever comes next waits for the end of this turn and does not care how it ended.
+    // The next task runs whether or not this one succeeds.
     const ended = turn.catch(() => {})
     this.#last.set(key, ended)
     try {
@@ -66,7 +66,7 @@ class Turns {
   }
 }
 
-/** What a write may cost; undefined where no quota is concerned. Pure. */
+/** Returns the usage to charge, or undefined if quotas do not apply to the write. */
 function chargeOf(attributes: Attributes, nowMs: number): Charge | undefined {
   const { operation, kind: subject, subresource, object, oldObject } = attributes
   if (object === undefined || !subject.namespaced || uncounted.has(subject.resource)) return undefined
@@ -78,15 +78,12 @@ function chargeOf(attributes: Attributes, nowMs: number): Charge | undefined {
     : undefined
 }
 
-/** A pod with a deadline is in the scope Terminating. */
+/** A pod with `activeDeadlineSeconds` is in the Terminating scope. */
 function hasDeadline(pod: KubeObject | undefined): boolean {
   return valueAt(pod, ['spec', 'activeDeadlineSeconds']) !== undefined
 }
 
-/**
- * Charges all quotas; a refusal by one of them is found before anything is written.
- * @throws ApiError 403, 409
- */
+/** Charges all quotas. Every quota is checked before any is updated. @throws ApiError 403, 409 */
 async function spendAll(
   lookup: Lookup,
   attributes: Attributes,
@@ -124,7 +121,7 @@ async function spend(lookup: Lookup, attributes: Attributes, spending: Spending)
   throw conflict(kind, name)
 }
 
-/** The quota with the use added; undefined where it does not change. @throws ApiError 403 */
+/** Returns the quota with the usage added, or undefined if it is unchanged. @throws ApiError 403 */
 function charged(attributes: Attributes, stored: StoredObject, charge: Charge): KubeObject | undefined {
   const quota = asKind('ResourceQuota', stored.object())
   const result = chargeQuota(quota, charge)

@@ -1,5 +1,5 @@
 /**
- * RuntimeClass: a pod that names a runtime class pays its overhead and goes to its nodes.
+ * RuntimeClass applies the overhead and scheduling constraints of a pod's runtime class.
  * Source: k8s.io/kubernetes plugin/pkg/admission/runtimeclass.
  */
 import { asKind } from '../../api/meta/as-kind.ts'

@@ -1,6 +1,6 @@
 /**
- * ServiceAccount: every pod runs as an account of its namespace, and finds a token, the cluster's CA and
- * its namespace under /var/run/secrets/kubernetes.io/serviceaccount unless told not to.
+ * ServiceAccount defaults a pod's service account and checks that it exists. Unless automounting is disabled,
+ * it mounts a token, the cluster CA and the namespace at /var/run/secrets/kubernetes.io/serviceaccount.
  * Source: k8s.io/kubernetes plugin/pkg/admission/serviceaccount.
  */
 import { isMirrorPod } from '../../api/core/pod-conditions.ts'
@@ -16,19 +16,19 @@ import { findObject, type Lookup } from './lookup.ts'
 import { type AdmissionPlugin, type Attributes, isCore } from './plugin.ts'
 
 const defaultAccount = 'default'
-/** A controller makes it a moment after its namespace, and one manifest may bring namespace and pod. */
+/** The default account is created asynchronously, so the lookup is retried for pods in a new namespace. */
 const defaultAccountLooks = 15
 const lookEveryMs = 100
 const tokenMountPath = '/var/run/secrets/kubernetes.io/serviceaccount'
 const tokenVolumePrefix = 'kube-api-access-'
 const mountableAnnotation = 'kubernetes.io/enforce-mountable-secrets'
-/** Upstream's odd hour: one more than the kubelet's refresh margin makes it live at least an hour. */
+/** Upstream's marker value, which makes the token eligible for extended expiration. */
 const tokenExpirationSeconds = 3_607
 const volumeMode = 0o644
 
 export interface ServiceAccountParts extends Lookup {
   readonly clock: Clock
-  /** Draws the suffix of the token volume's name. */
+  /** Generates the suffix of the token volume's name. */
   readonly random: { int(bound: number): number }
 }
 
@@ -53,7 +53,7 @@ export function serviceAccount(parts: ServiceAccountParts): AdmissionPlugin {
   }
 }
 
-/** A mirror pod gets nothing that is not in the node's own files, whoever makes it. Pure. */
+/** Mirror pods must not reference ServiceAccounts, Secrets or tokens, regardless of who creates them. */
 export function mirrorProblem({ spec }: Pod): string | undefined {
   if (!spec) return undefined
   if (spec.serviceAccountName || spec.serviceAccount) return 'a mirror pod may not reference service accounts'
@@ -64,7 +64,7 @@ export function mirrorProblem({ spec }: Pod): string | undefined {
     : undefined
 }
 
-/** Some accounts let their pods use none but the Secrets that they list. */
+/** An account that enforces mountable secrets restricts its pods to the Secrets it lists. */
 async function mountProblem(
   parts: ServiceAccountParts,
   attributes: Attributes,
@@ -123,9 +123,7 @@ async function findAccount(
   )
 }
 
-/**
- * The spec with the token volume, and a mount of it in every container that has none. Pure but for the name.
- */
+/** Adds the token volume and mounts it in every container that has no mount at that path. */
 export function withTokenMounts(spec: PodSpec, drawSuffix: () => string): PodSpec {
   const present = (spec.volumes ?? []).find((volume) => volume.name.startsWith(tokenVolumePrefix))
   const name = present?.name ?? `${tokenVolumePrefix}${drawSuffix()}`

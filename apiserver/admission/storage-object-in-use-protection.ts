@@ -1,7 +1,7 @@
 /**
- * StorageObjectInUseProtection: new claims and volumes get the finalizer that keeps them while they are used;
- * the controller manager takes it away. Source: k8s.io/kubernetes
- * plugin/pkg/admission/storage/storageobjectinuseprotection.
+ * StorageObjectInUseProtection adds a finalizer to new claims and volumes to block deletion while they are in
+ * use. The controller manager removes it.
+ * Source: k8s.io/kubernetes plugin/pkg/admission/storage/storageobjectinuseprotection.
  */
 import { claimProtection, volumeProtection } from '../../api/core/volume-protection.ts'
 import { type AdmissionPlugin, isCore } from './plugin.ts'

@@ -1,6 +1,7 @@
 /**
- * TaintNodesByCondition: a new node is tainted not-ready until the node lifecycle controller has seen it
- * ready, so that no pod lands on it before. Source: k8s.io/kubernetes plugin/pkg/admission/nodetaint.
+ * TaintNodesByCondition adds the not-ready taint to new nodes, which keeps pods off them until the node
+ * lifecycle controller observes them as Ready.
+ * Source: k8s.io/kubernetes plugin/pkg/admission/nodetaint.
  */
 import { asKind } from '../../api/meta/as-kind.ts'
 import { type AdmissionPlugin, isCore } from './plugin.ts'

@@ -1,4 +1,4 @@
-/** Another API server behind an APIService: requests, discovery, and what is heard while it is away. */
+/** Tests API aggregation: proxying, discovery and availability. */
 import t from 'tap'
 import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import type { HttpRequest } from '../../platform/network.ts'
@@ -54,7 +54,7 @@ async function started() {
   return world
 }
 
-/** The other server: tells its resources, and repeats what it was sent otherwise. */
+/** Starts an extension server that serves discovery and echoes all other requests. */
 async function answerFor(world: ServerWorld, asked: HttpRequest[], told: object = resources): Promise<void> {
   await world.settle(
     world.platformOn(podAddress).network.listenHttp({
@@ -82,7 +82,7 @@ async function condition(world: ServerWorld) {
   return found.json['status']?.['conditions']?.['0']
 }
 
-void t.test('requests reach the other server with the user in headers', async (t) => {
+void t.test('requests are proxied with the user in headers', async (t) => {
   const world = await started()
   const asked: HttpRequest[] = []
   await answerFor(world, asked)
@@ -96,7 +96,7 @@ void t.test('requests reach the other server with the user in headers', async (t
   t.equal(answer.text, `POST ${path}/namespaces/default/meters?dryRun=All body`)
   const { headers = {} } = asked.at(-1) ?? {}
   t.match(headers, { 'x-remote-user': 'jane', 'x-remote-group': /system:masters, readers/ })
-  t.notOk('authorization' in headers, 'credentials are for this server alone')
+  t.notOk('authorization' in headers, 'credentials are not forwarded')
   t.equal(
     (await world.call('GET', `${path}/namespaces/default/meters`, undefined, { user: 'joe' })).status,
     403,
@@ -104,7 +104,7 @@ void t.test('requests reach the other server with the user in headers', async (t
   await world.close()
 })
 
-void t.test('discovery shows its resources among the others', async (t) => {
+void t.test('discovery includes aggregated resources', async (t) => {
   const world = await started()
   await answerFor(world, [])
   await world.world.run(2_000)
@@ -122,7 +122,7 @@ void t.test('discovery shows its resources among the others', async (t) => {
   await world.close()
 })
 
-void t.test('every group can be given away but that of APIServices', (t) => {
+void t.test('any group except apiregistration.k8s.io can be delegated', (t) => {
   const given = (group: string) =>
     remoteApiOf({
       apiVersion: 'apiregistration.k8s.io/v1',
@@ -137,27 +137,27 @@ void t.test('every group can be given away but that of APIServices', (t) => {
   t.end()
 })
 
-void t.test('while nobody answers, requests are 503 and the condition says why', async (t) => {
+void t.test('an unreachable server causes 503 and an Available condition with the reason', async (t) => {
   const world = await started()
   await world.world.run(2_000)
   t.match(await condition(world), { status: 'False', reason: 'FailedDiscoveryCheck' })
   const answer = await world.call('GET', `${path}/meters`)
   t.equal(answer.status, 503)
-  t.match(answer.text, /meters.default.svc does not answer for metrics.example.com/)
+  t.match(answer.text, /meters.default.svc is unavailable for metrics.example.com/)
   await world.close()
 })
 
-void t.test('a server that answers with something else does not break discovery for everybody', async (t) => {
+void t.test('a malformed response from an extension server does not break discovery', async (t) => {
   const world = await started()
   await answerFor(world, [], { resources: [{ name: 'meters' }] })
   await world.world.run(2_000)
-  t.match(await condition(world), { status: 'False', message: /the answer is no APIResourceList/ })
+  t.match(await condition(world), { status: 'False', message: /the response is not an APIResourceList/ })
   const accept = 'application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList'
   t.equal((await world.call('GET', '/apis', undefined, { headers: { accept } })).status, 200)
   await world.close()
 })
 
-void t.test('OpenAPI has its paths and types, which replace none of ours', async (t) => {
+void t.test('OpenAPI merges aggregated paths and types without replacing local ones', async (t) => {
   const world = await started()
   const pod = 'io.k8s.api.core.v1.Pod'
   const own = {
@@ -177,7 +177,7 @@ void t.test('OpenAPI has its paths and types, which replace none of ours', async
   await world.close()
 })
 
-void t.test('a group that has answered a request is in discovery at once', async (t) => {
+void t.test('a group appears in discovery as soon as it has served a request', async (t) => {
   const world = await started()
   await answerFor(world, [])
   t.notMatch((await world.call('GET', '/apis')).text, 'metrics.example.com')

@@ -1,10 +1,9 @@
 /**
- * API aggregation: requests for a group version that an APIService gives to another server are passed on to
- * it, with the user in headers that only the front proxy's certificate makes believable.
+ * API aggregation proxies requests to the extension server registered by an APIService. The user is passed in
+ * headers, authenticated by the front proxy client certificate.
  *
- * Each replica asks each of these servers for its resources, once a second until it answers and then every
- * thirty seconds. What it heard goes into discovery; whether it heard anything becomes the condition
- * `Available`.
+ * Each replica polls each extension server's discovery endpoint: every second until it responds, then every
+ * 30 seconds. The result feeds discovery and the `Available` condition.
  * Source: kube-aggregator pkg/apiserver/handler_proxy.go.
  */
 import { apiServices } from '../../api/apiregistration/api-service.ts'
@@ -51,11 +50,11 @@ export interface AggregatorParts {
   readonly cachers: CacherSet
   readonly registry: RegistryParts
   readonly resolve: ResolveService
-  /** The front proxy's certificate, by which other servers believe the headers. */
+  /** The front proxy client certificate. Extension servers require it to trust the user headers. */
   readonly proxyTls: Partial<TlsIdentity> | undefined
 }
 
-/** What discovery shows of another server. */
+/** The discovery data of an extension server. */
 export interface RemoteDiscovery {
   readonly api: RemoteApi
   readonly resources: APIResourceList
@@ -72,7 +71,7 @@ const connectTimeoutMs = 5_000
 interface Known {
   readonly api: RemoteApi
   readonly client: HttpClient
-  /** Undefined until the server has answered. */
+  /** Undefined until the server has responded. */
   resources: APIResourceList | undefined
   checkedAtMs: number
   openApi?: { readonly askedAtMs: number; readonly document: Promise<RemoteOpenApi | undefined> }
@@ -80,7 +79,7 @@ interface Known {
 
 export class Aggregator {
   readonly #parts: AggregatorParts
-  /** By `group/version`. */
+  /** Keyed by `group/version`. */
   readonly #known = new Map<string, Known>()
   readonly #outages: Counter
   #revision = 0
@@ -106,17 +105,16 @@ export class Aggregator {
     })
   }
 
-  /** Grows whenever `discovered` changes. */
+  /** Incremented whenever `discovered` changes. */
   get version(): number {
     return this.#version
   }
 
-  /** The resources of the servers that have answered. */
   discovered(): readonly RemoteDiscovery[] {
     return [...this.#known.values()].flatMap(({ api, resources }) => (resources ? [{ api, resources }] : []))
   }
 
-  /** The OpenAPI v2 of the servers that publish one. Each is asked on demand, once in thirty seconds. */
+  /** Fetches the extension servers' OpenAPI v2 documents on demand, and caches them for 30 seconds. */
   async openApiV2(signal: AbortSignal): Promise<readonly RemoteOpenApi[]> {
     await this.#parts.cachers.for(kind).waitFor(0, checkTimeoutMs, signal)
     this.#take()
@@ -129,7 +127,7 @@ export class Aggregator {
     return (await Promise.all(documents)).flatMap((document) => document ?? [])
   }
 
-  /** Who answers for a path; undefined: this server. */
+  /** Returns the extension API that serves a path, or undefined if the path is local. */
   find(path: string): RemoteApi | undefined {
     this.#take()
     if (this.#known.size === 0) return undefined
@@ -138,7 +136,7 @@ export class Aggregator {
     return root === 'apis' ? this.#known.get(`${group}/${version}`)?.api : undefined
   }
 
-  /** Passes a request on and its answer back as it comes. @throws ApiError 503 when nobody answers */
+  /** Proxies a request and streams the response. @throws ApiError 503 if the server is unreachable */
   async serve(exchange: Exchange, api: RemoteApi): Promise<HttpResponse> {
     const { http, user, signal } = exchange
     const { client, address } = await this.#reach(api)
@@ -151,7 +149,8 @@ export class Aggregator {
         ...(body.length === 0 ? {} : { body }),
         signal,
       })
-      // A client that has had an answer expects the group in discovery, before the next regular check.
+      // A client that got a response expects to find the group in discovery, so do not wait for the next
+      // poll.
       const known = this.#known.get(`${api.group}/${api.version}`)
       if (known && known.resources === undefined && response.status < 300) await this.#tryCheck(known, signal)
       return { status: response.status, headers: headersBack(response.headers), body: response.body }
@@ -161,7 +160,7 @@ export class Aggregator {
     }
   }
 
-  /** The same for a connection that leaves HTTP. @throws ApiError 503 */
+  /** Proxies a connection upgrade. @throws ApiError 503 */
   async serveUpgrade(exchange: Exchange, api: RemoteApi): Promise<HttpResponse | HttpUpgrade> {
     const { http, user, signal } = exchange
     const { client, address } = await this.#reach(api)
@@ -204,7 +203,7 @@ export class Aggregator {
     this.#known.clear()
   }
 
-  /** Takes over what the watch cache holds now. */
+  /** Syncs the known APIServices with the watch cache. */
   #take(): void {
     const cacher = this.#parts.cachers.for(kind)
     if (!cacher.isReady || cacher.revision === this.#revision) return
@@ -234,7 +233,7 @@ export class Aggregator {
 
   async #reach(api: RemoteApi): Promise<{ readonly client: HttpClient; readonly address: Address }> {
     const client = this.#known.get(`${api.group}/${api.version}`)?.client
-    if (client === undefined) throw unavailable(api, 'the APIService has just gone')
+    if (client === undefined) throw unavailable(api, 'the APIService was deleted')
     try {
       return { client, address: await this.#parts.resolve(api.service) }
     } catch (error) {
@@ -247,7 +246,7 @@ export class Aggregator {
       await this.#check(known, signal)
     } catch (error) {
       if (signal.aborted) return
-      this.#parts.platform.log.info('an APIService was not checked', {
+      this.#parts.platform.log.info('failed to check APIService availability', {
         name: known.api.name,
         error: messageOf(error),
       })
@@ -265,7 +264,7 @@ export class Aggregator {
     await this.#report(known.api.name, finding)
   }
 
-  /** Asks for the resources of the group version. Never rejects but for the signal. */
+  /** Fetches the group version's discovery document. Rejects only if the signal aborts. */
   async #ask(known: Known, signal: AbortSignal): Promise<Finding> {
     const { api } = known
     const path = `/apis/${api.group}/${api.version}`
@@ -347,5 +346,5 @@ function withoutUndefined(tls: object): Partial<TlsIdentity> {
 }
 
 function unavailable(api: RemoteApi, reason: string) {
-  return serviceUnavailable(`${serverNameOf(api)} does not answer for ${api.group}/${api.version}: ${reason}`)
+  return serviceUnavailable(`${serverNameOf(api)} is unavailable for ${api.group}/${api.version}: ${reason}`)
 }

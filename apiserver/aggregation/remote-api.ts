@@ -1,14 +1,14 @@
 /**
- * APIServices that another server answers for, as data: which group version, where, and whether it can be
- * asked. Pure. Source: kube-aggregator pkg/controllers/status/remote (reasons and messages of the condition).
+ * Parses APIServices and extension server responses, and computes the `Available` condition.
+ * Source: kube-aggregator pkg/controllers/status/remote (condition reasons and messages).
  */
 import { fieldOf, isArray, isObject, type JsonObject, trusted } from '../../api/meta/json.ts'
 import type { APIResourceList, APIService, APIServiceCondition } from '../../api/types.ts'
 import type { TlsIdentity } from '../../platform/network.ts'
 
-/** A group version that another server answers for. */
+/** A group version served by an extension server. */
 export interface RemoteApi {
-  /** The APIService's name, `v1beta1.metrics.k8s.io`. */
+  /** The APIService's name, such as `v1beta1.metrics.k8s.io`. */
   readonly name: string
   readonly group: string
   readonly version: string
@@ -19,10 +19,10 @@ export interface RemoteApi {
 }
 
 const portDefault = 443
-/** Given away, APIServices could no longer be mended. */
+/** Never delegated, so that a broken APIService can always be repaired. */
 const ownGroup = 'apiregistration.k8s.io'
 
-/** Undefined for one that this server answers for itself. */
+/** Returns undefined for a local APIService. */
 export function remoteApiOf({ metadata, spec }: APIService): RemoteApi | undefined {
   const reference = spec?.service
   if (spec === undefined || reference === undefined || spec.group === ownGroup) return undefined
@@ -49,14 +49,14 @@ function bytesOf(base64: string): Uint8Array {
   return Uint8Array.from(atob(base64), (letter) => letter.charCodeAt(0))
 }
 
-/** The host that the server's certificate must name. */
+/** The hostname that the serving certificate is verified against. */
 export function serverNameOf({ service }: RemoteApi): string {
   return `${service.name}.${service.namespace}.svc`
 }
 
 /**
- * A server's answer about its resources.
- * @throws Error when it is none: discovery, which shows it, serves everybody
+ * Validates a discovery response, so that one faulty server cannot break discovery for all clients.
+ * @throws Error if it is malformed
  */
 export function parseResources(text: string): APIResourceList {
   const list: unknown = JSON.parse(text)
@@ -64,17 +64,17 @@ export function parseResources(text: string): APIResourceList {
   const isWhole =
     isArray(resources) &&
     resources.every((one) => typeof fieldOf(one, 'name') === 'string' && isArray(fieldOf(one, 'verbs')))
-  if (!isWhole) throw new Error('the answer is no APIResourceList')
+  if (!isWhole) throw new Error('the response is not an APIResourceList')
   return trusted<APIResourceList>(list)
 }
 
-/** Another server's part of the OpenAPI v2 document. */
+/** An extension server's contribution to the OpenAPI v2 document. */
 export interface RemoteOpenApi {
   readonly paths: JsonObject
   readonly definitions: Readonly<Record<string, JsonObject>>
 }
 
-/** Takes the paths of the group version, and all definitions. @throws SyntaxError */
+/** Extracts the group version's paths and all definitions. @throws SyntaxError */
 export function parseOpenApi({ group, version }: RemoteApi, text: string): RemoteOpenApi {
   const document: unknown = JSON.parse(text)
   const members = (field: string): readonly (readonly [string, JsonObject])[] =>
@@ -89,12 +89,12 @@ export function parseOpenApi({ group, version }: RemoteApi, text: string): Remot
   }
 }
 
-/** What asking a server for its resources came to. */
+/** The result of an availability check. */
 export type Finding =
   | { readonly isAvailable: true }
   | { readonly isAvailable: false; readonly reason: string; readonly message: string }
 
-/** The status that a finding asks for; the present one (the same reference) when it says so already. */
+/** Computes the status for a check result. Returns the same reference if nothing changed. */
 export function availability(
   status: APIService['status'],
   finding: Finding,

@@ -10,7 +10,7 @@ import { judge, parseAuditPolicy } from './policy.ts'
 
 const head = 'apiVersion: audit.k8s.io/v1\nkind: Policy\n'
 
-void t.test('the first rule that fits decides; without one nothing is written down', (t) => {
+void t.test('the first matching rule applies, and unmatched requests are not audited', (t) => {
   const policy = parseAuditPolicy(`${head}omitStages: [RequestReceived]
 rules:
 - {level: None, users: ['system:kube-proxy'], verbs: [watch], resources: [{group: '', resources: [endpoints]}]}
@@ -37,7 +37,7 @@ rules:
   t.end()
 })
 
-void t.test('a policy that says nothing, or not what it means, is refused', (t) => {
+void t.test('an empty or invalid policy is rejected', (t) => {
   t.throws(() => parseAuditPolicy('kind: Pod'), /kind Policy/)
   t.throws(() => parseAuditPolicy(head), /0 rules/)
   t.throws(() => parseAuditPolicy(`${head}rules: [{level: All}]`), /rules\[0\]\.level/)
@@ -52,7 +52,7 @@ void t.test('a policy that says nothing, or not what it means, is refused', (t) 
   t.end()
 })
 
-/** An apiserver with an audit log and a webhook, and what each was told. */
+/** Starts an API server with log and webhook backends, and captures their events. */
 async function audited(rules: string) {
   const world = new ServerWorld({ world: new SimWorld(7n), identity: simIdentity, tokenKey: simTokenKey })
   const sent: Body[] = []
@@ -97,7 +97,7 @@ async function audited(rules: string) {
 
 const configMaps = '/api/v1/namespaces/default/configmaps'
 
-void t.test('events say who did what to what, and what came of it', async (t) => {
+void t.test('events record the user, verb, object and outcome', async (t) => {
   const { world, logged, sent } = await audited('[{level: RequestResponse, omitManagedFields: true}]')
   const object = { apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: 'a' }, data: { x: '1' } }
   const as = { headers: { 'impersonate-user': 'jane', 'user-agent': 'test/1' } }
@@ -128,11 +128,11 @@ void t.test('events say who did what to what, and what came of it', async (t) =>
   })
   t.match(unknown, { user: {}, responseStatus: { code: 401 } })
   await world.world.run(1_500)
-  t.same(sent, logged(), 'the webhook hears the same')
+  t.same(sent, logged(), 'the webhook receives the same events')
   await world.close()
 })
 
-void t.test('a watch is written down when it starts and when it ends', async (t) => {
+void t.test('a watch is audited when it starts and when it ends', async (t) => {
   const { world, logged } = await audited(
     '[{level: Metadata, verbs: [watch], omitStages: [RequestReceived]}]',
   )
@@ -149,7 +149,7 @@ void t.test('a watch is written down when it starts and when it ends', async (t)
   await world.close()
 })
 
-void t.test('a full log is put aside, so many stay, and only a plain file is ever put aside', (t) => {
+void t.test('rotates only regular files, and limits the number of backups', (t) => {
   const world = new SimWorld(7n)
   const { platform } = world.startProcess({ name: 'a1', machine: world.machine('a1') })
   const files = createNodeFiles()
@@ -173,7 +173,7 @@ void t.test('a full log is put aside, so many stay, and only a plain file is eve
 })
 
 void t.test(
-  'what admission notes is in the event: PodSecurity unless exempt, a policy on a scale',
+  'events include audit annotations from PodSecurity and admission policies',
   async (t) => {
     const { world, logged } = await audited('[{level: Metadata}]')
     await world.call('POST', '/api/v1/namespaces', {

@@ -1,10 +1,10 @@
 /**
- * Writes down who did what, as an audit policy asks: events of audit.k8s.io/v1, in stages.
+ * Generates audit.k8s.io/v1 events for each stage of a request, according to the audit policy.
  *
  *     RequestReceived ─▶ (long-running: ResponseStarted) ─▶ ResponseComplete
  *
- * Each event is handed to every sink before the request goes on. Source:
- * k8s.io/apiserver/pkg/endpoints/filters/audit.go.
+ * Each event is passed to every sink before the request continues.
+ * Source: k8s.io/apiserver/pkg/endpoints/filters/audit.go.
  */
 import { decode, mediaTypeOf, parseJson, protobufMediaType } from '../../api/meta/codec.ts'
 import { parseJsonText } from '../../api/meta/json-text.ts'
@@ -21,16 +21,16 @@ import { isLongRunning } from '../pipeline/long-running.ts'
 import type { RequestInfo } from '../pipeline/request-info.ts'
 import { type AuditPolicy, judge, levels, type Stage, type Verdict, withoutManagedFields } from './policy.ts'
 
-/** Larger objects are left out of events, which then say so: to read one again would hold the event loop. */
+/** Parsing a larger body would block the event loop, so it is omitted and the event is marked truncated. */
 const objectBytesMax = 256 * 1024
-/** YAML takes ten times as long. */
+/** YAML is about ten times slower to parse. */
 const yamlBytesMax = 32 * 1024
 const nestingMax = 1000
 const decoder = new TextDecoder()
 
 export type AuditEvent = Readonly<Record<string, unknown>>
 
-/** Takes events. It must not fail: what it cannot keep it counts and drops. */
+/** An audit backend. It must not throw: undeliverable events are counted and dropped. */
 export interface AuditSink {
   write(event: AuditEvent): void
   close(): Promise<void>
@@ -43,12 +43,12 @@ export interface AuditParts {
   readonly sinks: readonly AuditSink[]
 }
 
-/** A request as it came, and whose it is. */
+/** A request and its user. */
 export interface Audited {
   readonly http: HttpRequest
   readonly info: RequestInfo
   readonly auditId: string
-  /** As authenticated, before impersonation; undefined: nobody knows. */
+  /** The user before impersonation. Undefined if authentication failed. */
   readonly user: User | undefined
 }
 
@@ -60,11 +60,11 @@ export class Auditor {
     this.#parts = parts
     this.#events = parts.metrics.counter({
       name: 'apiserver_audit_event_total',
-      help: 'Events handed to the sinks.',
+      help: 'Number of audit events sent to the backends.',
     })
   }
 
-  /** A record of the request; undefined when the policy does not want one. */
+  /** Starts auditing a request. Returns undefined if the policy excludes it. */
   begin(request: Audited): AuditRecord | undefined {
     const verdict = judge(this.#parts.policy, request.info, request.user)
     if (verdict.level === 'None') return undefined
@@ -79,9 +79,9 @@ export class Auditor {
   }
 }
 
-/** One request, written down stage by stage. */
+/** Emits the audit events of one request. */
 export class AuditRecord {
-  /** What others have to say of the request: `authorization.k8s.io/decision`. */
+  /** Set by authorization and admission, for example `authorization.k8s.io/decision`. */
   readonly annotations: Record<string, string> = {}
   readonly #request: Audited
   readonly #verdict: Verdict
@@ -104,12 +104,12 @@ export class AuditRecord {
     if (user !== this.#request.user) this.#impersonated = user
   }
 
-  /** The request's body has come. */
+  /** Records the request body. */
   received(body: Uint8Array): void {
     this.#object = this.#valueOf(body, this.#request.http.headers['content-type'] ?? '')
   }
 
-  /** The answer, followed to its end where it is long. */
+  /** Records the response. A streaming response is wrapped to record its completion. */
   responded<R extends HttpResponse | HttpUpgrade>(response: R): R {
     const { info } = this.#request
     const responseStatus = this.#statusOf(response)
@@ -182,7 +182,7 @@ export class AuditRecord {
     return value === undefined ? {} : { responseObject: value }
   }
 
-  /** A body as an event shows it; undefined for one that is none, cannot be read, or is too large. */
+  /** Parses a body for an event. Returns undefined if it is missing, malformed or too large. */
   #valueOf(body: HttpResponse['body'], contentType: string): unknown {
     if (body === undefined || (typeof body === 'object' && 'read' in body) || body.length === 0)
       return undefined
@@ -195,12 +195,12 @@ export class AuditRecord {
       const value = valueOf(body, mediaType)
       return this.#verdict.omitManagedFields ? withoutManagedFields(value) : value
     } catch {
-      return undefined // no object: the response says what is wrong with it
+      return undefined // The response already reports the malformed body.
     }
   }
 }
 
-/** Patches of server-side apply are called YAML, and mostly are JSON. */
+/** Server-side apply patches have a YAML media type but usually contain JSON. */
 function isYaml(body: Uint8Array | string, mediaType: string): boolean {
   return mediaType.endsWith('yaml') && (typeof body === 'string' ? body.charCodeAt(0) : body[0]) !== 0x7b
 }
@@ -224,7 +224,7 @@ function userOf(user: User | undefined): Readonly<Record<string, unknown>> {
   }
 }
 
-/** Proxies name whom they speak for; the last is who connected. */
+/** Returns the client IPs from proxy headers, followed by the peer address. */
 function sourcesOf({ headers, remote }: HttpRequest): readonly string[] {
   const named = [headers['x-forwarded-for'], headers['x-real-ip']]
     .flatMap((text) => (text ?? '').split(','))

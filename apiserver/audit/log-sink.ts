@@ -1,10 +1,10 @@
 /**
- * Audit events as lines of JSON in a file. A file that would grow beyond its bound is put aside under the
- * time of that moment, and old ones go:
+ * Writes audit events to a file as JSON lines. When the file reaches its size limit it is rotated to a
+ * timestamped name, and old backups are deleted:
  *
  *     audit.log   audit-2026-01-01T00-00-00.000.log   …
  *
- * Source: kube-apiserver's --audit-log-* flags; gopkg.in/natefinch/lumberjack.v2 for the names.
+ * Source: kube-apiserver's --audit-log-* flags; gopkg.in/natefinch/lumberjack.v2 for the file names.
  */
 import { stringifyJson } from '../../api/meta/json-text.ts'
 import { messageOf } from '../../platform/assert.ts'
@@ -15,18 +15,18 @@ import type { AuditSink } from './audit.ts'
 
 export interface AuditLogOptions {
   readonly path: string
-  /** Of one file, in MB. */
+  /** The file size that triggers rotation. */
   readonly sizeMbMax: number
-  /** Files put aside; 0: all stay. */
+  /** The number of rotated files to keep. 0 keeps all. */
   readonly backupsMax: number
-  /** Days that they stay; 0: for ever. */
+  /** How long to keep rotated files. 0 keeps them forever. */
   readonly ageDaysMax: number
 }
 
 const dayMs = 24 * 3_600_000
 const megabyte = 1024 * 1024
 
-/** Opens the log. @throws FilesError when the folder cannot be made */
+/** @throws FilesError if the log directory cannot be created */
 export function createLogSink(
   { clock, files, log }: { readonly clock: Clock; readonly files: Files; readonly log: Log },
   options: AuditLogOptions,
@@ -35,7 +35,7 @@ export function createLogSink(
   const at = path.lastIndexOf('/')
   const folder = path.slice(0, at) || '/'
   files.makeDirectory(folder)
-  // Standard output, a pipe or a device is never put aside.
+  // Standard output, pipes and devices are never rotated.
   const { type = 'file', sizeBytes: present = 0 } = files.stat(path) ?? {}
   let sizeBytes = present
   const rotate = () => {
@@ -62,7 +62,7 @@ export function createLogSink(
         files.write(path, line, { append: true, mode: 0o600 })
         sizeBytes += line.length
       } catch (error) {
-        log.error('an audit event could not be written', { path, error: messageOf(error) })
+        log.error('failed to write audit event', { path, error: messageOf(error) })
       }
     },
     close: () => Promise.resolve(),

@@ -1,5 +1,5 @@
 /**
- * What is written down of which requests: the rules of an audit policy, the first that fits decides. Pure.
+ * Parses and evaluates audit policies. The first matching rule applies.
  * Source: k8s.io/apiserver/pkg/audit/policy; audit.k8s.io/v1.
  */
 import { fieldOf, isArray, isObject } from '../../api/meta/json.ts'
@@ -7,7 +7,7 @@ import { parseYaml } from '../../api/meta/yaml.ts'
 import type { User } from '../authn/user.ts'
 import type { RequestInfo } from '../pipeline/request-info.ts'
 
-/** From nothing to everything. */
+/** In order of increasing detail. */
 export const levels = ['None', 'Metadata', 'Request', 'RequestResponse'] as const
 export type Level = (typeof levels)[number]
 
@@ -36,7 +36,7 @@ export interface AuditPolicy {
   readonly rules: readonly Rule[]
 }
 
-/** What becomes of one request. */
+/** The audit settings for one request. */
 export interface Verdict {
   readonly level: Level
   readonly omitStages: readonly Stage[]
@@ -46,7 +46,7 @@ export interface Verdict {
 const nestingMax = 100
 const unseen: Verdict = { level: 'None', omitStages: [], omitManagedFields: false }
 
-/** A policy from the text of its file. @throws Error that names what is wrong */
+/** @throws Error naming the invalid field */
 export function parseAuditPolicy(text: string): AuditPolicy {
   const { value } = parseYaml(text, nestingMax)
   const isPolicy = fieldOf(value, 'kind') === 'Policy'
@@ -107,7 +107,7 @@ function memberList<T extends string>(
   })
 }
 
-/** What is written down of a request. Without a rule that fits: nothing. */
+/** Returns the audit settings for a request. A request that matches no rule is not audited. */
 export function judge({ rules }: AuditPolicy, info: RequestInfo, user: User | undefined): Verdict {
   return rules.find((rule) => matches(rule, info, user)) ?? unseen
 }
@@ -150,7 +150,7 @@ function matchesResource(
   )
 }
 
-/** A value without `metadata.managedFields`, of a list's items too. */
+/** Strips `metadata.managedFields` from an object or from the items of a list. */
 export function withoutManagedFields(value: unknown): unknown {
   if (!isObject(value)) return value
   const { metadata, items } = value

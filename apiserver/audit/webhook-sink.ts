@@ -1,7 +1,6 @@
 /**
- * Audit events sent to a server, as lists. Events gather until a list is full, for `waitMsMax` at most; a
- * list that is not taken is sent again, each time after twice the wait. What finds the buffer full is dropped
- * and counted.
+ * Sends audit events to a webhook in batches. A batch is sent when it is full or after `waitMsMax`, and is
+ * retried with exponential backoff. When the buffer is full, new events are counted and dropped.
  *
  * Source: kube-apiserver's --audit-webhook-* flags; k8s.io/apiserver/plugin/pkg/audit/{buffered,webhook}.
  */
@@ -16,12 +15,12 @@ import type { AuditEvent, AuditSink } from './audit.ts'
 
 export interface AuditWebhookOptions {
   readonly webhook: Pick<WebhookConfig, 'url' | 'tls' | 'bearerToken'>
-  /** Events that wait. */
+  /** The maximum number of buffered events. */
   readonly bufferMax: number
-  /** Events of one list. */
+  /** The maximum number of events per batch. */
   readonly batchMax: number
   readonly waitMsMax: number
-  /** Before a list is sent again. */
+  /** The initial retry delay. */
   readonly backoffMs: number
 }
 
@@ -51,7 +50,7 @@ export class WebhookSink implements AuditSink {
     this.#http = parts.network.httpClient({ tls: options.webhook.tls, connectTimeoutMs })
     this.#dropped = parts.metrics.counter({
       name: 'apiserver_audit_error_total',
-      help: 'Events that a sink did not get.',
+      help: 'Number of audit events that could not be delivered.',
       labels: ['plugin'],
     })
   }
@@ -67,7 +66,7 @@ export class WebhookSink implements AuditSink {
     else this.#timer ??= this.#parts.clock.setTimer(waitMsMax, () => void this.#send())
   }
 
-  /** Sends what waits, once. */
+  /** Flushes the buffer without retries. */
   async close(): Promise<void> {
     await this.#sending
     await this.#send()
@@ -120,6 +119,6 @@ export class WebhookSink implements AuditSink {
 
   #drop(count: number, reason: string): void {
     this.#dropped.add(count, { plugin: 'webhook' })
-    this.#parts.log.error('audit events are lost', { count, reason })
+    this.#parts.log.error('dropped audit events', { count, reason })
   }
 }

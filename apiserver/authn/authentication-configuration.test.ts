@@ -54,11 +54,11 @@ void t.test('an issuer maps claims to a user, by name or by expression', (t) => 
   t.throws(() => read({ ...claims, hd: 'other' }), /claim hd is "other"/)
   t.throws(() => read({ ...claims, exp: 200_000 }), /lives too long/)
   t.throws(() => read({ ...claims, name: 'system:x' }), /reserved/)
-  t.throws(() => read({ ...claims, roles: [7] }), /no text/)
+  t.throws(() => read({ ...claims, roles: [7] }), /not a string/)
   t.end()
 })
 
-void t.test('a configuration that would not hold is refused with the field that is wrong', (t) => {
+void t.test('an invalid configuration is rejected with the field path', (t) => {
   const issuer = (url: string, more = 'audiences: [a]') => `- issuer: {url: "${url}", ${more}}\n`
   const mappings = '  claimMappings: {username: {claim: sub, prefix: ""}}\n'
   const rows: readonly (readonly [string, RegExp])[] = [
@@ -70,7 +70,7 @@ void t.test('a configuration that would not hold is refused with the field that 
     [issuer('https://a.b'), /claimMappings: must be an object/],
     [`${issuer('https://a.b')}  claimMappings: {username: {claim: sub}}\n`, /username\.prefix: is required/],
     [`${issuer('https://a.b')}  claimMappings: {username: {claim: a, expression: b}}\n`, /can't both be set/],
-    [(issuer('https://a.b') + mappings).repeat(2), /is there twice/],
+    [(issuer('https://a.b') + mappings).repeat(2), /is duplicated/],
   ]
   for (const [text, expected] of rows)
     t.throws(() => parseAuthenticationConfiguration(configuration(text), own), expected)

@@ -1,8 +1,8 @@
 /**
- * AuthenticationConfiguration (apiserver.config.k8s.io/v1, v1beta1), the file of `--authentication-config`:
- * issuers of tokens, and where callers may be anonymous. A field that is not known is an error, for what it
- * asks for would not hold.
- * Source: k8s.io/apiserver pkg/apis/apiserver/validation. Pure.
+ * Parses the AuthenticationConfiguration (apiserver.config.k8s.io/v1, v1beta1) passed with
+ * `--authentication-config`, which configures JWT issuers and anonymous access. Unknown fields are rejected
+ * so that no security setting is silently ignored.
+ * Source: k8s.io/apiserver pkg/apis/apiserver/validation.
  */
 import { listAt, objectAt, textAt } from '../../api/meta/file-fields.ts'
 import { configurationOf } from '../configuration-file.ts'
@@ -11,13 +11,16 @@ import type { IssuerConfig } from './foreign-tokens.ts'
 
 export interface AuthenticationConfiguration {
   readonly issuers: readonly IssuerConfig[]
-  /** Paths that callers without credentials may ask for; 'all', or none. Absent: the flag decides. */
+  /** The paths that allow anonymous requests. If undefined, `--anonymous-auth` applies. */
   readonly anonymousPaths?: 'all' | readonly string[] | undefined
 }
 
 const issuersMax = 64
 
-/** @param ownIssuer of the API server's own tokens. @throws Error that names the field */
+/**
+ * @param ownIssuer the issuer of ServiceAccount tokens
+ * @throws Error naming the invalid field
+ */
 export function parseAuthenticationConfiguration(
   text: string,
   ownIssuer: string,
@@ -27,7 +30,7 @@ export function parseAuthenticationConfiguration(
   if (issuers.length > issuersMax) throw new Error(`jwt: at most ${issuersMax} issuers`)
   const urls = issuers.flatMap(({ issuer }) => [issuer.url, issuer.discoveryURL].filter(Boolean))
   const twice = urls.find((url, index) => urls.indexOf(url) < index)
-  if (twice !== undefined) throw new Error(`jwt: ${twice} is there twice`)
+  if (twice !== undefined) throw new Error(`jwt: ${twice} is duplicated`)
   const anonymous = root['anonymous']
   return { issuers, ...(anonymous === undefined ? {} : { anonymousPaths: anonymousAt(anonymous) }) }
 }
@@ -41,7 +44,7 @@ function anonymousAt(value: unknown): 'all' | readonly string[] {
     ),
   )
   if (enabled !== true) {
-    if (paths.length > 0) throw new Error('anonymous.conditions: enabled has to be true for them')
+    if (paths.length > 0) throw new Error('anonymous.conditions: enabled must be true when conditions are set')
     return []
   }
   return paths.length === 0 ? 'all' : paths
@@ -104,7 +107,7 @@ function mappingsAt(value: unknown, at: string): ClaimMappings {
     const name = textAt(key, `${place}.key`)
     if (!/^[a-z0-9.-]+\.[a-z0-9.-]+\/[a-z0-9._~-]+$/.test(name) || /(^|\.)(kubernetes|k8s)\.io\//.test(name))
       throw new Error(
-        `${place}.key: must be a lower-case path below a domain of your own, as example.com/role`,
+        `${place}.key: must be a lower-case path prefixed with your own domain, such as example.com/role`,
       )
     return { key: name, valueExpression: textAt(valueExpression, `${place}.valueExpression`) }
   })
@@ -133,7 +136,7 @@ function ruleAt(value: unknown, at: string, allowed: readonly string[]): ClaimRu
   const fields = objectAt(value, at, allowed)
   if (!fields['claim'] === !fields['expression'])
     throw new Error(
-      `${at}: exactly one of ${allowed.includes('claim') ? 'claim and expression' : 'expression'}`,
+      `${at}: ${allowed.includes('claim') ? 'exactly one of claim and expression' : 'expression'} is required`,
     )
   const given = Object.entries(fields).filter(([, text]) => text !== undefined)
   return Object.fromEntries(given.map(([field, text]) => [field, textAt(text, `${at}.${field}`, true)]))

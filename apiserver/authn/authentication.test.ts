@@ -13,7 +13,7 @@ async function started(authentication: AuthenticationOptions): Promise<ServerWor
   return await new ServerWorld(simulation).start('a1', { authentication })
 }
 
-/** Whom the server takes a caller for: `name (groups)`, or the status of its refusal. */
+/** Returns the authenticated identity as `name (groups)`, or the HTTP status on failure. */
 async function identify(world: ServerWorld, options: CallOptions): Promise<string | number> {
   const review = { apiVersion: 'authentication.k8s.io/v1', kind: 'SelfSubjectReview' }
   const answer = await world.call('POST', who, review, options)
@@ -26,7 +26,7 @@ function bearer(token: string): CallOptions {
   return { user: '', headers: { authorization: `Bearer ${token}` } }
 }
 
-void t.test('a file names users by their tokens', async (t) => {
+void t.test('authenticates tokens from a static token file', async (t) => {
   const world = await started({ tokenFile: '# people\nabc,joe,7,"devs,ops"\ndef,"Jane ""J"" Doe",8\n' })
   t.equal(await identify(world, bearer('abc')), 'joe (devs ops system:authenticated)')
   t.equal(await identify(world, bearer('def')), 'Jane "J" Doe (system:authenticated)')
@@ -34,11 +34,11 @@ void t.test('a file names users by their tokens', async (t) => {
   await world.close()
   t.equal(parseTokenFile('abc,joe,1\rdef,jane,2\r').size, 2)
   t.throws(() => parseTokenFile('abc,joe'), /line 1: expected token,user,uid/)
-  t.throws(() => parseTokenFile('abc,joe,1\nabc,jane,2'), /line 2: the token is there twice/)
+  t.throws(() => parseTokenFile('abc,joe,1\nabc,jane,2'), /line 2: the token is duplicated/)
   t.end()
 })
 
-void t.test('a browser offers its token as a protocol of its WebSocket, beside another one', (t) => {
+void t.test('accepts a token as a WebSocket subprotocol if another subprotocol is offered too', (t) => {
   const offer = 'base64url.bearer.authorization.k8s.io.YWJj'
   const tokenIn = (protocols: string, upgrade = 'websocket') =>
     webSocketToken({ upgrade, 'sec-websocket-protocol': protocols })
@@ -50,7 +50,7 @@ void t.test('a browser offers its token as a protocol of its WebSocket, beside a
   t.end()
 })
 
-void t.test('a bootstrap token lets a node join while its Secret says so', async (t) => {
+void t.test('a bootstrap token is valid only while its Secret allows authentication', async (t) => {
   const world = await started({ hasBootstrapTokens: true })
   const path = '/api/v1/namespaces/kube-system/secrets'
   const make = async (id: string, stringData: object, type = 'bootstrap.kubernetes.io/token') => {
@@ -86,7 +86,7 @@ void t.test('a bootstrap token lets a node join while its Secret says so', async
   await world.close()
 })
 
-void t.test('a front proxy speaks for its users, and for nobody without its own certificate', async (t) => {
+void t.test('front proxy headers are trusted only with a front proxy certificate', async (t) => {
   const world = await started({
     frontProxy: {
       authorities: proxies,
@@ -104,7 +104,7 @@ void t.test('a front proxy speaks for its users, and for nobody without its own 
     ...(authority ? { authority } : {}),
   })
   const joe = 'joe (devs x,system:masters system:authenticated)'
-  t.equal(await identify(world, as('front-proxy-client', proxies)), joe, 'a group is one, commas and all')
+  t.equal(await identify(world, as('front-proxy-client', proxies)), joe, 'a group header is not split at commas')
   t.equal(await identify(world, as('another', proxies)), 401)
   t.equal(await identify(world, { ...as('front-proxy-client', proxies), headers: {} }), 401)
   t.equal(await identify(world, as('front-proxy-client')), 'front-proxy-client (system:authenticated)')
@@ -113,7 +113,7 @@ void t.test('a front proxy speaks for its users, and for nobody without its own 
   await world.close()
 })
 
-void t.test('callers without credentials get as far as they may', async (t) => {
+void t.test('anonymous requests are limited to the configured paths', async (t) => {
   const world = await started({ anonymousPaths: ['/livez'] })
   const status = async (path: string) => (await world.call('GET', path, undefined, { user: '' })).status
   t.same([await status('/livez'), await status('/version'), await status('/livez/x')], [200, 401, 401])

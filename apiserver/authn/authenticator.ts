@@ -1,15 +1,14 @@
 /**
- * Who is calling? The first of these that has an opinion decides:
+ * Authenticates a request. The first case that applies determines the result:
  *
- *     front proxy         a certificate of the proxies' own authority: the headers name the user
- *     client certificate  CN is the user, O are the groups; verified by the TLS layer
- *     bearer token        asked of each kind in turn; one that nobody knows is a 401, not anonymous; a
- *                         browser's WebSocket brings it as a protocol
- *     bad certificate     expired or of an unknown issuer: a 401 that says why
- *     nothing             system:anonymous, whom authorization lets see health and version only
+ *     front proxy          the certificate is signed by the front proxy CA, and headers identify the user
+ *     client certificate   verified by the TLS layer; CN is the user and O lists the groups
+ *     bearer token         from the Authorization header or a WebSocket subprotocol; 401 if not recognized
+ *     invalid certificate  expired or signed by an unknown CA; 401 with the reason
+ *     no credentials       system:anonymous
  *
- * A browser or a kubelet may present both certificate and token; the certificate then counts (as upstream's
- * union does). Source: Kubernetes docs, "Authenticating".
+ * As in upstream, a valid certificate takes precedence over a token.
+ * Source: Kubernetes docs, "Authenticating".
  */
 import { unauthorized } from '../../api/meta/status.ts'
 import type { HttpRequest, PeerIdentity } from '../../platform/network.ts'
@@ -17,7 +16,7 @@ import type { FrontProxy } from './front-proxy.ts'
 import { anonymous, authenticated, type User } from './user.ts'
 import { webSocketToken } from './web-socket-token.ts'
 
-/** Whom a token proves, and towards whom: the audiences that were asked for and that it was issued for. */
+/** The authenticated user, and the intersection of the requested audiences with the token's. */
 export interface TokenVerdict {
   readonly user: User
   readonly audiences: readonly string[]
@@ -25,7 +24,8 @@ export interface TokenVerdict {
 
 export interface TokenAuthenticator {
   /**
-   * `audiences` empty: the API server's own. Undefined when the token is not valid for any.
+   * Returns undefined unless the token is valid for one of `audiences`. An empty list means the API server's
+   * audiences.
    * @throws StoreError
    */
   authenticate(token: string, audiences: readonly string[]): Promise<TokenVerdict | undefined>
@@ -34,7 +34,6 @@ export interface TokenAuthenticator {
 export interface AuthenticatorParts {
   readonly tokens: TokenAuthenticator
   readonly frontProxy?: FrontProxy | undefined
-  /** Whether someone without credentials may ask for this path. */
   readonly isAnonymousAllowed: (path: string) => boolean
 }
 
@@ -47,7 +46,7 @@ export class Authenticator {
     this.#parts = parts
   }
 
-  /** @throws ApiError 401 for credentials that are not valid, or for none where that is not allowed */
+  /** @throws ApiError 401 if credentials are invalid, or are missing and anonymous access is not allowed */
   async authenticate(request: Credentials): Promise<User> {
     const { tokens, frontProxy, isAnonymousAllowed } = this.#parts
     const { peer, peerError, headers } = request
@@ -60,7 +59,7 @@ export class Authenticator {
       if (!verdict) throw unauthorized()
       return authenticated(verdict.user)
     }
-    if (peer && frontProxy?.isProxy(peer)) throw unauthorized('Unauthorized: the front proxy names no user')
+    if (peer && frontProxy?.isProxy(peer)) throw unauthorized('Unauthorized: the front proxy did not send a username')
     if (peerError !== undefined)
       throw unauthorized(`Unauthorized: the client certificate was not accepted: ${peerError}`)
     if (!isAnonymousAllowed(request.url.split('?')[0] ?? '')) throw unauthorized()
@@ -68,12 +67,12 @@ export class Authenticator {
   }
 }
 
-/** The user that a verified client certificate names. */
+/** Maps a verified client certificate to a user. */
 function certificateUser(peer: PeerIdentity): User {
   return authenticated({ name: peer.commonName, uid: '', groups: [...peer.organizations], extra: {} })
 }
 
-/** The token of an `Authorization: Bearer` header. */
+/** Extracts the token from an `Authorization: Bearer` header. */
 export function bearerToken(header: string | undefined): string | undefined {
   const match = /^bearer\s+(\S+)\s*$/i.exec(header ?? '')
   return match?.[1]

@@ -9,7 +9,7 @@ import type { BoundObjects } from './service-account-tokens.ts'
 
 const kinds = { ServiceAccount: serviceAccounts, Pod: pods, Secret: secrets, Node: nodes } as const
 
-/** Linearizable look-ups: a deleted ServiceAccount's tokens end with the remembered verdict. */
+/** Reads are linearizable, so deleting an object revokes its tokens as soon as the token cache expires. */
 export function storedBoundObjects(storage: ObjectStorage): BoundObjects {
   return {
     async get(kind, namespace, name) {

@@ -1,4 +1,4 @@
-/** Every way in which a caller can prove who it is, put together from the configuration. */
+/** Builds the authenticators from the configuration. */
 import type { Clock } from '../../platform/clock.ts'
 import type { Crypto } from '../../platform/crypto.ts'
 import type { Log } from '../../platform/log.ts'
@@ -11,16 +11,16 @@ import { FrontProxy, type FrontProxyConfig } from './front-proxy.ts'
 import { bootstrapTokens, fileTokens, forApiServer, parseTokenFile, unionOf } from './plain-tokens.ts'
 import { webhookTokens } from './webhook-tokens.ts'
 
-/** Beside client certificates and ServiceAccount tokens, which are always known. Plain data. */
+/** Client certificates and ServiceAccount tokens are always enabled. Must be serializable. */
 export interface AuthenticationOptions {
-  /** The text of `--token-auth-file`. */
+  /** The contents of `--token-auth-file`. */
   readonly tokenFile?: string | undefined
-  /** Secrets of type bootstrap.kubernetes.io/token let nodes join. */
+  /** Enables tokens stored in Secrets of type bootstrap.kubernetes.io/token. */
   readonly hasBootstrapTokens?: boolean | undefined
   readonly frontProxy?: FrontProxyConfig | undefined
   readonly issuers?: readonly IssuerConfig[] | undefined
   readonly webhook?: (WebhookConfig & { readonly cacheTtlMs: number }) | undefined
-  /** Paths for callers without credentials; default all. */
+  /** The paths that allow anonymous requests. Default: all. */
   readonly anonymousPaths?: 'all' | readonly string[] | undefined
 }
 
@@ -32,11 +32,11 @@ export interface AuthenticationParts {
   readonly storage: ObjectStorage
   readonly serviceAccounts: TokenAuthenticator
   readonly apiAudiences: readonly string[]
-  /** Ends connections to issuers and webhooks. */
+  /** Closes connections to issuers and webhooks. */
   readonly signal: AbortSignal
 }
 
-/** @throws Error for a token file or an expression that is wrong */
+/** @throws Error if the token file or an expression is invalid */
 export function createAuthentication(
   parts: AuthenticationParts,
   options: AuthenticationOptions,
@@ -63,7 +63,7 @@ export function createAuthentication(
   }
 }
 
-/** The server's identity, which also takes certificates of the front proxies' authority. */
+/** Adds the front proxy CA to the client CAs that the listener trusts. */
 export function listenerTls(tls: TlsIdentity, { frontProxy }: AuthenticationOptions): TlsIdentity {
   if (!frontProxy) return tls
   return {

@@ -1,6 +1,6 @@
 /**
- * From the claims of a token to a user: by the names of claims, or by CEL expressions over `claims`, with
- * rules about either that have to hold.
+ * Maps JWT claims to a user, by claim name or CEL expression, and applies the claim and user validation
+ * rules.
  * Source: k8s.io/apiserver plugin/pkg/authenticator/token/oidc; AuthenticationConfiguration (KEP-3331).
  */
 import { compile, type Program } from '../../api/cel/program.ts'
@@ -9,7 +9,7 @@ import { CelList, type CelValue, fromJson } from '../../api/cel/values.ts'
 import type { Claims } from '../../platform/jwt.ts'
 import type { User } from './user.ts'
 
-/** A claim with a prefix for its value, or an expression; never both. */
+/** Either a claim name with a prefix for its value, or an expression. */
 export interface ClaimSource {
   readonly claim?: string | undefined
   readonly prefix?: string | undefined
@@ -36,13 +36,13 @@ export interface ClaimConfig {
   readonly userValidationRules?: readonly ClaimRule[] | undefined
 }
 
-/** The user of a token's claims. @throws Error saying why they are of none */
+/** @throws Error if the claims do not map to a valid user */
 export type ReadUser = (claims: Claims) => User
 
 const textTypes: readonly CelType[] = [string]
 const listTypes: readonly CelType[] = [string, listOf(string)]
 
-/** Compiles everything once. @throws CompileError for an expression that cannot work */
+/** @throws CompileError if an expression is invalid */
 export function compileClaims(config: ClaimConfig): ReadUser {
   const { username, groups, uid, extra = [] } = config.claimMappings
   const rules = (config.claimValidationRules ?? []).map((rule) => claimRule(rule))
@@ -103,7 +103,7 @@ function evaluate(program: Program, variable: string, value: Claims): CelValue {
 type ReadText = (claims: Claims) => string
 type ReadList = (claims: Claims) => readonly string[]
 
-/** An address is a name only once it is known to be the user's. */
+/** An email address cannot be the username if the token marks it as unverified. */
 function nameReader(source: ClaimSource): ReadText {
   const read = textReader(source, 'username')
   if (source.claim !== 'email') return read
@@ -119,12 +119,12 @@ function textReader({ claim, prefix = '', expression }: ClaimSource, what: strin
   return (claims) => {
     const value = program ? evaluate(program, 'claims', claims) : claims[claim ?? '']
     if (typeof value !== 'string' || value === '')
-      throw new Error(`the ${what} (${claim ?? expression ?? ''}) is missing or no text`)
+      throw new Error(`the ${what} (${claim ?? expression ?? ''}) is missing or not a string`)
     return `${prefix}${value}`
   }
 }
 
-/** One text or several. A token without the claim has none. */
+/** Accepts a string or a list of strings. A missing claim yields an empty list. */
 function listReader({ claim, prefix = '', expression }: ClaimSource): ReadList {
   const program = expression === undefined ? undefined : program1(expression, 'claims', listTypes)
   return (claims) => {
@@ -133,7 +133,7 @@ function listReader({ claim, prefix = '', expression }: ClaimSource): ReadList {
     const items: readonly unknown[] = Array.isArray(value) || value instanceof CelList ? [...value] : [value]
     return items.map((item) => {
       if (typeof item !== 'string')
-        throw new Error(`${claim ?? expression ?? ''} has an item that is no text`)
+        throw new Error(`${claim ?? expression ?? ''} has an item that is not a string`)
       return `${prefix}${item}`
     })
   }

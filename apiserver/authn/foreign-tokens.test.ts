@@ -1,4 +1,4 @@
-/** ID tokens of a real OpenID provider, on loopback, over TLS. */
+/** Tests ID tokens against a real OpenID provider, served over TLS on loopback. */
 import { createHmac, generateKeyPairSync } from 'node:crypto'
 import { createServer, type Server } from 'node:https'
 import Provider from 'oidc-provider'
@@ -75,7 +75,7 @@ async function started() {
   return { url, platform, tokenFor, close, certificateAuthority: authority.certificate }
 }
 
-void t.test('tokens of an OpenID provider name users', async (t) => {
+void t.test('authenticates valid tokens from an OpenID provider and rejects invalid ones', async (t) => {
   const { url, platform, tokenFor, close, certificateAuthority } = await started()
   const config: IssuerConfig = {
     issuer: { url, certificateAuthority, audiences: ['urn:cluster'] },
@@ -84,7 +84,7 @@ void t.test('tokens of an OpenID provider name users', async (t) => {
   const tokens = foreignTokens(platform, [config])
   const token = await tokenFor('urn:cluster')
   t.match(await tokens.userOf(token), { name: 'oidc:robot', groups: ['devs', 'ops'] })
-  t.equal(await tokens.userOf(await tokenFor('urn:other')), undefined, 'it is for somebody else')
+  t.equal(await tokens.userOf(await tokenFor('urn:other')), undefined, 'wrong audience')
   const [head = '', body = '', signature = ''] = token.split('.')
   const changed = Buffer.from(body, 'base64url').toString().replace('"devs"', '"root"')
   t.equal(
@@ -93,22 +93,22 @@ void t.test('tokens of an OpenID provider name users', async (t) => {
   )
   const symmetric = `${Buffer.from('{"alg":"HS256"}').toString('base64url')}.${body}`
   const forged = createHmac('sha256', '').update(symmetric).digest('base64url')
-  t.equal(await tokens.userOf(`${symmetric}.${forged}`), undefined, 'a public key is no secret')
+  t.equal(await tokens.userOf(`${symmetric}.${forged}`), undefined, 'the public key is used as an HMAC secret')
   const strict = foreignTokens(platform, [{ ...config, signingAlgorithms: ['RS256'] }])
-  t.equal(await strict.userOf(token), undefined, 'signed in a way that is not allowed')
+  t.equal(await strict.userOf(token), undefined, 'disallowed signing algorithm')
   const astray = foreignTokens(platform, [
     { ...config, issuer: { ...config.issuer, certificateAuthority: undefined } },
   ])
-  t.equal(await astray.userOf(token), undefined, 'the provider cannot prove who it is')
+  t.equal(await astray.userOf(token), undefined, 'untrusted provider certificate')
   for (const one of [tokens, strict, astray]) one.close()
   await close()
 })
 
-void t.test('a token is for its time and audience', (t) => {
+void t.test('checks the validity period and audience', (t) => {
   const issuer = { issuer: { url: 'https://a', audiences: ['a', 'b'] } }
   const good = { aud: ['b', 'c'], exp: 2_000, nbf: 1_000 }
   t.equal(claimsProblem(good, issuer, 1_500_000), undefined)
-  t.match(claimsProblem({ ...good, aud: 'c' }, issuer, 1_500_000), /not for a or b/)
+  t.match(claimsProblem({ ...good, aud: 'c' }, issuer, 1_500_000), /expected audience a or b/)
   t.match(claimsProblem(good, issuer, 2_000_000), /expired/)
   t.match(claimsProblem({ aud: 'a' }, issuer, 0), /expired/)
   t.match(claimsProblem(good, issuer, 600_000), /not valid yet/)

@@ -1,6 +1,6 @@
 /**
- * Tokens of issuers elsewhere (OpenID Connect): ID tokens that name this cluster as an audience. Each issuer
- * is told of by `--oidc-…` flags or in an AuthenticationConfiguration.
+ * Authenticates OpenID Connect ID tokens. Issuers are configured with the `--oidc-…` flags or an
+ * AuthenticationConfiguration.
  * Source: k8s.io/apiserver plugin/pkg/authenticator/token/oidc.
  */
 import { messageOf } from '../../platform/assert.ts'
@@ -17,17 +17,17 @@ const connectTimeoutMs = 5_000
 /** How far an issuer's clock may be ahead of ours. */
 const notBeforeLeewaySeconds = 300
 
-/** One issuer, in the words of AuthenticationConfiguration. */
+/** Field names follow AuthenticationConfiguration. */
 export interface IssuerConfig extends ClaimConfig {
   readonly issuer: {
     readonly url: string
     readonly discoveryURL?: string | undefined
-    /** PEM; absent: the authorities that the system trusts. */
+    /** PEM. Defaults to the system trust store. */
     readonly certificateAuthority?: string | undefined
-    /** One of them has to be in the token. */
+    /** The token must have at least one of these audiences. */
     readonly audiences: readonly string[]
   }
-  /** Absent: every method but HMAC. */
+  /** Defaults to all asymmetric algorithms. */
   readonly signingAlgorithms?: readonly SignMethod[] | undefined
 }
 
@@ -43,7 +43,7 @@ export interface ForeignTokens {
   close(): void
 }
 
-/** @throws CompileError for an expression that cannot work */
+/** @throws CompileError if an expression is invalid */
 export function foreignTokens(parts: ForeignParts, configs: readonly IssuerConfig[]): ForeignTokens {
   const issuers = configs.map((config) => new Issuer(parts, config))
   return {
@@ -77,17 +77,17 @@ class Issuer {
     this.#keys = new IssuerKeys({ ...parts, http: this.#http }, { url, discoveryUrl: discoveryURL })
   }
 
-  /** Undefined for a token that is not valid; the log says why. */
+  /** Logs the reason and returns undefined if the token is invalid. */
   async userOf(jwt: Jwt): Promise<User | undefined> {
     try {
       const problem = claimsProblem(jwt.claims, this.#config, this.#parts.clock.wallMs())
       if (problem !== undefined) throw new Error(problem)
       const allowed = this.#config.signingAlgorithms ?? signMethods
-      if (!allowed.includes(jwt.method)) throw new Error(`it is signed with ${jwt.method}`)
-      if (!(await this.#keys.hasSigned(jwt))) throw new Error('no key of its issuer has signed it')
+      if (!allowed.includes(jwt.method)) throw new Error(`signing algorithm ${jwt.method} is not allowed`)
+      if (!(await this.#keys.hasSigned(jwt))) throw new Error('signature verification failed')
       return this.#read(jwt.claims)
     } catch (error) {
-      this.#parts.log.info('a token is not accepted', { issuer: this.url, reason: messageOf(error) })
+      this.#parts.log.info('rejected OIDC token', { issuer: this.url, reason: messageOf(error) })
       return undefined
     }
   }
@@ -97,7 +97,9 @@ class Issuer {
   }
 }
 
-/** Why a token is not for us now, whoever signed it. Pure. */
+/**
+ * Checks the audience and validity period, but not the signature. Returns the reason for rejection, if any.
+ */
 export function claimsProblem(
   claims: Claims,
   { issuer }: Pick<IssuerConfig, 'issuer'>,
@@ -106,8 +108,8 @@ export function claimsProblem(
   const { aud, exp, nbf } = claims
   const audiences: readonly unknown[] = Array.isArray(aud) ? aud : [aud]
   if (!issuer.audiences.some((audience) => audiences.includes(audience)))
-    return `it is for ${JSON.stringify(aud)}, not for ${issuer.audiences.join(' or ')}`
-  if (typeof exp !== 'number' || nowMs >= exp * 1000) return 'it has expired'
-  if (typeof nbf === 'number' && nowMs < (nbf - notBeforeLeewaySeconds) * 1000) return 'it is not valid yet'
+    return `expected audience ${issuer.audiences.join(' or ')}, got ${JSON.stringify(aud)}`
+  if (typeof exp !== 'number' || nowMs >= exp * 1000) return 'token has expired'
+  if (typeof nbf === 'number' && nowMs < (nbf - notBeforeLeewaySeconds) * 1000) return 'token is not valid yet'
   return undefined
 }

@@ -1,7 +1,7 @@
 /**
- * A proxy in front of the API server that has authenticated its users itself and names them in headers. It
- * proves who it is by a certificate of an authority of its own: the headers of anybody else are worth
- * nothing, and the proxy's certificate gives it no rights.
+ * Request header authentication. A front proxy authenticates users itself and passes their identity in
+ * headers. The headers are trusted only with a client certificate signed by the front proxy CA. That
+ * certificate grants no permissions of its own.
  * Source: k8s.io/apiserver pkg/authentication/request/headerrequest.
  */
 import type { PeerIdentity } from '../../platform/network.ts'
@@ -9,28 +9,28 @@ import { type RequestHeaders, valuesOf } from '../header-values.ts'
 import type { User } from './user.ts'
 
 export interface FrontProxyConfig {
-  /** PEM, one or several. */
+  /** A PEM bundle of CA certificates. */
   readonly authorities: string
-  /** Common names of the proxies; empty: every certificate of these authorities is one. */
+  /** The allowed common names. An empty list allows any. */
   readonly allowedNames: readonly string[]
-  /** Headers in which the user, its groups and its uid are looked for, in this order. */
+  /** The username, group and UID headers are each checked in order. */
   readonly usernameHeaders: readonly string[]
   readonly groupHeaders: readonly string[]
   readonly uidHeaders: readonly string[]
-  /** `X-Remote-Extra-`: what follows is the key. */
+  /** For example `X-Remote-Extra-`. The rest of the header name is the key. */
   readonly extraHeaderPrefixes: readonly string[]
 }
 
 export class FrontProxy {
   readonly #config: FrontProxyConfig
-  /** Connections have one peer for all their requests, and signatures take their time. */
+  /** Caches the expensive signature check per connection. */
   readonly #known = new WeakMap<PeerIdentity, boolean>()
 
   constructor(config: FrontProxyConfig) {
     this.#config = config
   }
 
-  /** Whether a certificate is of the proxies' authority, whatever its name. */
+  /** Whether the front proxy CA signed the certificate. Does not check `allowedNames`. */
   isProxy(peer: PeerIdentity): boolean {
     const known = this.#known.get(peer)
     if (known !== undefined) return known
@@ -39,7 +39,7 @@ export class FrontProxy {
     return isProxy
   }
 
-  /** The user whom a proxy names; undefined when it names none, or is none. */
+  /** Returns undefined if the peer is not an allowed proxy or sent no username. */
   userOf(peer: PeerIdentity | undefined, request: RequestHeaders): User | undefined {
     const { allowedNames, usernameHeaders, groupHeaders, uidHeaders } = this.#config
     if (!peer || !this.isProxy(peer)) return undefined
@@ -70,7 +70,7 @@ function firstOf(request: RequestHeaders, names: readonly string[]): string {
   return names.flatMap((name) => valuesOf(request, name.toLowerCase()))[0] ?? ''
 }
 
-/** Keys are percent-encoded; one that is not is taken as it stands. */
+/** Percent-decodes a key. A malformed key is returned unchanged. */
 function decoded(key: string): string {
   try {
     return decodeURIComponent(key)

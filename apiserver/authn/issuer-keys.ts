@@ -1,7 +1,7 @@
 /**
- * The public keys of a token issuer: found by OpenID discovery, fetched when first needed, and again when a
- * token names one that is not known or does not verify with it, at most every ten seconds.
- * Source: OpenID Connect Discovery 1.0 4, RFC 7517.
+ * Fetches an issuer's public keys on first use, through OpenID discovery. If no cached key verifies a token,
+ * the keys are refetched, at most once every ten seconds.
+ * Source: OpenID Connect Discovery 1.0 section 4, RFC 7517.
  */
 import { fieldOf, isArray, isObject } from '../../api/meta/json.ts'
 import { type Clock, withDeadline } from '../../platform/clock.ts'
@@ -17,7 +17,7 @@ const keysMax = 100
 
 export interface IssuerLocation {
   readonly url: string
-  /** Where the discovery document is, when not below `url`. */
+  /** Overrides the well-known discovery location under `url`. */
   readonly discoveryUrl: string | undefined
 }
 
@@ -38,7 +38,7 @@ export class IssuerKeys {
     this.#place = place
   }
 
-  /** Whether the issuer has signed a token. @throws Error when its keys cannot be had */
+  /** Verifies a token's signature. @throws Error if the keys cannot be fetched */
   async hasSigned(jwt: Jwt): Promise<boolean> {
     if (this.#verify(jwt)) return true
     const nowMs = this.#parts.clock.monotonicMs()
@@ -62,14 +62,14 @@ export class IssuerKeys {
     const discovery = discoveryUrl ?? `${url.replace(/\/$/, '')}/.well-known/openid-configuration`
     const document = await this.#get(discovery)
     const issuer = fieldOf(document, 'issuer')
-    if (issuer !== url) throw new Error(`${discovery} is of issuer ${JSON.stringify(issuer)}, not of ${url}`)
+    if (issuer !== url) throw new Error(`${discovery} has issuer ${JSON.stringify(issuer)}, expected ${url}`)
     const keysUrl = fieldOf(document, 'jwks_uri')
-    if (typeof keysUrl !== 'string') throw new Error(`${discovery} names no jwks_uri`)
+    if (typeof keysUrl !== 'string') throw new Error(`${discovery} has no jwks_uri`)
     const keys = fieldOf(await this.#get(keysUrl), 'keys')
     this.#keys = isArray(keys) ? keys.slice(0, keysMax).flatMap((key) => this.#read(key)) : []
   }
 
-  /** Keys for encryption, and of kinds that are not known, are of no use here. */
+  /** Skips encryption keys and unsupported key types. */
   #read(key: unknown): readonly Key[] {
     const use = fieldOf(key, 'use')
     if (!isObject(key) || (use !== undefined && use !== 'sig')) return []
@@ -93,12 +93,12 @@ export class IssuerKeys {
   }
 }
 
-/** False also for a key of another kind than the method's. */
+/** Also returns false if the key type does not match the algorithm. */
 function isSignedBy(
   crypto: Crypto,
   by: { readonly method: SignMethod; readonly publicKey: string },
   signed: Jwt['signed'],
 ): boolean {
-  // With HMAC the public key would be the secret that everybody knows.
+  // Reject HMAC: anyone could forge a token by using the public key as the secret.
   return !by.method.startsWith('HS') && crypto.verify(by, signed)
 }

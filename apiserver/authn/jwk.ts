@@ -1,11 +1,11 @@
-/** Modulus and exponent of an RSA public key in SubjectPublicKeyInfo PEM, as RFC 7517 wants them. */
+/** Extracts the JWK (RFC 7517) modulus and exponent from an RSA public key in SubjectPublicKeyInfo PEM. */
 import { derContents, derElements, derInside, derTags } from '../../platform/der.ts'
 
-/** @throws DerError on bytes that are no such key */
+/** @throws DerError if the key is malformed */
 export function rsaPublicJwk(pem: string): { readonly n: string; readonly e: string } {
   const bytes = Buffer.from(pem.replace(/-----[^-]+-----/g, '').replace(/\s+/g, ''), 'base64')
   const [, bits] = derInside(derElements(new Uint8Array(bytes))[0], derTags.sequence)
-  // The first byte of a bit string says how many bits of the last do not count: none, in a key.
+  // Skip the bit string's unused-bits byte, which is always 0 for a key.
   const [key] = derElements(derContents(bits, derTags.bitString).subarray(1))
   const [modulus, exponent] = derInside(key, derTags.sequence).map((part) =>
     derContents(part, derTags.integer),
@@ -13,7 +13,7 @@ export function rsaPublicJwk(pem: string): { readonly n: string; readonly e: str
   return { n: base64Integer(modulus), e: base64Integer(exponent) }
 }
 
-/** Without the zero byte that keeps a DER integer positive. */
+/** Strips the leading zero byte that keeps a DER integer positive. */
 function base64Integer(bytes: Uint8Array = new Uint8Array()): string {
   let start = 0
   while (start < bytes.length - 1 && bytes[start] === 0) start += 1

@@ -1,4 +1,4 @@
-/** As much of oidc-provider's types as a test needs; the package has none. */
+/** Minimal type declarations for oidc-provider, which ships none. Used only by tests. */
 declare module 'oidc-provider' {
   import type { RequestListener } from 'node:http'
 

@@ -1,9 +1,9 @@
 /**
- * Tokens that are what they are, without a signature: those of a file (`--token-auth-file`) and those by
- * which new nodes join (Secrets `bootstrap-token-<id>` in kube-system).
+ * Authenticates opaque tokens: static tokens from `--token-auth-file`, and bootstrap tokens from the
+ * `bootstrap-token-<id>` Secrets in kube-system.
  *
- *     token,user,uid,"group1,group2"          a line of the file
- *     07401b.f395accd246ae52d                 a bootstrap token: its id and its secret
+ *     token,user,uid,"group1,group2"          a line of the token file
+ *     07401b.f395accd246ae52d                 a bootstrap token: <id>.<secret>
  *
  * Source: k8s.io/apiserver pkg/authentication/token/tokenfile, plugin/pkg/auth/authenticator/token/bootstrap.
  */
@@ -17,7 +17,7 @@ import type { ObjectStorage } from '../storage/object-storage.ts'
 import type { TokenAuthenticator } from './authenticator.ts'
 import type { User } from './user.ts'
 
-/** A token that says nothing about audiences is for the API server. */
+/** Makes tokens that carry no audience valid only for the API server's audiences. */
 export function forApiServer(
   apiAudiences: readonly string[],
   userOf: (token: string) => Promise<User | undefined>,
@@ -31,7 +31,7 @@ export function forApiServer(
   }
 }
 
-/** Each kind in turn; the first that knows the token decides. */
+/** Tries each authenticator in order and returns the first success. */
 export function unionOf(authenticators: readonly TokenAuthenticator[]): TokenAuthenticator {
   return {
     async authenticate(token, audiences) {
@@ -44,7 +44,7 @@ export function unionOf(authenticators: readonly TokenAuthenticator[]): TokenAut
   }
 }
 
-/** The tokens of a file. @throws Error naming the line that is wrong */
+/** @throws Error naming the invalid line */
 export function parseTokenFile(text: string): ReadonlyMap<string, User> {
   const users = new Map<string, User>()
   text.split(/\r\n?|\n/).forEach((line, index) => {
@@ -53,20 +53,20 @@ export function parseTokenFile(text: string): ReadonlyMap<string, User> {
     const [token = '', name = '', uid = '', groups = ''] = fields
     if (fields.length < 3 || token === '' || name === '')
       throw new Error(`token file, line ${index + 1}: expected token,user,uid[,"group1,group2"]`)
-    if (users.has(token)) throw new Error(`token file, line ${index + 1}: the token is there twice`)
+    if (users.has(token)) throw new Error(`token file, line ${index + 1}: the token is duplicated`)
     users.set(token, { name, uid, groups: groups.split(',').filter(Boolean), extra: {} })
   })
   return users
 }
 
-/** Fields between commas; one in double quotes may have commas, and quotes that are doubled. */
+/** Splits a CSV line. A quoted field can contain commas and doubled quotes. */
 function fieldsOfLine(line: string): readonly string[] {
   return [...line.matchAll(/(?:^|,)\s*(?:"((?:[^"]|"")*)"|([^,]*))/g)].map(([, quoted, bare = '']) =>
     quoted === undefined ? bare.trim() : quoted.replaceAll('""', '"'),
   )
 }
 
-/** Looks a token up by its digest, so that the time it takes tells nothing of the tokens that there are. */
+/** Looks tokens up by digest to prevent timing attacks. */
 export function fileTokens(
   crypto: Pick<Crypto, 'digest'>,
   users: ReadonlyMap<string, User>,
@@ -82,8 +82,8 @@ const bootstrapNamespace = 'kube-system'
 const bootstrapType = 'bootstrap.kubernetes.io/token'
 
 /**
- * The user of a bootstrap token: `system:bootstrap:<id>` in group `system:bootstrappers` and those of its
- * Secret.
+ * Authenticates a bootstrap token as `system:bootstrap:<id>`, in `system:bootstrappers` and the extra groups
+ * listed in its Secret.
  */
 export function bootstrapTokens(parts: {
   readonly storage: ObjectStorage
@@ -103,7 +103,7 @@ export function bootstrapTokens(parts: {
   }
 }
 
-/** Whom the Secret of a bootstrap token lets in now. Pure. */
+/** Returns the token's user, or undefined if the Secret does not currently allow authentication. */
 export function bootstrapUser(secret: KubeObject, id: string, nowMs: number): User | undefined {
   const expiration = textIn(secret, 'expiration')
   const groups = textIn(secret, 'auth-extra-groups')

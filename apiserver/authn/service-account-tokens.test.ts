@@ -32,7 +32,7 @@ function setUp() {
   return { world, platform, key, objects, add, tokens, spec }
 }
 
-void t.test('a token is its account until it expires', async (t) => {
+void t.test('a token authenticates as its ServiceAccount until it expires', async (t) => {
   const { world, tokens, spec } = setUp()
   const { token } = tokens.issue(spec)
   const verdict = await tokens.authenticate(token, [])
@@ -45,7 +45,7 @@ void t.test('a token is its account until it expires', async (t) => {
   t.equal(await tokens.authenticate(token, []), undefined)
 })
 
-void t.test('a token of another key, issuer or audience, or changed by a letter, is nobody', async (t) => {
+void t.test('rejects a tampered token, or one with the wrong key, issuer or audience', async (t) => {
   const { platform, key, tokens, spec } = setUp()
   const { token } = tokens.issue(spec)
   const [head = '', body = '', signature = ''] = token.split('.')
@@ -75,7 +75,7 @@ void t.test('a token of another key, issuer or audience, or changed by a letter,
   t.equal(tokens.keyId(), keyIdOf(platform.crypto, platform.crypto.publicKeyOf(key.privateKey)))
 })
 
-void t.test('a bound token ends with what it is bound to, and an account made anew is another', async (t) => {
+void t.test('deleting the bound object or recreating the ServiceAccount revokes a token', async (t) => {
   const { world, tokens, spec, add, objects } = setUp()
   add('Pod', 'p', 'pod-1')
   const bound = { kind: 'Pod', name: 'p', uid: 'pod-1' } as const
@@ -83,7 +83,7 @@ void t.test('a bound token ends with what it is bound to, and an account made an
   const verdict = await tokens.authenticate(token, [])
   t.same(verdict?.user.extra['authentication.kubernetes.io/node-name'], ['n1'])
   add('Pod', 'p', 'pod-2')
-  t.ok(await tokens.authenticate(token, []), 'the verdict is remembered for a moment')
+  t.ok(await tokens.authenticate(token, []), 'the result is cached briefly')
   await world.run(11_000)
   t.equal(await tokens.authenticate(token, []), undefined)
   const plain = tokens.issue(spec).token
@@ -94,17 +94,17 @@ void t.test('a bound token ends with what it is bound to, and an account made an
   t.equal(await tokens.authenticate(plain, []), undefined)
 })
 
-void t.test('a token is for the audiences that it was issued for and that were asked for', async (t) => {
+void t.test('a token is valid only for audiences that were both issued and requested', async (t) => {
   const { tokens, spec } = setUp()
   const audiencesOf = async (issued: readonly string[], asked: readonly string[]) =>
     (await tokens.authenticate(tokens.issue({ ...spec, audiences: issued }).token, asked))?.audiences
   t.same(await audiencesOf(['vault'], ['vault', 'other']), ['vault'])
   t.same(await audiencesOf(['vault', 'bank'], ['other', 'bank', 'vault']), ['bank', 'vault'])
   t.same(await audiencesOf([], []), [issuer, 'api'])
-  t.equal(await audiencesOf(['vault'], []), undefined, 'the API server is no vault')
+  t.equal(await audiencesOf(['vault'], []), undefined, 'the API server rejects a token issued for vault')
 })
 
-void t.test('a token that is bound to a node ends with the node', async (t) => {
+void t.test('deleting a Node revokes the tokens bound to it', async (t) => {
   const { world, tokens, spec, add, objects } = setUp()
   add('Node', 'n1', 'node-1')
   const { token } = tokens.issue({ ...spec, bound: { kind: 'Node', name: 'n1', uid: 'node-1' } })
@@ -115,7 +115,7 @@ void t.test('a token that is bound to a node ends with the node', async (t) => {
   t.equal(await tokens.authenticate(token, []), undefined)
 })
 
-void t.test('tokens outlive the beginning of a deletion by a minute', async (t) => {
+void t.test('a token stays valid for one minute after deletionTimestamp', async (t) => {
   const { world, platform, tokens, spec, add } = setUp()
   const deletionTimestamp = new Date(platform.clock.wallMs()).toISOString()
   const { token } = tokens.issue(spec)
@@ -126,7 +126,7 @@ void t.test('tokens outlive the beginning of a deletion by a minute', async (t) 
   t.equal(await tokens.authenticate(token, []), undefined)
 })
 
-void t.test('a token from a Secret lives as long as the Secret holds it', async (t) => {
+void t.test('a legacy token is valid as long as its Secret contains it', async (t) => {
   const { world, platform, key, tokens, add } = setUp()
   const prefix = 'kubernetes.io/serviceaccount/'
   const token = signJwt(

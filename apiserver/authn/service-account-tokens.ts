@@ -1,9 +1,9 @@
 /**
- * ServiceAccount tokens: issued by TokenRequest, verified on every request that bears one.
+ * Issues and verifies ServiceAccount tokens.
  *
- * A token is good when one of our keys signed it, its issuer and audience are ours, its time has come and
- * not passed, and the ServiceAccount and the Pod, Secret or Node that it is bound to still exist with the
- * same uid; of what is being deleted it is good for one more minute. A verdict is remembered for ten seconds.
+ * Verification checks the signature, issuer, audience and validity period. The ServiceAccount and any bound
+ * Pod, Secret or Node must still exist with the same UID, and be at most one minute past their
+ * `deletionTimestamp`. Results are cached for ten seconds.
  * Source: k8s.io/kubernetes pkg/serviceaccount/{claims,legacy,jwt}.go.
  */
 import type { KubeObject } from '../../api/kind.ts'
@@ -23,22 +23,22 @@ const injectedSeconds = 3_607
 const extendedSeconds = 365 * 24 * 3_600
 const verdictTtlMs = 10_000
 const verdictsMax = 1_000
-/** Clocks of issuers and verifiers may differ by this much. */
+/** The tolerated clock skew. */
 const leewaySeconds = 10
-/** What is being deleted has this long to say good-bye. */
+/** How long tokens stay valid after the bound object's `deletionTimestamp`. */
 const farewellMs = 60_000
 
-/** Issuer and claim names of the tokens that Secrets of type service-account-token hold. */
+/** The issuer and claim names of legacy Secret-based tokens. */
 const legacyIssuer = 'kubernetes/serviceaccount'
 const legacyPrefix = 'kubernetes.io/serviceaccount/'
-/** Marks a Secret whose token nobody has used for long; it is deleted later. */
+/** Marks a legacy token that was invalidated for being unused. Its Secret is deleted later. */
 const invalidSinceLabel = 'kubernetes.io/legacy-token-invalid-since'
 
 export interface TokenKeys {
   readonly privateKey: string
   readonly publicKeys: readonly string[]
   readonly issuer: string
-  /** The API server's own: issued and accepted where none are asked for. */
+  /** The API server's audiences, used when a request specifies none. */
   readonly audiences: readonly string[]
   /** Whether the tokens that pods get by default stay valid for a year. Default: true. */
   readonly extendsExpiration?: boolean | undefined
@@ -61,7 +61,7 @@ export interface TokenSpec {
   readonly node: { readonly name: string; readonly uid: string } | undefined
 }
 
-/** Where objects that tokens are bound to are looked up. */
+/** Looks up the objects that tokens are bound to. */
 export interface BoundObjects {
   get(
     kind: 'ServiceAccount' | BoundObject['kind'],
@@ -90,7 +90,7 @@ export class ServiceAccountTokens implements TokenAuthenticator {
     this.#objects = objects
   }
 
-  /** A new token and when it expires (ms since the epoch). */
+  /** Returns a signed token and its expiry in Unix milliseconds. */
   issue(spec: TokenSpec): { readonly token: string; readonly expiresMs: number } {
     const now = Math.floor(this.#platform.clock.wallMs() / 1000)
     const expires = now + spec.expirationSeconds
@@ -125,7 +125,7 @@ export class ServiceAccountTokens implements TokenAuthenticator {
     }
   }
 
-  /** Audiences of the API server itself. */
+  /** The API server's audiences. */
   get audiences(): readonly string[] {
     return this.#keys.audiences
   }
@@ -137,7 +137,7 @@ export class ServiceAccountTokens implements TokenAuthenticator {
     return this.#keyId
   }
 
-  /** Whether an object still vouches for tokens that are bound to it. */
+  /** Whether tokens bound to this object are still valid. */
   isGoodFor(object: KubeObject): boolean {
     const deletion = object.metadata.deletionTimestamp
     return deletion === undefined || this.#platform.clock.wallMs() < (parseTime(deletion) ?? 0) + farewellMs
@@ -187,7 +187,7 @@ export class ServiceAccountTokens implements TokenAuthenticator {
     return { user: userOf(namespace, name, claims), audiences: shared }
   }
 
-  /** A token from a Secret: it never expires, and lives as long as that Secret holds it. */
+  /** A legacy token never expires, but is valid only while its Secret contains it. */
   async #verifyLegacy(
     claims: Claims,
     token: string,
@@ -232,9 +232,7 @@ export class ServiceAccountTokens implements TokenAuthenticator {
   }
 }
 
-/**
- * What a token's life hangs on. The node of a bound pod is there to be read, the pod's life is what counts.
- */
+/** Extracts the token's binding. For a pod-bound token, the node claim is informational only. */
 function boundTo(own: Readonly<Record<string, unknown>>) {
   const kind = (['Pod', 'Secret', 'Node'] as const).find((one) => own[one.toLowerCase()] !== undefined)
   return kind && { kind, reference: recordOf(own[kind.toLowerCase()]) }

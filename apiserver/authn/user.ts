@@ -1,4 +1,4 @@
-/** Who makes a request, as authentication found it. */
+/** The authenticated identity of a request. */
 export interface User {
   readonly name: string
   readonly uid: string
@@ -16,18 +16,17 @@ export const anonymous: User = {
 export const mastersGroup = 'system:masters'
 export const authenticatedGroup = 'system:authenticated'
 
-/** `user` with the group that every authenticated user is in. */
+/** Adds the `system:authenticated` group. */
 export function authenticated(user: User): User {
   if (user.groups.includes(authenticatedGroup)) return user
   return { ...user, groups: [...user.groups, authenticatedGroup] }
 }
 
-/** The user name of a service account. */
 export function serviceAccountUserName(namespace: string, name: string): string {
   return `system:serviceaccount:${namespace}:${name}`
 }
 
-/** Namespace and name of a service account's user name; undefined for any other user. */
+/** Returns undefined if the user is not a ServiceAccount. */
 export function parseServiceAccountUserName(
   user: string,
 ): { readonly namespace: string; readonly name: string } | undefined {

@@ -1,10 +1,9 @@
 /**
- * Bearer tokens of browsers, which cannot set headers for a WebSocket: the token is offered as one of its
- * protocols.
+ * Browsers cannot set headers on a WebSocket, so they send the bearer token as a subprotocol:
  *
  *     Sec-WebSocket-Protocol: base64url.bearer.authorization.k8s.io.YWJj, v5.channel.k8s.io
  *
- * Source: k8s.io/apiserver pkg/authentication/request/websocket. Pure.
+ * Source: k8s.io/apiserver pkg/authentication/request/websocket.
  */
 import { unauthorized } from '../../api/meta/status.ts'
 import type { HttpRequest } from '../../platform/network.ts'
@@ -12,7 +11,11 @@ import type { HttpRequest } from '../../platform/network.ts'
 const prefix = 'base64url.bearer.authorization.k8s.io.'
 const field = 'sec-websocket-protocol'
 
-/** Undefined without one. @throws ApiError 401 for several, and for one that is no text or stands alone */
+/**
+ * Returns the token, if any.
+ * @throws ApiError 401 if there are multiple tokens, the token is malformed, or no other subprotocol is
+ * offered
+ */
 export function webSocketToken(headers: HttpRequest['headers']): string | undefined {
   if (headers['upgrade']?.toLowerCase() !== 'websocket') return undefined
   const offered = protocolsOf(headers)
@@ -25,7 +28,7 @@ export function webSocketToken(headers: HttpRequest['headers']): string | undefi
   return token.toString('utf8')
 }
 
-/** The request as it may go on to a kubelet or another server. */
+/** Strips the token so that the request can be forwarded to a kubelet or extension server. */
 export function withoutWebSocketToken(request: HttpRequest): HttpRequest {
   const { headers } = request
   if (headers[field]?.includes(prefix) !== true) return request

@@ -1,4 +1,4 @@
-/** Tokens that another server knows: it answers a TokenReview for each that nobody here knows. */
+/** Webhook token authentication sends a TokenReview for tokens that no other authenticator recognizes. */
 import { fieldOf, isArray, isObject } from '../../api/meta/json.ts'
 import { messageOf } from '../../platform/assert.ts'
 import type { Clock } from '../../platform/clock.ts'
@@ -21,7 +21,7 @@ export function webhookTokens(parts: WebhookTokensParts): TokenAuthenticator {
   return {
     async authenticate(token, audiences) {
       const wanted = audiences.length === 0 ? parts.apiAudiences : audiences
-      // The digest, so that no list of good tokens lies in memory.
+      // Key the cache by digest to avoid retaining valid tokens in memory.
       const question = `${Buffer.from(parts.crypto.digest(token)).toString('base64')} ${wanted.join(' ')}`
       const known = remembered.get(question) ?? (await ask(parts, token, wanted))
       if (known === undefined) return undefined
@@ -31,7 +31,7 @@ export function webhookTokens(parts: WebhookTokensParts): TokenAuthenticator {
   }
 }
 
-/** Undefined when the webhook cannot be asked. */
+/** Returns undefined if the call fails. */
 async function ask(
   { webhook, log }: WebhookTokensParts,
   token: string,
@@ -42,15 +42,12 @@ async function ask(
     const status = await webhook.ask({ apiVersion, kind: 'TokenReview', spec: { token, audiences } })
     return verdictOf(status, audiences) ?? 'nobody'
   } catch (error) {
-    log.warn('the token webhook cannot be asked', { error: messageOf(error) })
+    log.warn('failed calling token webhook', { error: messageOf(error) })
     return undefined
   }
 }
 
-/**
- * What an answered TokenReview says; a server that knows no audiences vouches for all that were asked for.
- * Pure.
- */
+/** Parses a TokenReview status. If it lists no audiences, all requested audiences are accepted. */
 export function verdictOf(status: unknown, asked: readonly string[]): TokenVerdict | undefined {
   const user = fieldOf(status, 'user')
   const name = fieldOf(user, 'username')

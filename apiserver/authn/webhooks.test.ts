@@ -11,7 +11,7 @@ interface Review {
   }
 }
 
-/** Another server that knows token `abc` as joe, and lets joe get pods and nobody get secrets. */
+/** A webhook that authenticates token `abc` as joe, lets joe get pods, and denies all access to secrets. */
 function answer({ kind, spec }: Review): object {
   if (kind === 'TokenReview')
     return spec.token === 'abc'
@@ -26,7 +26,7 @@ function answer({ kind, spec }: Review): object {
   return { allowed: spec.user === 'joe' && verb === 'list' && resource === 'pods' }
 }
 
-void t.test('another server says who has a token, and what they may', async (t) => {
+void t.test('delegates authentication and authorization to webhooks', async (t) => {
   const sim = new SimWorld(62n)
   const webhook = { url: 'http://guard:8080/review', tls: {}, version: 'v1' } as const
   const world = new ServerWorld({ world: sim, identity: simIdentity, tokenKey: simTokenKey })
@@ -64,9 +64,9 @@ void t.test('another server says who has a token, and what they may', async (t) 
   t.equal((await world.call('GET', '/api/v1/namespaces/default/secrets')).status, 200, 'masters pass')
   const before = asked.length
   t.equal((await get('pods')).status, 200)
-  t.equal(asked.length, before, 'answers are remembered')
+  t.equal(asked.length, before, 'responses are cached')
   await world.settle(listener.close())
   await world.world.run(61_000)
-  t.equal((await get('pods')).status, 401, 'nobody can be asked')
+  t.equal((await get('pods')).status, 401, 'the webhook is unreachable')
   await world.close()
 })

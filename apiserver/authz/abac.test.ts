@@ -20,7 +20,7 @@ function ask(user: User, verb: string, what: { resource?: string; namespace?: st
   })
 }
 
-void t.test('a policy of the file allows what it names, and one for nobody nothing', async (t) => {
+void t.test('a policy allows matching requests, and one without a subject allows nothing', async (t) => {
   const user = (name: string, ...groups: string[]): User => ({
     ...{ name, uid: '', extra: {} },
     groups: [...groups, 'system:authenticated'],
@@ -45,7 +45,7 @@ void t.test('a policy of the file allows what it names, and one for nobody nothi
     t.equal((await ask(who, verb, what)).allowed, isAllowed, `${who.name} ${verb} ${JSON.stringify(what)}`)
 })
 
-void t.test('a line that is no policy is refused', (t) => {
+void t.test('an invalid policy line is rejected', (t) => {
   for (const text of [
     'joe',
     '{}',

@@ -1,6 +1,6 @@
 /**
- * ABAC: permissions from a file, a policy a line, read once. For clusters that come with such a file; RBAC
- * can be changed through the API and does not give more than its writer has.
+ * The ABAC authorizer. The policy file has one JSON object per line and is read at startup. Prefer RBAC,
+ * which is managed through the API and prevents privilege escalation.
  *
  *     {"apiVersion": "abac.authorization.kubernetes.io/v1beta1", "kind": "Policy",
  *      "spec": {"user": "joe", "namespace": "dev", "resource": "pods", "apiGroup": "*", "readonly": true}}
@@ -10,7 +10,7 @@
 import { objectAt, textAt } from '../../api/meta/file-fields.ts'
 import type { AccessAttributes, Authorizer } from './authorizer.ts'
 
-/** `*` for any; '' for none. */
+/** `*` is a wildcard, and '' means unset. */
 export interface AbacPolicy {
   readonly user: string
   readonly group: string
@@ -25,7 +25,7 @@ const apiVersion = 'abac.authorization.kubernetes.io/v1beta1'
 const readingVerbs = new Set(['get', 'list', 'watch'])
 const textFields = ['user', 'group', 'apiGroup', 'resource', 'namespace', 'nonResourcePath'] as const
 
-/** @throws Error naming the line that is wrong */
+/** @throws Error naming the invalid line */
 export function parseAbacPolicies(text: string): readonly AbacPolicy[] {
   return text.split(/\r\n?|\n/).flatMap((line, index) => {
     if (line.trim() === '' || line.trim().startsWith('#')) return []
@@ -42,7 +42,7 @@ function policyOf(line: string, at: string): AbacPolicy {
     textFields.map((field) => textAt(spec[field] ?? '', `${at}: spec.${field}`, true))
   const isReadOnly = spec['readonly'] ?? false
   if (typeof isReadOnly !== 'boolean') throw new Error(`${at}: spec.readonly: must be true or false`)
-  // `*` means everybody who has proved who they are.
+  // `*` matches authenticated users only.
   const who = user === '*' || group === '*' ? { user: '', group: 'system:authenticated' } : { user, group }
   return { ...who, isReadOnly, apiGroup, resource, namespace, nonResourcePath }
 }
@@ -55,7 +55,7 @@ function jsonOf(line: string, at: string): unknown {
   }
 }
 
-/** Allows what any policy allows. */
+/** Allows a request if any policy matches. */
 export function abacAuthorizer(policies: readonly AbacPolicy[]): Authorizer {
   return {
     async authorize(attributes) {

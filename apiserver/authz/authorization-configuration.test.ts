@@ -25,7 +25,7 @@ function fileOf(...authorizers: readonly object[]): string {
   })
 }
 
-void t.test('a file says who decides, in which order and about what', (t) => {
+void t.test('parses the authorizers, their order and their match conditions', (t) => {
   const text = fileOf({ type: 'Node', name: 'node' }, { type: 'Webhook', name: 'guard', webhook })
   t.match(parseAuthorizationConfiguration(text), [
     { type: 'Node' },
@@ -42,8 +42,8 @@ void t.test('a file says who decides, in which order and about what', (t) => {
     fileOf({ type: 'Webhook', name: 'w', webhook: { ...webhook, ...change } })
   const rows: readonly (readonly [string, RegExp])[] = [
     [fileOf(), /at least one/],
-    [fileOf({ type: 'RBAC', name: 'a' }, { type: 'RBAC', name: 'b' }), /RBAC is there twice/],
-    [fileOf({ type: 'RBAC', name: 'a' }, { type: 'Node', name: 'a' }), /a is there twice/],
+    [fileOf({ type: 'RBAC', name: 'a' }, { type: 'RBAC', name: 'b' }), /RBAC is duplicated/],
+    [fileOf({ type: 'RBAC', name: 'a' }, { type: 'Node', name: 'a' }), /a is duplicated/],
     [fileOf({ type: 'Other', name: 'a' }), /\[0\]\.type/],
     [changed({ timeout: '31s' }), /timeout/],
     [changed({ timeout: undefined }), /timeout/],
@@ -58,7 +58,7 @@ void t.test('a file says who decides, in which order and about what', (t) => {
 })
 
 void t.test(
-  'a webhook is asked only about what its conditions match, and its silence may forbid',
+  'a webhook is called only if its conditions match, and can fail closed',
   async (t) => {
     const [rules] = parseAuthorizationConfiguration(fileOf({ type: 'Webhook', name: 'guard', webhook }))
     if (rules?.type !== 'Webhook') throw new Error('no webhook')

@@ -1,7 +1,8 @@
 /**
- * AuthorizationConfiguration (apiserver.config.k8s.io/v1, v1beta1), the file of `--authorization-config`:
- * authorizers in their order, several webhooks among them, each asked only about what its conditions match.
- * Source: k8s.io/apiserver pkg/apis/apiserver/validation (KEP-3221). Pure.
+ * Parses the AuthorizationConfiguration (apiserver.config.k8s.io/v1, v1beta1) passed with
+ * `--authorization-config`. It lists authorizers in order, and allows multiple webhooks with match
+ * conditions.
+ * Source: k8s.io/apiserver pkg/apis/apiserver/validation (KEP-3221).
  */
 import { durationAt, listAt, objectAt, textAt } from '../../api/meta/file-fields.ts'
 import { messageOf } from '../../platform/assert.ts'
@@ -11,7 +12,7 @@ import { compileCondition, type WebhookRules } from './webhook-authorizer.ts'
 export const plainModes = ['Node', 'RBAC', 'AlwaysAllow', 'AlwaysDeny'] as const
 export type PlainMode = (typeof plainModes)[number]
 
-/** A webhook whose address is still in a kubeconfig. */
+/** A webhook whose kubeconfig has not been loaded yet. */
 export interface ConfiguredWebhook extends WebhookRules {
   readonly type: 'Webhook'
   readonly kubeconfigFile: string
@@ -23,7 +24,7 @@ export type ConfiguredAuthorizer = { readonly type: PlainMode } | ConfiguredWebh
 
 const timeoutMsMax = 30_000
 
-/** @throws Error that names the field */
+/** @throws Error naming the invalid field */
 export function parseAuthorizationConfiguration(text: string): readonly ConfiguredAuthorizer[] {
   const { authorizers } = configurationOf(text, 'AuthorizationConfiguration', ['authorizers'])
   const names = new Set<string>()
@@ -31,18 +32,18 @@ export function parseAuthorizationConfiguration(text: string): readonly Configur
     const at = `authorizers[${index}]`
     const { type, name, webhook } = objectAt(item, at, ['type', 'name', 'webhook'])
     const text = textAt(name, `${at}.name`)
-    if (names.has(text)) throw new Error(`${at}.name: ${text} is there twice`)
+    if (names.has(text)) throw new Error(`${at}.name: ${text} is duplicated`)
     names.add(text)
     if (type === 'Webhook') return webhookAt(webhook, `${at}.webhook`)
     const mode = plainModes.find((known) => known === type)
     if (!mode) throw new Error(`${at}.type: must be one of ${plainModes.join(', ')}, Webhook`)
-    if (webhook !== undefined) throw new Error(`${at}.webhook: goes with type Webhook`)
+    if (webhook !== undefined) throw new Error(`${at}.webhook: requires type Webhook`)
     return { type: mode }
   })
   const twice = list.find(
     ({ type }, i) => type !== 'Webhook' && list.findIndex((one) => one.type === type) < i,
   )
-  if (twice) throw new Error(`authorizers: ${twice.type} is there twice`)
+  if (twice) throw new Error(`authorizers: ${twice.type} is duplicated`)
   if (list.length === 0) throw new Error('authorizers: at least one is required')
   return list
 }

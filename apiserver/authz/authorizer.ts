@@ -1,4 +1,4 @@
-/** May this user do that? The answer's reason is for people. */
+/** The authorizer interface: request attributes in, a decision with a human-readable reason out. */
 import { type FieldSelector, parseFieldSelector } from '../../api/meta/field-selector.ts'
 import type { User } from '../authn/user.ts'
 
@@ -12,16 +12,16 @@ export interface AccessAttributes {
   readonly subresource: string
   readonly namespace: string
   readonly name: string
-  /** For requests that are about no resource. */
+  /** Used for non-resource requests. */
   readonly path: string
-  /** What a list, watch or deletecollection is narrowed to; absent or empty: nothing. */
+  /** The field selector of a list, watch or deletecollection, if any. */
   readonly fieldSelector?: FieldSelector | undefined
 }
 
 export interface Decision {
   readonly allowed: boolean
   readonly reason: string
-  /** Forbidden, whatever others would say. */
+  /** An explicit denial, which skips the remaining authorizers. */
   readonly isDenied?: boolean
 }
 
@@ -31,7 +31,7 @@ export interface Authorizer {
 
 const selectingVerbs = new Set(['list', 'watch', 'deletecollection'])
 
-/** The field selector of a request; none where it cannot be read, for that request is refused later. */
+/** Parses the field selector. An invalid one is treated as empty, since the handler rejects it later. */
 export function selectorOf(verb: string, query: URLSearchParams): FieldSelector {
   const text = selectingVerbs.has(verb) ? query.get('fieldSelector') : null
   try {
@@ -41,7 +41,7 @@ export function selectorOf(verb: string, query: URLSearchParams): FieldSelector 
   }
 }
 
-/** The text after `pods is forbidden: `, as kube-apiserver says it. */
+/** Formats the text after `pods is forbidden: ` as kube-apiserver does. */
 export function forbiddenText(attributes: AccessAttributes, reason: string): string {
   const user = `User ${JSON.stringify(attributes.user.name)}`
   const tail = reason === '' ? '' : `: ${reason}`

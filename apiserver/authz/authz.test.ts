@@ -17,7 +17,7 @@ function user(name: string, ...groups: string[]): User {
   return { name, uid: '', groups: [...groups, 'system:authenticated'], extra: {} }
 }
 
-/** `get apps/deployments/scale in ns named x`, as attributes. */
+/** Builds access attributes. `resource` has the form `apps/deployments/scale`. */
 function ask(who: User, verb: string, resource: string, namespace = '', name = ''): AccessAttributes {
   const [path = '', subresource = ''] = resource.split('/')
   const [plural = '', ...group] = path.split('.')
@@ -121,7 +121,7 @@ void t.test('the default roles allow what upstream allows, and no more', async (
   }
 })
 
-void t.test('a change of bindings is seen once the caches have changed', async (t) => {
+void t.test('a binding change takes effect once the caches are updated', async (t) => {
   const { authorizer, objects, changed } = authorizerOf()
   const jane = user('jane')
   t.equal((await authorizer.authorize(ask(jane, 'get', 'pods', 'dev'))).allowed, false)
@@ -163,7 +163,7 @@ void t.test('rules match by verb, group, resource, subresource, name and path', 
   t.end()
 })
 
-void t.test('a kubelet sees the secrets that pods refer to in any way, and no others', (t) => {
+void t.test('finds exactly the Secrets that a pod references, through any field', (t) => {
   const spec = {
     serviceAccountName: 'sa',
     imagePullSecrets: [{ name: 'pull' }],

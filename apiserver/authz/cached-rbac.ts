@@ -1,4 +1,4 @@
-/** RBAC objects from the watch caches. */
+/** Reads Roles, ClusterRoles and their bindings from the watch caches. */
 import { anyKind } from '../../api/meta/kind-definition.ts'
 import { clusterRoleBindings } from '../../api/rbac/cluster-role-binding.ts'
 import { clusterRoles } from '../../api/rbac/cluster-role.ts'
@@ -10,7 +10,6 @@ import type { RbacObjects } from './rbac.ts'
 
 const loadWaitMs = 10_000
 
-/** The four kinds, followed by the caches. */
 export function cachedRbacObjects(cachers: CacherSet): RbacObjects {
   const kinds = {
     roles: anyKind(roles),

@@ -1,4 +1,4 @@
-/** The authorizers in order; the first that allows or forbids decides. */
+/** Builds the authorizer chain. The first authorizer that allows or denies a request decides. */
 import type { Clock } from '../../platform/clock.ts'
 import type { Log } from '../../platform/log.ts'
 import type { Network } from '../../platform/network.ts'
@@ -13,7 +13,7 @@ import { NodeAuthorizer } from './node.ts'
 import type { RbacAuthorizer } from './rbac.ts'
 import { WebhookAuthorizer, type WebhookRules } from './webhook-authorizer.ts'
 
-/** Plain data. */
+/** Must be serializable. */
 export type AuthorizerConfig =
   | { readonly type: PlainMode }
   | { readonly type: 'ABAC'; readonly policies: readonly AbacPolicy[] }
@@ -25,11 +25,11 @@ export interface AuthorizationParts {
   readonly network: Pick<Network, 'httpClient'>
   readonly rbac: RbacAuthorizer
   readonly cachers: CacherSet
-  /** Ends connections to the webhook. */
+  /** Closes connections to webhooks. */
   readonly signal: AbortSignal
 }
 
-/** `system:masters`, then the others in the order given. */
+/** Allows `system:masters` first, then consults the configured authorizers in order. */
 export function createAuthorizer(
   parts: AuthorizationParts,
   configs: readonly AuthorizerConfig[] = [{ type: 'Node' }, { type: 'RBAC' }],
@@ -59,12 +59,12 @@ function webhookAuthorizer(parts: AuthorizationParts, config: WebhookConfig & We
   return new WebhookAuthorizer({ ...parts, ...config, webhook })
 }
 
-/** Whatever is misconfigured, administrators can mend it. */
+/** `system:masters` bypasses authorization so that administrators can repair any misconfiguration. */
 const masters: Authorizer = {
   authorize: async ({ user }) => ({ allowed: user.groups.includes(mastersGroup), reason: '' }),
 }
 
-/** Allows what any member allows, unless one before it forbids. */
+/** Returns the first explicit allow or deny. */
 export function union(authorizers: readonly Authorizer[]): Authorizer {
   return {
     async authorize(attributes) {

@@ -1,11 +1,12 @@
 /**
- * Does one set of rules cover another? A rule is broken down into single permissions (verb, group,
- * resource, name, or verb and path), each of which one held rule must allow whole.
- * Source: k8s.io/component-helpers auth/rbac/validation/policy_comparator.go. Pure.
+ * Checks whether one set of RBAC rules covers another. Each rule is expanded into individual permissions
+ * (verb, group, resource and name, or verb and path), and each of those must be allowed by a single held
+ * rule.
+ * Source: k8s.io/component-helpers auth/rbac/validation/policy_comparator.go.
  */
 import type { PolicyRule } from '../../api/types.ts'
 
-/** The single permissions in `wanted` that `held` does not cover, as rules. */
+/** Returns the permissions in `wanted` that `held` does not cover, one rule per permission. */
 export function uncovered(held: readonly PolicyRule[], wanted: readonly PolicyRule[]): readonly PolicyRule[] {
   return wanted.flatMap(breakDown).filter((single) => !held.some((rule) => covers(rule, single)))
 }

@@ -1,11 +1,11 @@
 /**
- * What belongs to a node: its pods, and what they need to run.
+ * Determines which objects are related to a node:
  *
  *     node ← pod ← ServiceAccount, Secret, ConfigMap
  *     node ← pod ← PersistentVolumeClaim ← PersistentVolume ← Secret
  *     node ← VolumeAttachment
  *
- * A mirror pod gives its node nothing: the node itself has written it.
+ * Mirror pods grant no access, because the node creates them itself.
  * Source: k8s.io/kubernetes plugin/pkg/auth/authorizer/node/graph.go.
  */
 import { persistentVolumes } from '../../api/core/persistent-volume.ts'
@@ -21,7 +21,7 @@ import { claimNames, refersTo, volumeSecrets } from './pod-references.ts'
 
 const loadWaitMs = 5_000
 
-/** An object as a request names it. */
+/** The target of a request. */
 export interface NamedObject {
   readonly resource: string
   readonly namespace: string
@@ -48,8 +48,8 @@ export class NodeRelations {
   }
 
   /**
-   * Whether an object belongs to a node; a no holds for the present, for the pod may have been bound just
-   * now.
+   * Whether an object is related to a node. A negative result is confirmed against current data, because the
+   * pod may have just been bound.
    */
   async has(node: string, object: NamedObject): Promise<boolean> {
     return (
@@ -98,7 +98,7 @@ async function podsOf(read: Read, node: string, namespace: string): Promise<read
     .filter((pod) => pod.spec?.nodeName === node)
 }
 
-/** The pods of a node that somebody else has placed there. */
+/** Returns the node's pods, excluding mirror pods. */
 async function grantingPodsOf(read: Read, node: string, namespace: string): Promise<readonly Pod[]> {
   return (await podsOf(read, node, namespace)).filter((pod) => !isMirrorPod(pod))
 }

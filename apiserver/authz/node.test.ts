@@ -4,7 +4,7 @@ import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import { ServerWorld } from '../server.fixture.ts'
 import { type Ruling, rulingOf } from './node.ts'
 
-/** `get pods/status x in ns where a=b`, asked by node n1: true, false, or that it depends on the object. */
+/** Authorizes a request by node n1, written as `get pods/status x in ns where a=b`. */
 function ruling(text: string): boolean | 'related' {
   const match = /^(\w+) ([\w.]+)(?:\/(\w+))?(?: ([\w-]+))?(?: in ([\w-]+))?(?: where (\S+))?$/.exec(text)
   const [, verb = '', path = '', subresource = '', name = '', namespace = '', selector = ''] = match ?? []
@@ -25,7 +25,7 @@ function ruling(text: string): boolean | 'related' {
   return answer === 'related' ? answer : answer.allowed
 }
 
-void t.test('what a kubelet may ask for by itself', (t) => {
+void t.test('requests that a kubelet is always allowed to make', (t) => {
   for (const text of [
     'get nodes n1',
     'watch nodes n1',
@@ -44,7 +44,7 @@ void t.test('what a kubelet may ask for by itself', (t) => {
   t.end()
 })
 
-void t.test('what a kubelet may not ask for', (t) => {
+void t.test('requests that a kubelet is never allowed to make', (t) => {
   for (const text of [
     'list nodes',
     'get nodes n2',
@@ -71,7 +71,7 @@ void t.test('what a kubelet may not ask for', (t) => {
   t.end()
 })
 
-void t.test('what depends on the pods of its node', (t) => {
+void t.test('access to pod dependencies requires a relationship to the node', (t) => {
   for (const text of [
     'get pods p in a',
     'get secrets s in a',
@@ -86,7 +86,7 @@ void t.test('what depends on the pods of its node', (t) => {
   t.end()
 })
 
-void t.test('a kubelet reads the volumes behind the claims of its pods, and what mounts them', async (t) => {
+void t.test('a kubelet can read the PersistentVolumes of its pods and the Secrets needed to mount them', async (t) => {
   const simulation = { world: new SimWorld(12n), identity: simIdentity, tokenKey: simTokenKey }
   const world = await new ServerWorld(simulation).start()
   const core = '/api/v1'

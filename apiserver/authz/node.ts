@@ -1,8 +1,9 @@
 /**
- * The Node authorizer: a kubelet (`system:node:<name>` in group `system:nodes`) may do what role
- * `system:node` says, and of the kinds in `rulings` only what concerns its own node. What it may write into
- * an object that does not exist yet is for admission to see (NodeRestriction).
- * Source: k8s.io/kubernetes plugin/pkg/auth/authorizer/node, with AuthorizeNodeWithSelectors (on since 1.32).
+ * The Node authorizer grants a kubelet (`system:node:<name>` in `system:nodes`) the rules of the
+ * `system:node` role. Access to the resources in `rulings` is limited to objects related to its node. Request
+ * bodies are checked by the NodeRestriction admission plugin.
+ * Source: k8s.io/kubernetes plugin/pkg/auth/authorizer/node, with AuthorizeNodeWithSelectors (enabled since
+ * 1.32).
  */
 import type { PolicyRule } from '../../api/types.ts'
 import { systemNodeRules } from '../bootstrap/node-rules.ts'
@@ -15,7 +16,7 @@ const nodesGroup = 'system:nodes'
 const nodeUserPrefix = 'system:node:'
 const leaseNamespace = 'kube-node-lease'
 
-/** The node that a user is the kubelet of ('' when its name says none), or undefined. */
+/** Returns a kubelet's node name, which may be empty, or undefined if the user is not a kubelet. */
 export function nodeNameOf(user: User): string | undefined {
   if (!user.groups.includes(nodesGroup) || !user.name.startsWith(nodeUserPrefix)) return undefined
   return user.name.slice(nodeUserPrefix.length)
@@ -40,7 +41,7 @@ export class NodeAuthorizer implements Authorizer {
   }
 }
 
-/** `related`: allowed when the object belongs to the node. */
+/** `related` means allowed only if the object is related to the node. */
 export type Ruling = Decision | 'related'
 
 const yes: Decision = { allowed: true, reason: '' }
@@ -49,7 +50,7 @@ function no(reason: string): Decision {
   return { allowed: false, reason }
 }
 
-/** `resource.group` → what a node may do with it. */
+/** Keyed by `resource.group`. */
 const rulings: Readonly<Record<string, (node: string, attributes: AccessAttributes) => Ruling>> = {
   configmaps: readOfRelated,
   'csinodes.storage.k8s.io': ownNamesake,
@@ -70,7 +71,7 @@ const rulings: Readonly<Record<string, (node: string, attributes: AccessAttribut
   'volumeattachments.storage.k8s.io': (_node, attributes) => getOfRelated(attributes),
 }
 
-/** What a node may do, as far as the request alone tells. Pure. */
+/** Authorizes from the request attributes alone, without reading objects. */
 export function rulingOf(node: string, attributes: AccessAttributes): Ruling {
   const { group, resource, isResource } = attributes
   const key = group === '' ? resource : `${resource}.${group}`
@@ -94,7 +95,7 @@ function statusOfRelated({ verb }: AccessAttributes): Ruling {
   return verb === 'update' || verb === 'patch' ? 'related' : no('can only get/update/patch this type')
 }
 
-/** Objects named as the node is. On create the name is in the body, which admission sees. */
+/** The object must have the node's name. On create the name is in the body, so admission checks it. */
 function ownNamesake(node: string, { verb, subresource, name, resource }: AccessAttributes): Ruling {
   const what = resource === 'leases' ? 'node lease' : 'CSINode'
   if (!['get', 'create', 'update', 'patch', 'delete'].includes(verb) || subresource !== '')
@@ -106,7 +107,7 @@ function ownNamesake(node: string, { verb, subresource, name, resource }: Access
 function ownNode(node: string, { verb, subresource, name }: AccessAttributes): Ruling {
   if (subresource === 'status') return verb === 'update' || verb === 'patch' ? yes : no('')
   if (subresource !== '') return no('')
-  // Whose node it is that a node writes is for admission to see: its message says more.
+  // NodeRestriction checks which Node is written, and gives a more specific error.
   if (['create', 'update', 'patch'].includes(verb)) return yes
   if (!['get', 'list', 'watch'].includes(verb)) return no('')
   if (name === node) return yes
@@ -115,7 +116,7 @@ function ownNode(node: string, { verb, subresource, name }: AccessAttributes): R
     : no(`node '${node}' cannot read '${name}', only its own Node object`)
 }
 
-/** Verbs on pods and below them whose pod admission looks at. */
+/** Pod writes that are allowed here and restricted by NodeRestriction. */
 const podWrites = new Set([
   'create pods',
   'delete pods',

@@ -1,6 +1,6 @@
 /**
- * Which API objects a pod or a volume refers to: what its kubelet may read (`node.ts`), and what a mirror pod
- * may not name (`admission/`). Pure.
+ * Finds the API objects that a pod or volume references. Used by the Node authorizer and by mirror pod
+ * admission.
  * Source: k8s.io/kubernetes pkg/api/v1/pod/util.go (VisitPodSecretNames, HasAPIObjectReference),
  * pkg/api/v1/persistentvolume/util.go.
  */
@@ -13,10 +13,10 @@ import type {
   Volume,
 } from '../../api/types.ts'
 
-/** Names as references have them: perhaps left out. */
+/** The name in an object reference is optional. */
 export type Names = readonly (string | undefined)[]
 
-/** True when a pod cannot run without that object of its namespace. */
+/** Whether a pod references the named object in its namespace. */
 export function refersTo(
   spec: PodSpec,
   wanted: { readonly resource: string; readonly name: string },
@@ -33,14 +33,14 @@ export function refersTo(
   }
 }
 
-/** The claims of a pod; an ephemeral volume's is named after the pod. */
+/** Includes the claims of ephemeral volumes, which are named after the pod. */
 export function claimNames(podName: string, spec: PodSpec): Names {
   return (spec.volumes ?? []).map((volume) =>
     volume.ephemeral ? `${podName}-${volume.name}` : volume.persistentVolumeClaim?.claimName,
   )
 }
 
-/** Secrets of a pod's namespace, by whatever field names them. */
+/** Returns the Secrets referenced anywhere in a pod spec. */
 export function secretNames(spec: PodSpec): Names {
   const containers = containersOf(spec)
   return [
@@ -91,7 +91,7 @@ function containersOf(spec: PodSpec): readonly Pick<Container, 'env' | 'envFrom'
   return [...(spec.containers ?? []), ...(spec.initContainers ?? []), ...(spec.ephemeralContainers ?? [])]
 }
 
-/** Secrets that a node needs to mount a volume, not those that only controllers use. */
+/** Returns the Secrets needed to mount a volume. Excludes those used only by controllers. */
 export function volumeSecrets(volume: PersistentVolume): readonly SecretReference[] {
   const { spec } = volume
   const namespace = spec?.claimRef?.namespace
@@ -114,7 +114,7 @@ export function volumeSecrets(volume: PersistentVolume): readonly SecretReferenc
   )
 }
 
-/** Volumes whose content comes from elsewhere than the API. */
+/** Volume types that reference no API objects. */
 const plainVolumes = [
   'awsElasticBlockStore',
   'azureDisk',
@@ -141,7 +141,7 @@ const plainVolumes = [
 ] as const
 
 /**
- * The resource of the first API object that a pod refers to, or undefined. What is not known counts as one.
+ * Returns the first resource type that a pod references, if any. Unknown volume types count as references.
  */
 export function referredResource(spec: PodSpec): string | undefined {
   if (spec.serviceAccountName || spec.serviceAccount) return 'serviceaccounts'
@@ -156,10 +156,10 @@ function volumeResource(volume: Volume): string | undefined {
   if (volume.persistentVolumeClaim || volume.ephemeral) return 'persistentvolumeclaims'
   if (volume.csi) return 'csidrivers'
   if (volume.glusterfs) return 'endpoints'
-  if (!volume.projected) return `objects by volume ${JSON.stringify(volume.name)}, whose type is not known`
+  if (!volume.projected) return `objects through volume ${JSON.stringify(volume.name)} of unknown type`
   const other = (volume.projected.sources ?? []).find((source) => !source.downwardAPI)
   if (!other) return undefined
   if (other.serviceAccountToken) return 'serviceaccounts'
   if (other.clusterTrustBundle) return 'clustertrustbundles'
-  return 'objects by a projected volume'
+  return 'objects through a projected volume'
 }

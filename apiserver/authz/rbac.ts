@@ -1,9 +1,8 @@
 /**
- * Role-based access control: bindings name subjects and a role, roles hold rules. Rules only allow.
+ * The RBAC authorizer. Rules are additive and never deny.
  *
- * The bindings of the watch caches are indexed by subject; the index is made again when one of the four
- * caches has changed. Source: k8s.io/kubernetes plugin/pkg/auth/authorizer/rbac,
- * pkg/registry/rbac/validation.
+ * Bindings are indexed by subject, and the index is rebuilt after any role or binding changes.
+ * Source: k8s.io/kubernetes plugin/pkg/auth/authorizer/rbac, pkg/registry/rbac/validation.
  */
 import type { KubeObject } from '../../api/kind.ts'
 import { trusted } from '../../api/meta/json.ts'
@@ -11,7 +10,7 @@ import type { ClusterRole, ClusterRoleBinding, PolicyRule, Role, RoleBinding } f
 import { mastersGroup, parseServiceAccountUserName, type User } from '../authn/user.ts'
 import type { AccessAttributes, Authorizer, Decision } from './authorizer.ts'
 
-/** Where RBAC objects are read; `changes` grows when any of them changed. */
+/** A source of RBAC objects. `changes` increases whenever one of them changes. */
 export interface RbacObjects {
   /** Resolves when the objects are loaded. */
   ready(): Promise<void>
@@ -19,7 +18,7 @@ export interface RbacObjects {
   list(resource: 'roles' | 'rolebindings' | 'clusterroles' | 'clusterrolebindings'): readonly KubeObject[]
 }
 
-/** A rule that holds for a user, where (''; everywhere) and through which binding. */
+/** A rule granted to a user, with its namespace ('' if cluster-wide) and the binding that grants it. */
 export interface GrantedRule {
   readonly rule: PolicyRule
   readonly namespace: string
@@ -29,7 +28,7 @@ export interface GrantedRule {
 interface RbacIndex {
   readonly changes: number
   readonly roles: ReadonlyMap<string, readonly PolicyRule[]>
-  /** `User:x`, `Group:x`, `ServiceAccount:ns:x` → bindings. */
+  /** Keyed by `User:x`, `Group:x` or `ServiceAccount:ns:x`. */
   readonly bySubject: ReadonlyMap<string, readonly IndexedBinding[]>
 }
 
@@ -57,7 +56,7 @@ export class RbacAuthorizer implements Authorizer {
     return { allowed: false, reason: '' }
   }
 
-  /** Every rule that holds for `user` in `namespace` ('' for cluster scope only). */
+  /** Returns the rules granted to `user` in `namespace`. Pass '' for cluster-wide rules only. */
   async rulesFor(user: User, namespace: string): Promise<readonly GrantedRule[]> {
     await this.#objects.ready()
     const rules = [...this.#granted(user, namespace)]
@@ -140,7 +139,6 @@ function indexBinding(
   }
 }
 
-/** True when one rule allows one request. */
 export function ruleAllows(rule: PolicyRule, attributes: AccessAttributes): boolean {
   if (!includesOrAll(rule.verbs, attributes.verb)) return false
   if (!attributes.isResource)

@@ -1,6 +1,5 @@
 /**
- * Permissions that another server gives: it answers a SubjectAccessReview for what nobody before it has
- * decided.
+ * The webhook authorizer delegates decisions to a remote server through SubjectAccessReviews.
  * Source: k8s.io/apiserver plugin/pkg/authorizer/webhook.
  */
 import { definitionType } from '../../api/cel/definition-type.ts'
@@ -16,14 +15,12 @@ import { Remembered, type Webhook } from '../webhook.ts'
 import type { AccessAttributes, Authorizer, Decision } from './authorizer.ts'
 
 export interface WebhookRules {
-  /** How long answers hold. */
+  /** How long decisions are cached. */
   readonly allowedTtlMs: number
   readonly refusedTtlMs: number
-  /** Without an answer the request is refused, whatever others would say; else the others decide. */
+  /** Deny the request if the call fails, instead of deferring to the next authorizer. */
   readonly isFailureDenial?: boolean | undefined
-  /**
-   * CEL expressions over `request`, a SubjectAccessReview's spec (v1). Where one is false nobody is asked.
-   */
+  /** CEL expressions over `request`, a v1 SubjectAccessReviewSpec. The webhook is skipped if any is false. */
   readonly matchConditions?: readonly string[] | undefined
 }
 
@@ -45,7 +42,7 @@ export class WebhookAuthorizer implements Authorizer {
   readonly #remembered: Remembered<Decision>
   readonly #conditions: readonly Program[]
 
-  /** @throws CompileError for a condition that cannot work */
+  /** @throws CompileError if a match condition is invalid */
   constructor(parts: WebhookAuthorizerParts) {
     this.#parts = parts
     this.#remembered = new Remembered(parts.clock)
@@ -62,7 +59,7 @@ export class WebhookAuthorizer implements Authorizer {
     return this.#parts.isFailureDenial ? { allowed: false, isDenied: true, reason: '' } : noOpinion
   }
 
-  /** One that is false decides, whatever others fail with. */
+  /** A false condition takes precedence over errors in the others. */
   #matching(attributes: AccessAttributes): boolean | 'failed' {
     if (this.#conditions.length === 0) return true
     const variables = new Map([['request', fromJson(specOf(attributes, 'v1'), requestType)]])
@@ -72,7 +69,7 @@ export class WebhookAuthorizer implements Authorizer {
         if (program.evaluate(variables) === false) return false
       } catch (error) {
         if (!(error instanceof CelError)) throw error
-        this.#parts.log.warn('a condition of the authorization webhook fails', { error: error.message })
+        this.#parts.log.warn('failed to evaluate authorization webhook match condition', { error: error.message })
         failed = true
       }
     }
@@ -91,7 +88,7 @@ export class WebhookAuthorizer implements Authorizer {
       this.#remembered.set(question, decision, decision.allowed ? allowedTtlMs : refusedTtlMs)
       return decision
     } catch (error) {
-      log.warn('the authorization webhook cannot be asked', { error: messageOf(error) })
+      log.warn('failed calling authorization webhook', { error: messageOf(error) })
       return this.#failure
     }
   }
@@ -99,7 +96,7 @@ export class WebhookAuthorizer implements Authorizer {
 
 const noOpinion: Decision = { allowed: false, reason: '' }
 
-/** What an answered SubjectAccessReview says. Pure. */
+/** Parses a SubjectAccessReview status. */
 export function decisionOf(status: unknown): Decision {
   const isDenied = fieldOf(status, 'denied') === true
   return {

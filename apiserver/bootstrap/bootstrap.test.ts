@@ -13,7 +13,7 @@ function worldOf(): ServerWorld {
 
 const slicePath = '/apis/discovery.k8s.io/v1/namespaces/default/endpointslices'
 
-void t.test('apiservers that start at once agree, and a later one finds nothing to write', async (t) => {
+void t.test('concurrent bootstraps converge, and a later one writes nothing', async (t) => {
   const world = worldOf()
   const servers = await Promise.all(['a1', 'a2', 'a3'].map((name) => world.settle(world.launch(name))))
   t.ok(await world.world.runUntil(() => servers.every((server) => server.isReady()), 10_000))
@@ -38,7 +38,7 @@ void t.test('apiservers that start at once agree, and a later one finds nothing 
   await world.close()
 })
 
-void t.test('an apiserver that dies leaves the endpoints, one that closes leaves them at once', async (t) => {
+void t.test('an API server is removed from the endpoints eventually after a crash, and immediately on shutdown', async (t) => {
   const world = await worldOf().start('a1')
   const second = await world.settle(world.launch('a2'))
   await world.world.runUntil(() => second.isReady(), 5_000)
@@ -53,7 +53,7 @@ void t.test('an apiserver that dies leaves the endpoints, one that closes leaves
   await world.close()
 })
 
-void t.test('a new cluster has a default class; who deletes it is not given it again', async (t) => {
+void t.test('a new cluster has a default StorageClass, which is not recreated after deletion', async (t) => {
   const path = '/apis/storage.k8s.io/v1/storageclasses'
   const world = await worldOf().start('a1')
   const standard = await world.call('GET', `${path}/standard`)
@@ -90,7 +90,7 @@ void t.test('replicas on one host get a slice per port', (t) => {
   t.end()
 })
 
-void t.test('defaults that are missing are added, what people added stays, and opting out is heard', (t) => {
+void t.test('reconciliation adds missing defaults, keeps user additions and respects opt-out', (t) => {
   const wanted = asObject({ metadata: {}, rules: [{ verbs: ['get'] }, { verbs: ['list'] }] })
   const edited = asObject({ metadata: {}, rules: [{ verbs: ['own'] }, { verbs: ['get'] }] })
   t.same(withDefaults(edited, wanted, 'rules')['rules'], [
@@ -105,7 +105,7 @@ void t.test('defaults that are missing are added, what people added stays, and o
   t.end()
 })
 
-void t.test('view is part of edit, edit of admin, and nothing of them is more than cluster-admin', (t) => {
+void t.test('cluster-admin covers admin, admin covers edit, and edit covers view', (t) => {
   const rules = (name: string) => clusterRoleData.find((role) => role.name === name)?.rules ?? []
   t.same(uncovered(rules('edit'), rules('view')), [])
   t.same(uncovered(rules('admin'), rules('edit')), [])

@@ -1,7 +1,7 @@
 /**
- * What every apiserver sees to when it starts: namespaces, RBAC defaults, priority classes, flow control
- * objects, Service `kubernetes`, a default StorageClass. Every step is idempotent and compare-and-swapped, so
- * any number of replicas may run it at once; on a cluster that has everything it only reads.
+ * Ensures the system objects at startup: namespaces, default RBAC, priority classes, flow control objects,
+ * the `kubernetes` Service and a default StorageClass. Every step is idempotent and uses compare-and-swap, so
+ * replicas can bootstrap concurrently. Nothing is written if the objects are up to date.
  */
 import { configMaps } from '../../api/core/config-map.ts'
 import { namespaces } from '../../api/core/namespace.ts'
@@ -30,13 +30,13 @@ import { ensureFlowObjects } from './flow-control.ts'
 import { namespaceObjects, priorityClassObjects } from './system-objects.ts'
 import { createIfMissing, ensureObject } from './writer.ts'
 
-/** Writes in flight at once; they share the store's group commits. */
+/** Concurrent writes are batched by the store's group commit. */
 const parallelMax = 32
 
-/** A list of rules or subjects that defaults are added to. */
+/** The list field that defaults are merged into. */
 type Gathered = 'rules' | 'subjects'
 
-/** Brings the system objects into being. @throws StoreError, ApiError: try again */
+/** @throws StoreError or ApiError, after which the caller should retry */
 export async function bootstrap(parts: Parts): Promise<void> {
   await ensureAll(parts, anyKind(namespaces), namespaceObjects())
   await Promise.all([
@@ -83,7 +83,7 @@ async function ensureOne(
   await ensureObject(parts, kind, object, (current) => withDefaults(current, object, gathered))
 }
 
-/** `current` with the defaults it lacks; itself when it has all or does not want them. Pure. */
+/** Adds missing defaults. Returns `current` itself if it is complete or has opted out of auto-update. */
 export function withDefaults(current: KubeObject, wanted: KubeObject, gathered: Gathered): KubeObject {
   if (current.metadata.annotations?.['rbac.authorization.kubernetes.io/autoupdate'] === 'false')
     return current
@@ -98,7 +98,7 @@ function listOf(value: unknown): readonly unknown[] {
   return isArray(value) ? value : []
 }
 
-/** ServiceCIDR `kubernetes`: the range of Service addresses, for people and tools to see. */
+/** The `kubernetes` ServiceCIDR, which publishes the configured Service IP range. */
 function serviceCidr(parts: Parts): KubeObject {
   return asObject({
     apiVersion: 'networking.k8s.io/v1',
@@ -108,7 +108,7 @@ function serviceCidr(parts: Parts): KubeObject {
   })
 }
 
-/** Where extension servers find the authority of client certificates. */
+/** The ConfigMap from which extension servers read the client CA. */
 function extensionAuthentication(parts: Parts): KubeObject {
   return asObject({
     apiVersion: 'v1',
@@ -118,7 +118,7 @@ function extensionAuthentication(parts: Parts): KubeObject {
   })
 }
 
-/** How they know requests that an API server passes on. */
+/** The settings that extension servers need to authenticate proxied requests. */
 function frontProxyData({ config }: Parts): Readonly<Record<string, string>> {
   const proxy = config.authentication?.frontProxy
   if (!proxy) return {}
@@ -132,10 +132,10 @@ function frontProxyData({ config }: Parts): Readonly<Record<string, string>> {
   }
 }
 
-/** Service `default/kubernetes`: the first address of the range, port 443. */
+/** The `default/kubernetes` Service, on port 443 of the first IP in the range. */
 function kubernetesService(parts: Parts): KubeObject {
   const [range] = parseIpRanges(parts.config.serviceCidr)
-  if (range === undefined) throw new Error('there is no range of Service addresses')
+  if (range === undefined) throw new Error('no Service IP range is configured')
   const clusterIP = firstAddress(range)
   return asObject({
     apiVersion: 'v1',

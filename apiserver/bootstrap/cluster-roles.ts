@@ -1,7 +1,7 @@
 /**
- * The default ClusterRoles, as data. Names and rules are those of kube-apiserver's bootstrap policy, cut to
- * the groups that are served here. `admin`, `edit` and `view` aggregate; their rules are what
- * the clusterrole-aggregation controller would compute from the parts below, so that they hold without it.
+ * The default ClusterRoles: kube-apiserver's bootstrap policy, limited to the groups that Skedia serves. The
+ * aggregated rules of `admin`, `edit` and `view` are precomputed, so these roles work without the
+ * clusterrole-aggregation controller.
  * Source: k8s.io/kubernetes plugin/pkg/auth/authorizer/rbac/bootstrappolicy/policy.go.
  */
 import type { PolicyRule } from '../../api/types.ts'
@@ -11,9 +11,9 @@ import { paths, rule } from './rules.ts'
 export interface RoleData {
   readonly name: string
   readonly rules: readonly PolicyRule[]
-  /** `rbac.authorization.k8s.io/aggregate-to-<target>`. */
+  /** Sets the label `rbac.authorization.k8s.io/aggregate-to-<target>`. */
   readonly aggregateTo?: 'admin' | 'edit' | 'view'
-  /** This role gathers the parts labelled for this target. */
+  /** Aggregates the roles labeled for this target. */
   readonly aggregates?: 'admin' | 'edit' | 'view'
 }
 
@@ -127,7 +127,7 @@ const proxyRules: readonly PolicyRule[] = [
 const discoveryPaths =
   '/api /api/* /apis /apis/* /healthz /livez /openapi /openapi/* /readyz /version /version/'
 
-/** Every default ClusterRole but the controllers' own. */
+/** Excludes the controller roles, which are in `controller-roles.ts`. */
 export const clusterRoleData: readonly RoleData[] = [
   { name: 'cluster-admin', rules: [rule('*', '*', '*'), paths('*', '*')] },
   { name: 'admin', aggregates: 'admin', rules: [...adminRules, ...editRules, ...viewRules] },

@@ -1,16 +1,16 @@
 /**
- * `system:controller:<name>`: what each controller may do with its own ServiceAccount. As data.
+ * The `system:controller:<name>` roles, each bound to that controller's ServiceAccount.
  * Source: k8s.io/kubernetes plugin/pkg/auth/authorizer/rbac/bootstrappolicy/controller_policy.go.
  */
 import type { PolicyRule } from '../../api/types.ts'
 import { rule } from './rules.ts'
 
 const events = rule('create patch update', 'core events', 'events')
-/** Storage drivers are on nodes, and called through them. */
+/** Storage drivers run on nodes and are called through the kubelet. */
 const storageDrivers = rule('create', 'core', 'nodes/storage')
 const readPods = rule('get list watch', 'core', 'pods')
 
-/** Controller → rules. */
+/** Keyed by controller name. */
 export const controllerRules: Readonly<Record<string, readonly PolicyRule[]>> = {
   'attachdetach-controller': [
     rule('list watch', 'core', 'persistentvolumeclaims persistentvolumes'),
@@ -19,13 +19,13 @@ export const controllerRules: Readonly<Record<string, readonly PolicyRule[]>> = 
     rule('list watch', 'core', 'pods'),
     events,
     rule('create delete get list watch', 'storage', 'volumeattachments'),
-    // From here on what upstream leaves to a driver's own attacher.
+    // Upstream grants the remaining rules to the CSI external-attacher.
     storageDrivers,
     rule('get', 'core', 'secrets'),
     rule('patch update', 'storage', 'volumeattachments volumeattachments/status'),
     rule('get list watch', 'storage', 'csidrivers csinodes'),
   ],
-  // What it signs and with what is in roles of kube-public and kube-system.
+  // Its access to ConfigMaps and Secrets comes from Roles in kube-public and kube-system.
   'bootstrap-signer': [events],
   'certificate-controller': [
     rule('delete get list watch', 'certificates', 'certificatesigningrequests'),
@@ -60,7 +60,7 @@ export const controllerRules: Readonly<Record<string, readonly PolicyRule[]>> = 
     events,
   ],
   'deployment-controller': [
-    // Upstream's sends whole Deployments where this one patches their revision.
+    // Unlike upstream, this controller patches the revision annotation, so it needs `patch`.
     rule('get list patch update watch', 'apps', 'deployments'),
     rule('patch update', 'apps', 'deployments/status'),
     rule('update', 'apps', 'deployments/finalizers'),
@@ -201,12 +201,12 @@ export const controllerRules: Readonly<Record<string, readonly PolicyRule[]>> = 
   'service-cidrs-controller': [
     rule('get list patch update watch', 'networking', 'servicecidrs'),
     rule('patch update', 'networking', 'servicecidrs/finalizers servicecidrs/status'),
-    // Upstream's API servers write these themselves.
+    // Upstream, the API server writes IPAddresses.
     rule('create delete get list watch', 'networking', 'ipaddresses'),
     events,
   ],
   'service-controller': [
-    // Upstream's writes its finalizer through the status.
+    // Needs `patch` for the finalizer, which upstream writes through the status subresource.
     rule('get list patch watch', 'core', 'services'),
     rule('patch update', 'core', 'services/status'),
     rule('list watch', 'core', 'nodes'),
@@ -221,7 +221,7 @@ export const controllerRules: Readonly<Record<string, readonly PolicyRule[]>> = 
     rule('create delete get list update watch', 'core', 'persistentvolumeclaims'),
     events,
   ],
-  // It deletes in kube-system alone, by a role there.
+  // Its permission to delete Secrets comes from a Role in kube-system.
   'token-cleaner': [events],
   'ttl-after-finished-controller': [rule('delete get list watch', 'batch', 'jobs'), events],
   'ttl-controller': [rule('list patch update watch', 'core', 'nodes'), events],

@@ -1,7 +1,7 @@
 /**
- * StorageClass `standard`: local folders on the nodes, so that claims work from the start, as in kind and
- * k3s. Made once in a cluster's life, and only where there is no class at all: whoever deletes it, or had
- * classes before, is not given it again. That it was looked into is noted on namespace kube-system.
+ * Creates the `standard` StorageClass, backed by node-local directories, so that claims work out of the box
+ * as in kind and k3s. It is created only if the cluster has no StorageClass. A marker on the kube-system
+ * namespace records that the check has run, so a deleted class is not recreated.
  */
 import { namespaces } from '../../api/core/namespace.ts'
 import { anyKind } from '../../api/meta/kind-definition.ts'
@@ -28,7 +28,7 @@ const standard = asObject({
   allowVolumeExpansion: true,
 })
 
-/** Makes the class where none ever was. After the namespaces. @throws StoreError, ApiError */
+/** Must run after the system namespaces exist. @throws StoreError, ApiError */
 export async function ensureDefaultStorageClass(parts: Parts): Promise<void> {
   const found = (await parts.storage.get(objectKey(namespaces, '', namespace)))?.object()
   if (found === undefined || found.metadata.annotations?.[doneAnnotation] !== undefined) return

@@ -1,6 +1,6 @@
 /**
- * Keeps the objects of priority and fairness: those of a fresh cluster are there, follow this release unless
- * somebody has taken them over, and every FlowSchema says whether its priority level exists.
+ * Reconciles the API Priority and Fairness objects. Creates the defaults, updates them to this release's
+ * specs unless a user has opted out, and sets each FlowSchema's `Dangling` condition.
  *
  * Source: k8s.io/kubernetes/pkg/registry/flowcontrol/ensurer;
  * k8s.io/apiserver/pkg/util/flowcontrol/apf_controller.go.
@@ -26,12 +26,12 @@ import { kindPrefix } from '../storage/keys.ts'
 import { asObject } from '../storage/parse.ts'
 import { ensureObject, statusScope } from './writer.ts'
 
-/** Without a change the objects are looked at this often. */
+/** The resync interval when nothing changes. */
 const lookMs = 60_000
 const loadWaitMs = 10_000
 const retryMs = 1_000
 
-/** Looks after the objects until the signal aborts. */
+/** Reconciles until the signal aborts. */
 export async function keepFlowObjects(parts: Parts, signal: AbortSignal): Promise<void> {
   const { clock, log } = parts.platform
   while (!signal.aborted) {
@@ -39,13 +39,13 @@ export async function keepFlowObjects(parts: Parts, signal: AbortSignal): Promis
       await ensureUntilChange(parts, signal)
     } catch (error) {
       if (signal.aborted) return
-      log.info('flow control objects are not looked after, trying again', { error: messageOf(error) })
+      log.info('failed to reconcile flow control objects, retrying', { error: messageOf(error) })
       await sleep(clock, retryMs, signal)
     }
   }
 }
 
-/** The watches begin before the round, so that no change is missed. */
+/** Starts the watches before reconciling, so that no change is missed. */
 async function ensureUntilChange(parts: Parts, signal: AbortSignal): Promise<void> {
   const kinds = [schemaKind, levelKind]
   for (const kind of kinds) await parts.cachers.for(kind).waitFor(0, loadWaitMs, signal)
@@ -72,7 +72,7 @@ async function ensureUntilChange(parts: Parts, signal: AbortSignal): Promise<voi
   }
 }
 
-/** One round. On a cluster that has everything it only reads. @throws StoreError, ApiError: try again */
+/** Reconciles once, writing only what differs. @throws StoreError, ApiError */
 export async function ensureFlowObjects(parts: Parts): Promise<void> {
   await ensureSpecs(parts, levelKind, priorityLevelObjects.map(asObject))
   await ensureSpecs(parts, schemaKind, flowSchemaObjects.map(asObject))
@@ -99,7 +99,7 @@ async function ensureSpecs(parts: Parts, kind: Kind, objects: readonly KubeObjec
   )
 }
 
-/** `current` as this release has it; itself when it is, or when somebody has taken it over. Pure. */
+/** Applies the default spec. Returns `current` itself if it is up to date or has opted out of auto-update. */
 export function withSpec(
   kind: Pick<Kind, 'setDefaults'>,
   current: KubeObject,
@@ -107,13 +107,13 @@ export function withSpec(
 ): KubeObject {
   const isMandatory = mandatoryNames.has(wanted.metadata.name ?? '')
   if (!isMandatory && current.metadata.annotations?.[autoUpdateAnnotation] !== 'true') return current
-  // The shares of `exempt` are the user's to set.
+  // Users may change the shares of the `exempt` level.
   if (wanted.kind === 'PriorityLevelConfiguration' && wanted.metadata.name === 'exempt') return current
   const next = kind.setDefaults(asObject({ ...current, spec: wanted['spec'] }))
   return JSON.stringify(next['spec']) === JSON.stringify(current['spec']) ? current : next
 }
 
-/** The schema with its condition `Dangling`; itself when that is right already. Pure. */
+/** Sets the `Dangling` condition. Returns the same object if it is already correct. */
 export function withDangling(
   schema: FlowSchema,
   levels: ReadonlySet<string | undefined>,

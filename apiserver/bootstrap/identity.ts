@@ -1,6 +1,7 @@
 /**
- * Which apiservers are alive. Each renews a Lease of its own in kube-system; each makes the endpoints of
- * Service `kubernetes` those of all whose Lease is fresh. A replica that dies leaves within `livenessMs`.
+ * Tracks live API servers. Each replica renews its own Lease in kube-system, and sets the endpoints of the
+ * `kubernetes` Service to the replicas with an unexpired Lease. A crashed replica is removed after
+ * `livenessMs`.
  * Source: KEP-1965; k8s.io/kubernetes pkg/controlplane/reconcilers/lease.go.
  */
 import { untilAborted } from '../../platform/signals.ts'
@@ -23,25 +24,25 @@ const namespace = 'kube-system'
 const identityLabel = 'apiserver.kubernetes.io/identity'
 const addressAnnotation = 'apiserver.skedia.dev/advertise-address'
 const renewMs = 10_000
-/** A store that does not answer must not keep a process from ending. */
+/** An unresponsive store must not block shutdown. */
 const goodbyeMs = 1_000
 /** A Lease that was not renewed for this long belongs to a dead replica. */
 const livenessMs = 30_000
 
-/** Renews the Lease and keeps the endpoints right until the signal aborts. */
+/** Renews the Lease and reconciles the endpoints until the signal aborts. */
 export async function runIdentity(parts: Parts, signal: AbortSignal): Promise<void> {
   while (!signal.aborted) {
     try {
       await renew(parts)
       await reconcileEndpoints(parts)
     } catch (error) {
-      parts.platform.log.warn('identity Lease or endpoints were not renewed', { error: messageOf(error) })
+      parts.platform.log.warn('failed to update the identity Lease or endpoints', { error: messageOf(error) })
     }
     await sleep(parts.platform.clock, renewMs, signal)
   }
 }
 
-/** Says goodbye, so that nobody is sent here any more. Errors do not matter: the Lease runs out. */
+/** Deletes this replica's Lease on shutdown. Best effort, since the Lease also expires. */
 export async function removeOwnLease(parts: Parts): Promise<void> {
   if (!parts.readiness.isBootstrapped) return
   const leave = async () => {
@@ -54,7 +55,7 @@ export async function removeOwnLease(parts: Parts): Promise<void> {
       (signal) => untilAborted(leave(), signal),
     )
   } catch (error) {
-    parts.platform.log.info('the identity Lease stays until it runs out', { error: messageOf(error) })
+    parts.platform.log.info('failed to delete the identity Lease; it will expire', { error: messageOf(error) })
   }
 }
 
@@ -96,8 +97,7 @@ async function reconcileEndpoints(parts: Parts): Promise<void> {
   const prefix = collectionPrefix(leases, namespace)
   const { objects } = await parts.storage.list({ prefix })
   const nowMs = parts.platform.clock.wallMs()
-  // An apiserver on loopback is reached by nobody else: it has no place among endpoints, and validation
-  // refuses it.
+  // Skip loopback addresses: pods cannot reach them, and endpoint validation rejects them.
   const alive = liveAddresses(
     objects.map((stored) => stored.object()),
     nowMs,
@@ -110,7 +110,7 @@ async function reconcileEndpoints(parts: Parts): Promise<void> {
   )
 }
 
-/** Addresses of the replicas whose Lease is fresh, in order of host and port. Pure. */
+/** Returns the addresses of replicas with an unexpired Lease, sorted by host and port. */
 export function liveAddresses(leaseObjects: readonly KubeObject[], nowMs: number): readonly Address[] {
   const found = leaseObjects.flatMap((lease) => {
     const text = lease.metadata.annotations?.[addressAnnotation]
@@ -141,7 +141,7 @@ async function reconcileSlices(parts: Parts, alive: readonly Address[]): Promise
   }
 }
 
-/** `kubernetes` for the smallest port, `kubernetes-<port>` for each other one. Pure. */
+/** The slice for the lowest port is named `kubernetes`, and the others `kubernetes-<port>`. */
 export function sliceObjects(alive: readonly Address[]): readonly KubeObject[] {
   return portsOf(alive).map((port, at) =>
     asObject({

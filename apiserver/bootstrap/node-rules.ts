@@ -1,4 +1,4 @@
-/** What a kubelet may do: role `system:node`. Source: upstream's bootstrappolicy NodeRules. */
+/** The rules of the `system:node` role. Source: upstream's bootstrappolicy NodeRules. */
 import type { PolicyRule } from '../../api/types.ts'
 import { rule } from './rules.ts'
 

@@ -1,4 +1,4 @@
-/** The default RBAC objects, made from the tables. */
+/** Builds the default RBAC objects from the role tables. */
 import type { KubeObject } from '../../api/kind.ts'
 import type { PolicyRule } from '../../api/types.ts'
 import { asObject } from '../storage/parse.ts'
@@ -18,10 +18,10 @@ interface Subject {
 
 const group = (name: string): Subject => ({ kind: 'Group', name })
 const user = (name: string): Subject => ({ kind: 'User', name })
-/** In kube-system. */
+/** A ServiceAccount in kube-system. */
 const account = (name: string): Subject => ({ kind: 'ServiceAccount', name })
 
-/** ClusterRoleBinding → role and subjects. */
+/** The role and subjects of each default ClusterRoleBinding. */
 const bindingData: readonly (readonly [string, readonly Subject[]])[] = [
   ['cluster-admin', [group('system:masters')]],
   ['system:monitoring', [group('system:monitoring')]],
@@ -90,7 +90,6 @@ const namespaceRoles: readonly NamespaceRole[] = [
   },
 ]
 
-/** Every default ClusterRole. */
 export function clusterRoleObjects(): readonly KubeObject[] {
   const controllers = Object.entries(controllerRules).map(([name, rules]) =>
     clusterRole({ name: `system:controller:${name}`, rules }),
@@ -98,7 +97,6 @@ export function clusterRoleObjects(): readonly KubeObject[] {
   return [...clusterRoleData.map(clusterRole), ...controllers]
 }
 
-/** Every default ClusterRoleBinding. */
 export function clusterRoleBindingObjects(): readonly KubeObject[] {
   const controllers = Object.keys(controllerRules).map((name) =>
     asObject({
@@ -121,7 +119,6 @@ export function clusterRoleBindingObjects(): readonly KubeObject[] {
   return [...own, ...controllers]
 }
 
-/** Every default Role. */
 export function roleObjects(): readonly KubeObject[] {
   return namespaceRoles.map(({ namespace, name, rules }) =>
     asObject({
@@ -133,7 +130,6 @@ export function roleObjects(): readonly KubeObject[] {
   )
 }
 
-/** Every default RoleBinding. */
 export function roleBindingObjects(): readonly KubeObject[] {
   return namespaceRoles
     .filter(({ subjects }) => subjects.length > 0)
@@ -188,7 +184,7 @@ function clusterRole(data: RoleData): KubeObject {
   })
 }
 
-/** `view` is part of `edit`, `edit` of `admin`. */
+/** `view` aggregates into `edit`, and `edit` into `admin`. */
 function wider(role: 'admin' | 'edit' | 'view'): string {
   return role === 'view' ? 'edit' : 'admin'
 }

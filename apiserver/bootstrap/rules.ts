@@ -1,7 +1,7 @@
-/** Short ways to write RBAC rules as data. */
+/** Shorthand for declaring RBAC rules. */
 import type { PolicyRule } from '../../api/types.ts'
 
-/** Groups by short names, as the tables write them. */
+/** The API group abbreviations used in the role tables. */
 export const groups = {
   core: '',
   admission: 'admissionregistration.k8s.io',
@@ -26,7 +26,7 @@ export const groups = {
   storage: 'storage.k8s.io',
 } as const
 
-/** `rule('get list', 'core', 'pods services')`: verbs, groups and resources separated by blanks. */
+/** Builds a rule from space-separated lists, as in `rule('get list', 'core', 'pods services')`. */
 export function rule(verbs: string, apiGroups: string, resources: string, names?: string): PolicyRule {
   return {
     verbs: words(verbs),
@@ -36,7 +36,7 @@ export function rule(verbs: string, apiGroups: string, resources: string, names?
   }
 }
 
-/** A rule about paths that are no resources. */
+/** Builds a rule for non-resource URLs. */
 export function paths(verbs: string, urls: string): PolicyRule {
   return { verbs: words(verbs), nonResourceURLs: words(urls) }
 }

@@ -1,16 +1,13 @@
-/** Namespaces and priority classes that a fresh cluster has. */
+/** The system namespaces and priority classes. */
 import type { KubeObject } from '../../api/kind.ts'
 import { asObject } from '../storage/parse.ts'
 
-/** The namespaces that the system needs. */
 const systemNamespaces: readonly string[] = ['default', 'kube-node-lease', 'kube-public', 'kube-system']
 
-/** The namespaces' objects. */
 export function namespaceObjects(): readonly KubeObject[] {
   return systemNamespaces.map((name) => asObject({ apiVersion: 'v1', kind: 'Namespace', metadata: { name } }))
 }
 
-/** `system-cluster-critical`, `system-node-critical`. */
 export function priorityClassObjects(): readonly KubeObject[] {
   const classes = [
     {

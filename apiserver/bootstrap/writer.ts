@@ -1,4 +1,7 @@
-/** How bootstrap writes: through the registry, as the apiserver's own user, tolerant of other replicas. */
+/**
+ * Write helpers for bootstrap. They go through the registry as the API server's own user, and tolerate races
+ * with other replicas.
+ */
 import { isAlreadyExists, isNotFound } from '../../api/meta/status.ts'
 import type { Kind, KubeObject } from '../../api/kind.ts'
 import type { User } from '../authn/user.ts'
@@ -23,12 +26,12 @@ function scopeOf(kind: Kind, namespace: string): WriteScope {
   }
 }
 
-/** For the status of cluster-scoped objects. */
+/** The scope for status updates of cluster-scoped objects. */
 export function statusScope(kind: Kind): WriteScope {
   return { ...scopeOf(kind, ''), subresource: 'status' }
 }
 
-/** Creates an object unless it is there. @returns false when it was there */
+/** @returns false if the object already exists */
 export async function createIfMissing(parts: Parts, kind: Kind, object: KubeObject): Promise<boolean> {
   try {
     await createObject(parts.registry, scopeOf(kind, object.metadata.namespace ?? ''), object)
@@ -39,10 +42,7 @@ export async function createIfMissing(parts: Parts, kind: Kind, object: KubeObje
   }
 }
 
-/**
- * Changes an object if it is there; creates `missing` if it is not. A change to the same state writes
- * nothing.
- */
+/** Updates an object, or creates `missing` if it does not exist. A no-op update writes nothing. */
 export async function ensureObject(
   parts: Parts,
   kind: Kind,
@@ -59,7 +59,6 @@ export async function ensureObject(
   }
 }
 
-/** Deletes an object if it is there. */
 export async function deleteIfPresent(
   parts: Parts,
   kind: Kind,

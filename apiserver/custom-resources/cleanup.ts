@@ -1,6 +1,6 @@
 /**
- * A CustomResourceDefinition goes with all of its instances: each is deleted, those with finalizers are
- * waited for, and with the last one goes the finalizer that holds the definition.
+ * Finalizes a deleted CRD: deletes its custom resources, waits for their finalizers, and then removes the
+ * CRD's cleanup finalizer.
  * Source: apiextensions-apiserver pkg/controller/finalizer/crd_finalizer.go.
  */
 import type { Kind, KubeObject } from '../../api/kind.ts'
@@ -22,7 +22,7 @@ const batchMax = 500
 
 type ScopeOf = (subresource: string, kind?: Kind, namespace?: string) => WriteScope
 
-/** A definition whose deletion was asked for: held until its instances are gone. Pure. */
+/** Adds the cleanup finalizer and the Terminating condition. */
 export function markForCleanup(object: KubeObject, now: string): KubeObject {
   const { metadata } = object
   const finalizers = metadata.finalizers ?? []
@@ -45,7 +45,7 @@ function withTerminating(
   return { ...object, status: { ...status, conditions } }
 }
 
-/** Returns when the definition is free to go, or the signal aborts. */
+/** Resolves when cleanup is complete or the signal aborts. */
 export async function removeInstances(
   parts: CustomResourceParts,
   kind: Kind,
@@ -83,7 +83,7 @@ export async function removeInstances(
   }
 }
 
-/** No plugin is asked: whoever may delete the definition may delete what it defines. */
+/** Skips admission: permission to delete a CRD implies permission to delete its instances. */
 async function removeInstance(
   parts: CustomResourceParts,
   kind: Kind,
@@ -105,7 +105,7 @@ async function removeInstance(
   }
 }
 
-/** Takes the finalizer off. */
+/** Removes the cleanup finalizer. */
 export async function release(parts: RegistryParts, definition: string, scopeOf: ScopeOf): Promise<void> {
   try {
     await updateObject(parts, scopeOf('finalize'), definition, {

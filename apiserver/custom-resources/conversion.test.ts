@@ -1,6 +1,4 @@
-/**
- * Conversion webhooks from the outside: a server that converts widgets between `size` (v1) and `length` (v2).
- */
+/** Tests conversion webhooks with a server that converts between `size` (v1) and `length` (v2). */
 import t from 'tap'
 import type { HttpRequest } from '../../platform/network.ts'
 import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
@@ -45,7 +43,7 @@ function convert(object: Body, apiVersion: unknown): Json {
   }
 }
 
-/** An apiserver, the definition, and a webhook; `calls` has the number of objects of each review. */
+/** Starts an API server with the CRD and its webhook. `calls` records the object count of each review. */
 async function started(change: (object: Json) => Json = (object) => object) {
   const simulation = { world: new SimWorld(5n), identity: simIdentity, tokenKey: simTokenKey }
   const world = await new ServerWorld(simulation).start()
@@ -76,7 +74,7 @@ async function started(change: (object: Json) => Json = (object) => object) {
   return { world, calls }
 }
 
-void t.test('objects are read and written in each version, whichever is stored', async (t) => {
+void t.test('objects can be read and written in any version, regardless of the storage version', async (t) => {
   const { world, calls } = await started()
   for (const name of ['a', 'b', 'c']) await world.call('POST', pathOf('v1'), widget('v1', name, { size: 1 }))
   t.same(calls, [], 'nothing to convert')
@@ -97,7 +95,7 @@ void t.test('objects are read and written in each version, whichever is stored',
   await world.close()
 })
 
-void t.test('a watch gives its own version', async (t) => {
+void t.test('a watch returns objects in the requested version', async (t) => {
   const { world } = await started()
   const { json } = await world.call('GET', pathOf('v1'))
   const from = String(json['metadata']?.['resourceVersion'])
@@ -116,7 +114,7 @@ void t.test('a watch gives its own version', async (t) => {
 })
 
 void t.test(
-  'a webhook that changes what is not its own is refused, and the stored version is still served',
+  'an invalid conversion is rejected, and the storage version is still served',
   async (t) => {
     const { world } = await started((object) => ({
       ...object,
@@ -134,7 +132,7 @@ void t.test(
   },
 )
 
-void t.test('an object keeps its fields when another version becomes the stored one', async (t) => {
+void t.test('an object keeps its fields when the storage version changes', async (t) => {
   const { world } = await started()
   await world.call('POST', pathOf('v1'), widget('v1', 'a', { size: 1 }))
   const versions = converted.spec.versions.map((version) => ({ ...version, storage: !version['storage'] }))

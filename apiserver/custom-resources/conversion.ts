@@ -1,7 +1,6 @@
 /**
- * Versions of a custom resource converted by a webhook (ConversionReview v1): many objects in one call, and
- * of what comes back only the content, labels and annotations are taken. What the webhook does not do right
- * is an error that names it; nothing is served half converted.
+ * Converts custom resources in batches through a webhook (ConversionReview v1). The only metadata that the
+ * webhook can change is labels and annotations. An invalid response fails the whole batch.
  * Source: apiextensions-apiserver pkg/apiserver/conversion/webhook_converter.go.
  */
 import type { ConvertObjects } from '../../api/apiextensions/custom-kind.ts'
@@ -15,7 +14,7 @@ import type { WebhookClient } from '../webhooks/webhook-client.ts'
 
 const timeoutMs = 30_000
 
-/** The converter of a definition; undefined when its versions differ in nothing but their name. */
+/** Returns undefined unless the CRD's conversion strategy is Webhook. */
 export function webhookConverter(
   definition: CustomResourceDefinition,
   platform: { readonly random: Random; readonly webhooks: Pick<WebhookClient, 'ask'> },
@@ -45,10 +44,10 @@ interface Asked {
   readonly objects: readonly KubeObject[]
 }
 
-/** The objects of an answer, checked. Pure. @throws Error that says what is wrong with it */
+/** Validates a ConversionReview and returns its objects. @throws Error if it is invalid */
 export function convertedObjects(answer: unknown, asked: Asked): readonly KubeObject[] {
   const response = fieldOf(answer, 'response')
-  if (!isObject(response)) throw new Error('the answer has no response')
+  if (!isObject(response)) throw new Error('the ConversionReview has no response')
   if (response['uid'] !== asked.uid)
     throw new Error(
       `expected response.uid=${JSON.stringify(asked.uid)}, got ${JSON.stringify(response['uid'])}`,
@@ -65,7 +64,7 @@ export function convertedObjects(answer: unknown, asked: Asked): readonly KubeOb
 
 function checked(converted: unknown, original: KubeObject, apiVersion: string, index: number): KubeObject {
   const fail = (what: string) => new Error(`invalid converted object at index ${index}: ${what}`)
-  if (!isObject(converted)) throw fail('it is no object')
+  if (!isObject(converted)) throw fail('not an object')
   if (converted['apiVersion'] !== apiVersion)
     throw fail(`invalid apiVersion, expected=${apiVersion}, got=${String(converted['apiVersion'])}`)
   if (converted['kind'] !== original.kind)

@@ -1,4 +1,4 @@
-/** What following definitions and emptying them work with. */
+/** The dependencies of the CRD controller and finalizer. */
 import type { Platform } from '../../platform/platform.ts'
 import type { TaskGroup } from '../../platform/tasks.ts'
 import type { ReadSources } from '../cacher/fresh-objects.ts'

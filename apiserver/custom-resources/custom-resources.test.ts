@@ -19,7 +19,7 @@ function widget(name: string, spec: Readonly<Record<string, unknown>>, version =
   return { apiVersion: `example.test/${version}`, kind: 'Widget', metadata: { name }, spec }
 }
 
-/** A definition, posted and established. */
+/** Creates a CRD and waits until it is established. */
 async function define(world: ServerWorld, definition: ReturnType<typeof definitionOf>): Promise<void> {
   const created = await world.call('POST', definitions, definition)
   if (created.status !== 201) throw new Error(created.text)
@@ -41,12 +41,12 @@ function specOf({ json }: Answer): unknown {
   return json['spec']
 }
 
-void t.test('a definition is established within a second, and served at every replica', async (t) => {
+void t.test('a CRD is established within a second and served by every replica', async (t) => {
   const world = await started('a2')
   await define(world, definitionOf())
   const made = await world.call('POST', widgets, widget('a', { size: 3, typo: 1 }), { server: 'a2' })
   t.equal(made.status, 201, made.text)
-  t.same(specOf(made), { size: 3, color: 'red' }, 'unknown fields go, defaults come')
+  t.same(specOf(made), { size: 3, color: 'red' }, 'unknown fields are pruned and defaults are applied')
   t.match(made.headers['warning'], /unknown field \\"spec.typo\\"/)
   const groups = await world.call('GET', '/apis', undefined, { server: 'a2' })
   t.match(groups.text, /"name":"example.test"/)
@@ -55,7 +55,7 @@ void t.test('a definition is established within a second, and served at every re
   await world.close()
 })
 
-void t.test('what does not fit is refused as Kubernetes refuses it', async (t) => {
+void t.test('invalid objects are rejected with the upstream errors', async (t) => {
   const world = await started()
   await define(world, definitionOf())
   const wrong = await world.call('POST', widgets, widget('a', { size: 30 }))
@@ -82,7 +82,7 @@ void t.test('what does not fit is refused as Kubernetes refuses it', async (t) =
   await world.close()
 })
 
-void t.test('status and scale are endpoints of their own; generation counts the spec', async (t) => {
+void t.test('status and scale are subresources, and generation tracks spec changes', async (t) => {
   const world = await started()
   const scale = {
     specReplicasPath: '.spec.size',
@@ -110,7 +110,7 @@ void t.test('status and scale are endpoints of their own; generation counts the 
 })
 
 void t.test(
-  'server-side apply merges lists by their keys, and refuses fields that nobody declared',
+  'server-side apply merges lists by key and rejects undeclared fields',
   async (t) => {
     const world = await started()
     await define(world, definitionOf())
@@ -128,7 +128,7 @@ void t.test(
   },
 )
 
-void t.test('versions share their objects: each is read and written in any of them', async (t) => {
+void t.test('an object can be read and written in any served version', async (t) => {
   const world = await started()
   const versions = [
     widgetVersion({ name: 'v1', storage: false, deprecated: true }),
@@ -147,7 +147,7 @@ void t.test('versions share their objects: each is read and written in any of th
   await world.close()
 })
 
-void t.test('a name that another definition holds is not given, until that one goes', async (t) => {
+void t.test('a conflicting name is not accepted until the other CRD is deleted', async (t) => {
   const world = await started()
   await define(world, definitionOf())
   const names = { plural: 'gadgets', singular: 'gadget', kind: 'Widget', shortNames: ['gd'] }
@@ -167,7 +167,7 @@ void t.test('a name that another definition holds is not given, until that one g
   await world.close()
 })
 
-void t.test('a definition goes with its instances, and waits for those that something holds', async (t) => {
+void t.test('deleting a CRD deletes its instances and waits for their finalizers', async (t) => {
   const world = await started('a2')
   await define(world, definitionOf())
   const held = widget('held', { size: 1 })
@@ -187,11 +187,11 @@ void t.test('a definition goes with its instances, and waits for those that some
   t.equal((await world.call('GET', path)).status, 404)
   t.equal((await world.call('GET', widgets)).status, 404)
   await define(world, definitionOf())
-  t.same((await world.call('GET', widgets)).json['items'], [], 'the next of that name begins empty')
+  t.same((await world.call('GET', widgets)).json['items'], [], 'a recreated CRD has no instances')
   await world.close()
 })
 
-void t.test('OpenAPI tells of custom resources as soon as they are there', async (t) => {
+void t.test('OpenAPI includes a CRD as soon as it is established', async (t) => {
   const world = await started()
   const before = (await world.call('GET', '/openapi/v3')).json['paths']
   t.equal(before?.['apis/example.test/v1'], undefined)
@@ -216,7 +216,7 @@ void t.test('OpenAPI tells of custom resources as soon as they are there', async
   await world.close()
 })
 
-void t.test('a definition takes no built-in resource over, and takes none away with it', async (t) => {
+void t.test('a CRD cannot shadow or delete a built-in resource', async (t) => {
   const world = await started()
   const services = '/apis/apiregistration.k8s.io/v1/apiservices'
   const service = {

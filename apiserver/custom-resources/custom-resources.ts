@@ -1,11 +1,9 @@
 /**
- * Keeps the registry of kinds in step with the CustomResourceDefinitions, gives them their names and
- * conditions, and empties those that are going away. Every replica does all of it; the compare of each write
- * decides.
+ * The CRD controller. It syncs the kind registry with the CRDs, sets their accepted names and conditions, and
+ * finalizes deleted ones. It runs on every replica and relies on optimistic concurrency.
  *
- * Promises. What `catchUp` returns after holds every definition that was acknowledged before the call: a
- * client that hears "Established" from one replica finds the resource at each. A definition costs one reading
- * of its names until an object of it is asked for.
+ * A client that sees Established on one replica can use the resource on any replica, because `catchUp` loads
+ * every CRD acknowledged before the call. Schemas are compiled lazily, on the first request for the resource.
  */
 import { customKind, customKinds } from '../../api/apiextensions/custom-kind.ts'
 import { customResourceDefinitions } from '../../api/apiextensions/custom-resource-definition.ts'
@@ -38,7 +36,7 @@ const self: User = { name: 'system:apiserver', uid: '', groups: ['system:masters
 const retryMs = 1_000
 const batchMax = 500
 
-/** One definition as last seen. */
+/** The last observed state of a CRD. */
 interface Known {
   readonly revision: number
   readonly definition: CustomResourceDefinition
@@ -61,7 +59,7 @@ export class CustomResources {
   }
 
   /**
-   * The registry of kinds with every definition acknowledged before this call.
+   * Waits until the kind registry includes every CRD acknowledged before this call.
    * @throws StoreError; ApiError 504
    */
   async catchUp(signal: AbortSignal): Promise<void> {
@@ -74,17 +72,17 @@ export class CustomResources {
     this.#take(objects, revision)
   }
 
-  /** The same for documents about all kinds: old ones are better than none. */
+  /** A best-effort `catchUp` for discovery and OpenAPI, where a stale document is better than an error. */
   async tryCatchUp(signal: AbortSignal): Promise<void> {
     try {
       await this.catchUp(signal)
     } catch (error) {
       if (signal.aborted) throw error
-      this.#parts.platform.log.info('documents may lack new custom resources', { error: messageOf(error) })
+      this.#parts.platform.log.info('failed to sync CRDs; discovery and OpenAPI may be stale', { error: messageOf(error) })
     }
   }
 
-  /** Follows the definitions until the signal aborts. */
+  /** Watches CRDs until the signal aborts. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#parts.platform
     while (!signal.aborted) {
@@ -92,7 +90,7 @@ export class CustomResources {
         await this.#follow(signal)
       } catch (error) {
         if (signal.aborted) return
-        log.warn('custom resource definitions are followed anew', { error: messageOf(error) })
+        log.warn('restarting the CRD watch', { error: messageOf(error) })
       }
       await sleep(clock, retryMs, signal)
     }
@@ -125,9 +123,7 @@ export class CustomResources {
     }
   }
 
-  /**
-   * Brings the registry of kinds to a state of the definitions; an older one than the last is passed over.
-   */
+  /** Applies a snapshot of the CRDs to the kind registry, unless a newer one was already applied. */
   #take(objects: readonly StoredObject[], revision: number): void {
     if (revision < this.#revision) return
     this.#revision = revision
@@ -135,7 +131,7 @@ export class CustomResources {
     for (const stored of objects) {
       const name = nameOf(stored)
       gone.delete(name)
-      // Our own write may be known before the cache shows it.
+      // The cache may lag behind this replica's own writes.
       if ((this.#known.get(name)?.revision ?? 0) < stored.revision)
         this.#learn(name, stored.revision, withoutManagers(stored.object()))
       stored.forget()
@@ -162,7 +158,7 @@ export class CustomResources {
     if (known && this.#hasInstances(known.definition)) this.#parts.cachers.drop(storageKind(known.definition))
   }
 
-  /** Names and conditions of these definitions of a group, and of others that may wait for a name. */
+  /** Reconciles the status of the named CRDs, and of others in the group that are waiting for a name. */
   async #settle(group: string, names: ReadonlySet<string>, signal: AbortSignal): Promise<void> {
     for (const name of [...this.#known.keys()]) {
       if (signal.aborted) return
@@ -173,7 +169,7 @@ export class CustomResources {
     }
   }
 
-  /** The names that are taken in a definition's group: by other definitions, and by what is built in. */
+  /** Returns the names used by other CRDs and built-in resources in the same group. */
   #takenBeside({ metadata, spec }: CustomResourceDefinition): readonly CustomResourceDefinitionNames[] {
     const others = [...this.#known.values()]
       .map((known) => known.definition)
@@ -190,7 +186,7 @@ export class CustomResources {
     ]
   }
 
-  /** One that shares its name with a built-in resource has no objects of its own. */
+  /** A CRD whose name collides with a built-in resource has no instances. */
   #hasInstances({ spec }: CustomResourceDefinition): boolean {
     return !this.#parts.kinds.builtIn(spec.group).some(({ resource }) => resource === spec.names.plural)
   }
@@ -208,7 +204,7 @@ export class CustomResources {
         },
       })
       const revision = Number(object.metadata.resourceVersion)
-      // What the watch has brought meanwhile, a deletion too, is newer.
+      // Do not overwrite a newer update or deletion that the watch delivered in the meantime.
       if ((this.#known.get(name)?.revision ?? Infinity) < revision)
         this.#learn(name, revision, withoutManagers(object))
     } catch (error) {
@@ -216,9 +212,7 @@ export class CustomResources {
     }
   }
 
-  /**
-   * Deletes the instances of a definition that is going away, beside everything else, until they are gone.
-   */
+  /** Starts a background task that deletes the instances of a terminating CRD. */
   #empty(name: string): void {
     if (this.#leaving.has(name) || !this.#leavingDefinition(name)) return
     this.#leaving.add(name)
@@ -234,7 +228,7 @@ export class CustomResources {
     })
   }
 
-  /** The definition, while it is held for its instances. */
+  /** Returns the CRD if it is terminating and still has the cleanup finalizer. */
   #leavingDefinition(name: string): CustomResourceDefinition | undefined {
     const definition = this.#known.get(name)?.definition
     const { deletionTimestamp, finalizers = [] } = definition?.metadata ?? {}
@@ -252,17 +246,17 @@ export class CustomResources {
       else await release(this.#parts.registry, name, scopeOf)
     } catch (error) {
       signal.throwIfAborted()
-      this.#parts.platform.log.info('instances are removed again', { name, error: messageOf(error) })
+      this.#parts.platform.log.info('failed to delete custom resources, retrying', { name, error: messageOf(error) })
     }
   }
 }
 
-/** One that has all that it asked for needs no other look when its neighbours change. */
+/** A CRD whose names are all accepted needs no resync when others in its group change. */
 function hasItsNames({ status }: CustomResourceDefinition): boolean {
   return isConditionTrue(status?.conditions, 'NamesAccepted')
 }
 
-/** The definition without what is only of interest to those who write it, and as long as the rest. */
+/** Drops managedFields, which can be as large as the rest of the CRD. */
 function withoutManagers(object: KubeObject): CustomResourceDefinition {
   const { metadata, ...rest } = object
   return trusted<CustomResourceDefinition>({
@@ -271,7 +265,7 @@ function withoutManagers(object: KubeObject): CustomResourceDefinition {
   })
 }
 
-/** `example.com` of `widgets.example.com`: a definition's name says its group. */
+/** Derives the group from a CRD's name: `widgets.example.com` is in `example.com`. */
 function groupOf(stored: StoredObject): string {
   const name = nameOf(stored)
   return name.slice(name.indexOf('.') + 1)
@@ -294,7 +288,7 @@ function scopeOf(subresource: string, kind: Kind = definitions, namespace = ''):
   }
 }
 
-/** The kind in which instances lie in the store. */
+/** Returns the kind of the storage version. */
 function storageKind(definition: CustomResourceDefinition): Kind {
   const { versions } = definition.spec
   const version = versions.find(({ storage }) => storage) ?? { name: 'v1', served: true, storage: true }

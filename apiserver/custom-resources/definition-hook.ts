@@ -1,6 +1,6 @@
 /**
- * What a CustomResourceDefinition needs beyond the generic registry: its schemas are checked in steps, so
- * that a large one holds nobody up, and its deletion waits for its instances.
+ * The registry hook for CRDs. It validates schemas incrementally so that a large one does not block the event
+ * loop, and adds the cleanup finalizer on deletion.
  */
 import { partPath } from '../../api/apiextensions/definition-validation.ts'
 import { asSchema } from '../../api/apiextensions/json-schema.ts'
@@ -16,7 +16,7 @@ import { type Clock, sleep } from '../../platform/clock.ts'
 import { type ResourceHook, unprepared } from '../registry/hooks.ts'
 import { markForCleanup } from './cleanup.ts'
 
-/** Schemas looked at before others have their turn. */
+/** The number of schema nodes to validate before yielding. */
 const stepsAtOnce = 500
 
 export function definitionHook(clock: Clock): ResourceHook {
@@ -33,7 +33,7 @@ export function definitionHook(clock: Clock): ResourceHook {
   }
 }
 
-/** A schema that did not change is not checked again. @throws ApiError 422 */
+/** Skips unchanged schemas. @throws ApiError 422 */
 async function checkSchemas(clock: Clock, next: KubeObject, previous: KubeObject | undefined): Promise<void> {
   const { spec, metadata } = asKind('CustomResourceDefinition', next)
   const before = trusted<CustomResourceDefinition | undefined>(previous)?.spec.versions ?? []

@@ -1,4 +1,4 @@
-/** Test-only: a CustomResourceDefinition of the make that operators bring, small but with what they use. */
+/** Test fixture: a small CRD with the features that operators commonly use. */
 
 type Json = Readonly<Record<string, unknown>>
 
@@ -28,11 +28,11 @@ export interface DefinitionParts {
   readonly version?: Json
   readonly versions?: readonly Json[]
   readonly names?: Readonly<Record<string, string | readonly string[]>>
-  /** Replaces fields of the definition's own spec. */
+  /** Overrides fields of the CRD's spec. */
   readonly more?: Json
 }
 
-/** One version of a widget, `more` properties beside those that all have. */
+/** Builds a widget version. `more` adds schema properties. */
 export function widgetVersion(fields: Json, more: Json = {}, spec: Json = specSchema): Json {
   const own = { ...spec, properties: { ...Object(spec['properties']), ...more } }
   const status = { type: 'object', 'x-kubernetes-preserve-unknown-fields': true }

@@ -1,6 +1,6 @@
 /**
- * Definitions to look at, by their API group: within a group one after the other, since they compete for
- * names; several groups at once. What fails is looked at again a little later.
+ * A work queue of CRDs. Groups are processed concurrently, but CRDs within a group are processed serially
+ * because they compete for names. Failures are retried after a delay.
  */
 import { messageOf } from '../../platform/assert.ts'
 import { sleep } from '../../platform/clock.ts'
@@ -47,7 +47,7 @@ export class GroupQueue {
       await this.#work(group, names, signal)
     } catch (error) {
       signal.throwIfAborted()
-      this.#platform.log.info('names are looked at again', { group, error: messageOf(error) })
+      this.#platform.log.info('failed to reconcile CRD names, retrying', { group, error: messageOf(error) })
       await sleep(this.#platform.clock, retryMs, signal)
       failed = names
     } finally {

@@ -1,10 +1,10 @@
 /**
- * Which names a CustomResourceDefinition gets, and the conditions that say so. Pure.
+ * Computes a CRD's accepted names and conditions.
  *
- *     wanted names ──free in the group?──▶ NamesAccepted ──▶ Established, for good
+ *     requested names ──no conflict──▶ NamesAccepted ──▶ Established
  *
- * A name that another definition of the group holds, or a built-in resource, is not given; the rest is. Once
- * established a definition stays so, also when it later asks for a name that is taken.
+ * Each name is accepted unless another CRD or a built-in resource in the group uses it. An established CRD
+ * stays established, even if it later requests a conflicting name.
  * Source: apiextensions-apiserver
  * pkg/controller/{status/naming_controller,establish/establishing_controller}.go.
  */
@@ -29,7 +29,7 @@ interface Taken {
   readonly kinds: ReadonlySet<string>
 }
 
-/** What the others of a group hold. */
+/** Collects the names in use. */
 function takenBy(names: readonly CustomResourceDefinitionNames[]): Taken {
   return {
     resources: new Set(
@@ -44,7 +44,7 @@ interface Accepted {
   readonly condition: CustomResourceDefinitionCondition
 }
 
-/** The names that a definition may have beside those that its group has already. */
+/** Accepts each requested name that is not already in use. */
 export function acceptNames(
   definition: CustomResourceDefinition,
   others: readonly CustomResourceDefinitionNames[],
@@ -122,10 +122,7 @@ function approvalCondition(
   }
 }
 
-/**
- * The status that a definition should have beside these names of its group; the same one where nothing
- * changes.
- */
+/** Computes the desired status from the names in use. Returns the same reference if nothing changed. */
 export function plannedStatus(
   definition: CustomResourceDefinition,
   others: readonly CustomResourceDefinitionNames[],
@@ -146,7 +143,6 @@ export function plannedStatus(
   return deepEqual(next, status) ? status : next
 }
 
-/** True for a definition whose resources are served. */
 export function isServed({ status }: CustomResourceDefinition): boolean {
   return (
     isConditionTrue(status?.conditions, 'NamesAccepted') || isConditionTrue(status?.conditions, 'Established')

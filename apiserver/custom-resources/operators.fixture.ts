@@ -1,7 +1,4 @@
-/**
- * Test-only: definitions as operators bring them: one with the features of a certificate manager's, and large
- * ones.
- */
+/** Test fixtures: a CRD modeled on a certificate operator's, and very large CRDs. */
 
 const condition = {
   type: 'object',
@@ -20,7 +17,7 @@ const certificateSpec = {
     { rule: 'self.secretName == oldSelf.secretName', message: 'secretName is immutable' },
     {
       rule: 'has(self.dnsNames) || has(self.commonName)',
-      messageExpression: "'certificate for ' + self.secretName + ' names nobody'",
+      messageExpression: "'certificate for ' + self.secretName + ' has no subject'",
     },
   ],
   properties: {
@@ -75,7 +72,7 @@ export const certificates = definition('certificates', 'Certificate', certificat
   ],
 })
 
-/** A definition with `count` described fields, some 130 bytes each: monitoring operators bring 6,000. */
+/** Builds a CRD with `count` documented fields of about 130 bytes each. Monitoring operators have 6,000. */
 export function largeDefinition(count: number) {
   const description = 'What this field is for, in a sentence as long as generators usually write it.'
   const groups = Array.from({ length: Math.ceil(count / 50) }, (_, group) => {

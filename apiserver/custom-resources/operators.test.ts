@@ -1,4 +1,4 @@
-/** What operators do with their resources, from the outside. */
+/** Tests typical operator workflows through the API. */
 import t from 'tap'
 import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import { ServerWorld } from '../server.fixture.ts'
@@ -17,7 +17,7 @@ async function started(definition: object): Promise<ServerWorld> {
   return world
 }
 
-void t.test('a certificate is requested, made ready, shown, found, and keeps its rules', async (t) => {
+void t.test('a certificate resource supports status, tables, selectors and validation rules', async (t) => {
   const world = await started(certificates)
   const spec = { secretName: 'web-tls', dnsNames: ['a.test'], issuerRef: { name: 'ca' }, port: 'https' }
   const object = { apiVersion: 'operators.test/v1', kind: 'Certificate', metadata: { name: 'web' }, spec }
@@ -38,11 +38,11 @@ void t.test('a certificate is requested, made ready, shown, found, and keeps its
   const moved = await world.call('PATCH', web, { spec: { secretName: 'other' } }, merge)
   t.match([moved.status, moved.json['message']], [422, /secretName is immutable/])
   const unnamed = await world.call('PATCH', web, { spec: { dnsNames: null } }, merge)
-  t.match([unnamed.status, unnamed.json['message']], [422, /certificate for web-tls names nobody/])
+  t.match([unnamed.status, unnamed.json['message']], [422, /certificate for web-tls has no subject/])
   await world.close()
 })
 
-void t.test('a definition of 800 kB is served like a small one', async (t) => {
+void t.test('serves an 800 kB CRD', async (t) => {
   const definition = largeDefinition(6_000)
   t.ok(JSON.stringify(definition).length > 700_000)
   const world = await started(definition)

@@ -1,6 +1,6 @@
 /**
- * Discovery: aggregated (v2, v2beta1) for clients whose Accept asks for it, else the legacy documents.
- * Documents are made when first asked for and kept until the kinds change; the aggregated ones have ETags.
+ * Serves aggregated discovery (v2, v2beta1) or legacy discovery, depending on the Accept header. Documents
+ * are built lazily and cached until the served kinds change. Aggregated documents have ETags.
  * Source: k8s.io/apiserver pkg/endpoints/discovery, KEP-3352.
  */
 import { notAcceptable } from '../../api/meta/status.ts'
@@ -48,7 +48,7 @@ export class Discovery {
     this.#serverAddress = serverAddress
   }
 
-  /** The response to a discovery path; undefined when the path is none. @throws ApiError 406 */
+  /** Returns undefined if `path` is not a discovery path. @throws ApiError 406 */
   serve(path: string, headers: Readonly<Record<string, string>>): HttpResponse | undefined {
     const segments = path.split('/').filter((segment) => segment !== '')
     const [root, group, version, ...more] = segments
@@ -65,7 +65,7 @@ export class Discovery {
     return this.#groups
   }
 
-  /** Forgets the documents of kinds that were served before. */
+  /** Invalidates the cached documents if the served kinds have changed. */
   #refresh(): void {
     const version = `${this.#kinds.version} ${this.#remote?.version ?? 0}`
     if (this.#version === version) return

@@ -1,6 +1,6 @@
 /**
- * Which groups, versions and resources are served, in the shapes of discovery. The
- * order is upstream's: core first, then groups by priority, versions newest and most stable first.
+ * Builds the discovery entries for groups, versions and resources. As in upstream, the core group comes
+ * first, followed by the others in priority order.
  */
 import { groupPriority } from '../../api/group-priorities.ts'
 import { subresourcesOf } from '../../api/meta/kind-definition.ts'
@@ -11,13 +11,13 @@ import type { RemoteDiscovery } from '../aggregation/aggregator.ts'
 export interface ServedVersion {
   readonly version: string
   readonly kinds: readonly Kind[]
-  /** What another server says that it serves; `kinds` is then empty. */
+  /** The resources reported by an extension server. If set, `kinds` is empty. */
   readonly remote?: readonly APIResource[]
 }
 
 export interface ServedGroup {
   readonly group: string
-  /** Preferred first. */
+  /** The preferred version comes first. */
   readonly versions: readonly ServedVersion[]
 }
 
@@ -41,7 +41,7 @@ export function servedGroups(served: readonly Kind[]): readonly ServedGroup[] {
     }))
 }
 
-/** With the group versions of other servers: where their APIServices' priorities place them. */
+/** Merges in the extension servers' group versions, ordered by APIService priority. */
 export function withRemote(
   own: readonly ServedGroup[],
   remote: readonly RemoteDiscovery[],
@@ -67,7 +67,7 @@ export function withRemote(
   ].sort((a, b) => b.priority - a.priority)
 }
 
-/** `v2` before `v1` before `v1beta1` before `v1alpha1`. */
+/** Sorts by Kubernetes version priority: `v2`, `v1`, `v1beta1`, `v1alpha1`. */
 function compareVersions(a: string, b: string): number {
   return versionWeight(b) - versionWeight(a)
 }
@@ -79,7 +79,7 @@ function versionWeight(version: string): number {
   return stability * 1_000_000 + Number(match[1]) * 1_000 + Number(match[3] ?? 0)
 }
 
-/** `apps/v1`, `v1`. */
+/** For example `apps/v1`, or `v1` for the core group. */
 export function groupVersionText(group: string, version: string): string {
   return group === '' ? version : `${group}/${version}`
 }
@@ -122,7 +122,7 @@ export function aggregatedResources(kinds: readonly Kind[]): readonly unknown[] 
   }))
 }
 
-/** The same from the APIResourceList of another server, whose subresources follow their resource. */
+/** Converts an extension server's APIResourceList to the aggregated format, nesting the subresources. */
 export function aggregatedRemote(
   api: { group: string; version: string },
   all: readonly APIResource[],

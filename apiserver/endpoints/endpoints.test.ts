@@ -14,7 +14,7 @@ function clock() {
   return world.startProcess({ name: 'a1', machine: world.machine('a1') }).platform.clock
 }
 
-void t.test('health says which check fails to everybody, and why at the check itself', async (t) => {
+void t.test('health endpoints name a failed check, and only its own path gives the reason', async (t) => {
   const world = new ServerWorld({ world: new SimWorld(7n), identity: simIdentity, tokenKey: simTokenKey })
   await world.start()
   const nobody = { user: '' }
@@ -31,7 +31,7 @@ void t.test('health says which check fails to everybody, and why at the check it
   await world.close()
 })
 
-void t.test('requests to the store are counted by what they do and to what', async (t) => {
+void t.test('store requests are counted by operation and resource', async (t) => {
   const metrics = createNodeMetrics()
   const memory = new MemoryStore()
   const store = measuredStore(memory, clock(), metrics)
@@ -62,7 +62,7 @@ void t.test('requests to the store are counted by what they do and to what', asy
   t.match(text, 'etcd_request_duration_seconds_count{operation="list",type="pods"} 1')
 })
 
-void t.test('admission plugins are measured, and what they refuse', async (t) => {
+void t.test('admission metrics record latency and rejections', async (t) => {
   const metrics = createNodeMetrics()
   const refusing = { name: 'No', validate: () => Promise.reject(new Error('no')) }
   const chain = admissionChain([refusing], pluginTimer({ clock: clock(), metrics }))

@@ -1,23 +1,23 @@
 /** The metrics of the health checks. */
 import type { Metrics } from '../../platform/metrics.ts'
 
-/** What came of each check, for `/metrics/slis`. */
+/** Records health check results for `/metrics/slis`. */
 export class HealthRecord {
   readonly #metrics: Metrics
   readonly #last
   readonly #total
 
-  /** `metrics`: for these alone. */
+  /** @param metrics a registry dedicated to the health checks */
   constructor(metrics: Metrics) {
     this.#metrics = metrics
     this.#last = metrics.gauge({
       name: 'kubernetes_healthcheck',
-      help: 'What came of a health check the last time: 1 is well.',
+      help: 'Result of the latest health check: 1 if it passed.',
       labels: ['name', 'type'],
     })
     this.#total = metrics.counter({
       name: 'kubernetes_healthchecks_total',
-      help: 'Health checks by what came of them.',
+      help: 'Number of health checks, by result.',
       labels: ['name', 'type', 'status'],
     })
   }

@@ -1,9 +1,8 @@
 /**
- * /livez, /healthz, /readyz: whole, `?verbose`, `?exclude=`, and one check by path. Live means that it
- * answers, whatever the store does; ready, that the store answers with a quorum and what the server needs is
- * there.
+ * Serves /livez, /healthz and /readyz, with `?verbose`, `?exclude=` and per-check paths. Liveness does not
+ * depend on the store. Readiness requires store quorum and completed initialization.
  *
- * Whoever may read the whole hears which check fails, and not why: that is at the check's own path.
+ * The root endpoints name a failed check but withhold the reason, which is served at the check's own path.
  * Source: k8s.io/apiserver/pkg/server/healthz.
  */
 import { messageOf } from '../../platform/assert.ts'
@@ -15,11 +14,11 @@ import { levelKind, schemaKind } from '../pipeline/fairness/stored-flows.ts'
 
 interface Check {
   readonly name: string
-  /** The problem, or undefined. */
+  /** Returns the reason for failure, or undefined if the check passes. */
   readonly run: (parts: Parts) => Promise<string | undefined>
 }
 
-/** A health check answers soon, whatever the store does. */
+/** Keeps health checks responsive when the store hangs. */
 const storeAnswerMs = 2_000
 
 const ping: Check = { name: 'ping', run: async () => undefined }
@@ -34,12 +33,12 @@ const store: Check = {
       )
       return undefined
     } catch (error) {
-      return `the store does not answer with a quorum: ${messageOf(error)}`
+      return `quorum read from the store failed: ${messageOf(error)}`
     }
   },
 }
 
-/** Objects that every server sees to when it starts. */
+/** A check that passes once bootstrap has completed. */
 function written(name: string, what: string): Check {
   return {
     name: `poststarthook/${name}`,
@@ -83,7 +82,7 @@ const checksByPath: Readonly<Record<string, readonly Check[]>> = {
   readyz: [...needed, shutdown],
 }
 
-/** The response to a health path; undefined when the path is none. */
+/** Returns undefined if the path is not a health endpoint. */
 export async function serveHealth(
   parts: Parts,
   path: string,

@@ -1,4 +1,4 @@
-/** Paths that are about no resource: health, version, metrics, discovery, OpenAPI, OpenID. */
+/** Routes non-resource paths: health, version, metrics, discovery, OpenAPI and OpenID. */
 import { pageNotFound } from '../../api/meta/status.ts'
 import type { HttpResponse } from '../../platform/network.ts'
 import type { Discovery } from '../discovery/discovery.ts'
@@ -57,7 +57,7 @@ async function metrics(parts: Parts): Promise<HttpResponse> {
   return text(await parts.platform.metrics.expose())
 }
 
-/** In Prometheus' format. */
+/** A response in the Prometheus text format. */
 function text(body: string): HttpResponse {
   return { status: 200, headers: { 'content-type': 'text/plain; version=0.0.4; charset=utf-8' }, body }
 }

@@ -1,10 +1,10 @@
-/** OpenID discovery of the ServiceAccount issuer, so that others can verify our tokens. */
+/** OpenID discovery for the ServiceAccount issuer, which lets external systems verify its tokens. */
 import { keyIdOf } from '../../platform/jwt.ts'
 import type { HttpResponse } from '../../platform/network.ts'
 import { rsaPublicJwk } from '../authn/jwk.ts'
 import type { Parts } from '../parts.ts'
 
-/** The response; undefined when the path is none of OpenID's. */
+/** Returns undefined if `path` is not an OpenID endpoint. */
 export function serveOpenId(parts: Parts, path: string): HttpResponse | undefined {
   const { serviceAccountIssuer: issuer, serviceAccountKey } = parts.config
   if (path === '/.well-known/openid-configuration')

@@ -1,16 +1,16 @@
-/** What is read off the server's parts when somebody asks for metrics, under upstream's names. */
+/** Server metrics that are collected at scrape time. The names match upstream. */
 import type { Kind } from '../../api/kind.ts'
 import type { Metrics } from '../../platform/metrics.ts'
 import type { Parts } from '../parts.ts'
 import { kindPrefix } from '../storage/keys.ts'
 import { versionInfo } from './version.ts'
 
-/** Exposes the watch caches and the build. */
+/** Registers the watch cache and build metrics. */
 export function exposeServer({ platform: { metrics }, cachers, kinds }: Parts): void {
   const labels = ['resource']
   const objects = metrics.gauge({
     name: 'apiserver_storage_objects',
-    help: 'Stored objects by resource, as the watch caches have them.',
+    help: 'Number of stored objects by resource, according to the watch caches.',
     labels,
   })
   const revisions = metrics.gauge({
@@ -25,7 +25,7 @@ export function exposeServer({ platform: { metrics }, cachers, kinds }: Parts): 
   })
   const received = metrics.counter({
     name: 'apiserver_watch_cache_events_received_total',
-    help: 'Changes that came from the store.',
+    help: 'Number of events received from the store.',
     labels,
   })
   const counted = new Map<string, number>()
@@ -33,7 +33,7 @@ export function exposeServer({ platform: { metrics }, cachers, kinds }: Parts): 
   metrics
     .gauge({
       name: 'kubernetes_build_info',
-      help: 'Always 1; the labels say what runs.',
+      help: 'Always 1, labeled with build information.',
       labels: ['git_version', 'major', 'minor', 'platform'],
     })
     .set(1, { git_version: gitVersion, major, minor, platform })
@@ -61,7 +61,7 @@ export function exposeServer({ platform: { metrics }, cachers, kinds }: Parts): 
 export function noteDeprecatedUse(metrics: Metrics, { group, version, resource }: Kind): void {
   const requested = metrics.gauge({
     name: 'apiserver_requested_deprecated_apis',
-    help: 'Deprecated resources that have been asked for.',
+    help: 'Deprecated APIs that have been requested.',
     labels: ['group', 'version', 'resource'],
   })
   requested.set(1, { group, version, resource })

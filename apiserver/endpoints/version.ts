@@ -3,7 +3,6 @@ import { version } from '../../platform/version.ts'
 
 const kubernetesVersion = 'v1.33.0'
 
-/** The document of /version. */
 export const versionInfo = {
   major: '1',
   minor: '33',

@@ -1,10 +1,9 @@
 /**
- * Custom resources as OpenAPI definitions: what their definition states, with apiVersion, kind and metadata,
- * and a list.
+ * Builds OpenAPI definitions from a CRD's schema, adding apiVersion, kind, metadata and a list type.
  *
- * Version 2 loses what kubectl's validation cannot read there: alternatives, and what stands below a field
- * that may be null or that keeps unknown fields.
- * Source: apiextensions-apiserver pkg/controller/openapi/{builder/builder,v2/conversion}.go. Pure.
+ * The v2 output omits what kubectl's validation cannot handle: combinators such as `oneOf`, and the children
+ * of fields that are nullable or preserve unknown fields.
+ * Source: apiextensions-apiserver pkg/controller/openapi/{builder/builder,v2/conversion}.go.
  */
 import { isObject } from '../../api/meta/json.ts'
 import { preserves, type Schema } from '../../api/apiextensions/json-schema.ts'
@@ -28,7 +27,7 @@ const typeMeta = {
 const objectMetaText = `Standard object's metadata. More info: ${conventions}#metadata`
 const listMetaText = `Standard list metadata. More info: ${conventions}#types-kinds`
 
-/** The name of a custom kind's definition: `com.example.v1.Widget`. */
+/** Returns the OpenAPI definition name, such as `com.example.v1.Widget`. */
 export function customDefinitionName({
   group,
   version,
@@ -89,7 +88,7 @@ function listSchema(kind: Kind, name: string, dialect: SchemaDialect): Json {
 
 const junctors = new Set(['allOf', 'anyOf', 'oneOf', 'not'])
 
-/** A schema as it is shown: its parts too, embedded resources with the fields that all resources have. */
+/** Recursively converts a schema for publishing. Embedded resources gain apiVersion, kind and metadata. */
 function publish(schema: Schema, dialect: SchemaDialect): Json {
   const isOld = dialect.version === 2
   const isOpen = isOld && (schema.nullable === true || preserves(schema))

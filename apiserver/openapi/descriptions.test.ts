@@ -17,7 +17,7 @@ void t.test('types and fields are described', async (t) => {
   })
 })
 
-void t.test('two types of one name are told apart by their groups', async (t) => {
+void t.test('types with the same name are distinguished by group', async (t) => {
   const descriptions = new Descriptions(() => table)
   t.equal(descriptions.ofField('io.k8s.api.core.v1.Event', 'reason'), "core's")
   t.equal(descriptions.ofField('io.k8s.api.events.v1.Event', 'reason'), "events'")

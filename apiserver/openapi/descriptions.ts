@@ -1,12 +1,12 @@
 /**
- * What fields are for, in Kubernetes' words: a table that the build makes (`tools/descriptions.mjs`), read
- * when a client first asks for a document.
+ * Kubernetes' type and field descriptions. `tools/descriptions.mjs` generates the table at build time, and it
+ * is loaded on first use.
  */
 
-/** By type, then field; '' is the type itself. */
+/** Keyed by type, then field. The field '' describes the type itself. */
 export type DescriptionTable = Readonly<Record<string, Readonly<Record<string, string>> | undefined>>
 
-/** Finds descriptions by the schema's names: `io.k8s.api.core.v1.Event`, `reason`. */
+/** Looks up descriptions by definition name, such as `io.k8s.api.core.v1.Event`. */
 export class Descriptions {
   readonly #read: () => DescriptionTable
   #table: DescriptionTable | undefined
@@ -15,12 +15,10 @@ export class Descriptions {
     this.#read = read
   }
 
-  /** Undefined where there is none. */
   ofType(definition: string): string | undefined {
     return this.#fields(definition)?.['']
   }
 
-  /** Undefined where there is none. */
   ofField(definition: string, field: string): string | undefined {
     return this.#fields(definition)?.[field]
   }

@@ -1,13 +1,12 @@
 /**
- * OpenAPI: v3 as an index and one document per group version, v2 as one document. Everything is made when
- * first asked for and kept as bytes. Hashes come from what a document is made of, so that the index costs
- * nothing.
+ * Serves OpenAPI. Documents are built lazily and cached as bytes.
  *
- * Custom resources come and go: a document of v3 is made again only when its own kinds changed, and the one
- * of v2 is put together from a part for all built-in kinds, one for each custom kind and one for each
- * aggregated API. The documents of v3 of aggregated APIs are in the index, and their own servers serve them.
+ * v3 has an index and one document per group version. Hashes are computed from a document's inputs, so
+ * serving the index builds no documents. A document is rebuilt only when its kinds change. Aggregated APIs
+ * appear in the index but serve their own documents.
  *
- * v2 comes as JSON and as gnostic's protobuf, which kubectl asks for.
+ * v2 is a single document, in JSON or gnostic protobuf. It is assembled from fragments: one for all built-in
+ * kinds, one per custom kind and one per aggregated API.
  */
 import { stringifyJson } from '../../api/meta/json-text.ts'
 import { listMetaName, objectMetaName } from '../../api/meta/schema.ts'
@@ -33,10 +32,12 @@ const v3Prefix = '#/components/schemas/'
 const v2Dialect = { refPrefix: '#/definitions/', version: 2 } as const
 const info = { title: 'Kubernetes', version: versionInfo.gitVersion }
 const protobufV2Type = 'application/com.github.proto-openapi.spec.v2@v1.0+protobuf'
-/** The same in letters that a media type may have: what the answer says, as kube-apiserver's does. */
+/**
+ * The requested type is not a valid media type, so the response uses this spelling, as kube-apiserver does.
+ */
 const protobufV2AnswerType = 'application/com.github.proto-openapi.spec.v2.v1.0+protobuf'
 const protobufTypes = new Set([protobufV2Type, protobufV2AnswerType])
-/** What every custom resource refers to. */
+/** Definitions referenced by every custom resource. */
 const metaDefinitions = [objectMetaName, listMetaName]
 const jsonRanges = new Set(['application/json', 'application/*', '*/*'])
 
@@ -53,7 +54,7 @@ interface Fragment {
   readonly paths: string
   readonly definitions: string
   readonly protobuf: Uint8Array
-  /** Of its paths and definitions. */
+  /** The keys of its paths and definitions. */
   readonly names: readonly string[]
 }
 
@@ -67,17 +68,14 @@ export class OpenApi {
   readonly #kinds: KindRegistry
   readonly #aggregator: Sources['aggregator']
   readonly #dialect: SchemaDialect
-  /** By path; the hash tells whether it still holds. */
+  /** Keyed by path. The hash detects stale entries. */
   readonly #documents = new Map<string, { readonly hash: string; readonly body: Uint8Array }>()
   readonly #fragments = new WeakMap<Kind, Fragment>()
   #builtIn: Fragment | undefined
   #parts: readonly Part[] = []
   #version = 0
 
-  /**
-   * Descriptions go into v3 alone: kubectl explains from it, and v2 stays small for those who only check
-   * types.
-   */
+  /** Only v3, which `kubectl explain` uses, includes descriptions. This keeps v2 small. */
   constructor(crypto: Pick<Crypto, 'digest'>, { kinds, aggregator }: Sources, descriptions?: Descriptions) {
     this.#dialect = { refPrefix: v3Prefix, version: 3, ...(descriptions ? { descriptions } : {}) }
     this.#kinds = kinds
@@ -85,7 +83,7 @@ export class OpenApi {
     this.#crypto = crypto
   }
 
-  /** The response to an OpenAPI path; undefined when the path is none. @throws ApiError 406 */
+  /** Returns undefined if the path is not an OpenAPI endpoint. @throws ApiError 406 */
   async serve(
     path: string,
     headers: Readonly<Record<string, string>>,
@@ -158,7 +156,7 @@ export class OpenApi {
     const etag = `"${hash}"`
     if (headers['if-none-match'] === etag) return { status: 304, headers: { etag, vary: 'Accept' } }
     if (isProtobuf) {
-      // A message may be cut: readers put together what comes twice.
+      // The fragments can be concatenated, because protobuf decoders merge repeated occurrences of a field.
       const body = this.#document('/openapi/v2 protobuf', hash, () =>
         concatBytes(this.#allFragments(remotes).map(({ protobuf }) => protobuf)),
       )
@@ -176,7 +174,7 @@ export class OpenApi {
     return encoder.encode(`${head},"paths":{${paths}},"definitions":{${definitions}}}`)
   }
 
-  /** The pieces of the v2 document. Of two that have a name, the earlier keeps it. */
+  /** Returns the v2 fragments. On a name collision, the earlier fragment wins. */
   #allFragments(remotes: readonly RemoteOpenApi[]): readonly Fragment[] {
     const kinds = this.#kinds.all()
     this.#builtIn ??= fragmentOf(
@@ -211,7 +209,7 @@ export class OpenApi {
   }
 }
 
-/** What a kind's part of a document depends on. */
+/** Identifies a kind and its schema for hashing. */
 function nameOf(kind: Kind): string {
   return `${kind.resource}:${kind.verbs.join('+')}${kind.schemaRevision ?? ''}`
 }
@@ -236,12 +234,12 @@ function encodeFragment(document: DocumentV2): Fragment {
   }
 }
 
-/** The definitions of custom kinds alone; what they refer to is built in. */
+/** Returns the definitions of custom kinds, without the built-in types that they reference. */
 function ownDefinitions(kinds: readonly Kind[], dialect: SchemaDialect) {
   return Object.fromEntries(kinds.flatMap((kind) => Object.entries(customSchemas(kind, dialect))))
 }
 
-/** The definitions of kinds with everything that they refer to. */
+/** Returns the definitions of the kinds and of all types that they reference. */
 function definitionsOf(kinds: readonly Kind[], dialect: SchemaDialect) {
   const custom = kinds.filter(({ schema }) => schema !== undefined)
   const roots = kinds

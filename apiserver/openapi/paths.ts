@@ -1,4 +1,4 @@
-/** The paths of a group version with their operations, as OpenAPI wants them. Pure. */
+/** Builds the OpenAPI paths and operations of a group version. */
 import { subresourcesOf } from '../../api/meta/kind-definition.ts'
 import type { Kind, Subresource, Verb } from '../../api/kind.ts'
 import { customDefinitionName } from './custom-schemas.ts'
@@ -32,7 +32,7 @@ const patchTypes = [
 ]
 const bodyTypes = ['application/json', 'application/yaml', 'application/vnd.kubernetes.protobuf']
 
-/** Custom resources have neither a strategic merge patch nor protobuf messages. */
+/** Custom resources support neither strategic merge patch nor protobuf. */
 function typesOf(kind: Kind, types: readonly string[]): readonly string[] {
   if (kind.schema === undefined) return types
   return types.filter((type) => !type.includes('strategic') && !type.includes('protobuf'))
@@ -43,7 +43,6 @@ export function rootPath(group: string, version: string): string {
   return group === '' ? `/api/${version}` : `/apis/${group}/${version}`
 }
 
-/** Paths of all kinds of one group version. */
 export function pathsOf(kinds: readonly Kind[], dialect: SchemaDialect): Json {
   const paths: Record<string, Json> = {}
   for (const kind of kinds) {
@@ -84,7 +83,7 @@ function pathItem(
   return item
 }
 
-/** The definition that an operation speaks of. */
+/** Returns the name of the definition that an operation uses. */
 function definitionFor(kind: Kind, verb: Verb): string {
   if (kind.schema !== undefined) return `${customDefinitionName(kind)}${verb === 'list' ? 'List' : ''}`
   return verb === 'list' ? (listDefinition(kind) ?? kind.definition) : kind.definition

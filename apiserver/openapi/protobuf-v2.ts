@@ -1,7 +1,7 @@
 /**
- * The v2 document in the protobuf form that kubectl up to 1.28 insists on (and newer ones prefer): gnostic's
- * `openapi.v2.Document`. As much of it as clients read: definitions with their extensions, and for every
- * path the PATCH operation, in which they look for `fieldValidation` and `dryRun`.
+ * Encodes OpenAPI v2 as gnostic's `openapi.v2.Document` protobuf, which kubectl requires up to 1.28 and
+ * prefers in later versions. Only the parts that clients read are encoded: definitions with their extensions,
+ * and each path's PATCH operation, which clients check for `fieldValidation` and `dryRun`.
  * Source: google/gnostic openapiv2/OpenAPIv2.proto (field numbers).
  */
 import protobuf from 'protobufjs/minimal.js'
@@ -11,7 +11,7 @@ import { isArray, isObject } from '../../api/meta/json.ts'
 type Writer = protobuf.Writer
 type Json = Readonly<Record<string, unknown>>
 
-/** What `encodeDocument` takes of a v2 document; a piece of one has no `info`. */
+/** The encoded subset of a v2 document. Fragments have no `info`. */
 export interface DocumentV2 {
   readonly info?: { readonly title: string; readonly version: string }
   readonly definitions: Readonly<Record<string, Json>>
@@ -41,7 +41,6 @@ const fields = {
   query: { in: 2, name: 4, type: 6 },
 } as const
 
-/** The bytes of the document. */
 export function encodeDocument(document: DocumentV2): Uint8Array {
   const writer = protobuf.Writer.create()
   const { info } = document
@@ -136,7 +135,7 @@ function writeSchema(writer: Writer, schema: { readonly [key: string]: unknown }
   writeExtensions(writer, field.extension, schema)
 }
 
-/** `x-…` members as NamedAny, their values as YAML, of which JSON is a part. */
+/** Writes `x-…` extensions as NamedAny. The values must be YAML, and JSON is valid YAML. */
 function writeExtensions(writer: Writer, field: number, object: { readonly [key: string]: unknown }): void {
   for (const [name, value] of Object.entries(object)) {
     if (!name.startsWith('x-')) continue

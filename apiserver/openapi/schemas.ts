@@ -1,4 +1,4 @@
-/** Types of the schema table as OpenAPI schemas, with the markers that clients read. Pure. */
+/** Converts the built-in schema table to OpenAPI schemas with `x-kubernetes-*` extensions. */
 import {
   type Definition,
   definitionByGvk,
@@ -17,7 +17,7 @@ type Json = Readonly<Record<string, unknown>>
 export interface SchemaDialect {
   readonly refPrefix: string
   readonly version: 2 | 3
-  /** What types and fields are for; without them documents are a fifth as long. */
+  /** Descriptions make a document about five times larger. */
   readonly descriptions?: Descriptions
 }
 
@@ -41,7 +41,7 @@ const scalars: Readonly<Record<ScalarKind, Json>> = {
   any: {},
 }
 
-/** Every definition that the roots reach, by name, sorted. */
+/** Returns all definitions reachable from `roots`, sorted by name. */
 export function schemasOf(roots: readonly string[], dialect: SchemaDialect): Readonly<Record<string, Json>> {
   const names = reachable(roots)
   return Object.fromEntries(names.map((name) => [name, definitionSchema(definitionOf(name), dialect)]))

@@ -1,15 +1,15 @@
 /**
- * Things that may be held once in the cluster (Service addresses, node ports), each a key in the store that
- * only one create can win. Two apiservers never give out the same one, whatever they know.
+ * Allocates cluster-unique values: Service IPs and node ports. Each allocation atomically creates a store
+ * key, so two API servers never allocate the same value.
  *
- * A crash between an allocation and its Service leaves the key behind; whoever finds it later asks
- * whether its owner still lives and takes it over if not.
+ * A crash between allocating a value and writing its Service leaks the key. A later allocation reclaims it
+ * after checking that the owner does not use it.
  */
 import type { ObjectStorage } from '../storage/object-storage.ts'
 
 const encoder = new TextEncoder()
 const decoder = new TextDecoder()
-/** An allocation without an owner is taken over only when it is this old: its Service may be on its way. */
+/** The minimum age for reclaiming an orphan. A younger one may belong to a Service that is being created. */
 const orphanAgeMs = 60_000
 
 export interface Owner {
@@ -25,7 +25,7 @@ interface Holding extends Owner {
 export interface AllocatorParts {
   readonly storage: ObjectStorage
   readonly nowMs: () => number
-  /** True while the owner holds what the key says. */
+  /** Whether the owner still uses the allocated value. */
   readonly isHeld: (owner: Owner) => Promise<boolean>
 }
 
@@ -33,13 +33,13 @@ export class Allocator {
   readonly #parts: AllocatorParts
   readonly #prefix: string
 
-  /** `prefix`: `/registry/skedia/clusterips/`. */
+  /** @param prefix a key prefix such as `/registry/skedia/clusterips/` */
   constructor(parts: AllocatorParts, prefix: string) {
     this.#parts = parts
     this.#prefix = prefix
   }
 
-  /** False when another holds it. @throws StoreError */
+  /** Returns false if the item is allocated to another owner. @throws StoreError */
   async take(item: string, owner: Owner): Promise<boolean> {
     const { storage, nowMs } = this.#parts
     const value = encoder.encode(JSON.stringify({ ...owner, atMs: nowMs() }))
@@ -53,12 +53,12 @@ export class Allocator {
     return taken.outcome === 'written'
   }
 
-  /** True when nobody could take it now: for dry runs. */
+  /** Checks availability without allocating, for dry runs. */
   async isTaken(item: string): Promise<boolean> {
     return (await this.#parts.storage.get(this.#prefix + item)) !== undefined
   }
 
-  /** Gives it back if `uid` holds it. */
+  /** Releases the item only if `uid` owns it. */
   async release(item: string, uid: string): Promise<void> {
     const { storage } = this.#parts
     const found = await storage.get(this.#prefix + item)

@@ -1,9 +1,9 @@
 /**
- * Versions that share their storage: an Event is stored as core/v1 and served as events.k8s.io/v1 too, a
- * HorizontalPodAutoscaler is stored as v2 and served as v1 too; custom resources say themselves how they lie
- * in the store (`Kind.storedForm`). Everything else is stored as it is served.
+ * Converts between served and storage versions. Events are stored as core/v1 and also served as
+ * events.k8s.io/v1. HorizontalPodAutoscalers are stored as v2 and also served as v1. Custom resources use
+ * `Kind.storedForm`. Other kinds need no conversion.
  *
- * Where a webhook converts, `prepare` asks it once for many objects; after that reading is as quick as ever.
+ * For webhook conversion, call `prepare` first. It converts a batch so that later reads are synchronous.
  * Source: k8s.io/kubernetes pkg/apis/{events,autoscaling}/v1/conversion.go.
  */
 import type { Kind, KubeObject } from '../../api/kind.ts'
@@ -18,7 +18,7 @@ const encoder = new TextEncoder()
 
 type Convert = (object: KubeObject) => KubeObject
 
-/** `from apiVersion/kind to apiVersion` → conversion. */
+/** Keyed by source apiVersion, kind and target apiVersion. */
 const conversions: Readonly<Record<string, Convert>> = {
   'v1/Event>events.k8s.io/v1': coreToEventsV1,
   'events.k8s.io/v1/Event>v1': eventsV1ToCore,
@@ -31,7 +31,7 @@ const storageVersions: Readonly<Record<string, string>> = {
   'autoscaling/v1/HorizontalPodAutoscaler': 'autoscaling/v2',
 }
 
-/** The stored object in the version of `kind`. Shared: not to be changed. */
+/** Converts a stored object to the version of `kind`. The result is shared and must not be modified. */
 export function fromStorage(kind: Kind, stored: StoredObject): KubeObject {
   const form = kind.storedForm
   if (!form) return convert(stored.object(), apiVersionOf(kind))
@@ -41,7 +41,7 @@ export function fromStorage(kind: Kind, stored: StoredObject): KubeObject {
   return converted
 }
 
-/** JSON of the stored object in the version of `kind`, in pieces to be joined. */
+/** Like `fromStorage`, but returns chunks of JSON. */
 export function jsonFromStorage(kind: Kind, stored: StoredObject): readonly Uint8Array[] {
   if (kind.storedForm) {
     const object = fromStorage(kind, stored)
@@ -51,7 +51,7 @@ export function jsonFromStorage(kind: Kind, stored: StoredObject): readonly Uint
   return [encoder.encode(stringifyJson(fromStorage(kind, stored)))]
 }
 
-/** Has these objects converted where that takes time; `fromStorage` then knows them. @throws ApiError 500 */
+/** Runs any webhook conversions and caches the results for `fromStorage`. @throws ApiError 500 */
 export async function prepare(kind: Kind, objects: readonly StoredObject[]): Promise<void> {
   const convert = kind.storedForm?.convert
   if (!convert) return
@@ -64,26 +64,26 @@ export async function prepare(kind: Kind, objects: readonly StoredObject[]): Pro
   }
 }
 
-/** `fromStorage` for one object that nobody has prepared. @throws ApiError 500 */
+/** Calls `prepare` and `fromStorage` for one object. @throws ApiError 500 */
 export async function readStored(kind: Kind, stored: StoredObject): Promise<KubeObject> {
   await prepare(kind, [stored])
   return fromStorage(kind, stored)
 }
 
-/** True when a write of the same object would change nothing in the store. */
+/** Whether rewriting the object unchanged would be a no-op in the store. */
 export function isStoredForm(kind: Kind, stored: StoredObject): boolean {
   if (stored.isStale) return false
   return kind.storedForm === undefined || stored.apiVersion === kind.storedForm.apiVersion
 }
 
-/** The object in the version in which its kind is stored. @throws ApiError 500 */
+/** Converts an object to its storage version. @throws ApiError 500 */
 export function toStorage(kind: Kind, object: KubeObject): KubeObject | Promise<KubeObject> {
   if (kind.storedForm) return kind.storedForm.write(object)
   const version = storageVersions[`${object.apiVersion}/${object.kind}`]
   return version === undefined ? object : convert(object, version)
 }
 
-/** An object of one kind as another kind serves it that shares its storage. @throws ApiError 500 */
+/** Converts between two kinds that share storage. @throws ApiError 500 */
 export async function convertBetween(from: Kind, to: Kind, object: KubeObject): Promise<KubeObject> {
   const stored = await toStorage(from, object)
   const form = to.storedForm

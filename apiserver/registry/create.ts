@@ -1,9 +1,9 @@
 /**
- * CREATE. Order: namespace and name → defaults → mutating admission → system fields and the
- * kind's strategy → validation → resource hook (allocation) → validating admission → the store.
- * Validating admission comes last so that it sees exactly what will be stored.
+ * Creates an object: namespace and name → defaults → mutating admission → system fields and the kind's
+ * strategy → validation → resource hook (allocation) → validating admission → store. Validating admission
+ * comes last so that it sees exactly what will be stored.
  *
- * A generated name that is taken is drawn again, at most eight times.
+ * If a generated name collides, the create is retried with a new one.
  */
 import type { KubeObject } from '../../api/kind.ts'
 import { metadataProblems } from '../../api/meta/metadata-validation.ts'
@@ -20,7 +20,7 @@ import { fillSystemFields, placeInNamespace, withMetadata } from './metadata.ts'
 import type { RegistryParts } from './registry-parts.ts'
 import { attributesOf, type WriteOutcome, type WriteScope, writtenOutcome } from './scope.ts'
 
-/** Upstream's number of draws for a generated name. */
+/** Matches upstream's retry limit for `generateName`. */
 const nameDrawsMax = 8
 
 /** @throws ApiError 400, 403, 409, 422; StoreError; OutcomeUnknown */
@@ -41,7 +41,7 @@ export async function createObject(
   }
 }
 
-/** Undefined when the name is taken. */
+/** Returns undefined if the name already exists. */
 export async function createOnce(
   parts: RegistryParts,
   scope: WriteScope,
@@ -120,7 +120,7 @@ async function writeNew(
   }
 }
 
-/** The lease of kinds whose objects vanish by themselves. */
+/** Returns a store lease if the kind has a TTL. */
 export async function leaseOf(
   parts: Pick<RegistryParts, 'leases'>,
   scope: Pick<WriteScope, 'kind'>,

@@ -1,6 +1,6 @@
 /**
- * A CertificateSigningRequest says who asked: its identity fields are the request's user, not the body's.
- * Conditions that come without times get them from the server.
+ * Sets a CertificateSigningRequest's identity fields from the authenticated user, ignoring the request body,
+ * and defaults its condition timestamps.
  * Source: k8s.io/kubernetes pkg/registry/certificates/certificates/strategy.go.
  */
 import { asKind } from '../../api/meta/as-kind.ts'
@@ -10,7 +10,7 @@ import { type Clock, formatTime } from '../../platform/clock.ts'
 import { asObject } from '../storage/parse.ts'
 import { type ResourceHook, unprepared } from './hooks.ts'
 
-/** Conditions that only `/approval` writes; `/status` keeps those that are there. */
+/** Only `/approval` can change these conditions. `/status` preserves them. */
 const decisions = new Set(['Approved', 'Denied'])
 
 export function certificateSigningRequestHook(parts: { readonly clock: Clock }): ResourceHook {
@@ -38,7 +38,7 @@ export function certificateSigningRequestHook(parts: { readonly clock: Clock }):
   }
 }
 
-/** The status of `next` whose conditions all say when they were written and when they changed. Pure. */
+/** Fills in missing `lastUpdateTime` and `lastTransitionTime` values. */
 export function withConditionTimes(
   next: KubeObject,
   previous: KubeObject,

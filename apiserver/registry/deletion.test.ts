@@ -19,21 +19,21 @@ function pod(spec: object, metadata: object = {}, status: object = {}) {
   return asObject({ kind: 'Pod', apiVersion: 'v1', metadata: { name: 'p', ...metadata }, spec, status })
 }
 
-void t.test('when a pod goes: by node, phase, grace period and what was asked before', (t) => {
+void t.test('pod deletion depends on the node, phase, grace period and earlier deletes', (t) => {
   const running = { nodeName: 'n1', terminationGracePeriodSeconds: 20 }
   const deleting = { deletionTimestamp: '2026-01-01T00:00:20Z', deletionGracePeriodSeconds: 20 }
   const rows: readonly (readonly [string, ReturnType<typeof pod>, Partial<DeleteOptions>, string])[] = [
     ['not scheduled', pod({}), {}, 'remove'],
     ['scheduled', pod(running), {}, 'mark 20'],
     ['scheduled, default grace', pod({ nodeName: 'n1' }), {}, 'mark 30'],
-    ['asked for 5', pod(running), { gracePeriodSeconds: 5 }, 'mark 5'],
-    ['negative is one', pod(running), { gracePeriodSeconds: -1 }, 'mark 1'],
+    ['explicit grace period', pod(running), { gracePeriodSeconds: 5 }, 'mark 5'],
+    ['negative grace period becomes 1', pod(running), { gracePeriodSeconds: -1 }, 'mark 1'],
     ['forced', pod(running), { gracePeriodSeconds: 0 }, 'remove'],
     ['succeeded', pod(running, {}, { phase: 'Succeeded' }), {}, 'remove'],
     ['failed', pod(running, {}, { phase: 'Failed' }), {}, 'remove'],
     ['again', pod(running, deleting), {}, 'keep'],
-    ['again and longer', pod(running, deleting), { gracePeriodSeconds: 60 }, 'keep'],
-    ['again and shorter', pod(running, deleting), { gracePeriodSeconds: 3 }, 'mark 3'],
+    ['second delete with a longer grace period', pod(running, deleting), { gracePeriodSeconds: 60 }, 'keep'],
+    ['second delete with a shorter grace period', pod(running, deleting), { gracePeriodSeconds: 3 }, 'mark 3'],
     ['confirmed by the kubelet', pod(running, deleting), { gracePeriodSeconds: 0 }, 'remove'],
     ['forced with a finalizer', pod(running, { finalizers: ['x/y'] }), { gracePeriodSeconds: 0 }, 'mark 0'],
   ]
@@ -46,13 +46,13 @@ void t.test('when a pod goes: by node, phase, grace period and what was asked be
   t.end()
 })
 
-void t.test('the time of deletion is when the grace period ends', (t) => {
+void t.test('deletionTimestamp is the end of the grace period', (t) => {
   const plan = planDeletion(pods, pod({ nodeName: 'n1' }), plain, nowMs)
   t.equal(plan.action === 'mark' && plan.object.metadata.deletionTimestamp, '2026-01-01T00:00:30Z')
   t.end()
 })
 
-void t.test('how dependents are treated travels as a finalizer', (t) => {
+void t.test('the propagation policy is recorded as a finalizer', (t) => {
   const object = (finalizers: readonly string[]) =>
     asObject({ kind: 'Deployment', apiVersion: 'apps/v1', metadata: { name: 'd', finalizers } })
   const finalizersAfter = (

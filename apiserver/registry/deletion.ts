@@ -1,14 +1,14 @@
 /**
- * DELETE: at once, or in steps.
+ * Deletes an object, either immediately or by setting `deletionTimestamp` first:
  *
- *     pods with a node and a grace period    deletionTimestamp set; the kubelet confirms with grace 0
- *     objects with finalizers                deletionTimestamp set; gone with the last finalizer
- *     namespaces                             Terminating; gone when spec.finalizers is empty too
- *     everything else                        gone
+ *     scheduled pod with a grace period   removed when the kubelet deletes it with a grace period of 0
+ *     object with finalizers              removed when the last finalizer is cleared
+ *     namespace                           Terminating until spec.finalizers is also empty
+ *     anything else                       removed immediately
  *
- * How dependents are treated travels as a finalizer: `orphan` or `foregroundDeletion`, which the garbage
- * collector works off. Source: k8s.io/apiserver pkg/registry/generic/registry/store.go,
- * pkg/registry/rest/delete.go.
+ * The propagation policy is recorded as an `orphan` or `foregroundDeletion` finalizer for the garbage
+ * collector.
+ * Source: k8s.io/apiserver pkg/registry/generic/registry/store.go, pkg/registry/rest/delete.go.
  */
 import type { Kind, KubeObject } from '../../api/kind.ts'
 import { deepClone, type JsonObject } from '../../api/meta/json.ts'
@@ -42,7 +42,6 @@ const racesMax = 30
 /** 68 years. Any int64 is a valid grace period, but the resulting date must be printable. */
 const graceSecondsMax = 2 ** 31
 
-/** What is to happen to an object that is to be deleted. */
 export type DeletionPlan =
   | { readonly action: 'remove' }
   | { readonly action: 'keep' }
@@ -82,7 +81,7 @@ export async function deleteObject(
       : await carryOut(parts, scope, key, stored, plan)
     if ('isGone' in result) {
       if (!result.isGone || !scope.kind.gracePeriodSeconds) return result
-      // A pod that goes at once is reported as deleted with a grace period of 0.
+      // A pod that is removed immediately is reported with a grace period of 0.
       return {
         ...result,
         object: markDeleted(scope.kind, result.object, { finalizers: [], graceSeconds: 0, nowMs }),
@@ -93,15 +92,15 @@ export async function deleteObject(
   }
 }
 
-/** The options without those that were left open. */
+/** Omits unset options. */
 function statedOptions({ preconditions, ...options }: DeleteOptions): JsonObject {
   const hasPreconditions = preconditions.uid !== undefined || preconditions.resourceVersion !== undefined
   return deepClone(hasPreconditions ? { ...options, preconditions } : options)
 }
 
 /**
- * Decides one step of a deletion. Pure.
- * @returns `remove`: nothing holds it; `keep`: already on its way; `mark`: write this state
+ * Plans the next step of a deletion.
+ * @returns `remove` to delete the key, `mark` to write the updated object, or `keep` if it is already marked
  */
 export function planDeletion(
   kind: Kind,
@@ -124,7 +123,7 @@ export function planDeletion(
   return { action: 'mark', object: withMetadata(object, { finalizers }) }
 }
 
-/** True when nothing holds an object that is being deleted any more. */
+/** Whether a terminating object can now be removed from the store. */
 export function isDeletable(kind: Kind, object: KubeObject): boolean {
   return (
     (object.metadata.finalizers ?? []).length === 0 &&
@@ -177,7 +176,7 @@ function markDeleted(
   return kind.prepareForDeletion?.(marked) ?? marked
 }
 
-/** @throws ApiError 409 when the object is not the one that the options name */
+/** @throws ApiError 409 if the UID or resourceVersion does not match */
 export function checkPreconditions(
   kind: Kind,
   name: string,

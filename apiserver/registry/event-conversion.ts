@@ -1,8 +1,7 @@
-/** core/v1 Event ⇄ events.k8s.io/v1 Event: the same fields under other names. */
+/** Converts Events between core/v1 and events.k8s.io/v1, which differ only in field names. */
 import type { KubeObject } from '../../api/kind.ts'
 import { asObject } from '../storage/parse.ts'
 
-/** core/v1 → events.k8s.io/v1. */
 export function coreToEventsV1(event: KubeObject): KubeObject {
   const {
     involvedObject,
@@ -31,7 +30,6 @@ export function coreToEventsV1(event: KubeObject): KubeObject {
   })
 }
 
-/** events.k8s.io/v1 → core/v1. */
 export function eventsV1ToCore(event: KubeObject): KubeObject {
   const {
     regarding,

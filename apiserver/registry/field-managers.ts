@@ -1,4 +1,4 @@
-/** Who manages which fields (`metadata.managedFields`) after a write. */
+/** Updates `metadata.managedFields` on writes. */
 import type { KubeObject } from '../../api/kind.ts'
 import { withFields } from '../../api/meta/json.ts'
 import { updateManagedFields } from '../../api/meta/managed-fields.ts'
@@ -6,7 +6,7 @@ import { apiVersionOf } from '../storage/keys.ts'
 import type { RegistryParts } from './registry-parts.ts'
 import type { WriteScope } from './scope.ts'
 
-/** The manager as managed fields name it. */
+/** Identifies the request's field manager. */
 export function writerOf(parts: Pick<RegistryParts, 'clock'>, scope: WriteScope) {
   return {
     manager: scope.fieldManager,
@@ -16,16 +16,17 @@ export function writerOf(parts: Pick<RegistryParts, 'clock'>, scope: WriteScope)
   }
 }
 
-/** A new object's status is the server's to write. */
+/** The server sets a new object's status, so the client does not own it. */
 function withoutStatus(object: KubeObject): KubeObject {
   return withFields(object, { status: undefined })
 }
 
 /**
- * `next`, the object as its writer asked for it, with its managers brought up to date. Called before
- * admission and the kind's strategy: what those set belongs to nobody, so that a later apply may leave it
- * out. Server-side apply has done so itself; Events are written so often and shared by so few that their
- * managers are not kept.
+ * Records the request's field manager in `next`. This runs before admission and the kind's strategy, so the
+ * fields that they set have no owner and survive a later apply that omits them.
+ *
+ * Skipped for server-side apply, which tracks ownership itself, and for Events, which are written often and
+ * rarely have multiple writers.
  */
 export function recordManager(
   parts: Pick<RegistryParts, 'clock'>,

@@ -1,4 +1,4 @@
-/** Resources with hooks, one line each. */
+/** Registers the resource-specific registry hooks. */
 import type { Clock } from '../../platform/clock.ts'
 import type { Random } from '../../platform/random.ts'
 import type { ObjectStorage } from '../storage/object-storage.ts'
@@ -18,7 +18,6 @@ export interface HookParts {
   readonly nodePortRange?: { readonly min: number; readonly max: number } | undefined
 }
 
-/** Every hook by its resource. */
 export function createHooks(parts: HookParts): ResourceHooks {
   return new Map<string, ResourceHook>([
     ['certificatesigningrequests.certificates.k8s.io', certificateSigningRequestHook(parts)],

@@ -1,6 +1,6 @@
 /**
- * What a few resources do beyond the generic registry: allocate before a write, release after it. A hook
- * that allocates gives back how to undo it, for a write may still be refused.
+ * Hooks add resource-specific behavior to the generic registry, such as allocating before a write and
+ * releasing after it. The write can still fail, so a hook that allocates must provide a rollback.
  */
 import type { KubeObject } from '../../api/kind.ts'
 import { OutcomeUnknown } from '../storage/object-storage.ts'
@@ -9,40 +9,39 @@ import type { WriteScope } from './scope.ts'
 /** An object prepared by a hook. */
 export interface Prepared {
   readonly object: KubeObject
-  /** The write happened: release what the previous state held alone. */
+  /** Called after a successful write, to release allocations that only the old object used. */
   readonly commit: () => Promise<void>
-  /** The write did not happen: release what was allocated for it. */
+  /** Called after a failed write, to release the new allocations. */
   readonly rollback: () => Promise<void>
 }
 
 export interface ResourceHook {
-  /** Changes the new state before it is checked. Pure. */
+  /** Adjusts an updated object before validation. Must be pure. */
   readonly shapeUpdate?: (next: KubeObject, previous: KubeObject) => KubeObject
-  /** The same for a change through `/status`. */
+  /** Like `shapeUpdate`, for the status subresource. */
   readonly shapeStatus?: (next: KubeObject, previous: KubeObject) => KubeObject
   readonly beforeCreate?: (scope: WriteScope, object: KubeObject) => Promise<Prepared>
   readonly beforeUpdate?: (scope: WriteScope, next: KubeObject, previous: KubeObject) => Promise<Prepared>
-  /** The state from which a deletion starts: finalizers that hold it, conditions that tell of it. Pure. */
+  /** Adds finalizers or conditions when deletion starts. Must be pure. */
   readonly shapeDeletion?: (object: KubeObject, nowMs: number) => KubeObject
   readonly afterDelete?: (object: KubeObject) => Promise<void>
 }
 
-/** `resource.group` (or `resource` for core) → hook. */
+/** Keyed by `resource.group`, or by `resource` for the core group. */
 export type ResourceHooks = ReadonlyMap<string, ResourceHook>
 
-/** The key of a kind's hook. */
 export function hookKey(kind: { readonly group: string; readonly resource: string }): string {
   return kind.group === '' ? kind.resource : `${kind.resource}.${kind.group}`
 }
 
-/** A preparation that holds nothing. */
+/** Wraps an object with a no-op commit and rollback. */
 export function unprepared(object: KubeObject): Prepared {
   return { object, commit: async () => {}, rollback: async () => {} }
 }
 
 /**
- * Runs `write`, then commits or rolls back. After a write whose outcome is unknown it does neither: the
- * object may be there and hold what was allocated.
+ * Runs `write`, then commits or rolls back. If the outcome is unknown it does neither, because the object may
+ * have been stored with its allocations.
  */
 export async function withHook<R extends { readonly isWritten: boolean }>(
   prepared: Prepared,

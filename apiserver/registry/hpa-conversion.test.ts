@@ -43,7 +43,7 @@ const hpa: KubeObject = {
   },
 }
 
-void t.test('version 1 shows the CPU, and the rest in annotations in its own flat form', (t) => {
+void t.test('v1 has the CPU target as a field and other metrics in annotations', (t) => {
   const old = hpaV2ToV1(hpa)
   t.match(old['spec'], { maxReplicas: 5, targetCPUUtilizationPercentage: 60 })
   t.match(old['status'], { currentReplicas: 2, currentCPUUtilizationPercentage: 75 })
@@ -58,7 +58,7 @@ void t.test('version 1 shows the CPU, and the rest in annotations in its own fla
   t.end()
 })
 
-void t.test('an autoscaler that goes to version 1 and back is the same', (t) => {
+void t.test('conversion round-trips through v1', (t) => {
   t.same(hpaV1ToV2(hpaV2ToV1(hpa)), hpa)
   t.end()
 })

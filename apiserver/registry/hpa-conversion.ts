@@ -1,6 +1,6 @@
 /**
- * autoscaling/v1 ⇄ v2: v1 knows the CPU target only; what else a v2 object holds travels in annotations,
- * metrics in the flat form of v1 (`targetAverageUtilization` beside `name`).
+ * Converts HorizontalPodAutoscalers between autoscaling/v1 and v2. v1 has only a CPU target, so the other v2
+ * fields are preserved in annotations, with metrics in v1's flat format.
  * Source: k8s.io/kubernetes pkg/apis/autoscaling/v1/conversion.go, annotations.go.
  */
 import type { KubeObject } from '../../api/kind.ts'
@@ -13,7 +13,6 @@ const currentMetricsAnnotation = `${prefix}current-metrics`
 const conditionsAnnotation = `${prefix}conditions`
 const behaviorAnnotation = `${prefix}behavior`
 
-/** v1 → v2. */
 export function hpaV1ToV2(hpa: KubeObject): KubeObject {
   const { targetCPUUtilizationPercentage: target, ...spec } = recordOf(hpa['spec'])
   const { currentCPUUtilizationPercentage: current, ...status } = recordOf(hpa['status'])
@@ -49,7 +48,6 @@ export function hpaV1ToV2(hpa: KubeObject): KubeObject {
   })
 }
 
-/** v2 → v1. */
 export function hpaV2ToV1(hpa: KubeObject): KubeObject {
   const { metrics, behavior, ...spec } = recordOf(hpa['spec'])
   const { currentMetrics, conditions, ...status } = recordOf(hpa['status'])
@@ -80,7 +78,7 @@ function annotation(name: string, values: readonly unknown[]): Readonly<Record<s
   return values.length === 0 ? {} : { [name]: JSON.stringify(values) }
 }
 
-/** The first CPU utilization of a list of metrics, and the others. */
+/** Separates the first CPU utilization metric from the rest. */
 function takeCpu(
   metrics: readonly unknown[],
   field: 'target' | 'current',
@@ -93,7 +91,7 @@ function takeCpu(
   return [utilization(cpu), metrics.filter((metric) => metric !== cpu)]
 }
 
-/** The source of each type of metric: `{type: 'Pods', pods: {…}}`. */
+/** Maps each metric type to its source field, as in `{type: 'Pods', pods: {…}}`. */
 const sources: Readonly<Record<string, string>> = {
   Resource: 'resource',
   ContainerResource: 'containerResource',
@@ -104,7 +102,7 @@ const sources: Readonly<Record<string, string>> = {
 
 type Change = (source: JsonObject, isObjectMetric: boolean) => JsonObject
 
-/** Changes the source of a metric; what has none stays as it is. */
+/** Transforms a metric's source, if it has one. */
 function withSource(metric: unknown, change: Change): unknown {
   const type = fieldOf(metric, 'type')
   const name = sources[typeof type === 'string' ? type : '']
@@ -118,8 +116,8 @@ function defined(fields: JsonObject): JsonObject {
 }
 
 /**
- * The same in both versions, and `metric: {name, selector}` as two fields; external metrics call the second
- * `metricSelector`.
+ * Copies the common fields and flattens `metric: {name, selector}`. For external metrics, v1 names the
+ * selector `metricSelector`.
  */
 function flatMetric(source: JsonObject, isExternal: boolean): JsonObject {
   const { name, container, metric, describedObject } = source
@@ -140,7 +138,7 @@ function specToV1(metric: unknown): unknown {
       ...flatMetric(source, isExternal),
       targetAverageUtilization: averageUtilization,
       [isObjectMetric ? 'averageValue' : 'targetAverageValue']: averageValue,
-      // Required in v1: an object metric with an average has a zero beside it.
+      // v1 requires this field, so an object metric with an average target gets zero.
       targetValue: isObjectMetric ? (value ?? '0') : value,
     }
   })
@@ -167,7 +165,7 @@ function identifierOf({ metricName, selector, metricSelector }: JsonObject): Jso
 
 function specToV2(metric: unknown): unknown {
   return withSource(metric, (source, isObjectMetric) => {
-    // Written in the form of v2 already.
+    // Already in the v2 format.
     if (isObject(source['metric']) || (!isObjectMetric && isObject(source['target']))) return source
     const averageValue = source[isObjectMetric ? 'averageValue' : 'targetAverageValue']
     const { targetAverageUtilization, targetValue, name, container, target } = source

@@ -1,4 +1,4 @@
-/** Ranges for Service addresses: `10.96.0.0/16`, `fd00:96::/108`. Pure. */
+/** Service IP ranges, such as `10.96.0.0/16` or `fd00:96::/108`. */
 import {
   formatIpAddress,
   type IpAddress,
@@ -15,12 +15,12 @@ export interface IpRange {
   readonly block: IpBlock
 }
 
-/** Beyond this many addresses a range is large enough: more are never drawn from. */
+/** Automatic allocation uses at most this many addresses of a range. */
 const drawnMax = 2n ** 32n
 const prefixLengths = { IPv4: [8, 30], IPv6: [64, 126] } as const
 
 /**
- * One range, or two of different families with a comma; the first is that of Services without a wish.
+ * Parses one CIDR, or two comma-separated CIDRs of different families. The first is the primary.
  * @throws RangeError
  */
 export function parseIpRanges(text: string): readonly IpRange[] {
@@ -39,17 +39,17 @@ function parseIpRange(cidr: string): IpRange {
       return { cidr, family: block.family, block }
   }
   throw new RangeError(
-    `service CIDR ${cidr} is no range of /8 to /30 (IPv4) or /64 to /126 (IPv6), such as 10.96.0.0/16`,
+    `service CIDR ${cidr} must be a range of /8 to /30 (IPv4) or /64 to /126 (IPv6), such as 10.96.0.0/16`,
   )
 }
 
-/** Usable for Services: neither the first address nor the last. */
+/** The first and last addresses of a range are not allocatable. */
 export function isAllocatable(range: IpRange, address: IpAddress): boolean {
   const offset = address.value - range.block.first
   return isInBlock(range.block, address) && offset > 0n && offset < sizeOfBlock(range.block) - 1n
 }
 
-/** How many addresses count, the first and the last among them. */
+/** The size of the range for allocation purposes, including its first and last addresses. */
 export function countOf({ block }: IpRange): number {
   const size = sizeOfBlock(block)
   return Number(size < drawnMax ? size : drawnMax)
@@ -59,15 +59,12 @@ export function addressAt({ family, block }: IpRange, offset: number): string {
   return formatIpAddress({ family, value: block.first + BigInt(offset) })
 }
 
-/** The range's first usable address: Service `kubernetes`. */
+/** The first usable address, which is reserved for the `kubernetes` Service. */
 export function firstAddress(range: IpRange): string {
   return addressAt(range, 1)
 }
 
-/**
- * Addresses below this offset are left for Services that ask for theirs: min(max(16, size/16), 256), as in
- * KEP-3070.
- */
+/** The size of the band reserved for static allocation: min(max(16, size/16), 256). See KEP-3070. */
 export function staticOffset(range: IpRange): number {
   return Math.min(Math.max(16, Math.floor(countOf(range) / 16)), 256)
 }

@@ -1,6 +1,6 @@
 /**
- * The metadata that the registry owns: identity, times, generation, and the rules of what a client may
- * change. Source: k8s.io/apiserver pkg/registry/rest/{meta,create,update}.go, apimachinery
+ * Sets and validates server-managed metadata: UID, timestamps and generation.
+ * Source: k8s.io/apiserver pkg/registry/rest/{meta,create,update}.go, apimachinery
  * pkg/api/validation/objectmeta.go.
  */
 import type { Kind, KubeObject } from '../../api/kind.ts'
@@ -19,11 +19,11 @@ export function withMetadata(object: KubeObject, fields: Partial<ObjectMeta>): K
   return metadata === object.metadata ? object : { ...object, metadata }
 }
 
-/** Checks that a body belongs to the URL it was sent to, and gives it the URL's namespace. */
+/** Defaults the object's namespace from the URL, and rejects a mismatch. */
 export function placeInNamespace(scope: WriteScope, object: KubeObject): KubeObject {
   const { kind, namespace } = scope
   const own = object.metadata.namespace ?? ''
-  // Charts often name a namespace for everything, also for what is in none.
+  // Helm charts often set a namespace on cluster-scoped objects too.
   if (!kind.namespaced) return withMetadata(object, { namespace: undefined })
   if (namespace === '') throw badRequest('an empty namespace may not be set during creation')
   if (own !== '' && own !== namespace)
@@ -31,7 +31,7 @@ export function placeInNamespace(scope: WriteScope, object: KubeObject): KubeObj
   return withMetadata(object, { namespace })
 }
 
-/** Identity and times of a new object. */
+/** Sets the server-managed metadata of a new object. */
 export function fillSystemFields(
   parts: Pick<RegistryParts, 'clock' | 'random'>,
   kind: Kind,
@@ -49,13 +49,13 @@ export function fillSystemFields(
   })
 }
 
-/** An owner that is named twice in the same words is named once. */
+/** Removes exact duplicates from the owner references. */
 function distinctOwners({ ownerReferences: owners }: ObjectMeta): ObjectMeta['ownerReferences'] {
   if (owners === undefined || owners.length < 2) return owners
   return [...new Map(owners.map((owner) => [canonicalJson(owner), owner])).values()]
 }
 
-/** Problems of a change to metadata: what may never change once set, and finalizers while deleting. */
+/** Rejects changes to immutable metadata, and new finalizers on a terminating object. */
 export function metadataUpdateProblems(next: KubeObject, previous: KubeObject): readonly FieldError[] {
   const problems: FieldError[] = []
   if (previous.metadata.deletionTimestamp !== undefined) {
@@ -72,8 +72,8 @@ export function metadataUpdateProblems(next: KubeObject, previous: KubeObject): 
 }
 
 /**
- * Puts back what a client cannot change by an update. @throws ApiError 409 on another uid, 400 on
- * another name or namespace
+ * Copies the server-managed fields from the previous object.
+ * @throws ApiError 409 on a UID mismatch, 400 on a name or namespace mismatch
  */
 export function keepSystemFields(
   scope: WriteScope,
@@ -111,7 +111,7 @@ export function keepSystemFields(
   })
 }
 
-/** Times are the server's. A client may leave them out, not change them. */
+/** A client can omit server-managed timestamps but cannot change them. */
 function changedTimes(given: ObjectMeta, previous: ObjectMeta): readonly FieldError[] {
   return (['creationTimestamp', 'deletionTimestamp'] as const).flatMap((field) => {
     const [after, before] = [given[field], previous[field]]
@@ -120,7 +120,7 @@ function changedTimes(given: ObjectMeta, previous: ObjectMeta): readonly FieldEr
   })
 }
 
-/** Counts a change of anything but metadata and status, and of the metadata that the kind names. */
+/** Increments the generation on a change outside metadata and status, or in metadata that the kind tracks. */
 export function bumpGeneration(
   { kind, subresource }: WriteScope,
   next: KubeObject,
@@ -135,7 +135,7 @@ export function bumpGeneration(
   return withMetadata(next, { generation: (previous.metadata.generation ?? 0) + 1 })
 }
 
-/** True when two states differ in nothing that is worth a write (times of managedFields aside). */
+/** Whether two objects are equal, ignoring managedFields timestamps. */
 export function isSameState(a: KubeObject, b: KubeObject): boolean {
   return deepEqual(comparable(a), comparable(b))
 }

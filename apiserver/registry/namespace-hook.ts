@@ -1,6 +1,6 @@
 /**
- * A new namespace is Active, holds the finalizer that the namespace controller works off, and carries its
- * name as a label. Source: k8s.io/kubernetes pkg/registry/core/namespace/strategy.go.
+ * Gives a new namespace the Active phase, the `kubernetes` finalizer and its name label.
+ * Source: k8s.io/kubernetes pkg/registry/core/namespace/strategy.go.
  */
 import type { KubeObject } from '../../api/kind.ts'
 import { fieldOf } from '../../api/meta/json.ts'

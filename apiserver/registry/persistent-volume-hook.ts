@@ -1,5 +1,5 @@
 /**
- * Records when a PersistentVolume entered its phase, unless the client states a new time itself.
+ * Sets a PersistentVolume's `lastPhaseTransitionTime`, unless the client supplies a new value.
  * Source: k8s.io/kubernetes pkg/registry/core/persistentvolume/strategy.go.
  */
 import { valueAt, withValueAt } from '../../api/meta/json.ts'

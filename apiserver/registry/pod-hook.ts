@@ -1,4 +1,4 @@
-/** Adds the time to the condition that a pod with scheduling gates is created with. */
+/** Timestamps the initial condition of a pod that is created with scheduling gates. */
 import { asKind } from '../../api/meta/as-kind.ts'
 import { withValueAt } from '../../api/meta/json.ts'
 import { type Clock, formatTime } from '../../platform/clock.ts'

@@ -1,15 +1,14 @@
 /**
- * Rules grow stricter while objects stay: an update is refused for what it makes wrong, not for what was
- * wrong before. Without this an object that an older rule let in could never lose its last finalizer.
- * Source: KEP-4008, "validation ratcheting". Pure.
+ * Validation ratcheting (KEP-4008): an update is rejected only for errors that it introduces. Otherwise an
+ * object stored under older, looser rules could not be updated, even to remove its last finalizer.
  */
 import type { FieldError } from '../../api/meta/field-error.ts'
 
 /**
- * The problems of a new state that the old one did not have. A problem is known by its field, positions in
- * lists aside, and its words, which name the value; one known problem excuses one and not its copies.
+ * Returns the errors that the old object did not have. Errors are compared by message and field path,
+ * ignoring list indices. Each old error cancels at most one new error.
  *
- * @param previous asked only when there are problems
+ * @param previous called only if the new object has errors
  */
 export function addedProblems(
   next: readonly FieldError[],

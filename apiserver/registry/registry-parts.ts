@@ -1,4 +1,4 @@
-/** What the registry works with. */
+/** The dependencies of the registry. */
 import type { Clock } from '../../platform/clock.ts'
 import type { Random } from '../../platform/random.ts'
 import type { Admission } from '../admission/plugin.ts'
@@ -6,7 +6,6 @@ import type { EventLeases } from '../storage/event-leases.ts'
 import type { ObjectStorage } from '../storage/object-storage.ts'
 import type { ResourceHooks } from './hooks.ts'
 
-/** What the registry works with. */
 export interface RegistryParts {
   readonly clock: Clock
   readonly random: Random

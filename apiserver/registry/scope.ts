@@ -1,4 +1,4 @@
-/** What every write knows about its request. */
+/** The request context and result types shared by all registry writes. */
 import type { CostListener, Kind, KubeObject } from '../../api/kind.ts'
 import type { Attributes } from '../admission/plugin.ts'
 import type { User } from '../authn/user.ts'
@@ -14,12 +14,12 @@ export interface WriteScope {
   readonly user: User
   readonly dryRun: boolean
   readonly fieldManager: string
-  /** Present for server-side apply. */
+  /** Whether the request is a server-side apply. */
   readonly isApply: boolean
-  /** Admission has seen the request in the form in which it was sent, and is not asked again. */
+  /** Skips admission, which already ran on the subresource's request body. */
   readonly isAdmitted?: boolean
   readonly warnings: string[]
-  /** What the audit log will say of the request. */
+  /** Audit annotations. */
   readonly annotations?: Record<string, string> | undefined
   /** Receives the cost of CEL expressions as they run. */
   readonly onCost?: CostListener | undefined
@@ -27,7 +27,7 @@ export interface WriteScope {
   readonly prefetched?: StoredObject | undefined
 }
 
-/** An object as a write left it: stored, or for a dry run as it would be. */
+/** The object that was stored, or that a dry run would have stored. */
 export interface WriteOutcome {
   readonly object: KubeObject
   readonly created: boolean
@@ -35,7 +35,7 @@ export interface WriteOutcome {
   readonly stored?: StoredObject
 }
 
-/** A write as admission sees it. */
+/** Builds the admission attributes of a write. */
 export function attributesOf(
   { kind, subresource, namespace, user, dryRun, fieldManager, warnings, annotations, onCost }: WriteScope,
   write: Pick<Attributes, 'operation' | 'name' | 'object' | 'oldObject' | 'deleteOptions'>,

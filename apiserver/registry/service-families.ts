@@ -1,9 +1,9 @@
 /**
- * Which IP families a Service gets: from what it says, from what it was, and from what the cluster has. Pure.
+ * Selects a Service's IP families from its spec, its previous state and the cluster configuration.
  *
  *     SingleStack       the first family
- *     PreferDualStack   both where the cluster has both
- *     RequireDualStack  both, or refused
+ *     PreferDualStack   both families if the cluster is dual-stack
+ *     RequireDualStack  both families, or an error
  *
  * Source: kubernetes pkg/registry/core/service/storage/alloc.go (initIPFamilyFields).
  */
@@ -15,11 +15,11 @@ import type { ServiceSpec } from '../../api/types.ts'
 export interface Families {
   readonly ipFamilyPolicy: string
   readonly ipFamilies: readonly IpFamily[]
-  /** Those that are asked for, by the place of their family; the others are to be allocated. */
+  /** The requested IPs, in family order. Missing entries still need allocation. */
   readonly clusterIPs: readonly string[]
 }
 
-/** `configured`: the cluster's, the primary first. */
+/** @param configured the cluster's families, primary first */
 export function familiesOf(
   spec: ServiceSpec,
   before: ServiceSpec | undefined,
@@ -64,7 +64,7 @@ interface Asked {
   readonly clusterIPs: readonly string[]
 }
 
-/** Who sets the policy to one family and leaves the rest as it was means that the second shall go. */
+/** Switching to SingleStack without changing the other fields releases the secondary family and IP. */
 function askedFor(spec: ServiceSpec, before: ServiceSpec | undefined): Asked {
   const clusterIPs = spec.clusterIPs?.length ? spec.clusterIPs : spec.clusterIP ? [spec.clusterIP] : []
   const ipFamilies = (spec.ipFamilies ?? []).map((family): IpFamily => (family === 'IPv6' ? 'IPv6' : 'IPv4'))
@@ -100,7 +100,7 @@ function singleProblems({ policy, ipFamilies, clusterIPs }: Asked): readonly Fie
   ].map((found) => invalidValue('spec.ipFamilyPolicy', policy, found))
 }
 
-/** Headless and without a selector: its endpoints are somebody else's, of any family. */
+/** A headless Service without a selector has user-managed endpoints, which can be of any family. */
 function ofNobody(
   policy: string | undefined,
   families: readonly IpFamily[],

@@ -1,8 +1,7 @@
 /**
- * A Service that changes its type or its traffic policy loses the fields that belonged to the old one, as
- * long as the change left them as they were: `kubectl patch svc x -p '{"spec":{"type":"ClusterIP"}}'` must
- * just work.
- * Source: k8s.io/kubernetes pkg/registry/core/service/strategy.go, dropTypeDependentFields. Pure.
+ * When a Service's type or traffic policy changes, clears the fields that no longer apply, unless the update
+ * also changed them. This makes `kubectl patch svc x -p '{"spec":{"type":"ClusterIP"}}'` work.
+ * Source: k8s.io/kubernetes pkg/registry/core/service/strategy.go, dropTypeDependentFields.
  */
 import { asKind } from '../../api/meta/as-kind.ts'
 import { deepEqual } from '../../api/meta/json.ts'
@@ -29,7 +28,6 @@ const rules: readonly Rule[] = [
   { applies: isBalanced, fields: ['allocateLoadBalancerNodePorts', 'loadBalancerClass'] },
 ]
 
-/** `next` without what only `previous` had a use for. */
 export function dropTypeDependentFields(next: KubeObject, previous: KubeObject): KubeObject {
   const after = asKind('Service', next).spec
   const before = asKind('Service', previous).spec

@@ -22,7 +22,7 @@ const serviceOf = (name: string, spec: Partial<ServiceSpec>) => ({
   spec: { ports: [{ port: 80 }], ...spec },
 })
 
-void t.test('a Service on two families has an address of each, and may give the second back', async (t) => {
+void t.test('a dual-stack Service gets an IP per family and can release the secondary', async (t) => {
   const world = await started('10.96.0.0/16,fd00:96::/108')
   const one = await world.call('POST', path, serviceOf('one', {}))
   t.match(one.json['spec'], {
@@ -40,13 +40,13 @@ void t.test('a Service on two families has an address of each, and may give the 
   t.equal(
     (await world.call('POST', path, serviceOf('heir', { clusterIP: again }))).status,
     201,
-    'it is free again',
+    'the IP is released',
   )
   await world.close()
 })
 
 void t.test(
-  'a load balancer that keeps traffic on its node has a health port as long as it does',
+  'a LoadBalancer has a health check port only while externalTrafficPolicy is Local',
   async (t) => {
     const world = await started('10.96.0.0/16')
     const spec = { type: 'LoadBalancer', externalTrafficPolicy: 'Local' }
@@ -71,7 +71,7 @@ void t.test(
   },
 )
 
-void t.test('families follow from what a Service says and what the cluster has', async (t) => {
+void t.test('IP families depend on the Service spec and the cluster configuration', async (t) => {
   const of = (spec: Partial<ServiceSpec>, configured: readonly IpFamily[], before?: ServiceSpec) => {
     const settled = familiesOf({ ...spec }, before, configured)
     return 'ipFamilies' in settled ? settled.ipFamilies : settled.map(({ message }) => message)
@@ -80,7 +80,7 @@ void t.test('families follow from what a Service says and what the cluster has',
   t.same(of({ ipFamilyPolicy: 'PreferDualStack', ipFamilies: ['IPv6'] }, ['IPv4', 'IPv6']), ['IPv6', 'IPv4'])
   t.match(of({ ipFamilyPolicy: 'RequireDualStack' }, ['IPv4']), [/not configured for dual-stack/])
   t.match(of({ ipFamilies: ['IPv6'] }, ['IPv4']), [/not configured on this cluster/])
-  t.same(of({ clusterIP: 'None' }, ['IPv4']), ['IPv4', 'IPv6'], 'whoever writes the endpoints may have both')
+  t.same(of({ clusterIP: 'None' }, ['IPv4']), ['IPv4', 'IPv6'], 'a headless Service without a selector can have both')
   t.same(of({ clusterIP: 'None', selector: { a: 'b' } }, ['IPv4']), ['IPv4'])
   const before = { clusterIPs: ['10.96.0.5', 'fd00::5'], ipFamilies: ['IPv4', 'IPv6'] }
   t.match(of({ ...before, clusterIPs: ['10.96.0.5'] }, ['IPv4', 'IPv6'], before), [
@@ -88,12 +88,12 @@ void t.test('families follow from what a Service says and what the cluster has',
   ])
 })
 
-void t.test('ranges that are none, too large or of one family twice are refused', async (t) => {
+void t.test('rejects malformed ranges, oversized ranges and duplicate families', async (t) => {
   for (const text of ['10.96.0.0', '10.0.0.0/4', 'fd00::/48', '10.96.0.0/16,10.97.0.0/16', ''])
     t.throws(() => parseIpRanges(text), RangeError, text)
 })
 
-void t.test('a ServiceCIDR adds addresses until it is deleted, and an IPAddress keeps one out', async (t) => {
+void t.test('a ServiceCIDR adds addresses until it is deleted, and an IPAddress reserves one', async (t) => {
   const world = await started('10.96.0.0/30')
   const apiVersion = 'networking.k8s.io/v1'
   const addressOf = async (name: string, spec: Partial<ServiceSpec> = {}) => {

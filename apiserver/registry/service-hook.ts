@@ -1,11 +1,12 @@
 /**
- * Services get a cluster IP and, where their type wants them, node ports. What is allocated for a write is
- * given back when the write does not happen; what a change or deletion frees is given back after it.
+ * Allocates and releases the cluster IPs and node ports of Services. Old values are released only after the
+ * update or deletion succeeds.
  *
- *     create/update: take new ones ──▶ write ──▶ commit: release old ones
- *                                        └─ lost or refused ──▶ rollback: release new ones
+ *     allocate new values ──▶ write ──▶ commit: release old values
+ *                               └─ failed ──▶ rollback: release new values
  *
- * A dry run takes nothing. Source: k8s.io/kubernetes pkg/registry/core/service/storage/alloc.go.
+ * A dry run allocates nothing.
+ * Source: k8s.io/kubernetes pkg/registry/core/service/storage/alloc.go.
  */
 import { services } from '../../api/core/service.ts'
 import { asKind } from '../../api/meta/as-kind.ts'
@@ -46,7 +47,7 @@ interface Allocators {
   readonly ports: Allocator
 }
 
-/** What one write has taken so far. */
+/** The allocations made so far for one write. */
 interface Ledger {
   readonly owner: Owner
   readonly dryRun: boolean
@@ -115,7 +116,7 @@ function needsAddress(spec: ServiceSpec): boolean {
   return spec.type !== 'ExternalName' && spec.clusterIP !== headless
 }
 
-/** One address per family that the Service gets; none for a headless one. */
+/** Allocates one cluster IP per family, unless the Service is headless. */
 async function withAddresses(
   allocators: Allocators,
   ledger: Ledger,
@@ -152,7 +153,7 @@ async function allocate(
   asked: string,
 ): Promise<string> {
   const range = allocators.ranges.find((one) => one.family === family)
-  if (range === undefined) throw internalError(`no range of Service addresses for ${family}`)
+  if (range === undefined) throw internalError(`no Service IP range for ${family}`)
   const ranges = [range, ...(await addedRanges(allocators.parts.storage, family))]
   return asked === ''
     ? drawAddress(allocators, ledger, ranges)
@@ -222,7 +223,7 @@ function wantsPorts(spec: ServiceSpec): boolean {
   return spec.type === 'LoadBalancer' && spec.allocateLoadBalancerNodePorts !== false
 }
 
-/** TCP and UDP may share a number: the protocol is part of what is held. */
+/** The allocation key includes the protocol, so TCP and UDP can share a port number. */
 function portItem(port: ServicePort, nodePort: number): string {
   return `${nodePort}-${port.protocol ?? 'TCP'}`
 }
@@ -236,7 +237,7 @@ function healthItem(nodePort: number): string {
   return `${nodePort}-TCP`
 }
 
-/** Load balancers ask there which nodes have endpoints of their own. */
+/** Load balancers probe this port to find the nodes that have local endpoints. */
 function needsHealthPort({ type, externalTrafficPolicy }: ServiceSpec): boolean {
   return type === 'LoadBalancer' && externalTrafficPolicy === 'Local'
 }
@@ -322,7 +323,7 @@ async function drawPort(
   }
 }
 
-/** A free number; `first` if that is. */
+/** Allocates a free port, preferring `first`. */
 async function drawNumber(
   allocators: Allocators,
   ledger: Ledger,
@@ -339,7 +340,7 @@ async function drawNumber(
   throw internalError('failed to allocate a nodePort: range is full')
 }
 
-/** Gives back what `previous` held and `next` (undefined: nothing) does not. */
+/** Releases the values used by `previous` but not by `next`, which is undefined on deletion. */
 async function releaseAll(
   allocators: Allocators,
   previous: KubeObject,

@@ -1,5 +1,5 @@
 /**
- * Which addresses Services may get: those of the flag's ranges and of ServiceCIDRs, but for reserved ones.
+ * The addresses available to Services: the configured ranges plus ServiceCIDRs, minus reserved IPs.
  * Source: KEP-1880.
  */
 import { asKind } from '../../api/meta/as-kind.ts'
@@ -13,7 +13,7 @@ import { addressAt, countOf, type IpRange, staticOffset } from './ip-range.ts'
 
 const drawsMax = 64
 
-/** The ranges that ServiceCIDRs add to the flag's. One that is being deleted adds none. @throws StoreError */
+/** Returns the additional ranges from ServiceCIDRs that are not being deleted. @throws StoreError */
 export async function addedRanges(storage: ObjectStorage, family: IpFamily): Promise<readonly IpRange[]> {
   const { objects } = await storage.list({ prefix: kindPrefix(serviceCIDRs) })
   return objects
@@ -26,16 +26,15 @@ export async function addedRanges(storage: ObjectStorage, family: IpFamily): Pro
     })
 }
 
-/** Whether somebody keeps the address for another use by an IPAddress of their own. @throws StoreError */
+/** Whether a user-created IPAddress object reserves the address. @throws StoreError */
 export async function isReserved(storage: ObjectStorage, address: string): Promise<boolean> {
   const stored = await storage.get(objectKey(ipAddresses, '', address))
   return stored !== undefined && !isOfService(stored.object())
 }
 
 /**
- * Addresses in the order in which to try them: some drawn from each range in turn, above the part that is
- * left for Services which ask for theirs, and then all. The first address of the first range is Service
- * `kubernetes`.
+ * Yields candidate IPs: first random picks above each range's static band, then a full scan. The first
+ * address of the first range is reserved for the `kubernetes` Service.
  */
 export function* addressesToTry(ranges: readonly IpRange[], random: Random): Generator<string> {
   for (let draw = 0; draw < drawsMax; draw += 1) {

@@ -11,7 +11,7 @@ function started(): Promise<ServerWorld> {
   return new ServerWorld({ world: new SimWorld(9n), identity: simIdentity, tokenKey: simTokenKey }).start()
 }
 
-/** Writes past the apiserver, as an earlier release or a concurrent request would have. */
+/** Writes directly to the store, to simulate an earlier release or a concurrent request. */
 async function store(world: ServerWorld, key: string, object: object): Promise<void> {
   await world.store.put(`/registry/${key}`, JSON.stringify(object))
 }

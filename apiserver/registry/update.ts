@@ -1,10 +1,9 @@
 /**
- * UPDATE, and everything that changes an existing object (patches, scale, status): read, change, check,
- * compare-and-swap, again on a lost race.
+ * Updates an existing object: read, modify, validate and compare-and-swap, retrying on conflict. PUT, PATCH
+ * and subresources all use this path.
  *
- * A change that leaves the object as it was writes nothing and keeps the resourceVersion. An object that
- * is being deleted goes away with its last finalizer. What was wrong with an object before an update is no
- * reason to refuse it (`ratchet.ts`).
+ * A no-op update writes nothing and keeps the resourceVersion. Removing the last finalizer of a terminating
+ * object deletes it. Existing validation errors do not block an update (see `ratchet.ts`).
  */
 import type { KubeObject } from '../../api/kind.ts'
 import { metadataProblems } from '../../api/meta/metadata-validation.ts'
@@ -30,13 +29,13 @@ import { addedProblems } from './ratchet.ts'
 import type { RegistryParts } from './registry-parts.ts'
 import { attributesOf, type WriteOutcome, type WriteScope, writtenOutcome } from './scope.ts'
 
-/** Lost races before an update gives up; far above what a fair store lets one writer lose. */
+/** The number of conflicts after which an update fails. */
 const racesMax = 30
 
-/** How the new state comes from the present one. Called again after a lost race. */
+/** Computes the new object from the current one. Called again after a conflict. */
 export interface Change {
   readonly apply: (current: KubeObject) => KubeObject | Promise<KubeObject>
-  /** The object to create when there is none; undefined: 404. */
+  /** Supports create-on-update. If undefined, a missing object is a 404. */
   readonly createIfMissing?: (() => KubeObject | Promise<KubeObject>) | undefined
 }
 
@@ -127,7 +126,7 @@ function updateAttributes(
   return attributesOf(scope, { operation: 'UPDATE', name, object, oldObject })
 }
 
-/** What the kind makes of a change before it is checked. */
+/** Applies the kind-specific adjustments that precede validation. */
 function shapeOf(
   parts: RegistryParts,
   { kind, subresource }: WriteScope,
@@ -142,8 +141,10 @@ function shapeOf(
 }
 
 /**
- * `object`: the main endpoint and what changes the spec through another form; `status`: status alone;
- * `free`: a subresource that knows itself what may change (binding, finalize, approval, resize).
+ * Returns which fields an update can change:
+ * - `object`: the same fields as the main resource
+ * - `status`: only the status
+ * - `free`: any field, because the subresource (binding, finalize, approval, resize) restricts them itself
  */
 function modeOf(subresource: string): 'object' | 'status' | 'free' {
   if (subresource === '' || subresource === 'scale') return 'object'
@@ -165,7 +166,7 @@ function problemsOf(scope: WriteScope, next: KubeObject, current: KubeObject) {
   ]
 }
 
-/** A given resourceVersion must be the present one; none at all is allowed for most kinds. */
+/** A resourceVersion, if set, must be current. Most kinds also allow unconditional updates. */
 function checkVersion(scope: WriteScope, name: string, given: KubeObject, current: KubeObject): void {
   const version = given.metadata.resourceVersion ?? ''
   if (version === '') {
@@ -182,8 +183,8 @@ function checkVersion(scope: WriteScope, name: string, given: KubeObject, curren
 }
 
 /**
- * `/status` changes status and what its kind lets it change of the metadata, the main endpoint everything
- * else.
+ * `/status` updates the status and any metadata that the kind allows. The main resource updates everything
+ * except the status.
  */
 function splitStatus(scope: WriteScope, next: KubeObject, current: KubeObject): KubeObject {
   if (scope.subresource === 'status') {

@@ -1,6 +1,7 @@
 /**
- * `nodes` and `pods` of metrics.k8s.io/v1beta1, which are read and never stored: their kinds are made as
- * those of custom resources are, from a schema. Source: k8s.io/metrics pkg/apis/metrics/v1beta1.
+ * The read-only `nodes` and `pods` resources of metrics.k8s.io/v1beta1. They are defined by a schema, like
+ * custom resources, and are never stored.
+ * Source: k8s.io/metrics pkg/apis/metrics/v1beta1.
  */
 import { customKinds } from '../../api/apiextensions/custom-kind.ts'
 import type { Kind } from '../../api/kind.ts'
@@ -35,7 +36,6 @@ function definitionOf(names: { kind: string; plural: string }, properties: JSONS
   }))
 }
 
-/** Both kinds. */
 export const metricsKinds: readonly Kind[] = [
   ...definitionOf({ kind: 'NodeMetrics', plural: 'nodes' }, { usage: quantities }),
   ...definitionOf(

@@ -8,7 +8,7 @@ const used = (nanoCores: number) => ({
   memory: { workingSetBytes: 4096 },
 })
 
-/** A cluster of two nodes, of which `n2` has no kubelet, and a pod on each. */
+/** Starts a cluster with two nodes and a pod on each. `n2` has no kubelet. */
 async function started(): Promise<ServerWorld> {
   const simulation = { world: new SimWorld(3n), identity: simIdentity, tokenKey: simTokenKey }
   const world = await new ServerWorld(simulation).start()
@@ -48,7 +48,7 @@ async function started(): Promise<ServerWorld> {
 }
 
 void t.test(
-  'what nodes and pods use is asked of their kubelets; who does not answer is left out',
+  'reads node and pod usage from kubelets, omitting unreachable ones',
   async (t) => {
     const world = await started()
     const nodes = await world.call('GET', `${path}/nodes`)

@@ -1,7 +1,7 @@
 /**
- * metrics.k8s.io without an add-on: what nodes and pods use now, for `kubectl top` and autoscalers. Nothing
- * is kept here: each request asks the kubelets that it is about, and a kubelet that does not answer is left
- * out, as metrics-server does. An APIService for the group takes its place.
+ * A built-in metrics.k8s.io API for `kubectl top` and autoscalers. Each request queries the relevant
+ * kubelets, without caching. As in metrics-server, unreachable kubelets are omitted. An APIService for the
+ * group overrides this implementation.
  */
 import { nodes as nodeKind } from '../../api/core/node.ts'
 import { pods as podKind } from '../../api/core/pod.ts'
@@ -20,7 +20,7 @@ import { nodeUrl } from '../subresources/kubelet-connection.ts'
 import type { ResourceExchange } from '../verbs/resource-exchange.ts'
 
 const askingMs = 5_000
-/** The kubelet's readings are this far apart. */
+/** The kubelet's sampling interval. */
 const window = '10s'
 const summaryBytesMax = 16 * 1024 * 1024
 
@@ -38,7 +38,7 @@ interface Used {
   readonly memory?: { readonly workingSetBytes?: number }
 }
 
-/** GET of one or all. @throws ApiError 404, 405 */
+/** Serves get and list. @throws ApiError 404, 405 */
 export async function serveResourceMetrics(parts: Parts, request: ResourceExchange): Promise<HttpResponse> {
   const { kind, info } = request
   if (info.verb !== 'get' && info.verb !== 'list') throw methodNotSupported(kind, info.verb)
@@ -50,7 +50,7 @@ export async function serveResourceMetrics(parts: Parts, request: ResourceExchan
   return json(found)
 }
 
-/** Objects of a stored kind that the request's name and selector mean. */
+/** Returns the nodes or pods that match the request's name and selector. */
 async function subjects(
   parts: Parts,
   request: ResourceExchange,
@@ -95,7 +95,7 @@ async function podMetrics(parts: Parts, request: ResourceExchange): Promise<read
       const usage = usageOf(container)
       return usage ? [{ name: container.name, usage }] : []
     })
-    // A container without a rate yet would make the pod look idle.
+    // Omit the pod until every container has a CPU rate, or its usage would be underreported.
     if (containers.length === 0 || containers.length < (own?.containers.length ?? 0)) return []
     return [head(request, pod, own?.containers[0], { containers })]
   })
@@ -126,7 +126,7 @@ function usageOf(used: Used | undefined): Readonly<Record<'cpu' | 'memory', stri
   return { cpu: `${nanoCores}n`, memory: `${Math.round(bytes / 1024)}Ki` }
 }
 
-/** Summaries by node, of those that answered. */
+/** Fetches the summaries, keyed by node. Unreachable nodes are omitted. */
 async function ask(
   parts: Parts,
   { signal: parent }: ResourceExchange,
@@ -151,7 +151,7 @@ async function ask(
         })
       } catch (error) {
         parent.throwIfAborted()
-        log.info('a node told no metrics', { node: name, error: messageOf(error) })
+        log.info('failed to read node metrics', { node: name, error: messageOf(error) })
         return []
       }
     }),

@@ -1,10 +1,10 @@
 /**
- * Forgets the store's history every five minutes, so that a client may lag at least five and at most ten
- * behind. All apiservers run it; the version of one key elects, round by round, who compacts:
+ * Compacts the store every five minutes, which retains five to ten minutes of history. Every API server runs
+ * the compactor, and a compare-and-swap on `compact_rev_key` picks one winner per round:
  *
- *     compact_rev_key   version v, value R(v)        each round: Txn(version == v → put current revision)
- *       won  : Compact(revision remembered from the round before)
- *       lost : remember the winner's version and revision, wait for the next round
+ *     Txn(version == last seen → put current revision)
+ *       success: compact to the revision recorded in the previous round
+ *       failure: record the winner's version and revision, and wait for the next round
  *
  * Source: k8s.io/apiserver/pkg/storage/etcd3/compact.go.
  */
@@ -13,17 +13,17 @@ import type { Log } from '../../platform/log.ts'
 import type { StoreClient } from '../../store/client/store-client.ts'
 import { keyBytes } from './keys.ts'
 
-/** Upstream's key; robust against both sides running at once. */
+/** The same key as kube-apiserver's, so both can share a store. */
 export const compactRevKey = 'compact_rev_key'
 
 export interface CompactorState {
   /** Version of `compact_rev_key` as this apiserver last saw it. */
   readonly version: number
-  /** The store's revision one round ago; 0: none yet. */
+  /** The store's revision in the previous round, or 0 before the first. */
   readonly revision: number
 }
 
-/** One round. @returns the state for the next one. @throws StoreError */
+/** Runs one round and returns the state for the next. @throws StoreError */
 export async function compactOnce(store: StoreClient, state: CompactorState): Promise<CompactorState> {
   const key = keyBytes(compactRevKey)
   const response = await store.txn({
@@ -40,7 +40,7 @@ export async function compactOnce(store: StoreClient, state: CompactorState): Pr
   return { version: state.version + 1, revision: response.revision }
 }
 
-/** Runs rounds until the signal aborts. A failed round is logged and tried again in the next. */
+/** Runs until the signal aborts. Failures are logged and retried in the next round. */
 export async function runCompactor(
   platform: { readonly clock: Clock; readonly log: Log },
   options: { readonly store: StoreClient; readonly intervalMs: number },
@@ -52,7 +52,7 @@ export async function runCompactor(
     try {
       state = await compactOnce(options.store, state)
     } catch (error) {
-      platform.log.warn('compaction round failed, trying again in the next', { error: String(error) })
+      platform.log.warn('compaction failed, retrying in the next round', { error: String(error) })
     }
   }
 }

@@ -1,11 +1,11 @@
 /**
- * Continue tokens of paged lists: opaque to clients, pinned to one revision. The shape is upstream's
- * (`k8s.io/apiserver/pkg/storage/continue.go`), so a list begun at one replica goes on at another.
+ * Continue tokens for paginated lists. A token pins a revision and is valid on any replica. The format
+ * matches `k8s.io/apiserver/pkg/storage/continue.go`.
  */
 export interface ContinueToken {
-  /** Revision of the list's first page; -1: any (an inconsistent continuation after expiry). */
+  /** The revision of the first page, or -1 to continue inconsistently after compaction. */
   readonly revision: number
-  /** First key of the next page, below the list's prefix. */
+  /** The first key of the next page, relative to the list's prefix. */
   readonly start: string
 }
 
@@ -16,7 +16,7 @@ export function encodeContinue(token: ContinueToken): string {
   return Buffer.from(json, 'utf8').toString('base64url')
 }
 
-/** Undefined when `text` is no token of ours. */
+/** Returns undefined if the token is malformed. */
 export function decodeContinue(text: string): ContinueToken | undefined {
   try {
     const value: unknown = JSON.parse(Buffer.from(text, 'base64url').toString('utf8'))

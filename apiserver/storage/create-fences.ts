@@ -1,14 +1,14 @@
 /**
- * Makes a create safe to send twice. "The key is absent" holds again after a deletion, so a second sending,
- * or a first that comes late, could bring a deleted object back. A create therefore also writes a fence, an
- * empty key, and happens only if that has not been written since a revision known before the first sending.
+ * Makes creates safe to retry. A create's precondition, that the key is absent, becomes true again after a
+ * delete, so a retried or delayed transaction could resurrect the object. To prevent this, each create also
+ * writes an empty fence key, and succeeds only if the fence is unchanged since before the first attempt.
  *
- *     /registry/create_fence/<apiserver>/<n>     one for each create under way; used again and again
+ *     /registry/create_fence/<apiserver>/<n>     one per in-flight create, then reused
  */
 import type { Compare, Operation } from '../../store/client/store-client.ts'
 import { keyBytes } from './keys.ts'
 
-/** To be added to the transaction of a create. */
+/** The comparison and write to add to a create transaction. */
 export interface Fence {
   readonly compare: Compare
   readonly put: Operation
@@ -20,17 +20,17 @@ export class CreateFences {
   #count = 0
   #revision = 0
 
-  /** Two owners of one name are safe, but make each other try again. */
+  /** Sharing an owner name is safe but causes retries. */
   constructor(owner: string) {
     this.#owner = owner
   }
 
-  /** The store has reached this revision. */
+  /** Records a revision that the store is known to have reached. */
   observe(revision: number): void {
     this.#revision = Math.max(this.#revision, revision)
   }
 
-  /** Lends a fence that no other create of this owner has. */
+  /** Runs `create` with exclusive use of one of this owner's fences. */
   async with<R>(create: (fence: Fence) => Promise<R>): Promise<R> {
     const number = this.#free.pop() ?? (this.#count += 1)
     const key = keyBytes(`/registry/create_fence/${this.#owner}/${number}`)

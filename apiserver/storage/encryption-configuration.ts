@@ -1,24 +1,24 @@
 /**
- * EncryptionConfiguration (apiserver.config.k8s.io/v1), the file of `--encryption-provider-config`: which
- * resources are encrypted in the store, and by which keys. Errors name the field and never a secret.
+ * Parses the EncryptionConfiguration (apiserver.config.k8s.io/v1) passed with `--encryption-provider-config`.
+ * Errors name the invalid field and never include key material.
  * Source: k8s.io/apiserver pkg/apis/apiserver/validation/validation_encryption.go and
- * pkg/server/options/encryptionconfig/config.go. Pure.
+ * pkg/server/options/encryptionconfig/config.go.
  */
 import { durationAt, listAt, objectAt, textAt } from '../../api/meta/file-fields.ts'
 import { fieldOf } from '../../api/meta/json.ts'
 import { configurationOf } from '../configuration-file.ts'
 
-/** One key of one provider, or none: plain text. */
+/** A provider and its key. `identity` stores plaintext. */
 export type StorageKey = { readonly provider: 'identity' } | LocalKey | KmsPlugin
 
-/** A key that stands in the file. */
+/** A key stored in the configuration file. */
 export interface LocalKey {
   readonly provider: 'aesgcm' | 'aescbc' | 'secretbox'
   readonly name: string
   readonly secret: Uint8Array
 }
 
-/** A KMS v2 plugin, which keeps its key to itself. */
+/** A KMS v2 plugin, which holds the key externally. */
 export interface KmsPlugin {
   readonly provider: 'kms'
   readonly name: string
@@ -26,11 +26,11 @@ export interface KmsPlugin {
   readonly timeoutMs: number
 }
 
-/** Plain data, so that it can go to another thread. */
+/** Must be serializable, because it is sent to the side server's thread. */
 export interface EncryptionRule {
   /** `secrets`, `deployments.apps`, `*.apps`, `*.` (the core group), `*.*`. */
   readonly resources: readonly string[]
-  /** The first one writes, all read. Never empty. */
+  /** The first key encrypts, and all keys can decrypt. Never empty. */
   readonly keys: readonly StorageKey[]
 }
 
@@ -38,10 +38,10 @@ const version = 'apiserver.config.k8s.io/v1'
 const providers = ['identity', 'aesgcm', 'aescbc', 'secretbox', 'kms']
 const keyLengths = { aesgcm: [16, 24, 32], aescbc: [16, 24, 32], secretbox: [32] }
 const base64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/
-/** They lie in the store without being resources of the API. */
+/** Stored data that has no REST API. */
 const withoutApi = ['apiserveripinfo', 'serviceipallocations', 'servicenodeportallocations']
 
-/** @throws Error that names the field */
+/** @throws Error naming the invalid field */
 export function parseEncryptionConfiguration(text: string): readonly EncryptionRule[] {
   const root = configurationOf(text, 'EncryptionConfiguration', ['resources'])
   if (root['apiVersion'] !== version) throw new Error(`apiVersion: must be ${version}`)
@@ -69,7 +69,7 @@ function ruleAt(value: unknown, at: string): EncryptionRule {
 function resourceAt(value: unknown, at: string): string {
   const name = textAt(value, at)
   if (name === '*') throw new Error(`${at}: use "*." for the core group, "*.*" for all resources`)
-  if (name.endsWith('.extensions')) throw new Error(`${at}: group extensions is no longer there`)
+  if (name.endsWith('.extensions')) throw new Error(`${at}: the extensions group has been removed`)
   if (name === 'events.events.k8s.io') throw new Error(`${at}: use events, which holds the same objects`)
   if (withoutApi.includes(name)) throw new Error(`${at}: ${name} has no API and cannot be encrypted`)
   if (!/^(\*\.\*|\*\.[a-z0-9.-]*|[a-z0-9-]+(\.[a-z0-9.-]+)?)$/.test(name))
@@ -77,17 +77,17 @@ function resourceAt(value: unknown, at: string): string {
   return name
 }
 
-/** Within one list a wildcard would hide what else it covers. */
+/** Rejects duplicates, and entries that overlap a wildcard in the same list. */
 function checkOverlap(resources: readonly string[], at: string): void {
   const twice = resources.find((name, index) => resources.indexOf(name) < index)
-  if (twice !== undefined) throw new Error(`${at}: ${twice} is there twice`)
+  if (twice !== undefined) throw new Error(`${at}: ${twice} is duplicated`)
   for (const name of resources) {
     const wildcard = [`*.${groupOf(name)}`, '*.*'].find((all) => all !== name && resources.includes(all))
     if (wildcard !== undefined) throw new Error(`${at}: ${wildcard} covers ${name} already`)
   }
 }
 
-/** The group of `deployments.apps`; empty for the core group. */
+/** Extracts the group from a name such as `deployments.apps`. Returns '' for the core group. */
 function groupOf(name: string): string {
   const dot = name.indexOf('.')
   return dot < 0 ? '' : name.slice(dot + 1)
@@ -97,7 +97,7 @@ function providerAt(value: unknown, at: string): readonly StorageKey[] {
   const fields = objectAt(value, at, providers)
   const given = providers.filter((name) => fields[name] !== undefined)
   const [provider] = given
-  if (given.length !== 1) throw new Error(`${at}: exactly one of ${providers.join(', ')}`)
+  if (given.length !== 1) throw new Error(`${at}: exactly one of ${providers.join(', ')} is required`)
   const place = `${at}.${provider}`
   switch (provider) {
     case 'identity':

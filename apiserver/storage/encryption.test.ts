@@ -22,11 +22,11 @@ function transformer(resources: string, ...providers: readonly string[]) {
   return createTransformer(platform, parseEncryptionConfiguration(configuration(resources, ...providers)))
 }
 
-// Made by the openssl tool: its IV, then aes-256-cbc, as upstream's aes.go lays them out.
+// Generated with openssl in the layout of upstream's aes.go: the IV, then the aes-256-cbc ciphertext.
 const cbcByOpenssl =
   'AAECAwQFBgcICQoLDA0OD5m/LLKKRIzxlVmFCAF+HnbLY+xO533T7ixnhuxpw5g2bvf0bSn2VY3QdGDKKtq5ihPUm/lbs1ZWanC5zP1R8/g='
 
-void t.test('a value that others encrypted by aescbc is read', async (t) => {
+void t.test('decrypts an aescbc value produced by openssl', async (t) => {
   const stored = Buffer.concat([
     encoder.encode('k8s:enc:aescbc:v1:key1:'),
     Buffer.from(cbcByOpenssl, 'base64'),
@@ -35,7 +35,7 @@ void t.test('a value that others encrypted by aescbc is read', async (t) => {
   t.same(read, { value: plain, isStale: false })
 })
 
-void t.test('each provider reads what it wrote, under its own prefix, never twice the same', async (t) => {
+void t.test('each provider round-trips, with its own prefix and a fresh nonce', async (t) => {
   for (const provider of ['aesgcm', 'aescbc', 'secretbox']) {
     const { toStorage, fromStorage } = transformer('secrets', aes(provider, 'key1', 'k'))
     const stored = await toStorage(place, plain)
@@ -47,14 +47,14 @@ void t.test('each provider reads what it wrote, under its own prefix, never twic
   }
 })
 
-void t.test('with aesgcm a value that was copied to another object is not read there', async (t) => {
+void t.test('an aesgcm value cannot be decrypted under another storage key', async (t) => {
   const { toStorage, fromStorage } = transformer('secrets', aes('aesgcm', 'key1', 'k'))
   const stored = await toStorage(place, plain)
   t.equal((await fromStorage('/registry/secrets/default/b', stored)).value, stored)
   t.throws(() => refuseEncrypted('/registry/secrets/default/b', stored), /b is encrypted .* aesgcm .*"key1"/)
 })
 
-void t.test('what another than the first key wrote is read and stale, plain text included', async (t) => {
+void t.test('plaintext and values encrypted with a secondary key are readable but stale', async (t) => {
   const old = aes('aesgcm', 'same', 'o')
   const stored = await transformer('secrets', old).toStorage(place, plain)
   const rotated = transformer('secrets', aes('aesgcm', 'same', 'n'), old, '{identity: {}}')
@@ -66,7 +66,7 @@ void t.test('what another than the first key wrote is read and stale, plain text
 })
 
 void t.test(
-  'resources are known by where they lie, custom ones too, and other data is left alone',
+  'built-in and custom resources are identified by storage key, and other keys are not encrypted',
   async (t) => {
     const encrypts = async (resources: string, key: string) =>
       (await transformer(resources, aes('aesgcm', 'key1', 'k')).toStorage(key, plain)) !== plain
@@ -82,7 +82,7 @@ void t.test(
   },
 )
 
-void t.test('the first rule that names a resource decides; wildcards hide what comes later', (t) => {
+void t.test('the first matching rule applies, and wildcards shadow later rules', (t) => {
   const rule = (resource: string, name: string) => ({
     resources: [resource],
     keys: [{ provider: 'aesgcm' as const, name, secret: new Uint8Array(32) }],
@@ -97,7 +97,7 @@ void t.test('the first rule that names a resource decides; wildcards hide what c
 })
 
 void t.test(
-  'a configuration that would not hold is refused by the name of its field, never with a secret',
+  'configuration errors name the field and never include a secret',
   (t) => {
     const good = aes('aesgcm', 'key1', 'k')
     const wrong: readonly (readonly [string, RegExp])[] = [
@@ -108,7 +108,7 @@ void t.test(
       [configuration('', good), /resources\[0\]\.resources: at least one/],
       [configuration('"*"', good), /use "\*\."/],
       [configuration('secrets, "*."', good), /\*\. covers secrets already/],
-      [configuration('secrets, secrets', good), /twice/],
+      [configuration('secrets, secrets', good), /duplicated/],
       [configuration('Secrets', good), /must be like secrets/],
       [
         configuration('secrets', '{aesgcm: {keys: [{name: a, secret: c2hvcnQ=}]}}'),

@@ -1,7 +1,6 @@
 /**
- * Store leases for objects that vanish by themselves (Events). One lease is shared by many objects, as
- * upstream does: for at most 60 s or 5 % of the TTL, whichever is longer, and at most 1,000 objects. The
- * object therefore lives up to that much longer than its TTL, never shorter.
+ * Store leases for objects with a TTL (Events). A lease is reused for up to 1,000 objects, and for 60 s or 5%
+ * of the TTL, whichever is longer. An object can outlive its TTL by that period but never expires early.
  * Source: k8s.io/apiserver/pkg/storage/etcd3/lease_manager.go.
  */
 import type { Clock } from '../../platform/clock.ts'
@@ -27,7 +26,7 @@ export class EventLeases {
     this.#store = store
   }
 
-  /** A lease that keeps a key for `ttlSeconds` or a little longer. @throws StoreError */
+  /** Returns a lease that lasts at least `ttlSeconds`. @throws StoreError */
   leaseFor(ttlSeconds: number): Promise<string> {
     const now = this.#clock.monotonicMs()
     const shared = this.#byTtl.get(ttlSeconds)
@@ -45,7 +44,7 @@ export class EventLeases {
     return id
   }
 
-  /** The lease of this TTL was found to be gone: the next caller grants a new one. */
+  /** Discards a cached lease that no longer exists, so that the next call grants a new one. */
   forget(ttlSeconds: number): void {
     this.#byTtl.delete(ttlSeconds)
   }

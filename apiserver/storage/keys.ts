@@ -1,6 +1,6 @@
 /**
- * Where objects lie in the store: upstream's keys, so that a real etcd written by kube-apiserver can be
- * read and the other way round. `/registry/<storagePath>/[<namespace>/]<name>`.
+ * Storage keys have the form `/registry/<storagePath>/[<namespace>/]<name>`. The layout matches
+ * kube-apiserver's, so each server can read the other's data.
  * Source: k8s.io/apiserver registry/generic/registry (NamespaceKeyFunc, KeyRootFunc).
  */
 import type { Kind, Resource } from '../../api/kind.ts'
@@ -8,12 +8,10 @@ import type { Kind, Resource } from '../../api/kind.ts'
 const encoder = new TextEncoder()
 const decoder = new TextDecoder()
 
-/** Names and paths as bytes. */
 export function keyBytes(key: string): Uint8Array {
   return encoder.encode(key)
 }
 
-/** Bytes of a key as text. */
 export function keyText(key: Uint8Array): string {
   return decoder.decode(key)
 }
@@ -31,7 +29,6 @@ export function collectionPrefix(
   return kind.namespaced && namespace ? `${kindPrefix(kind)}${namespace}/` : kindPrefix(kind)
 }
 
-/** The key of one object. */
 export function objectKey(
   kind: Pick<Kind, 'storagePath' | 'namespaced'>,
   namespace: string | undefined,
@@ -40,7 +37,7 @@ export function objectKey(
   return `${collectionPrefix(kind, namespace)}${name}`
 }
 
-/** `v1`, `apps/v1`. */
+/** For example `apps/v1`, or `v1` for the core group. */
 export function apiVersionOf(resource: Pick<Resource, 'group' | 'version'>): string {
   return resource.group === '' ? resource.version : `${resource.group}/${resource.version}`
 }

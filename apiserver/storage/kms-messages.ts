@@ -1,12 +1,12 @@
 /**
- * The messages of KMS v2: those of a plugin's gRPC service, and the envelope that lies in the store.
+ * KMS v2 protobuf messages for the plugin's gRPC service and the stored envelope.
  * Source: k8s.io/kms apis/v2/api.proto; k8s.io/apiserver
  * pkg/storage/value/encrypt/envelope/kmsv2/v2/api.proto.
  */
 import { bytes, type Field, flag, repeated, text } from '../../platform/protobuf/field.ts'
 import type { MessageTable } from '../../platform/protobuf/sparse.ts'
 
-/** A map that only the plugin reads: its entries are passed back as the bytes that they came in. */
+/** An opaque map, whose entries are passed back to the plugin without decoding. */
 const entries = (number: number): Field<readonly Uint8Array[]> => repeated(bytes(number))
 
 export const kmsService = '/v2.KeyManagementService/'
@@ -23,10 +23,7 @@ export const kmsMethods = {
   },
 } as const
 
-/**
- * `ciphertext` is the wrapped secret: a seed that keys are derived from, or, as Kubernetes 1.27 wrote it, the
- * key itself.
- */
+/** `ciphertext` is the encrypted key derivation seed. In data from Kubernetes 1.27, it is the key itself. */
 export const envelopeTable: MessageTable = {
   data: bytes(1),
   keyId: text(2),

@@ -1,7 +1,4 @@
-/**
- * Test-only: a KMS v2 plugin whose keys are the digests of their ids, and which keeps a salt in an
- * annotation.
- */
+/** Test fixture: a KMS v2 plugin that derives each key from its ID and stores a salt in an annotation. */
 import { type JsonObject, trusted } from '../../api/meta/json.ts'
 import { grpcCodes } from '../../platform/grpc.ts'
 import type { Listener } from '../../platform/network.ts'

@@ -1,10 +1,11 @@
 /**
- * Envelope encryption with a KMS v2 plugin. The server draws a seed, has the plugin wrap it, and encrypts
- * each value with a key of its own that is derived from the seed. The wrapped seed is stored beside every
- * value, so the plugin is called once per seed and not per object.
+ * Envelope encryption with a KMS v2 plugin. The server generates a seed, has the plugin wrap it, and derives
+ * a unique key from it for each value. The wrapped seed is stored with every value, so the plugin is called
+ * once per seed rather than once per object.
  *
- * The plugin's status is polled. A new key id leads to a new seed and makes older values stale. Writes go on
- * for three minutes after the last healthy status; reads go on for the seeds that are known.
+ * The plugin's status is polled. A new key ID rotates the seed and marks older values as stale. If the plugin
+ * fails, writes continue for three minutes after its last healthy status, and reads continue for cached
+ * seeds.
  * Source: KEP-3299; k8s.io/apiserver pkg/storage/value/encrypt/envelope/kmsv2,
  * encrypt/aes/aes_extended_nonce.go.
  */
@@ -25,7 +26,7 @@ const unhealthyPollMs = 2_000
 const seedLifeMs = 3 * 60_000
 const seedBytes = 32
 const infoBytes = 32
-/** Unwrapped seeds that are kept; beyond this the oldest is asked for again when it is needed. */
+/** The size of the unwrapped seed cache. The oldest entry is evicted first. */
 const seedsMax = 10_000
 const messageBytesMax = 64 * 1024
 
@@ -33,7 +34,7 @@ export type KmsPlatform = Pick<Platform, 'clock' | 'crypto' | 'log' | 'network' 
 
 interface Seed {
   readonly secret: Uint8Array
-  /** The fields of an envelope that let the plugin give the secret back. */
+  /** The envelope fields that the plugin needs to unwrap the seed. */
   readonly wrapped: JsonObject
   readonly expiresAtMs: number
 }
@@ -67,14 +68,14 @@ export class Kms {
     }
   }
 
-  /** What was wrong at the last poll. Waits for the first one. */
+  /** Returns the error from the latest poll, if any. Waits for the first poll. */
   async problem(): Promise<string | undefined> {
     this.#firstPoll ??= this.#poll()
     await this.#firstPoll
     return this.#problem
   }
 
-  /** The envelope of a value. @throws ApiError 500 when the plugin has not been healthy lately */
+  /** Encrypts a value into an envelope. @throws ApiError 500 if the plugin has no recent healthy status */
   async seal(authenticated: Uint8Array, value: Uint8Array): Promise<Uint8Array> {
     const { clock, crypto } = this.#platform
     const problem = await this.problem()
@@ -92,8 +93,8 @@ export class Kms {
   }
 
   /**
-   * What an envelope holds; undefined when it is damaged.
-   * @throws ApiError 500 when the plugin does not unwrap its seed
+   * Decrypts an envelope. Returns undefined if it is corrupt.
+   * @throws ApiError 500 if the plugin fails to unwrap the seed
    */
   async open(
     authenticated: Uint8Array,
@@ -119,7 +120,7 @@ export class Kms {
       if (version !== 'v2' && version !== 'v2beta1')
         throw new Error(`its version is ${JSON.stringify(version)}, not v2`)
       if (healthz !== 'ok') throw new Error(`its health is ${JSON.stringify(healthz)}`)
-      if (typeof keyId !== 'string') throw new Error('its status names no key')
+      if (typeof keyId !== 'string') throw new Error('its status has no key ID')
       const seed = this.#seed?.wrapped['keyId'] === keyId ? this.#seed : await this.#drawSeed(keyId)
       this.#seed = { ...seed, expiresAtMs: clock.monotonicMs() + seedLifeMs }
       this.#problem = undefined
@@ -134,13 +135,13 @@ export class Kms {
     const secret = this.#platform.crypto.randomBytes(seedBytes)
     const answer = await this.#call('Encrypt', { plaintext: secret })
     if (answer['keyId'] !== keyId || answer['ciphertext'] === undefined)
-      throw new Error(`it did not encrypt with the key ${keyId} that its status names`)
+      throw new Error(`it did not encrypt with key ${keyId}, which its status reports`)
     const wrapped = { ...answer, isSeed: true }
     this.#secrets.set(idOf(wrapped), Promise.resolve(secret))
     return { secret, wrapped }
   }
 
-  /** Readers of one seed share one call. A failure is not remembered. */
+  /** Concurrent reads of the same seed share one call. Failures are not cached. */
   #secretOf(wrapped: JsonObject): Promise<Uint8Array> {
     const id = idOf(wrapped)
     const known = this.#secrets.get(id)
@@ -157,7 +158,7 @@ export class Kms {
 
   async #unwrap(wrapped: JsonObject): Promise<Uint8Array> {
     const { plaintext } = await this.#call('Decrypt', wrapped)
-    if (!(plaintext instanceof Uint8Array)) throw new Error('its answer holds no plain text')
+    if (!(plaintext instanceof Uint8Array)) throw new Error('its response has no plaintext')
     return plaintext
   }
 
@@ -179,7 +180,7 @@ function idOf(wrapped: JsonObject): string {
   return Buffer.from(encodeMessage(envelopeTable, wrapped)).toString('base64')
 }
 
-/** Bytes that are no envelope have no fields. */
+/** Returns an empty object if the envelope is malformed. */
 function parseEnvelope(bytes: Uint8Array): JsonObject {
   try {
     return decodeMessage(envelopeTable, bytes)

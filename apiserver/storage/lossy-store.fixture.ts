@@ -1,4 +1,4 @@
-/** Test-only: any store, behind a line that loses answers on demand; and its keys and values as text. */
+/** Test fixture: wraps a store to drop requests or responses on demand. */
 import {
   type CallOptions,
   type RangeRequest,
@@ -12,13 +12,13 @@ import {
 } from '../../store/client/store-client.ts'
 import { keyBytes } from './keys.ts'
 
-/** What a fault does to the next transaction: lose it, or its answer, or refuse it. */
+/** A fault for the next transaction: drop the request, drop the response, or reject it. */
 export type Fault = 'lose-before' | 'lose-after' | 'no-leader'
 
 export class LossyStore implements StoreClient {
   readonly #store: StoreClient
   readonly faults: Fault[] = []
-  /** Called before every transaction; may change the store itself. */
+  /** Called before every transaction. It may write to the store. */
   beforeTxn: (() => Promise<void>) | undefined
   txnCount = 0
 
@@ -31,19 +31,19 @@ export class LossyStore implements StoreClient {
     await this.beforeTxn?.()
     const fault = this.faults.shift()
     if (fault === 'no-leader') throw new StoreError('no-leader', 'no leader')
-    if (fault === 'lose-before') throw new StoreError('unknown-outcome', 'the answer was lost')
+    if (fault === 'lose-before') throw new StoreError('unknown-outcome', 'the response was lost')
     const response = await this.#store.txn(request, options)
-    if (fault === 'lose-after') throw new StoreError('unknown-outcome', 'the answer was lost')
+    if (fault === 'lose-after') throw new StoreError('unknown-outcome', 'the response was lost')
     return response
   }
 
-  /** Writes a key, past all faults. @returns its revision */
+  /** Bypasses faults. @returns the new revision */
   async put(key: string, value: string): Promise<number> {
     const put = { type: 'put' as const, key: keyBytes(key), value: keyBytes(value) }
     return (await this.#store.txn({ compare: [], success: [put], failure: [] })).revision
   }
 
-  /** Deletes a key, past all faults. @returns the store's revision after it */
+  /** Bypasses faults. @returns the new revision */
   async remove(key: string): Promise<number> {
     const remove = { type: 'delete' as const, key: keyBytes(key) }
     return (await this.#store.txn({ compare: [], success: [remove], failure: [] })).revision

@@ -1,7 +1,4 @@
-/**
- * A store client whose reads and writes are counted, under upstream's names (k8s.io/apiserver
- * storage/etcd3/metrics).
- */
+/** Wraps a store client with request metrics. The names match k8s.io/apiserver storage/etcd3/metrics. */
 import type { Clock } from '../../platform/clock.ts'
 import type { Metrics } from '../../platform/metrics.ts'
 import type { RangeRequest, StoreClient, TxnRequest } from '../../store/client/store-client.ts'
@@ -11,17 +8,16 @@ const buckets = [
   0.005, 0.025, 0.05, 0.1, 0.2, 0.4, 0.6, 0.8, 1, 1.25, 1.5, 2, 3, 4, 5, 6, 8, 10, 15, 20, 30, 45, 60,
 ]
 
-/** The same client, measured. */
 export function measuredStore(store: StoreClient, clock: Clock, metrics: Metrics): StoreClient {
   const labels = ['operation', 'type']
   const seconds = metrics.histogram({
     name: 'etcd_request_duration_seconds',
-    help: 'Time that the store takes, by operation and kind of object.',
+    help: 'Store request latency, by operation and object type.',
     labels,
     buckets,
   })
   const requests = metrics.counter({ name: 'etcd_requests_total', help: 'Requests to the store.', labels })
-  const errors = metrics.counter({ name: 'etcd_request_errors_total', help: 'Those that failed.', labels })
+  const errors = metrics.counter({ name: 'etcd_request_errors_total', help: 'Failed requests to the store.', labels })
   const measured = async <R>(operation: string, key: Uint8Array | undefined, call: () => Promise<R>) => {
     const of = { operation, type: typeOf(key) }
     const startMs = clock.monotonicMs()
@@ -67,7 +63,7 @@ function txnOperation({ compare, success }: TxnRequest): {
   return { operation: isNew ? 'create' : 'update', key }
 }
 
-/** `/registry/pods/default/web` is of `pods`. */
+/** Extracts the resource from a key: `pods` for `/registry/pods/default/web`. */
 function typeOf(key: Uint8Array | undefined): string {
   const [, root, type = ''] = key === undefined ? [] : keyText(key.subarray(0, 128)).split('/')
   return root === 'registry' ? type : ''

@@ -8,7 +8,7 @@ import { storageConformance } from './storage.conformance.ts'
 import { encodeForStore, StoredObject } from './stored-object.ts'
 
 const key = '/registry/pods/default/a'
-/** Time stands still and every pause is over at once. */
+/** A frozen clock whose sleeps return immediately. */
 const clock: Clock = {
   wallMs: () => 0,
   monotonicMs: () => 0,
@@ -50,7 +50,7 @@ storageConformance('the native client', async () => {
   }
 })
 
-void t.test('the resourceVersion is spliced into stored bytes as decoding and encoding would', (t) => {
+void t.test('splicing the resourceVersion is equivalent to decoding and re-encoding', (t) => {
   const object = asObject({
     kind: 'Pod',
     apiVersion: 'v1',
@@ -67,7 +67,7 @@ void t.test('the resourceVersion is spliced into stored bytes as decoding and en
   t.end()
 })
 
-void t.test('continue tokens come back as they went, and nothing else is taken for one', (t) => {
+void t.test('continue tokens round-trip, and malformed ones are rejected', (t) => {
   const token = { revision: 12, start: 'default/a\0' }
   t.same(decodeContinue(encodeContinue(token)), token)
   for (const text of [

@@ -1,15 +1,15 @@
 /**
- * Objects in the store: optimistic reads and writes, each write one transaction that compares the
- * key's modRevision, and for a create also a fence (`create-fences.ts`).
+ * Object storage with optimistic concurrency. Each write is one transaction that compares the key's
+ * modRevision. A create also compares a fence (see `create-fences.ts`).
  *
- * When the answer to a write is lost (`unknown-outcome`) the same transaction is sent again: its compare
- * lets it happen at most once. If the compare then fails, what lies there now and its history decide
- * whether the first try had happened:
+ * If a response is lost (`unknown-outcome`), the transaction is resent. The comparison ensures that it
+ * applies at most once. If the retry's comparison fails, the key's history shows whether the first attempt
+ * succeeded:
  *
- *     found our bytes                      → ours, done
- *     our bytes at an earlier revision     → ours, and somebody has written after us: done
- *     an unbroken history without ours     → not ours: a plain conflict
- *     history cut off                      → nobody can tell: `OutcomeUnknown`
+ *     the current value is ours              → success
+ *     an earlier revision has our value      → success, since overwritten
+ *     the complete history lacks our value   → conflict
+ *     the history is incomplete              → `OutcomeUnknown`
  */
 import { type Clock, sleep } from '../../platform/clock.ts'
 import {
@@ -25,7 +25,7 @@ import { type PresentObjects, readPresent } from './present-objects.ts'
 import { fromStore, StoredObject } from './stored-object.ts'
 import type { ValueTransformer } from './value-transformer.ts'
 
-/** How long one write may take with all its retries. */
+/** The deadline for one write, including retries. */
 const writeTimeoutMs = 10_000
 const attemptTimeoutMs = 5_000
 const pauseMsMin = 5
@@ -33,12 +33,12 @@ const pauseMsMax = 200
 const historyStepsMax = 16
 const fencesMax = 30
 
-/** A write was sent and nobody can tell whether it happened. */
+/** The write may or may not have been applied. */
 export class OutcomeUnknown extends Error {
   readonly code = 'E_OUTCOME_UNKNOWN'
   constructor(attempted: string, cause?: unknown) {
     super(
-      `${attempted}: the answer was lost and the write may or may not have happened; read before retrying`,
+      `${attempted}: the response was lost and the write may or may not have happened; read before retrying`,
       {
         cause,
       },
@@ -47,7 +47,7 @@ export class OutcomeUnknown extends Error {
   }
 }
 
-/** What a write found. `stale`: the compare failed, `found` is what lies there now. */
+/** `stale` means that the comparison failed, and `found` is the current object. */
 export type WriteResult =
   | { readonly outcome: 'written'; readonly object: StoredObject }
   | { readonly outcome: 'stale'; readonly found: StoredObject | undefined }
@@ -76,7 +76,10 @@ export class ObjectStorage {
   readonly #fences: CreateFences
   readonly #transformer: ValueTransformer | undefined
 
-  /** `name`: of this writer, the same after a restart. `transformer`: how objects are encrypted. */
+  /**
+   * @param name identifies this writer, and is stable across restarts
+   * @param transformer provides encryption at rest
+   */
   constructor(clock: Clock, store: StoreClient, name: string, transformer?: ValueTransformer) {
     this.#fences = new CreateFences(name)
     this.#clock = clock
@@ -84,13 +87,16 @@ export class ObjectStorage {
     this.#transformer = transformer
   }
 
-  /** The object now, linearizably. @throws StoreError */
+  /** A linearizable read. @throws StoreError */
   async get(key: string): Promise<StoredObject | undefined> {
     const response = await this.#store.range({ key: keyBytes(key), limit: 1 })
     return await this.#read(response.kvs[0])
   }
 
-  /** A page of keys from `start` within `prefix`. @throws StoreError `compacted` for a forgotten revision */
+  /**
+   * Reads a page of `prefix`, beginning at `start`. @throws StoreError, `compacted` if the revision is too
+   * old
+   */
   async list(options: {
     readonly prefix: string
     readonly start?: string | undefined
@@ -107,13 +113,13 @@ export class ObjectStorage {
     return { objects, revision: response.revision, more: response.more, count: response.count }
   }
 
-  /** All objects below a prefix now. @throws StoreError */
+  /** Reads all objects under a prefix at the current revision. @throws StoreError */
   present(prefix: string): Promise<PresentObjects> {
     return readPresent(this.#store, prefix, { transformer: this.#transformer })
   }
 
   /**
-   * Writes `value` if the key is at `expectedRevision` (0: absent).
+   * Writes `value` if the key is at `expectedRevision`. Pass 0 to create the key.
    * @throws StoreError; OutcomeUnknown
    */
   async put(key: string, value: Uint8Array, expectedRevision: number, lease?: string): Promise<WriteResult> {
@@ -121,7 +127,8 @@ export class ObjectStorage {
     if (expectedRevision !== 0) return await this.#put(write)
     for (let tries = 0; tries < fencesMax; tries += 1) {
       const result = await this.#fences.with((fence) => this.#put(write, fence))
-      // Otherwise the key is absent, and an earlier process wrote the fence: its revision is known now.
+      // Otherwise only the fence comparison failed, because an earlier process wrote it. Retry at the new
+      // revision.
       if (result.outcome === 'written' || result.found) return result
     }
     throw new StoreError(
@@ -132,7 +139,7 @@ export class ObjectStorage {
 
   async #put({ key, value, expectedRevision, lease }: Write, fence?: Fence): Promise<WriteResult> {
     const bytes = keyBytes(key)
-    // Once for all attempts: encrypted again, our bytes would be others.
+    // Encrypt only once: retries recognize the write by its bytes, and encryption is randomized.
     const sent = this.#transformer ? await this.#transformer.toStorage(key, value) : value
     const { response, hadUnknown } = await this.#attempt(`write of ${key}`, (timeoutMs) =>
       this.#store.txn(
@@ -213,9 +220,9 @@ export class ObjectStorage {
   }
 
   /**
-   * Walks the key's history from `found` back to `expectedRevision`, looking for our bytes. A life of the key
-   * that began after `expectedRevision` and does not hold them leaves it open whether an earlier life did.
-   * @returns the revision that wrote them
+   * Searches the key's history, from `found` back to `expectedRevision`, for the value that was sent. If the
+   * key was recreated in between and no match is found, the outcome is unknown.
+   * @returns the revision of the matching write
    */
   async #findOurs(write: {
     key: string
@@ -225,10 +232,10 @@ export class ObjectStorage {
   }): Promise<number | undefined> {
     let at = write.found
     for (let step = 0; step < historyStepsMax; step += 1) {
-      if (!at) throw new OutcomeUnknown(`write of ${write.key} (deleted meanwhile)`)
+      if (!at) throw new OutcomeUnknown(`write of ${write.key} (concurrently deleted)`)
       if (equalBytes(at.value, write.value)) return at.modRevision
       if (at.modRevision <= write.expectedRevision) return undefined
-      if (at.version === 1) throw new OutcomeUnknown(`write of ${write.key} (created anew meanwhile)`)
+      if (at.version === 1) throw new OutcomeUnknown(`write of ${write.key} (concurrently recreated)`)
       at = await this.#before(write.key, at.modRevision)
     }
     throw new OutcomeUnknown(`write of ${write.key} (too many writes since)`)

@@ -1,7 +1,4 @@
-/**
- * Bytes from the store as objects: our JSON, or the protobuf envelope that kube-apiserver writes, told
- * apart by the first bytes.
- */
+/** Decodes stored values. The leading bytes distinguish JSON from kube-apiserver's protobuf envelope. */
 import { decode, protobufMediaType } from '../../api/meta/codec.ts'
 import { parseJsonText } from '../../api/meta/json-text.ts'
 import { parseApiVersion } from '../../api/meta/owner.ts'
@@ -10,7 +7,7 @@ import type { KubeObject } from '../../api/kind.ts'
 
 const decoder = new TextDecoder()
 
-/** @throws SyntaxError when the bytes are no object; ApiError for a protobuf message that is not known */
+/** @throws SyntaxError if the value is not an object; ApiError if its protobuf type is unknown */
 export function parseObject(value: Uint8Array): KubeObject {
   if (isEnvelope(value)) {
     const { apiVersion, kind } = openEnvelope(value)
@@ -19,10 +16,7 @@ export function parseObject(value: Uint8Array): KubeObject {
   return asObject(parseJsonText(decoder.decode(value)))
 }
 
-/**
- * The one unsafe line: `value` is trusted to be a Kubernetes object because the registry checked it before
- * it was stored, or because the caller has just built it.
- */
+/** An unchecked cast. Use it only for values that the registry has validated or the caller has built. */
 export function asObject(value: unknown): KubeObject {
   return value as KubeObject
 }

@@ -1,4 +1,4 @@
-/** All objects below a prefix at one revision, read from the store page by page. */
+/** Reads a consistent snapshot of a key prefix, page by page. */
 import { prefixEnd, type StoreClient } from '../../store/client/store-client.ts'
 import { keyBytes } from './keys.ts'
 import { fromStore, type StoredObject } from './stored-object.ts'
@@ -6,13 +6,12 @@ import type { ValueTransformer } from './value-transformer.ts'
 
 const pageMax = 500
 
-/** Objects below a prefix, all of one revision. */
 export interface PresentObjects {
   readonly objects: readonly StoredObject[]
   readonly revision: number
 }
 
-/** `at`: which revision; undefined: the one of now. @throws StoreError; the signal's reason */
+/** Reads at revision `at`, or at the current revision. @throws StoreError, or the abort reason */
 export async function readPresent(
   store: StoreClient,
   prefix: string,

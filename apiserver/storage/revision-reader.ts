@@ -1,7 +1,6 @@
 /**
- * "What is the store's revision now?", asked linearizably and shared: callers that come while a read is
- * under way wait for the next one together, for only a read that starts after a request can prove to
- * that request that nothing newer was committed before it.
+ * Batches linearizable reads of the store's revision. Callers that arrive during a read share the next one,
+ * because the read in flight could miss a write committed just before they arrived.
  */
 import type { StoreClient } from '../../store/client/store-client.ts'
 import { keyBytes } from './keys.ts'

@@ -1,7 +1,4 @@
-/**
- * What the apiserver's storage must do on every store: Skedia's own by the native protocol, an etcd, and the
- * store in memory of this room's tests.
- */
+/** Storage conformance tests, run against Skedia's store (native protocol), etcd and the in-memory store. */
 import t, { type Test } from 'tap'
 import type { Clock } from '../../platform/clock.ts'
 import { prefixEnd, type StoreClient, StoreError } from '../../store/client/store-client.ts'
@@ -12,13 +9,13 @@ import { LossyStore } from './lossy-store.fixture.ts'
 import { ObjectStorage, OutcomeUnknown } from './object-storage.ts'
 import { RevisionReader } from './revision-reader.ts'
 
-/** One store; it may hold other keys, and others may write to it, but not below `prefix`. */
+/** The store can be shared, but the test needs exclusive use of `prefix`. */
 export interface StorageUnderTest {
   readonly client: StoreClient
   readonly clock: Clock
   /** Ends with a slash. */
   readonly prefix: string
-  /** Lets the world go on until the promise settles. */
+  /** Waits for a promise, advancing the simulation if there is one. */
   readonly settle: <T>(promise: Promise<T>) => Promise<T>
   readonly close: () => Promise<void>
 }
@@ -35,7 +32,7 @@ interface World {
 const bytes = keyBytes
 const decoder = new TextDecoder()
 
-/** Declares the tests; `create` is called once for each. */
+/** Registers the tests. `create` is called once per test. */
 export function storageConformance(name: string, create: CreateStorage): void {
   const test = (claim: string, run: (t: Test, world: World) => Promise<void>) =>
     t.test(`${name}: ${claim}`, async (t) => {
@@ -54,14 +51,14 @@ export function storageConformance(name: string, create: CreateStorage): void {
 type Declare = (claim: string, run: (t: Test, world: World) => Promise<void>) => unknown
 
 function objects(test: Declare): void {
-  test('an object is created once, updated from the revision that was read, and deleted from it', async (t, world) => {
+  test('create, update and delete check the expected revision', async (t, world) => {
     const { storage, key } = world
     const created = await storage.put(key, bytes('1'), 0)
-    if (created.outcome !== 'written') throw new Error('it was there')
+    if (created.outcome !== 'written') throw new Error('already exists')
     const again = await storage.put(key, bytes('2'), 0)
     t.equal(again.outcome === 'stale' && again.found?.revision, created.object.revision)
     const updated = await storage.put(key, bytes('2'), created.object.revision)
-    if (updated.outcome !== 'written') throw new Error('it was changed')
+    if (updated.outcome !== 'written') throw new Error('stale revision')
     const late = await storage.put(key, bytes('3'), created.object.revision)
     t.equal(late.outcome === 'stale' && decoder.decode(late.found?.value), '2')
     t.equal((await storage.get(key))?.revision, updated.object.revision)
@@ -70,7 +67,7 @@ function objects(test: Declare): void {
     t.equal(await storage.get(key), undefined)
   })
 
-  test('a list is read in pages of one revision, whatever is written meanwhile', async (t, {
+  test('all pages of a list have the same revision despite concurrent writes', async (t, {
     store,
     storage,
     under,
@@ -94,7 +91,7 @@ function objects(test: Declare): void {
     t.equal((await storage.list({ prefix, limit: 1 })).count, 25)
   })
 
-  test('two who write the same object: one wins, the other is told what is there', async (t, {
+  test('one of two concurrent writers wins, and the other gets the current object', async (t, {
     storage,
     key,
   }) => {
@@ -104,7 +101,7 @@ function objects(test: Declare): void {
 }
 
 function fencedCreates(test: Declare): void {
-  test('a create that is sent again does not bring back what was deleted meanwhile', async (t, world) => {
+  test('a retried create does not resurrect a deleted object', async (t, world) => {
     const { store, storage, key } = world
     store.faults.push('lose-after')
     beforeSecondTxn(store, () => store.remove(key))
@@ -112,7 +109,7 @@ function fencedCreates(test: Declare): void {
     t.equal(await storage.get(key), undefined)
   })
 
-  test('the fences of an earlier process keep nobody from creating', async (t, world) => {
+  test('fences left by an earlier process do not block creates', async (t, world) => {
     const { store, storage, key, under } = world
     await new ObjectStorage(under.clock, store, under.prefix).put(`${key}-earlier`, bytes('x'), 0)
     t.equal((await storage.put(key, bytes('x'), 0)).outcome, 'written')
@@ -120,7 +117,7 @@ function fencedCreates(test: Declare): void {
 }
 
 function lostAnswers(test: Declare): void {
-  test('a create whose answer was lost after it happened is reported as written, once', async (t, world) => {
+  test('a create whose response was lost succeeds and is applied once', async (t, world) => {
     const { store, storage, key } = world
     store.faults.push('lose-after')
     const result = await storage.put(key, bytes('{"uid":1}'), 0)
@@ -130,7 +127,7 @@ function lostAnswers(test: Declare): void {
     t.equal(result.outcome === 'written' && result.object.revision, found?.revision)
   })
 
-  test('a write whose answer was lost before it happened is sent again', async (t, {
+  test('a write whose request was lost is resent', async (t, {
     store,
     storage,
     key,
@@ -141,7 +138,7 @@ function lostAnswers(test: Declare): void {
     t.equal(store.txnCount, 3)
   })
 
-  test('an update that happened and was overwritten since is still reported as written', async (t, world) => {
+  test('an update that was applied and then overwritten is reported as written', async (t, world) => {
     const { store, storage, key } = world
     const first = await store.put(key, 'v1')
     store.faults.push('lose-after')
@@ -151,7 +148,7 @@ function lostAnswers(test: Declare): void {
     t.equal(result.outcome === 'written' && decoder.decode(result.object.value), 'v2')
   })
 
-  test('an update that did not happen and lost against another is stale', async (t, {
+  test('a lost update that conflicts on retry is reported as stale', async (t, {
     store,
     storage,
     key,
@@ -163,7 +160,7 @@ function lostAnswers(test: Declare): void {
     t.equal(result.outcome, 'stale')
   })
 
-  test('when the key was deleted and made anew meanwhile nobody can tell', async (t, {
+  test('the outcome is unknown if the key was recreated before the retry', async (t, {
     store,
     storage,
     key,
@@ -173,7 +170,7 @@ function lostAnswers(test: Declare): void {
     await t.rejects(storage.put(key, bytes('mine'), 0), OutcomeUnknown)
   })
 
-  test('when history is compacted nobody can tell', async (t, { store, storage, key }) => {
+  test('the outcome is unknown if the history was compacted', async (t, { store, storage, key }) => {
     const first = await store.put(key, 'v1')
     store.faults.push('lose-before')
     beforeSecondTxn(store, async () => {
@@ -183,7 +180,7 @@ function lostAnswers(test: Declare): void {
     await t.rejects(storage.put(key, bytes('mine'), first), OutcomeUnknown)
   })
 
-  test('a deletion whose answer was lost is done when the key is gone', async (t, {
+  test('a delete whose response was lost succeeds if the key is gone', async (t, {
     store,
     storage,
     key,
@@ -193,7 +190,7 @@ function lostAnswers(test: Declare): void {
     t.equal((await storage.delete(key, first)).outcome, 'deleted')
   })
 
-  test('an error that is certain is passed on, and after an unknown one it is unknown', async (t, world) => {
+  test('a definite error is propagated, unless an earlier attempt had an unknown outcome', async (t, world) => {
     const { store, storage, key } = world
     store.faults.push('no-leader')
     await t.rejects(storage.put(key, bytes('x'), 0), StoreError)
@@ -202,7 +199,7 @@ function lostAnswers(test: Declare): void {
   })
 }
 
-/** While the first try of a write is lost, `run` happens before its second. */
+/** Calls `run` between a write's first and second attempts. */
 function beforeSecondTxn(store: LossyStore, run: () => Promise<unknown>): void {
   let calls = 0
   store.beforeTxn = async () => {
@@ -212,7 +209,7 @@ function beforeSecondTxn(store: LossyStore, run: () => Promise<unknown>): void {
 }
 
 function upkeep(test: Declare): void {
-  test('of two compactors that run at once one compacts, to the revision of the round before', async (t, world) => {
+  test('only one of two concurrent compactors compacts, to the revision of the previous round', async (t, world) => {
     const { store, key } = world
     await store.remove(compactRevKey)
     await store.put(key, '1')
@@ -229,7 +226,7 @@ function upkeep(test: Declare): void {
     await t.resolves(store.range({ ...all, revision: before }))
   })
 
-  test('one lease is shared for a minute or a thousand objects, and holds them', async (t, {
+  test('a lease is reused for one minute or a thousand objects', async (t, {
     store,
     storage,
     key,
@@ -247,7 +244,7 @@ function upkeep(test: Declare): void {
     t.not(await leases.leaseFor(3600), second)
   })
 
-  test('a shared revision read starts after every caller that it answers', async (t, { store, key }) => {
+  test('a batched revision read starts after all of its callers arrived', async (t, { store, key }) => {
     const reader = new RevisionReader(store)
     const before = reader.current()
     const revision = await store.put(key, '1')

@@ -1,9 +1,9 @@
 /**
- * An object as it lies in the store and in the watch cache: bytes first. Most requests only move bytes, so
- * decoding and encoding happen when somebody needs them and at most once per revision.
+ * The representation of an object in the storage layer and watch cache. Most requests only copy bytes, so
+ * decoding and encoding are lazy and cached.
  *
- * Invariant: stored JSON begins with `{"apiVersion":…,"kind":…,"metadata":{` and holds no
- * resourceVersion; the store's modRevision is the resourceVersion, spliced in behind that beginning.
+ * Invariant: stored JSON starts with the canonical head `{"apiVersion":…,"kind":…,"metadata":{` and has no
+ * resourceVersion. On read, the key's modRevision is spliced in after the head.
  */
 import type { KubeObject } from '../../api/kind.ts'
 import { stringifyJson } from '../../api/meta/json-text.ts'
@@ -19,14 +19,14 @@ const decoder = new TextDecoder()
 const headBytesMax = 256
 const canonicalHead = /^\{"apiVersion":"([^"\\]*)","kind":"([^"\\]*)","metadata":\{(?=")/
 
-/** JSON bytes for the store, as Go writes them: canonical head, no resourceVersion. */
+/** Encodes Go-compatible JSON with the canonical head and no resourceVersion. */
 export function encodeForStore(object: KubeObject): Uint8Array {
   const { apiVersion, kind, metadata, ...rest } = object
   const { resourceVersion: _resourceVersion, selfLink: _selfLink, ...meta } = metadata
   return encoder.encode(escapeJson(stringifyJson({ apiVersion, kind, metadata: meta, ...rest })))
 }
 
-/** Objects as the store gave them, in the same order. `transformer`: how they may be encrypted there. */
+/** Wraps store values in order, decrypting them if there is a transformer. */
 export async function fromStore(
   kvs: readonly KeyValue[],
   transformer: ValueTransformer | undefined,
@@ -45,23 +45,21 @@ interface View {
   readonly object: KubeObject
 }
 
-/** One revision of one object. Immutable; what `object()` gives is shared and must not be changed. */
+/** One immutable revision of an object. The result of `object()` is shared and must not be modified. */
 export class StoredObject {
   readonly key: string
   /** The store's modRevision, or for a deletion the revision that deleted it. */
   readonly revision: number
-  /**
-   * In plain text; as it lies in the store where nobody can decrypt it, and then `object` and `json` throw.
-   */
+  /** The plaintext. If decryption failed this is the ciphertext, and `object` and `json` throw. */
   readonly value: Uint8Array
-  /** It would be encrypted in another way if it were written now. */
+  /** Whether a rewrite would use a different encryption key or provider. */
   readonly isStale: boolean
   #object: Persisted<KubeObject> | undefined
   #apiVersion: string | undefined
   #view: View | undefined
   #conversions: WeakMap<object, KubeObject> | undefined
   #message: { readonly kind: unknown; readonly bytes: Uint8Array } | undefined
-  /** Where the resourceVersion is spliced in; 0 where the head is not canonical. */
+  /** The offset at which to splice in the resourceVersion, or 0 if the head is not canonical. */
   #headBytes: number | undefined
 
   constructor(key: string, revision: number, value: Uint8Array, isStale = false) {
@@ -76,15 +74,15 @@ export class StoredObject {
   }
 
   /**
-   * The decoded object with its resourceVersion.
-   * @throws SyntaxError on bytes that are no object; ApiError 500 on encrypted ones
+   * Returns the decoded object, including its resourceVersion.
+   * @throws SyntaxError if the value is malformed; ApiError 500 if it could not be decrypted
    */
   object(): Persisted<KubeObject> {
     this.#object ??= withResourceVersion(this.#decode(), this.revision)
     return this.#object
   }
 
-  /** The object as a kind serves it, made once for the kind that asked last. Shared, as `object()` is. */
+  /** Caches the converted object for the most recently requested kind. The result must not be modified. */
   view(kind: unknown, make: () => KubeObject): KubeObject {
     const known = this.#view
     if (known && known.kind === kind) return known.object
@@ -102,13 +100,13 @@ export class StoredObject {
     return this.#conversions
   }
 
-  /** The version the bytes are in, without decoding them where the head is canonical. */
+  /** The stored apiVersion. Avoids decoding if the head is canonical. */
   get apiVersion(): string {
     this.#apiVersion ??= this.#head()?.[1] ?? this.object().apiVersion
     return this.#apiVersion
   }
 
-  /** JSON with the resourceVersion, in pieces to be joined: the stored bytes are not copied. */
+  /** Returns the JSON, including the resourceVersion, as chunks that share the stored bytes. */
   json(): readonly Uint8Array[] {
     this.#headBytes ??= Buffer.byteLength(this.#head()?.[0] ?? '')
     const at = this.#headBytes
@@ -117,26 +115,29 @@ export class StoredObject {
     return [this.value.subarray(0, at), version, this.value.subarray(at)]
   }
 
-  /** The protobuf message, made once for the kind that asked last. What only `make` decoded is not kept. */
+  /**
+   * Caches the protobuf encoding for the most recently requested kind. An object that was decoded only for
+   * this purpose is not retained.
+   */
   message(kind: unknown, make: () => Uint8Array): Uint8Array {
     const known = this.#message
     if (known && known.kind === kind) return known.bytes
     const decoded = this.#object
-    // A copy: a slice of Node's buffer pool would keep all of the pool alive.
+    // Copy the bytes, since a slice would keep Node's whole buffer pool alive.
     const bytes = new Uint8Array(make())
     this.#object = decoded
     this.#message = { kind, bytes }
     return bytes
   }
 
-  /** Lets go of the derived forms; the next `object()` decodes again. */
+  /** Drops the cached forms. The next `object()` call decodes again. */
   forget(): void {
     this.#object = undefined
     this.#view = undefined
     this.#message = undefined
   }
 
-  /** The same state at a later revision: what a DELETED event carries. */
+  /** Returns the same value at a later revision, for a DELETED event. */
   at(revision: number): StoredObject {
     return new StoredObject(this.key, revision, this.value)
   }
@@ -151,7 +152,6 @@ export class StoredObject {
   }
 }
 
-/** A copy of `object` that says at which revision it is. */
 function withResourceVersion(object: KubeObject, revision: number): Persisted<KubeObject> {
   return trusted({ ...object, metadata: { ...object.metadata, resourceVersion: String(revision) } })
 }

@@ -1,12 +1,12 @@
 /**
- * Encryption at rest: the bytes of an object on their way to and from the store.
+ * Encrypts and decrypts stored values.
  *
  *     k8s:enc:<provider>:v1:<key name>:<nonce><ciphertext>
  *     k8s:enc:kms:v2:<plugin name>:<envelope>
  *
- * Byte for byte upstream's format, with the storage key as GCM's authenticated data, so that either API
- * server reads what the other one has written. A value that no key opens stays as it is: whoever decodes it
- * hears why (`refuseEncrypted`), and nobody else is disturbed.
+ * The format matches kube-apiserver's, including the use of the storage key as GCM's authenticated data. A
+ * value that cannot be decrypted is passed through unchanged, so only requests that decode it fail (see
+ * `refuseEncrypted`).
  * Source: k8s.io/apiserver pkg/storage/value (transformer.go, encrypt/aes/aes.go, encrypt/identity).
  */
 import { catalog, mutatingPolicyKinds } from '../../api/catalog.ts'
@@ -18,23 +18,23 @@ import { Kms, type KmsPlatform } from './kms.ts'
 
 interface Opened {
   readonly value: Uint8Array
-  /** A write would use another key. */
+  /** Whether a rewrite would use a different key. */
   readonly isStale: boolean
 }
 
-/** One key at work. `place` is the storage key. */
+/** Encrypts and decrypts with a single key. */
 interface Cipher {
   seal(place: Uint8Array, value: Uint8Array): Promise<Uint8Array>
-  /** Undefined: the value is not of this key. */
+  /** Returns undefined if this key cannot decrypt the value. */
   open(place: Uint8Array, value: Uint8Array): Promise<Opened | undefined>
 }
 
 export interface ValueTransformer {
-  /** What is to lie in the store at `key`. @throws ApiError 500 when a KMS plugin fails */
+  /** Returns the bytes to store at `key`. @throws ApiError 500 if a KMS plugin fails */
   toStorage(key: string, value: Uint8Array): Promise<Uint8Array>
-  /** The plain text, or the same bytes if no key opens them. @throws ApiError 500 when a KMS plugin fails */
+  /** Returns the plaintext, or the input if no key decrypts it. @throws ApiError 500 if a KMS plugin fails */
   fromStorage(key: string, value: Uint8Array): Promise<Opened>
-  /** The owner runs them, and asks for their health. */
+  /** The caller must run these plugin clients and check their health. */
   readonly plugins: readonly Kms[]
 }
 
@@ -47,7 +47,7 @@ const plainText: Cipher = {
   open: async (_place, value) => (startsWith(value, encryptedPrefix) ? undefined : { value, isStale: false }),
 }
 
-/** A transformer for all objects; those that no rule names are stored in plain text. */
+/** Resources that match no rule are stored as plaintext. */
 export function createTransformer(platform: KmsPlatform, rules: readonly EncryptionRule[]): ValueTransformer {
   const plugins: Kms[] = []
   const ciphers = new Map<StorageKey, Cipher>()
@@ -90,10 +90,7 @@ export function refuseEncrypted(key: string, value: Uint8Array): void {
   )
 }
 
-/**
- * Which keys a resource (`secrets`, `deployments.apps`) has. A rule is hidden by an earlier wildcard that
- * covers it.
- */
+/** Returns the keys of the first rule that matches a resource, such as `secrets` or `deployments.apps`. */
 export function keysOf(rules: readonly EncryptionRule[], resource: string): readonly StorageKey[] {
   const dot = resource.indexOf('.')
   const group = dot < 0 ? '' : resource.slice(dot + 1)
@@ -109,7 +106,8 @@ export function keysOf(rules: readonly EncryptionRule[], resource: string): read
 }
 
 /**
- * Where the store holds the API's own resources: `services/specs` → `services`. The first of a path names it.
+ * Maps built-in storage paths to resources, such as `services/specs` to `services`. If kinds share a path,
+ * the first wins.
  */
 function storedResources(): ReadonlyMap<string, string> {
   const resources = new Map<string, string>()
@@ -120,11 +118,11 @@ function storedResources(): ReadonlyMap<string, string> {
   return resources
 }
 
-/** The resource of a storage key; undefined for what is no object of the API. */
+/** Returns the resource of a storage key, or undefined if the key is not an API object. */
 function resourceOf(resources: ReadonlyMap<string, string>, key: string): string | undefined {
   const [, , first = '', second = ''] = key.split('/', 4)
   const builtIn = resources.get(`${first}/${second}`) ?? resources.get(first)
-  // Custom resources lie below their group, which has a dot.
+  // Custom resources are stored under their group, which always contains a dot.
   return builtIn ?? (first.includes('.') ? `${second}.${first}` : undefined)
 }
 
@@ -151,7 +149,10 @@ function localCipher(crypto: Crypto, { provider, secret: key }: LocalKey): Ciphe
   }
 }
 
-/** JSON or `k8s\0`: CBC has no tag, and one wrong key in 256 gives noise in place of an error. */
+/**
+ * Checks for a JSON or `k8s\0` prefix. CBC is unauthenticated, so about one wrong key in 256 produces garbage
+ * instead of a padding error.
+ */
 function isObjectLike(plain: Uint8Array): boolean {
   return plain[0] === 0x7b || (plain[0] === 0x6b && plain[3] === 0)
 }

@@ -1,7 +1,6 @@
 /**
- * Admission of what is sent to a subresource in a form of its own: an Eviction, a Binding, a TokenRequest, a
- * Scale. Plugins see that object, as upstream's do; the write that follows from it is then not asked about
- * again (`WriteScope.isAdmitted`).
+ * Runs admission on a subresource's request body: an Eviction, Binding, TokenRequest or Scale. As in
+ * upstream, the resulting write to the parent object is not admitted again (`WriteScope.isAdmitted`).
  */
 import type { KubeObject } from '../../api/kind.ts'
 import type { Parts } from '../parts.ts'
@@ -9,12 +8,12 @@ import type { ResourceExchange } from '../verbs/resource-exchange.ts'
 
 export interface Sent {
   readonly object: KubeObject
-  /** What it replaces; undefined when it is posted. */
+  /** Undefined for a create. */
   readonly oldObject?: KubeObject | undefined
   readonly dryRun: boolean
 }
 
-/** The object as plugins leave it. @throws ApiError 403 and whatever else a plugin refuses with */
+/** Returns the mutated object. @throws ApiError if a plugin rejects it */
 export async function admitted(
   parts: Pick<Parts, 'registry'>,
   request: Pick<ResourceExchange, 'kind' | 'info' | 'user' | 'warnings' | 'annotations'>,

@@ -6,7 +6,7 @@ import { type CallOptions, ServerWorld } from '../server.fixture.ts'
 const path = '/apis/certificates.k8s.io/v1/certificatesigningrequests'
 const rbac = '/apis/rbac.authorization.k8s.io/v1'
 const signer = 'example.com/web'
-/** Just enough DER to be a certificate: nobody verifies it here. */
+/** A minimal DER certificate. These tests do not verify it. */
 const certificate = pem('CERTIFICATE', 'MAcwADAAAwEA')
 
 function pem(type: string, base64: string): string {
@@ -19,7 +19,9 @@ function csr(name: string, signerName = signer, organization = 'web') {
   return { apiVersion: 'certificates.k8s.io/v1', kind: 'CertificateSigningRequest', metadata: { name }, spec }
 }
 
-/** `approver` may approve, `signer` may sign for example.com; both may write both subresources. */
+/**
+ * For example.com signers, `approver` can approve and `signer` can sign. Both can write both subresources.
+ */
 async function started(): Promise<ServerWorld> {
   const simulation = { world: new SimWorld(31n), identity: simIdentity, tokenKey: simTokenKey }
   const world = await new ServerWorld(simulation).start()
@@ -61,7 +63,7 @@ function patcher(world: ServerWorld, user: string) {
 
 const approved = { type: 'Approved', status: 'True', reason: 'Checked' }
 
-void t.test('who approves does not sign, who signs does not approve', async (t) => {
+void t.test('approving and signing require separate permissions', async (t) => {
   const world = await started()
   const [approve, sign] = [patcher(world, 'approver'), patcher(world, 'signer')]
   await world.call('POST', path, csr('a'))
@@ -82,7 +84,7 @@ void t.test('who approves does not sign, who signs does not approve', async (t) 
   await world.close()
 })
 
-void t.test('a decision is one, and stays', async (t) => {
+void t.test('Approved and Denied are mutually exclusive and cannot be removed', async (t) => {
   const world = await started()
   const approve = patcher(world, 'approver')
   await world.call('POST', path, csr('a'))
@@ -110,7 +112,7 @@ void t.test('/approval keeps other conditions and metadata, and changes nothing 
   await world.close()
 })
 
-void t.test('a request is one, for a signer that can exist, and for no master', async (t) => {
+void t.test('rejects a malformed CSR, an invalid signer name and the system:masters group', async (t) => {
   const world = await started()
   const ask = async (body: object) => (await world.call('POST', path, body)).status
   const client = 'kubernetes.io/kube-apiserver-client'
@@ -119,7 +121,7 @@ void t.test('a request is one, for a signer that can exist, and for no master', 
   t.equal(
     await ask(csr('own', 'example.com/own', 'system:masters')),
     201,
-    'another signer knows what it does',
+    'other signers are not restricted',
   )
   for (const name of [
     'web',

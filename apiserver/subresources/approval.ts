@@ -1,7 +1,7 @@
 /**
- * GET, PUT, PATCH certificatesigningrequests/{name}/approval: the only way to the conditions Approved and
- * Denied. It takes conditions and metadata, and leaves the rest as it is. Who may is for admission to say
- * (CertificateApproval).
+ * GET, PUT and PATCH certificatesigningrequests/{name}/approval, the only way to set the Approved and Denied
+ * conditions. It updates only conditions and metadata. The CertificateApproval admission plugin checks the
+ * permission on the signer.
  * Source: k8s.io/kubernetes pkg/registry/certificates/certificates/strategy.go.
  */
 import { approvalProblems } from '../../api/certificates/request-status.ts'
@@ -43,7 +43,7 @@ export async function serveApproval(parts: Parts, request: ResourceExchange): Pr
   return writeResponse(parts, request, outcome)
 }
 
-/** The request with the given conditions and metadata, and nothing else of what was given. Pure. */
+/** Copies only the conditions and metadata from `given`. */
 export function decided(current: KubeObject, given: KubeObject, nowText: string): KubeObject {
   const { conditions } = withConditionTimes(given, current, nowText)
   const status = isObject(current['status']) ? current['status'] : {}

@@ -1,6 +1,6 @@
 /**
- * POST pods/{name}/binding: the scheduler's decision. A pod is bound once: a second binding, to
- * whatever node, is a conflict, decided by the store's compare and not by a lock.
+ * POST pods/{name}/binding assigns a pod to a node. The store's compare-and-swap ensures that a pod is bound
+ * once. Any second binding is a conflict, even to the same node.
  * Source: k8s.io/kubernetes pkg/registry/core/pod/storage/storage.go.
  */
 import { asKind } from '../../api/meta/as-kind.ts'
@@ -22,7 +22,6 @@ import { encodedResponse } from '../verbs/encode.ts'
 import { encodeContext, type ResourceExchange } from '../verbs/resource-exchange.ts'
 import { checkNameAndNamespace, writeCall } from '../verbs/write-scope.ts'
 
-/** What a Binding asks for. */
 export interface BindingRequest {
   readonly node: string
   readonly uid: string | undefined
@@ -36,11 +35,13 @@ export async function serveBinding(parts: Parts, request: ResourceExchange): Pro
   return await bindPod(parts, request, object)
 }
 
-/** POST bindings: the same, the pod named in the body alone. @throws ApiError 400, 404, 409 */
+/**
+ * POST bindings, the legacy endpoint that takes the pod name from the body. @throws ApiError 400, 404, 409
+ */
 export async function createBinding(parts: Parts, request: ResourceExchange): Promise<HttpResponse> {
   const object = await readBinding(request)
   const { name = '' } = object.metadata
-  if (name === '') throw badRequest('metadata.name: Required value: a Binding names the pod')
+  if (name === '') throw badRequest('metadata.name: Required value: must be the name of the pod')
   const info = { ...request.info, name, subresource: 'binding' }
   return await bindPod(parts, { ...request, info, kind: anyKind(pods) }, object)
 }
@@ -68,13 +69,13 @@ function parseBinding(object: KubeObject): BindingRequest {
   const node = fieldOf(target, 'name')
   const kind = fieldOf(target, 'kind')
   if (typeof node !== 'string' || node === '')
-    throw badRequest('target.name: Required value: a Binding names the node')
+    throw badRequest('target.name: Required value: must be the name of the node')
   if (kind !== undefined && kind !== '' && kind !== 'Node')
     throw badRequest(`target.kind: Unsupported value: ${JSON.stringify(kind)}: supported values: "Node"`)
   return { node, uid: object.metadata.uid, annotations: object.metadata.annotations ?? {} }
 }
 
-/** The pod, bound. Pure. @throws ApiError 409 when it is bound, being deleted, or another pod */
+/** Returns the bound pod. @throws ApiError 409 if it is already bound, is terminating, or has another UID */
 export function bind(
   request: Pick<ResourceExchange, 'kind'>,
   pod: KubeObject,

@@ -1,7 +1,4 @@
-/**
- * Subresources that are more than another view of the object, and kinds that are carried out instead of
- * stored.
- */
+/** Registers the handlers for subresources, and for action kinds such as reviews, which are not stored. */
 import type { Kind } from '../../api/kind.ts'
 import { defined } from '../../platform/assert.ts'
 import { hookKey } from '../registry/hooks.ts'
@@ -47,12 +44,12 @@ const actions: Readonly<Record<string, SubresourceVerb>> = {
   'tokenreviews.authentication.k8s.io': createReview,
 }
 
-/** What a POST to a kind with `isAction` does. */
+/** Returns the POST handler of a kind with `isAction`. */
 export function actionOf(kind: Kind): SubresourceVerb {
   return defined(actions[hookKey(kind)], `action of ${hookKey(kind)}`)
 }
 
-/** The function of a subresource, or undefined when the generic verbs serve it. */
+/** Returns a subresource's handler, or undefined if the generic handlers serve it. */
 export function findSubresource(kind: Kind, subresource: string): SubresourceVerb | undefined {
   if (subresource === 'scale' && kind.scale) return serveScale
   const path = `${hookKey(kind)}/${subresource}`

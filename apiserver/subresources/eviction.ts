@@ -1,7 +1,7 @@
 /**
- * POST pods/{name}/eviction: a deletion that asks the pod's disruption budgets first. The budget's
- * `disruptionsAllowed` is counted down by compare-and-swap before the pod is deleted, so two evictions
- * never use one allowance. Source: k8s.io/kubernetes pkg/registry/core/pod/storage/eviction.go.
+ * POST pods/{name}/eviction deletes a pod if its PodDisruptionBudget allows it. `disruptionsAllowed` is
+ * decremented by compare-and-swap before the deletion, so concurrent evictions cannot exceed the budget.
+ * Source: k8s.io/kubernetes pkg/registry/core/pod/storage/eviction.go.
  */
 import { isPodReady } from '../../api/core/pod-conditions.ts'
 import { asKind } from '../../api/meta/as-kind.ts'
@@ -55,8 +55,8 @@ export async function serveEviction(parts: Parts, request: ResourceExchange): Pr
   const pod = stored.object()
   checkPreconditions(kind, info.name, pod, options)
   if (needsBudget(asKind('Pod', pod))) await spendBudgets(parts, request, pod, dryRun)
-  // The mark gives the pod a new resourceVersion: the caller's is checked with the mark, and only the uid
-  // after it.
+  // Adding the condition changes the resourceVersion. That update checks the caller's preconditions, and the
+  // delete checks only the UID.
   const { uid } = pod.metadata
   const write = { ...scope, dryRun, isAdmitted: true }
   await updateObject(parts.registry, { ...write, subresource: 'status' }, info.name, {
@@ -75,7 +75,7 @@ export async function serveEviction(parts: Parts, request: ResourceExchange): Pr
   return encodedResponse({ ...context.representation, as: 'none' }, 201, { ...success(), code: 201 })
 }
 
-/** By this condition a Job's failure policy tells an eviction from a failure of the pod's own. */
+/** Adds the DisruptionTarget condition, which lets a Job's pod failure policy recognize evictions. */
 function marked(pod: Pod, nowText: string): KubeObject {
   const target: PodCondition = {
     type: 'DisruptionTarget',
@@ -92,7 +92,7 @@ function deletionOf(request: ResourceExchange, eviction: KubeObject) {
   return parseDeleteOptions(inner, 'application/json', request.info.query)
 }
 
-/** Pods that serve nothing may go without asking. */
+/** Pending, finished and terminating pods are evicted without checking a budget. */
 function needsBudget(pod: Pod): boolean {
   const phase = pod.status?.phase
   return (
@@ -141,8 +141,8 @@ async function spendBudgets(
 }
 
 /**
- * A pod that is not ready goes without an allowance: always, or while enough others are healthy. Source:
- * KEP-3017.
+ * Whether an unready pod can be evicted without consuming the budget, according to
+ * `unhealthyPodEvictionPolicy` (KEP-3017).
  */
 function isSpareUnready(pod: Pod, { spec, status }: PodDisruptionBudget): boolean {
   if (isPodReady(pod)) return false
@@ -150,7 +150,7 @@ function isSpareUnready(pod: Pod, { spec, status }: PodDisruptionBudget): boolea
   return status !== undefined && status.desiredHealthy > 0 && status.currentHealthy >= status.desiredHealthy
 }
 
-/** The budget with one allowance less. @throws ApiError 429 when none is left */
+/** Decrements `disruptionsAllowed`. @throws ApiError 429 if the budget is exhausted */
 export function spend(budget: KubeObject, pod: string, nowText: string): KubeObject {
   const { status } = asKind('PodDisruptionBudget', budget)
   const name = budget.metadata.name ?? ''
@@ -161,7 +161,7 @@ export function spend(budget: KubeObject, pod: string, nowText: string): KubeObj
       ? `The disruption budget ${name} is still being processed by the server.`
       : `The disruption budget ${name} needs ${status?.desiredHealthy ?? 0} healthy pods and has ${status?.currentHealthy ?? 0} currently`
     const error = tooManyRequests(
-      // Clients retry silently after a stated delay, which helps only until the budget has been processed.
+      // Clients silently retry on Retry-After, which is useful only while the budget's status is stale.
       isStale ? retrySeconds : undefined,
       "Cannot evict pod as it would violate the pod's disruption budget.",
       [{ reason: 'DisruptionBudget', message }],

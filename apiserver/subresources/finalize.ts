@@ -1,4 +1,4 @@
-/** PUT namespaces/{name}/finalize: the namespace controller gives up its hold on `spec.finalizers`. */
+/** PUT namespaces/{name}/finalize, which the namespace controller uses to update `spec.finalizers`. */
 import { fieldOf } from '../../api/meta/json.ts'
 import { methodNotSupported } from '../../api/meta/status.ts'
 import type { HttpResponse } from '../../platform/network.ts'

@@ -1,4 +1,4 @@
-/** Where a pod's kubelet listens, and the client that speaks to kubelets. */
+/** Resolves the kubelet address and container for a request to a pod or node. */
 import { nodes } from '../../api/core/node.ts'
 import { asKind } from '../../api/meta/as-kind.ts'
 import { fieldOf } from '../../api/meta/json.ts'
@@ -11,10 +11,10 @@ import { objectKey } from '../storage/keys.ts'
 import type { ResourceExchange } from '../verbs/resource-exchange.ts'
 
 const kubeletPortDefault = 10_250
-/** In which order a node's addresses are tried; names need DNS and come last. */
+/** The default address preference. Hostnames come last because they need DNS. */
 const dialable = ['InternalIP', 'ExternalIP', 'Hostname', 'InternalDNS', 'ExternalDNS'] as const
 
-/** The object that a request is about, as it is now. @throws ApiError 404 */
+/** Reads the request's target object from the store. @throws ApiError 404 */
 export async function findSubject(
   parts: Pick<Parts, 'storage'>,
   request: ResourceExchange,
@@ -25,7 +25,7 @@ export async function findSubject(
   return stored.object()
 }
 
-/** The container that a request names, or the pod's only or default one. @throws ApiError 400 */
+/** Returns the requested container, or else the pod's only or default container. @throws ApiError 400 */
 export function containerOf(pod: KubeObject, asked: string | null): string {
   const { spec, metadata } = asKind('Pod', pod)
   const all = [
@@ -45,7 +45,7 @@ export function containerOf(pod: KubeObject, asked: string | null): string {
   )
 }
 
-/** `https://10.64.0.2:10250` of the kubelet that runs a pod. @throws ApiError 400, 500 */
+/** Returns the base URL of a pod's kubelet. @throws ApiError 400, 500 */
 export async function kubeletUrl(parts: Pick<Parts, 'storage' | 'config'>, pod: KubeObject): Promise<string> {
   const name = fieldOf(pod['spec'], 'nodeName')
   if (typeof name !== 'string' || name === '')
@@ -53,7 +53,7 @@ export async function kubeletUrl(parts: Pick<Parts, 'storage' | 'config'>, pod: 
   return await nodeUrl(parts, name)
 }
 
-/** The kubelet of a node. @throws ApiError 404, 500 */
+/** Returns the base URL of a node's kubelet. @throws ApiError 404, 500 */
 export async function nodeUrl(parts: Pick<Parts, 'storage' | 'config'>, name: string): Promise<string> {
   return `https://${formatAddress(await kubeletAddress(parts, name))}`
 }
@@ -75,7 +75,7 @@ export async function kubeletAddress(
   return { host: address, port }
 }
 
-/** What a failed connection to a kubelet becomes. */
+/** Converts a connection failure to an API error. */
 export function kubeletError(error: unknown, url: string): unknown {
   if (!(error instanceof NetworkError)) return error
   return serviceUnavailable(`cannot reach the kubelet at ${url}: ${messageOf(error)}`)

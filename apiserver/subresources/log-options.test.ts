@@ -14,14 +14,14 @@ function codeOf(text: string): number {
   }
 }
 
-void t.test('a boolean is true unless it says false or 0, as clients in Python and Go send it', (t) => {
+void t.test('any boolean value except false or 0 is true', (t) => {
   for (const value of ['true', 'True', 'TRUE', '1', 't', 'yes', ''])
     t.equal(read(`follow=${value}`), 'follow=true', value)
   for (const value of ['false', 'False', '0']) t.equal(read(`follow=${value}`), '', value)
   t.end()
 })
 
-void t.test('what cannot be is refused and not ignored', (t) => {
+void t.test('invalid options are rejected', (t) => {
   t.equal(read('tailLines=0&limitBytes=1&sinceSeconds=1'), 'tailLines=0&limitBytes=1&sinceSeconds=1')
   t.equal(codeOf('tailLines=-1'), 422)
   t.equal(codeOf('limitBytes=0'), 422)

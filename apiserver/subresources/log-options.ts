@@ -1,4 +1,4 @@
-/** What a reader of logs may ask for. Source: pkg/apis/core/validation, ValidatePodLogOptions. */
+/** Parses and validates PodLogOptions. Source: pkg/apis/core/validation, ValidatePodLogOptions. */
 import type { FieldError } from '../../api/meta/field-error.ts'
 import { forbiddenField, invalidValue, notSupported } from '../../api/meta/field-error.ts'
 import { badRequest, invalid } from '../../api/meta/status.ts'
@@ -6,13 +6,13 @@ import { parseTime } from '../../platform/clock.ts'
 import { isTrue } from '../pipeline/request-info.ts'
 
 const booleans = ['follow', 'previous', 'timestamps']
-/** The smallest value of each number. */
+/** The minimum of each numeric option. */
 const numbers = { tailLines: 0, limitBytes: 1, sinceSeconds: 1 } as const
 const streams = ['All', 'Stderr', 'Stdout']
 
 /**
- * The options in the form that the kubelet reads.
- * @throws ApiError 400 for what is no number or time, 422 for what cannot be
+ * Returns the query to send to the kubelet.
+ * @throws ApiError 400 for a malformed number or time, 422 for an invalid value
  */
 export function logOptions(query: URLSearchParams, podName: string): URLSearchParams {
   const options = new URLSearchParams()

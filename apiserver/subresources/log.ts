@@ -1,4 +1,4 @@
-/** GET pods/{name}/log: the kubelet's log stream, passed on as it comes. */
+/** GET pods/{name}/log streams container logs from the kubelet. */
 import { fieldOf } from '../../api/meta/json.ts'
 import { badRequest, methodNotSupported } from '../../api/meta/status.ts'
 import type { ByteSource, HttpResponse } from '../../platform/network.ts'

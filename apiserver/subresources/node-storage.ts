@@ -1,7 +1,7 @@
 /**
- * `POST nodes/<name>/storage`: a call of a storage driver on the node, passed on to its kubelet
- * (`api/storage/csi-calls.ts`). The same would go through `nodes/proxy`, which opens all of a kubelet; who
- * may do this can make and delete volumes, and no more. Skedia's own, so discovery does not tell of it.
+ * POST nodes/{name}/storage forwards a storage driver call to the kubelet (see `api/storage/csi-calls.ts`).
+ * It lets controllers manage volumes without `nodes/proxy`, which grants the whole kubelet API. The
+ * subresource is specific to Skedia and is omitted from discovery.
  */
 import { methodNotSupported, pageNotFound } from '../../api/meta/status.ts'
 import { storagePath } from '../../api/storage/csi-calls.ts'

@@ -20,7 +20,7 @@ async function withPod(metadata: object = {}): Promise<ServerWorld> {
   return world
 }
 
-void t.test('a resize changes cpu and memory to what a container could have been made with', async (t) => {
+void t.test('a resize validates CPU and memory like a create', async (t) => {
   const world = await withPod()
   const resize = async (resources: object, name = 'a') => {
     const spec = { containers: [{ name, resources }] }
@@ -40,13 +40,13 @@ void t.test('a resize changes cpu and memory to what a container could have been
       /only cpu and/,
     ],
     ['removed', { limits: { cpu: null } }, /cannot be removed/],
-    ['memory taken away', { limits: { memory: '100Mi' } }, /cannot be decreased/],
+    ['memory limit decreased', { limits: { memory: '100Mi' } }, /cannot be decreased/],
   ]
   for (const [name, resources, message] of rows) {
     const answer = await resize(resources)
     t.match([answer.status, answer.json['message']], [422, message], name)
   }
-  t.equal((await resize({}, 'new')).status, 422, 'no container comes this way')
+  t.equal((await resize({}, 'new')).status, 422, 'a resize cannot add a container')
   const limits = { limits: [{ type: 'Container', max: { cpu: '160m' } }] }
   const range = { apiVersion: 'v1', kind: 'LimitRange', metadata: { name: 'r' }, spec: limits }
   await world.call('POST', '/api/v1/namespaces/default/limitranges', range)
@@ -62,7 +62,7 @@ void t.test('a resize changes cpu and memory to what a container could have been
   await world.close()
 })
 
-void t.test('an ephemeral container is added whole, and stays', async (t) => {
+void t.test('ephemeral containers can be added but not changed or removed', async (t) => {
   const world = await withPod()
   const add = async (container: object) => {
     const spec = { ephemeralContainers: [container] }
@@ -85,7 +85,7 @@ void t.test('an ephemeral container is added whole, and stays', async (t) => {
   await world.close()
 })
 
-void t.test('static pods are changed in their files', async (t) => {
+void t.test('static pods cannot be changed through these subresources', async (t) => {
   const world = await withPod({ annotations: { 'kubernetes.io/config.mirror': 'x' } })
   const spec = { containers: [{ name: 'a', resources: { requests: { cpu: '150m' } } }] }
   t.equal((await world.call('PATCH', `${pods}/p/resize`, { spec }, strategic)).status, 422)

@@ -1,6 +1,6 @@
 /**
- * pods/ephemeralcontainers and pods/resize: the two ways to change a running pod's containers. Each takes
- * over its own part of the pod that is sent and nothing else.
+ * The pods/ephemeralcontainers and pods/resize subresources. Each copies only its own fields from the
+ * submitted pod.
  * Source: KEP-277, KEP-1287; k8s.io/kubernetes pkg/registry/core/pod/strategy.go.
  */
 import { ephemeralProblems, resizeProblems } from '../../api/core/pod-parts-validation.ts'
@@ -17,7 +17,7 @@ import { readChange } from '../verbs/change.ts'
 import { encodeContext, type ResourceExchange } from '../verbs/resource-exchange.ts'
 import { writeCall, writeResponse } from '../verbs/write-scope.ts'
 
-/** One door: the part of a given pod that it takes, and what may be wrong with the change. */
+/** Defines which fields a subresource copies, and how it validates the change. */
 interface PodSubresource {
   readonly takeOver: (current: Pod, given: Pod) => Pod
   readonly problemsOf: (next: Pod, previous: Pod) => readonly FieldError[]
@@ -74,7 +74,10 @@ function withEphemeralContainers(current: Pod, given: Pod): Pod {
   return trusted<Pod>({ ...current, spec: { ...current.spec, ephemeralContainers } })
 }
 
-/** The containers as they are, in the order and number that was given, with the given resources. */
+/**
+ * Copies the resources from `given`. The result has the container order and count of `given`, so that
+ * validation can reject changes to them.
+ */
 function withResources(current: Pod, given: Pod): Pod {
   const resized = (present: readonly Container[] = [], wanted: readonly Container[] = []) =>
     wanted.map((container) => {

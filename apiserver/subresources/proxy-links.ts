@@ -1,22 +1,23 @@
 /**
- * A proxied server believes that it is at the root. Its redirects and the links of its pages get the proxy's
- * path in front. Source: k8s.io/apimachinery pkg/util/proxy/transport.go.
+ * Prepends the proxy path to redirects and HTML links, since the backend assumes that it is served at the
+ * root.
+ * Source: k8s.io/apimachinery pkg/util/proxy/transport.go.
  */
 import type { ByteSource } from '../../platform/network.ts'
 
 export interface Mount {
-  /** Where the server is: `http://10.244.1.5:8080`. */
+  /** The backend URL, such as `http://10.244.1.5:8080`. */
   readonly base: string
-  /** Where clients see it: `/api/v1/namespaces/default/pods/web/proxy`. */
+  /** The proxy path, such as `/api/v1/namespaces/default/pods/web/proxy`. */
   readonly prefix: string
 }
 
 const tag = /<[a-z][^<>]*>/gi
 const link = /(\s(?:action|background|cite|data|formaction|href|manifest|poster|src)=["']?)([^"'\s>]+)/gi
-/** A longer tag that is cut by the end of a chunk passes unchanged. */
+/** The buffer limit for a tag that spans chunks. A longer tag is not rewritten. */
 const heldBytesMax = 16 * 1024
 
-/** Relative URLs and those of other hosts stay as they are. */
+/** Leaves relative URLs and URLs for other hosts unchanged. */
 export function proxiedUrl(url: string, { base, prefix }: Mount): string {
   const origin = [base, new URL(base).origin].find((own) => url.startsWith(`${own}/`)) ?? ''
   const path = url.slice(origin.length)
@@ -24,7 +25,7 @@ export function proxiedUrl(url: string, { base, prefix }: Mount): string {
   return path.startsWith(`${prefix}/`) ? path : `${prefix}${path}`
 }
 
-/** Rewrites a page while it streams. It is read as Latin-1, which keeps the bytes of any other encoding. */
+/** Rewrites an HTML stream. Decoding as Latin-1 preserves the bytes of any encoding. */
 export function withProxiedLinks(page: ByteSource, mount: Mount): ByteSource {
   const rewrite = (found: string): string =>
     found.replace(link, (_all, name: string, url: string) => name + proxiedUrl(url, mount))

@@ -1,8 +1,7 @@
 /**
- * Where `/proxy/…` of a node, a pod or a service leads. A node is its
- * kubelet (over TLS), a pod its own address, a service one of its ready pods. `name`, `name:port` and
- * `scheme:name:port` say where; certificates of pods are not verified. `proxyable-address.ts` says which
- * addresses are out of reach.
+ * Resolves the backend of a `proxy` subresource: a node's kubelet (over TLS), a pod's IP, or one of a
+ * Service's ready pods. Targets have the form `name`, `name:port` or `scheme:name:port`. Pod certificates are
+ * not verified. See `proxyable-address.ts` for forbidden addresses.
  * Source: k8s.io/kubernetes pkg/registry/core/{pod,service}/…/ResourceLocation.
  */
 import { endpointSlices } from '../../api/discovery/endpoint-slice.ts'
@@ -47,7 +46,7 @@ interface TargetName {
   readonly port: string
 }
 
-/** `name`, `name:port`, `scheme:name:port`. @throws ApiError 400 */
+/** Parses `name`, `name:port` or `scheme:name:port`. @throws ApiError 400 */
 export function parseTargetName(text: string): TargetName {
   const parts = text.split(':')
   const [scheme = '', name = '', port = ''] = parts.length === 3 ? parts : ['', ...parts]
@@ -60,8 +59,8 @@ export function parseTargetName(text: string): TargetName {
 
 async function nodeTarget(parts: Parts, { scheme, name, port }: TargetName): Promise<Target> {
   const kubelet = await kubeletAddress(parts, name)
-  // A node of a one-machine cluster may be on loopback: its certificate is verified, and the API server's
-  // own certificate towards kubelets opens nothing else.
+  // Loopback is allowed here, for single-machine clusters. The connection uses the kubelet client
+  // certificate, which grants access only to kubelets.
   if (port === '' || portNumber(port) === kubelet.port)
     return { client: parts.kubelets, base: `https://${formatAddress(kubelet)}` }
   demandProxyable(kubelet.host)
@@ -121,7 +120,7 @@ async function serviceUrl(parts: Parts, request: ResourceExchange, place: Target
 interface Backend {
   readonly host: string
   readonly port: number
-  /** '' for an endpoint that is no pod. */
+  /** '' if the endpoint does not reference a pod. */
   readonly pod: string
   readonly nodeName: string | undefined
 }
@@ -137,10 +136,7 @@ function backendsOf(slice: EndpointSlice, portName: string): readonly Backend[] 
     })
 }
 
-/**
- * Endpoints are whatever somebody wrote; only an address that one of the namespace's pods has is connected
- * to.
- */
+/** Endpoints are user input, so the address must belong to a pod in the same namespace. */
 async function isPodAddress(parts: Parts, namespace: string, { host, pod }: Backend): Promise<boolean> {
   if (pod === '' || addressProblem(host) !== undefined) return false
   const found = await parts.storage.get(objectKey(pods, namespace, pod))

@@ -9,7 +9,7 @@ import { parseTargetName } from './proxy-target.ts'
 const core = '/api/v1/namespaces/default'
 const slices = '/apis/discovery.k8s.io/v1/namespaces/default/endpointslices'
 
-/** A cluster with a pod that answers at 10.1.0.5:8080, and one that says it is elsewhere. */
+/** Starts a cluster with one pod serving at 10.1.0.5:8080 and one that reports a forbidden IP. */
 async function started(): Promise<ServerWorld> {
   const simulation = { world: new SimWorld(41n), identity: simIdentity, tokenKey: simTokenKey }
   const world = await new ServerWorld(simulation).start()
@@ -39,7 +39,7 @@ async function started(): Promise<ServerWorld> {
   return world
 }
 
-void t.test('a proxy target is a name, a name with a port, or a scheme with both', (t) => {
+void t.test('parses name, name:port and scheme:name:port', (t) => {
   t.match(parseTargetName('a'), { scheme: 'http', name: 'a', port: '' })
   t.match(parseTargetName('a:80'), { scheme: 'http', name: 'a', port: '80' })
   t.match(parseTargetName('https:a:web'), { scheme: 'https', name: 'a', port: 'web' })
@@ -48,7 +48,7 @@ void t.test('a proxy target is a name, a name with a port, or a scheme with both
   t.end()
 })
 
-void t.test('a pod is reached at its address, unless that means the API server itself', async (t) => {
+void t.test('proxies to a pod IP unless it is local to the API server', async (t) => {
   const world = await started()
   t.equal((await world.call('GET', `${core}/pods/web/proxy/a/b?c=d`)).text, 'asked for /a/b?c=d')
   t.equal((await world.call('GET', `${core}/pods/http:web:8080/proxy/`)).text, 'asked for /')
@@ -65,7 +65,7 @@ void t.test('a pod is reached at its address, unless that means the API server i
   await world.close()
 })
 
-void t.test('a service is reached at its pods, not at whatever an endpoint says', async (t) => {
+void t.test('proxies only to Service endpoints that match a pod IP', async (t) => {
   const world = await started()
   const slice = (name: string, address: string, pod?: string) => ({
     apiVersion: 'discovery.k8s.io/v1',
@@ -91,7 +91,7 @@ void t.test('a service is reached at its pods, not at whatever an endpoint says'
 })
 
 void t.test(
-  'an https port gets all headers but credentials, and its links lead through the proxy',
+  'proxies over HTTPS, strips credentials and rewrites links',
   async (t) => {
     const world = await started()
     const asked: Readonly<Record<string, string>>[] = []
@@ -126,7 +126,7 @@ void t.test(
   },
 )
 
-void t.test("a node's other ports are reached as a pod's are", async (t) => {
+void t.test('node ports other than the kubelet port follow the rules for pods', async (t) => {
   const world = await started()
   for (const [name, address] of [
     ['n1', '10.1.0.5'],
@@ -141,7 +141,7 @@ void t.test("a node's other ports are reached as a pod's are", async (t) => {
   await world.close()
 })
 
-void t.test('a page is rewritten alike wherever its chunks end', async (t) => {
+void t.test('link rewriting is independent of chunk boundaries', async (t) => {
   const page = Buffer.from(
     `ä src="/text" <img src='/a'><a href=b><a href="//other/c"><form action=/p/d> 1 < 2`,
   )
@@ -158,7 +158,7 @@ void t.test('a page is rewritten alike wherever its chunks end', async (t) => {
   t.same([...results], [page.toString().replace("'/a'", "'/p/a'")])
 })
 
-void t.test('cookies go back one by one', async (t) => {
+void t.test('Set-Cookie headers are returned separately', async (t) => {
   const cookies = ['a=1; Expires=Wed, 21 Oct 2026 07:28:00 GMT; Path=/', 'b=2']
   t.same(headersBack({ 'set-cookie': cookies.join(', ') }), { 'set-cookie': cookies })
 })

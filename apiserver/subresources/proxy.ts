@@ -1,6 +1,6 @@
 /**
- * nodes, pods and services `/proxy/…`: the request passed on without the caller's credentials, and its answer
- * passed back with links that lead through the proxy again.
+ * The `proxy` subresource of nodes, pods and Services. It forwards the request without the caller's
+ * credentials, and rewrites links in the response to go through the proxy.
  * Source: k8s.io/apimachinery pkg/util/proxy.
  */
 import { pageNotFound, serviceUnavailable } from '../../api/meta/status.ts'
@@ -19,7 +19,7 @@ import type { ResourceExchange } from '../verbs/resource-exchange.ts'
 import { type Mount, withProxiedLinks, proxiedUrl } from './proxy-links.ts'
 import { type Target, targetOf } from './proxy-target.ts'
 
-/** Cuts a URL behind `/proxy`. A namespace or an object may have that name, too. */
+/** Splits the URL after `/proxy` by position, since a namespace or object can also be named `proxy`. */
 const proxyUrl = /^(\/api\/v1\/(?:namespaces\/[^/]+\/)?[^/]+\/[^/]+\/proxy)(\/[^?]*)?(\?.*)?$/
 
 interface Passage extends Target, Mount {
@@ -43,7 +43,7 @@ export async function serveProxy(parts: Parts, request: ResourceExchange): Promi
   return passedBack(await passage.client.request(call).catch(unreachable(passage)), passage)
 }
 
-/** The same for a connection that leaves HTTP, such as a WebSocket. @throws ApiError 400, 404, 503 */
+/** Proxies a connection upgrade, such as a WebSocket. @throws ApiError 400, 404, 503 */
 export async function serveProxyUpgrade(
   parts: Parts,
   request: ResourceExchange,
@@ -69,7 +69,7 @@ async function open(parts: Parts, request: ResourceExchange): Promise<Passage> {
   if (prefix === undefined) throw pageNotFound()
   await admitConnect(parts.registry.admission, request, kind)
   const target = await targetOf(parts, request)
-  // Links cannot be found in a compressed page.
+  // Request an uncompressed response so that links can be rewritten.
   const { 'accept-encoding': _encodings, ...passed } = endToEndHeaders(http)
   const headers = {
     ...passed,

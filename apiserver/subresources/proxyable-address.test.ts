@@ -1,13 +1,13 @@
 import t from 'tap'
 import { addressProblem } from './proxyable-address.ts'
 
-void t.test('the API server connects to addresses of the cluster', (t) => {
+void t.test('allows global unicast addresses', (t) => {
   for (const host of ['10.244.1.7', '192.168.0.9', '1.2.3.4', 'fd00::7', '2001:db8::1', '::ffff:10.0.0.1'])
     t.equal(addressProblem(host), undefined, host)
   t.end()
 })
 
-void t.test('it connects neither to itself nor to its link, nor to nobody or everybody', (t) => {
+void t.test('rejects loopback, link-local, unspecified, multicast and broadcast addresses', (t) => {
   for (const host of [
     '127.0.0.1',
     '127.8.9.10',

@@ -1,8 +1,8 @@
 /**
- * Where the API server connects to for others. Whoever writes a pod's status or an endpoint chooses that
- * address, so it may be none that means something else to the API server than to the cluster: its own
- * loopback, its machine's link (cloud metadata is there), nobody, or everybody.
- * Source: k8s.io/kubernetes pkg/proxy/util.IsProxyableIP, which asks Go's net.IP.IsGlobalUnicast. Pure.
+ * Guards against server-side request forgery. Pod IPs and endpoints are user input, so the API server does
+ * not proxy to loopback, link-local (including cloud metadata), unspecified, multicast or broadcast
+ * addresses.
+ * Source: k8s.io/kubernetes pkg/proxy/util.IsProxyableIP, which uses Go's net.IP.IsGlobalUnicast.
  */
 import { isInBlock, parseIpAddress, parseIpBlock } from '../../api/meta/ip-address.ts'
 import { badRequest } from '../../api/meta/status.ts'
@@ -18,11 +18,11 @@ const closed = [
   'fe80::/10',
   'ff00::/8',
 ].flatMap((text) => parseIpBlock(text) ?? [])
-/** IPv4 addresses as IPv6 has them. */
+/** IPv4-mapped IPv6 addresses. */
 const mapped = parseIpBlock('::ffff:0:0/96')
 const ipv4Mask = 0xffff_ffffn
 
-/** Why the API server does not connect to `host`, or undefined when it may. */
+/** Returns the reason why `host` is forbidden, if any. */
 export function addressProblem(host: string): string | undefined {
   const given = parseIpAddress(host)
   if (!given) return `invalid IP address ${JSON.stringify(host)}`

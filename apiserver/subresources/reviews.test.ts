@@ -4,7 +4,7 @@ import { ServerWorld } from '../server.fixture.ts'
 
 const group = 'authorization.k8s.io'
 
-void t.test('a review knows what a request is narrowed to', async (t) => {
+void t.test('an access review takes the field selector into account', async (t) => {
   const simulation = { world: new SimWorld(71n), identity: simIdentity, tokenKey: simTokenKey }
   const world = await new ServerWorld(simulation).start()
   const mayList = async (fieldSelector?: object) => {

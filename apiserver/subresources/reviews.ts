@@ -1,6 +1,6 @@
 /**
- * Reviews: questions that are posted and answered at once, and stored nowhere.
- * TokenReview, SelfSubjectReview, SubjectAccessReview in its four forms.
+ * Serves TokenReview, SelfSubjectReview and the four authorization reviews. Reviews are evaluated on create
+ * and never stored.
  */
 import type { KubeObject } from '../../api/kind.ts'
 import type { FieldSelector } from '../../api/meta/field-selector.ts'
@@ -23,7 +23,7 @@ import { encodedResponse } from '../verbs/encode.ts'
 import type { ResourceExchange } from '../verbs/resource-exchange.ts'
 import { readObject, writeCall } from '../verbs/write-scope.ts'
 
-/** The answered review. Review kinds have no Table: 406. @throws ApiError 400, 406, 422 */
+/** @throws ApiError 400, 422, or 406 if the client accepts only a Table */
 export async function createReview(parts: Parts, request: ResourceExchange): Promise<HttpResponse> {
   const representation = negotiate(request.http.headers['accept'], { transforms: false })
   const { options, scope } = writeCall(request, '')
@@ -54,7 +54,7 @@ async function statusOf(
     case 'LocalSubjectAccessReview':
       return await reviewSubject(parts, review)
     default:
-      throw badRequest(`${request.kind.kind} is no review that this server answers`)
+      throw badRequest(`unsupported review kind ${request.kind.kind}`)
   }
 }
 
@@ -115,7 +115,7 @@ function attributesOf(user: User, review: KubeObject): AccessAttributes {
   }
 }
 
-/** Only what narrows to one value helps whoever asks; the rest is left out, as upstream does. */
+/** As in upstream, keeps only single-value requirements. Dropping the rest can only broaden the request. */
 function selectorFrom(given: FieldSelectorAttributes | undefined): FieldSelector {
   const { rawSelector, requirements = [] } = given ?? {}
   if (rawSelector) return selectorOf('list', new URLSearchParams({ fieldSelector: rawSelector }))
@@ -142,7 +142,7 @@ async function reviewRules(parts: Parts, user: User, review: KubeObject) {
     nonResourceRules: rules
       .filter((rule) => (rule.nonResourceURLs ?? []).length > 0)
       .map(({ verbs, nonResourceURLs }) => ({ verbs, nonResourceURLs })),
-    // What depends on other objects is in no list of rules.
+    // The Node authorizer's decisions depend on other objects and cannot be listed as rules.
     incomplete: nodeNameOf(user) !== undefined,
   }
 }

@@ -1,6 +1,6 @@
 /**
- * GET, PUT, PATCH {resource}/{name}/scale: replicas of any workload through one small object, autoscaling/v1
- * Scale. A Scale's resourceVersion is its workload's.
+ * GET, PUT and PATCH {resource}/{name}/scale, which exposes a workload's replica count as an autoscaling/v1
+ * Scale. The Scale has the workload's resourceVersion.
  */
 import { fieldOf, isObject, trusted, valueAt, withValueAt } from '../../api/meta/json.ts'
 import { labelSelectorFrom, formatSelector, selectorFromLabels } from '../../api/meta/selector.ts'
@@ -46,7 +46,7 @@ async function getScale(parts: Parts, request: ResourceExchange): Promise<HttpRe
   return valueResponse(encodeContext(parts, request), 200, scale)
 }
 
-/** From the present workload: the Scale that is asked for, and the workload that it is written into. */
+/** Given the current workload, returns the requested Scale and the workload to apply it to. */
 type ScaleChange = (current: KubeObject) => { readonly scale: KubeObject; readonly workload: KubeObject }
 
 async function readScaleChange(
@@ -61,7 +61,7 @@ async function readScaleChange(
     const { apply } = await readChange(parts, asScale, call)
     return (workload) => ({ scale: apply(scaleOf(workload, paths)), workload })
   }
-  // The field is owned in the workload, where its other managers are.
+  // Ownership of the replicas field is tracked in the workload's managedFields.
   const { spec, metadata } = await readIntent(asScale, call)
   const replicas = fieldOf(spec, 'replicas')
   return (live) => {
@@ -117,7 +117,6 @@ function pathsOf(request: ResourceExchange): ScalePaths {
   return defined(request.kind.scale, `scale paths of ${request.kind.resource}`)
 }
 
-/** A workload as its Scale. Pure. */
 function scaleOf(object: KubeObject, paths: ScalePaths): KubeObject {
   const { name, namespace, uid, resourceVersion, creationTimestamp } = object.metadata
   const selector = selectorText(valueAt(object, paths.selector))

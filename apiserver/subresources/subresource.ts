@@ -1,4 +1,4 @@
-/** What a subresource with a file of its own is: a function of the request. */
+/** The signature of a subresource handler. */
 import type { HttpResponse } from '../../platform/network.ts'
 import type { Parts } from '../parts.ts'
 import type { ResourceExchange } from '../verbs/resource-exchange.ts'

@@ -73,7 +73,7 @@ async function addKubelet(world: ServerWorld): Promise<string[]> {
   return seen
 }
 
-void t.test('logs and exec are between the client and the kubelet', async (t) => {
+void t.test('logs and exec are proxied to the kubelet', async (t) => {
   const world = await started()
   await addNode(world)
   const seen = await addKubelet(world)
@@ -99,7 +99,7 @@ void t.test('logs and exec are between the client and the kubelet', async (t) =>
   )
   t.equal(answer.status, 101)
   const passed = 'websocket /exec/default/p/c?command=sh&stdin=true v5.channel.k8s.io'
-  t.equal(seen[2], passed, 'a token is for this server alone')
+  t.equal(seen[2], passed, 'the token is not forwarded')
   if ('connection' in answer) {
     await world.settle(answer.connection.write(encoder.encode('hello')))
     t.equal(decoder.decode(await world.settle(answer.connection.read())), 'HELLO')
@@ -109,7 +109,7 @@ void t.test('logs and exec are between the client and the kubelet', async (t) =>
   await world.close()
 })
 
-void t.test('a kubelet that cannot be reached is a 503 that names it', async (t) => {
+void t.test('an unreachable kubelet causes a 503 with its address', async (t) => {
   const world = await started()
   await addNode(world)
   await world.call('POST', pods, pod('p'))
@@ -119,7 +119,7 @@ void t.test('a kubelet that cannot be reached is a 503 that names it', async (t)
   await world.close()
 })
 
-void t.test('an eviction spends the budget, and waits for it when there is none left', async (t) => {
+void t.test('an eviction consumes the budget and is rejected when it is exhausted', async (t) => {
   const world = await started()
   for (const name of ['a', 'b', 'ill', 'worse']) {
     await world.call('POST', pods, pod(name))
@@ -164,7 +164,7 @@ void t.test('an eviction spends the budget, and waits for it when there is none 
   t.ok((await world.call('GET', `${pods}/a`)).json['metadata']?.['deletionTimestamp'])
   const marks = (await world.call('GET', `${pods}/a`)).json['status']?.['conditions']
   t.match(marks, [{ type: 'Ready' }, { type: 'DisruptionTarget', reason: 'EvictionByEvictionAPI' }])
-  t.equal((await evict('ill')).status, 201, 'a pod that is not ready goes while enough others are')
+  t.equal((await evict('ill')).status, 201, 'an unready pod can be evicted while enough others are healthy')
   const merge = { headers: { 'content-type': 'application/merge-patch+json' } }
   await world.call('PATCH', `${budgets}/web/status`, { status: { currentHealthy: 0 } }, merge)
   t.equal((await evict('worse')).status, 429)
@@ -174,7 +174,7 @@ void t.test('an eviction spends the budget, and waits for it when there is none 
   await world.close()
 })
 
-void t.test('a budget whose status is behind its spec allows nothing', (t) => {
+void t.test('a budget with a stale status allows no evictions', (t) => {
   const budget = asObject({
     metadata: { name: 'b', generation: 2 },
     status: { observedGeneration: 1, disruptionsAllowed: 5 },
@@ -224,7 +224,7 @@ void t.test('scale changes replicas and nothing else', async (t) => {
   await world.close()
 })
 
-void t.test('a token bound to a pod ends with the pod', async (t) => {
+void t.test('deleting a pod revokes the tokens bound to it', async (t) => {
   const world = await started()
   const created = await world.call('POST', pods, pod('p'))
   const uid = created.json['metadata']?.['uid']
@@ -287,7 +287,7 @@ void t.test('a kubelet writes its own node and pods, and reads what its pods ref
   await world.close()
 })
 
-void t.test('two apiservers never give out one address or one node port twice', async (t) => {
+void t.test('two API servers never allocate the same IP or node port', async (t) => {
   const world = await started()
   await world.start('a2')
   const path = '/api/v1/namespaces/default/services'

@@ -1,5 +1,5 @@
 /**
- * POST serviceaccounts/{name}/token: a short-lived token, bound if asked to a Pod, Secret or Node.
+ * POST serviceaccounts/{name}/token issues a short-lived token, optionally bound to a Pod, Secret or Node.
  * Source: k8s.io/kubernetes pkg/registry/core/serviceaccount/storage/token.go.
  */
 import { decode } from '../../api/meta/codec.ts'

@@ -1,6 +1,6 @@
 /**
- * exec, attach, portforward, and logs over WebSocket: the client's upgraded connection and the kubelet's,
- * joined byte for byte. What runs inside (WebSocket or SPDY frames) is between the client and the kubelet.
+ * Proxies upgraded connections to the kubelet for exec, attach, portforward and WebSocket logs. Bytes are
+ * copied in both directions without parsing WebSocket or SPDY frames.
  */
 import { badRequest, methodNotSupported, pageNotFound } from '../../api/meta/status.ts'
 import { joinConnections } from '../../platform/join-connections.ts'
@@ -13,7 +13,7 @@ import { logOptions } from './log-options.ts'
 import { containerOf, findSubject, kubeletError, kubeletUrl } from './kubelet-connection.ts'
 import { serveProxyUpgrade } from './proxy.ts'
 
-/** The subresources that leave HTTP, and the kubelet's names for them. */
+/** Maps each streaming subresource to its kubelet path. */
 const streams: ReadonlyMap<string, string> = new Map([
   ['exec', 'exec'],
   ['attach', 'attach'],
@@ -71,7 +71,7 @@ export async function serveUpgrade(parts: Parts, exchange: Exchange): Promise<Ht
   }
 }
 
-/** exec, attach and portforward without `Upgrade`. @throws ApiError 400 */
+/** Rejects exec, attach and portforward requests that lack an `Upgrade` header. @throws ApiError 400 */
 export function refusePlain(): Promise<HttpResponse> {
   return Promise.reject(badRequest('Upgrade request required'))
 }

@@ -1,6 +1,6 @@
 /**
- * Server-side apply: the body is an intent, merged into the present object field by field, with every
- * field's manager remembered. Source: Kubernetes docs, "Server-Side Apply"; structured-merge-diff.
+ * Server-side apply merges the client's intent into the live object and records the manager of each field.
+ * Source: Kubernetes docs, "Server-Side Apply"; structured-merge-diff.
  */
 import type { KubeObject } from '../../api/kind.ts'
 import { decodeIntent } from '../../api/meta/codec.ts'
@@ -38,7 +38,7 @@ export function applyIntent(
   })
 }
 
-/** An endpoint that writes the status writes nothing else but metadata; the others leave the status alone. */
+/** A status endpoint applies only status and metadata. Other endpoints ignore the status. */
 function ignoredFields({ kind, subresource }: WriteScope, intent: KubeObject): readonly string[] {
   if (subresource !== 'status' && subresource !== 'approval') return kind.hasStatus ? ['status'] : []
   return Object.keys(intent).filter((field) => !['apiVersion', 'kind', 'metadata', 'status'].includes(field))

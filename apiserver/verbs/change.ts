@@ -1,6 +1,7 @@
 /**
- * What a PUT or a PATCH asks for, as a function of the present object: for objects and for every subresource
- * that can be changed. Source: k8s.io/apiserver pkg/endpoints/handlers/{update,patch}.go.
+ * Turns a PUT or PATCH request into a function from the current object to the new one. Used for both
+ * resources and subresources.
+ * Source: k8s.io/apiserver pkg/endpoints/handlers/{update,patch}.go.
  */
 import type { KubeObject } from '../../api/kind.ts'
 import { decodeValue, mediaTypeOf, parseJson } from '../../api/meta/codec.ts'
@@ -22,9 +23,9 @@ import { applyPatchType } from './write-options.ts'
 import { checkNameAndNamespace, decodeBody, type WriteCall } from './write-scope.ts'
 
 export interface RequestedChange {
-  /** Called again after a lost race. @throws ApiError 400, 409, 422 */
+  /** Called again after a conflict. @throws ApiError 400, 409, 422 */
   readonly apply: (current: KubeObject) => KubeObject
-  /** The object where there is none yet; absent for a request that cannot create. */
+  /** Builds the object if it does not exist. Undefined if the request cannot create. */
   readonly create?: () => KubeObject
 }
 
@@ -56,15 +57,15 @@ function replacement(request: ResourceExchange, call: WriteCall, bytes: Uint8Arr
   }
   try {
     const object = read()
-    // With a uid, the attempt to create fails with 409, as in Kubernetes. Not for a Node: kubelets before
-    // 0.3.0 register again only after a 404.
+    // As in Kubernetes, creating with a UID fails with 409. Nodes are exempt, because kubelets before 0.3.0
+    // re-register only after a 404.
     const isStale = object.metadata.uid !== undefined && object.kind !== 'Node'
     return {
       apply: () => object,
       ...(request.kind.createsOnUpdate || isStale ? { create: () => object } : {}),
     }
   } catch (error) {
-    // The invalid value may come from the stored object, which is not known yet.
+    // The invalid value may come from the stored object, which has not been read yet.
     if (error instanceof ApiError && error.cause instanceof FieldTypeError)
       return { apply: read, create: read }
     throw error

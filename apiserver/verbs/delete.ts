@@ -45,7 +45,7 @@ function successOf(request: ResourceExchange, { object }: DeleteOutcome) {
   })
 }
 
-/** Deletes what is selected now, one after the other. @throws ApiError 400 */
+/** Lists the matching objects and deletes them sequentially. @throws ApiError 400 */
 export async function deleteCollectionVerb(
   parts: ReadSources & Pick<Parts, 'platform' | 'registry'>,
   request: ResourceExchange,

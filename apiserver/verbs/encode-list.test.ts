@@ -18,7 +18,7 @@ function objectsOf(kind: Kind, count: number) {
   )
 }
 
-/** On a clock that advances by a millisecond whenever it is read. */
+/** Encodes a list, using a clock that advances by one millisecond per read. */
 async function list(
   kind: Kind,
   mediaType: MediaType,
@@ -62,7 +62,7 @@ void t.test('a protobuf list joined from its items equals the JSON list encoded 
   }
 })
 
-void t.test('a long list lets the event loop turn every 10 ms', async (t) => {
+void t.test('encoding a long list yields to the event loop every 10 ms', async (t) => {
   const kind = defined(listed[0], 'a kind')
   for (const mediaType of [jsonMediaType, protobufMediaType] as const)
     t.equal((await list(kind, mediaType, objectsOf(kind, 100))).pauses, 10)

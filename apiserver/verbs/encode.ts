@@ -1,7 +1,4 @@
-/**
- * Objects as response bodies, in the representation that was negotiated. The plain JSON path
- * only copies bytes that the store or the cache already hold.
- */
+/** Encodes objects in the negotiated representation. Plain JSON reuses the stored bytes without decoding. */
 import { encode as encodeMedia } from '../../api/meta/codec.ts'
 import type { Kind, KubeObject } from '../../api/kind.ts'
 import { stringifyJson } from '../../api/meta/json-text.ts'
@@ -23,7 +20,7 @@ export interface EncodeContext {
   readonly nowMs: number
 }
 
-/** A stored object as a response. */
+/** Encodes a stored object. */
 export function objectResponse(
   context: EncodeContext,
   status: number,
@@ -38,7 +35,7 @@ export function objectResponse(
   return valueResponse(context, status, fromStorage(kind, stored), headers)
 }
 
-/** An object that is not stored as it is (a dry run, a Scale, a review) as a response. */
+/** Encodes an object that has no stored bytes, such as a dry-run result, a Scale or a review. */
 export function valueResponse(
   context: EncodeContext,
   status: number,
@@ -49,7 +46,7 @@ export function valueResponse(
   return encodedResponse(context.representation, status, value, headers)
 }
 
-/** Any JSON value in the negotiated media type. */
+/** Encodes any JSON value in the negotiated media type. */
 export function encodedResponse(
   representation: Representation,
   status: number,
@@ -61,7 +58,7 @@ export function encodedResponse(
   return { status, headers: { ...headers, 'content-type': mediaType }, body }
 }
 
-/** One object under a transform. */
+/** Converts an object to a Table or PartialObjectMetadata, as negotiated. */
 export function transformed(context: EncodeContext, object: KubeObject, withDefinitions = true): unknown {
   const { kind, representation } = context
   switch (representation.as) {

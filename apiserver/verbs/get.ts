@@ -1,6 +1,6 @@
 /**
- * GET: from the store, linearizably; with `resourceVersion` set, from the watch cache once it has reached
- * that version.
+ * GET performs a linearizable read from the store. If `resourceVersion` is set, it waits for the watch cache
+ * to reach that version and reads from the cache instead.
  */
 import { notFound } from '../../api/meta/status.ts'
 import type { HttpResponse } from '../../platform/network.ts'

@@ -1,7 +1,6 @@
 /**
- * The query of a list or watch, parsed and checked once.
- * Source: k8s.io/apimachinery pkg/apis/meta/internalversion/validation (the rules between resourceVersion,
- * resourceVersionMatch, continue and sendInitialEvents).
+ * Parses and validates the query parameters of a list or watch.
+ * Source: k8s.io/apimachinery pkg/apis/meta/internalversion/validation.
  */
 import {
   type FieldSelector,
@@ -22,7 +21,7 @@ import { collectionPrefix, objectKey } from '../storage/keys.ts'
 import type { StoredObject } from '../storage/stored-object.ts'
 
 const limitMax = 2 ** 31 - 1
-/** 24 days: a timer cannot run longer. */
+/** 24 days, the longest delay that a timer supports. */
 const timeoutSecondsMax = 24 * 86_400
 
 export interface ListOptions {
@@ -54,7 +53,7 @@ export function parseListOptions(query: URLSearchParams, isWatch: boolean): List
   return options
 }
 
-/** A resourceVersion as a number; undefined for ''. @throws ApiError 400 */
+/** Parses a resourceVersion. Returns undefined for ''. @throws ApiError 400 */
 export function parseRevision(text: string): number | undefined {
   if (text === '') return undefined
   if (!/^\d{1,15}$/.test(text))
@@ -126,9 +125,9 @@ function watchProblems(options: ListOptions): readonly FieldError[] {
       ]
 }
 
-/** Which objects of a collection are meant. */
+/** The objects that a request selects. */
 export interface Selection {
-  /** Storage keys below it; narrowed to one key where a name is fixed. */
+  /** The storage key prefix, narrowed further if the selector specifies a name. */
   readonly prefix: string
   /** Set if only the pods on this node match. */
   readonly nodeName?: string | undefined
@@ -136,7 +135,7 @@ export interface Selection {
   readonly matches: (object: StoredObject) => boolean
 }
 
-/** @throws ApiError 400 for a selector that cannot be read or that the kind does not support */
+/** @throws ApiError 400 if a selector is malformed or unsupported for the kind */
 export function parseSelection(kind: Kind, namespace: string, query: URLSearchParams): Selection {
   const labels = readSelector('labelSelector', query, parseLabelSelector)
   const fields = readSelector('fieldSelector', query, parseFieldSelector)

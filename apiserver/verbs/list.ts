@@ -1,16 +1,16 @@
 /**
- * LIST: from the watch cache wherever that is right, else from the store at a pinned revision.
+ * LIST reads from the watch cache when consistency allows, and otherwise from the store.
  *
  *     resourceVersion   served from
- *     ""                the cache, once it has reached the store's revision of now
- *     "0"               the cache as it is
+ *     ""                the cache, once it has reached the store's current revision
+ *     "0"               the cache, without waiting
  *     N NotOlderThan    the cache, once it has reached N
  *     N Exact           the store at N
  *     N with a limit    the store at N
  *     continue          the store at the token's revision
  *
- * A first page from the cache at revision R hands out a token for R, so that later pages are of the same
- * state. Source: k8s.io/apiserver pkg/storage/cacher/cacher.go GetList, KEP-2340.
+ * A first page served from the cache pins its revision in the continue token, so all pages are consistent.
+ * Source: k8s.io/apiserver pkg/storage/cacher/cacher.go GetList, KEP-2340.
  */
 import { badRequest, expired, expiredContinue, tooLargeResourceVersion } from '../../api/meta/status.ts'
 import type { Kind } from '../../api/kind.ts'
@@ -24,7 +24,7 @@ import type { StoredObject } from '../storage/stored-object.ts'
 import type { ListPayload } from './encode-list.ts'
 import { type ListOptions, parseRevision, type Selection } from './list-options.ts'
 
-/** Keys read at once from the store while objects are picked by selectors. */
+/** The store page size when filtering by selector. */
 const storePageMax = 500
 
 export interface ListRequest {
@@ -149,7 +149,7 @@ async function listPage(
   }
 }
 
-/** The key after the last object, below the kind's prefix. */
+/** Returns the next page's start key, relative to the kind's prefix. */
 function startAfter(kind: Kind, objects: readonly StoredObject[]): string {
   return `${(objects.at(-1)?.key ?? '').slice(kindPrefix(kind).length)}\0`
 }

@@ -1,4 +1,4 @@
-/** One request for a resource, and how its response is to be encoded. */
+/** The context of a resource request, and content negotiation for its response. */
 import type { Kind } from '../../api/kind.ts'
 import type { ExpectedKind } from '../../api/meta/codec.ts'
 import { findDefinition } from '../../api/meta/schema.ts'
@@ -11,12 +11,12 @@ export interface ResourceExchange extends Exchange {
   readonly kind: Kind
 }
 
-/** What a body of this kind is read as. */
+/** The expected type of the request body. */
 export function bodyKind({ group, version, kind, schema }: Kind): ExpectedKind {
   return { group, version, kind, schema }
 }
 
-/** How the response is to be encoded. @throws ApiError 406 */
+/** Negotiates the response encoding. @throws ApiError 406 */
 export function encodeContext(
   parts: Pick<Parts, 'platform'>,
   { kind, http, info }: ResourceExchange,

@@ -6,7 +6,7 @@ import { type Body, readEvents, ServerWorld } from '../server.fixture.ts'
 const configMaps = '/api/v1/namespaces/default/configmaps'
 const secrets = '/api/v1/namespaces/default/secrets'
 
-/** An apiserver on a store that cannot tell progress, as an etcd before 3.4.31 and 3.5.13. */
+/** Starts an API server on a store without watch progress requests, like etcd before 3.4.31 and 3.5.13. */
 async function started(): Promise<ServerWorld> {
   const store = new MemoryStore()
   store.canTellProgress = false
@@ -14,7 +14,7 @@ async function started(): Promise<ServerWorld> {
   const world = await new ServerWorld(simulation, store).start()
   await world.call('POST', configMaps, object('ConfigMap', 'a'))
   await world.call('GET', `${configMaps}?resourceVersion=0`)
-  // The store moves on where the cache of ConfigMaps does not look.
+  // Advance the store's revision without an event for the ConfigMap cache.
   await world.call('POST', secrets, object('Secret', 's'))
   return world
 }
@@ -24,7 +24,7 @@ const namesIn = (list: Body) =>
   Object.values(list['items'] ?? {}).map((item) => String(item['metadata']?.['name']))
 const versionOf = (of: Body) => Number(of['metadata']?.['resourceVersion'])
 
-void t.test('a list shows every write before it, soon, at the revision of now', async (t) => {
+void t.test('a list promptly returns all earlier writes at the current revision', async (t) => {
   const world = await started()
   const startMs = world.nowMs
   const list = await world.call('GET', configMaps)
@@ -41,7 +41,7 @@ void t.test('a list shows every write before it, soon, at the revision of now', 
 })
 
 void t.test(
-  'a watch with initial events begins with the state of now, and misses nothing after it',
+  'a watch with initial events starts from the current state and misses no later change',
   async (t) => {
     const world = await started()
     await world.call('POST', configMaps, object('ConfigMap', 'b'))

@@ -31,7 +31,7 @@ export async function updateVerb(
   )
 }
 
-/** A uid means an object that was there, and is not to come back. @throws ApiError 409 */
+/** A UID refers to an object that was deleted and must not be recreated. @throws ApiError 409 */
 function asNew({ kind, info: { name } }: ResourceExchange, object: KubeObject): KubeObject {
   const { uid } = object.metadata
   if (uid)

@@ -20,7 +20,7 @@ function started(): Promise<ServerWorld> {
   return new ServerWorld({ world: new SimWorld(3n), identity: simIdentity, tokenKey: simTokenKey }).start()
 }
 
-void t.test('one change reaches a watcher in protobuf and one in JSON, each in its own form', async (t) => {
+void t.test('protobuf and JSON watchers each receive an event in their own encoding', async (t) => {
   const world = await started()
   const binary = await world.open('GET', `${path}?watch=1&timeoutSeconds=1&allowWatchBookmarks=1`, asClientGo)
   const text = await world.open('GET', `${path}?watch=1`)
@@ -42,7 +42,7 @@ void t.test('one change reaches a watcher in protobuf and one in JSON, each in i
 })
 
 void t.test(
-  'custom resources, which have no protobuf message, come in the next media type that is accepted',
+  'custom resources fall back from protobuf to the next accepted media type',
   async (t) => {
     const world = await started()
     await world.call('POST', '/apis/apiextensions.k8s.io/v1/customresourcedefinitions', definitionOf())

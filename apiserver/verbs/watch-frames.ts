@@ -1,7 +1,7 @@
 /**
- * One event of a watch as bytes. In JSON it is a line. In protobuf it is a `metav1.WatchEvent` behind its
- * length in four bytes, whose object stands in the usual envelope. Source: k8s.io/apiserver
- * pkg/endpoints/handlers/watch.go.
+ * Frames watch events. JSON events are newline-delimited. A protobuf event is a `metav1.WatchEvent` with a
+ * four-byte length prefix, and its object uses the standard Kubernetes envelope.
+ * Source: k8s.io/apiserver pkg/endpoints/handlers/watch.go.
  */
 import type { Kind } from '../../api/kind.ts'
 import { encode, jsonMediaType, protobufMediaType } from '../../api/meta/codec.ts'
@@ -39,7 +39,7 @@ const protobuf: WatchFraming = {
   ofStored: (type, kind, stored) => protobufFrame(type, fromStorage(kind, stored)),
 }
 
-/** A client that asked for YAML gets JSON, which is YAML too. */
+/** A client that requests YAML gets JSON, which is valid YAML. */
 export function framingOf({ mediaType }: Representation): WatchFraming {
   return mediaType === protobufMediaType ? protobuf : json
 }

@@ -26,7 +26,7 @@ async function twoServers(): Promise<ServerWorld> {
   return await world.start('a2')
 }
 
-/** Carries out a step; tells the event that everybody must see, if any. */
+/** Performs a step and returns the expected watch event, if any. */
 async function act(world: ServerWorld, { name, color, remove, server }: Step): Promise<string | undefined> {
   const own = `${path}/${name}`
   if (remove) {
@@ -50,7 +50,7 @@ async function act(world: ServerWorld, { name, color, remove, server }: Step): P
 const versionOf = (event: Body) => String(event['object']?.['metadata']?.['resourceVersion'])
 const nameOf = (event: Body) => String(event['object']?.['metadata']?.['name'])
 
-void t.test('a client that resumes now here, now there hears every change once and in order', async (t) => {
+void t.test('a client that resumes on different replicas receives every event once and in order', async (t) => {
   await fc.assert(
     fc.asyncProperty(
       fc.array(step, { minLength: 1, maxLength: 14 }),
@@ -87,7 +87,7 @@ void t.test('a client that resumes now here, now there hears every change once a
   )
 })
 
-void t.test('what a selecting watch tells adds up to what a selecting list shows', async (t) => {
+void t.test('replaying a filtered watch yields the same state as a filtered list', async (t) => {
   await fc.assert(
     fc.asyncProperty(fc.array(step, { minLength: 1, maxLength: 14 }), async (steps) => {
       const world = await twoServers()
@@ -113,7 +113,7 @@ void t.test('what a selecting watch tells adds up to what a selecting list shows
         [...model].sort(([a], [b]) => (a < b ? -1 : 1)),
         found,
       )
-      t.equal(events.at(-1)?.['type'], 'BOOKMARK', 'the last word is how far it came')
+      t.equal(events.at(-1)?.['type'], 'BOOKMARK', 'the final event reports the revision reached')
       await world.close()
     }),
     { numRuns: runs(8) },

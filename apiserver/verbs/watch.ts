@@ -1,13 +1,13 @@
 /**
- * WATCH: a stream of events (`watch-frames.ts`) from the watch cache.
+ * WATCH streams events from the watch cache. See `watch-frames.ts` for the encoding.
  *
- *     resourceVersion "" or "0"      the present objects as ADDED, then changes
- *     resourceVersion N              changes after N, or one ERROR event 410 when N is too old
- *     sendInitialEvents=true         the present objects, a bookmark `k8s.io/initial-events-end`, changes
+ *     resourceVersion "" or "0"   existing objects as ADDED, then changes
+ *     resourceVersion N           changes after N, or a 410 ERROR event if N is too old
+ *     sendInitialEvents=true      existing objects, a `k8s.io/initial-events-end` bookmark, then changes
  *
- * Ends after timeoutSeconds (else 30 to 60 minutes) with a last bookmark for those who asked for
- * bookmarks, and at once when the reader is too slow. Source: k8s.io/apiserver pkg/endpoints/handlers/
- * watch.go, get.go; KEP-3157.
+ * A watch ends after `timeoutSeconds` (default: 30 to 60 minutes), with a final bookmark if bookmarks were
+ * requested. It ends immediately if the client falls too far behind.
+ * Source: k8s.io/apiserver pkg/endpoints/handlers/{watch,get}.go; KEP-3157.
  */
 import type { Kind } from '../../api/kind.ts'
 import { expired, internalError, timeout } from '../../api/meta/status.ts'
@@ -29,9 +29,9 @@ import { type EncodeContext, transformed } from './encode.ts'
 import { type ListOptions, parseRevision, type Selection } from './list-options.ts'
 import { framingOf } from './watch-frames.ts'
 
-/** Without timeoutSeconds a watch lives for a random time in [1800, 3600) s, so that clients spread. */
+/** The default timeout is random in [1800, 3600) s, to spread out reconnects. */
 const minRequestTimeoutSeconds = 1_800
-/** Items turned to bytes at once. */
+/** The maximum number of events encoded per chunk. */
 const batchItemsMax = 128
 /** How long a watch waits for the cache to be loaded. */
 const loadWaitMs = 20_000
@@ -44,7 +44,7 @@ export interface WatchRequest {
   readonly signal: AbortSignal
 }
 
-/** The response whose body is the stream. @throws ApiError 400, 504 */
+/** Returns a streaming response. @throws ApiError 400, 504 */
 export async function watchObjects(
   platform: { readonly clock: Clock; readonly random: Random },
   sources: ReadSources,
@@ -69,8 +69,8 @@ export async function watchObjects(
 }
 
 /**
- * A watch that begins with the present objects must not show an older state than its request asks for.
- * @returns the present objects where the cache cannot catch up
+ * Ensures that the initial events are at least as fresh as the request requires.
+ * @returns a snapshot from the store if the cache cannot catch up
  */
 async function becomeFresh(
   sources: ReadSources,
@@ -108,7 +108,7 @@ function startWatcher(
   return cacher.watch({
     prefix: selection.prefix,
     nodeName: selection.nodeName,
-    // Objects that a webhook converts are selected when they are read.
+    // With webhook conversion, selectors are applied later, to the converted objects.
     matches: isConvertedElsewhere(kind) ? () => true : selection.matches,
     withInitial,
     present,
@@ -122,7 +122,7 @@ function isConvertedElsewhere(kind: Kind): boolean {
   return kind.storedForm?.convert !== undefined
 }
 
-/** What a watcher is to see of changes whose objects have to be converted first. */
+/** Converts the objects in a batch of events, then applies the selectors. */
 async function selectConverted(
   { kind, selection }: WatchRequest,
   items: readonly WatchItem[],
@@ -143,7 +143,10 @@ async function selectConverted(
   })
 }
 
-/** The stream that the connection pulls. Slow pulling fills the watcher's queue, whose bound ends it. */
+/**
+ * A pull-based response body. If the client reads too slowly, the watcher's queue overflows and the watch
+ * ends.
+ */
 class WatchBody implements ByteSource {
   readonly #options: {
     readonly cacher: Cacher

@@ -1,4 +1,4 @@
-/** The query of a write: dryRun, fieldManager, fieldValidation, force; and DeleteOptions. */
+/** Parses DeleteOptions and the write parameters dryRun, fieldManager, fieldValidation and force. */
 import type { FieldValidation } from '../../api/meta/codec.ts'
 import { decode, mediaTypeOf } from '../../api/meta/codec.ts'
 import { checkEnum, checkLength, collect, type Problems } from '../../api/meta/field-checks.ts'
@@ -25,7 +25,7 @@ export interface WriteOptions {
   readonly fieldManager: string
   readonly fieldValidation: FieldValidation
   readonly force: boolean
-  /** A server-side apply. */
+  /** Whether the request is a server-side apply. */
   readonly isApply: boolean
 }
 
@@ -69,13 +69,13 @@ function dryRunProblems(values: readonly string[]): Problems {
   return values.flatMap((value) => checkEnum('dryRun', value || undefined, ['All']))
 }
 
-/** `kubectl/v1.33.0 (linux/amd64)` manages fields as `kubectl`. */
+/** Derives the default field manager from the User-Agent: `kubectl/v1.33.0 (linux/amd64)` gives `kubectl`. */
 function managerOfAgent(userAgent: string | undefined): string {
   const agent = (userAgent ?? '').split('/')[0] ?? ''
   return agent === '' ? 'unknown' : agent.slice(0, managerLengthMax)
 }
 
-/** DeleteOptions from a body, or from the query where there is none. @throws ApiError 400, 422 */
+/** Reads DeleteOptions from the body, or from the query if there is no body. @throws ApiError 400, 422 */
 export function parseDeleteOptions(
   body: Uint8Array,
   contentType: string,

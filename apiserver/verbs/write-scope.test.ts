@@ -35,7 +35,7 @@ function lease(name: string) {
   return { apiVersion: 'coordination.k8s.io/v1', kind: 'Lease', metadata: { name }, spec: {} }
 }
 
-void t.test('a role for one object creates none', async (t) => {
+void t.test('a role with resourceNames does not authorize a POST', async (t) => {
   const world = await withRobot({
     apiGroups: ['', 'coordination.k8s.io'],
     resources: ['configmaps', 'leases'],
@@ -53,11 +53,11 @@ void t.test('a role for one object creates none', async (t) => {
     await send('PATCH', `${core}/configmaps/mine?fieldManager=x`, configMap('mine', 'prod'), apply),
     400,
   )
-  t.equal(await send('PUT', `${leases}/mine`, lease('mine')), 201, 'by its name it may')
+  t.equal(await send('PUT', `${leases}/mine`, lease('mine')), 201, 'allowed when the name is in the path')
   await world.close()
 })
 
-void t.test('an update that creates needs the right to create', async (t) => {
+void t.test('an update that creates an object requires the create verb', async (t) => {
   const world = await withRobot({
     apiGroups: ['', 'coordination.k8s.io'],
     resources: ['configmaps', 'leases'],
@@ -80,7 +80,7 @@ void t.test('verbs that change one object need its name in the path', async (t) 
   await world.close()
 })
 
-void t.test('times of an object are the server’s', async (t) => {
+void t.test('clients cannot set server-managed timestamps', async (t) => {
   const world = await withRobot({ apiGroups: [''], resources: ['configmaps'], verbs: ['get'] })
   const { json } = await world.call('POST', `${core}/configmaps`, configMap('a'))
   const put = async (metadata: object) =>
@@ -93,7 +93,7 @@ void t.test('times of an object are the server’s', async (t) => {
   await world.close()
 })
 
-void t.test('a body for a subresource is of the object in the path', async (t) => {
+void t.test('a subresource body must match the object in the path', async (t) => {
   const world = await withRobot({ apiGroups: [''], resources: ['configmaps'], verbs: ['get'] })
   const account = { apiVersion: 'v1', kind: 'ServiceAccount', metadata: { name: 'default' } }
   await world.call('POST', `${core}/serviceaccounts`, account)
@@ -113,7 +113,7 @@ void t.test('a body for a subresource is of the object in the path', async (t) =
   await world.close()
 })
 
-void t.test('whoever may do everything in a namespace may do nothing beside it', async (t) => {
+void t.test('full access to a namespace grants nothing outside it', async (t) => {
   const world = await withRobot({ apiGroups: ['*'], resources: ['*'], verbs: ['*'] })
   await world.call('POST', '/api/v1/nodes', { apiVersion: 'v1', kind: 'Node', metadata: { name: 'n1' } })
   const merge = { ...robot, headers: { 'content-type': 'application/merge-patch+json' } }

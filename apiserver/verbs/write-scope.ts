@@ -1,4 +1,4 @@
-/** From a request to the registry's view of a write; bodies read and decoded on the way. */
+/** Helpers for write handlers: building the WriteScope, decoding the body and encoding the result. */
 import { decode } from '../../api/meta/codec.ts'
 import { badRequest, forbidden } from '../../api/meta/status.ts'
 import type { KubeObject } from '../../api/kind.ts'
@@ -41,7 +41,7 @@ export function writeCall(request: ResourceExchange, subresource: string): Write
   }
 }
 
-/** The request's object. @throws ApiError 400, 413, 415 */
+/** Reads and decodes the request body. @throws ApiError 400, 413, 415 */
 export async function readObject(request: ResourceExchange, options: WriteOptions): Promise<KubeObject> {
   return decodeBody(request, options, await readBody(request.http.body))
 }
@@ -61,8 +61,8 @@ export function decodeBody(
 }
 
 /**
- * Checks that a body is of the object that the URL names, for it was the URL that was authorized. What a body
- * leaves out is the URL's. @throws ApiError 400
+ * Authorization is based on the URL, so the body's name and namespace must match it or be omitted.
+ * @throws ApiError 400
  */
 export function checkNameAndNamespace(
   { kind, info }: Pick<ResourceExchange, 'kind' | 'info'>,
@@ -78,7 +78,7 @@ export function checkNameAndNamespace(
     )
 }
 
-/** An update or a patch that turns out to create needs the right to. @throws ApiError 403 */
+/** Authorizes the `create` verb for an update or patch that creates an object. @throws ApiError 403 */
 export async function demandCreate(
   parts: Pick<Parts, 'authorizer'>,
   { kind, info, user }: ResourceExchange,
@@ -90,7 +90,7 @@ export async function demandCreate(
   if (!decision.allowed) throw forbidden(kind, name, forbiddenText(attributes, decision.reason))
 }
 
-/** What a write left, as a response. */
+/** Encodes the result of a write. */
 export function writeResponse(
   parts: Pick<Parts, 'platform'>,
   request: ResourceExchange,

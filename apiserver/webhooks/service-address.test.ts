@@ -1,10 +1,10 @@
-/** Which endpoints of a Service the apiserver dials, decided by functions. */
+/** Tests endpoint selection for webhook and APIService backends. */
 import t from 'tap'
 import { trusted } from '../../api/meta/json.ts'
 import type { EndpointSlice } from '../../api/types.ts'
 import { chooseAddress, readyAddresses } from './service-address.ts'
 
-void t.test('what names the machine itself or its next wire is never dialled for a Service', async (t) => {
+void t.test('loopback and link-local endpoints are never dialed', async (t) => {
   const first = { int: () => 0 }
   const at = (host: string) => ({ host, port: 443 })
   for (const host of [
@@ -22,7 +22,7 @@ void t.test('what names the machine itself or its next wire is never dialled for
   t.throws(() => chooseAddress([], 'web', first), /no endpoints available for service "web"/)
 })
 
-void t.test('ready endpoints of the named port are taken, at the port where the pod listens', async (t) => {
+void t.test('selects ready endpoints by port name and uses their target port', async (t) => {
   const slice = (service: string, more: object): EndpointSlice =>
     trusted<EndpointSlice>({
       metadata: { labels: { 'kubernetes.io/service-name': service } },

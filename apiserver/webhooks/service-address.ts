@@ -2,8 +2,8 @@
  * Resolves the Service of a webhook or APIService to an endpoint. The apiserver runs outside the pod network,
  * so it cannot use the cluster IP.
  *
- * Endpoints are user input. Loopback and link-local addresses are refused, and so are simulated pods. In
- * place of simulated pods, a Service can name a port on the apiserver's machine.
+ * Endpoints are user input, so loopback and link-local addresses are rejected. Simulated pods are rejected
+ * too, but an annotation can redirect their Service to a port on the apiserver's machine.
  * Source: k8s.io/apiserver pkg/util/proxy/proxy.go (ResolveEndpoint).
  */
 import { endpointSlices } from '../../api/discovery/endpoint-slice.ts'
@@ -37,7 +37,7 @@ export interface ServicePort {
   readonly port: number
 }
 
-/** Ready endpoints of a port, in the order of the slices. Pure. */
+/** Returns the ready endpoints of a port, in slice order. */
 export function readyAddresses(
   slices: readonly EndpointSlice[],
   name: string,
@@ -55,10 +55,7 @@ export function readyAddresses(
     })
 }
 
-/**
- * An address to dial, by a draw among those that are allowed.
- * @throws ServiceUnreachable where there is none; the message names one that is refused
- */
+/** Picks a random allowed address. @throws ServiceUnreachable if there is none */
 export function chooseAddress(
   addresses: readonly Address[],
   name: string,
@@ -77,7 +74,7 @@ export function chooseAddress(
 
 export type ResolveService = (port: ServicePort) => Promise<Address>
 
-/** Finds an endpoint of a Service's port, another one each time. @throws ServiceUnreachable */
+/** The resolver picks a random endpoint on each call. @throws ServiceUnreachable */
 export function serviceResolver(lookup: Lookup, random: Random): ResolveService {
   return async ({ namespace, name, port }) => {
     const found = await findObject(lookup, serviceKind, namespace, name)

@@ -1,10 +1,10 @@
 /**
- * Asks webhooks: JSON there, JSON back, within a time limit. For admission, for the conversion of custom
- * resources, and for whoever else decides over HTTP.
+ * The JSON client for admission and conversion webhooks.
  *
- * A webhook is a URL, or a Service that is reached through its endpoints and must prove to be
- * `name.namespace.svc`. Its certificate comes from its `caBundle`, or from an authority that the system
- * trusts. Redirects are not followed. Source: k8s.io/apiserver pkg/util/webhook/{client,webhook}.go.
+ * A webhook is addressed by URL or by Service. A Service is dialed at one of its endpoints, and its
+ * certificate must be valid for `name.namespace.svc`. Certificates are verified against `caBundle` or the
+ * system trust store. Redirects are not followed.
+ * Source: k8s.io/apiserver pkg/util/webhook/{client,webhook}.go.
  */
 import { parseJsonText, stringifyJson } from '../../api/meta/json-text.ts'
 import { messageOf } from '../../platform/assert.ts'
@@ -22,14 +22,14 @@ import type { ResolveService } from './service-address.ts'
 
 const servicePortDefault = 443
 const connectTimeoutMsMax = 30_000
-/** Clients are kept, one per set of credentials, with their connections; beyond this the oldest goes. */
+/** The size of the HTTP client cache. The oldest client is evicted first. */
 const clientsMax = 100
 
-/** Where a webhook is and how it is spoken to. */
+/** A webhook's address and TLS settings. */
 export interface WebhookTarget {
-  /** As it is shown, and whose host must be in the certificate. */
+  /** Used in error messages and for hostname verification. */
   readonly url: string
-  /** Dialled in place of the URL's host. */
+  /** Dialed instead of the URL's host. */
   readonly address?: { readonly host: string; readonly port: number }
   readonly tls: Partial<TlsIdentity>
   readonly headers?: Readonly<Record<string, string>>
@@ -41,7 +41,7 @@ export interface WebhookCall {
   readonly signal?: AbortSignal | undefined
 }
 
-/** A webhook that could not be asked, or whose answer is none. */
+/** The webhook call failed or returned a malformed response. */
 export class WebhookFailure extends Error {
   constructor(message: string) {
     super(message)
@@ -49,7 +49,7 @@ export class WebhookFailure extends Error {
   }
 }
 
-/** How Go, and so everybody who searches for it, says what Node says in other words. */
+/** Maps Node's TLS error codes to Go's messages, which are what users search for. */
 const certificateTexts: Readonly<Record<string, string>> = {
   CERT_HAS_EXPIRED: 'certificate has expired or is not yet valid',
   CERT_NOT_YET_VALID: 'certificate has expired or is not yet valid',
@@ -77,7 +77,7 @@ function statusText(status: number, text: string): string {
   return `an error on the server (${JSON.stringify(shown)}) has prevented the request from succeeding`
 }
 
-/** PEM from the base64 of an API object. */
+/** Decodes a base64 `caBundle`. */
 function pemOf(bundle: string): string {
   return new TextDecoder().decode(Uint8Array.from(atob(bundle), (char) => char.charCodeAt(0)))
 }
@@ -98,7 +98,7 @@ export class WebhookClient {
     this.#resolve = parts.resolve
   }
 
-  /** Asks the webhook of an API object. @throws WebhookFailure */
+  /** Resolves a `clientConfig` and calls the webhook. @throws WebhookFailure */
   async ask(config: WebhookClientConfig, call: WebhookCall): Promise<unknown> {
     const tls = (config.caBundle ?? '') === '' ? {} : { certificateAuthority: pemOf(config.caBundle ?? '') }
     if (config.service === undefined) return await this.post({ url: config.url ?? '', tls }, call)
@@ -113,7 +113,7 @@ export class WebhookClient {
     return await this.post({ url, address, tls }, call)
   }
 
-  /** Sends JSON and reads the JSON that comes back. @throws WebhookFailure */
+  /** Posts JSON and parses the response. @throws WebhookFailure */
   async post(target: WebhookTarget, call: WebhookCall): Promise<unknown> {
     const { clock, timeoutMs, parent } = {
       clock: this.#clock,
@@ -128,7 +128,7 @@ export class WebhookClient {
         const response = await this.#clientOf(target.tls).request({
           method: 'POST',
           url: dialled.href,
-          // The host names the server that is meant; its certificate is checked against it.
+          // The certificate is verified against the Host header, not the dialed address.
           headers: {
             ...target.headers,
             host: new URL(url).host,
@@ -149,7 +149,7 @@ export class WebhookClient {
     }
   }
 
-  /** One client per set of credentials: connections are kept between calls. */
+  /** Caches one client per set of credentials, so that connections are reused. */
   #clientOf(tls: Partial<TlsIdentity>): HttpClient {
     const key = JSON.stringify([tls.certificateAuthority, tls.certificate, tls.privateKey])
     const known = this.#clients.get(key)
@@ -170,7 +170,7 @@ export class WebhookClient {
   }
 }
 
-/** The server is told how long it has. The text is kept as it was: a URL object would drop a port of 443. */
+/** Appends the `timeout` parameter. Avoids the URL class, which would drop an explicit port 443. */
 function withTimeout(url: string, timeoutMs: number): string {
   return `${url}${url.includes('?') ? '&' : '?'}timeout=${Math.max(1, Math.round(timeoutMs / 1000))}s`
 }
@@ -179,6 +179,6 @@ function parsed(text: string): unknown {
   try {
     return parseJsonText(text)
   } catch (error) {
-    throw new Error(`the response is no JSON: ${messageOf(error)}`)
+    throw new Error(`the response is not valid JSON: ${messageOf(error)}`)
   }
 }

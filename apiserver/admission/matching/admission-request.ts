@@ -1,5 +1,5 @@
 /**
- * A request as webhooks and expressions see it: the `request` of an AdmissionReview. Pure.
+ * Builds the AdmissionRequest that webhooks and CEL expressions receive.
  *
  * Source: k8s.io/api admission/v1/types.go; k8s.io/apiserver
  * pkg/admission/plugin/webhook/request/admissionreview.go.
@@ -63,7 +63,7 @@ function userInfoOf({ name, uid, groups, extra }: User): JsonObject {
   }
 }
 
-/** What is sent: a subresource may have a form of its own (an Eviction, PodExecOptions). */
+/** The kind of the request body. A subresource may have its own, such as Eviction or PodExecOptions. */
 function sentKind(kind: Kind, sent: KubeObject | undefined): GroupVersionKind {
   const [group, version] = (sent?.apiVersion ?? '').includes('/')
     ? (sent?.apiVersion ?? '').split('/', 2)
@@ -74,9 +74,7 @@ function sentKind(kind: Kind, sent: KubeObject | undefined): GroupVersionKind {
   return { group: group ?? '', version, kind: sent.kind }
 }
 
-/**
- * The request as it is told to who matched it as `kind`, which may be an equivalent of the one that was sent.
- */
+/** @param kind the kind that the rule matched, which may be an equivalent of the requested kind */
 export function admissionRequest(attributes: Attributes, kind: Kind = attributes.kind): AdmissionRequest {
   const { subresource, name, namespace, operation, user, dryRun } = attributes
   const requestKind = sentKind(attributes.kind, attributes.object ?? attributes.oldObject)

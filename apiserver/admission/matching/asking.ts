@@ -1,8 +1,7 @@
 /**
- * Expressions that ask the authorizer. CEL is evaluated at one go and an authorizer takes its time: a
- * question whose answer is not known yet ends the evaluation, is answered, and the evaluation begins anew.
- * The same expression asks the same questions, so that this ends; what a check costs allows two per
- * expression.
+ * Supports the `authorizer` variable in CEL. Evaluation is synchronous but authorization is not, so an
+ * uncached check aborts the evaluation, which restarts once the decision is cached. This terminates because
+ * expressions are deterministic and the cost limit allows two checks per expression.
  */
 import type { AccessAnswer, AccessQuestion, AskAccess } from '../../../api/cel/library/authorizer.ts'
 import { messageOf } from '../../../platform/assert.ts'
@@ -12,7 +11,7 @@ import type { Authorizer } from '../../authz/authorizer.ts'
 class Unanswered extends Error {
   readonly question: AccessQuestion
   constructor(question: AccessQuestion) {
-    super('the authorizer has not been asked yet')
+    super('the authorization decision is not available yet')
     this.question = question
   }
 }
@@ -24,7 +23,7 @@ function subjectOf(question: AccessQuestion, user: User): User {
   return { name: serviceAccountUserName(namespace, name), uid: '', groups, extra: {} }
 }
 
-/** The answers that expressions about one request have had so far. */
+/** Caches the authorization decisions for the expressions of one request. */
 export class AccessAnswers {
   readonly #authorizer: Authorizer
   readonly #user: User
@@ -41,7 +40,7 @@ export class AccessAnswers {
     return answer
   }
 
-  /** Runs what evaluates expressions until it has no question left. */
+  /** Reruns `evaluate` until every decision that it needs is cached. */
   async settle<T>(evaluate: () => T): Promise<T> {
     for (;;) {
       try {

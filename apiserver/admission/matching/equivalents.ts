@@ -1,6 +1,6 @@
 /**
- * Kinds that serve the same stored objects: versions of one resource, and the groups that a resource has been
- * moved between. A rule about one of them is about the others too.
+ * Kinds are equivalent if they share storage: the versions of a resource, in every group that serves it. Used
+ * for `matchPolicy: Equivalent`.
  */
 import type { Kind, KubeObject } from '../../../api/kind.ts'
 import type { KindRegistry } from '../../kind-registry.ts'
@@ -8,9 +8,9 @@ import { convertBetween } from '../../registry/conversion.ts'
 import type { EquivalentKinds } from './rules.ts'
 
 export interface Equivalents {
-  /** The other kinds, as they are served now. */
+  /** Returns the currently served equivalents of a kind. */
   readonly of: EquivalentKinds
-  /** An object in the version of another kind that serves it; what a subresource sends stays as it is. */
+  /** Converts an object to an equivalent kind. A subresource body of another kind is returned unchanged. */
   readonly convert: (object: KubeObject, from: Kind, to: Kind) => Promise<KubeObject>
 }
 

@@ -1,8 +1,8 @@
 /**
- * matchConditions: expressions that say whether a webhook or a policy is about a request at all.
+ * Evaluates the `matchConditions` of a webhook or policy. A false condition takes precedence over errors in
+ * the others.
  *
- * One that is false decides, whatever others fail with. Source: k8s.io/apiserver
- * pkg/admission/plugin/webhook/matchconditions/matcher.go.
+ * Source: k8s.io/apiserver pkg/admission/plugin/webhook/matchconditions/matcher.go.
  */
 import { requestType } from '../../../api/admissionregistration/expressions.ts'
 import { CelError, CostError } from '../../../api/cel/errors.ts'
@@ -28,7 +28,7 @@ export type Matching =
   | { readonly outcome: 'excluded' }
   | { readonly outcome: 'failed'; readonly message: string }
 
-/** What every expression about a request may name: `object`, `oldObject`, `request`, `authorizer`. */
+/** The variables available to every expression: `object`, `oldObject`, `request` and `authorizer`. */
 export function requestVariables(attributes: Attributes, kind: Kind, answers: AccessAnswers): Variables {
   const known = new Map<string, CelValue>()
   const make = (name: string): CelValue | undefined => {
@@ -55,7 +55,6 @@ export function requestVariables(attributes: Attributes, kind: Kind, answers: Ac
   }
 }
 
-/** Whether all conditions hold. */
 export async function evaluateConditions(
   conditions: readonly CompiledCondition[],
   variables: Variables,

@@ -1,5 +1,5 @@
 /**
- * Which requests a rule is about: webhooks and policies share these rules. Pure.
+ * Matches requests against the rules of webhooks and policies.
  *
  * Source: k8s.io/apiserver pkg/admission/plugin/webhook/predicates/rules/rules.go,
  * pkg/admission/plugin/policy/matching/matching.go.
@@ -8,7 +8,7 @@ import type { Kind } from '../../../api/kind.ts'
 import type { NamedRuleWithOperations, RuleWithOperations } from '../../../api/types.ts'
 import type { Attributes } from '../plugin.ts'
 
-/** The configurations of admission themselves: nothing that they say may keep anybody from mending them. */
+/** Admission configuration is exempt, so that a broken webhook or policy cannot block its own repair. */
 const exemptKinds = new Set([
   'validatingwebhookconfigurations',
   'mutatingwebhookconfigurations',
@@ -18,7 +18,7 @@ const exemptKinds = new Set([
   'mutatingadmissionpolicybindings',
 ])
 
-/** True for what no webhook and no policy is ever asked about. */
+/** Whether the request bypasses all webhooks and policies. */
 export function isExempt({ kind }: Pick<Attributes, 'kind'>): boolean {
   return kind.group === 'admissionregistration.k8s.io' && exemptKinds.has(kind.resource)
 }
@@ -42,7 +42,6 @@ function matchesScope(rule: RuleWithOperations, { namespaced }: Kind): boolean {
 
 type Asked = Pick<Attributes, 'operation' | 'subresource'>
 
-/** True where a rule names the operation on this kind. */
 export function matchesRule(rule: RuleWithOperations, kind: Kind, asked: Asked): boolean {
   return (
     includes(rule.operations, asked.operation) &&
@@ -62,8 +61,8 @@ export interface RuleSet {
 export type EquivalentKinds = (kind: Kind) => readonly Kind[]
 
 /**
- * The kind in which the request matches: its own, or with `Equivalent` another one that serves the same
- * objects (a rule about autoscaling/v2 holds for a write through v1). Undefined where no rule is about it.
+ * Returns the kind that a rule matches, or undefined. With `matchPolicy: Equivalent` it can differ from the
+ * requested kind: a rule for autoscaling/v2 also matches a write through v1.
  */
 export function matchedKind(
   set: RuleSet,

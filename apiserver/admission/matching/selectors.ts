@@ -1,5 +1,5 @@
 /**
- * Whether a request's namespace and objects are selected by labels.
+ * Evaluates `namespaceSelector` and `objectSelector`.
  *
  * Source: k8s.io/apiserver pkg/admission/plugin/webhook/predicates/{namespace,object}/matcher.go.
  */
@@ -19,7 +19,7 @@ function isEmpty(selector: LabelSelector | undefined): boolean {
   )
 }
 
-/** True where the object as it was or as it will be has the labels. */
+/** Whether the selector matches either the old or the new object. */
 export function matchesObjects(
   selector: LabelSelector | undefined,
   { object, oldObject }: Pick<Attributes, 'object' | 'oldObject'>,
@@ -31,9 +31,7 @@ export function matchesObjects(
   )
 }
 
-/**
- * The Namespace of a request: the one that a namespaced object lies in, or the one that is written itself.
- */
+/** Returns the object's Namespace, or the object itself if it is a Namespace. */
 export async function namespaceOf(lookup: Lookup, attributes: Attributes): Promise<KubeObject | undefined> {
   const { kind, namespace, name, operation, object, oldObject } = attributes
   if (kind.namespaced) return await findObject(lookup, namespaceKind, '', namespace)
@@ -42,7 +40,7 @@ export async function namespaceOf(lookup: Lookup, attributes: Attributes): Promi
   return oldObject ?? (await findObject(lookup, namespaceKind, '', name))
 }
 
-/** True for cluster-scoped objects, which are in no namespace to be selected. */
+/** Cluster-scoped objects other than Namespaces always match. */
 export async function matchesNamespace(
   lookup: Lookup,
   selector: LabelSelector | undefined,

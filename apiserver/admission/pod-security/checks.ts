@@ -1,9 +1,9 @@
 /**
- * The controls of the Pod Security Standards as of Kubernetes 1.33: what a pod may not have, at which level.
+ * The Pod Security Standards controls as of Kubernetes 1.33.
  *
- * One function per control. It gives what is forbidden, in upstream's words, or undefined. `minor` is
- * the version that the namespace names: 29 for v1.29. Seccomp is read from its field in every version,
- * because the annotations that counted before v1.19 have no effect.
+ * Each control is a function that returns a violation with upstream's message, or undefined. `minor` is the
+ * namespace's policy version, such as 29 for v1.29. All versions read the seccomp field, because the
+ * annotations used before v1.19 no longer have any effect.
  * Source: k8s.io/pod-security-admission policy/check_*.go.
  */
 import type {
@@ -15,7 +15,7 @@ import type {
 } from '../../../api/types.ts'
 import type { Level, LevelVersion } from './policy.ts'
 
-/** A pod, or what a workload makes pods of. */
+/** A pod or a pod template. */
 export interface PodLike {
   readonly metadata?: ObjectMeta | undefined
   readonly spec: PodSpec
@@ -28,9 +28,9 @@ export interface Violation {
 
 interface Control {
   readonly check: (pod: PodLike, minor: number) => Violation | undefined
-  /** The minor version that brought it. */
+  /** The minor version that introduced the control. */
   readonly since?: number
-  /** A baseline control that asks for less, and has nothing to add beside this one. */
+  /** A weaker baseline control that this one supersedes. */
   readonly replaces?: Control['check']
 }
 
@@ -56,7 +56,7 @@ function named(containers: readonly AnyContainer[]): string {
   return `${plural('container', 'containers', containers.length)} ${quoted(containers.map(({ name }) => name))}`
 }
 
-/** `pod and containers "a", "b"`: who sets something that may not be set; undefined for nobody. */
+/** Describes where a forbidden value is set, such as `pod and containers "a", "b"`. Undefined if nowhere. */
 function setters(
   pod: PodLike,
   isBad: (context: SecurityContext | PodSecurityContext) => boolean,
@@ -70,7 +70,7 @@ function setters(
   return parts.length === 0 ? undefined : parts.join(' and ')
 }
 
-/** What all contexts of a pod say of something, without what none says. */
+/** Collects a field's defined values from the pod and container security contexts. */
 function valuesOf(
   pod: PodLike,
   read: (context: SecurityContext | PodSecurityContext) => string | undefined,
@@ -191,7 +191,7 @@ function badSeccomp(pod: PodLike): Violation | undefined {
   return { reason: 'seccompProfile', detail }
 }
 
-/** With the minor version since which each is safe. */
+/** Maps each sysctl to the minor version that first allowed it. */
 const safeSysctls = new Map([
   ['kernel.shm_rmid_forced', 0],
   ['net.ipv4.ip_local_port_range', 0],
@@ -222,7 +222,7 @@ function windowsHostProcess(pod: PodLike): Violation | undefined {
   }
 }
 
-/** In the order in which they are told. */
+/** Violations are reported in this order. */
 const baseline: readonly Control[] = [
   { check: appArmor },
   { check: baselineCapabilities },
@@ -237,7 +237,7 @@ const baseline: readonly Control[] = [
   { check: windowsHostProcess },
 ]
 
-/** What Windows does not know is not asked of its pods. */
+/** Skips a Linux-only check for Windows pods. */
 function unlessWindows(check: Control['check']): Control['check'] {
   return (pod, minor) => (minor >= 25 && pod.spec.os?.name === 'windows' ? undefined : check(pod, minor))
 }
@@ -292,7 +292,7 @@ function restrictedVolumes({ spec }: PodLike): Violation | undefined {
   return { reason: 'restricted volume types', detail }
 }
 
-/** Containers for which neither they nor the pod say what is to be said. */
+/** Describes the containers for which a required field is set on neither the container nor the pod. */
 function silent(
   pod: PodLike,
   isSaid: (context: SecurityContext | PodSecurityContext) => boolean,
@@ -346,7 +346,6 @@ const controls: Readonly<Record<Level, readonly Control[]>> = {
   restricted: [...baseline, ...restricted],
 }
 
-/** What a pod has that its level forbids. */
 export function violationsOf(pod: PodLike, { level, version }: LevelVersion): readonly Violation[] {
   const minor =
     version === 'latest' ? latestMinor : Math.min(latestMinor, Number(version.slice('v1.'.length)))
@@ -356,7 +355,7 @@ export function violationsOf(pod: PodLike, { level, version }: LevelVersion): re
     .flatMap(({ check }) => check(pod, minor) ?? [])
 }
 
-/** `host namespaces (hostPID=true), privileged (…)`. */
+/** Formats violations as `host namespaces (hostPID=true), privileged (…)`. */
 export function violationText(violations: readonly Violation[]): string {
   return violations.map(({ reason, detail }) => `${reason} (${detail})`).join(', ')
 }

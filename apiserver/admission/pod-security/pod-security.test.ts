@@ -1,4 +1,4 @@
-/** The Pod Security Standards: what each level forbids, and where it holds. */
+/** Tests the Pod Security Standards controls and their enforcement. */
 import t from 'tap'
 import type { PodSpec } from '../../../api/types.ts'
 import { trusted } from '../../../api/meta/json.ts'
@@ -27,7 +27,7 @@ function text(
   return violationText(violationsOf(pod, { level, version: 'latest' }))
 }
 
-void t.test('each control of baseline names what is wrong', async (t) => {
+void t.test('each baseline control reports its violation', async (t) => {
   t.equal(text('baseline', undefined), '')
   const cases: readonly (readonly [string, object, object?])[] = [
     ['privileged (container "c" must not set securityContext.privileged=true)', { privileged: true }],
@@ -69,7 +69,7 @@ void t.test('each control of baseline names what is wrong', async (t) => {
   for (const [wanted, context, spec] of cases) t.equal(text('baseline', context, spec), wanted)
 })
 
-void t.test('restricted asks for more, and says each thing once', async (t) => {
+void t.test('restricted adds controls and reports each violation once', async (t) => {
   t.equal(text('restricted', hardened), '')
   t.equal(
     text('restricted', undefined),
@@ -85,14 +85,14 @@ void t.test('restricted asks for more, and says each thing once', async (t) => {
   t.equal(text('privileged', { privileged: true }), '')
 })
 
-void t.test('a label that cannot be read is a problem, and never makes a namespace free', async (t) => {
+void t.test('an invalid label is an error and never relaxes enforcement', async (t) => {
   const { policy, problems } = policyOf({ 'pod-security.kubernetes.io/enforce': 'strict' })
   t.equal(policy.enforce.level, 'restricted')
   t.equal(policy.warn.level, 'privileged')
   t.equal(problems.length, 1)
 })
 
-void t.test('pods are refused, workloads warned of, and a stricter namespace names its pods', async (t) => {
+void t.test('rejects pods, warns about workloads, and lists violating pods when a level is raised', async (t) => {
   const simulation = { world: new SimWorld(9n), identity: simIdentity, tokenKey: simTokenKey }
   const world = await new ServerWorld(simulation).start()
   const namespace = (name: string, labels: object): Promise<Answer> =>

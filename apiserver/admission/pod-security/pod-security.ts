@@ -1,6 +1,7 @@
 /**
- * PodSecurity: pods keep to the standard that their namespace names; workloads whose pods would not are
- * warned of, and so is whoever makes a namespace stricter than its pods are.
+ * PodSecurity enforces the Pod Security Standard set by a namespace's labels. It rejects violating pods and
+ * warns about violating workloads. When a namespace's level is raised, it warns about existing pods that
+ * violate it.
  * Source: k8s.io/pod-security-admission admission/admission.go.
  */
 import { pods } from '../../../api/core/pod.ts'
@@ -16,7 +17,7 @@ import { type AdmissionPlugin, type Attributes, isCore } from '../plugin.ts'
 import { type PodLike, type Violation, violationsOf, violationText } from './checks.ts'
 import { levels, type LevelVersion, type Policy, policyOf, policyText, privilegedPolicy } from './policy.ts'
 
-/** Who is not held to any standard, and what holds where a namespace says nothing. */
+/** The exemptions, and the default policy for unlabeled namespaces. */
 export interface PodSecurityConfig {
   readonly defaults?: Policy | undefined
   readonly exemptions?: {
@@ -26,9 +27,9 @@ export interface PodSecurityConfig {
   }
 }
 
-/** Pods checked when a namespace becomes stricter. */
+/** The maximum number of pods checked when a namespace's level is raised. */
 const podsMax = 3000
-/** None of them changes what a pod is made of. */
+/** Subresources that cannot change security-relevant fields. */
 const harmless = new Set(['exec', 'attach', 'binding', 'eviction', 'log', 'portforward', 'proxy', 'status'])
 
 export function podSecurity(
@@ -60,7 +61,7 @@ export function podSecurity(
   }
 }
 
-/** The pod that a write makes or changes, or that a workload would make. */
+/** Extracts the pod or pod template to evaluate. */
 function subjectOf(attributes: Attributes, object: KubeObject): PodLike | undefined {
   const { kind, subresource, oldObject } = attributes
   if (isCore(attributes, 'pods')) {
@@ -74,7 +75,7 @@ function subjectOf(attributes: Attributes, object: KubeObject): PodLike | undefi
   return kind.schema === undefined && subresource === '' ? podIn(object) : undefined
 }
 
-/** Of what a standard looks at, an update of a pod changes images and adds containers. */
+/** A pod update needs evaluation only if it changes an image or adds a container. */
 function isSignificant(next: PodSpec, before: PodSpec | undefined): boolean {
   const imagesOf = (spec: PodSpec | undefined): string =>
     [...(spec?.containers ?? []), ...(spec?.initContainers ?? []), ...(spec?.ephemeralContainers ?? [])]
@@ -83,7 +84,7 @@ function isSignificant(next: PodSpec, before: PodSpec | undefined): boolean {
   return imagesOf(next) !== imagesOf(before)
 }
 
-/** Of annotations in the audit log. */
+/** The prefix of audit annotation keys. */
 const audits = 'pod-security.kubernetes.io'
 
 function judgePod(
@@ -115,9 +116,7 @@ function judgePod(
   log.info('PodSecurity notes', { ...object, violation: wouldViolate(audit, audited) })
 }
 
-/**
- * Labels that cannot be read are refused where they are new; a stricter level is checked against what runs.
- */
+/** Rejects newly invalid labels, and checks existing pods against a stricter level. */
 async function judgeNamespace(
   parts: Lookup,
   attributes: Attributes,
@@ -146,7 +145,7 @@ async function judgeNamespace(
   warnings?.push(...namespaceWarnings(name, enforce, running))
 }
 
-/** Pods that the new level forbids, those with the same violations in one line. Pure. */
+/** Lists the pods that violate the new level, grouping those with identical violations. */
 export function namespaceWarnings(
   namespace: string,
   enforce: LevelVersion,

@@ -1,8 +1,8 @@
 /**
- * Which Pod Security Standard holds in a namespace, from its labels.
+ * Parses a namespace's Pod Security labels.
  *
- *     pod-security.kubernetes.io/enforce: restricted          refuses pods
- *     pod-security.kubernetes.io/warn: baseline               warns, of workloads too
+ *     pod-security.kubernetes.io/enforce: restricted          rejects pods
+ *     pod-security.kubernetes.io/warn: baseline               warns about pods and workloads
  *     pod-security.kubernetes.io/enforce-version: v1.33       or latest
  *
  * Source: k8s.io/pod-security-admission api/{constants,helpers}.go.
@@ -24,7 +24,7 @@ export const levels = ['privileged', 'baseline', 'restricted'] as const
 const prefix = 'pod-security.kubernetes.io/'
 const privileged: LevelVersion = { level: 'privileged', version: 'latest' }
 
-/** What holds where a namespace says nothing. */
+/** The default for unlabeled namespaces. */
 export const privilegedPolicy: Policy = { enforce: privileged, audit: privileged, warn: privileged }
 
 export interface LabelProblem {
@@ -33,12 +33,12 @@ export interface LabelProblem {
   readonly message: string
 }
 
-/** `restricted:latest`. */
+/** Formats a policy as `restricted:latest`. */
 export function policyText({ level, version }: LevelVersion): string {
   return `${level}:${version}`
 }
 
-/** The policy of a namespace. A label that cannot be read is a problem, and counts as the strictest. */
+/** Returns a namespace's policy and any label errors. An invalid level is treated as restricted. */
 export function policyOf(
   labels: Labels,
   defaults: Policy = privilegedPolicy,
@@ -65,7 +65,7 @@ export function policyOf(
     }
   }
   const [enforce, audit, warn] = [read('enforce'), read('audit'), read('warn')]
-  // Unless the namespace says otherwise, a workload is warned of what its pods would be refused for.
+  // The warn level defaults to the enforce level, so a workload whose pods would be rejected gets a warning.
   const followsEnforce =
     labels[`${prefix}enforce`] === enforce.level &&
     labels[`${prefix}warn`] === undefined &&

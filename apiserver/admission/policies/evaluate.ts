@@ -1,8 +1,7 @@
 /**
- * What an admission policy says of one request with one set of parameters.
+ * Evaluates an admission policy for one request and one parameter object.
  *
- * All expressions of a policy share a budget of cost; an expression that fails counts as `failurePolicy`
- * says.
+ * The policy's expressions share a cost budget. Evaluation errors are handled according to `failurePolicy`.
  * Source: k8s.io/apiserver pkg/admission/plugin/policy/validating/validator.go,
  * pkg/admission/plugin/cel/condition.go.
  */
@@ -21,9 +20,9 @@ const messageBytesMax = 5 * 1024
 const spentText =
   'validation failed due to running out of cost budget, no further validation rules will be run'
 
-/** One validation that does not hold. */
+/** A failed validation. */
 interface Violation {
-  /** Which of the policy's validations. */
+  /** The index into the policy's `validations`. */
   readonly index: number
   readonly message: string
   readonly reason: string
@@ -32,11 +31,11 @@ interface Violation {
 export interface PolicyOutcome {
   readonly violations: readonly Violation[]
   readonly annotations: readonly { readonly key: string; readonly value: string }[]
-  /** Expressions that gave no value: they deny where the policy's failures do. */
+  /** Evaluation errors, which are subject to `failurePolicy`. */
   readonly failures: readonly Violation[]
 }
 
-/** What the expressions of a policy may still cost together. */
+/** The remaining cost budget shared by a policy's expressions. */
 class Budget {
   readonly #onCost: CostListener | undefined
   #left = costPerObjectMax
@@ -45,7 +44,7 @@ class Budget {
     this.#onCost = onCost
   }
 
-  /** The value, or why there is none. */
+  /** Returns the value or an error message. */
   evaluate(
     program: Program,
     variables: Variables,
@@ -64,7 +63,7 @@ class Budget {
   }
 }
 
-/** The request's variables and the policy's own, each computed when it is first read. */
+/** Adds the policy's `variables`, which are evaluated lazily. */
 function withPolicyVariables(policy: PolicyPreamble, given: Variables, budget: Budget): Variables {
   const fields = new Map<string, () => CelValue>()
   const own = CelMap.lazy(fields)
@@ -117,7 +116,7 @@ export function evaluatePolicy(
   return { violations, annotations, failures }
 }
 
-/** The patch that one mutation gives, as JSON. Each has a budget of its own. @throws CelError */
+/** Returns a mutation's patch as JSON. Each mutation has its own budget. @throws CelError */
 export function evaluateMutation(
   policy: PolicyPreamble,
   program: Program,

@@ -1,6 +1,6 @@
 /**
- * How often a policy is evaluated for a request, and with what: once for each parameter of each binding,
- * where the constraints of both policy and binding match. Validating and mutating policies share this.
+ * Determines which evaluations a request needs. A validating or mutating policy is invoked once per parameter
+ * object of each binding, provided that both the policy and the binding match.
  * Source: k8s.io/apiserver pkg/admission/plugin/policy/generic/policy_dispatcher.go.
  */
 import { namespaceType } from '../../../api/admissionregistration/expressions.ts'
@@ -33,12 +33,12 @@ export interface PolicyParts extends Lookup {
 export interface PolicyInvocation<B, Compiled> {
   readonly binding: B
   readonly program: Compiled
-  /** The version in which the policy sees the object. */
+  /** The version that the policy matched. */
   readonly kind: Kind
   readonly params: KubeObject | undefined
 }
 
-/** What one policy holds against a request. `binding` is absent where the policy itself is at fault. */
+/** A reason to deny a request. `binding` is absent if the policy itself is misconfigured. */
 export interface Objection {
   readonly policy: string
   readonly binding?: string | undefined
@@ -52,10 +52,7 @@ const codes: Readonly<Record<string, number>> = {
   RequestEntityTooLarge: 413,
 }
 
-/**
- * The invocations of a policy; in their place an objection where one cannot be set up and the policy's
- * failures deny.
- */
+/** Yields a policy's invocations. A configuration error yields a denial unless `failurePolicy` is Ignore. */
 export async function* invocationsOf<B extends PolicyBinding, Compiled extends object>(
   parts: PolicyParts,
   { policy, program, bindings }: BoundPolicy<AdmissionPolicy, B, Compiled>,
@@ -83,7 +80,7 @@ export async function* invocationsOf<B extends PolicyBinding, Compiled extends o
   }
 }
 
-/** A failure as an objection, or none where the policy ignores its failures. */
+/** Converts an error to a denial unless `failurePolicy` is Ignore. */
 export function failureOf(
   policy: AdmissionPolicy,
   binding: PolicyBinding | undefined,
@@ -93,7 +90,7 @@ export function failureOf(
   return [{ policy: policy.metadata.name ?? '', binding: binding?.metadata.name, message, reason: 'Invalid' }]
 }
 
-/** The object in the policy's version, and everything that its expressions may name. */
+/** Converts the object to the matched version and builds the CEL variables. */
 export async function inputsOf(
   parts: PolicyParts,
   { kind, params }: PolicyInvocation<unknown, unknown>,
@@ -112,7 +109,7 @@ export async function inputsOf(
   return { object, variables: (name) => (own.has(name) ? own.get(name) : request(name)) }
 }
 
-/** `subject` is what the message calls the policy. */
+/** @param subject how the message refers to the policy */
 export function denial(
   attributes: Attributes,
   subject: string,
@@ -125,7 +122,7 @@ export function denial(
   return new ApiError({ ...status, reason, code: codes[reason] ?? 422, details })
 }
 
-/** The kind in which constraints match, or undefined. */
+/** Returns the kind that the constraints match, or undefined. */
 async function matchedBy(
   parts: PolicyParts,
   match: MatchResources | undefined,

@@ -1,4 +1,4 @@
-/** MutatingAdmissionPolicies from the outside: what they change, in which order, and how they fail. */
+/** Tests MutatingAdmissionPolicy through the API: mutations, ordering and failure handling. */
 import t from 'tap'
 import { simIdentity, simTokenKey, SimWorld } from '../../../platform/sim/index.ts'
 import { type Answer, ServerWorld } from '../../server.fixture.ts'
@@ -40,7 +40,7 @@ function createPod(world: ServerWorld, name = 'web'): Promise<Answer> {
   })
 }
 
-void t.test('without its gate the API is not served', async (t) => {
+void t.test('the API is not served without the feature gate', async (t) => {
   const world = await started(false)
   t.equal((await world.call('GET', `${group}/mutatingadmissionpolicies`)).status, 404)
   await world.close()
@@ -79,7 +79,7 @@ void t.test(
   },
 )
 
-void t.test('only a policy that wishes it runs again after a later one changed the object', async (t) => {
+void t.test('only an IfNeeded policy is reinvoked after a later policy changes the object', async (t) => {
   const world = await started()
   const seen = "object.metadata.labels[?'c'].orValue('unseen')"
   await bind(world, 'a', { reinvocationPolicy: 'IfNeeded', mutations: [labelling(`'a': ${seen}`)] })
@@ -90,7 +90,7 @@ void t.test('only a policy that wishes it runs again after a later one changed t
 })
 
 void t.test(
-  'a mutation that cannot be applied denies with its reason, unless failures are ignored',
+  'a failed mutation denies the request unless failurePolicy is Ignore',
   async (t) => {
     const world = await started()
     const failures = [

@@ -1,6 +1,6 @@
 /**
- * MutatingAdmissionPolicy: expressions that change an object before the mutating webhooks see it. Each
- * mutation sees what the one before made, with defaults filled in again.
+ * MutatingAdmissionPolicy applies CEL mutations before the mutating webhooks run. Mutations run in order, and
+ * the object is defaulted after each one.
  * Source: KEP-3962; k8s.io/apiserver pkg/admission/plugin/policy/mutating.
  */
 import { mutatingAdmissionPolicyBindings } from '../../../api/admissionregistration/mutating-admission-policy-binding.ts'
@@ -80,7 +80,7 @@ async function invoke(
   const fail = (message: string): void => {
     const [objection] = failureOf(policy, binding, message)
     if (objection) throw denial(attributes, 'policy', objection)
-    parts.log.warn('a mutating policy failed and is ignored', { policy: policy.metadata.name, message })
+    parts.log.warn('mutating policy failed, failing open', { policy: policy.metadata.name, message })
   }
   const answers = new AccessAnswers(parts.authorizer, attributes.user)
   const inputs = (object: KubeObject) => inputsOf(parts, invocation, { ...attributes, object }, answers)
@@ -103,14 +103,14 @@ async function invoke(
       if (!deepEqual(next, object)) current = await parts.equivalents.convert(next, kind, attributes.kind)
     } catch (error) {
       if (!(error instanceof CelError || error instanceof ApiError)) throw error
-      // A test that does not hold is how a JSON patch says that it is not meant for this object.
+      // A failed `test` operation is not an error: it means that the patch does not apply to this object.
       if (!isFailedTest(error)) fail(error.message)
     }
   }
   return current
 }
 
-/** The result is read as if it had been sent. A subresource may have a form of its own. @throws ApiError */
+/** Applies the patch and decodes the result like a request body. @throws ApiError */
 function patched(
   kind: Kind,
   object: KubeObject,
@@ -130,7 +130,7 @@ function patched(
   return isWhole ? kind.setDefaults(next) : next
 }
 
-/** A merge would drop, unseen, what an atomic part held before: that takes a JSON patch. */
+/** Rejects changes to atomic fields, whose contents a merge would silently drop. Those need a JSON patch. */
 function merged(object: KubeObject, patch: unknown, typed: Typed): unknown {
   const problems = [
     ...ambiguities(patch, typed),

@@ -1,5 +1,5 @@
 /**
- * The objects that a policy binding names as parameters: by name or by labels, of any kind that is served.
+ * Resolves a policy binding's `paramRef`, by name or label selector, to objects of any served kind.
  *
  * Source: k8s.io/apiserver pkg/admission/plugin/policy/generic/policy_dispatcher.go (CollectParams).
  */
@@ -13,7 +13,7 @@ import type { Lookup } from '../lookup.ts'
 
 const loadWaitMs = 1_000
 
-/** A binding whose parameters cannot be found out. The message is upstream's. */
+/** A binding's parameters could not be resolved. The messages match upstream. */
 export class ParameterError extends Error {
   constructor(message: string) {
     super(message)
@@ -24,7 +24,7 @@ export class ParameterError extends Error {
 export interface ParameterRequest {
   readonly paramKind: ParamKind | undefined
   readonly paramRef: ParamRef | undefined
-  /** The request's own; '' for cluster-scoped objects. */
+  /** The request's namespace, or '' for cluster-scoped objects. */
   readonly namespace: string
 }
 
@@ -58,7 +58,7 @@ async function find(
   const { name = '', selector } = paramRef
   if (name !== '') {
     const key = objectKey(kind, namespace, name)
-    // What was written a moment ago may not be in the cache yet.
+    // A recently created object may not be cached yet.
     const stored = cacher.get(key) ?? (await lookup.storage.get(key))
     return stored === undefined ? [] : [await readStored(kind, stored)]
   }
@@ -71,8 +71,8 @@ async function find(
 }
 
 /**
- * The parameters to evaluate with, one after the other; undefined stands for a policy without any. None at
- * all: nothing is evaluated.
+ * Returns one entry per evaluation: `[undefined]` for a policy without parameters, and an empty list if the
+ * binding should be skipped.
  * @throws ParameterError
  */
 export async function collectParameters(

@@ -1,4 +1,4 @@
-/** ValidatingAdmissionPolicies from the outside: what they deny, warn of and leave alone. */
+/** Tests ValidatingAdmissionPolicy through the API. */
 import t from 'tap'
 import { certificateRequest } from '../../../api/testing/certificate-requests.ts'
 import { simIdentity, simTokenKey, SimWorld } from '../../../platform/sim/index.ts'
@@ -53,7 +53,7 @@ async function deploy(
   })
 }
 
-void t.test('what does not meet an expression is denied in upstream’s words', async (t) => {
+void t.test('a failed validation is denied with the upstream message', async (t) => {
   const world = await started()
   await policy(world, 'few', {
     variables: [{ name: 'max', expression: '2 + 3' }],
@@ -85,7 +85,7 @@ void t.test('what does not meet an expression is denied in upstream’s words', 
 })
 
 void t.test(
-  'parameters come from objects of any kind, and their absence means what the binding says',
+  'parameters can be of any kind, and missing ones follow parameterNotFoundAction',
   async (t) => {
     const world = await started()
     const spec = {
@@ -116,7 +116,7 @@ void t.test(
   },
 )
 
-void t.test('custom resources are parameters, and subjects, like all others', async (t) => {
+void t.test('custom resources can be validated and used as parameters', async (t) => {
   const world = await started()
   await world.call('POST', '/apis/apiextensions.k8s.io/v1/customresourcedefinitions', definitionOf())
   await world.world.run(3000)
@@ -149,7 +149,7 @@ void t.test('custom resources are parameters, and subjects, like all others', as
   await world.close()
 })
 
-void t.test('a binding may only warn, and an expression that fails counts as its policy says', async (t) => {
+void t.test('a Warn binding does not deny, and evaluation errors follow failurePolicy', async (t) => {
   const world = await started()
   await policy(
     world,
@@ -171,7 +171,7 @@ void t.test('a binding may only warn, and an expression that fails counts as its
   await world.close()
 })
 
-void t.test('expressions may ask what the requester is allowed', async (t) => {
+void t.test('expressions can check the permissions of the requester', async (t) => {
   const world = await started()
   const expression =
     "authorizer.group('').resource('secrets').namespace('kube-system').check('get').allowed() && authorizer.requestResource.check('delete').allowed()"
@@ -208,7 +208,7 @@ void t.test('expressions may ask what the requester is allowed', async (t) => {
   await world.close()
 })
 
-void t.test('a policy whose expressions cannot work is refused', async (t) => {
+void t.test('a policy with an invalid expression is rejected', async (t) => {
   const world = await started()
   const refused = await policy(world, 'bad', {
     variables: [{ name: 'a', expression: "'text'" }],

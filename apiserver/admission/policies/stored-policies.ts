@@ -1,4 +1,4 @@
-/** Policies with their bindings, from the watch cache, in the order of their names; each is compiled once. */
+/** Reads policies and their bindings from the watch cache, sorted by name. Compiled policies are cached. */
 import type { AdmissionPolicy, PolicyBinding } from '../../../api/admissionregistration/policy-validation.ts'
 import { CompileError } from '../../../api/cel/errors.ts'
 import type { Kind } from '../../../api/kind.ts'
@@ -7,12 +7,12 @@ import { listObjectsOf, type Lookup } from '../lookup.ts'
 
 export interface BoundPolicy<P extends AdmissionPolicy, B extends PolicyBinding, Compiled> {
   readonly policy: P
-  /** A text where the policy cannot be compiled: stored by a version that knew more. */
+  /** An error message if compilation failed, which can happen if a newer release stored the policy. */
   readonly program: Compiled | string
   readonly bindings: readonly B[]
 }
 
-/** Lists the policies that have a binding: without one a policy has no effect. */
+/** Lists only policies that have a binding, since the others have no effect. */
 export function boundPolicies<P extends AdmissionPolicy, B extends PolicyBinding, Compiled>(
   lookup: Lookup,
   kinds: { readonly policies: Kind<P>; readonly bindings: Kind<B> },

@@ -1,6 +1,7 @@
 /**
- * ValidatingAdmissionPolicy: expressions that writes have to meet. What does not hold is denied, warned of or
- * noted, as the binding says. Source: k8s.io/apiserver pkg/admission/plugin/policy/validating/dispatcher.go.
+ * ValidatingAdmissionPolicy checks writes against CEL expressions. The binding's `validationActions` decide
+ * whether a failure is denied, returned as a warning or audited.
+ * Source: k8s.io/apiserver pkg/admission/plugin/policy/validating/dispatcher.go.
  */
 import { compilePolicy, type PolicyProgram } from '../../../api/admissionregistration/policy-program.ts'
 import type { AdmissionPolicy } from '../../../api/admissionregistration/policy-validation.ts'
@@ -50,7 +51,7 @@ export function validatingPolicies(parts: PolicyParts): AdmissionPlugin {
   }
 }
 
-/** Evaluates, warns and notes; gives what is to be denied. */
+/** Evaluates the policy, records warnings and audit annotations, and returns the denials. */
 async function judge(
   parts: PolicyParts,
   invocation: Invocation,
@@ -79,7 +80,7 @@ async function judge(
     if (failed.length > 0)
       audits['validation.policy.admission.k8s.io/validation_failure'] = JSON.stringify(failed)
     const request = { operation, resource: attributes.kind.resource, namespace, name, user: user.name }
-    parts.log.info('an admission policy notes', { ...names, request, annotations, failed })
+    parts.log.info('admission policy audit annotation', { ...names, request, annotations, failed })
   }
   for (const { message } of foundFor('Warn'))
     attributes.warnings?.push(

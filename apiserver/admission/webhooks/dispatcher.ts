@@ -1,5 +1,5 @@
 /**
- * One webhook and one request: is it about that, what does it say, and what if it says nothing.
+ * Matches a request against one webhook, calls the webhook and applies its failure policy.
  *
  * Source: k8s.io/apiserver pkg/admission/plugin/webhook/generic/webhook.go (ShouldCallHook),
  * pkg/admission/plugin/webhook/{mutating,validating}/dispatcher.go.
@@ -36,7 +36,7 @@ export interface WebhookParts extends Lookup {
   readonly metrics: Metrics
 }
 
-/** A webhook that is to be asked, with the objects in the version in which its rule matched. */
+/** A pending webhook call, with the objects converted to the matched version. */
 export interface Invocation {
   readonly hook: Hook
   readonly kind: Kind
@@ -45,8 +45,8 @@ export interface Invocation {
 }
 
 /**
- * The call that a request means for a webhook; undefined for none.
- * @throws ApiError 403 where that cannot be told
+ * Returns undefined if the webhook does not match the request.
+ * @throws ApiError 403 if the match conditions cannot be evaluated
  */
 export async function invocationOf(
   parts: WebhookParts,
@@ -71,9 +71,9 @@ export async function invocationOf(
 }
 
 /**
- * Asks a webhook.
- * @returns its answer; undefined where it gave none and need not
- * @throws ApiError: its refusal, or 500 where it could not be asked and must be
+ * Calls a webhook.
+ * @returns the response, or undefined if the call failed and `failurePolicy` is Ignore
+ * @throws ApiError with the webhook's denial, or 500 if the call failed and `failurePolicy` is Fail
  */
 export async function ask(
   parts: WebhookParts,
@@ -98,7 +98,7 @@ export async function ask(
   if (answer instanceof Error) {
     const message = `failed calling webhook ${JSON.stringify(name)}: ${answer.message}`
     if (webhook.failurePolicy !== 'Ignore') throw internalError(message)
-    parts.log.warn('a webhook that may be left out could not be asked', {
+    parts.log.warn('failed calling webhook, failing open', {
       webhook: name,
       error: answer.message,
     })

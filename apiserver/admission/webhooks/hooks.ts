@@ -1,6 +1,6 @@
 /**
- * The webhooks that are configured, in the order in which they are asked: configurations by name, then as
- * they are written. What of a configuration has to be compiled is compiled once.
+ * Lists the configured webhooks in call order: by configuration name, then by position. Each configuration is
+ * compiled once.
  */
 import { compileCondition } from '../../../api/admissionregistration/expressions.ts'
 import { mutatingWebhookConfigurations } from '../../../api/admissionregistration/mutating-webhook-configuration.ts'
@@ -15,7 +15,7 @@ import type { Lookup } from '../lookup.ts'
 import type { CompiledCondition } from '../matching/match-conditions.ts'
 
 export interface Hook {
-  /** Unique: configuration, place and name. */
+  /** A unique ID built from the configuration, the index and the name. */
   readonly id: string
   readonly webhook: MutatingWebhook
   readonly conditions: readonly CompiledCondition[]
@@ -32,7 +32,7 @@ function conditionsOf({ matchConditions = [] }: MutatingWebhook): readonly Compi
     try {
       return [{ name, program: compileCondition(expression) }]
     } catch (error) {
-      // Stored by another version, which knew more: what cannot be read fails when it is evaluated.
+      // A newer release may have stored an expression that does not compile here. Fail it at evaluation time.
       if (error instanceof CompileError) return [{ name, program: compileCondition('dyn([])[0]') }]
       throw error
     }
@@ -50,7 +50,7 @@ function hooksOf(stored: StoredObject): readonly Hook[] {
 
 export type ListHooks = () => Promise<readonly Hook[]>
 
-/** Reads the hooks of one sort from the watch cache. */
+/** Reads the mutating or validating webhooks from the watch cache. */
 export function configuredHooks(lookup: Lookup, sort: keyof typeof kinds): ListHooks {
   const known = new WeakMap<StoredObject, readonly Hook[]>()
   const kind = kinds[sort]

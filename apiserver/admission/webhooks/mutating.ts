@@ -1,6 +1,6 @@
 /**
- * MutatingAdmissionWebhook: one webhook after the other, each seeing what the one before made, with defaults
- * filled in again.
+ * MutatingAdmissionWebhook calls the matching webhooks sequentially, and defaults the object after each
+ * patch.
  * Source: k8s.io/apiserver pkg/admission/plugin/webhook/mutating/dispatcher.go.
  */
 import type { KubeObject } from '../../../api/kind.ts'
@@ -26,7 +26,7 @@ export function mutatingWebhooks(parts: WebhookParts): AdmissionPlugin {
       const mutators = (await listHooks()).map((hook) => mutatorOf(parts, hook, attributes))
       return await mutateInTurn(pluginName, mutators, attributes, object)
     },
-    // There is nothing to change of a deletion, but something to refuse.
+    // A DELETE has no object to mutate, but a mutating webhook can still reject it.
     async validate(attributes) {
       if (attributes.operation !== 'DELETE' || isExempt(attributes)) return
       for (const hook of await listHooks()) await refuseDeletion(parts, hook, attributes)
@@ -71,18 +71,16 @@ async function mutateByOne(
     const back = await parts.equivalents.convert(patched, invocation.kind, attributes.kind)
     return isWhole(attributes) ? attributes.kind.setDefaults(back) : back
   } catch (error) {
-    throw internalError(`the patch of webhook ${JSON.stringify(name)} cannot be used: ${messageOf(error)}`)
+    throw internalError(`webhook ${JSON.stringify(name)} returned an invalid patch: ${messageOf(error)}`)
   }
 }
 
-/** A subresource may be sent in a form of its own, which its kind's defaults are not about. */
+/** False for a subresource body of another kind, to which the resource's defaults do not apply. */
 function isWhole({ kind, object }: Attributes): boolean {
   return object?.kind === kind.kind
 }
 
-/**
- * The patched object read as if it had been sent: types checked, nothing there that its kind does not know.
- */
+/** Decodes the patched object like a request body: checks types and prunes unknown fields. */
 function normalized(patched: KubeObject, { kind, object: previous }: Invocation): KubeObject {
   const [group = '', version = ''] = patched.apiVersion.includes('/')
     ? patched.apiVersion.split('/', 2)

@@ -1,5 +1,5 @@
 /**
- * The AdmissionReview that a webhook gets and the one that it gives back. Pure.
+ * Builds AdmissionReview requests and validates the responses.
  *
  * Source: k8s.io/apiserver pkg/admission/plugin/webhook/request/admissionreview.go (VerifyAdmissionResponse),
  * pkg/admission/plugin/webhook/errors/statuserror.go.
@@ -13,10 +13,10 @@ import type { Status } from '../../../api/types.ts'
 import { admissionRequest } from '../matching/admission-request.ts'
 import type { Attributes } from '../plugin.ts'
 
-/** The newest first. */
+/** Newest first. */
 const knownVersions = ['v1', 'v1beta1']
 
-/** The version that both sides speak: the webhook's first that is known here. */
+/** Returns the first supported version in the webhook's `admissionReviewVersions`. */
 export function reviewVersion(offered: readonly string[] | undefined): string | undefined {
   return (offered ?? []).find((version) => knownVersions.includes(version))
 }
@@ -24,13 +24,13 @@ export function reviewVersion(offered: readonly string[] | undefined): string | 
 export interface ReviewRequest {
   readonly version: string
   readonly uid: string
-  /** In the version in which the webhook's rule matched. */
+  /** The version that the webhook's rule matched. */
   readonly kind: Kind
   readonly object: KubeObject | undefined
   readonly oldObject: KubeObject | undefined
 }
 
-/** The body that is sent. */
+/** Builds the request body. */
 export function reviewOf(attributes: Attributes, request: ReviewRequest): JsonObject {
   return {
     kind: 'AdmissionReview',
@@ -46,17 +46,17 @@ export function reviewOf(attributes: Attributes, request: ReviewRequest): JsonOb
 
 export interface ReviewAnswer {
   readonly allowed: boolean
-  /** Operations of a JSON patch; none where the object stays as it is. */
+  /** JSON patch operations. Empty if the object is unchanged. */
   readonly patch: readonly unknown[]
   readonly status: Partial<Status>
   readonly warnings: readonly string[]
-  /** For the audit log. */
+  /** Audit annotations. */
   readonly annotations: Readonly<Record<string, unknown>>
 }
 
 function patchOf(response: JsonObject, { isMutating, isV1 }: Expected): readonly unknown[] {
   const { patch = '', patchType } = response
-  if (typeof patch !== 'string') throw new Error('webhook returned a response.patch that is no base64')
+  if (typeof patch !== 'string') throw new Error('webhook returned a response.patch that is not valid base64')
   if (isV1 && !isMutating && (patch !== '' || patchType !== undefined)) {
     throw new Error('validating webhook returned response.patch, which may not be set')
   }
@@ -72,7 +72,7 @@ function patchOf(response: JsonObject, { isMutating, isV1 }: Expected): readonly
   }
   const bytes = Uint8Array.from(atob(patch), (char) => char.charCodeAt(0))
   const operations: unknown = parseJsonText(new TextDecoder().decode(bytes))
-  if (!isArray(operations)) throw new Error('webhook returned a response.patch that is no list of operations')
+  if (!isArray(operations)) throw new Error('webhook returned a response.patch that is not a list of operations')
   return operations
 }
 
@@ -83,7 +83,7 @@ interface Expected {
   readonly isV1: boolean
 }
 
-/** Reads an answer. @throws Error for what is none, with upstream's text */
+/** Parses a webhook response. @throws Error if it is malformed */
 export function readReview(
   body: unknown,
   expected: { readonly version: string; readonly uid: string; readonly isMutating: boolean },
@@ -111,7 +111,7 @@ export function readReview(
   }
 }
 
-/** What the client hears of a refusal. */
+/** Converts a webhook's denial to the error returned to the client. */
 export function refusal(webhook: string, status: Partial<Status>): ApiError {
   const denied = `admission webhook ${JSON.stringify(webhook)} denied the request`
   const because = status.message || status.reason

@@ -1,6 +1,6 @@
 /**
- * ValidatingAdmissionWebhook: all webhooks that a request concerns are asked at once; the first refusal, in
- * their order, is what the client hears.
+ * ValidatingAdmissionWebhook calls all matching webhooks in parallel, and returns the first denial in
+ * configuration order.
  */
 import type { AdmissionPlugin } from '../plugin.ts'
 import { isExempt } from '../matching/rules.ts'

@@ -1,4 +1,4 @@
-/** Calls of admission webhooks, under upstream's names (k8s.io/apiserver pkg/admission/metrics). */
+/** Admission webhook metrics. The names match k8s.io/apiserver pkg/admission/metrics. */
 import type { Metrics } from '../../../platform/metrics.ts'
 import type { Operation } from '../plugin.ts'
 
@@ -7,7 +7,7 @@ export interface WebhookCall {
   readonly type: 'admit' | 'validating'
   readonly operation: Operation
   readonly seconds: number
-  /** `ignored`: it failed, and its failure policy let the request pass. */
+  /** `ignored` means that the call failed open. */
   readonly outcome: 'allowed' | 'denied' | 'failed' | 'ignored'
 }
 
@@ -19,17 +19,17 @@ export function countCall(metrics: Metrics, { name, type, operation, seconds, ou
   const labels = { name, type, operation, rejected: String(isRejected) }
   const durations = metrics.histogram({
     name: `${prefix}_admission_duration_seconds`,
-    help: 'Time that each webhook takes.',
+    help: 'Admission webhook latency.',
     labels: Object.keys(labels),
     buckets: [0.005, 0.025, 0.1, 0.5, 1, 2.5, 10, 25],
   })
   durations.observe(seconds, labels)
-  count('request_total', 'Calls of each webhook.', labels)
+  count('request_total', 'Number of admission webhook calls.', labels)
   if (outcome === 'ignored')
-    count('fail_open_count', 'Failed calls that let their request pass.', { name, type })
+    count('fail_open_count', 'Number of admission webhook calls that failed open.', { name, type })
   if (!isRejected) return
   const errorType = outcome === 'failed' ? 'calling_webhook_error' : 'no_error'
-  count('rejection_count', 'Requests that a webhook, or its failure, refused.', {
+  count('rejection_count', 'Number of requests rejected by a webhook denial or failure.', {
     name,
     type,
     operation,

@@ -1,4 +1,4 @@
-/** Admission webhooks from the outside: a server that answers reviews, and what becomes of writes. */
+/** Tests admission webhooks through the API, against a test webhook server. */
 import t from 'tap'
 import { simIdentity, simTokenKey, SimWorld } from '../../../platform/sim/index.ts'
 import { readBody } from '../../pipeline/read-body.ts'
@@ -18,7 +18,7 @@ interface Reply {
 
 type Respond = (request: Body, path: string) => Reply | Promise<Reply>
 
-/** An apiserver and a webhook server `hook:8443`; `asked` keeps the requests. */
+/** Starts an API server, and a webhook server at `hook:8443` that records its requests. */
 async function started(respond: Respond): Promise<{ world: ServerWorld; asked: Body[] }> {
   const simulation = { world: new SimWorld(3n), identity: simIdentity, tokenKey: simTokenKey }
   const world = await new ServerWorld(simulation).start()
@@ -75,7 +75,7 @@ function configMap(name: string, more: object = {}): object {
 
 const add = (path: string, value: unknown) => ({ op: 'add', path, value })
 
-void t.test('webhooks change what is written, each seeing what the one before made', async (t) => {
+void t.test('mutating webhooks run in order, each on the output of the previous one', async (t) => {
   const { world, asked } = await started((request, path) => {
     const data = request['object']?.['data'] ?? {}
     const key = path.slice(1, 2)
@@ -85,7 +85,7 @@ void t.test('webhooks change what is written, each seeing what the one before ma
   await configure(world, 'Mutating', [webhook('a', {}, { reinvocationPolicy: 'IfNeeded' }), webhook('b', {})])
   const made = await world.call('POST', `${core}/configmaps`, configMap('x'))
   t.same(made.json['data'], { a: '', b: 'a' })
-  t.equal(asked.length, 3, 'a was asked again, because b changed the object after it')
+  t.equal(asked.length, 3, 'a is reinvoked because b changed the object')
   const { object: _, uid: __, ...request } = asked[0] ?? {}
   t.same(request, {
     kind: { group: '', version: 'v1', kind: 'ConfigMap' },
@@ -103,7 +103,7 @@ void t.test('webhooks change what is written, each seeing what the one before ma
   await world.close()
 })
 
-void t.test('defaults are filled in after a webhook, and the built-in plugins look once more', async (t) => {
+void t.test('defaults and built-in plugins are reapplied after a webhook', async (t) => {
   const { world } = await started(() => ({
     patch: [add('/spec/initContainers', [{ name: 'added', image: 'busybox' }])],
   }))
@@ -126,7 +126,7 @@ void t.test('defaults are filled in after a webhook, and the built-in plugins lo
   await world.close()
 })
 
-void t.test('a refusal is told in upstream’s words, for writes, deletions and connections', async (t) => {
+void t.test('denials of writes, deletes and connects use the upstream message', async (t) => {
   const { world, asked } = await started((request) =>
     String(request['operation']) === 'CREATE' && String(request['name']) === 'fine'
       ? { warnings: ['take care'] }
@@ -164,7 +164,7 @@ void t.test('a refusal is told in upstream’s words, for writes, deletions and 
   await world.close()
 })
 
-void t.test('a webhook that cannot be asked stops the write, or is left out where it may be', async (t) => {
+void t.test('a failed webhook call follows failurePolicy', async (t) => {
   const { world } = await started(async (_, path) => {
     if (path.startsWith('/old')) return { apiVersion: 'admission.k8s.io/v1beta1' }
     return await new Promise<Reply>(() => {})
@@ -194,7 +194,7 @@ void t.test('a webhook that cannot be asked stops the write, or is left out wher
   await world.close()
 })
 
-void t.test('selectors, conditions and equivalent versions say what a webhook is about', async (t) => {
+void t.test('webhooks match by selector, condition and equivalent version', async (t) => {
   const { world, asked } = await started(() => ({}))
   await configure(world, 'Validating', [
     webhook('labelled', {}, { objectSelector: { matchLabels: { watch: 'yes' } } }),
@@ -225,7 +225,7 @@ void t.test('selectors, conditions and equivalent versions say what a webhook is
       scaleTargetRef: { kind: 'Deployment', name: 'd' },
     },
   })
-  t.equal(asked.length, 3, 'the rule that is to be taken by the letter is not')
+  t.equal(asked.length, 3, 'an Exact rule does not match')
   t.equal(asked[2]?.['object']?.['apiVersion'], 'autoscaling/v2')
   t.equal(asked[2]?.['object']?.['spec']?.['metrics']?.['0']?.['type'], 'Resource')
   t.same(asked[2]?.['requestKind'], { group: 'autoscaling', version: 'v1', kind: 'HorizontalPodAutoscaler' })
@@ -233,7 +233,7 @@ void t.test('selectors, conditions and equivalent versions say what a webhook is
 })
 
 void t.test(
-  'configurations of webhooks are never put to webhooks; a bad expression is refused',
+  'webhook configurations bypass webhooks, and invalid expressions are rejected',
   async (t) => {
     const { world, asked } = await started(() => ({ allowed: false }))
     await configure(world, 'Validating', [webhook('all', { resources: ['*/*'] })])
@@ -254,7 +254,7 @@ void t.test(
   },
 )
 
-void t.test('what a webhook adds to a custom resource is kept as far as its schema knows it', async (t) => {
+void t.test('fields that a webhook adds to a custom resource are pruned by its schema', async (t) => {
   const patch = [add('/spec/color', 'blue'), add('/spec/nonsense', 1)]
   const { world, asked } = await started(() => ({ patch }))
   await world.call('POST', '/apis/apiextensions.k8s.io/v1/customresourcedefinitions', definitionOf())
@@ -264,6 +264,6 @@ void t.test('what a webhook adds to a custom resource is kept as far as its sche
   const widget = { apiVersion: 'example.test/v1', kind: 'Widget', metadata: { name: 'w' }, spec: { size: 2 } }
   const made = await world.call('POST', widgets, widget)
   t.same(made.json['spec'], { size: 2, color: 'blue' })
-  t.equal(String(asked[0]?.['object']?.['spec']?.['color']), 'red', 'it saw the defaults')
+  t.equal(String(asked[0]?.['object']?.['spec']?.['color']), 'red', 'the webhook received the defaulted object')
   await world.close()
 })

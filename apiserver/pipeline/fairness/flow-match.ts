@@ -1,5 +1,5 @@
 /**
- * Which FlowSchema a request belongs to, and which flow within it. Pure.
+ * Classifies a request by FlowSchema and flow distinguisher.
  * Source: k8s.io/apiserver/pkg/util/flowcontrol/rule.go.
  */
 import type {
