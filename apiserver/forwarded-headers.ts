@@ -6,7 +6,7 @@ type Headers = Readonly<Record<string, string>>
 export type SentHeaders = Readonly<Record<string, string | readonly string[]>>
 
 /** Hop-by-hop headers (RFC 9110, 7.6.1) and credentials are never forwarded. */
-const kept = new Set([
+const strippedHeaders = new Set([
   'authorization',
   'connection',
   'content-length',
@@ -23,7 +23,7 @@ const kept = new Set([
 /** Strips hop-by-hop, credential and identity headers. */
 export function endToEndHeaders(request: RequestHeaders): Headers {
   const passed = Object.entries(request.headers).filter(
-    ([name]) => !kept.has(name) && !name.startsWith('x-remote-') && !name.startsWith('impersonate-'),
+    ([name]) => !strippedHeaders.has(name) && !name.startsWith('x-remote-') && !name.startsWith('impersonate-'),
   )
   // HTTP/2 can send each cookie as a separate header (RFC 9113, 8.2.3).
   const cookie = valuesOf(request, 'cookie').join('; ')
@@ -31,7 +31,7 @@ export function endToEndHeaders(request: RequestHeaders): Headers {
 }
 
 /** Builds the request headers for an extension server, including the front proxy identity headers. */
-export function headersOn(headers: Headers, user: User, host: string): SentHeaders {
+export function proxyRequestHeaders(headers: Headers, user: User, host: string): SentHeaders {
   const extra = Object.entries(user.extra).map(
     ([key, values]) => [`x-remote-extra-${encodeURIComponent(key.toLowerCase())}`, values] as const,
   )
@@ -46,8 +46,8 @@ export function headersOn(headers: Headers, user: User, host: string): SentHeade
 }
 
 /** Filters the response headers. Framing headers are dropped because this server frames the body itself. */
-export function headersBack(headers: Headers): SentHeaders {
-  const passed = Object.fromEntries(Object.entries(headers).filter(([name]) => !kept.has(name)))
+export function proxyResponseHeaders(headers: Headers): SentHeaders {
+  const passed = Object.fromEntries(Object.entries(headers).filter(([name]) => !strippedHeaders.has(name)))
   // Repeated headers arrive joined by commas. Split the cookies again, but not at the comma in a date.
   const cookies = headers['set-cookie']?.split(/, (?=[^\s;,=]+=)/)
   return cookies ? { ...passed, 'set-cookie': cookies } : passed

@@ -45,9 +45,9 @@ GET    /api/v1/persistentvolumes                     .      .   .   .    +    . 
 
 const merge = 'application/merge-patch+json'
 
-function pathOf(place: string): string {
-  if (place.startsWith('/')) return place
-  const [, resource = '', group = '', rest = ''] = /^([a-z]+)(?:\.([a-z0-9.]+))?(.*)$/.exec(place) ?? []
+function pathOf(subpath: string): string {
+  if (subpath.startsWith('/')) return subpath
+  const [, resource = '', group = '', rest = ''] = /^([a-z]+)(?:\.([a-z0-9.]+))?(.*)$/.exec(subpath) ?? []
   const root = group === '' ? '/api/v1' : `/apis/${group}/v1`
   return `${root}/namespaces/default/${resource}${rest}`
 }
@@ -183,14 +183,14 @@ void t.test('each identity has exactly the permissions in the matrix', async (t)
   const names = head.trim().split(/\s+/)
   t.same(names, Object.keys(callers))
   for (const row of rows) {
-    const [method = '', place = '', ...cells] = row.trim().split(/\s+/)
+    const [method = '', subpath = '', ...cells] = row.trim().split(/\s+/)
     const found = await Promise.all(
       names.map(async (name) => {
-        const { status } = (await callers[name]?.(method, pathOf(place))) ?? { status: 0 }
+        const { status } = (await callers[name]?.(method, pathOf(subpath))) ?? { status: 0 }
         return status === 403 ? '.' : status === 401 ? '-' : '+'
       }),
     )
-    t.same(found.join(' '), cells.join(' '), `${method} ${place}`)
+    t.same(found.join(' '), cells.join(' '), `${method} ${subpath}`)
   }
   const secrets = pathOf('secrets')
   const [proxied, pretended] = [true, false].map((isProxy) =>

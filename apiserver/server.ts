@@ -23,7 +23,7 @@ import { cachedRbacObjects } from './authz/cached-rbac.ts'
 import { createAuthorizer } from './authz/catalog.ts'
 import { RbacAuthorizer } from './authz/rbac.ts'
 import { bootstrap } from './bootstrap/bootstrap.ts'
-import { keepFlowObjects } from './bootstrap/flow-control.ts'
+import { reconcileFlowObjects } from './bootstrap/flow-control.ts'
 import { removeOwnLease, runIdentity } from './bootstrap/identity.ts'
 import { CacherSet } from './cacher/cacher-set.ts'
 import type { Apiserver, ApiserverConfig, AuditOptions, FlowLimits } from './config.ts'
@@ -271,7 +271,7 @@ function startTasks(parts: Parts): void {
   const { tasks, platform, config, store } = parts
   tasks.run('bootstrap', async (signal) => {
     await bootstrapUntilDone(parts, signal)
-    await Promise.all([runIdentity(parts, signal), keepFlowObjects(parts, signal)])
+    await Promise.all([runIdentity(parts, signal), reconcileFlowObjects(parts, signal)])
   })
   tasks.run('custom resources', (signal) => parts.customResources.run(signal))
   tasks.run('aggregated APIs', (signal) => parts.aggregator.run(signal))

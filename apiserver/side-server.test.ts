@@ -15,23 +15,23 @@ function configMap(name: string, bytes: number) {
 async function started() {
   const world = new ServerWorld({ world: new SimWorld(7n), identity: simIdentity, tokenKey: simTokenKey })
   const server = startSideServer(world.platformOn('a1'), world.configOf('a1'))
-  const asked: string[] = []
+  const received: string[] = []
   const side: SideServer = {
     serve: (request, signal) => {
-      asked.push(`${request.method} ${request.url}`)
+      received.push(`${request.method} ${request.url}`)
       return server.serve(request, signal)
     },
     close: () => server.close(),
   }
   const running = await world.settle(world.launch('a1', { side }))
   await world.world.runUntil(() => running.isReady(), 10_000)
-  return { world, asked, close: () => world.settle(Promise.all([world.close(), side.close()])) }
+  return { world, received, close: () => world.settle(Promise.all([world.close(), side.close()])) }
 }
 
 void t.test('offloads large requests only, with the same response', async (t) => {
-  const { world, asked, close } = await started()
+  const { world, received, close } = await started()
   t.equal((await world.call('POST', configMaps, configMap('small', 1_000))).status, 201)
-  t.same(asked, [])
+  t.same(received, [])
   const large = await world.call('POST', `${configMaps}?fieldManager=m`, {
     ...configMap('large', 100_000),
     foo: 1,
@@ -49,7 +49,7 @@ void t.test('offloads large requests only, with the same response', async (t) =>
   t.match(yaml.text, /^apiVersion: v1/)
   const writes = ['POST', 'POST', 'PATCH', 'GET']
   t.same(
-    asked.map((one) => one.split(' ')[0]),
+    received.map((one) => one.split(' ')[0]),
     writes,
   )
   await close()
@@ -65,7 +65,7 @@ void t.test('falls back to the main thread for resources that the side server la
 })
 
 void t.test('offloads small but expensive bodies: copies, YAML, aliases', async (t) => {
-  const { world, asked, close } = await started()
+  const { world, received, close } = await started()
   await world.call('POST', configMaps, configMap('a', 10_000))
   const copies = Array.from({ length: 10 }, (_, n) => ({ op: 'copy', from: '/data/x', path: `/data/x${n}` }))
   const as = (type: string) => ({ headers: { 'content-type': `application/${type}` } })
@@ -78,13 +78,13 @@ void t.test('offloads small but expensive bodies: copies, YAML, aliases', async 
   ] as const
   for (const [method, name, body, type, offloaded] of rows) {
     t.ok((await world.call(method, configMaps + name, body, as(type))).status < 300)
-    t.equal(asked.splice(0).length, offloaded)
+    t.equal(received.splice(0).length, offloaded)
   }
   await close()
 })
 
 void t.test('offloads a resource after its CEL rule or policy ran long', async (t) => {
-  const { world, asked, close } = await started()
+  const { world, received, close } = await started()
   const pairs = (list: string) => `${list}.all(a, ${list}.all(b, a == b))`
   const list = { type: 'array', maxItems: 200, items: { type: 'integer' } }
   const properties = {
@@ -119,7 +119,7 @@ void t.test('offloads a resource after its CEL rule or policy ran long', async (
     ] as const) {
       const widget = { metadata: { generateName: 'w' }, spec: { [field]: Array.from({ length }, () => 1) } }
       const { status } = await world.call('POST', '/apis/example.test/v1/namespaces/default/widgets', widget)
-      t.same([status, asked.splice(0).length], [201, offloaded], `${field}, ${length} items`)
+      t.same([status, received.splice(0).length], [201, offloaded], `${field}, ${length} items`)
     }
   }
   await close()

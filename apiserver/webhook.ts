@@ -9,11 +9,11 @@ import type { HttpClient, Network, TlsIdentity } from '../platform/network.ts'
 import { readBody } from './pipeline/read-body.ts'
 
 const connectTimeoutMs = 5_000
-const askTimeoutMsDefault = 30_000
+const timeoutMsDefault = 30_000
 const attemptsMax = 5
 const retryMs = 500
-const answerBytesMax = 1024 * 1024
-const rememberedMax = 4_096
+const responseBytesMax = 1024 * 1024
+const cacheSizeMax = 4_096
 
 /** A webhook's address and client credentials, as read from a kubeconfig. */
 export interface WebhookConfig {
@@ -42,19 +42,19 @@ export class Webhook {
    * Sends a review and returns its `status`. Retries transient failures.
    * @throws Error, NetworkError
    */
-  async ask(review: object): Promise<unknown> {
+  async call(review: object): Promise<unknown> {
     for (let attempt = 1; ; attempt += 1) {
       try {
         return fieldOf(await this.#post(review), 'status')
       } catch (error) {
-        if (attempt >= attemptsMax || error instanceof Refusal) throw error
+        if (attempt >= attemptsMax || error instanceof PermanentError) throw error
         await sleep(this.#clock, retryMs * 2 ** (attempt - 1))
       }
     }
   }
 
   async #post(review: object): Promise<unknown> {
-    const { url, bearerToken, timeoutMs = askTimeoutMsDefault } = this.#config
+    const { url, bearerToken, timeoutMs = timeoutMsDefault } = this.#config
     const headers: Record<string, string> = {
       'content-type': 'application/json',
       accept: 'application/json',
@@ -68,11 +68,11 @@ export class Webhook {
         body: JSON.stringify(review),
         signal,
       })
-      const text = new TextDecoder().decode(await readBody(response.body, answerBytesMax))
+      const text = new TextDecoder().decode(await readBody(response.body, responseBytesMax))
       if (response.status === 429 || response.status >= 500)
-        throw new Error(`${url} answered ${response.status}`)
+        throw new Error(`${url} returned HTTP ${response.status}`)
       if (response.status !== 200 && response.status !== 201)
-        throw new Refusal(`${url} answered ${response.status}`)
+        throw new PermanentError(`${url} returned HTTP ${response.status}`)
       return JSON.parse(text)
     })
   }
@@ -83,29 +83,29 @@ export class Webhook {
 }
 
 /** A failure that retrying cannot fix. */
-class Refusal extends Error {}
+class PermanentError extends Error {}
 
 /** A bounded TTL cache that evicts the oldest entry first. */
-export class Remembered<Answer> {
+export class TtlCache<Value> {
   readonly #clock: Clock
-  readonly #answers = new Map<string, { readonly answer: Answer; readonly untilMs: number }>()
+  readonly #entries = new Map<string, { readonly value: Value; readonly untilMs: number }>()
 
   constructor(clock: Clock) {
     this.#clock = clock
   }
 
-  get(question: string): Answer | undefined {
-    const known = this.#answers.get(question)
-    return known && this.#clock.monotonicMs() < known.untilMs ? known.answer : undefined
+  get(cacheKey: string): Value | undefined {
+    const known = this.#entries.get(cacheKey)
+    return known && this.#clock.monotonicMs() < known.untilMs ? known.value : undefined
   }
 
-  set(question: string, answer: Answer, ttlMs: number): void {
-    this.#answers.delete(question)
+  set(cacheKey: string, value: Value, ttlMs: number): void {
+    this.#entries.delete(cacheKey)
     if (ttlMs <= 0) return
-    this.#answers.set(question, { answer, untilMs: this.#clock.monotonicMs() + ttlMs })
-    for (const oldest of this.#answers.keys()) {
-      if (this.#answers.size <= rememberedMax) return
-      this.#answers.delete(oldest)
+    this.#entries.set(cacheKey, { value, untilMs: this.#clock.monotonicMs() + ttlMs })
+    for (const oldest of this.#entries.keys()) {
+      if (this.#entries.size <= cacheSizeMax) return
+      this.#entries.delete(oldest)
     }
   }
 }

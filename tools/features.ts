@@ -9,10 +9,10 @@ export interface Feature {
 
 /** kube-apiserver's default plugins in its order, plus the commonly enabled NodeRestriction. */
 export const admissionPlugins: readonly Feature[] = [
-  { name: 'NamespaceLifecycle', test: ['apiserver/server.test.ts', 'is going away takes nothing new'] },
-  { name: 'LimitRanger', test: ['apiserver/admission/limit-ranger.test.ts', 'is held to its bounds'] },
+  { name: 'NamespaceLifecycle', test: ['apiserver/server.test.ts', 'a terminating namespace'] },
+  { name: 'LimitRanger', test: ['apiserver/admission/limit-ranger.test.ts', 'pod constraints apply'] },
   { name: 'ServiceAccount', test: ['apiserver/server.test.ts', 'a pod gets its account'] },
-  { name: 'NodeRestriction', test: ['apiserver/admission/node-restriction.test.ts', 'its own node'] },
+  { name: 'NodeRestriction', test: ['apiserver/admission/node-restriction.test.ts', 'its own Node'] },
   { name: 'TaintNodesByCondition', test: ['apiserver/admission/admission.test.ts', 'a new node'] },
   { name: 'PodSecurity', test: ['harness/upstream/requests.yaml', 'pod-security-levels:'] },
   { name: 'Priority', test: ['harness/upstream/requests.yaml', 'a default priority:'] },
@@ -21,45 +21,45 @@ export const admissionPlugins: readonly Feature[] = [
   { name: 'StorageObjectInUseProtection', test: ['harness/upstream/requests.yaml', '  a claim:'] },
   { name: 'PersistentVolumeClaimResize', test: ['harness/upstream/requests.yaml', 'cannot grow:'] },
   { name: 'RuntimeClass', test: ['harness/upstream/requests.yaml', 'a runtime class:'] },
-  { name: 'CertificateApproval', test: ['apiserver/subresources/approval.test.ts', 'does not approve'] },
-  { name: 'CertificateSigning', test: ['apiserver/subresources/approval.test.ts', 'does not sign'] },
+  { name: 'CertificateApproval', test: ['apiserver/subresources/approval.test.ts', 'approving and signing'] },
+  { name: 'CertificateSigning', test: ['apiserver/subresources/approval.test.ts', 'approving and signing'] },
   { name: 'ClusterTrustBundleAttest' },
   {
     name: 'CertificateSubjectRestriction',
-    test: ['apiserver/subresources/approval.test.ts', 'for no master'],
+    test: ['apiserver/subresources/approval.test.ts', 'the system:masters group'],
   },
   { name: 'DefaultIngressClass', test: ['harness/upstream/requests.yaml', 'goes into an ingress:'] },
   {
     name: 'MutatingAdmissionWebhook',
-    test: ['apiserver/admission/webhooks/webhooks.test.ts', 'webhooks change what is written'],
+    test: ['apiserver/admission/webhooks/webhooks.test.ts', 'mutating webhooks run in order'],
     missing: 'a change to the options of exec, attach or a proxy is ignored',
   },
   { name: 'ValidatingAdmissionPolicy', test: ['apiserver/admission/policies/policies.test.ts', 'is denied'] },
   {
     name: 'ValidatingAdmissionWebhook',
-    test: ['apiserver/admission/webhooks/webhooks.test.ts', 'a refusal is told'],
+    test: ['apiserver/admission/webhooks/webhooks.test.ts', 'denials of writes'],
   },
   { name: 'ResourceQuota', test: ['harness/upstream/requests.yaml', 'scoped-quota:'] },
 ]
 
 export const access: readonly Feature[] = [
-  { name: 'client certificates', test: ['apiserver/server.test.ts', 'who is not known is 401'] },
+  { name: 'client certificates', test: ['apiserver/server.test.ts', 'invalid credentials get 401'] },
   {
     name: 'ServiceAccount tokens',
-    test: ['apiserver/authn/service-account-tokens.test.ts', 'is its account'],
+    test: ['apiserver/authn/service-account-tokens.test.ts', 'authenticates as its ServiceAccount'],
   },
   { name: 'bootstrap tokens', test: ['apiserver/authn/authentication.test.ts', 'a bootstrap token'] },
-  { name: 'a token file', test: ['apiserver/authn/authentication.test.ts', 'a file names users'] },
-  { name: 'OpenID Connect', test: ['apiserver/authn/foreign-tokens.test.ts', 'OpenID provider'] },
-  { name: 'front proxy', test: ['apiserver/authn/authentication.test.ts', 'a front proxy'] },
+  { name: 'a token file', test: ['apiserver/authn/authentication.test.ts', 'a static token file'] },
+  { name: 'OpenID Connect', test: ['apiserver/authn/oidc-tokens.test.ts', 'OpenID provider'] },
+  { name: 'front proxy', test: ['apiserver/authn/authentication.test.ts', 'front proxy headers'] },
   {
     name: 'authentication and authorization by webhook',
-    test: ['apiserver/authn/webhooks.test.ts', 'another server says'],
+    test: ['apiserver/authn/webhooks.test.ts', 'delegates authentication'],
   },
-  { name: 'Node authorizer', test: ['apiserver/authz/node.test.ts', 'what a kubelet may'] },
+  { name: 'Node authorizer', test: ['apiserver/authz/node.test.ts', 'requests that a kubelet'] },
   { name: 'RBAC', test: ['apiserver/authz/authz.test.ts', 'rules match by verb'] },
-  { name: 'ABAC', test: ['apiserver/authz/abac.test.ts', 'a policy of the file'] },
-  { name: 'audit: policy, file, webhook', test: ['apiserver/audit/audit.test.ts', 'who did what'] },
+  { name: 'ABAC', test: ['apiserver/authz/abac.test.ts', 'a policy allows matching'] },
+  { name: 'audit: policy, file, webhook', test: ['apiserver/audit/audit.test.ts', 'events record the user'] },
   {
     name: 'encryption at rest: aesgcm, aescbc, secretbox, KMS v2',
     test: ['apiserver/encryption-at-rest.test.ts', 'KMS'],

@@ -17,7 +17,7 @@ import type { PodSecurityConfig } from './pod-security/pod-security.ts'
 import { policyOf } from './pod-security/policy.ts'
 
 /** Plugins that are enabled by default. */
-const usualPlugins = [
+const defaultPlugins = [
   'CertificateApproval',
   'CertificateSigning',
   'CertificateSubjectRestriction',
@@ -41,10 +41,10 @@ const usualPlugins = [
   'ValidatingAdmissionWebhook',
 ]
 /** Plugins that are disabled by default. */
-const furtherPlugins = ['AlwaysPullImages', 'DenyServiceExternalIPs']
+const optionalPlugins = ['AlwaysPullImages', 'DenyServiceExternalIPs']
 
 /** The plugins that flags can enable or disable. */
-export const admissionPluginNames: readonly string[] = [...usualPlugins, ...furtherPlugins].sort()
+export const admissionPluginNames: readonly string[] = [...defaultPlugins, ...optionalPlugins].sort()
 
 /** Must be serializable. */
 export interface AdmissionOptions {
@@ -58,8 +58,8 @@ export interface AdmissionOptions {
 }
 
 /** Internal plugins, which are not in `admissionPluginNames`, are always enabled. */
-export function isPluginOn(name: string, { enabled = [], disabled = [] }: AdmissionOptions): boolean {
-  return !disabled.includes(name) && (!furtherPlugins.includes(name) || enabled.includes(name))
+export function isPluginEnabled(name: string, { enabled = [], disabled = [] }: AdmissionOptions): boolean {
+  return !disabled.includes(name) && (!optionalPlugins.includes(name) || enabled.includes(name))
 }
 
 const nestingMax = 20

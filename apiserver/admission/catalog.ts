@@ -9,7 +9,7 @@ import type { CacherSet } from '../cacher/cacher-set.ts'
 import type { KindRegistry } from '../kind-registry.ts'
 import type { ObjectStorage } from '../storage/object-storage.ts'
 import type { WebhookClient } from '../webhooks/webhook-client.ts'
-import { type AdmissionOptions, isPluginOn } from './admission-options.ts'
+import { type AdmissionOptions, isPluginEnabled } from './admission-options.ts'
 import { alwaysPullImages } from './always-pull-images.ts'
 import { certificateApproval } from './certificate-approval.ts'
 import { certificateSigning } from './certificate-signing.ts'
@@ -89,7 +89,7 @@ export function admissionPlugins(parts: AdmissionParts): readonly AdmissionPlugi
     objectWarnings(),
     resourceQuota(parts),
   ]
-  return plugins.filter(({ name }) => isPluginOn(name, options))
+  return plugins.filter(({ name }) => isPluginEnabled(name, options))
 }
 
 export function createAdmission(parts: AdmissionParts): Admission {

@@ -108,7 +108,7 @@ function withItem(object: KubeObject, item: LimitRangeItem): KubeObject {
   return { ...object, metadata: { ...object.metadata, annotations }, spec: next }
 }
 
-interface Asked {
+interface Requirements {
   readonly requests: Resources
   readonly limits: Resources
 }
@@ -125,15 +125,15 @@ function problemsOf(attributes: Attributes, object: KubeObject, item: LimitRange
       ),
     ]
   }
-  return askedOf(asKind('Pod', object), item.type).flatMap((asked) => [
-    ...belowMin(item, asked),
-    ...aboveMax(item, asked),
-    ...aboveRatio(item, asked),
+  return requirementsOf(asKind('Pod', object), item.type).flatMap((requirements) => [
+    ...belowMin(item, requirements),
+    ...aboveMax(item, requirements),
+    ...aboveRatio(item, requirements),
   ])
 }
 
 /** Returns the requests and limits that a constraint of this type applies to. Excludes pod overhead. */
-function askedOf(pod: Pod, type: string): readonly Asked[] {
+function requirementsOf(pod: Pod, type: string): readonly Requirements[] {
   const { spec } = pod
   if (type === 'Pod') {
     const bare: Pick<Pod, 'spec'> = spec ? { spec: { ...spec, overhead: {} } } : {}
@@ -154,31 +154,31 @@ function excess(rule: string, side: Side, found: Quantity | undefined, max: stri
   return [`${rule}, but ${side} is ${formatQuantity(found)}`]
 }
 
-function belowMin(item: LimitRangeItem, asked: Asked): readonly string[] {
+function belowMin(item: LimitRangeItem, requirements: Requirements): readonly string[] {
   return entries(item.min).flatMap(([name, text]) => {
     const rule = `minimum ${name} usage per ${item.type} is ${text}`
     const isLow = (found: Quantity) => compareQuantities(found, parseQuantity(text)) < 0
-    const [request, limit] = [asked.requests.get(name), asked.limits.get(name)]
+    const [request, limit] = [requirements.requests.get(name), requirements.limits.get(name)]
     if (!request) return [`${rule}.  No request is specified`]
     if (isLow(request)) return [`${rule}, but request is ${formatQuantity(request)}`]
     return limit && isLow(limit) ? [`${rule}, but limit is ${formatQuantity(limit)}`] : []
   })
 }
 
-function aboveMax(item: LimitRangeItem, asked: Asked): readonly string[] {
+function aboveMax(item: LimitRangeItem, requirements: Requirements): readonly string[] {
   return entries(item.max).flatMap(([name, text]) => {
     const rule = `maximum ${name} usage per ${item.type} is ${text}`
-    const problems = excess(rule, 'limit', asked.limits.get(name), text)
-    const request = asked.requests.get(name)
+    const problems = excess(rule, 'limit', requirements.limits.get(name), text)
+    const request = requirements.requests.get(name)
     return problems.length > 0 || !request ? problems : excess(rule, 'request', request, text)
   })
 }
 
-function aboveRatio(item: LimitRangeItem, asked: Asked): readonly string[] {
+function aboveRatio(item: LimitRangeItem, requirements: Requirements): readonly string[] {
   return entries(item.maxLimitRequestRatio).flatMap(([name, text]) => {
     const rule = `${name} max limit to request ratio per ${item.type} is ${text}`
-    const limit = asked.limits.get(name)?.nano ?? 0n
-    const request = asked.requests.get(name)?.nano ?? 0n
+    const limit = requirements.limits.get(name)?.nano ?? 0n
+    const request = requirements.requests.get(name)?.nano ?? 0n
     if (request === 0n) return [`${rule}, but no request is specified or request is 0`]
     if (limit === 0n) return [`${rule}, but no limit is specified or limit is 0`]
     if (limit * 1_000_000_000n <= parseQuantity(text).nano * request) return []

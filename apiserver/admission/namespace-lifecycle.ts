@@ -13,13 +13,13 @@ import { type AdmissionPlugin, type Attributes, isCore } from './plugin.ts'
 
 const immortal = new Set(['default', 'kube-system', 'kube-public'])
 /** Access reviews are exempt because they persist nothing. */
-const questions = new Set(['localsubjectaccessreviews'])
+const accessReviews = new Set(['localsubjectaccessreviews'])
 
 export function namespaceLifecycle(lookup: Lookup): AdmissionPlugin {
   return {
     name: 'NamespaceLifecycle',
     async mutate(attributes, object) {
-      if (attributes.operation === 'CREATE') await demandLiving(lookup, attributes)
+      if (attributes.operation === 'CREATE') await requireActiveNamespace(lookup, attributes)
       return object
     },
     async validate(attributes) {
@@ -30,9 +30,9 @@ export function namespaceLifecycle(lookup: Lookup): AdmissionPlugin {
   }
 }
 
-async function demandLiving(lookup: Lookup, attributes: Attributes): Promise<void> {
+async function requireActiveNamespace(lookup: Lookup, attributes: Attributes): Promise<void> {
   const { kind, namespace } = attributes
-  if (!kind.namespaced || questions.has(kind.resource)) return
+  if (!kind.namespaced || accessReviews.has(kind.resource)) return
   const cached = await findObject(lookup, namespaces, '', namespace)
   if (!cached) throw notFound(namespaces, namespace)
   if (!isTerminating(cached)) return

@@ -6,13 +6,13 @@ import { defined } from '../../platform/assert.ts'
 import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import { ServerWorld } from '../server.fixture.ts'
 import { asObject } from '../storage/parse.ts'
-import { isNodesOwnLabel, problemOf } from './node-restriction.ts'
+import { isKubeletLabel, problemOf } from './node-restriction.ts'
 import type { Attributes } from './plugin.ts'
 
 type Write = Partial<Attributes> & { readonly object?: KubeObject | undefined }
 
 /** Builds the admission attributes for a write to `resource.group` by node n1. */
-function asked(resource: string, write: Write): Attributes {
+function nodeRequest(resource: string, write: Write): Attributes {
   const [plural = '', ...group] = resource.split('.')
   return {
     operation: write.oldObject === undefined ? 'CREATE' : write.object === undefined ? 'DELETE' : 'UPDATE',
@@ -52,17 +52,17 @@ function check(t: Checks, rows: readonly (readonly [string, Attributes, RegExp |
 
 void t.test('a kubelet can update its own Node, except for taints and owners', (t) => {
   const change = (metadata: object, fields: object = {}, before: object = {}) =>
-    asked('nodes', { object: object(metadata, fields), oldObject: object({}, before) })
+    nodeRequest('nodes', { object: object(metadata, fields), oldObject: object({}, before) })
   const taint = { spec: { taints: [{ key: 'a' }] } }
   check(t, [
     [
       'creates it',
-      asked('nodes', { object: object({ labels: { 'kubernetes.io/os': 'linux' } }) }),
+      nodeRequest('nodes', { object: object({ labels: { 'kubernetes.io/os': 'linux' } }) }),
       undefined,
     ],
-    ['registers it with taints', asked('nodes', { object: object({}, taint) }), undefined],
-    ['another', asked('nodes', { object: object({ name: 'n2' }) }), /not allowed to modify node "n2"/],
-    ['deletes it', asked('nodes', { oldObject: object() }), /delete itself/],
+    ['registers it with taints', nodeRequest('nodes', { object: object({}, taint) }), undefined],
+    ['another', nodeRequest('nodes', { object: object({ name: 'n2' }) }), /not allowed to modify node "n2"/],
+    ['deletes it', nodeRequest('nodes', { oldObject: object() }), /delete itself/],
     ['removes a taint', change({}, {}, taint), /modify taints/],
     ['status keeps taints', change({}, { status: { phase: 'x' } }), undefined],
     ['adds an owner', change({ ownerReferences: [owner] }), /modify ownerReferences/],
@@ -73,7 +73,7 @@ void t.test('a kubelet can update its own Node, except for taints and owners', (
     ],
     [
       'registers with a restricted label',
-      asked('nodes', { object: object({ labels: { 'node-role.kubernetes.io/x': '' } }) }),
+      nodeRequest('nodes', { object: object({ labels: { 'node-role.kubernetes.io/x': '' } }) }),
       /set the following labels: node-role/,
     ],
     ['custom label', change({ labels: { 'example.com/rack': '7' } }), undefined],
@@ -90,7 +90,7 @@ void t.test('a kubelet can set only allowlisted labels under the Kubernetes pref
     'node.kubernetes.io/anything',
     'a.kubelet.kubernetes.io/x',
   ])
-    t.ok(isNodesOwnLabel(label), label)
+    t.ok(isKubeletLabel(label), label)
   for (const label of [
     'node-restriction.kubernetes.io/x',
     'a.node-restriction.kubernetes.io/x',
@@ -98,12 +98,12 @@ void t.test('a kubelet can set only allowlisted labels under the Kubernetes pref
     'x.k8s.io/y',
     'node-role.kubernetes.io/master',
   ])
-    t.notOk(isNodesOwnLabel(label), label)
+    t.notOk(isKubeletLabel(label), label)
   t.end()
 })
 
 void t.test('a kubelet can create only mirror pods that reference no API objects', (t) => {
-  const make = (spec: object, metadata: object = {}) => asked('pods', { object: mirror(spec, metadata) })
+  const make = (spec: object, metadata: object = {}) => nodeRequest('pods', { object: mirror(spec, metadata) })
   const volume = (source: object) => make({ volumes: [{ name: 'v', ...source }] })
   const env = (valueFrom: object) => make({ containers: [{ name: 'c', env: [{ name: 'E', valueFrom }] }] })
   check(t, [
@@ -137,19 +137,19 @@ void t.test('a kubelet can update only the status of its pods and claims', (t) =
   const claim = (metadata: object, state: object) => object(metadata, { spec: {}, status: state })
   const bound = claim({}, { phase: 'Bound' })
   check(t, [
-    ['own pod', asked('pods', { ...status, oldObject: pod('n1'), object: pod('n1') }), undefined],
-    ['other pod', asked('pods', { ...status, oldObject: pod('n2'), object: pod('n2') }), /spec.nodeName/],
+    ['own pod', nodeRequest('pods', { ...status, oldObject: pod('n1'), object: pod('n1') }), undefined],
+    ['other pod', nodeRequest('pods', { ...status, oldObject: pod('n2'), object: pod('n2') }), /spec.nodeName/],
     [
       'joins a Service',
-      asked('pods', { ...status, oldObject: pod('n1'), object: pod('n1', { labels: { app: 'web' } }) }),
+      nodeRequest('pods', { ...status, oldObject: pod('n1'), object: pod('n1', { labels: { app: 'web' } }) }),
       /update labels through pod status/,
     ],
-    ['the pod itself', asked('pods', { oldObject: pod('n1'), object: pod('n1') }), /unexpected operation/],
-    ['removes it', asked('pods', { oldObject: pod('n1') }), undefined],
-    ['removes another', asked('pods', { oldObject: pod('n2') }), /delete pods/],
+    ['the pod itself', nodeRequest('pods', { oldObject: pod('n1'), object: pod('n1') }), /unexpected operation/],
+    ['removes it', nodeRequest('pods', { oldObject: pod('n1') }), undefined],
+    ['removes another', nodeRequest('pods', { oldObject: pod('n2') }), /delete pods/],
     [
       'size of a claim',
-      asked('persistentvolumeclaims', {
+      nodeRequest('persistentvolumeclaims', {
         ...status,
         oldObject: bound,
         object: claim({}, { phase: 'Bound', capacity: { storage: '1Gi' } }),
@@ -158,12 +158,12 @@ void t.test('a kubelet can update only the status of its pods and claims', (t) =
     ],
     [
       'phase of a claim',
-      asked('persistentvolumeclaims', { ...status, oldObject: bound, object: claim({}, { phase: 'Lost' }) }),
+      nodeRequest('persistentvolumeclaims', { ...status, oldObject: bound, object: claim({}, { phase: 'Lost' }) }),
       /fields other than/,
     ],
     [
       'labels of a claim',
-      asked('persistentvolumeclaims', {
+      nodeRequest('persistentvolumeclaims', {
         ...status,
         oldObject: bound,
         object: claim({ labels: { a: 'b' } }, { phase: 'Bound' }),
@@ -176,9 +176,9 @@ void t.test('a kubelet can update only the status of its pods and claims', (t) =
 
 void t.test('a kubelet can write Leases, CSINodes and CSRs only under its own name', (t) => {
   const lease = (namespace: string, name: string) =>
-    asked('leases.coordination.k8s.io', { namespace, object: object({ name }) })
+    nodeRequest('leases.coordination.k8s.io', { namespace, object: object({ name }) })
   const csr = (commonName: string, signerName: string) =>
-    asked('certificatesigningrequests.certificates.k8s.io', {
+    nodeRequest('certificatesigningrequests.certificates.k8s.io', {
       object: object({}, { spec: { signerName, request: certificateRequest({ commonName }) } }),
     })
   const signer = 'kubernetes.io/kube-apiserver-client-kubelet'
@@ -186,12 +186,12 @@ void t.test('a kubelet can write Leases, CSINodes and CSRs only under its own na
     ['Lease', lease('kube-node-lease', 'n1'), undefined],
     ['Lease of another node', lease('kube-node-lease', 'n2'), /same name/],
     ['Lease in another namespace', lease('kube-system', 'n1'), /system namespace/],
-    ['CSINode', asked('csinodes.storage.k8s.io', { object: object() }), undefined],
-    ['CSINode of another node', asked('csinodes.storage.k8s.io', { object: object({ name: 'n2' }) }), /same name/],
+    ['CSINode', nodeRequest('csinodes.storage.k8s.io', { object: object() }), undefined],
+    ['CSINode of another node', nodeRequest('csinodes.storage.k8s.io', { object: object({ name: 'n2' }) }), /same name/],
     ['certificate', csr('system:node:n1', signer), undefined],
     ['certificate of another node', csr('system:node:n2', signer), /CN=system:node:n1/],
     ['CSR for another signer', csr('joe', 'example.com/own'), undefined],
-    ['events', asked('events', { object: object({ name: 'e' }) }), undefined],
+    ['events', nodeRequest('events', { object: object({ name: 'e' }) }), undefined],
   ])
   t.end()
 })

@@ -91,7 +91,7 @@ function nodeProblem(node: string, attributes: Attributes): string | undefined {
   if (!object) return undefined
   const next = trusted<Node>(object)
   const previous = oldObject && trusted<Node>(oldObject)
-  const labels = changedLabels(object, oldObject).filter((label) => !isNodesOwnLabel(label))
+  const labels = changedLabels(object, oldObject).filter((label) => !isKubeletLabel(label))
   const source = next.spec?.configSource
   if (source && !deepEqual(source, previous?.spec?.configSource))
     return `${who} is not allowed to set a new configSource`
@@ -129,7 +129,7 @@ const machineLabels = new Set([
 ])
 
 /** A kubelet may set any label outside the Kubernetes prefixes, and allowlisted labels within them. */
-export function isNodesOwnLabel(label: string): boolean {
+export function isKubeletLabel(label: string): boolean {
   const slash = label.indexOf('/')
   const domain = slash < 0 ? '' : label.slice(0, slash)
   const isBelow = (parent: string) => domain === parent || domain.endsWith(`.${parent}`)
@@ -187,7 +187,7 @@ function podStatusProblem(who: string, { object, oldObject }: Attributes): strin
 }
 
 /** The PersistentVolumeClaim status fields that a kubelet may update. */
-const reportedOfClaims = ['allocatedResourceStatuses', 'allocatedResources', 'capacity', 'conditions']
+const kubeletClaimFields = ['allocatedResourceStatuses', 'allocatedResources', 'capacity', 'conditions']
 
 function claimProblem(node: string, attributes: Attributes): string | undefined {
   const { operation, subresource, object, oldObject } = attributes
@@ -200,7 +200,7 @@ function claimProblem(node: string, attributes: Attributes): string | undefined 
 function withoutReported(claim: KubeObject | undefined): unknown {
   const { resourceVersion: _version, managedFields: _managers, ...metadata } = claim?.metadata ?? {}
   const status = Object.entries(claim?.['status'] ?? {}).filter(
-    ([field]) => !reportedOfClaims.includes(field),
+    ([field]) => !kubeletClaimFields.includes(field),
   )
   return { ...claim, metadata, status: Object.fromEntries(status) }
 }

@@ -67,8 +67,8 @@ async function checkBinding(
   const { name = '', namespace = '' } = paramRef
   const verb = name === '' ? 'list' : 'get'
   // An empty namespace resolves to that of each request, so require access to all namespaces.
-  const place = { verb, namespace: namespace || '*', name }
-  if (await mayRead(parts, attributes, paramKind, place)) return
+  const target = { verb, namespace: namespace || '*', name }
+  if (await mayRead(parts, attributes, paramKind, target)) return
   const text = `user ${attributes.user.name} does not have "${verb}" permission on the object referenced by paramRef`
   throw refusal(attributes, 'spec.paramRef', text)
 }
@@ -78,7 +78,7 @@ async function mayRead(
   { kinds, authorizer }: ParameterAccessParts,
   { user }: Attributes,
   paramKind: ParamKind | undefined,
-  place: { readonly verb: string; readonly namespace: string; readonly name: string },
+  target: { readonly verb: string; readonly namespace: string; readonly name: string },
 ): Promise<boolean> {
   const words = (paramKind?.apiVersion ?? '').split('/')
   const version = words.at(-1) ?? ''
@@ -88,7 +88,7 @@ async function mayRead(
     ...{ user, isResource: true, subresource: '', path: '' },
     ...(paramKind ? { group, version } : { group: '*', version: '*' }),
     resource: known?.resource ?? '*',
-    ...place,
+    ...target,
   })
   return allowed
 }

@@ -47,7 +47,7 @@ export class MutationRounds {
   readonly memory = new Map<string, unknown>()
 
   /** Requests a second round. A plugin calls this after modifying the object. */
-  askForAnother(): void {
+  requestReinvocation(): void {
     this.#isAsked = true
   }
 

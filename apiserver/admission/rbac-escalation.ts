@@ -41,7 +41,7 @@ export function rbacEscalation(parts: EscalationParts): AdmissionPlugin {
       const { kind, object, oldObject, operation } = attributes
       if (kind.group !== rbacGroup || !object || operation === 'DELETE') return
       if (attributes.user.groups.includes(mastersGroup)) return
-      if (oldObject && isForCollectorOnly(object, oldObject)) return
+      if (oldObject && changesOnlyGcFields(object, oldObject)) return
       const isRole = kind.resource === 'roles' || kind.resource === 'clusterroles'
       if (isRole) await checkRole(parts, attributes, trusted<ClusterRole>(object))
       else await checkBinding(parts, attributes, trusted<RoleBinding>(object))
@@ -50,7 +50,7 @@ export function rbacEscalation(parts: EscalationParts): AdmissionPlugin {
 }
 
 /** Whether an update changes only owner references and finalizers. */
-export function isForCollectorOnly(object: KubeObject, oldObject: KubeObject): boolean {
+export function changesOnlyGcFields(object: KubeObject, oldObject: KubeObject): boolean {
   const rest = ({ metadata, ...fields }: KubeObject) => {
     const {
       finalizers: _f,
@@ -67,11 +67,11 @@ export function isForCollectorOnly(object: KubeObject, oldObject: KubeObject): b
 async function checkRole(parts: EscalationParts, attributes: Attributes, role: ClusterRole): Promise<void> {
   // `resourceNames` does not apply to creates.
   const name = attributes.operation === 'CREATE' ? '' : attributes.name
-  if (await may(parts, attributes, 'escalate', attributes.kind.resource, name)) return
-  await demandCover(parts, attributes, role.rules ?? [])
+  if (await isAuthorized(parts, attributes, 'escalate', attributes.kind.resource, name)) return
+  await confirmNoEscalation(parts, attributes, role.rules ?? [])
   const before = attributes.oldObject && trusted<ClusterRole>(attributes.oldObject)
-  if (!gathers(role) && !(before && gathers(before))) return
-  await demandCover(
+  if (!hasAggregationRule(role) && !(before && hasAggregationRule(before))) return
+  await confirmNoEscalation(
     parts,
     attributes,
     everything,
@@ -79,7 +79,7 @@ async function checkRole(parts: EscalationParts, attributes: Attributes, role: C
   )
 }
 
-function gathers(role: ClusterRole): boolean {
+function hasAggregationRule(role: ClusterRole): boolean {
   return (role.aggregationRule?.clusterRoleSelectors ?? []).length > 0
 }
 
@@ -91,14 +91,14 @@ async function checkBinding(
 ): Promise<void> {
   const { kind, name } = binding.roleRef
   const isNamespaced = kind === 'Role'
-  if (await may(parts, attributes, 'bind', isNamespaced ? 'roles' : 'clusterroles', name)) return
+  if (await isAuthorized(parts, attributes, 'bind', isNamespaced ? 'roles' : 'clusterroles', name)) return
   const target = anyKind(isNamespaced ? roles : clusterRoles)
   const role = await findObject(parts, target, attributes.namespace, name)
   if (!role) throw notFound(target, name)
-  await demandCover(parts, attributes, trusted<ClusterRole>(role).rules ?? [])
+  await confirmNoEscalation(parts, attributes, trusted<ClusterRole>(role).rules ?? [])
 }
 
-async function may(
+async function isAuthorized(
   parts: EscalationParts,
   attributes: Attributes,
   verb: string,
@@ -120,7 +120,7 @@ async function may(
   return decision.allowed
 }
 
-async function demandCover(
+async function confirmNoEscalation(
   parts: EscalationParts,
   attributes: Attributes,
   wanted: readonly PolicyRule[],

@@ -17,20 +17,20 @@ export interface Mutator {
 }
 
 /** State carried from the first round to the second. */
-class Progress {
+class ReinvocationState {
   /** The IDs of the mutators to reinvoke. */
   readonly due = new Set<string>()
-  readonly asked = new Set<string>()
+  readonly invoked = new Set<string>()
   last: KubeObject | undefined
 
   /** Marks every IfNeeded mutator called so far for reinvocation. */
   requireAll(): void {
-    for (const id of this.asked) this.due.add(id)
-    this.asked.clear()
+    for (const id of this.invoked) this.due.add(id)
+    this.invoked.clear()
   }
 }
 
-export async function mutateInTurn(
+export async function runMutators(
   pluginName: string,
   mutators: readonly Mutator[],
   { rounds }: Attributes,
@@ -38,8 +38,8 @@ export async function mutateInTurn(
 ): Promise<KubeObject> {
   if (mutators.length === 0) return given
   const before = rounds?.memory.get(pluginName)
-  const isSecondRound = before instanceof Progress
-  const progress = isSecondRound ? before : new Progress()
+  const isSecondRound = before instanceof ReinvocationState
+  const progress = isSecondRound ? before : new ReinvocationState()
   rounds?.memory.set(pluginName, progress)
   if (isSecondRound && !deepEqual(given, progress.last)) progress.requireAll()
   let object = given
@@ -50,9 +50,9 @@ export async function mutateInTurn(
     if (next !== object) {
       object = next
       progress.requireAll()
-      rounds?.askForAnother()
+      rounds?.requestReinvocation()
     }
-    if (reinvocationPolicy === 'IfNeeded') progress.asked.add(id)
+    if (reinvocationPolicy === 'IfNeeded') progress.invoked.add(id)
   }
   progress.last = object
   return object

@@ -21,7 +21,7 @@ import { listObjectsOf, type Lookup } from './lookup.ts'
 import type { AdmissionPlugin, Attributes } from './plugin.ts'
 
 /** The number of conflicts after which the write fails. */
-const racesMax = 30
+const conflictsMax = 30
 const kind = anyKind(resourceQuotas)
 /** Resources that expire automatically or are never persisted. */
 const uncounted = new Set(['events', 'bindings'])
@@ -34,7 +34,7 @@ const growing = new Set([
 ])
 
 export function resourceQuota(parts: Lookup & { readonly clock: Clock }): AdmissionPlugin {
-  const turns = new Turns()
+  const mutex = new KeyedMutex()
   return {
     name: 'ResourceQuota',
     async validate(attributes) {
@@ -43,13 +43,13 @@ export function resourceQuota(parts: Lookup & { readonly clock: Clock }): Admiss
       const quotas = await listObjectsOf(parts, kind, attributes.namespace)
       const names = quotas.flatMap(({ metadata }) => metadata.name ?? [])
       if (names.length === 0) return
-      await turns.take(attributes.namespace, () => spendAll(parts, attributes, names, charge))
+      await mutex.take(attributes.namespace, () => spendAll(parts, attributes, names, charge))
     },
   }
 }
 
 /** Serializes tasks per key, in FIFO order. */
-class Turns {
+class KeyedMutex {
   readonly #last = new Map<string, Promise<void>>()
 
   async take(key: string, work: () => Promise<void>): Promise<void> {
@@ -111,7 +111,7 @@ async function spend(lookup: Lookup, attributes: Attributes, spending: Spending)
   const { name, charge } = spending
   const key = objectKey(kind, attributes.namespace, name)
   let stored: StoredObject | undefined = spending.stored
-  for (let race = 0; race < racesMax; race += 1) {
+  for (let race = 0; race < conflictsMax; race += 1) {
     const next = stored && charged(attributes, stored, charge)
     if (!stored || !next) return
     const result = await lookup.storage.put(key, encodeForStore(next), stored.revision)

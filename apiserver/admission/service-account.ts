@@ -17,8 +17,8 @@ import { type AdmissionPlugin, type Attributes, isCore } from './plugin.ts'
 
 const defaultAccount = 'default'
 /** The default account is created asynchronously, so the lookup is retried for pods in a new namespace. */
-const defaultAccountLooks = 15
-const lookEveryMs = 100
+const lookupAttemptsMax = 15
+const lookupIntervalMs = 100
 const tokenMountPath = '/var/run/secrets/kubernetes.io/serviceaccount'
 const tokenVolumePrefix = 'kube-api-access-'
 const mountableAnnotation = 'kubernetes.io/enforce-mountable-secrets'
@@ -110,9 +110,9 @@ async function findAccount(
   attributes: Attributes,
   name: string,
 ): Promise<ServiceAccount> {
-  const looks = name === defaultAccount ? defaultAccountLooks : 1
+  const looks = name === defaultAccount ? lookupAttemptsMax : 1
   for (let look = 0; look < looks; look += 1) {
-    if (look > 0) await sleep(parts.clock, lookEveryMs)
+    if (look > 0) await sleep(parts.clock, lookupIntervalMs)
     const found = await findObject(parts, serviceAccounts, attributes.namespace, name)
     if (found) return found
   }
@@ -124,9 +124,9 @@ async function findAccount(
 }
 
 /** Adds the token volume and mounts it in every container that has no mount at that path. */
-export function withTokenMounts(spec: PodSpec, drawSuffix: () => string): PodSpec {
+export function withTokenMounts(spec: PodSpec, randomSuffix: () => string): PodSpec {
   const present = (spec.volumes ?? []).find((volume) => volume.name.startsWith(tokenVolumePrefix))
-  const name = present?.name ?? `${tokenVolumePrefix}${drawSuffix()}`
+  const name = present?.name ?? `${tokenVolumePrefix}${randomSuffix()}`
   let isUsed = false
   const mount = <C extends Pick<Container, 'volumeMounts'>>(container: C): C => {
     const mounts = container.volumeMounts ?? []

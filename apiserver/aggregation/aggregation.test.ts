@@ -55,17 +55,17 @@ async function started() {
 }
 
 /** Starts an extension server that serves discovery and echoes all other requests. */
-async function answerFor(world: ServerWorld, asked: HttpRequest[], told: object = resources): Promise<void> {
+async function startExtensionServer(world: ServerWorld, received: HttpRequest[], discovery: object = resources): Promise<void> {
   await world.settle(
     world.platformOn(podAddress).network.listenHttp({
       address: { host: podAddress, port: 8443 },
       tls: world.identity('meters.default.svc'),
       handler: {
         request: async (http) => {
-          asked.push(http)
+          received.push(http)
           const body =
             http.url === path || http.url === '/openapi/v2'
-              ? JSON.stringify(told)
+              ? JSON.stringify(discovery)
               : `${http.method} ${http.url} ${new TextDecoder().decode(await readBody(http.body))}`
           return { status: 200, headers: { 'content-type': 'application/json' }, body }
         },
@@ -84,8 +84,8 @@ async function condition(world: ServerWorld) {
 
 void t.test('requests are proxied with the user in headers', async (t) => {
   const world = await started()
-  const asked: HttpRequest[] = []
-  await answerFor(world, asked)
+  const received: HttpRequest[] = []
+  await startExtensionServer(world, received)
   await world.world.run(2_000)
   t.match(await condition(world), { type: 'Available', status: 'True', reason: 'Passed' })
   const answer = await world.call('POST', `${path}/namespaces/default/meters?dryRun=All`, 'body', {
@@ -94,7 +94,7 @@ void t.test('requests are proxied with the user in headers', async (t) => {
     groups: ['system:masters', 'readers'],
   })
   t.equal(answer.text, `POST ${path}/namespaces/default/meters?dryRun=All body`)
-  const { headers = {} } = asked.at(-1) ?? {}
+  const { headers = {} } = received.at(-1) ?? {}
   t.match(headers, { 'x-remote-user': 'jane', 'x-remote-group': /system:masters, readers/ })
   t.notOk('authorization' in headers, 'credentials are not forwarded')
   t.equal(
@@ -106,7 +106,7 @@ void t.test('requests are proxied with the user in headers', async (t) => {
 
 void t.test('discovery includes aggregated resources', async (t) => {
   const world = await started()
-  await answerFor(world, [])
+  await startExtensionServer(world, [])
   await world.world.run(2_000)
   const groups = await world.call('GET', '/apis')
   t.match(groups.text, /"groupVersion":"metrics.example.com\/v1beta1"/)
@@ -149,7 +149,7 @@ void t.test('an unreachable server causes 503 and an Available condition with th
 
 void t.test('a malformed response from an extension server does not break discovery', async (t) => {
   const world = await started()
-  await answerFor(world, [], { resources: [{ name: 'meters' }] })
+  await startExtensionServer(world, [], { resources: [{ name: 'meters' }] })
   await world.world.run(2_000)
   t.match(await condition(world), { status: 'False', message: /the response is not an APIResourceList/ })
   const accept = 'application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList'
@@ -164,7 +164,7 @@ void t.test('OpenAPI merges aggregated paths and types without replacing local o
     paths: { [`${path}/meters`]: {}, '/elsewhere': {} },
     definitions: { Meter: { type: 'object' }, [pod]: { type: 'string' } },
   }
-  await answerFor(world, [], { ...resources, ...own })
+  await startExtensionServer(world, [], { ...resources, ...own })
   await world.world.run(2_000)
   const { paths = {}, definitions } = (await world.call('GET', '/openapi/v2')).json
   t.match(definitions, { Meter: { type: 'object' }, [pod]: { type: 'object' } })
@@ -179,7 +179,7 @@ void t.test('OpenAPI merges aggregated paths and types without replacing local o
 
 void t.test('a group appears in discovery as soon as it has served a request', async (t) => {
   const world = await started()
-  await answerFor(world, [])
+  await startExtensionServer(world, [])
   t.notMatch((await world.call('GET', '/apis')).text, 'metrics.example.com')
   t.equal((await world.call('GET', `${path}/meters`)).status, 200)
   t.match((await world.call('GET', '/apis')).text, 'metrics.example.com')
@@ -189,7 +189,7 @@ void t.test('a group appears in discovery as soon as it has served a request', a
 void t.test('a bearer token in a WebSocket subprotocol is not forwarded', async (t) => {
   const world = await started()
   const received: HttpRequest[] = []
-  await answerFor(world, received)
+  await startExtensionServer(world, received)
   await world.world.run(2_000)
   const url = `${path}/namespaces/default/meters/a/console`
   const headers = { 'sec-websocket-protocol': 'base64url.bearer.authorization.k8s.io.YWJj, console' }

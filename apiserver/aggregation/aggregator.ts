@@ -33,10 +33,10 @@ import type { RegistryParts } from '../registry/registry-parts.ts'
 import { updateObject } from '../registry/update.ts'
 import { kindPrefix } from '../storage/keys.ts'
 import { type ResolveService, ServiceUnreachable } from '../webhooks/service-address.ts'
-import { headersBack, headersOn } from '../forwarded-headers.ts'
+import { proxyResponseHeaders, proxyRequestHeaders } from '../forwarded-headers.ts'
 import {
   availability,
-  type Finding,
+  type CheckResult,
   parseOpenApi,
   parseResources,
   type RemoteApi,
@@ -63,12 +63,12 @@ export interface RemoteDiscovery {
 const kind = anyKind(apiServices)
 const prefix = kindPrefix(kind)
 const self: User = { name: 'system:apiserver', uid: '', groups: ['system:masters'], extra: {} }
-const turnMs = 1_000
+const pollMs = 1_000
 const recheckMs = 30_000
 const checkTimeoutMs = 5_000
 const connectTimeoutMs = 5_000
 
-interface Known {
+interface ApiState {
   readonly api: RemoteApi
   readonly client: HttpClient
   /** Undefined until the server has responded. */
@@ -80,7 +80,7 @@ interface Known {
 export class Aggregator {
   readonly #parts: AggregatorParts
   /** Keyed by `group/version`. */
-  readonly #known = new Map<string, Known>()
+  readonly #known = new Map<string, ApiState>()
   readonly #outages: Counter
   #revision = 0
   #version = 0
@@ -117,11 +117,11 @@ export class Aggregator {
   /** Fetches the extension servers' OpenAPI v2 documents on demand, and caches them for 30 seconds. */
   async openApiV2(signal: AbortSignal): Promise<readonly RemoteOpenApi[]> {
     await this.#parts.cachers.for(kind).waitFor(0, checkTimeoutMs, signal)
-    this.#take()
+    this.#sync()
     const nowMs = this.#parts.platform.clock.monotonicMs()
     const documents = [...this.#known.values()].map((known) => {
       if (known.openApi === undefined || nowMs - known.openApi.askedAtMs >= recheckMs)
-        known.openApi = { askedAtMs: nowMs, document: this.#askOpenApi(known) }
+        known.openApi = { askedAtMs: nowMs, document: this.#fetchOpenApi(known) }
       return known.openApi.document
     })
     return (await Promise.all(documents)).flatMap((document) => document ?? [])
@@ -129,7 +129,7 @@ export class Aggregator {
 
   /** Returns the extension API that serves a path, or undefined if the path is local. */
   find(path: string): RemoteApi | undefined {
-    this.#take()
+    this.#sync()
     if (this.#known.size === 0) return undefined
     const segments = path.split('/')
     const [, root, group, version] = segments[1] === 'openapi' ? segments.slice(2) : segments
@@ -145,7 +145,7 @@ export class Aggregator {
       const response = await client.request({
         method: http.method,
         url: `https://${formatAddress(address)}${http.url}`,
-        headers: headersOn(http.headers, user, serverNameOf(api)),
+        headers: proxyRequestHeaders(http.headers, user, serverNameOf(api)),
         ...(body.length === 0 ? {} : { body }),
         signal,
       })
@@ -153,7 +153,7 @@ export class Aggregator {
       // poll.
       const known = this.#known.get(`${api.group}/${api.version}`)
       if (known && known.resources === undefined && response.status < 300) await this.#tryCheck(known, signal)
-      return { status: response.status, headers: headersBack(response.headers), body: response.body }
+      return { status: response.status, headers: proxyResponseHeaders(response.headers), body: response.body }
     } catch (error) {
       signal.throwIfAborted()
       throw unavailable(api, messageOf(error))
@@ -169,13 +169,13 @@ export class Aggregator {
         method: http.method,
         url: `https://${formatAddress(address)}${http.url}`,
         headers: {
-          ...headersOn(http.headers, user, serverNameOf(api)),
+          ...proxyRequestHeaders(http.headers, user, serverNameOf(api)),
           connection: 'Upgrade',
           upgrade: http.headers['upgrade'] ?? '',
         },
         signal,
       })
-      if (!('connection' in response)) return { ...response, headers: headersBack(response.headers) }
+      if (!('connection' in response)) return { ...response, headers: proxyResponseHeaders(response.headers) }
       const { connection } = response
       return { status: 101, headers: response.headers, serve: (own) => joinConnections(own, connection) }
     } catch (error) {
@@ -188,8 +188,8 @@ export class Aggregator {
   async run(signal: AbortSignal): Promise<void> {
     const { clock } = this.#parts.platform
     while (!signal.aborted) {
-      await sleep(clock, turnMs, signal)
-      this.#take()
+      await sleep(clock, pollMs, signal)
+      this.#sync()
       const nowMs = clock.monotonicMs()
       const due = [...this.#known.values()].filter(
         ({ resources, checkedAtMs }) => resources === undefined || nowMs - checkedAtMs >= recheckMs,
@@ -204,7 +204,7 @@ export class Aggregator {
   }
 
   /** Syncs the known APIServices with the watch cache. */
-  #take(): void {
+  #sync(): void {
     const cacher = this.#parts.cachers.for(kind)
     if (!cacher.isReady || cacher.revision === this.#revision) return
     this.#revision = cacher.revision
@@ -241,7 +241,7 @@ export class Aggregator {
     }
   }
 
-  async #tryCheck(known: Known, signal: AbortSignal): Promise<void> {
+  async #tryCheck(known: ApiState, signal: AbortSignal): Promise<void> {
     try {
       await this.#check(known, signal)
     } catch (error) {
@@ -253,19 +253,19 @@ export class Aggregator {
     }
   }
 
-  async #check(known: Known, signal: AbortSignal): Promise<void> {
+  async #check(known: ApiState, signal: AbortSignal): Promise<void> {
     const { clock } = this.#parts.platform
     known.checkedAtMs = clock.monotonicMs()
     const before = known.resources
-    const finding = await this.#ask(known, signal)
+    const checkResult = await this.#fetchDiscovery(known, signal)
     if (JSON.stringify(before) !== JSON.stringify(known.resources)) this.#version += 1
-    if (before !== undefined && !finding.isAvailable)
-      this.#outages.add(1, { name: known.api.name, reason: finding.reason })
-    await this.#report(known.api.name, finding)
+    if (before !== undefined && !checkResult.isAvailable)
+      this.#outages.add(1, { name: known.api.name, reason: checkResult.reason })
+    await this.#report(known.api.name, checkResult)
   }
 
   /** Fetches the group version's discovery document. Rejects only if the signal aborts. */
-  async #ask(known: Known, signal: AbortSignal): Promise<Finding> {
+  async #fetchDiscovery(known: ApiState, signal: AbortSignal): Promise<CheckResult> {
     const { api } = known
     const path = `/apis/${api.group}/${api.version}`
     let address: Address
@@ -287,7 +287,7 @@ export class Aggregator {
     }
   }
 
-  async #askOpenApi(known: Known): Promise<RemoteOpenApi | undefined> {
+  async #fetchOpenApi(known: ApiState): Promise<RemoteOpenApi | undefined> {
     const { api } = known
     try {
       const address = await this.#parts.resolve(api.service)
@@ -301,12 +301,12 @@ export class Aggregator {
     }
   }
 
-  #get({ api, client }: Known, url: string, parent?: AbortSignal): Promise<string> {
+  #get({ api, client }: ApiState, url: string, parent?: AbortSignal): Promise<string> {
     const { clock } = this.#parts.platform
     return withDeadline(
       { clock, timeoutMs: checkTimeoutMs, attempted: `GET ${url}`, parent },
       async (signal) => {
-        const headers = headersOn({ accept: 'application/json' }, self, serverNameOf(api))
+        const headers = proxyRequestHeaders({ accept: 'application/json' }, self, serverNameOf(api))
         const response = await client.request({ method: 'GET', url, headers, signal })
         const body = new TextDecoder().decode(await readBody(response.body))
         if (response.status !== 200) throw new Error(`bad status from ${url}: ${response.status}`)
@@ -315,7 +315,7 @@ export class Aggregator {
     )
   }
 
-  async #report(name: string, finding: Finding): Promise<void> {
+  async #report(name: string, checkResult: CheckResult): Promise<void> {
     const now = formatTime(this.#parts.platform.clock.wallMs())
     const scope = {
       kind,
@@ -331,7 +331,7 @@ export class Aggregator {
       await updateObject(this.#parts.registry, scope, name, {
         apply: (current) => {
           const { status } = asKind('APIService', current)
-          const next = availability(status, finding, now)
+          const next = availability(status, checkResult, now)
           return next === status ? current : { ...current, status: next }
         },
       })

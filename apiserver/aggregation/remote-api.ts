@@ -90,19 +90,19 @@ export function parseOpenApi({ group, version }: RemoteApi, text: string): Remot
 }
 
 /** The result of an availability check. */
-export type Finding =
+export type CheckResult =
   | { readonly isAvailable: true }
   | { readonly isAvailable: false; readonly reason: string; readonly message: string }
 
 /** Computes the status for a check result. Returns the same reference if nothing changed. */
 export function availability(
   status: APIService['status'],
-  finding: Finding,
+  checkResult: CheckResult,
   now: string,
 ): APIService['status'] {
-  const wanted = finding.isAvailable
+  const wanted = checkResult.isAvailable
     ? { type: 'Available', status: 'True', reason: 'Passed', message: 'all checks passed' }
-    : { type: 'Available', status: 'False', reason: finding.reason, message: finding.message }
+    : { type: 'Available', status: 'False', reason: checkResult.reason, message: checkResult.message }
   const others = (status?.conditions ?? []).filter(({ type }) => type !== wanted.type)
   const present = status?.conditions?.find(({ type }) => type === wanted.type)
   if (

@@ -19,7 +19,7 @@ import type { User } from '../authn/user.ts'
 import { followBody } from '../pipeline/follow-body.ts'
 import { isLongRunning } from '../pipeline/long-running.ts'
 import type { RequestInfo } from '../pipeline/request-info.ts'
-import { type AuditPolicy, judge, levels, type Stage, type Verdict, withoutManagedFields } from './policy.ts'
+import { type AuditPolicy, evaluatePolicy, levels, type Stage, type AuditDecision, withoutManagedFields } from './policy.ts'
 
 /** Parsing a larger body would block the event loop, so it is omitted and the event is marked truncated. */
 const objectBytesMax = 256 * 1024
@@ -66,9 +66,9 @@ export class Auditor {
 
   /** Starts auditing a request. Returns undefined if the policy excludes it. */
   begin(request: Audited): AuditRecord | undefined {
-    const verdict = judge(this.#parts.policy, request.info, request.user)
-    if (verdict.level === 'None') return undefined
-    return new AuditRecord(request, verdict, this.#parts.clock, (event) => {
+    const decision = evaluatePolicy(this.#parts.policy, request.info, request.user)
+    if (decision.level === 'None') return undefined
+    return new AuditRecord(request, decision, this.#parts.clock, (event) => {
       this.#events.add(1)
       for (const sink of this.#parts.sinks) sink.write(event)
     })
@@ -84,16 +84,16 @@ export class AuditRecord {
   /** Set by authorization and admission, for example `authorization.k8s.io/decision`. */
   readonly annotations: Record<string, string> = {}
   readonly #request: Audited
-  readonly #verdict: Verdict
+  readonly #decision: AuditDecision
   readonly #clock: Clock
   readonly #write: (event: AuditEvent) => void
   readonly #receivedMs: number
   #impersonated: User | undefined
   #object: unknown
 
-  constructor(request: Audited, verdict: Verdict, clock: Clock, write: (event: AuditEvent) => void) {
+  constructor(request: Audited, decision: AuditDecision, clock: Clock, write: (event: AuditEvent) => void) {
     this.#request = request
-    this.#verdict = verdict
+    this.#decision = decision
     this.#clock = clock
     this.#write = write
     this.#receivedMs = clock.wallMs()
@@ -122,17 +122,17 @@ export class AuditRecord {
   }
 
   #wants(level: (typeof levels)[number]): boolean {
-    return levels.indexOf(this.#verdict.level) >= levels.indexOf(level)
+    return levels.indexOf(this.#decision.level) >= levels.indexOf(level)
   }
 
   #log(stage: Stage, more: Readonly<Record<string, unknown>>): void {
-    if (this.#verdict.omitStages.includes(stage)) return
+    if (this.#decision.omitStages.includes(stage)) return
     const { http, info, auditId, user } = this.#request
     const isPastBody = stage !== 'RequestReceived'
     this.#write({
       kind: 'Event',
       apiVersion: 'audit.k8s.io/v1',
-      level: this.#verdict.level,
+      level: this.#decision.level,
       auditID: auditId,
       stage,
       requestURI: http.url,
@@ -193,7 +193,7 @@ export class AuditRecord {
     }
     try {
       const value = valueOf(body, mediaType)
-      return this.#verdict.omitManagedFields ? withoutManagedFields(value) : value
+      return this.#decision.omitManagedFields ? withoutManagedFields(value) : value
     } catch {
       return undefined // The response already reports the malformed body.
     }

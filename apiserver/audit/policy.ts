@@ -37,14 +37,14 @@ export interface AuditPolicy {
 }
 
 /** The audit settings for one request. */
-export interface Verdict {
+export interface AuditDecision {
   readonly level: Level
   readonly omitStages: readonly Stage[]
   readonly omitManagedFields: boolean
 }
 
 const nestingMax = 100
-const unseen: Verdict = { level: 'None', omitStages: [], omitManagedFields: false }
+const notAudited: AuditDecision = { level: 'None', omitStages: [], omitManagedFields: false }
 
 /** @throws Error naming the invalid field */
 export function parseAuditPolicy(text: string): AuditPolicy {
@@ -108,8 +108,8 @@ function memberList<T extends string>(
 }
 
 /** Returns the audit settings for a request. A request that matches no rule is not audited. */
-export function judge({ rules }: AuditPolicy, info: RequestInfo, user: User | undefined): Verdict {
-  return rules.find((rule) => matches(rule, info, user)) ?? unseen
+export function evaluatePolicy({ rules }: AuditPolicy, info: RequestInfo, user: User | undefined): AuditDecision {
+  return rules.find((rule) => matches(rule, info, user)) ?? notAudited
 }
 
 function allows(wanted: readonly string[], value: string | undefined): boolean {
@@ -135,9 +135,9 @@ function matchesPath(pattern: string, path: string): boolean {
 
 function matchesResource(
   { group, resources, resourceNames }: GroupResources,
-  { group: asked, resource, subresource, name }: RequestInfo,
+  { group: requestGroup, resource, subresource, name }: RequestInfo,
 ): boolean {
-  if (group !== asked) return false
+  if (group !== requestGroup) return false
   if (resources.length === 0) return true
   if (!allows(resourceNames, name)) return false
   const whole = subresource === '' ? resource : `${resource}/${subresource}`

@@ -7,7 +7,7 @@
 import { listAt, objectAt, textAt } from '../../api/meta/file-fields.ts'
 import { configurationOf } from '../configuration-file.ts'
 import type { ClaimMappings, ClaimRule, ClaimSource } from './claims.ts'
-import type { IssuerConfig } from './foreign-tokens.ts'
+import type { IssuerConfig } from './oidc-tokens.ts'
 
 export interface AuthenticationConfiguration {
   readonly issuers: readonly IssuerConfig[]
@@ -29,8 +29,8 @@ export function parseAuthenticationConfiguration(
   const issuers = listAt(root['jwt'], 'jwt').map((item, index) => issuerAt(item, `jwt[${index}]`, ownIssuer))
   if (issuers.length > issuersMax) throw new Error(`jwt: at most ${issuersMax} issuers`)
   const urls = issuers.flatMap(({ issuer }) => [issuer.url, issuer.discoveryURL].filter(Boolean))
-  const twice = urls.find((url, index) => urls.indexOf(url) < index)
-  if (twice !== undefined) throw new Error(`jwt: ${twice} is duplicated`)
+  const duplicate = urls.find((url, index) => urls.indexOf(url) < index)
+  if (duplicate !== undefined) throw new Error(`jwt: ${duplicate} is duplicated`)
   const anonymous = root['anonymous']
   return { issuers, ...(anonymous === undefined ? {} : { anonymousPaths: anonymousAt(anonymous) }) }
 }
@@ -62,14 +62,14 @@ function issuerAt(value: unknown, at: string, ownIssuer: string): IssuerConfig {
       ruleAt(item, `${at}.${field}[${index}]`, allowed),
     )
   return {
-    issuer: placeAt(fields['issuer'], `${at}.issuer`, ownIssuer),
+    issuer: locationAt(fields['issuer'], `${at}.issuer`, ownIssuer),
     claimValidationRules: rules('claimValidationRules', ['claim', 'requiredValue', 'expression', 'message']),
     claimMappings: mappingsAt(fields['claimMappings'], `${at}.claimMappings`),
     userValidationRules: rules('userValidationRules', ['expression', 'message']),
   }
 }
 
-function placeAt(value: unknown, at: string, ownIssuer: string): IssuerConfig['issuer'] {
+function locationAt(value: unknown, at: string, ownIssuer: string): IssuerConfig['issuer'] {
   const fields = objectAt(value, at, [
     'url',
     'discoveryURL',
@@ -102,14 +102,14 @@ function placeAt(value: unknown, at: string, ownIssuer: string): IssuerConfig['i
 function mappingsAt(value: unknown, at: string): ClaimMappings {
   const fields = objectAt(value, at, ['username', 'groups', 'uid', 'extra'])
   const extra = listAt(fields['extra'], `${at}.extra`).map((item, index) => {
-    const place = `${at}.extra[${index}]`
-    const { key, valueExpression } = objectAt(item, place, ['key', 'valueExpression'])
-    const name = textAt(key, `${place}.key`)
+    const fieldPath = `${at}.extra[${index}]`
+    const { key, valueExpression } = objectAt(item, fieldPath, ['key', 'valueExpression'])
+    const name = textAt(key, `${fieldPath}.key`)
     if (!/^[a-z0-9.-]+\.[a-z0-9.-]+\/[a-z0-9._~-]+$/.test(name) || /(^|\.)(kubernetes|k8s)\.io\//.test(name))
       throw new Error(
-        `${place}.key: must be a lower-case path prefixed with your own domain, such as example.com/role`,
+        `${fieldPath}.key: must be a lower-case path prefixed with your own domain, such as example.com/role`,
       )
-    return { key: name, valueExpression: textAt(valueExpression, `${place}.valueExpression`) }
+    return { key: name, valueExpression: textAt(valueExpression, `${fieldPath}.valueExpression`) }
   })
   const source = (field: string, hasPrefix: boolean) =>
     fields[field] === undefined ? undefined : sourceAt(fields[field], `${at}.${field}`, hasPrefix)

@@ -2,7 +2,7 @@ import t from 'tap'
 import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import { type CallOptions, ServerWorld } from '../server.fixture.ts'
 import type { AuthenticationOptions } from './catalog.ts'
-import { parseTokenFile } from './plain-tokens.ts'
+import { parseTokenFile } from './opaque-tokens.ts'
 import { webSocketToken } from './web-socket-token.ts'
 
 const who = '/apis/authentication.k8s.io/v1/selfsubjectreviews'

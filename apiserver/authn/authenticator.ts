@@ -17,7 +17,7 @@ import { anonymous, authenticated, type User } from './user.ts'
 import { webSocketToken } from './web-socket-token.ts'
 
 /** The authenticated user, and the intersection of the requested audiences with the token's. */
-export interface TokenVerdict {
+export interface TokenResult {
   readonly user: User
   readonly audiences: readonly string[]
 }
@@ -28,7 +28,7 @@ export interface TokenAuthenticator {
    * audiences.
    * @throws StoreError
    */
-  authenticate(token: string, audiences: readonly string[]): Promise<TokenVerdict | undefined>
+  authenticate(token: string, audiences: readonly string[]): Promise<TokenResult | undefined>
 }
 
 export interface AuthenticatorParts {

@@ -6,9 +6,9 @@ import type { Network, TlsIdentity } from '../../platform/network.ts'
 import type { ObjectStorage } from '../storage/object-storage.ts'
 import { Webhook, type WebhookConfig } from '../webhook.ts'
 import type { AuthenticatorParts, TokenAuthenticator } from './authenticator.ts'
-import { type ForeignTokens, foreignTokens, type IssuerConfig } from './foreign-tokens.ts'
+import { type OidcTokens, oidcTokens, type IssuerConfig } from './oidc-tokens.ts'
 import { FrontProxy, type FrontProxyConfig } from './front-proxy.ts'
-import { bootstrapTokens, fileTokens, forApiServer, parseTokenFile, unionOf } from './plain-tokens.ts'
+import { bootstrapTokens, fileTokens, forApiServer, parseTokenFile, unionOf } from './opaque-tokens.ts'
 import { webhookTokens } from './webhook-tokens.ts'
 
 /** Client certificates and ServiceAccount tokens are always enabled. Must be serializable. */
@@ -42,8 +42,8 @@ export function createAuthentication(
   options: AuthenticationOptions,
 ): AuthenticatorParts {
   const { tokenFile, hasBootstrapTokens, issuers = [], anonymousPaths = 'all' } = options
-  const own = (userOf: ForeignTokens['userOf']) => forApiServer(parts.apiAudiences, userOf)
-  const foreign = issuers.length === 0 ? undefined : foreignTokens(parts, issuers)
+  const own = (userOf: OidcTokens['userOf']) => forApiServer(parts.apiAudiences, userOf)
+  const foreign = issuers.length === 0 ? undefined : oidcTokens(parts, issuers)
   const webhook = options.webhook && new Webhook(parts, options.webhook)
   const cacheTtlMs = options.webhook?.cacheTtlMs ?? 0
   parts.signal.addEventListener('abort', () => {

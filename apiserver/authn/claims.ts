@@ -55,7 +55,7 @@ export function compileClaims(config: ClaimConfig): ReadUser {
   }))
   const userRules = (config.userValidationRules ?? []).map((rule) => expressionRule(rule, 'user'))
   return (claims) => {
-    for (const demand of rules) demand(claims)
+    for (const validate of rules) validate(claims)
     const user: User = {
       name: readName(claims),
       uid: readUid(claims),
@@ -66,14 +66,14 @@ export function compileClaims(config: ClaimConfig): ReadUser {
     }
     if (user.name === '') throw new Error('the username is empty')
     const { name, ...rest } = user
-    for (const demand of userRules) demand({ username: name, ...rest })
+    for (const validate of userRules) validate({ username: name, ...rest })
     return user
   }
 }
 
-type Demand = (value: Claims) => void
+type Validator = (value: Claims) => void
 
-function claimRule(rule: ClaimRule): Demand {
+function claimRule(rule: ClaimRule): Validator {
   const { claim, requiredValue = '' } = rule
   if (claim === undefined) return expressionRule(rule, 'claims')
   return (claims) => {
@@ -84,15 +84,15 @@ function claimRule(rule: ClaimRule): Demand {
   }
 }
 
-function expressionRule({ expression = '', message }: ClaimRule, variable: 'claims' | 'user'): Demand {
-  const program = program1(expression, variable, [bool])
+function expressionRule({ expression = '', message }: ClaimRule, variable: 'claims' | 'user'): Validator {
+  const program = compileWithVariable(expression, variable, [bool])
   return (value) => {
     if (evaluate(program, variable, value) !== true)
       throw new Error(message || `the expression ${JSON.stringify(expression)} is not true`)
   }
 }
 
-function program1(expression: string, variable: string, resultTypes: readonly CelType[]): Program {
+function compileWithVariable(expression: string, variable: string, resultTypes: readonly CelType[]): Program {
   return compile(expression, { variables: new Map([[variable, mapOf(string, dyn)]]), resultTypes })
 }
 
@@ -115,7 +115,7 @@ function nameReader(source: ClaimSource): ReadText {
 }
 
 function textReader({ claim, prefix = '', expression }: ClaimSource, what: string): ReadText {
-  const program = expression === undefined ? undefined : program1(expression, 'claims', textTypes)
+  const program = expression === undefined ? undefined : compileWithVariable(expression, 'claims', textTypes)
   return (claims) => {
     const value = program ? evaluate(program, 'claims', claims) : claims[claim ?? '']
     if (typeof value !== 'string' || value === '')
@@ -126,7 +126,7 @@ function textReader({ claim, prefix = '', expression }: ClaimSource, what: strin
 
 /** Accepts a string or a list of strings. A missing claim yields an empty list. */
 function listReader({ claim, prefix = '', expression }: ClaimSource): ReadList {
-  const program = expression === undefined ? undefined : program1(expression, 'claims', listTypes)
+  const program = expression === undefined ? undefined : compileWithVariable(expression, 'claims', listTypes)
   return (claims) => {
     const value = program ? evaluate(program, 'claims', claims) : claims[claim ?? '']
     if (value === undefined || value === null || value === '') return []

@@ -28,14 +28,14 @@ interface Key {
 
 export class IssuerKeys {
   readonly #parts: { readonly clock: Clock; readonly crypto: Crypto; readonly http: HttpClient }
-  readonly #place: IssuerLocation
+  readonly #location: IssuerLocation
   #keys: readonly Key[] = []
   #fetchedMs: number | undefined
   #pending: Promise<void> | undefined
 
-  constructor(parts: { clock: Clock; crypto: Crypto; http: HttpClient }, place: IssuerLocation) {
+  constructor(parts: { clock: Clock; crypto: Crypto; http: HttpClient }, location: IssuerLocation) {
     this.#parts = parts
-    this.#place = place
+    this.#location = location
   }
 
   /** Verifies a token's signature. @throws Error if the keys cannot be fetched */
@@ -58,7 +58,7 @@ export class IssuerKeys {
 
   async #fetch(): Promise<void> {
     this.#fetchedMs = this.#parts.clock.monotonicMs()
-    const { url, discoveryUrl } = this.#place
+    const { url, discoveryUrl } = this.#location
     const discovery = discoveryUrl ?? `${url.replace(/\/$/, '')}/.well-known/openid-configuration`
     const document = await this.#get(discovery)
     const issuer = fieldOf(document, 'issuer')
@@ -86,7 +86,7 @@ export class IssuerKeys {
       async (signal) => {
         const response = await this.#parts.http.request({ method: 'GET', url, signal })
         const text = new TextDecoder().decode(await readBody(response.body, documentBytesMax))
-        if (response.status !== 200) throw new Error(`${url} answered ${response.status}`)
+        if (response.status !== 200) throw new Error(`${url} returned HTTP ${response.status}`)
         return JSON.parse(text)
       },
     )

@@ -96,8 +96,8 @@ void t.test('deleting the bound object or recreating the ServiceAccount revokes 
 
 void t.test('a token is valid only for audiences that were both issued and requested', async (t) => {
   const { tokens, spec } = setUp()
-  const audiencesOf = async (issued: readonly string[], asked: readonly string[]) =>
-    (await tokens.authenticate(tokens.issue({ ...spec, audiences: issued }).token, asked))?.audiences
+  const audiencesOf = async (issued: readonly string[], requested: readonly string[]) =>
+    (await tokens.authenticate(tokens.issue({ ...spec, audiences: issued }).token, requested))?.audiences
   t.same(await audiencesOf(['vault'], ['vault', 'other']), ['vault'])
   t.same(await audiencesOf(['vault', 'bank'], ['other', 'bank', 'vault']), ['bank', 'vault'])
   t.same(await audiencesOf([], []), [issuer, 'api'])

@@ -12,7 +12,7 @@ import { type Clock, parseTime } from '../../platform/clock.ts'
 import type { Crypto } from '../../platform/crypto.ts'
 import { type Claims, keyIdOf, signJwt, verifyJwt } from '../../platform/jwt.ts'
 import { type Random, uuid } from '../../platform/random.ts'
-import type { TokenAuthenticator, TokenVerdict } from './authenticator.ts'
+import type { TokenAuthenticator, TokenResult } from './authenticator.ts'
 import { serviceAccountUserName, type User } from './user.ts'
 
 /**
@@ -21,12 +21,12 @@ import { serviceAccountUserName, type User } from './user.ts'
  */
 const injectedSeconds = 3_607
 const extendedSeconds = 365 * 24 * 3_600
-const verdictTtlMs = 10_000
-const verdictsMax = 1_000
+const cacheTtlMs = 10_000
+const cacheSizeMax = 1_000
 /** The tolerated clock skew. */
 const leewaySeconds = 10
 /** How long tokens stay valid after the bound object's `deletionTimestamp`. */
-const farewellMs = 60_000
+const deletionGraceMs = 60_000
 
 /** The issuer and claim names of legacy Secret-based tokens. */
 const legacyIssuer = 'kubernetes/serviceaccount'
@@ -74,9 +74,9 @@ export class ServiceAccountTokens implements TokenAuthenticator {
   readonly #platform: { readonly clock: Clock; readonly crypto: Crypto; readonly random: Random }
   readonly #keys: TokenKeys
   readonly #objects: BoundObjects
-  readonly #verdicts = new Map<
+  readonly #cache = new Map<
     string,
-    { readonly verdict: TokenVerdict | undefined; readonly untilMs: number }
+    { readonly verdict: TokenResult | undefined; readonly untilMs: number }
   >()
   #keyId: string | undefined
 
@@ -138,31 +138,31 @@ export class ServiceAccountTokens implements TokenAuthenticator {
   }
 
   /** Whether tokens bound to this object are still valid. */
-  isGoodFor(object: KubeObject): boolean {
+  isValidBinding(object: KubeObject): boolean {
     const deletion = object.metadata.deletionTimestamp
-    return deletion === undefined || this.#platform.clock.wallMs() < (parseTime(deletion) ?? 0) + farewellMs
+    return deletion === undefined || this.#platform.clock.wallMs() < (parseTime(deletion) ?? 0) + deletionGraceMs
   }
 
-  async authenticate(token: string, audiences: readonly string[]): Promise<TokenVerdict | undefined> {
+  async authenticate(token: string, audiences: readonly string[]): Promise<TokenResult | undefined> {
     const nowMs = this.#platform.clock.monotonicMs()
     const key = `${audiences.join(' ')} ${token}`
-    const known = this.#verdicts.get(key)
+    const known = this.#cache.get(key)
     if (known && nowMs < known.untilMs) return known.verdict
     const verdict = await this.#verify(token, audiences)
     this.#remember(key, verdict, nowMs)
     return verdict
   }
 
-  #remember(key: string, verdict: TokenVerdict | undefined, nowMs: number): void {
-    this.#verdicts.delete(key)
-    this.#verdicts.set(key, { verdict, untilMs: nowMs + verdictTtlMs })
-    for (const oldest of this.#verdicts.keys()) {
-      if (this.#verdicts.size <= verdictsMax) break
-      this.#verdicts.delete(oldest)
+  #remember(key: string, verdict: TokenResult | undefined, nowMs: number): void {
+    this.#cache.delete(key)
+    this.#cache.set(key, { verdict, untilMs: nowMs + cacheTtlMs })
+    for (const oldest of this.#cache.keys()) {
+      if (this.#cache.size <= cacheSizeMax) break
+      this.#cache.delete(oldest)
     }
   }
 
-  async #verify(token: string, audiences: readonly string[]): Promise<TokenVerdict | undefined> {
+  async #verify(token: string, audiences: readonly string[]): Promise<TokenResult | undefined> {
     const claims = verifyJwt(
       this.#platform.crypto,
       { method: 'RS256', publicKeys: this.#keys.publicKeys },
@@ -192,7 +192,7 @@ export class ServiceAccountTokens implements TokenAuthenticator {
     claims: Claims,
     token: string,
     audiences: readonly string[],
-  ): Promise<TokenVerdict | undefined> {
+  ): Promise<TokenResult | undefined> {
     const shared = this.#keys.audiences.filter(
       (audience) => audiences.length === 0 || audiences.includes(audience),
     )
@@ -204,7 +204,7 @@ export class ServiceAccountTokens implements TokenAuthenticator {
     if (claims['sub'] !== serviceAccountUserName(namespace, name) || secretName === '') return undefined
     if (!(await this.#isAlive('ServiceAccount', namespace, { name, uid }))) return undefined
     const secret = await this.#objects.get('Secret', namespace, secretName)
-    if (!secret || !this.isGoodFor(secret)) return undefined
+    if (!secret || !this.isValidBinding(secret)) return undefined
     if (secret.metadata.labels?.[invalidSinceLabel] !== undefined) return undefined
     const held = textOf(recordOf(secret['data'])['token'])
     if (Buffer.from(held, 'base64').toString('utf8') !== token) return undefined
@@ -228,7 +228,7 @@ export class ServiceAccountTokens implements TokenAuthenticator {
     reference: Readonly<Record<string, unknown>>,
   ): Promise<boolean> {
     const object = await this.#objects.get(kind, namespace, textOf(reference['name']))
-    return object !== undefined && object.metadata.uid === reference['uid'] && this.isGoodFor(object)
+    return object !== undefined && object.metadata.uid === reference['uid'] && this.isValidBinding(object)
   }
 }
 

@@ -4,42 +4,42 @@ import { messageOf } from '../../platform/assert.ts'
 import type { Clock } from '../../platform/clock.ts'
 import type { Crypto } from '../../platform/crypto.ts'
 import type { Log } from '../../platform/log.ts'
-import { Remembered, type Webhook } from '../webhook.ts'
-import type { TokenAuthenticator, TokenVerdict } from './authenticator.ts'
+import { TtlCache, type Webhook } from '../webhook.ts'
+import type { TokenAuthenticator, TokenResult } from './authenticator.ts'
 
 export interface WebhookTokensParts {
   readonly clock: Clock
   readonly crypto: Pick<Crypto, 'digest'>
   readonly log: Log
-  readonly webhook: Pick<Webhook, 'ask' | 'version'>
+  readonly webhook: Pick<Webhook, 'call' | 'version'>
   readonly apiAudiences: readonly string[]
   readonly cacheTtlMs: number
 }
 
 export function webhookTokens(parts: WebhookTokensParts): TokenAuthenticator {
-  const remembered = new Remembered<TokenVerdict | 'nobody'>(parts.clock)
+  const cache = new TtlCache<TokenResult | 'nobody'>(parts.clock)
   return {
     async authenticate(token, audiences) {
       const wanted = audiences.length === 0 ? parts.apiAudiences : audiences
       // Key the cache by digest to avoid retaining valid tokens in memory.
-      const question = `${Buffer.from(parts.crypto.digest(token)).toString('base64')} ${wanted.join(' ')}`
-      const known = remembered.get(question) ?? (await ask(parts, token, wanted))
+      const cacheKey = `${Buffer.from(parts.crypto.digest(token)).toString('base64')} ${wanted.join(' ')}`
+      const known = cache.get(cacheKey) ?? (await callWebhook(parts, token, wanted))
       if (known === undefined) return undefined
-      remembered.set(question, known, parts.cacheTtlMs)
+      cache.set(cacheKey, known, parts.cacheTtlMs)
       return known === 'nobody' ? undefined : known
     },
   }
 }
 
 /** Returns undefined if the call fails. */
-async function ask(
+async function callWebhook(
   { webhook, log }: WebhookTokensParts,
   token: string,
   audiences: readonly string[],
-): Promise<TokenVerdict | 'nobody' | undefined> {
+): Promise<TokenResult | 'nobody' | undefined> {
   try {
     const apiVersion = `authentication.k8s.io/${webhook.version}`
-    const status = await webhook.ask({ apiVersion, kind: 'TokenReview', spec: { token, audiences } })
+    const status = await webhook.call({ apiVersion, kind: 'TokenReview', spec: { token, audiences } })
     return verdictOf(status, audiences) ?? 'nobody'
   } catch (error) {
     log.warn('failed calling token webhook', { error: messageOf(error) })
@@ -48,12 +48,12 @@ async function ask(
 }
 
 /** Parses a TokenReview status. If it lists no audiences, all requested audiences are accepted. */
-export function verdictOf(status: unknown, asked: readonly string[]): TokenVerdict | undefined {
+export function verdictOf(status: unknown, requested: readonly string[]): TokenResult | undefined {
   const user = fieldOf(status, 'user')
   const name = fieldOf(user, 'username')
   if (fieldOf(status, 'authenticated') !== true || typeof name !== 'string' || name === '') return undefined
   const answered = textsOf(fieldOf(status, 'audiences'))
-  const audiences = answered.length === 0 ? asked : asked.filter((audience) => answered.includes(audience))
+  const audiences = answered.length === 0 ? requested : requested.filter((audience) => answered.includes(audience))
   if (audiences.length === 0) return undefined
   const extra = fieldOf(user, 'extra')
   return {

@@ -37,7 +37,7 @@ void t.test('delegates authentication and authorization to webhooks', async (t) 
       { type: 'RBAC' },
     ],
   } as const
-  const asked: string[] = []
+  const received: string[] = []
   const listener = await world.settle(
     world.platformOn('guard').network.listenHttp({
       address: { host: 'guard', port: 8080 },
@@ -46,7 +46,7 @@ void t.test('delegates authentication and authorization to webhooks', async (t) 
         request: async (request) => {
           const chunk = await request.body.read()
           const review: Review = JSON.parse(new TextDecoder().decode(chunk))
-          asked.push(review.kind)
+          received.push(review.kind)
           return { status: 200, headers: {}, body: JSON.stringify({ ...review, status: answer(review) }) }
         },
       },
@@ -62,9 +62,9 @@ void t.test('delegates authentication and authorization to webhooks', async (t) 
   t.match((await get('secrets')).json['message'], /they are secret/)
   t.equal((await get('pods', 'other')).status, 401)
   t.equal((await world.call('GET', '/api/v1/namespaces/default/secrets')).status, 200, 'masters pass')
-  const before = asked.length
+  const before = received.length
   t.equal((await get('pods')).status, 200)
-  t.equal(asked.length, before, 'responses are cached')
+  t.equal(received.length, before, 'responses are cached')
   await world.settle(listener.close())
   await world.world.run(61_000)
   t.equal((await get('pods')).status, 401, 'the webhook is unreachable')

@@ -64,10 +64,10 @@ void t.test(
     if (rules?.type !== 'Webhook') throw new Error('no webhook')
     const sim = new SimWorld(63n)
     const { clock, log } = sim.startProcess({ name: 'a1', machine: sim.machine('a1') }).platform
-    let asked = 0
+    let calls = 0
     const ask = () => {
-      asked += 1
-      return asked === 1 ? Promise.resolve({ allowed: true }) : Promise.reject(new Error('gone'))
+      calls += 1
+      return calls === 1 ? Promise.resolve({ allowed: true }) : Promise.reject(new Error('gone'))
     }
     const authorizer = new WebhookAuthorizer({ ...rules, clock, log, webhook: { version: 'v1', ask } })
     const joe: User = { name: 'joe', uid: '', groups: ['devs'], extra: {} }
@@ -81,7 +81,7 @@ void t.test(
     t.same(await decide('', { isResource: false, path: '/healthz' }), { allowed: false, reason: '' })
     const inSystem = { user: { ...joe, groups: ['system:serviceaccounts:kube-system'] } }
     t.same(await decide('prod', inSystem), { allowed: false, reason: '' })
-    t.equal(asked, 0)
+    t.equal(calls, 0)
     t.match(await decide('prod'), { allowed: true })
     t.match(await decide('prod', { name: 'other' }), { allowed: false, isDenied: true })
   },

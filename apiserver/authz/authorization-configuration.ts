@@ -40,10 +40,10 @@ export function parseAuthorizationConfiguration(text: string): readonly Configur
     if (webhook !== undefined) throw new Error(`${at}.webhook: requires type Webhook`)
     return { type: mode }
   })
-  const twice = list.find(
+  const duplicate = list.find(
     ({ type }, i) => type !== 'Webhook' && list.findIndex((one) => one.type === type) < i,
   )
-  if (twice) throw new Error(`authorizers: ${twice.type} is duplicated`)
+  if (duplicate) throw new Error(`authorizers: ${duplicate.type} is duplicated`)
   if (list.length === 0) throw new Error('authorizers: at least one is required')
   return list
 }
@@ -67,12 +67,12 @@ function webhookAt(value: unknown, at: string): ConfiguredWebhook {
   const timeoutMs = durationAt(fields['timeout'], `${at}.timeout`)
   if (timeoutMs > timeoutMsMax) throw new Error(`${at}.timeout: must be at most 30s`)
   const matchConditions = listAt(fields['matchConditions'], `${at}.matchConditions`).map((item, index) => {
-    const place = `${at}.matchConditions[${index}]`
-    const expression = textAt(objectAt(item, place, ['expression'])['expression'], `${place}.expression`)
+    const fieldPath = `${at}.matchConditions[${index}]`
+    const expression = textAt(objectAt(item, fieldPath, ['expression'])['expression'], `${fieldPath}.expression`)
     try {
       compileCondition(expression)
     } catch (error) {
-      throw new Error(`${place}.expression: ${messageOf(error)}`, { cause: error })
+      throw new Error(`${fieldPath}.expression: ${messageOf(error)}`, { cause: error })
     }
     return expression
   })

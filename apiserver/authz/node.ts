@@ -53,10 +53,10 @@ function no(reason: string): Decision {
 /** Keyed by `resource.group`. */
 const rulings: Readonly<Record<string, (node: string, attributes: AccessAttributes) => Ruling>> = {
   configmaps: readOfRelated,
-  'csinodes.storage.k8s.io': ownNamesake,
+  'csinodes.storage.k8s.io': requireOwnName,
   'leases.coordination.k8s.io': (node, attributes) =>
     attributes.namespace === leaseNamespace
-      ? ownNamesake(node, attributes)
+      ? requireOwnName(node, attributes)
       : no(`can only access leases in the ${JSON.stringify(leaseNamespace)} system namespace`),
   nodes: ownNode,
   persistentvolumeclaims: (_node, attributes) =>
@@ -96,7 +96,7 @@ function statusOfRelated({ verb }: AccessAttributes): Ruling {
 }
 
 /** The object must have the node's name. On create the name is in the body, so admission checks it. */
-function ownNamesake(node: string, { verb, subresource, name, resource }: AccessAttributes): Ruling {
+function requireOwnName(node: string, { verb, subresource, name, resource }: AccessAttributes): Ruling {
   const what = resource === 'leases' ? 'node lease' : 'CSINode'
   if (!['get', 'create', 'update', 'patch', 'delete'].includes(verb) || subresource !== '')
     return no(`can only get, create, update, patch, or delete a ${what}`)

@@ -11,7 +11,7 @@ import { fieldOf } from '../../api/meta/json.ts'
 import { messageOf } from '../../platform/assert.ts'
 import type { Clock } from '../../platform/clock.ts'
 import type { Log } from '../../platform/log.ts'
-import { Remembered, type Webhook } from '../webhook.ts'
+import { TtlCache, type Webhook } from '../webhook.ts'
 import type { AccessAttributes, Authorizer, Decision } from './authorizer.ts'
 
 export interface WebhookRules {
@@ -27,7 +27,7 @@ export interface WebhookRules {
 export interface WebhookAuthorizerParts extends WebhookRules {
   readonly clock: Clock
   readonly log: Log
-  readonly webhook: Pick<Webhook, 'ask' | 'version'>
+  readonly webhook: Pick<Webhook, 'call' | 'version'>
 }
 
 const requestType = definitionType('io.k8s.api.authorization.v1.SubjectAccessReviewSpec')
@@ -39,20 +39,20 @@ export function compileCondition(expression: string): Program {
 
 export class WebhookAuthorizer implements Authorizer {
   readonly #parts: WebhookAuthorizerParts
-  readonly #remembered: Remembered<Decision>
+  readonly #cache: TtlCache<Decision>
   readonly #conditions: readonly Program[]
 
   /** @throws CompileError if a match condition is invalid */
   constructor(parts: WebhookAuthorizerParts) {
     this.#parts = parts
-    this.#remembered = new Remembered(parts.clock)
+    this.#cache = new TtlCache(parts.clock)
     this.#conditions = (parts.matchConditions ?? []).map(compileCondition)
   }
 
   async authorize(attributes: AccessAttributes): Promise<Decision> {
     const matching = this.#matching(attributes)
     if (matching === 'failed') return this.#failure
-    return matching ? await this.#ask(attributes) : noOpinion
+    return matching ? await this.#callWebhook(attributes) : noOpinion
   }
 
   get #failure(): Decision {
@@ -76,16 +76,16 @@ export class WebhookAuthorizer implements Authorizer {
     return failed ? 'failed' : true
   }
 
-  async #ask(attributes: AccessAttributes): Promise<Decision> {
+  async #callWebhook(attributes: AccessAttributes): Promise<Decision> {
     const { webhook, log, allowedTtlMs, refusedTtlMs } = this.#parts
     const spec = specOf(attributes, webhook.version)
-    const question = JSON.stringify(spec)
-    const known = this.#remembered.get(question)
+    const cacheKey = JSON.stringify(spec)
+    const known = this.#cache.get(cacheKey)
     if (known) return known
     try {
       const apiVersion = `authorization.k8s.io/${webhook.version}`
-      const decision = decisionOf(await webhook.ask({ apiVersion, kind: 'SubjectAccessReview', spec }))
-      this.#remembered.set(question, decision, decision.allowed ? allowedTtlMs : refusedTtlMs)
+      const decision = decisionOf(await webhook.call({ apiVersion, kind: 'SubjectAccessReview', spec }))
+      this.#cache.set(cacheKey, decision, decision.allowed ? allowedTtlMs : refusedTtlMs)
       return decision
     } catch (error) {
       log.warn('failed calling authorization webhook', { error: messageOf(error) })

@@ -34,7 +34,7 @@ import { createIfMissing, ensureObject } from './writer.ts'
 const parallelMax = 32
 
 /** The list field that defaults are merged into. */
-type Gathered = 'rules' | 'subjects'
+type MergedField = 'rules' | 'subjects'
 
 /** @throws StoreError or ApiError, after which the caller should retry */
 export async function bootstrap(parts: Parts): Promise<void> {
@@ -57,18 +57,18 @@ async function ensureAll(
   parts: Parts,
   kind: Kind,
   objects: readonly KubeObject[],
-  gathered?: Gathered,
+  mergedField?: MergedField,
 ): Promise<void> {
   const { objects: stored } = await parts.storage.list({ prefix: kindPrefix(kind) })
   const present = new Map(stored.map((found) => [found.key, found.object()]))
   const pending = objects.filter((object) => {
     const key = objectKey(kind, object.metadata.namespace, object.metadata.name ?? '')
     const found = present.get(key)
-    return !found || (gathered !== undefined && withDefaults(found, object, gathered) !== found)
+    return !found || (mergedField !== undefined && withDefaults(found, object, mergedField) !== found)
   })
   for (let at = 0; at < pending.length; at += parallelMax)
     await Promise.all(
-      pending.slice(at, at + parallelMax).map((object) => ensureOne(parts, kind, object, gathered)),
+      pending.slice(at, at + parallelMax).map((object) => ensureOne(parts, kind, object, mergedField)),
     )
 }
 
@@ -76,22 +76,22 @@ async function ensureOne(
   parts: Parts,
   kind: Kind,
   object: KubeObject,
-  gathered: Gathered | undefined,
+  mergedField: MergedField | undefined,
 ): Promise<void> {
   const wasCreated = await createIfMissing(parts, kind, object)
-  if (wasCreated || gathered === undefined) return
-  await ensureObject(parts, kind, object, (current) => withDefaults(current, object, gathered))
+  if (wasCreated || mergedField === undefined) return
+  await ensureObject(parts, kind, object, (current) => withDefaults(current, object, mergedField))
 }
 
 /** Adds missing defaults. Returns `current` itself if it is complete or has opted out of auto-update. */
-export function withDefaults(current: KubeObject, wanted: KubeObject, gathered: Gathered): KubeObject {
+export function withDefaults(current: KubeObject, wanted: KubeObject, mergedField: MergedField): KubeObject {
   if (current.metadata.annotations?.['rbac.authorization.kubernetes.io/autoupdate'] === 'false')
     return current
-  const present = listOf(current[gathered])
+  const present = listOf(current[mergedField])
   const known = new Set(present.map((item) => canonicalJson(item)))
-  const missing = listOf(wanted[gathered]).filter((item) => !known.has(canonicalJson(item)))
+  const missing = listOf(wanted[mergedField]).filter((item) => !known.has(canonicalJson(item)))
   if (missing.length === 0) return current
-  return asObject({ ...current, [gathered]: [...present, ...missing] })
+  return asObject({ ...current, [mergedField]: [...present, ...missing] })
 }
 
 function listOf(value: unknown): readonly unknown[] {

@@ -27,12 +27,12 @@ import { asObject } from '../storage/parse.ts'
 import { ensureObject, statusScope } from './writer.ts'
 
 /** The resync interval when nothing changes. */
-const lookMs = 60_000
+const resyncMs = 60_000
 const loadWaitMs = 10_000
 const retryMs = 1_000
 
 /** Reconciles until the signal aborts. */
-export async function keepFlowObjects(parts: Parts, signal: AbortSignal): Promise<void> {
+export async function reconcileFlowObjects(parts: Parts, signal: AbortSignal): Promise<void> {
   const { clock, log } = parts.platform
   while (!signal.aborted) {
     try {
@@ -62,7 +62,7 @@ async function ensureUntilChange(parts: Parts, signal: AbortSignal): Promise<voi
   try {
     await ensureFlowObjects(parts)
     await withDeadline(
-      { clock: parts.platform.clock, timeoutMs: lookMs, attempted: 'wait for a change', parent: signal },
+      { clock: parts.platform.clock, timeoutMs: resyncMs, attempted: 'wait for a change', parent: signal },
       (patient) => untilAborted(Promise.race(watchers.map((watcher) => watcher.read(1))), patient),
     )
   } catch (error) {

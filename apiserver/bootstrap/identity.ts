@@ -25,7 +25,7 @@ const identityLabel = 'apiserver.kubernetes.io/identity'
 const addressAnnotation = 'apiserver.skedia.dev/advertise-address'
 const renewMs = 10_000
 /** An unresponsive store must not block shutdown. */
-const goodbyeMs = 1_000
+const shutdownTimeoutMs = 1_000
 /** A Lease that was not renewed for this long belongs to a dead replica. */
 const livenessMs = 30_000
 
@@ -51,7 +51,7 @@ export async function removeOwnLease(parts: Parts): Promise<void> {
   }
   try {
     await withDeadline(
-      { clock: parts.platform.clock, timeoutMs: goodbyeMs, attempted: 'removal of the identity Lease' },
+      { clock: parts.platform.clock, timeoutMs: shutdownTimeoutMs, attempted: 'removal of the identity Lease' },
       (signal) => untilAborted(leave(), signal),
     )
   } catch (error) {

@@ -17,7 +17,7 @@ const timeoutMs = 30_000
 /** Returns undefined unless the CRD's conversion strategy is Webhook. */
 export function webhookConverter(
   definition: CustomResourceDefinition,
-  platform: { readonly random: Random; readonly webhooks: Pick<WebhookClient, 'ask'> },
+  platform: { readonly random: Random; readonly webhooks: Pick<WebhookClient, 'call'> },
 ): ConvertObjects | undefined {
   const { conversion } = definition.spec
   const client = conversion?.strategy === 'Webhook' ? conversion.webhook?.clientConfig : undefined
@@ -27,7 +27,7 @@ export function webhookConverter(
       const uid = uuid(platform.random)
       const request = { uid, desiredAPIVersion: apiVersion, objects }
       const review = { kind: 'ConversionReview', apiVersion: 'apiextensions.k8s.io/v1', request }
-      const answer = await platform.webhooks.ask(client, { body: review, timeoutMs })
+      const answer = await platform.webhooks.call(client, { body: review, timeoutMs })
       return convertedObjects(answer, { uid, apiVersion, objects })
     } catch (error) {
       const [first] = objects
@@ -38,28 +38,28 @@ export function webhookConverter(
   }
 }
 
-interface Asked {
+interface ConversionRequest {
   readonly uid: string
   readonly apiVersion: string
   readonly objects: readonly KubeObject[]
 }
 
 /** Validates a ConversionReview and returns its objects. @throws Error if it is invalid */
-export function convertedObjects(answer: unknown, asked: Asked): readonly KubeObject[] {
+export function convertedObjects(answer: unknown, sent: ConversionRequest): readonly KubeObject[] {
   const response = fieldOf(answer, 'response')
   if (!isObject(response)) throw new Error('the ConversionReview has no response')
-  if (response['uid'] !== asked.uid)
+  if (response['uid'] !== sent.uid)
     throw new Error(
-      `expected response.uid=${JSON.stringify(asked.uid)}, got ${JSON.stringify(response['uid'])}`,
+      `expected response.uid=${JSON.stringify(sent.uid)}, got ${JSON.stringify(response['uid'])}`,
     )
   const result = response['result']
   if (fieldOf(result, 'status') !== 'Success')
     throw new Error(String(fieldOf(result, 'message') ?? 'response.result.status was not "Success"'))
   const converted = response['convertedObjects']
   const count = isArray(converted) ? converted.length : 0
-  if (!isArray(converted) || count !== asked.objects.length)
-    throw new Error(`webhook returned ${count} objects, expected ${asked.objects.length}`)
-  return asked.objects.map((original, index) => checked(converted[index], original, asked.apiVersion, index))
+  if (!isArray(converted) || count !== sent.objects.length)
+    throw new Error(`webhook returned ${count} objects, expected ${sent.objects.length}`)
+  return sent.objects.map((original, index) => checked(converted[index], original, sent.apiVersion, index))
 }
 
 function checked(converted: unknown, original: KubeObject, apiVersion: string, index: number): KubeObject {

@@ -11,5 +11,5 @@ export interface CustomResourceParts extends ReadSources {
   readonly tasks: TaskGroup
   readonly kinds: KindRegistry
   readonly registry: RegistryParts
-  readonly webhooks: Pick<WebhookClient, 'ask'>
+  readonly webhooks: Pick<WebhookClient, 'call'>
 }

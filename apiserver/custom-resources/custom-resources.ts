@@ -37,14 +37,14 @@ const retryMs = 1_000
 const batchMax = 500
 
 /** The last observed state of a CRD. */
-interface Known {
+interface ObservedDefinition {
   readonly revision: number
   readonly definition: CustomResourceDefinition
 }
 
 export class CustomResources {
   readonly #parts: CustomResourceParts
-  readonly #known = new Map<string, Known>()
+  readonly #known = new Map<string, ObservedDefinition>()
   readonly #leaving = new Set<string>()
   readonly #random: Random
   readonly #queue: GroupQueue
@@ -54,7 +54,7 @@ export class CustomResources {
     this.#parts = parts
     this.#random = parts.platform.random.fork('conversion reviews')
     this.#queue = new GroupQueue(parts.platform, parts.tasks, (group, names, signal) =>
-      this.#settle(group, names, signal),
+      this.#reconcileGroup(group, names, signal),
     )
   }
 
@@ -65,11 +65,11 @@ export class CustomResources {
   async catchUp(signal: AbortSignal): Promise<void> {
     const cacher = await freshObjects(this.#parts, definitions, undefined, signal)
     if (cacher) {
-      this.#take(cacher.list(prefix), cacher.revision)
+      this.#applySnapshot(cacher.list(prefix), cacher.revision)
       return
     }
     const { objects, revision } = await this.#parts.storage.present(prefix)
-    this.#take(objects, revision)
+    this.#applySnapshot(objects, revision)
   }
 
   /** A best-effort `catchUp` for discovery and OpenAPI, where a stale document is better than an error. */
@@ -113,7 +113,7 @@ export class CustomResources {
       for (;;) {
         const items = await watcher.read(batchMax)
         if (!items) return
-        this.#take(cacher.list(prefix), cacher.revision)
+        this.#applySnapshot(cacher.list(prefix), cacher.revision)
         for (const item of items)
           if (item.kind === 'event') this.#queue.add(groupOf(item.object), nameOf(item.object))
       }
@@ -124,7 +124,7 @@ export class CustomResources {
   }
 
   /** Applies a snapshot of the CRDs to the kind registry, unless a newer one was already applied. */
-  #take(objects: readonly StoredObject[], revision: number): void {
+  #applySnapshot(objects: readonly StoredObject[], revision: number): void {
     if (revision < this.#revision) return
     this.#revision = revision
     const gone = new Set(this.#known.keys())
@@ -133,13 +133,13 @@ export class CustomResources {
       gone.delete(name)
       // The cache may lag behind this replica's own writes.
       if ((this.#known.get(name)?.revision ?? 0) < stored.revision)
-        this.#learn(name, stored.revision, withoutManagers(stored.object()))
+        this.#observe(name, stored.revision, withoutManagers(stored.object()))
       stored.forget()
     }
     for (const name of gone) this.#forget(name)
   }
 
-  #learn(name: string, revision: number, definition: CustomResourceDefinition): void {
+  #observe(name: string, revision: number, definition: CustomResourceDefinition): void {
     this.#known.set(name, { revision, definition })
     this.#parts.kinds.setCustom(name, this.#kindsOf(definition))
   }
@@ -159,18 +159,18 @@ export class CustomResources {
   }
 
   /** Reconciles the status of the named CRDs, and of others in the group that are waiting for a name. */
-  async #settle(group: string, names: ReadonlySet<string>, signal: AbortSignal): Promise<void> {
+  async #reconcileGroup(group: string, names: ReadonlySet<string>, signal: AbortSignal): Promise<void> {
     for (const name of [...this.#known.keys()]) {
       if (signal.aborted) return
       const definition = this.#known.get(name)?.definition
-      if (definition?.spec.group !== group || (!names.has(name) && hasItsNames(definition))) continue
-      if (definition.metadata.deletionTimestamp === undefined) await this.#settleStatus(name, definition)
-      else this.#empty(name)
+      if (definition?.spec.group !== group || (!names.has(name) && hasAcceptedNames(definition))) continue
+      if (definition.metadata.deletionTimestamp === undefined) await this.#reconcileStatus(name, definition)
+      else this.#startCleanup(name)
     }
   }
 
   /** Returns the names used by other CRDs and built-in resources in the same group. */
-  #takenBeside({ metadata, spec }: CustomResourceDefinition): readonly CustomResourceDefinitionNames[] {
+  #namesInUse({ metadata, spec }: CustomResourceDefinition): readonly CustomResourceDefinitionNames[] {
     const others = [...this.#known.values()]
       .map((known) => known.definition)
       .filter((other) => other.spec.group === spec.group && other.metadata.name !== metadata.name)
@@ -191,10 +191,10 @@ export class CustomResources {
     return !this.#parts.kinds.builtIn(spec.group).some(({ resource }) => resource === spec.names.plural)
   }
 
-  async #settleStatus(name: string, definition: CustomResourceDefinition): Promise<void> {
+  async #reconcileStatus(name: string, definition: CustomResourceDefinition): Promise<void> {
     const now = formatTime(this.#parts.platform.clock.wallMs())
     const plan = (current: CustomResourceDefinition) =>
-      plannedStatus(current, this.#takenBeside(current), now)
+      plannedStatus(current, this.#namesInUse(current), now)
     if (plan(definition) === definition.status) return
     try {
       const { object } = await updateObject(this.#parts.registry, scopeOf('status'), name, {
@@ -206,19 +206,19 @@ export class CustomResources {
       const revision = Number(object.metadata.resourceVersion)
       // Do not overwrite a newer update or deletion that the watch delivered in the meantime.
       if ((this.#known.get(name)?.revision ?? Infinity) < revision)
-        this.#learn(name, revision, withoutManagers(object))
+        this.#observe(name, revision, withoutManagers(object))
     } catch (error) {
       if (!isNotFound(error) && !isConflict(error)) throw error
     }
   }
 
   /** Starts a background task that deletes the instances of a terminating CRD. */
-  #empty(name: string): void {
-    if (this.#leaving.has(name) || !this.#leavingDefinition(name)) return
+  #startCleanup(name: string): void {
+    if (this.#leaving.has(name) || !this.#terminatingDefinition(name)) return
     this.#leaving.add(name)
     this.#parts.tasks.run(`instances of ${name}`, async (signal) => {
       try {
-        for (let found = this.#leavingDefinition(name); found; found = this.#leavingDefinition(name)) {
+        for (let found = this.#terminatingDefinition(name); found; found = this.#terminatingDefinition(name)) {
           await this.#removeInstances(name, found, signal)
           await sleep(this.#parts.platform.clock, retryMs, signal)
         }
@@ -229,7 +229,7 @@ export class CustomResources {
   }
 
   /** Returns the CRD if it is terminating and still has the cleanup finalizer. */
-  #leavingDefinition(name: string): CustomResourceDefinition | undefined {
+  #terminatingDefinition(name: string): CustomResourceDefinition | undefined {
     const definition = this.#known.get(name)?.definition
     const { deletionTimestamp, finalizers = [] } = definition?.metadata ?? {}
     return deletionTimestamp !== undefined && finalizers.includes(cleanupFinalizer) ? definition : undefined
@@ -252,7 +252,7 @@ export class CustomResources {
 }
 
 /** A CRD whose names are all accepted needs no resync when others in its group change. */
-function hasItsNames({ status }: CustomResourceDefinition): boolean {
+function hasAcceptedNames({ status }: CustomResourceDefinition): boolean {
   return isConditionTrue(status?.conditions, 'NamesAccepted')
 }
 

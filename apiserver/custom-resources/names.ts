@@ -22,7 +22,7 @@ import type {
   CustomResourceDefinitionStatus,
 } from '../../api/types.ts'
 
-const nobody: CustomResourceDefinitionNames = { kind: '', plural: '' }
+const noNames: CustomResourceDefinitionNames = { kind: '', plural: '' }
 
 interface Taken {
   readonly resources: ReadonlySet<string>
@@ -50,7 +50,7 @@ export function acceptNames(
   others: readonly CustomResourceDefinitionNames[],
 ): Accepted {
   const { names: wanted } = definition.spec
-  const held = definition.status?.acceptedNames ?? nobody
+  const held = definition.status?.acceptedNames ?? noNames
   const taken = takenBy(others)
   const problems: { readonly reason: string; readonly message: string }[] = []
   const accept = (name: string, own: string, used: ReadonlySet<string>, reason: string): string => {

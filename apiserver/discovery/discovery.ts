@@ -134,7 +134,7 @@ export class Discovery {
   #group(name: string, headers: Readonly<Record<string, string>>): HttpResponse | undefined {
     const group = this.#allGroups().find((candidate) => candidate.group === name)
     if (!group) return undefined
-    demandJson(headers)
+    requireJson(headers)
     const document = this.#document(`group ${name}`, () => ({
       kind: 'APIGroup',
       apiVersion: 'v1',
@@ -152,7 +152,7 @@ export class Discovery {
       .find((candidate) => candidate.group === group)
       ?.versions.find((candidate) => candidate.version === version)
     if (!served) return undefined
-    demandJson(headers)
+    requireJson(headers)
     const document = this.#document(`resources ${group}/${version}`, () => ({
       kind: 'APIResourceList',
       ...(group === '' ? {} : { apiVersion: 'v1' }),
@@ -203,7 +203,7 @@ function isPlainJson(range: MediaRange): boolean {
   )
 }
 
-function demandJson(headers: Readonly<Record<string, string>>): void {
+function requireJson(headers: Readonly<Record<string, string>>): void {
   const ranges = parseAccept(headers['accept'])
   if (!ranges.some(isPlainJson) && !ranges.some((range) => range.type === 'application/json'))
     throw notAcceptable(['application/json'])

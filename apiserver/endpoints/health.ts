@@ -19,7 +19,7 @@ interface Check {
 }
 
 /** Keeps health checks responsive when the store hangs. */
-const storeAnswerMs = 2_000
+const storeTimeoutMs = 2_000
 
 const ping: Check = { name: 'ping', run: async () => undefined }
 
@@ -28,7 +28,7 @@ const store: Check = {
   run: async (parts) => {
     try {
       await withDeadline(
-        { clock: parts.platform.clock, timeoutMs: storeAnswerMs, attempted: 'read from the store' },
+        { clock: parts.platform.clock, timeoutMs: storeTimeoutMs, attempted: 'read from the store' },
         (signal) => untilAborted(parts.revisions.current(), signal),
       )
       return undefined
@@ -39,7 +39,7 @@ const store: Check = {
 }
 
 /** A check that passes once bootstrap has completed. */
-function written(name: string, what: string): Check {
+function bootstrapCheck(name: string, what: string): Check {
   return {
     name: `poststarthook/${name}`,
     run: async ({ readiness }) => (readiness.isBootstrapped ? undefined : `${what} are not written yet`),
@@ -70,9 +70,9 @@ const shutdown: Check = {
 const needed = [
   ping,
   store,
-  written('rbac/bootstrap-roles', 'bootstrap roles and system objects'),
-  written('scheduling/bootstrap-system-priority-classes', 'priority classes'),
-  written('priority-and-fairness-config-producer', 'flow schemas and priority levels'),
+  bootstrapCheck('rbac/bootstrap-roles', 'bootstrap roles and system objects'),
+  bootstrapCheck('scheduling/bootstrap-system-priority-classes', 'priority classes'),
+  bootstrapCheck('priority-and-fairness-config-producer', 'flow schemas and priority levels'),
   flows,
   kms,
 ]

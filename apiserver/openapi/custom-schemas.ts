@@ -86,7 +86,7 @@ function listSchema(kind: Kind, name: string, dialect: SchemaDialect): Json {
   }
 }
 
-const junctors = new Set(['allOf', 'anyOf', 'oneOf', 'not'])
+const combinators = new Set(['allOf', 'anyOf', 'oneOf', 'not'])
 
 /** Recursively converts a schema for publishing. Embedded resources gain apiVersion, kind and metadata. */
 function publish(schema: Schema, dialect: SchemaDialect): Json {
@@ -94,7 +94,7 @@ function publish(schema: Schema, dialect: SchemaDialect): Json {
   const isOpen = isOld && (schema.nullable === true || preserves(schema))
   const result: Record<string, unknown> = {}
   for (const [name, value] of Object.entries(schema)) {
-    if (isOld && (junctors.has(name) || name === 'nullable')) continue
+    if (isOld && (combinators.has(name) || name === 'nullable')) continue
     if (isOpen && (name === 'items' || name === 'properties')) continue
     if (isOld && schema.nullable === true && name === 'type') continue
     result[name] = publishPart(name, value, dialect)

@@ -35,8 +35,8 @@ const protobufV2Type = 'application/com.github.proto-openapi.spec.v2@v1.0+protob
 /**
  * The requested type is not a valid media type, so the response uses this spelling, as kube-apiserver does.
  */
-const protobufV2AnswerType = 'application/com.github.proto-openapi.spec.v2.v1.0+protobuf'
-const protobufTypes = new Set([protobufV2Type, protobufV2AnswerType])
+const protobufV2ResponseType = 'application/com.github.proto-openapi.spec.v2.v1.0+protobuf'
+const protobufTypes = new Set([protobufV2Type, protobufV2ResponseType])
 /** Definitions referenced by every custom resource. */
 const metaDefinitions = [objectMetaName, listMetaName]
 const jsonRanges = new Set(['application/json', 'application/*', '*/*'])
@@ -129,7 +129,7 @@ export class OpenApi {
   }
 
   #v3(part: Part, headers: Readonly<Record<string, string>>): HttpResponse {
-    demandJson(headers)
+    requireJson(headers)
     const etag = `"${part.hash}"`
     if (headers['if-none-match'] === etag) return { status: 304, headers: { etag } }
     const body = this.#document(part.path, part.hash, () =>
@@ -160,7 +160,7 @@ export class OpenApi {
       const body = this.#document('/openapi/v2 protobuf', hash, () =>
         concatBytes(this.#allFragments(remotes).map(({ protobuf }) => protobuf)),
       )
-      return { status: 200, headers: { etag, vary: 'Accept', 'content-type': protobufV2AnswerType }, body }
+      return { status: 200, headers: { etag, vary: 'Accept', 'content-type': protobufV2ResponseType }, body }
     }
     const body = this.#document('/openapi/v2', hash, () => this.#jsonV2(remotes))
     return json(body, { etag, vary: 'Accept' })
@@ -252,7 +252,7 @@ function definitionsOf(kinds: readonly Kind[], dialect: SchemaDialect) {
   return { ...schemasOf([...roots, ...shared], dialect), ...ownDefinitions(custom, dialect) }
 }
 
-function demandJson(headers: Readonly<Record<string, string>>): void {
+function requireJson(headers: Readonly<Record<string, string>>): void {
   if (!parseAccept(headers['accept']).some((range) => jsonRanges.has(range.type)))
     throw notAcceptable(['application/json'])
 }

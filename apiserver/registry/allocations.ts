@@ -18,7 +18,7 @@ export interface Owner {
   readonly uid: string
 }
 
-interface Holding extends Owner {
+interface Allocation extends Owner {
   readonly atMs: number
 }
 
@@ -46,9 +46,9 @@ export class Allocator {
     const result = await storage.put(this.#prefix + item, value, 0)
     if (result.outcome === 'written') return true
     if (!result.found) return false
-    const holding = holdingOf(result.found.value)
-    if (holding.uid === owner.uid) return true
-    if (nowMs() - holding.atMs < orphanAgeMs || (await this.#parts.isHeld(holding))) return false
+    const allocation = parseAllocation(result.found.value)
+    if (allocation.uid === owner.uid) return true
+    if (nowMs() - allocation.atMs < orphanAgeMs || (await this.#parts.isHeld(allocation))) return false
     const taken = await storage.put(this.#prefix + item, value, result.found.revision)
     return taken.outcome === 'written'
   }
@@ -62,11 +62,11 @@ export class Allocator {
   async release(item: string, uid: string): Promise<void> {
     const { storage } = this.#parts
     const found = await storage.get(this.#prefix + item)
-    if (found && holdingOf(found.value).uid === uid) await storage.delete(found.key, found.revision)
+    if (found && parseAllocation(found.value).uid === uid) await storage.delete(found.key, found.revision)
   }
 }
 
-function holdingOf(value: Uint8Array): Holding {
+function parseAllocation(value: Uint8Array): Allocation {
   const parsed: Readonly<Record<string, unknown>> = Object.fromEntries(
     Object.entries(JSON.parse(decoder.decode(value)) ?? {}),
   )

@@ -16,12 +16,12 @@ import { encodeForStore, type StoredObject } from '../storage/stored-object.ts'
 import { toStorage } from './conversion.ts'
 import { recordManager } from './field-managers.ts'
 import { hookKey, type Prepared, unprepared, withHook } from './hooks.ts'
-import { fillSystemFields, placeInNamespace, withMetadata } from './metadata.ts'
+import { fillSystemFields, ensureNamespace, withMetadata } from './metadata.ts'
 import type { RegistryParts } from './registry-parts.ts'
 import { attributesOf, type WriteOutcome, type WriteScope, writtenOutcome } from './scope.ts'
 
 /** Matches upstream's retry limit for `generateName`. */
-const nameDrawsMax = 8
+const nameAttemptsMax = 8
 
 /** @throws ApiError 400, 403, 409, 422; StoreError; OutcomeUnknown */
 export async function createObject(
@@ -37,7 +37,7 @@ export async function createObject(
     if (outcome) return outcome
     const name = named.metadata.name ?? ''
     if (!isGenerated) throw alreadyExists(scope.kind, name)
-    if (draw >= nameDrawsMax) throw generatedNameTaken(scope.kind, name)
+    if (draw >= nameAttemptsMax) throw generatedNameTaken(scope.kind, name)
   }
 }
 
@@ -66,9 +66,9 @@ async function prepareCreate(
   given: KubeObject,
 ): Promise<KubeObject> {
   const { kind } = scope
-  const placed = placeInNamespace(scope, given)
-  const asked = recordManager(parts, scope, undefined, kind.setDefaults(placed))
-  const admitted = (await parts.admission.mutate(createAttributes(scope, asked))) ?? asked
+  const placed = ensureNamespace(scope, given)
+  const requested = recordManager(parts, scope, undefined, kind.setDefaults(placed))
+  const admitted = (await parts.admission.mutate(createAttributes(scope, requested))) ?? requested
   const filled = fillSystemFields(parts, kind, admitted)
   const object = kind.setDefaults(kind.prepareForCreate(filled))
   const problems = [

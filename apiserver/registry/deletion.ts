@@ -38,7 +38,7 @@ export interface DeleteOutcome {
 
 const orphanFinalizer = 'orphan'
 const foregroundFinalizer = 'foregroundDeletion'
-const racesMax = 30
+const conflictsMax = 30
 /** 68 years. Any int64 is a valid grace period, but the resulting date must be printable. */
 const graceSecondsMax = 2 ** 31
 
@@ -78,7 +78,7 @@ export async function deleteObject(
     if (plan.action === 'keep') return { object, isGone: false }
     const result = scope.dryRun
       ? { object: plan.action === 'mark' ? plan.object : object, isGone: plan.action === 'remove' }
-      : await carryOut(parts, scope, key, stored, plan)
+      : await executePlan(parts, scope, key, stored, plan)
     if ('isGone' in result) {
       if (!result.isGone || !scope.kind.gracePeriodSeconds) return result
       // A pod that is removed immediately is reported with a grace period of 0.
@@ -87,7 +87,7 @@ export async function deleteObject(
         object: markDeleted(scope.kind, result.object, { finalizers: [], graceSeconds: 0, nowMs }),
       }
     }
-    if (race >= racesMax) throw conflict(scope.kind, name)
+    if (race >= conflictsMax) throw conflict(scope.kind, name)
     stored = result.found
   }
 }
@@ -135,14 +135,14 @@ export function isDeletable(kind: Kind, object: KubeObject): boolean {
 function plannedFinalizers(
   kind: Kind,
   object: KubeObject,
-  asked: Propagation | undefined,
+  requested: Propagation | undefined,
 ): readonly string[] {
   const present = object.metadata.finalizers ?? []
   // The garbage collector ignores Events, so it would never remove its finalizers from one.
   if (kind.ttlSeconds !== undefined) return present
   const others = present.filter((name) => name !== orphanFinalizer && name !== foregroundFinalizer)
   const isOpen = others.length === present.length && object.metadata.deletionTimestamp === undefined
-  const policy = asked ?? (isOpen && kind.orphansByDefault ? 'Orphan' : undefined)
+  const policy = requested ?? (isOpen && kind.orphansByDefault ? 'Orphan' : undefined)
   if (policy === undefined) return present
   if (policy === 'Orphan') return [...others, orphanFinalizer]
   if (policy === 'Foreground') return [...others, foregroundFinalizer]
@@ -152,8 +152,8 @@ function plannedFinalizers(
 function gracePeriodOf(kind: Kind, object: KubeObject, options: DeleteOptions): number {
   const own = kind.gracePeriodSeconds?.(object)
   if (own === undefined) return 0
-  const asked = options.gracePeriodSeconds ?? own
-  const wanted = asked < 0 ? 1 : asked
+  const requested = options.gracePeriodSeconds ?? own
+  const wanted = requested < 0 ? 1 : requested
   if (object.metadata.deletionTimestamp === undefined) return wanted
   return Math.min(wanted, object.metadata.deletionGracePeriodSeconds ?? wanted)
 }
@@ -198,7 +198,7 @@ export function checkPreconditions(
     )
 }
 
-async function carryOut(
+async function executePlan(
   parts: RegistryParts,
   scope: WriteScope,
   key: string,

@@ -16,7 +16,7 @@ export interface IpRange {
 }
 
 /** Automatic allocation uses at most this many addresses of a range. */
-const drawnMax = 2n ** 32n
+const allocatableMax = 2n ** 32n
 const prefixLengths = { IPv4: [8, 30], IPv6: [64, 126] } as const
 
 /**
@@ -52,7 +52,7 @@ export function isAllocatable(range: IpRange, address: IpAddress): boolean {
 /** The size of the range for allocation purposes, including its first and last addresses. */
 export function countOf({ block }: IpRange): number {
   const size = sizeOfBlock(block)
-  return Number(size < drawnMax ? size : drawnMax)
+  return Number(size < allocatableMax ? size : allocatableMax)
 }
 
 export function addressAt({ family, block }: IpRange, offset: number): string {

@@ -20,7 +20,7 @@ export function withMetadata(object: KubeObject, fields: Partial<ObjectMeta>): K
 }
 
 /** Defaults the object's namespace from the URL, and rejects a mismatch. */
-export function placeInNamespace(scope: WriteScope, object: KubeObject): KubeObject {
+export function ensureNamespace(scope: WriteScope, object: KubeObject): KubeObject {
   const { kind, namespace } = scope
   const own = object.metadata.namespace ?? ''
   // Helm charts often set a namespace on cluster-scoped objects too.

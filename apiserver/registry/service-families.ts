@@ -25,24 +25,24 @@ export function familiesOf(
   before: ServiceSpec | undefined,
   configured: readonly IpFamily[],
 ): Families | readonly FieldError[] {
-  const asked = askedFor(spec, before)
-  const problems = [...reductionProblems(asked, before), ...singleProblems(asked)]
+  const requested = requestedFamilies(spec, before)
+  const problems = [...reductionProblems(requested, before), ...singleProblems(requested)]
   if (problems.length > 0) return problems
-  const isHeadless = asked.clusterIPs[0] === 'None'
+  const isHeadless = requested.clusterIPs[0] === 'None'
   const known = isHeadless
     ? []
-    : asked.clusterIPs
+    : requested.clusterIPs
         .map((address) => parseIpAddress(address)?.family)
         .filter((family) => family !== undefined)
-  const families = [...asked.ipFamilies, ...known.slice(asked.ipFamilies.length)]
+  const families = [...requested.ipFamilies, ...known.slice(requested.ipFamilies.length)]
   if (isHeadless && Object.keys(spec.selector ?? {}).length === 0)
-    return { ...asked, ...ofNobody(asked.policy, families, configured) }
-  const isRequired = asked.policy === 'RequireDualStack'
+    return { ...requested, ...selectorlessFamilies(requested.policy, families, configured) }
+  const isRequired = requested.policy === 'RequireDualStack'
   if (isRequired && configured.length < 2)
     return [
       invalidValue(
         'spec.ipFamilyPolicy',
-        asked.policy,
+        requested.policy,
         'this cluster is not configured for dual-stack services',
       ),
     ]
@@ -52,20 +52,20 @@ export function familiesOf(
       : [invalidValue(`spec.ipFamilies[${index}]`, family, 'not configured on this cluster')],
   )
   if (missing.length > 0) return missing
-  const policy = asked.policy ?? 'SingleStack'
+  const policy = requested.policy ?? 'SingleStack'
   const ipFamilies =
     policy === 'SingleStack' ? withFirst(families, configured) : withBoth(families, configured)
-  return { ipFamilyPolicy: policy, ipFamilies, clusterIPs: asked.clusterIPs }
+  return { ipFamilyPolicy: policy, ipFamilies, clusterIPs: requested.clusterIPs }
 }
 
-interface Asked {
+interface Requested {
   readonly policy: string | undefined
   readonly ipFamilies: readonly IpFamily[]
   readonly clusterIPs: readonly string[]
 }
 
 /** Switching to SingleStack without changing the other fields releases the secondary family and IP. */
-function askedFor(spec: ServiceSpec, before: ServiceSpec | undefined): Asked {
+function requestedFamilies(spec: ServiceSpec, before: ServiceSpec | undefined): Requested {
   const clusterIPs = spec.clusterIPs?.length ? spec.clusterIPs : spec.clusterIP ? [spec.clusterIP] : []
   const ipFamilies = (spec.ipFamilies ?? []).map((family): IpFamily => (family === 'IPv6' ? 'IPv6' : 'IPv4'))
   const isDouble = clusterIPs.length === 2 || ipFamilies.length === 2
@@ -78,8 +78,8 @@ function askedFor(spec: ServiceSpec, before: ServiceSpec | undefined): Asked {
   }
 }
 
-function reductionProblems(asked: Asked, before: ServiceSpec | undefined): readonly FieldError[] {
-  const { policy, ipFamilies, clusterIPs } = asked
+function reductionProblems(requested: Requested, before: ServiceSpec | undefined): readonly FieldError[] {
+  const { policy, ipFamilies, clusterIPs } = requested
   if (before === undefined || before.clusterIP === 'None' || policy === 'SingleStack') return []
   const text = (what: string) => `must be 'SingleStack' to release the secondary ${what}`
   const isReduced = (now: readonly string[], then: readonly string[] | undefined) =>
@@ -90,7 +90,7 @@ function reductionProblems(asked: Asked, before: ServiceSpec | undefined): reado
   ].map((found) => invalidValue('spec.ipFamilyPolicy', policy, found))
 }
 
-function singleProblems({ policy, ipFamilies, clusterIPs }: Asked): readonly FieldError[] {
+function singleProblems({ policy, ipFamilies, clusterIPs }: Requested): readonly FieldError[] {
   if (policy !== 'SingleStack') return []
   const text = (what: string) =>
     `must be 'RequireDualStack' or 'PreferDualStack' when multiple ${what} are specified`
@@ -101,7 +101,7 @@ function singleProblems({ policy, ipFamilies, clusterIPs }: Asked): readonly Fie
 }
 
 /** A headless Service without a selector has user-managed endpoints, which can be of any family. */
-function ofNobody(
+function selectorlessFamilies(
   policy: string | undefined,
   families: readonly IpFamily[],
   configured: readonly IpFamily[],

@@ -28,7 +28,7 @@ import { dropTypeDependentFields } from './service-fields.ts'
 import { addedRanges, addressesToTry, isReserved } from './service-ranges.ts'
 
 const defaultNodePortRange = { min: 30_000, max: 32_767 }
-const drawsMax = 64
+const randomAttemptsMax = 64
 const headless = 'None'
 
 export interface ServiceHookParts {
@@ -139,9 +139,9 @@ async function withAddresses(
   const held = past && needsAddress(past) ? (past.clusterIPs ?? []) : []
   const addresses: string[] = []
   for (const [index, family] of ipFamilies.entries()) {
-    const asked = clusterIPs[index] ?? held[index] ?? ''
-    if (asked !== '' && held.includes(asked)) addresses.push(asked)
-    else addresses.push(await allocate(allocators, ledger, family, asked))
+    const requested = clusterIPs[index] ?? held[index] ?? ''
+    if (requested !== '' && held.includes(requested)) addresses.push(requested)
+    else addresses.push(await allocate(allocators, ledger, family, requested))
   }
   return { ...spec, clusterIP: addresses[0], clusterIPs: addresses, ipFamilyPolicy, ipFamilies }
 }
@@ -150,14 +150,14 @@ async function allocate(
   allocators: Allocators,
   ledger: Ledger,
   family: IpFamily,
-  asked: string,
+  requested: string,
 ): Promise<string> {
   const range = allocators.ranges.find((one) => one.family === family)
   if (range === undefined) throw internalError(`no Service IP range for ${family}`)
   const ranges = [range, ...(await addedRanges(allocators.parts.storage, family))]
-  return asked === ''
-    ? drawAddress(allocators, ledger, ranges)
-    : takeAddress(allocators, ledger, ranges, asked)
+  return requested === ''
+    ? allocateRandomAddress(allocators, ledger, ranges)
+    : takeAddress(allocators, ledger, ranges, requested)
 }
 
 async function takeAddress(
@@ -182,7 +182,7 @@ async function takeAddress(
   throw problem('provided IP is already allocated')
 }
 
-async function drawAddress(
+async function allocateRandomAddress(
   allocators: Allocators,
   ledger: Ledger,
   ranges: readonly IpRange[],
@@ -248,14 +248,14 @@ async function withHealthPort(
   spec: ServiceSpec,
   before: ServiceSpec | undefined,
 ): Promise<ServiceSpec> {
-  const { healthCheckNodePort: asked, ...rest } = spec
+  const { healthCheckNodePort: requested, ...rest } = spec
   if (!needsHealthPort(spec)) return rest
   const kept = before && needsHealthPort(before) ? before.healthCheckNodePort : undefined
-  if (!asked)
-    return { ...rest, healthCheckNodePort: kept ?? (await drawNumber(allocators, ledger, healthItem)) }
-  if (asked !== kept) {
+  if (!requested)
+    return { ...rest, healthCheckNodePort: kept ?? (await allocatePortNumber(allocators, ledger, healthItem)) }
+  if (requested !== kept) {
     const field = 'spec.healthCheckNodePort'
-    await takePort(allocators, ledger, { held: new Set(), item: healthItem(asked), nodePort: asked, field })
+    await takePort(allocators, ledger, { held: new Set(), item: healthItem(requested), nodePort: requested, field })
   }
   return spec
 }
@@ -274,7 +274,7 @@ async function withPorts(
       const field = `spec.ports[${index}].nodePort`
       await takePort(allocators, ledger, { held, item: portItem(port, nodePort), nodePort, field })
       ports.push(port)
-    } else if (wantsPorts(spec)) ports.push(await drawPort(allocators, ledger, before, port, ports))
+    } else if (wantsPorts(spec)) ports.push(await allocateRandomPort(allocators, ledger, before, port, ports))
     else ports.push(port)
   }
   if (!wantsPorts(spec) && spec.type !== 'LoadBalancer') {
@@ -305,7 +305,7 @@ async function takePort(
   throw refuse(ledger, [invalidValue(field, nodePort, text)])
 }
 
-async function drawPort(
+async function allocateRandomPort(
   allocators: Allocators,
   ledger: Ledger,
   before: ServiceSpec | undefined,
@@ -319,12 +319,12 @@ async function drawPort(
   const sibling = done.find((other) => other.port === port.port && other.nodePort)?.nodePort
   return {
     ...port,
-    nodePort: await drawNumber(allocators, ledger, (number) => portItem(port, number), sibling),
+    nodePort: await allocatePortNumber(allocators, ledger, (number) => portItem(port, number), sibling),
   }
 }
 
 /** Allocates a free port, preferring `first`. */
-async function drawNumber(
+async function allocatePortNumber(
   allocators: Allocators,
   ledger: Ledger,
   itemOf: (nodePort: number) => string,
@@ -332,8 +332,8 @@ async function drawNumber(
 ): Promise<number> {
   const { min, max } = allocators.parts.nodePortRange ?? defaultNodePortRange
   const size = max - min + 1
-  for (let draw = 0; draw < drawsMax + size; draw += 1) {
-    const drawn = draw < drawsMax ? min + allocators.parts.random.int(size) : min + draw - drawsMax
+  for (let draw = 0; draw < randomAttemptsMax + size; draw += 1) {
+    const drawn = draw < randomAttemptsMax ? min + allocators.parts.random.int(size) : min + draw - randomAttemptsMax
     const nodePort = draw === 0 && first ? first : drawn
     if (await tryTake(allocators.ports, ledger, ledger.takenPorts, itemOf(nodePort))) return nodePort
   }

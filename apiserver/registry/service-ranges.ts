@@ -11,7 +11,7 @@ import { kindPrefix, objectKey } from '../storage/keys.ts'
 import type { ObjectStorage } from '../storage/object-storage.ts'
 import { addressAt, countOf, type IpRange, staticOffset } from './ip-range.ts'
 
-const drawsMax = 64
+const randomAttemptsMax = 64
 
 /** Returns the additional ranges from ServiceCIDRs that are not being deleted. @throws StoreError */
 export async function addedRanges(storage: ObjectStorage, family: IpFamily): Promise<readonly IpRange[]> {
@@ -37,7 +37,7 @@ export async function isReserved(storage: ObjectStorage, address: string): Promi
  * address of the first range is reserved for the `kubernetes` Service.
  */
 export function* addressesToTry(ranges: readonly IpRange[], random: Random): Generator<string> {
-  for (let draw = 0; draw < drawsMax; draw += 1) {
+  for (let draw = 0; draw < randomAttemptsMax; draw += 1) {
     for (const range of ranges) {
       const dynamic = countOf(range) - 1 - staticOffset(range)
       if (dynamic > draw) yield addressAt(range, staticOffset(range) + random.int(dynamic))

@@ -30,7 +30,7 @@ import type { RegistryParts } from './registry-parts.ts'
 import { attributesOf, type WriteOutcome, type WriteScope, writtenOutcome } from './scope.ts'
 
 /** The number of conflicts after which an update fails. */
-const racesMax = 30
+const conflictsMax = 30
 
 /** Computes the new object from the current one. Called again after a conflict. */
 export interface Change {
@@ -53,7 +53,7 @@ export async function updateObject(
       ? await updateOnce(parts, scope, { name, key, stored, change })
       : await createMissing(parts, scope, { name, key, change })
     if (attempt.outcome) return attempt.outcome
-    if (race >= racesMax) throw conflict(scope.kind, name)
+    if (race >= conflictsMax) throw conflict(scope.kind, name)
     stored = attempt.found
   }
 }
@@ -102,10 +102,10 @@ async function prepareUpdate(
   checkVersion(scope, attempt.name, given, current)
   const kept = keepSystemFields(scope, attempt.name, given, current)
   const split = inFormOf(kind.definition, splitStatus(scope, kept, current), current)
-  const asked = recordManager(parts, scope, current, kind.setDefaults(split))
-  const attributes = updateAttributes(scope, attempt, asked, current)
-  const admitted = scope.isAdmitted ? asked : ((await parts.admission.mutate(attributes)) ?? asked)
-  const mutated = admitted === asked ? asked : inFormOf(kind.definition, admitted, current)
+  const requested = recordManager(parts, scope, current, kind.setDefaults(split))
+  const attributes = updateAttributes(scope, attempt, requested, current)
+  const admitted = scope.isAdmitted ? requested : ((await parts.admission.mutate(attributes)) ?? requested)
+  const mutated = admitted === requested ? requested : inFormOf(kind.definition, admitted, current)
   const shaped = shapeOf(parts, scope, mutated, current)
   const object = bumpGeneration(scope, kind.setDefaults(shaped), current)
   const problems = [

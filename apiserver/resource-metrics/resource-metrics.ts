@@ -19,7 +19,7 @@ import { collectionPrefix } from '../storage/keys.ts'
 import { nodeUrl } from '../subresources/kubelet-connection.ts'
 import type { ResourceExchange } from '../verbs/resource-exchange.ts'
 
-const askingMs = 5_000
+const scrapeTimeoutMs = 5_000
 /** The kubelet's sampling interval. */
 const window = '10s'
 const summaryBytesMax = 16 * 1024 * 1024
@@ -67,7 +67,7 @@ async function subjects(
 
 async function nodeMetrics(parts: Parts, request: ResourceExchange): Promise<readonly object[]> {
   const found = await subjects(parts, request, collectionPrefix(anyKind(nodeKind), ''))
-  const summaries = await ask(
+  const summaries = await fetchSummaries(
     parts,
     request,
     found.map(({ metadata }) => metadata.name ?? ''),
@@ -85,7 +85,7 @@ async function podMetrics(parts: Parts, request: ResourceExchange): Promise<read
     const { nodeName } = trusted<{ nodeName?: string }>(pod['spec'] ?? {})
     return nodeName === undefined ? [] : [{ pod, nodeName }]
   })
-  const summaries = await ask(parts, request, [...new Set(placed.map(({ nodeName }) => nodeName))])
+  const summaries = await fetchSummaries(parts, request, [...new Set(placed.map(({ nodeName }) => nodeName))])
   return placed.flatMap(({ pod, nodeName }) => {
     const { name, namespace } = pod.metadata
     const own = summaries
@@ -127,7 +127,7 @@ function usageOf(used: Used | undefined): Readonly<Record<'cpu' | 'memory', stri
 }
 
 /** Fetches the summaries, keyed by node. Unreachable nodes are omitted. */
-async function ask(
+async function fetchSummaries(
   parts: Parts,
   { signal: parent }: ResourceExchange,
   names: readonly string[],
@@ -137,7 +137,7 @@ async function ask(
     names.map(async (name) => {
       const deadline = {
         clock,
-        timeoutMs: askingMs,
+        timeoutMs: scrapeTimeoutMs,
         attempted: `reading the metrics of node ${name}`,
         parent,
       }

@@ -49,8 +49,8 @@ export function parseEncryptionConfiguration(text: string): readonly EncryptionR
     ruleAt(item, `resources[${index}]`),
   )
   const names = rules.flatMap(({ keys }) => keys.flatMap((key) => (key.provider === 'kms' ? [key.name] : [])))
-  const twice = names.find((name, index) => names.indexOf(name) < index)
-  if (twice !== undefined) throw new Error(`resources: two kms providers are named ${twice}`)
+  const duplicate = names.find((name, index) => names.indexOf(name) < index)
+  if (duplicate !== undefined) throw new Error(`resources: two kms providers are named ${duplicate}`)
   return rules
 }
 
@@ -79,8 +79,8 @@ function resourceAt(value: unknown, at: string): string {
 
 /** Rejects duplicates, and entries that overlap a wildcard in the same list. */
 function checkOverlap(resources: readonly string[], at: string): void {
-  const twice = resources.find((name, index) => resources.indexOf(name) < index)
-  if (twice !== undefined) throw new Error(`${at}: ${twice} is duplicated`)
+  const duplicate = resources.find((name, index) => resources.indexOf(name) < index)
+  if (duplicate !== undefined) throw new Error(`${at}: ${duplicate} is duplicated`)
   for (const name of resources) {
     const wildcard = [`*.${groupOf(name)}`, '*.*'].find((all) => all !== name && resources.includes(all))
     if (wildcard !== undefined) throw new Error(`${at}: ${wildcard} covers ${name} already`)
@@ -98,22 +98,22 @@ function providerAt(value: unknown, at: string): readonly StorageKey[] {
   const given = providers.filter((name) => fields[name] !== undefined)
   const [provider] = given
   if (given.length !== 1) throw new Error(`${at}: exactly one of ${providers.join(', ')} is required`)
-  const place = `${at}.${provider}`
+  const fieldPath = `${at}.${provider}`
   switch (provider) {
     case 'identity':
-      objectAt(fields[provider], place, [])
+      objectAt(fields[provider], fieldPath, [])
       return [{ provider }]
     case 'aesgcm':
     case 'aescbc':
     case 'secretbox': {
-      const { keys } = objectAt(fields[provider], place, ['keys'])
-      return filled(keys, `${place}.keys`).map((item, index) => ({
+      const { keys } = objectAt(fields[provider], fieldPath, ['keys'])
+      return filled(keys, `${fieldPath}.keys`).map((item, index) => ({
         provider,
-        ...keyAt(item, `${place}.keys[${index}]`, keyLengths[provider]),
+        ...keyAt(item, `${fieldPath}.keys[${index}]`, keyLengths[provider]),
       }))
     }
     default:
-      return [pluginAt(fields['kms'], place)]
+      return [pluginAt(fields['kms'], fieldPath)]
   }
 }
 

@@ -5,7 +5,7 @@ import { createTransformer, keysOf, refuseEncrypted } from './value-transformer.
 
 const platform = createNodePlatform({ component: 'test', logLevel: 'silent' })
 const encoder = new TextEncoder()
-const place = '/registry/secrets/default/a'
+const storageKey = '/registry/secrets/default/a'
 const plain = encoder.encode('{"apiVersion":"v1","kind":"Secret","metadata":{"name":"a"}}')
 const secretOf = (letter: string) => Buffer.from(letter.repeat(32)).toString('base64')
 const aes = (provider: string, name: string, letter: string) =>
@@ -31,38 +31,38 @@ void t.test('decrypts an aescbc value produced by openssl', async (t) => {
     encoder.encode('k8s:enc:aescbc:v1:key1:'),
     Buffer.from(cbcByOpenssl, 'base64'),
   ])
-  const read = await transformer('secrets', aes('aescbc', 'key1', 'k')).fromStorage(place, stored)
+  const read = await transformer('secrets', aes('aescbc', 'key1', 'k')).fromStorage(storageKey, stored)
   t.same(read, { value: plain, isStale: false })
 })
 
 void t.test('each provider round-trips, with its own prefix and a fresh nonce', async (t) => {
   for (const provider of ['aesgcm', 'aescbc', 'secretbox']) {
     const { toStorage, fromStorage } = transformer('secrets', aes(provider, 'key1', 'k'))
-    const stored = await toStorage(place, plain)
+    const stored = await toStorage(storageKey, plain)
     const head = `k8s:enc:${provider}:v1:key1:`
     t.equal(Buffer.from(stored.subarray(0, head.length)).toString(), head)
     t.notOk(Buffer.from(stored).includes('Secret'))
-    t.notSame(await toStorage(place, plain), stored)
-    t.same(await fromStorage(place, stored), { value: plain, isStale: false })
+    t.notSame(await toStorage(storageKey, plain), stored)
+    t.same(await fromStorage(storageKey, stored), { value: plain, isStale: false })
   }
 })
 
 void t.test('an aesgcm value cannot be decrypted under another storage key', async (t) => {
   const { toStorage, fromStorage } = transformer('secrets', aes('aesgcm', 'key1', 'k'))
-  const stored = await toStorage(place, plain)
+  const stored = await toStorage(storageKey, plain)
   t.equal((await fromStorage('/registry/secrets/default/b', stored)).value, stored)
   t.throws(() => refuseEncrypted('/registry/secrets/default/b', stored), /b is encrypted .* aesgcm .*"key1"/)
 })
 
 void t.test('plaintext and values encrypted with a secondary key are readable but stale', async (t) => {
   const old = aes('aesgcm', 'same', 'o')
-  const stored = await transformer('secrets', old).toStorage(place, plain)
+  const stored = await transformer('secrets', old).toStorage(storageKey, plain)
   const rotated = transformer('secrets', aes('aesgcm', 'same', 'n'), old, '{identity: {}}')
-  t.same(await rotated.fromStorage(place, stored), { value: plain, isStale: true })
-  t.same(await rotated.fromStorage(place, plain), { value: plain, isStale: true })
+  t.same(await rotated.fromStorage(storageKey, stored), { value: plain, isStale: true })
+  t.same(await rotated.fromStorage(storageKey, plain), { value: plain, isStale: true })
   const leaving = transformer('secrets', '{identity: {}}', old)
-  t.same(await leaving.fromStorage(place, stored), { value: plain, isStale: true })
-  t.equal(await leaving.toStorage(place, plain), plain)
+  t.same(await leaving.fromStorage(storageKey, stored), { value: plain, isStale: true })
+  t.equal(await leaving.toStorage(storageKey, plain), plain)
 })
 
 void t.test(

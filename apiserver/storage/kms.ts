@@ -121,7 +121,7 @@ export class Kms {
         throw new Error(`its version is ${JSON.stringify(version)}, not v2`)
       if (healthz !== 'ok') throw new Error(`its health is ${JSON.stringify(healthz)}`)
       if (typeof keyId !== 'string') throw new Error('its status has no key ID')
-      const seed = this.#seed?.wrapped['keyId'] === keyId ? this.#seed : await this.#drawSeed(keyId)
+      const seed = this.#seed?.wrapped['keyId'] === keyId ? this.#seed : await this.#generateSeed(keyId)
       this.#seed = { ...seed, expiresAtMs: clock.monotonicMs() + seedLifeMs }
       this.#problem = undefined
     } catch (error) {
@@ -131,7 +131,7 @@ export class Kms {
     }
   }
 
-  async #drawSeed(keyId: string): Promise<Omit<Seed, 'expiresAtMs'>> {
+  async #generateSeed(keyId: string): Promise<Omit<Seed, 'expiresAtMs'>> {
     const secret = this.#platform.crypto.randomBytes(seedBytes)
     const answer = await this.#call('Encrypt', { plaintext: secret })
     if (answer['keyId'] !== keyId || answer['ciphertext'] === undefined)

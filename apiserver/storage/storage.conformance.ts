@@ -43,9 +43,9 @@ export function storageConformance(name: string, create: CreateStorage): void {
       await under.close()
     })
   objects(test)
-  lostAnswers(test)
+  lostResponses(test)
   fencedCreates(test)
-  upkeep(test)
+  maintenance(test)
 }
 
 type Declare = (claim: string, run: (t: Test, world: World) => Promise<void>) => unknown
@@ -116,7 +116,7 @@ function fencedCreates(test: Declare): void {
   })
 }
 
-function lostAnswers(test: Declare): void {
+function lostResponses(test: Declare): void {
   test('a create whose response was lost succeeds and is applied once', async (t, world) => {
     const { store, storage, key } = world
     store.faults.push('lose-after')
@@ -208,7 +208,7 @@ function beforeSecondTxn(store: LossyStore, run: () => Promise<unknown>): void {
   }
 }
 
-function upkeep(test: Declare): void {
+function maintenance(test: Declare): void {
   test('only one of two concurrent compactors compacts, to the revision of the previous round', async (t, world) => {
     const { store, key } = world
     await store.remove(compactRevKey)

@@ -24,9 +24,9 @@ interface Opened {
 
 /** Encrypts and decrypts with a single key. */
 interface Cipher {
-  seal(place: Uint8Array, value: Uint8Array): Promise<Uint8Array>
+  seal(storageKey: Uint8Array, value: Uint8Array): Promise<Uint8Array>
   /** Returns undefined if this key cannot decrypt the value. */
-  open(place: Uint8Array, value: Uint8Array): Promise<Opened | undefined>
+  open(storageKey: Uint8Array, value: Uint8Array): Promise<Opened | undefined>
 }
 
 export interface ValueTransformer {
@@ -60,8 +60,8 @@ export function createTransformer(platform: KmsPlatform, rules: readonly Encrypt
       ciphers.set(key, prefixed(`k8s:enc:${key.provider}:v1:${key.name}:`, localCipher(platform.crypto, key)))
   }
   const resources = storedResources()
-  const ciphersFor = (place: string): readonly Cipher[] => {
-    const resource = resourceOf(resources, place)
+  const ciphersFor = (storageKey: string): readonly Cipher[] => {
+    const resource = resourceOf(resources, storageKey)
     return (resource === undefined ? identity : keysOf(rules, resource)).map(
       (key) => ciphers.get(key) ?? plainText,
     )
@@ -129,9 +129,9 @@ function resourceOf(resources: ReadonlyMap<string, string>, key: string): string
 function prefixed(prefix: string, cipher: Cipher): Cipher {
   const head = keyBytes(prefix)
   return {
-    seal: async (place, value) => Buffer.concat([head, await cipher.seal(place, value)]),
-    open: async (place, value) =>
-      startsWith(value, head) ? await cipher.open(place, value.subarray(head.length)) : undefined,
+    seal: async (storageKey, value) => Buffer.concat([head, await cipher.seal(storageKey, value)]),
+    open: async (storageKey, value) =>
+      startsWith(value, head) ? await cipher.open(storageKey, value.subarray(head.length)) : undefined,
   }
 }
 
@@ -141,9 +141,9 @@ function localCipher(crypto: Crypto, { provider, secret: key }: LocalKey): Ciphe
       ? { cipher: 'aes-gcm', key, authenticated }
       : { cipher: provider === 'aescbc' ? 'aes-cbc' : 'secretbox', key }
   return {
-    seal: async (place, value) => crypto.encrypt(keyAt(place), value),
-    open: async (place, message) => {
-      const value = crypto.decrypt(keyAt(place), message)
+    seal: async (storageKey, value) => crypto.encrypt(keyAt(storageKey), value),
+    open: async (storageKey, message) => {
+      const value = crypto.decrypt(keyAt(storageKey), message)
       return value && isObjectLike(value) ? { value, isStale: false } : undefined
     },
   }

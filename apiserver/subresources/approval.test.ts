@@ -57,8 +57,8 @@ async function started(): Promise<ServerWorld> {
 
 function patcher(world: ServerWorld, user: string) {
   const options: CallOptions = { user, headers: { 'content-type': 'application/merge-patch+json' } }
-  return async (place: string, status: object, metadata: object = {}) =>
-    await world.call('PATCH', `${path}/${place}`, { metadata, status }, options)
+  return async (subpath: string, status: object, metadata: object = {}) =>
+    await world.call('PATCH', `${path}/${subpath}`, { metadata, status }, options)
 }
 
 const approved = { type: 'Approved', status: 'True', reason: 'Checked' }

@@ -13,7 +13,7 @@ import { serveProxy } from './proxy.ts'
 import { serveScale } from './scale.ts'
 import { createReview } from './reviews.ts'
 import type { SubresourceVerb } from './subresource.ts'
-import { refusePlain } from './upgrade.ts'
+import { requireUpgrade } from './upgrade.ts'
 import { serveToken } from './token.ts'
 
 const catalog: Readonly<Record<string, SubresourceVerb>> = {
@@ -21,13 +21,13 @@ const catalog: Readonly<Record<string, SubresourceVerb>> = {
   'namespaces/finalize': serveFinalize,
   'nodes/proxy': serveProxy,
   'nodes/storage': serveNodeStorage,
-  'pods/attach': refusePlain,
+  'pods/attach': requireUpgrade,
   'pods/binding': serveBinding,
   'pods/ephemeralcontainers': serveEphemeralContainers,
   'pods/eviction': serveEviction,
-  'pods/exec': refusePlain,
+  'pods/exec': requireUpgrade,
   'pods/log': serveLog,
-  'pods/portforward': refusePlain,
+  'pods/portforward': requireUpgrade,
   'pods/proxy': serveProxy,
   'pods/resize': serveResize,
   'serviceaccounts/token': serveToken,

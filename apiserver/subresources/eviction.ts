@@ -65,7 +65,7 @@ export async function serveEviction(parts: Parts, request: ResourceExchange): Pr
         ...options,
         preconditions: { ...options.preconditions, uid },
       })
-      return marked(asKind('Pod', current), formatTime(parts.platform.clock.wallMs()))
+      return withDisruptionTarget(asKind('Pod', current), formatTime(parts.platform.clock.wallMs()))
     },
   })
   await deleteObject(parts.registry, { ...write, subresource: '' }, info.name, {
@@ -76,7 +76,7 @@ export async function serveEviction(parts: Parts, request: ResourceExchange): Pr
 }
 
 /** Adds the DisruptionTarget condition, which lets a Job's pod failure policy recognize evictions. */
-function marked(pod: Pod, nowText: string): KubeObject {
+function withDisruptionTarget(pod: Pod, nowText: string): KubeObject {
   const target: PodCondition = {
     type: 'DisruptionTarget',
     status: 'True',
@@ -127,7 +127,7 @@ async function spendBudgets(
     throw internalError(
       'This pod has more than one PodDisruptionBudget, which the eviction subresource does not support.',
     )
-  if (isSpareUnready(asKind('Pod', pod), asKind('PodDisruptionBudget', budget))) return
+  if (canEvictUnready(asKind('Pod', pod), asKind('PodDisruptionBudget', budget))) return
   const { scope } = writeCall(request, 'status')
   const name = budget.metadata.name
   const nowText = formatTime(platform.clock.wallMs())
@@ -144,7 +144,7 @@ async function spendBudgets(
  * Whether an unready pod can be evicted without consuming the budget, according to
  * `unhealthyPodEvictionPolicy` (KEP-3017).
  */
-function isSpareUnready(pod: Pod, { spec, status }: PodDisruptionBudget): boolean {
+function canEvictUnready(pod: Pod, { spec, status }: PodDisruptionBudget): boolean {
   if (isPodReady(pod)) return false
   if (spec?.unhealthyPodEvictionPolicy === 'AlwaysAllow') return true
   return status !== undefined && status.desiredHealthy > 0 && status.currentHealthy >= status.desiredHealthy

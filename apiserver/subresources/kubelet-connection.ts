@@ -26,7 +26,7 @@ export async function findSubject(
 }
 
 /** Returns the requested container, or else the pod's only or default container. @throws ApiError 400 */
-export function containerOf(pod: KubeObject, asked: string | null): string {
+export function containerOf(pod: KubeObject, requested: string | null): string {
   const { spec, metadata } = asKind('Pod', pod)
   const all = [
     ...(spec?.containers ?? []),
@@ -34,9 +34,9 @@ export function containerOf(pod: KubeObject, asked: string | null): string {
     ...(spec?.ephemeralContainers ?? []),
   ].map((container) => container.name)
   const podName = metadata?.name ?? ''
-  if (asked) {
-    if (all.includes(asked)) return asked
-    throw badRequest(`container ${asked} is not valid for pod ${podName}`)
+  if (requested) {
+    if (all.includes(requested)) return requested
+    throw badRequest(`container ${requested} is not valid for pod ${podName}`)
   }
   const [only, ...more] = (spec?.containers ?? []).map((container) => container.name)
   if (only !== undefined && more.length === 0) return only

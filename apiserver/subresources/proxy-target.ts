@@ -16,7 +16,7 @@ import { isSimulatedAddress } from '../simulated-pods.ts'
 import { collectionPrefix, objectKey } from '../storage/keys.ts'
 import type { ResourceExchange } from '../verbs/resource-exchange.ts'
 import { findSubject, kubeletAddress } from './kubelet-connection.ts'
-import { addressProblem, demandProxyable } from './proxyable-address.ts'
+import { addressProblem, requireProxyable } from './proxyable-address.ts'
 
 const httpPort = 80
 const portMax = 65_535
@@ -28,14 +28,14 @@ export interface Target {
 
 /** @throws ApiError 400, 404, 503 */
 export async function targetOf(parts: Parts, request: ResourceExchange): Promise<Target> {
-  const place = parseTargetName(request.info.name)
+  const target = parseTargetName(request.info.name)
   switch (request.kind.resource) {
     case 'nodes':
-      return await nodeTarget(parts, place)
+      return await nodeTarget(parts, target)
     case 'pods':
-      return { client: parts.plain, base: await podUrl(parts, request, place) }
+      return { client: parts.plain, base: await podUrl(parts, request, target) }
     default:
-      return { client: parts.plain, base: await serviceUrl(parts, request, place) }
+      return { client: parts.plain, base: await serviceUrl(parts, request, target) }
   }
 }
 
@@ -63,19 +63,19 @@ async function nodeTarget(parts: Parts, { scheme, name, port }: TargetName): Pro
   // certificate, which grants access only to kubelets.
   if (port === '' || portNumber(port) === kubelet.port)
     return { client: parts.kubelets, base: `https://${formatAddress(kubelet)}` }
-  demandProxyable(kubelet.host)
+  requireProxyable(kubelet.host)
   return { client: parts.plain, base: `${scheme}://${formatAddress({ ...kubelet, port: portNumber(port) })}` }
 }
 
-async function podUrl(parts: Parts, request: ResourceExchange, place: TargetName): Promise<string> {
-  const pod = asKind('Pod', await findNamed(parts, request, place.name))
+async function podUrl(parts: Parts, request: ResourceExchange, target: TargetName): Promise<string> {
+  const pod = asKind('Pod', await findNamed(parts, request, target.name))
   const host = pod.status?.podIP ?? ''
-  if (host === '') throw badRequest(`pod ${place.name} does not have a IP assigned yet`)
-  if (await isSimulatedAddress(parts, { host, nodeName: pod.spec?.nodeName })) refuseSimulated(place.name)
-  demandProxyable(host)
+  if (host === '') throw badRequest(`pod ${target.name} does not have a IP assigned yet`)
+  if (await isSimulatedAddress(parts, { host, nodeName: pod.spec?.nodeName })) refuseSimulated(target.name)
+  requireProxyable(host)
   const first = pod.spec?.containers.flatMap((container) => container.ports ?? [])[0]?.containerPort
-  const port = place.port === '' ? (first ?? httpPort) : portNumber(place.port)
-  return `${place.scheme}://${formatAddress({ host, port })}`
+  const port = target.port === '' ? (first ?? httpPort) : portNumber(target.port)
+  return `${target.scheme}://${formatAddress({ host, port })}`
 }
 
 function refuseSimulated(pod: string): never {
@@ -92,29 +92,29 @@ async function findNamed(parts: Parts, request: ResourceExchange, name: string):
   return await findSubject(parts, { ...request, info: { ...request.info, name } })
 }
 
-async function serviceUrl(parts: Parts, request: ResourceExchange, place: TargetName): Promise<string> {
+async function serviceUrl(parts: Parts, request: ResourceExchange, target: TargetName): Promise<string> {
   const { namespace } = request.info
-  const service = asKind('Service', await findNamed(parts, request, place.name))
+  const service = asKind('Service', await findNamed(parts, request, target.name))
   const wanted = (service.spec?.ports ?? []).find(
-    (port) => place.port === '' || [port.name, String(port.port)].includes(place.port),
+    (port) => target.port === '' || [port.name, String(port.port)].includes(target.port),
   )
   if (wanted === undefined)
     throw serviceUnavailable(
-      `no service port ${JSON.stringify(place.port)} found for service ${JSON.stringify(place.name)}`,
+      `no service port ${JSON.stringify(target.port)} found for service ${JSON.stringify(target.name)}`,
     )
   const { objects } = await parts.storage.list({ prefix: collectionPrefix(endpointSlices, namespace) })
   const choices = objects
     .map((stored) => asKind('EndpointSlice', stored.object()))
-    .filter((slice) => slice.metadata?.labels?.['kubernetes.io/service-name'] === place.name)
+    .filter((slice) => slice.metadata?.labels?.['kubernetes.io/service-name'] === target.name)
     .flatMap((slice) => backendsOf(slice, wanted.name ?? ''))
   const start = choices.length === 0 ? 0 : parts.registry.random.int(choices.length)
   let simulatedPod: string | undefined
   for (const choice of [...choices.slice(start), ...choices.slice(0, start)]) {
     if (await isSimulatedAddress(parts, choice)) simulatedPod = choice.pod
-    else if (await isPodAddress(parts, namespace, choice)) return `${place.scheme}://${formatAddress(choice)}`
+    else if (await isPodAddress(parts, namespace, choice)) return `${target.scheme}://${formatAddress(choice)}`
   }
   if (simulatedPod) refuseSimulated(simulatedPod)
-  throw serviceUnavailable(`no endpoints available for service ${JSON.stringify(place.name)}`)
+  throw serviceUnavailable(`no endpoints available for service ${JSON.stringify(target.name)}`)
 }
 
 interface Backend {

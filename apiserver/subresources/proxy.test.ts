@@ -1,6 +1,6 @@
 import t from 'tap'
 import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
-import { headersBack } from '../forwarded-headers.ts'
+import { proxyResponseHeaders } from '../forwarded-headers.ts'
 import { readBody } from '../pipeline/read-body.ts'
 import { ServerWorld } from '../server.fixture.ts'
 import { withProxiedLinks } from './proxy-links.ts'
@@ -160,5 +160,5 @@ void t.test('link rewriting is independent of chunk boundaries', async (t) => {
 
 void t.test('Set-Cookie headers are returned separately', async (t) => {
   const cookies = ['a=1; Expires=Wed, 21 Oct 2026 07:28:00 GMT; Path=/', 'b=2']
-  t.same(headersBack({ 'set-cookie': cookies.join(', ') }), { 'set-cookie': cookies })
+  t.same(proxyResponseHeaders({ 'set-cookie': cookies.join(', ') }), { 'set-cookie': cookies })
 })

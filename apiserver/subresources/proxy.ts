@@ -12,7 +12,7 @@ import {
   NetworkError,
 } from '../../platform/network.ts'
 import { admitConnect } from '../admission/connect.ts'
-import { endToEndHeaders, headersBack, type SentHeaders } from '../forwarded-headers.ts'
+import { endToEndHeaders, proxyResponseHeaders, type SentHeaders } from '../forwarded-headers.ts'
 import type { Parts } from '../parts.ts'
 import { readBody } from '../pipeline/read-body.ts'
 import type { ResourceExchange } from '../verbs/resource-exchange.ts'
@@ -22,7 +22,7 @@ import { type Target, targetOf } from './proxy-target.ts'
 /** Splits the URL after `/proxy` by position, since a namespace or object can also be named `proxy`. */
 const proxyUrl = /^(\/api\/v1\/(?:namespaces\/[^/]+\/)?[^/]+\/[^/]+\/proxy)(\/[^?]*)?(\?.*)?$/
 
-interface Passage extends Target, Mount {
+interface ProxyRequest extends Target, Mount {
   readonly call: {
     readonly method: string
     readonly url: string
@@ -33,14 +33,14 @@ interface Passage extends Target, Mount {
 
 /** @throws ApiError 400, 404, 503 */
 export async function serveProxy(parts: Parts, request: ResourceExchange): Promise<HttpResponse> {
-  const passage = await open(parts, request)
+  const proxied = await open(parts, request)
   const [, , path, query = ''] = proxyUrl.exec(request.http.url) ?? []
   // Without the final slash, a page's relative links would leave the proxy.
   if (path === undefined && ['GET', 'HEAD'].includes(request.http.method))
-    return { status: 301, headers: { location: `${passage.prefix}/${query}` }, body: '' }
+    return { status: 301, headers: { location: `${proxied.prefix}/${query}` }, body: '' }
   const body = await readBody(request.http.body)
-  const call = { ...passage.call, ...(body.length === 0 ? {} : { body }) }
-  return passedBack(await passage.client.request(call).catch(unreachable(passage)), passage)
+  const call = { ...proxied.call, ...(body.length === 0 ? {} : { body }) }
+  return proxyResponse(await proxied.client.request(call).catch(unreachable(proxied)), proxied)
 }
 
 /** Proxies a connection upgrade, such as a WebSocket. @throws ApiError 400, 404, 503 */
@@ -48,14 +48,14 @@ export async function serveProxyUpgrade(
   parts: Parts,
   request: ResourceExchange,
 ): Promise<HttpResponse | HttpUpgrade> {
-  const passage = await open(parts, request)
+  const proxied = await open(parts, request)
   const headers = {
-    ...passage.call.headers,
+    ...proxied.call.headers,
     connection: 'Upgrade',
     upgrade: request.http.headers['upgrade'] ?? '',
   }
-  const response = await passage.client.upgrade({ ...passage.call, headers }).catch(unreachable(passage))
-  if (!('connection' in response)) return passedBack(response, passage)
+  const response = await proxied.client.upgrade({ ...proxied.call, headers }).catch(unreachable(proxied))
+  if (!('connection' in response)) return proxyResponse(response, proxied)
   return {
     status: 101,
     headers: response.headers,
@@ -63,7 +63,7 @@ export async function serveProxyUpgrade(
   }
 }
 
-async function open(parts: Parts, request: ResourceExchange): Promise<Passage> {
+async function open(parts: Parts, request: ResourceExchange): Promise<ProxyRequest> {
   const { http, kind, signal } = request
   const [, prefix, path = '/', query = ''] = proxyUrl.exec(http.url) ?? []
   if (prefix === undefined) throw pageNotFound()
@@ -83,13 +83,13 @@ async function open(parts: Parts, request: ResourceExchange): Promise<Passage> {
   }
 }
 
-function passedBack({ status, headers, body }: HttpClientResponse, mount: Mount): HttpResponse {
+function proxyResponse({ status, headers, body }: HttpClientResponse, mount: Mount): HttpResponse {
   const { location, 'content-type': type = '', 'content-encoding': encoding } = headers
   const isPage = /^text\/html\b/i.test(type) && encoding === undefined && status !== 206
   return {
     status,
     headers: {
-      ...headersBack(headers),
+      ...proxyResponseHeaders(headers),
       ...(location === undefined ? {} : { location: proxiedUrl(location, mount) }),
     },
     body: isPage ? withProxiedLinks(body, mount) : body,

@@ -7,7 +7,7 @@
 import { isInBlock, parseIpAddress, parseIpBlock } from '../../api/meta/ip-address.ts'
 import { badRequest } from '../../api/meta/status.ts'
 
-const closed = [
+const forbiddenRanges = [
   '0.0.0.0/32',
   '127.0.0.0/8',
   '169.254.0.0/16',
@@ -28,11 +28,11 @@ export function addressProblem(host: string): string | undefined {
   if (!given) return `invalid IP address ${JSON.stringify(host)}`
   const isMapped = mapped !== undefined && isInBlock(mapped, given)
   const address = isMapped ? ({ family: 'IPv4', value: given.value & ipv4Mask } as const) : given
-  return closed.some((block) => isInBlock(block, address)) ? 'address not allowed' : undefined
+  return forbiddenRanges.some((block) => isInBlock(block, address)) ? 'address not allowed' : undefined
 }
 
 /** @throws ApiError 400 for an address that may not be proxied to */
-export function demandProxyable(host: string): void {
+export function requireProxyable(host: string): void {
   const problem = addressProblem(host)
   if (problem !== undefined) throw badRequest(problem)
 }

@@ -18,7 +18,7 @@ import { type AccessAttributes, selectorOf } from '../authz/authorizer.ts'
 import { nodeNameOf } from '../authz/node.ts'
 import type { Parts } from '../parts.ts'
 import { negotiate } from '../pipeline/negotiation.ts'
-import { placeInNamespace } from '../registry/metadata.ts'
+import { ensureNamespace } from '../registry/metadata.ts'
 import { encodedResponse } from '../verbs/encode.ts'
 import type { ResourceExchange } from '../verbs/resource-exchange.ts'
 import { readObject, writeCall } from '../verbs/write-scope.ts'
@@ -28,7 +28,7 @@ export async function createReview(parts: Parts, request: ResourceExchange): Pro
   const representation = negotiate(request.http.headers['accept'], { transforms: false })
   const { options, scope } = writeCall(request, '')
   const { kind } = request
-  const review = placeInNamespace(scope, await readObject(request, options))
+  const review = ensureNamespace(scope, await readObject(request, options))
   const problems = kind.validateCreate?.(review) ?? []
   if (problems.length > 0) throw invalid({ group: kind.group, resource: kind.kind }, '', problems)
   const status = await statusOf(parts, request, review)

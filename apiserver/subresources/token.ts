@@ -35,7 +35,7 @@ export async function serveToken(parts: Parts, request: ResourceExchange): Promi
   checkNameAndNamespace(request, sent)
   const given = await admitted(parts, request, { object: sent, dryRun })
   const account = await lookUp(parts, request, request.kind, request.info.name)
-  if (!parts.tokens.isGoodFor(account))
+  if (!parts.tokens.isValidBinding(account))
     throw conflict(request.kind, request.info.name, 'the service account is being deleted')
   const wanted = trusted<TokenRequestSpec | undefined>(given['spec'])
   const seconds = expirationOf(wanted?.expirationSeconds)
@@ -66,18 +66,18 @@ async function readTokenRequest(request: ResourceExchange): Promise<KubeObject> 
   return decode(bytes, request.http.headers['content-type'] ?? '', expected).object
 }
 
-function expirationOf(asked: number | undefined): number {
-  if (asked === undefined) return expirationSecondsDefault
-  if (asked >= expirationSecondsMin && asked <= expirationSecondsMax) return asked
+function expirationOf(requested: number | undefined): number {
+  if (requested === undefined) return expirationSecondsDefault
+  if (requested >= expirationSecondsMin && requested <= expirationSecondsMax) return requested
   const problem =
-    asked < expirationSecondsMin
+    requested < expirationSecondsMin
       ? 'may not specify a duration less than 10 minutes'
       : 'may not specify a duration larger than 2^32 seconds'
   throw invalid({ group: 'authentication.k8s.io', resource: 'TokenRequest' }, '', [
     {
       type: 'FieldValueInvalid',
       field: 'spec.expirationSeconds',
-      message: `Invalid value: ${asked}: ${problem}`,
+      message: `Invalid value: ${requested}: ${problem}`,
     },
   ])
 }

@@ -72,6 +72,6 @@ export async function serveUpgrade(parts: Parts, exchange: Exchange): Promise<Ht
 }
 
 /** Rejects exec, attach and portforward requests that lack an `Upgrade` header. @throws ApiError 400 */
-export function refusePlain(): Promise<HttpResponse> {
+export function requireUpgrade(): Promise<HttpResponse> {
   return Promise.reject(badRequest('Upgrade request required'))
 }

@@ -7,7 +7,7 @@ import { withMetadata } from '../registry/metadata.ts'
 import { updateObject } from '../registry/update.ts'
 import { readChange } from './change.ts'
 import { encodeContext, type ResourceExchange } from './resource-exchange.ts'
-import { demandCreate, writeCall, writeResponse } from './write-scope.ts'
+import { authorizeCreate, writeCall, writeResponse } from './write-scope.ts'
 
 /** @throws ApiError 400, 403, 404, 409, 413, 415, 422 */
 export async function updateVerb(
@@ -21,7 +21,7 @@ export async function updateVerb(
   const createIfMissing = async (): Promise<KubeObject> => {
     const object = create && asNew(request, create())
     if (!object || subresource !== '') throw notFound(request.kind, name)
-    await demandCreate(parts, request)
+    await authorizeCreate(parts, request)
     return object
   }
   return writeResponse(

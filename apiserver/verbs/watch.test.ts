@@ -67,19 +67,19 @@ void t.test('a client that resumes on different replicas receives every event on
           const line = await act(world, one)
           if (line !== undefined) expected.push(line)
         }
-        const heard: string[] = []
-        for (let turn = 0; heard.length < expected.length; turn += 1) {
+        const received: string[] = []
+        for (let turn = 0; received.length < expected.length; turn += 1) {
           const { server, take } = readers[turn % readers.length] ?? { server: 'a1', take: 1 }
           const body = await world.open('GET', `${path}?watch=true&resourceVersion=${version}`, { server })
-          const wanted = Math.min(take, expected.length - heard.length)
+          const wanted = Math.min(take, expected.length - received.length)
           const events = (await readEvents(world, body, wanted)).slice(0, wanted)
           body.cancel()
           for (const event of events) {
-            heard.push(`${String(event['type'])} ${nameOf(event)}`)
+            received.push(`${String(event['type'])} ${nameOf(event)}`)
             version = versionOf(event)
           }
         }
-        t.same(heard, expected)
+        t.same(received, expected)
         await world.close()
       },
     ),

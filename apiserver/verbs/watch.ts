@@ -56,7 +56,7 @@ export async function watchObjects(
   const framing = framingOf(request.context.representation)
   const headers = { 'content-type': framing.contentType }
   try {
-    const present = await becomeFresh(sources, cacher, request, revision)
+    const present = await waitUntilFresh(sources, cacher, request, revision)
     const watcher = startWatcher(cacher, request, revision, present)
     const seconds = options.timeoutSeconds || minRequestTimeoutSeconds * (1 + platform.random.float())
     const body = new WatchBody({ clock: platform.clock, cacher, watcher, request, timeoutMs: seconds * 1000 })
@@ -72,21 +72,21 @@ export async function watchObjects(
  * Ensures that the initial events are at least as fresh as the request requires.
  * @returns a snapshot from the store if the cache cannot catch up
  */
-async function becomeFresh(
+async function waitUntilFresh(
   sources: ReadSources,
   cacher: Cacher,
   request: WatchRequest,
   revision: number | undefined,
 ): Promise<PresentObjects | undefined> {
   const { kind, signal, selection, options } = request
-  await becomeLoaded(cacher, signal)
+  await waitUntilLoaded(cacher, signal)
   if (revision !== undefined && !options.sendInitialEvents) return undefined
   const isFresh = await freshObjects(sources, kind, revision, signal)
   return isFresh ? undefined : await sources.storage.present(selection.prefix)
 }
 
 /** @throws ApiError 504 */
-async function becomeLoaded(cacher: Cacher, signal: AbortSignal): Promise<void> {
+async function waitUntilLoaded(cacher: Cacher, signal: AbortSignal): Promise<void> {
   try {
     await cacher.waitFor(0, loadWaitMs, signal)
   } catch (error) {
@@ -109,7 +109,7 @@ function startWatcher(
     prefix: selection.prefix,
     nodeName: selection.nodeName,
     // With webhook conversion, selectors are applied later, to the converted objects.
-    matches: isConvertedElsewhere(kind) ? () => true : selection.matches,
+    matches: usesConversionWebhook(kind) ? () => true : selection.matches,
     withInitial,
     present,
     withInitialEnd: options.sendInitialEvents === true && options.allowBookmarks,
@@ -118,7 +118,7 @@ function startWatcher(
   })
 }
 
-function isConvertedElsewhere(kind: Kind): boolean {
+function usesConversionWebhook(kind: Kind): boolean {
   return kind.storedForm?.convert !== undefined
 }
 
@@ -184,7 +184,7 @@ class WatchBody implements ByteSource {
         this.#release()
         return undefined
       }
-      const items = isConvertedElsewhere(request.kind) ? await selectConverted(request, read) : read
+      const items = usesConversionWebhook(request.kind) ? await selectConverted(request, read) : read
       const chunks = await this.#slicer.map(items, (item) => this.#bytesOf(item))
       const bytes = concatBytes(chunks)
       if (bytes.length > 0) return bytes

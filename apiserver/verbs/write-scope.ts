@@ -79,13 +79,13 @@ export function checkNameAndNamespace(
 }
 
 /** Authorizes the `create` verb for an update or patch that creates an object. @throws ApiError 403 */
-export async function demandCreate(
+export async function authorizeCreate(
   parts: Pick<Parts, 'authorizer'>,
   { kind, info, user }: ResourceExchange,
 ): Promise<void> {
   const { isResource, group, version, resource, subresource, namespace, name, path } = info
-  const place = { group, version, resource, subresource, namespace, name, path }
-  const attributes = { user, verb: 'create', isResource, ...place }
+  const target = { group, version, resource, subresource, namespace, name, path }
+  const attributes = { user, verb: 'create', isResource, ...target }
   const decision = await parts.authorizer.authorize(attributes)
   if (!decision.allowed) throw forbidden(kind, name, forbiddenText(attributes, decision.reason))
 }

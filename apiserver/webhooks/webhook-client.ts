@@ -99,7 +99,7 @@ export class WebhookClient {
   }
 
   /** Resolves a `clientConfig` and calls the webhook. @throws WebhookFailure */
-  async ask(config: WebhookClientConfig, call: WebhookCall): Promise<unknown> {
+  async call(config: WebhookClientConfig, call: WebhookCall): Promise<unknown> {
     const tls = (config.caBundle ?? '') === '' ? {} : { certificateAuthority: pemOf(config.caBundle ?? '') }
     if (config.service === undefined) return await this.post({ url: config.url ?? '', tls }, call)
     const { namespace, name, path = '', port = servicePortDefault } = config.service

@@ -84,7 +84,7 @@ export function admissionRequest(attributes: Attributes, kind: Kind = attributes
     version,
     resource,
   })
-  const place = kind.group === '' && kind.resource === 'namespaces' ? name : namespace
+  const requestNamespace = kind.group === '' && kind.resource === 'namespaces' ? name : namespace
   return {
     kind: isOwn ? requestKind : { group: kind.group, version: kind.version, kind: kind.kind },
     resource: resourceOf(kind),
@@ -93,7 +93,7 @@ export function admissionRequest(attributes: Attributes, kind: Kind = attributes
     requestResource: resourceOf(attributes.kind),
     ...(subresource === '' ? {} : { requestSubResource: subresource }),
     ...(name === '' ? {} : { name }),
-    ...(place === '' ? {} : { namespace: place }),
+    ...(requestNamespace === '' ? {} : { namespace: requestNamespace }),
     operation,
     userInfo: userInfoOf(user),
     dryRun,

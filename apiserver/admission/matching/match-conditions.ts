@@ -16,7 +16,7 @@ import type { CelValue } from '../../../api/cel/values.ts'
 import type { CostListener, Kind } from '../../../api/kind.ts'
 import type { Attributes } from '../plugin.ts'
 import { admissionRequest } from './admission-request.ts'
-import type { AccessAnswers } from './asking.ts'
+import type { AuthorizationCache } from './authorization-cache.ts'
 
 export interface CompiledCondition {
   readonly name: string
@@ -29,7 +29,7 @@ export type Matching =
   | { readonly outcome: 'failed'; readonly message: string }
 
 /** The variables available to every expression: `object`, `oldObject`, `request` and `authorizer`. */
-export function requestVariables(attributes: Attributes, kind: Kind, answers: AccessAnswers): Variables {
+export function requestVariables(attributes: Attributes, kind: Kind, decisions: AuthorizationCache): Variables {
   const known = new Map<string, CelValue>()
   const make = (name: string): CelValue | undefined => {
     switch (name) {
@@ -42,7 +42,7 @@ export function requestVariables(attributes: Attributes, kind: Kind, answers: Ac
       case 'authorizer': {
         const { group, resource } = kind
         const { subresource, namespace, name: objectName } = attributes
-        return authorizerValue(answers.ask, { group, resource, subresource, namespace, name: objectName })
+        return authorizerValue(decisions.ask, { group, resource, subresource, namespace, name: objectName })
       }
       default:
         return undefined
@@ -58,11 +58,11 @@ export function requestVariables(attributes: Attributes, kind: Kind, answers: Ac
 export async function evaluateConditions(
   conditions: readonly CompiledCondition[],
   variables: Variables,
-  answers: AccessAnswers,
+  decisions: AuthorizationCache,
   onCost: CostListener | undefined,
 ): Promise<Matching> {
   if (conditions.length === 0) return { outcome: 'matches' }
-  return await answers.settle((): Matching => {
+  return await decisions.settle((): Matching => {
     const meter = new CostMeter(costPerObjectMax, onCost)
     const failures: string[] = []
     for (const { program } of conditions) {

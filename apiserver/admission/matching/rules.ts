@@ -40,14 +40,14 @@ function matchesScope(rule: RuleWithOperations, { namespaced }: Kind): boolean {
   return scope === '*' || (scope === 'Namespaced') === namespaced
 }
 
-type Asked = Pick<Attributes, 'operation' | 'subresource'>
+type RequestOperation = Pick<Attributes, 'operation' | 'subresource'>
 
-export function matchesRule(rule: RuleWithOperations, kind: Kind, asked: Asked): boolean {
+export function matchesRule(rule: RuleWithOperations, kind: Kind, request: RequestOperation): boolean {
   return (
-    includes(rule.operations, asked.operation) &&
+    includes(rule.operations, request.operation) &&
     includes(rule.apiGroups, kind.group) &&
     includes(rule.apiVersions, kind.version) &&
-    matchesResource(rule, kind.resource, asked.subresource) &&
+    matchesResource(rule, kind.resource, request.subresource) &&
     matchesScope(rule, kind)
   )
 }
@@ -66,7 +66,7 @@ export type EquivalentKinds = (kind: Kind) => readonly Kind[]
  */
 export function matchedKind(
   set: RuleSet,
-  attributes: Pick<Attributes, 'kind' | 'name'> & Asked,
+  attributes: Pick<Attributes, 'kind' | 'name'> & RequestOperation,
   equivalents: EquivalentKinds,
 ): Kind | undefined {
   const rules = (set.rules ?? []).filter((rule) => {

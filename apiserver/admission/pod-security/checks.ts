@@ -263,7 +263,7 @@ function restrictedCapabilities(pod: PodLike): Violation | undefined {
   return found.length === 0 ? undefined : { reason: 'unrestricted capabilities', detail: found.join('; ') }
 }
 
-const freeVolumes = new Set([
+const allowedVolumes = new Set([
   'configMap',
   'csi',
   'downwardAPI',
@@ -278,7 +278,7 @@ const freeVolumes = new Set([
 function restrictedVolumes({ spec }: PodLike): Violation | undefined {
   const bad = (spec.volumes ?? []).flatMap(({ name, ...sources }) => {
     const types = Object.entries(sources).flatMap(([type, value]) => (value === undefined ? [] : [type]))
-    return types.some((type) => freeVolumes.has(type)) ? [] : [{ name, type: types[0] ?? 'unknown' }]
+    return types.some((type) => allowedVolumes.has(type)) ? [] : [{ name, type: types[0] ?? 'unknown' }]
   })
   if (bad.length === 0) return undefined
   const types = distinct(bad.map(({ type }) => type))
@@ -293,7 +293,7 @@ function restrictedVolumes({ spec }: PodLike): Violation | undefined {
 }
 
 /** Describes the containers for which a required field is set on neither the container nor the pod. */
-function silent(
+function containersMissing(
   pod: PodLike,
   isSaid: (context: SecurityContext | PodSecurityContext) => boolean,
 ): string | undefined {
@@ -309,7 +309,7 @@ function nonRoot(pod: PodLike): Violation | undefined {
   const reason = 'runAsNonRoot != true'
   const by = setters(pod, ({ runAsNonRoot }) => runAsNonRoot === false)
   if (by !== undefined) return { reason, detail: `${by} must not set securityContext.runAsNonRoot=false` }
-  const open = silent(pod, ({ runAsNonRoot }) => runAsNonRoot === true)
+  const open = containersMissing(pod, ({ runAsNonRoot }) => runAsNonRoot === true)
   return open === undefined
     ? undefined
     : { reason, detail: `${open} must set securityContext.runAsNonRoot=true` }
@@ -323,7 +323,7 @@ function rootUser(pod: PodLike): Violation | undefined {
 function seccomp(pod: PodLike): Violation | undefined {
   const bad = badSeccomp(pod)
   if (bad !== undefined) return bad
-  const open = silent(pod, ({ seccompProfile }) => seccompProfile !== undefined)
+  const open = containersMissing(pod, ({ seccompProfile }) => seccompProfile !== undefined)
   if (open === undefined) return undefined
   const detail = `${open} must set securityContext.seccompProfile.type to "RuntimeDefault" or "Localhost"`
   return { reason: 'seccompProfile', detail }

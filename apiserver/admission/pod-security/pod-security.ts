@@ -30,7 +30,7 @@ export interface PodSecurityConfig {
 /** The maximum number of pods checked when a namespace's level is raised. */
 const podsMax = 3000
 /** Subresources that cannot change security-relevant fields. */
-const harmless = new Set(['exec', 'attach', 'binding', 'eviction', 'log', 'portforward', 'proxy', 'status'])
+const ignoredSubresources = new Set(['exec', 'attach', 'binding', 'eviction', 'log', 'portforward', 'proxy', 'status'])
 
 export function podSecurity(
   parts: Lookup & { readonly log: Log },
@@ -45,7 +45,7 @@ export function podSecurity(
       const { operation, object } = attributes
       if (object === undefined || (operation !== 'CREATE' && operation !== 'UPDATE')) return
       if (isCore(attributes, 'namespaces')) {
-        await judgeNamespace(parts, attributes, {
+        await validateNamespace(parts, attributes, {
           defaults,
           isExempt: isExempt({ ...attributes, namespace: attributes.name }),
         })
@@ -56,7 +56,7 @@ export function podSecurity(
       if ((exemptions.runtimeClasses ?? []).includes(subject.spec.runtimeClassName ?? '')) return
       const namespace = await namespaceOf(parts, attributes)
       const { policy } = policyOf(namespace?.metadata.labels ?? {}, defaults)
-      judgePod(parts, attributes, subject, policy)
+      validatePod(parts, attributes, subject, policy)
     },
   }
 }
@@ -65,7 +65,7 @@ export function podSecurity(
 function subjectOf(attributes: Attributes, object: KubeObject): PodLike | undefined {
   const { kind, subresource, oldObject } = attributes
   if (isCore(attributes, 'pods')) {
-    if (harmless.has(subresource)) return undefined
+    if (ignoredSubresources.has(subresource)) return undefined
     const pod = trusted<Pod>(object)
     if (pod.spec === undefined || (oldObject && !isSignificant(pod.spec, trusted<Pod>(oldObject).spec))) {
       return undefined
@@ -85,9 +85,9 @@ function isSignificant(next: PodSpec, before: PodSpec | undefined): boolean {
 }
 
 /** The prefix of audit annotation keys. */
-const audits = 'pod-security.kubernetes.io'
+const auditPrefix = 'pod-security.kubernetes.io'
 
-function judgePod(
+function validatePod(
   { log }: { readonly log: Log },
   attributes: Attributes,
   subject: PodLike,
@@ -95,7 +95,7 @@ function judgePod(
 ): void {
   const { kind, name, namespace, warnings, annotations = {} } = attributes
   if (isCore(attributes, 'pods')) {
-    annotations[`${audits}/enforce-policy`] = policyText(enforce)
+    annotations[`${auditPrefix}/enforce-policy`] = policyText(enforce)
     const found = violationsOf(subject, enforce)
     if (found.length > 0) {
       throw forbidden(
@@ -111,13 +111,13 @@ function judgePod(
   if (warned.length > 0) warnings?.push(wouldViolate(warn, warned))
   const audited = violationsOf(subject, audit)
   if (audited.length === 0) return
-  annotations[`${audits}/audit-violations`] = wouldViolate(audit, audited)
+  annotations[`${auditPrefix}/audit-violations`] = wouldViolate(audit, audited)
   const object = { resource: kind.resource, namespace, name }
   log.info('PodSecurity notes', { ...object, violation: wouldViolate(audit, audited) })
 }
 
 /** Rejects newly invalid labels, and checks existing pods against a stricter level. */
-async function judgeNamespace(
+async function validateNamespace(
   parts: Lookup,
   attributes: Attributes,
   { defaults, isExempt }: { readonly defaults: Policy; readonly isExempt: boolean },

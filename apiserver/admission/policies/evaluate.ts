@@ -17,7 +17,7 @@ import { CelMap, type CelValue, toJson } from '../../../api/cel/values.ts'
 import type { CostListener } from '../../../api/kind.ts'
 
 const messageBytesMax = 5 * 1024
-const spentText =
+const outOfBudgetMessage =
   'validation failed due to running out of cost budget, no further validation rules will be run'
 
 /** A failed validation. */
@@ -49,13 +49,13 @@ class Budget {
     program: Program,
     variables: Variables,
   ): { readonly value: CelValue } | { readonly failure: string } {
-    if (this.#left <= 0) return { failure: spentText }
+    if (this.#left <= 0) return { failure: outOfBudgetMessage }
     const meter = new CostMeter(Math.min(costPerCallMax, this.#left), this.#onCost)
     try {
       return { value: program.evaluate(variables, meter) }
     } catch (error) {
       if (!(error instanceof CelError || error instanceof CostError)) throw error
-      const text = error instanceof CostError && this.#left < costPerCallMax ? spentText : error.message
+      const text = error instanceof CostError && this.#left < costPerCallMax ? outOfBudgetMessage : error.message
       return { failure: `expression '${program.text}' resulted in error: ${text}` }
     } finally {
       this.#left -= meter.spent

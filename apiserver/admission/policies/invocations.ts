@@ -14,7 +14,7 @@ import type { Log } from '../../../platform/log.ts'
 import type { Authorizer } from '../../authz/authorizer.ts'
 import type { KindRegistry } from '../../kind-registry.ts'
 import type { Lookup } from '../lookup.ts'
-import type { AccessAnswers } from '../matching/asking.ts'
+import type { AuthorizationCache } from '../matching/authorization-cache.ts'
 import type { Equivalents } from '../matching/equivalents.ts'
 import { requestVariables } from '../matching/match-conditions.ts'
 import { matchedKind } from '../matching/rules.ts'
@@ -39,7 +39,7 @@ export interface PolicyInvocation<B, Compiled> {
 }
 
 /** A reason to deny a request. `binding` is absent if the policy itself is misconfigured. */
-export interface Objection {
+export interface PolicyDenial {
   readonly policy: string
   readonly binding?: string | undefined
   readonly message: string
@@ -57,7 +57,7 @@ export async function* invocationsOf<B extends PolicyBinding, Compiled extends o
   parts: PolicyParts,
   { policy, program, bindings }: BoundPolicy<AdmissionPolicy, B, Compiled>,
   attributes: Attributes,
-): AsyncGenerator<PolicyInvocation<B, Compiled> | Objection> {
+): AsyncGenerator<PolicyInvocation<B, Compiled> | PolicyDenial> {
   const kind = await matchedBy(parts, policy.spec?.matchConstraints, attributes)
   if (kind === undefined) return
   if (typeof program === 'string') {
@@ -85,7 +85,7 @@ export function failureOf(
   policy: AdmissionPolicy,
   binding: PolicyBinding | undefined,
   message: string,
-): readonly Objection[] {
+): readonly PolicyDenial[] {
   if (policy.spec?.failurePolicy === 'Ignore') return []
   return [{ policy: policy.metadata.name ?? '', binding: binding?.metadata.name, message, reason: 'Invalid' }]
 }
@@ -95,13 +95,13 @@ export async function inputsOf(
   parts: PolicyParts,
   { kind, params }: PolicyInvocation<unknown, unknown>,
   attributes: Attributes,
-  answers: AccessAnswers,
+  decisions: AuthorizationCache,
 ): Promise<{ readonly object: KubeObject | undefined; readonly variables: Variables }> {
   const { convert } = parts.equivalents
   const object = attributes.object && (await convert(attributes.object, attributes.kind, kind))
   const oldObject = attributes.oldObject && (await convert(attributes.oldObject, attributes.kind, kind))
   const namespace = kind.namespaced ? await namespaceOf(parts, attributes) : undefined
-  const request = requestVariables({ ...attributes, object, oldObject }, kind, answers)
+  const request = requestVariables({ ...attributes, object, oldObject }, kind, decisions)
   const own = new Map([
     ['params', fromJson(params)],
     ['namespaceObject', fromJson(namespace, namespaceType)],
@@ -113,7 +113,7 @@ export async function inputsOf(
 export function denial(
   attributes: Attributes,
   subject: string,
-  { policy, binding, message, reason }: Objection,
+  { policy, binding, message, reason }: PolicyDenial,
 ): ApiError {
   const by = binding === undefined ? '' : ` with binding '${binding}'`
   const text = `${subject} '${policy}'${by} denied request: ${message}`

@@ -26,11 +26,11 @@ import {
   type Typed,
   typedRoot,
 } from '../../../api/meta/typed-value.ts'
-import { AccessAnswers } from '../matching/asking.ts'
+import { AuthorizationCache } from '../matching/authorization-cache.ts'
 import { evaluateConditions } from '../matching/match-conditions.ts'
 import { isExempt } from '../matching/rules.ts'
 import type { AdmissionPlugin, Attributes } from '../plugin.ts'
-import { mutateInTurn, type Mutator } from '../reinvocation.ts'
+import { runMutators, type Mutator } from '../reinvocation.ts'
 import { evaluateMutation } from './evaluate.ts'
 import {
   denial,
@@ -65,7 +65,7 @@ export function mutatingPolicies(parts: PolicyParts): AdmissionPlugin {
           })
         }
       }
-      return await mutateInTurn(pluginName, mutators, attributes, given)
+      return await runMutators(pluginName, mutators, attributes, given)
     },
   }
 }
@@ -82,12 +82,12 @@ async function invoke(
     if (objection) throw denial(attributes, 'policy', objection)
     parts.log.warn('mutating policy failed, failing open', { policy: policy.metadata.name, message })
   }
-  const answers = new AccessAnswers(parts.authorizer, attributes.user)
-  const inputs = (object: KubeObject) => inputsOf(parts, invocation, { ...attributes, object }, answers)
+  const decisions = new AuthorizationCache(parts.authorizer, attributes.user)
+  const inputs = (object: KubeObject) => inputsOf(parts, invocation, { ...attributes, object }, decisions)
   const matching = await evaluateConditions(
     program.conditions,
     (await inputs(given)).variables,
-    answers,
+    decisions,
     attributes.onCost,
   )
   if (matching.outcome === 'failed') fail(matching.message)
@@ -96,7 +96,7 @@ async function invoke(
   for (const mutation of program.mutations) {
     const { object = current, variables } = await inputs(current)
     try {
-      const patch = await answers.settle(() =>
+      const patch = await decisions.settle(() =>
         evaluateMutation(program, mutation.program, variables, attributes.onCost),
       )
       const next = patched(kind, object, mutation, patch)

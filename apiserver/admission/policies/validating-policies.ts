@@ -8,7 +8,7 @@ import type { AdmissionPolicy } from '../../../api/admissionregistration/policy-
 import { validatingAdmissionPolicyBindings } from '../../../api/admissionregistration/validating-admission-policy-binding.ts'
 import { validatingAdmissionPolicies } from '../../../api/admissionregistration/validating-admission-policy.ts'
 import type { ValidatingAdmissionPolicyBinding } from '../../../api/types.ts'
-import { AccessAnswers } from '../matching/asking.ts'
+import { AuthorizationCache } from '../matching/authorization-cache.ts'
 import { evaluateConditions } from '../matching/match-conditions.ts'
 import { isExempt } from '../matching/rules.ts'
 import type { AdmissionPlugin, Attributes } from '../plugin.ts'
@@ -18,7 +18,7 @@ import {
   failureOf,
   inputsOf,
   invocationsOf,
-  type Objection,
+  type PolicyDenial,
   type PolicyInvocation,
   type PolicyParts,
 } from './invocations.ts'
@@ -37,41 +37,41 @@ export function validatingPolicies(parts: PolicyParts): AdmissionPlugin {
     name: pluginName,
     async validate(attributes) {
       if (isExempt(attributes)) return
-      const answers = new AccessAnswers(parts.authorizer, attributes.user)
-      const objections: Objection[] = []
+      const decisions = new AuthorizationCache(parts.authorizer, attributes.user)
+      const denials: PolicyDenial[] = []
       for (const bound of await listPolicies()) {
         for await (const next of invocationsOf(parts, bound, attributes)) {
-          if ('message' in next) objections.push(next)
+          if ('message' in next) denials.push(next)
           else
-            objections.push(...(await judge(parts, { ...next, policy: bound.policy }, attributes, answers)))
+            denials.push(...(await runValidations(parts, { ...next, policy: bound.policy }, attributes, decisions)))
         }
       }
-      if (objections[0]) throw denial(attributes, pluginName, objections[0])
+      if (denials[0]) throw denial(attributes, pluginName, denials[0])
     },
   }
 }
 
 /** Evaluates the policy, records warnings and audit annotations, and returns the denials. */
-async function judge(
+async function runValidations(
   parts: PolicyParts,
   invocation: Invocation,
   attributes: Attributes,
-  answers: AccessAnswers,
-): Promise<readonly Objection[]> {
+  decisions: AuthorizationCache,
+): Promise<readonly PolicyDenial[]> {
   const { policy, binding, program } = invocation
-  const { variables } = await inputsOf(parts, invocation, attributes, answers)
-  const matching = await evaluateConditions(program.conditions, variables, answers, attributes.onCost)
+  const { variables } = await inputsOf(parts, invocation, attributes, decisions)
+  const matching = await evaluateConditions(program.conditions, variables, decisions, attributes.onCost)
   if (matching.outcome === 'excluded') return []
   const { violations, failures, annotations } =
     matching.outcome === 'failed'
       ? { violations: [], annotations: [], failures: [matching] }
-      : await answers.settle(() => evaluatePolicy(program, variables, attributes.onCost))
+      : await decisions.settle(() => evaluatePolicy(program, variables, attributes.onCost))
   const names = { policy: policy.metadata.name ?? '', binding: binding.metadata.name ?? '' }
   const found = [
     ...violations.map(({ message, reason }) => ({ ...names, message, reason })),
     ...failures.flatMap(({ message }) => failureOf(policy, binding, message)),
   ]
-  const foundFor = (action: string): readonly Objection[] =>
+  const foundFor = (action: string): readonly PolicyDenial[] =>
     binding.spec?.validationActions?.includes(action) ? found : []
   const failed = foundFor('Audit')
   if (annotations.length > 0 || failed.length > 0) {

@@ -15,13 +15,13 @@ import type { Authorizer } from '../../authz/authorizer.ts'
 import type { WebhookClient } from '../../webhooks/webhook-client.ts'
 import type { Lookup } from '../lookup.ts'
 import type { Equivalents } from '../matching/equivalents.ts'
-import { AccessAnswers } from '../matching/asking.ts'
+import { AuthorizationCache } from '../matching/authorization-cache.ts'
 import { evaluateConditions, requestVariables } from '../matching/match-conditions.ts'
 import { matchedKind } from '../matching/rules.ts'
 import { matchesNamespace, matchesObjects } from '../matching/selectors.ts'
 import type { Attributes } from '../plugin.ts'
 import type { Hook } from './hooks.ts'
-import { readReview, refusal, reviewOf, type ReviewAnswer, reviewVersion } from './review.ts'
+import { readReview, refusal, reviewOf, type ReviewResponse, reviewVersion } from './review.ts'
 import { countCall, type WebhookCall } from './webhook-metrics.ts'
 
 const timeoutSecondsDefault = 10
@@ -62,9 +62,9 @@ export async function invocationOf(
   const oldObject = attributes.oldObject && (await convert(attributes.oldObject, attributes.kind, kind))
   const invocation = { hook, kind, object, oldObject }
   if (hook.conditions.length === 0) return invocation
-  const answers = new AccessAnswers(parts.authorizer, attributes.user)
-  const variables = requestVariables({ ...attributes, object, oldObject }, kind, answers)
-  const matching = await evaluateConditions(hook.conditions, variables, answers, attributes.onCost)
+  const decisions = new AuthorizationCache(parts.authorizer, attributes.user)
+  const variables = requestVariables({ ...attributes, object, oldObject }, kind, decisions)
+  const matching = await evaluateConditions(hook.conditions, variables, decisions, attributes.onCost)
   if (matching.outcome === 'matches') return invocation
   if (matching.outcome === 'excluded' || webhook.failurePolicy === 'Ignore') return undefined
   throw forbidden(attributes.kind, attributes.name, matching.message)
@@ -75,12 +75,12 @@ export async function invocationOf(
  * @returns the response, or undefined if the call failed and `failurePolicy` is Ignore
  * @throws ApiError with the webhook's denial, or 500 if the call failed and `failurePolicy` is Fail
  */
-export async function ask(
+export async function callWebhook(
   parts: WebhookParts,
   invocation: Invocation,
   attributes: Attributes,
   isMutating: boolean,
-): Promise<ReviewAnswer | undefined> {
+): Promise<ReviewResponse | undefined> {
   const { webhook } = invocation.hook
   const { name, sideEffects } = webhook
   if (attributes.dryRun && sideEffects !== 'None' && sideEffects !== 'NoneOnDryRun') {
@@ -111,7 +111,7 @@ export async function ask(
   return answer
 }
 
-function outcomeOf(answer: ReviewAnswer | Error, { webhook }: Hook): WebhookCall['outcome'] {
+function outcomeOf(answer: ReviewResponse | Error, { webhook }: Hook): WebhookCall['outcome'] {
   if (answer instanceof Error) return webhook.failurePolicy === 'Ignore' ? 'ignored' : 'failed'
   return answer.allowed ? 'allowed' : 'denied'
 }
@@ -121,7 +121,7 @@ async function attempt(
   { hook: { webhook }, ...request }: Invocation,
   attributes: Attributes,
   isMutating: boolean,
-): Promise<ReviewAnswer | Error> {
+): Promise<ReviewResponse | Error> {
   const version = reviewVersion(webhook.admissionReviewVersions)
   if (version === undefined) {
     return new Error(
@@ -130,7 +130,7 @@ async function attempt(
   }
   const uid = uuid(parts.random)
   try {
-    const body = await parts.client.ask(webhook.clientConfig, {
+    const body = await parts.client.call(webhook.clientConfig, {
       body: reviewOf(attributes, { ...request, version, uid }),
       timeoutMs: (webhook.timeoutSeconds ?? timeoutSecondsDefault) * 1000,
     })

@@ -11,8 +11,8 @@ import { internalError } from '../../../api/meta/status.ts'
 import { messageOf } from '../../../platform/assert.ts'
 import { isExempt } from '../matching/rules.ts'
 import type { AdmissionPlugin, Attributes } from '../plugin.ts'
-import { mutateInTurn, type Mutator } from '../reinvocation.ts'
-import { ask, type Invocation, invocationOf, type WebhookParts } from './dispatcher.ts'
+import { runMutators, type Mutator } from '../reinvocation.ts'
+import { callWebhook, type Invocation, invocationOf, type WebhookParts } from './dispatcher.ts'
 import { configuredHooks, type Hook } from './hooks.ts'
 
 const pluginName = 'MutatingAdmissionWebhook'
@@ -24,7 +24,7 @@ export function mutatingWebhooks(parts: WebhookParts): AdmissionPlugin {
     async mutate(attributes, object) {
       if (isExempt(attributes)) return object
       const mutators = (await listHooks()).map((hook) => mutatorOf(parts, hook, attributes))
-      return await mutateInTurn(pluginName, mutators, attributes, object)
+      return await runMutators(pluginName, mutators, attributes, object)
     },
     // A DELETE has no object to mutate, but a mutating webhook can still reject it.
     async validate(attributes) {
@@ -36,7 +36,7 @@ export function mutatingWebhooks(parts: WebhookParts): AdmissionPlugin {
 
 async function refuseDeletion(parts: WebhookParts, hook: Hook, attributes: Attributes): Promise<void> {
   const invocation = await invocationOf(parts, hook, attributes)
-  const answer = invocation && (await ask(parts, invocation, attributes, true))
+  const answer = invocation && (await callWebhook(parts, invocation, attributes, true))
   if (answer === undefined || answer.patch.length === 0) return
   const name = JSON.stringify(hook.webhook.name)
   throw internalError(
@@ -62,7 +62,7 @@ async function mutateByOne(
   attributes: Attributes,
   object: KubeObject,
 ): Promise<KubeObject> {
-  const answer = await ask(parts, invocation, attributes, true)
+  const answer = await callWebhook(parts, invocation, attributes, true)
   if (answer === undefined || answer.patch.length === 0 || invocation.object === undefined) return object
   const { name } = invocation.hook.webhook
   try {

@@ -44,7 +44,7 @@ export function reviewOf(attributes: Attributes, request: ReviewRequest): JsonOb
   }
 }
 
-export interface ReviewAnswer {
+export interface ReviewResponse {
   readonly allowed: boolean
   /** JSON patch operations. Empty if the object is unchanged. */
   readonly patch: readonly unknown[]
@@ -87,7 +87,7 @@ interface Expected {
 export function readReview(
   body: unknown,
   expected: { readonly version: string; readonly uid: string; readonly isMutating: boolean },
-): ReviewAnswer {
+): ReviewResponse {
   const isV1 = expected.version === 'v1'
   const wanted = `admission.k8s.io/${expected.version}`
   const [apiVersion, kind] = [fieldOf(body, 'apiVersion'), fieldOf(body, 'kind')]

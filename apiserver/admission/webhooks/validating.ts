@@ -4,7 +4,7 @@
  */
 import type { AdmissionPlugin } from '../plugin.ts'
 import { isExempt } from '../matching/rules.ts'
-import { ask, invocationOf, type WebhookParts } from './dispatcher.ts'
+import { callWebhook, invocationOf, type WebhookParts } from './dispatcher.ts'
 import { configuredHooks } from './hooks.ts'
 
 export function validatingWebhooks(parts: WebhookParts): AdmissionPlugin {
@@ -18,7 +18,7 @@ export function validatingWebhooks(parts: WebhookParts): AdmissionPlugin {
       const outcomes = await Promise.allSettled(
         hooks.map(async (hook) => {
           const invocation = await invocationOf(parts, hook, attributes)
-          if (invocation !== undefined) await ask(parts, invocation, attributes, false)
+          if (invocation !== undefined) await callWebhook(parts, invocation, attributes, false)
         }),
       )
       const failed = outcomes.find((outcome) => outcome.status === 'rejected')

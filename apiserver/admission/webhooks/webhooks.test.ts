@@ -19,10 +19,10 @@ interface Reply {
 type Respond = (request: Body, path: string) => Reply | Promise<Reply>
 
 /** Starts an API server, and a webhook server at `hook:8443` that records its requests. */
-async function started(respond: Respond): Promise<{ world: ServerWorld; asked: Body[] }> {
+async function started(respond: Respond): Promise<{ world: ServerWorld; received: Body[] }> {
   const simulation = { world: new SimWorld(3n), identity: simIdentity, tokenKey: simTokenKey }
   const world = await new ServerWorld(simulation).start()
-  const asked: Body[] = []
+  const received: Body[] = []
   await world.settle(
     world.platformOn('hook').network.listenHttp({
       address: { host: 'hook', port: 8443 },
@@ -30,7 +30,7 @@ async function started(respond: Respond): Promise<{ world: ServerWorld; asked: B
       handler: {
         request: async (http) => {
           const { request = {} }: Body = JSON.parse(new TextDecoder().decode(await readBody(http.body)))
-          asked.push(request)
+          received.push(request)
           const { patch, apiVersion = 'admission.k8s.io/v1', ...reply } = await respond(request, http.url)
           const changes =
             patch === undefined
@@ -43,7 +43,7 @@ async function started(respond: Respond): Promise<{ world: ServerWorld; asked: B
       },
     }),
   )
-  return { world, asked }
+  return { world, received }
 }
 
 function webhook(name: string, rule: object, more: object = {}): object {
@@ -76,7 +76,7 @@ function configMap(name: string, more: object = {}): object {
 const add = (path: string, value: unknown) => ({ op: 'add', path, value })
 
 void t.test('mutating webhooks run in order, each on the output of the previous one', async (t) => {
-  const { world, asked } = await started((request, path) => {
+  const { world, received } = await started((request, path) => {
     const data = request['object']?.['data'] ?? {}
     const key = path.slice(1, 2)
     if (key in data) return {}
@@ -85,8 +85,8 @@ void t.test('mutating webhooks run in order, each on the output of the previous 
   await configure(world, 'Mutating', [webhook('a', {}, { reinvocationPolicy: 'IfNeeded' }), webhook('b', {})])
   const made = await world.call('POST', `${core}/configmaps`, configMap('x'))
   t.same(made.json['data'], { a: '', b: 'a' })
-  t.equal(asked.length, 3, 'a is reinvoked because b changed the object')
-  const { object: _, uid: __, ...request } = asked[0] ?? {}
+  t.equal(received.length, 3, 'a is reinvoked because b changed the object')
+  const { object: _, uid: __, ...request } = received[0] ?? {}
   t.same(request, {
     kind: { group: '', version: 'v1', kind: 'ConfigMap' },
     resource: { group: '', version: 'v1', resource: 'configmaps' },
@@ -127,7 +127,7 @@ void t.test('defaults and built-in plugins are reapplied after a webhook', async
 })
 
 void t.test('denials of writes, deletes and connects use the upstream message', async (t) => {
-  const { world, asked } = await started((request) =>
+  const { world, received } = await started((request) =>
     String(request['operation']) === 'CREATE' && String(request['name']) === 'fine'
       ? { warnings: ['take care'] }
       : { allowed: false, status: { message: 'not today', code: 403 } },
@@ -152,15 +152,15 @@ void t.test('denials of writes, deletes and connects use the upstream message', 
     (await world.call('DELETE', `${core}/configmaps/fine?propagationPolicy=Orphan&dryRun=All`)).status,
     403,
   )
-  t.match(asked.at(-1), { dryRun: true, options: { kind: 'DeleteOptions', propagationPolicy: 'Orphan' } })
-  t.equal(asked.at(-1)?.['object'], null)
-  t.equal(asked.at(-1)?.['oldObject']?.['metadata']?.['name'], 'fine')
+  t.match(received.at(-1), { dryRun: true, options: { kind: 'DeleteOptions', propagationPolicy: 'Orphan' } })
+  t.equal(received.at(-1)?.['object'], null)
+  t.equal(received.at(-1)?.['oldObject']?.['metadata']?.['name'], 'fine')
   const connect = await world.call('GET', `${core}/pods/p/proxy/x/y`)
   t.match(connect.json['message'], /gate.example.com/)
-  t.same(asked.at(-1)?.['object'], { kind: 'PodProxyOptions', apiVersion: 'v1', path: '/x/y' })
-  t.equal(asked.at(-1)?.['operation'], 'CONNECT')
+  t.same(received.at(-1)?.['object'], { kind: 'PodProxyOptions', apiVersion: 'v1', path: '/x/y' })
+  t.equal(received.at(-1)?.['operation'], 'CONNECT')
   t.equal((await world.upgrade(`${core}/pods/p/attach?stdin=1`)).status, 403)
-  t.match(asked.at(-1)?.['object'], { kind: 'PodAttachOptions', stdin: true })
+  t.match(received.at(-1)?.['object'], { kind: 'PodAttachOptions', stdin: true })
   await world.close()
 })
 
@@ -195,7 +195,7 @@ void t.test('a failed webhook call follows failurePolicy', async (t) => {
 })
 
 void t.test('webhooks match by selector, condition and equivalent version', async (t) => {
-  const { world, asked } = await started(() => ({}))
+  const { world, received } = await started(() => ({}))
   await configure(world, 'Validating', [
     webhook('labelled', {}, { objectSelector: { matchLabels: { watch: 'yes' } } }),
     webhook('named', {}, { matchConditions: [{ name: 'n', expression: "request.name.startsWith('tell')" }] }),
@@ -212,9 +212,9 @@ void t.test('webhooks match by selector, condition and equivalent version', asyn
     ),
   ])
   await world.call('POST', `${core}/configmaps`, configMap('quiet'))
-  t.equal(asked.length, 0)
+  t.equal(received.length, 0)
   await world.call('POST', `${core}/configmaps`, configMap('tell', { labels: { watch: 'yes' } }))
-  t.equal(asked.length, 2)
+  t.equal(received.length, 2)
   await world.call('POST', '/apis/autoscaling/v1/namespaces/default/horizontalpodautoscalers', {
     apiVersion: 'autoscaling/v1',
     kind: 'HorizontalPodAutoscaler',
@@ -225,17 +225,17 @@ void t.test('webhooks match by selector, condition and equivalent version', asyn
       scaleTargetRef: { kind: 'Deployment', name: 'd' },
     },
   })
-  t.equal(asked.length, 3, 'an Exact rule does not match')
-  t.equal(asked[2]?.['object']?.['apiVersion'], 'autoscaling/v2')
-  t.equal(asked[2]?.['object']?.['spec']?.['metrics']?.['0']?.['type'], 'Resource')
-  t.same(asked[2]?.['requestKind'], { group: 'autoscaling', version: 'v1', kind: 'HorizontalPodAutoscaler' })
+  t.equal(received.length, 3, 'an Exact rule does not match')
+  t.equal(received[2]?.['object']?.['apiVersion'], 'autoscaling/v2')
+  t.equal(received[2]?.['object']?.['spec']?.['metrics']?.['0']?.['type'], 'Resource')
+  t.same(received[2]?.['requestKind'], { group: 'autoscaling', version: 'v1', kind: 'HorizontalPodAutoscaler' })
   await world.close()
 })
 
 void t.test(
   'webhook configurations bypass webhooks, and invalid expressions are rejected',
   async (t) => {
-    const { world, asked } = await started(() => ({ allowed: false }))
+    const { world, received } = await started(() => ({ allowed: false }))
     await configure(world, 'Validating', [webhook('all', { resources: ['*/*'] })])
     const path = `${configurations}/validatingwebhookconfigurations`
     t.equal((await world.call('POST', `${core}/configmaps`, configMap('x'))).status, 400)
@@ -249,14 +249,14 @@ void t.test(
       refused.json['message'],
       /matchConditions\[0\].expression: Invalid value: .*undefined field 'nonsense'/s,
     )
-    t.equal(asked.length, 1)
+    t.equal(received.length, 1)
     await world.close()
   },
 )
 
 void t.test('fields that a webhook adds to a custom resource are pruned by its schema', async (t) => {
   const patch = [add('/spec/color', 'blue'), add('/spec/nonsense', 1)]
-  const { world, asked } = await started(() => ({ patch }))
+  const { world, received } = await started(() => ({ patch }))
   await world.call('POST', '/apis/apiextensions.k8s.io/v1/customresourcedefinitions', definitionOf())
   await configure(world, 'Mutating', [webhook('paint', { resources: ['widgets'] })])
   await world.world.run(3000)
@@ -264,6 +264,6 @@ void t.test('fields that a webhook adds to a custom resource are pruned by its s
   const widget = { apiVersion: 'example.test/v1', kind: 'Widget', metadata: { name: 'w' }, spec: { size: 2 } }
   const made = await world.call('POST', widgets, widget)
   t.same(made.json['spec'], { size: 2, color: 'blue' })
-  t.equal(String(asked[0]?.['object']?.['spec']?.['color']), 'red', 'the webhook received the defaulted object')
+  t.equal(String(received[0]?.['object']?.['spec']?.['color']), 'red', 'the webhook received the defaulted object')
   await world.close()
 })

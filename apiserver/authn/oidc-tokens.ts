@@ -31,20 +31,20 @@ export interface IssuerConfig extends ClaimConfig {
   readonly signingAlgorithms?: readonly SignMethod[] | undefined
 }
 
-export interface ForeignParts {
+export interface OidcParts {
   readonly clock: Clock
   readonly crypto: Crypto
   readonly network: Pick<Network, 'httpClient'>
   readonly log: Log
 }
 
-export interface ForeignTokens {
+export interface OidcTokens {
   userOf(token: string): Promise<User | undefined>
   close(): void
 }
 
 /** @throws CompileError if an expression is invalid */
-export function foreignTokens(parts: ForeignParts, configs: readonly IssuerConfig[]): ForeignTokens {
+export function oidcTokens(parts: OidcParts, configs: readonly IssuerConfig[]): OidcTokens {
   const issuers = configs.map((config) => new Issuer(parts, config))
   return {
     async userOf(token) {
@@ -60,13 +60,13 @@ export function foreignTokens(parts: ForeignParts, configs: readonly IssuerConfi
 
 class Issuer {
   readonly url: string
-  readonly #parts: ForeignParts
+  readonly #parts: OidcParts
   readonly #config: IssuerConfig
   readonly #keys: IssuerKeys
   readonly #read: ReadUser
   readonly #http
 
-  constructor(parts: ForeignParts, config: IssuerConfig) {
+  constructor(parts: OidcParts, config: IssuerConfig) {
     const { url, discoveryURL, certificateAuthority } = config.issuer
     this.url = url
     this.#parts = parts

@@ -8,36 +8,36 @@ import { messageOf } from '../../../platform/assert.ts'
 import { serviceAccountUserName, type User } from '../../authn/user.ts'
 import type { Authorizer } from '../../authz/authorizer.ts'
 
-class Unanswered extends Error {
-  readonly question: AccessQuestion
-  constructor(question: AccessQuestion) {
+class PendingCheck extends Error {
+  readonly check: AccessQuestion
+  constructor(check: AccessQuestion) {
     super('the authorization decision is not available yet')
-    this.question = question
+    this.check = check
   }
 }
 
-function subjectOf(question: AccessQuestion, user: User): User {
-  if (question.serviceAccount === undefined) return user
-  const { namespace, name } = question.serviceAccount
+function subjectOf(check: AccessQuestion, user: User): User {
+  if (check.serviceAccount === undefined) return user
+  const { namespace, name } = check.serviceAccount
   const groups = ['system:serviceaccounts', `system:serviceaccounts:${namespace}`, 'system:authenticated']
   return { name: serviceAccountUserName(namespace, name), uid: '', groups, extra: {} }
 }
 
 /** Caches the authorization decisions for the expressions of one request. */
-export class AccessAnswers {
+export class AuthorizationCache {
   readonly #authorizer: Authorizer
   readonly #user: User
-  readonly #answers = new Map<string, AccessAnswer>()
+  readonly #decisions = new Map<string, AccessAnswer>()
 
   constructor(authorizer: Authorizer, user: User) {
     this.#authorizer = authorizer
     this.#user = user
   }
 
-  readonly ask: AskAccess = (question) => {
-    const answer = this.#answers.get(JSON.stringify(question))
-    if (answer === undefined) throw new Unanswered(question)
-    return answer
+  readonly ask: AskAccess = (check) => {
+    const decision = this.#decisions.get(JSON.stringify(check))
+    if (decision === undefined) throw new PendingCheck(check)
+    return decision
   }
 
   /** Reruns `evaluate` until every decision that it needs is cached. */
@@ -46,18 +46,18 @@ export class AccessAnswers {
       try {
         return evaluate()
       } catch (error) {
-        if (!(error instanceof Unanswered)) throw error
-        this.#answers.set(JSON.stringify(error.question), await this.#answer(error.question))
+        if (!(error instanceof PendingCheck)) throw error
+        this.#decisions.set(JSON.stringify(error.check), await this.#authorize(error.check))
       }
     }
   }
 
-  async #answer(question: AccessQuestion): Promise<AccessAnswer> {
-    const { path, serviceAccount: _, ...resource } = question
+  async #authorize(check: AccessQuestion): Promise<AccessAnswer> {
+    const { path, serviceAccount: _, ...resource } = check
     try {
       return await this.#authorizer.authorize({
         ...resource,
-        user: subjectOf(question, this.#user),
+        user: subjectOf(check, this.#user),
         version: '*',
         isResource: path === undefined,
         path: path ?? '',

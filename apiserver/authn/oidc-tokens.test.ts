@@ -5,7 +5,7 @@ import Provider from 'oidc-provider'
 import t from 'tap'
 import { createCa, issueCertificate } from '../../platform/node/certificates.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
-import { claimsProblem, foreignTokens, type IssuerConfig } from './foreign-tokens.ts'
+import { claimsProblem, oidcTokens, type IssuerConfig } from './oidc-tokens.ts'
 
 const client = {
   client_id: 'robot',
@@ -81,7 +81,7 @@ void t.test('authenticates valid tokens from an OpenID provider and rejects inva
     issuer: { url, certificateAuthority, audiences: ['urn:cluster'] },
     claimMappings: { username: { claim: 'sub', prefix: 'oidc:' }, groups: { claim: 'groups' } },
   }
-  const tokens = foreignTokens(platform, [config])
+  const tokens = oidcTokens(platform, [config])
   const token = await tokenFor('urn:cluster')
   t.match(await tokens.userOf(token), { name: 'oidc:robot', groups: ['devs', 'ops'] })
   t.equal(await tokens.userOf(await tokenFor('urn:other')), undefined, 'wrong audience')
@@ -94,9 +94,9 @@ void t.test('authenticates valid tokens from an OpenID provider and rejects inva
   const symmetric = `${Buffer.from('{"alg":"HS256"}').toString('base64url')}.${body}`
   const forged = createHmac('sha256', '').update(symmetric).digest('base64url')
   t.equal(await tokens.userOf(`${symmetric}.${forged}`), undefined, 'the public key is used as an HMAC secret')
-  const strict = foreignTokens(platform, [{ ...config, signingAlgorithms: ['RS256'] }])
+  const strict = oidcTokens(platform, [{ ...config, signingAlgorithms: ['RS256'] }])
   t.equal(await strict.userOf(token), undefined, 'disallowed signing algorithm')
-  const astray = foreignTokens(platform, [
+  const astray = oidcTokens(platform, [
     { ...config, issuer: { ...config.issuer, certificateAuthority: undefined } },
   ])
   t.equal(await astray.userOf(token), undefined, 'untrusted provider certificate')
