@@ -45,29 +45,26 @@ async function replaceAll(world: ServerWorld, server: string): Promise<readonly 
   return statuses
 }
 
-void t.test(
-  'existing plaintext Secrets are readable, and are encrypted when replaced',
-  async (t) => {
-    const world = await newWorld().start('a1')
-    await world.call('POST', secrets, secret('old'))
-    t.match(await storedText(world, 'old'), data.password)
-    await world.start('a2', encryption('a'))
-    const before = await world.call('GET', `${secrets}/old`, undefined, { server: 'a2' })
-    t.same(before.json['data'], data)
+void t.test('existing plaintext Secrets are readable, and are encrypted when replaced', async (t) => {
+  const world = await newWorld().start('a1')
+  await world.call('POST', secrets, secret('old'))
+  t.match(await storedText(world, 'old'), data.password)
+  await world.start('a2', encryption('a'))
+  const before = await world.call('GET', `${secrets}/old`, undefined, { server: 'a2' })
+  t.same(before.json['data'], data)
 
-    t.same(await replaceAll(world, 'a2'), [200])
-    t.match(await storedText(world, 'old'), /^k8s:enc:aesgcm:v1:a:/)
-    t.notMatch(await storedText(world, 'old'), data.password)
-    const after = await world.call('GET', `${secrets}/old`, undefined, { server: 'a2' })
-    t.same(after.json['data'], data)
-    t.not(after.json['metadata']?.['resourceVersion'], before.json['metadata']?.['resourceVersion'])
+  t.same(await replaceAll(world, 'a2'), [200])
+  t.match(await storedText(world, 'old'), /^k8s:enc:aesgcm:v1:a:/)
+  t.notMatch(await storedText(world, 'old'), data.password)
+  const after = await world.call('GET', `${secrets}/old`, undefined, { server: 'a2' })
+  t.same(after.json['data'], data)
+  t.not(after.json['metadata']?.['resourceVersion'], before.json['metadata']?.['resourceVersion'])
 
-    await replaceAll(world, 'a2')
-    const again = await world.call('GET', `${secrets}/old`, undefined, { server: 'a2' })
-    t.same(again.json, after.json, 'an up-to-date value is not rewritten')
-    await world.close()
-  },
-)
+  await replaceAll(world, 'a2')
+  const again = await world.call('GET', `${secrets}/old`, undefined, { server: 'a2' })
+  t.same(again.json, after.json, 'an up-to-date value is not rewritten')
+  await world.close()
+})
 
 void t.test('lists and watches show encrypted Secrets in plain text', async (t) => {
   const world = await newWorld().start('a1', encryption('a'))
@@ -134,22 +131,25 @@ async function startWithPlugin(world: ServerWorld, name: string): Promise<TestKm
   return plugin
 }
 
-void t.test('a KMS plugin is called once per seed, and a replace re-encrypts after key rotation', async (t) => {
-  const world = newWorld()
-  const [writer, reader] = [await startWithPlugin(world, 'a1'), await startWithPlugin(world, 'a2')]
-  for (const name of ['a', 'b']) await world.call('POST', secrets, secret(name))
-  t.match(await storedText(world, 'a'), /^k8s:enc:kms:v2:vault:.*first/s)
-  t.notMatch(await storedText(world, 'a'), data.password)
-  t.match((await world.call('GET', secrets, undefined, { server: 'a2' })).json, {
-    items: [{ data }, { data }],
-  })
-  t.same([writer.calls.Encrypt, writer.calls.Decrypt, reader.calls.Decrypt], [1, 0, 1])
-  writer.keyId = 'second'
-  await world.world.run(61_000)
-  await world.call('PUT', `${secrets}/a`, (await world.call('GET', `${secrets}/a`)).json)
-  t.match(await storedText(world, 'a'), /second/)
-  await world.close()
-})
+void t.test(
+  'a KMS plugin is called once per seed, and a replace re-encrypts after key rotation',
+  async (t) => {
+    const world = newWorld()
+    const [writer, reader] = [await startWithPlugin(world, 'a1'), await startWithPlugin(world, 'a2')]
+    for (const name of ['a', 'b']) await world.call('POST', secrets, secret(name))
+    t.match(await storedText(world, 'a'), /^k8s:enc:kms:v2:vault:.*first/s)
+    t.notMatch(await storedText(world, 'a'), data.password)
+    t.match((await world.call('GET', secrets, undefined, { server: 'a2' })).json, {
+      items: [{ data }, { data }],
+    })
+    t.same([writer.calls.Encrypt, writer.calls.Decrypt, reader.calls.Decrypt], [1, 0, 1])
+    writer.keyId = 'second'
+    await world.world.run(61_000)
+    await world.call('PUT', `${secrets}/a`, (await world.call('GET', `${secrets}/a`)).json)
+    t.match(await storedText(world, 'a'), /second/)
+    await world.close()
+  },
+)
 
 void t.test(
   'without its KMS plugin a server is not ready, stops writing after three minutes, and recovers',

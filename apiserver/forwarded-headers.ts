@@ -23,7 +23,8 @@ const strippedHeaders = new Set([
 /** Strips hop-by-hop, credential and identity headers. */
 export function endToEndHeaders(request: RequestHeaders): Headers {
   const passed = Object.entries(request.headers).filter(
-    ([name]) => !strippedHeaders.has(name) && !name.startsWith('x-remote-') && !name.startsWith('impersonate-'),
+    ([name]) =>
+      !strippedHeaders.has(name) && !name.startsWith('x-remote-') && !name.startsWith('impersonate-'),
   )
   // HTTP/2 can send each cookie as a separate header (RFC 9113, 8.2.3).
   const cookie = valuesOf(request, 'cookie').join('; ')

@@ -142,7 +142,8 @@ export class MemoryStore implements StoreClient {
 
   #range(request: RangeRequest): RangeResponse {
     const revision = request.revision ? request.revision : this.#revision
-    if (revision > this.#revision) throw new StoreError('future-revision', `revision ${revision} is in the future`)
+    if (revision > this.#revision)
+      throw new StoreError('future-revision', `revision ${revision} is in the future`)
     if (revision < this.#compactRevision)
       throw new StoreError('compacted', 'compacted', { revision: this.#compactRevision })
     const from = keyText(request.key)

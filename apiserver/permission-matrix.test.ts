@@ -198,6 +198,10 @@ void t.test('each identity has exactly the permissions in the matrix', async (t)
   )
   t.equal((await (await proxied)?.('GET', secrets))?.status, 200, 'headers from a front proxy are trusted')
   t.equal((await (await pretended)?.('GET', secrets))?.status, 403, 'headers from other clients are ignored')
-  t.equal((await world.withToken('nonsense')('GET', '/version')).status, 401, 'an invalid token is not treated as anonymous')
+  t.equal(
+    (await world.withToken('nonsense')('GET', '/version')).status,
+    401,
+    'an invalid token is not treated as anonymous',
+  )
   await world.close()
 })

@@ -117,7 +117,9 @@ export class ServerWorld {
     })
     watched.catch(() => {})
     if (!(await this.world.runUntil(() => isSettled, timeoutMs)))
-      throw new Error(`the promise never settled: ${this.world.violations.map((found) => found.message).join('; ')}`)
+      throw new Error(
+        `the promise never settled: ${this.world.violations.map((found) => found.message).join('; ')}`,
+      )
     return await promise
   }
 

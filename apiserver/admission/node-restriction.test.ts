@@ -103,7 +103,8 @@ void t.test('a kubelet can set only allowlisted labels under the Kubernetes pref
 })
 
 void t.test('a kubelet can create only mirror pods that reference no API objects', (t) => {
-  const make = (spec: object, metadata: object = {}) => nodeRequest('pods', { object: mirror(spec, metadata) })
+  const make = (spec: object, metadata: object = {}) =>
+    nodeRequest('pods', { object: mirror(spec, metadata) })
   const volume = (source: object) => make({ volumes: [{ name: 'v', ...source }] })
   const env = (valueFrom: object) => make({ containers: [{ name: 'c', env: [{ name: 'E', valueFrom }] }] })
   check(t, [
@@ -117,7 +118,11 @@ void t.test('a kubelet can create only mirror pods that reference no API objects
     ['account', make({ serviceAccountName: 'boss' }), /reference serviceaccounts/],
     ['Secret', volume({ secret: { secretName: 's' } }), /reference secrets/],
     ['Secret in env', env({ secretKeyRef: { name: 's', key: 'k' } }), /reference secrets/],
-    ['Secret in a CSI volume', volume({ csi: { driver: 'd', nodePublishSecretRef: { name: 's' } } }), /secrets/],
+    [
+      'Secret in a CSI volume',
+      volume({ csi: { driver: 'd', nodePublishSecretRef: { name: 's' } } }),
+      /secrets/,
+    ],
     ['ConfigMap', env({ configMapKeyRef: { name: 's', key: 'k' } }), /reference configmaps/],
     ['claim', volume({ persistentVolumeClaim: { claimName: 'c' } }), /reference persistentvolumeclaims/],
     ['ephemeral volume', volume({ ephemeral: {} }), /reference persistentvolumeclaims/],
@@ -138,13 +143,21 @@ void t.test('a kubelet can update only the status of its pods and claims', (t) =
   const bound = claim({}, { phase: 'Bound' })
   check(t, [
     ['own pod', nodeRequest('pods', { ...status, oldObject: pod('n1'), object: pod('n1') }), undefined],
-    ['other pod', nodeRequest('pods', { ...status, oldObject: pod('n2'), object: pod('n2') }), /spec.nodeName/],
+    [
+      'other pod',
+      nodeRequest('pods', { ...status, oldObject: pod('n2'), object: pod('n2') }),
+      /spec.nodeName/,
+    ],
     [
       'joins a Service',
       nodeRequest('pods', { ...status, oldObject: pod('n1'), object: pod('n1', { labels: { app: 'web' } }) }),
       /update labels through pod status/,
     ],
-    ['the pod itself', nodeRequest('pods', { oldObject: pod('n1'), object: pod('n1') }), /unexpected operation/],
+    [
+      'the pod itself',
+      nodeRequest('pods', { oldObject: pod('n1'), object: pod('n1') }),
+      /unexpected operation/,
+    ],
     ['removes it', nodeRequest('pods', { oldObject: pod('n1') }), undefined],
     ['removes another', nodeRequest('pods', { oldObject: pod('n2') }), /delete pods/],
     [
@@ -158,7 +171,11 @@ void t.test('a kubelet can update only the status of its pods and claims', (t) =
     ],
     [
       'phase of a claim',
-      nodeRequest('persistentvolumeclaims', { ...status, oldObject: bound, object: claim({}, { phase: 'Lost' }) }),
+      nodeRequest('persistentvolumeclaims', {
+        ...status,
+        oldObject: bound,
+        object: claim({}, { phase: 'Lost' }),
+      }),
       /fields other than/,
     ],
     [
@@ -187,7 +204,11 @@ void t.test('a kubelet can write Leases, CSINodes and CSRs only under its own na
     ['Lease of another node', lease('kube-node-lease', 'n2'), /same name/],
     ['Lease in another namespace', lease('kube-system', 'n1'), /system namespace/],
     ['CSINode', nodeRequest('csinodes.storage.k8s.io', { object: object() }), undefined],
-    ['CSINode of another node', nodeRequest('csinodes.storage.k8s.io', { object: object({ name: 'n2' }) }), /same name/],
+    [
+      'CSINode of another node',
+      nodeRequest('csinodes.storage.k8s.io', { object: object({ name: 'n2' }) }),
+      /same name/,
+    ],
     ['certificate', csr('system:node:n1', signer), undefined],
     ['certificate of another node', csr('system:node:n2', signer), /CN=system:node:n1/],
     ['CSR for another signer', csr('joe', 'example.com/own'), undefined],
@@ -243,37 +264,42 @@ void t.test('no user can create a mirror pod that references a ServiceAccount or
   await world.call('POST', pods, object({ name: 'plain' }, plain))
   const mark = { metadata: { annotations: { 'kubernetes.io/config.mirror': 'x' } } }
   for (const path of ['plain', 'plain/status'])
-    t.equal((await world.call('PATCH', `${pods}/${path}`, mark, merge)).status, 422, 'an update cannot turn a pod into a mirror pod')
+    t.equal(
+      (await world.call('PATCH', `${pods}/${path}`, mark, merge)).status,
+      422,
+      'an update cannot turn a pod into a mirror pod',
+    )
   await world.close()
 })
 
-void t.test(
-  'a kubelet can request only tokens bound to its pods, for audiences they use',
-  async (t) => {
-    const world = await started()
-    const vault = { projected: { sources: [{ serviceAccountToken: { path: 't', audience: 'vault' } }] } }
-    const place = async (name: string, nodeName: string) => {
-      const spec = { nodeName, containers: [{ name: 'c', image: 'x' }], volumes: [{ name: 'v', ...vault }] }
-      const made = await world.call('POST', pods, object({ name }, { kind: 'Pod', spec }))
-      return { apiVersion: 'v1', kind: 'Pod', name, uid: made.json['metadata']?.['uid'] }
-    }
-    const mine = await place('mine', 'n1')
-    const other = await place('other', 'n2')
-    const ask = async (account: string, spec: object) => {
-      const path = `/api/v1/namespaces/default/serviceaccounts/${account}/token`
-      const body = { apiVersion: 'authentication.k8s.io/v1', kind: 'TokenRequest', spec }
-      return (await world.call('POST', path, body, kubelet)).status
-    }
-    t.equal(await ask('default', { boundObjectRef: mine }), 201, 'for the API server')
-    t.equal(await ask('default', { boundObjectRef: mine, audiences: ['vault'] }), 201)
-    t.equal(await ask('default', { boundObjectRef: mine, audiences: ['bank'] }), 403, 'no volume uses the audience')
-    t.equal(await ask('default', { boundObjectRef: mine, audiences: ['vault', 'bank'] }), 403)
-    t.equal(await ask('default', {}), 403, 'unbound token')
-    t.equal(await ask('default', { boundObjectRef: other }), 403, 'pod on another node')
-    t.equal(await ask('boss', { boundObjectRef: mine }), 403, 'pod with another ServiceAccount')
-    await world.close()
-  },
-)
+void t.test('a kubelet can request only tokens bound to its pods, for audiences they use', async (t) => {
+  const world = await started()
+  const vault = { projected: { sources: [{ serviceAccountToken: { path: 't', audience: 'vault' } }] } }
+  const place = async (name: string, nodeName: string) => {
+    const spec = { nodeName, containers: [{ name: 'c', image: 'x' }], volumes: [{ name: 'v', ...vault }] }
+    const made = await world.call('POST', pods, object({ name }, { kind: 'Pod', spec }))
+    return { apiVersion: 'v1', kind: 'Pod', name, uid: made.json['metadata']?.['uid'] }
+  }
+  const mine = await place('mine', 'n1')
+  const other = await place('other', 'n2')
+  const ask = async (account: string, spec: object) => {
+    const path = `/api/v1/namespaces/default/serviceaccounts/${account}/token`
+    const body = { apiVersion: 'authentication.k8s.io/v1', kind: 'TokenRequest', spec }
+    return (await world.call('POST', path, body, kubelet)).status
+  }
+  t.equal(await ask('default', { boundObjectRef: mine }), 201, 'for the API server')
+  t.equal(await ask('default', { boundObjectRef: mine, audiences: ['vault'] }), 201)
+  t.equal(
+    await ask('default', { boundObjectRef: mine, audiences: ['bank'] }),
+    403,
+    'no volume uses the audience',
+  )
+  t.equal(await ask('default', { boundObjectRef: mine, audiences: ['vault', 'bank'] }), 403)
+  t.equal(await ask('default', {}), 403, 'unbound token')
+  t.equal(await ask('default', { boundObjectRef: other }), 403, 'pod on another node')
+  t.equal(await ask('boss', { boundObjectRef: mine }), 403, 'pod with another ServiceAccount')
+  await world.close()
+})
 
 void t.test('a kubelet can evict only its own pods', async (t) => {
   const world = await started()

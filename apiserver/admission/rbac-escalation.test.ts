@@ -46,7 +46,11 @@ void t.test('adding an aggregation label to a role requires holding its permissi
   const patch = (body: unknown) => world.call('PATCH', path, body, { ...eve, ...merge })
   t.equal((await patch({ metadata: { labels: label('view') } })).status, 403)
   t.equal((await patch({ metadata: { annotations: { a: 'b' } } })).status, 403)
-  t.equal((await patch({ metadata: { finalizers: ['example.com/a'] } })).status, 200, 'garbage collection fields are exempt')
+  t.equal(
+    (await patch({ metadata: { finalizers: ['example.com/a'] } })).status,
+    200,
+    'garbage collection fields are exempt',
+  )
   const held = role('held', [changesRoles], { labels: label('view') }, 'ClusterRole')
   t.equal((await world.call('POST', `${api}/clusterroles`, held, eve)).status, 201)
   await world.close()
@@ -81,7 +85,11 @@ void t.test('binding a nonexistent role requires the bind verb', async (t) => {
   const apply = { ...eve, headers: { 'content-type': 'application/apply-patch+yaml' } }
   const applied = await world.call('PATCH', `${local}/rolebindings/future?fieldManager=x`, future, apply)
   t.equal(applied.status, 404)
-  t.equal((await world.call('POST', `${local}/rolebindings`, future)).status, 201, 'allowed for an administrator')
+  t.equal(
+    (await world.call('POST', `${local}/rolebindings`, future)).status,
+    201,
+    'allowed for an administrator',
+  )
   await world.close()
 })
 

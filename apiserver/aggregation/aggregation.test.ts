@@ -55,7 +55,11 @@ async function started() {
 }
 
 /** Starts an extension server that serves discovery and echoes all other requests. */
-async function startExtensionServer(world: ServerWorld, received: HttpRequest[], discovery: object = resources): Promise<void> {
+async function startExtensionServer(
+  world: ServerWorld,
+  received: HttpRequest[],
+  discovery: object = resources,
+): Promise<void> {
   await world.settle(
     world.platformOn(podAddress).network.listenHttp({
       address: { host: podAddress, port: 8443 },

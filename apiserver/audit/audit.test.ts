@@ -172,39 +172,34 @@ void t.test('rotates only regular files, and limits the number of backups', (t) 
   t.end()
 })
 
-void t.test(
-  'events include audit annotations from PodSecurity and admission policies',
-  async (t) => {
-    const { world, logged } = await audited('[{level: Metadata}]')
-    await world.call('POST', '/api/v1/namespaces', {
-      metadata: { name: 'a', labels: { 'pod-security.kubernetes.io/audit': 'restricted' } },
-    })
-    const resourceRules = [
-      { apiGroups: ['*'], apiVersions: ['*'], operations: ['*'], resources: ['*/scale'] },
-    ]
-    const [root, metadata] = ['/apis/admissionregistration.k8s.io/v1/validatingadmission', { name: 'p' }]
-    const auditAnnotations = [{ key: 'count', valueExpression: 'string(object.spec.replicas)' }]
-    await world.call('POST', `${root}policies`, {
-      metadata,
-      spec: { matchConstraints: { resourceRules }, auditAnnotations },
-    })
-    await world.call('POST', `${root}policybindings`, {
-      metadata,
-      spec: { policyName: 'p', validationActions: ['Audit'] },
-    })
-    await world.world.run(100)
-    const path = '/api/v1/namespaces/a/replicationcontrollers'
-    const noted = (key: string) => logged().at(-1)?.['annotations']?.[key]
-    for (const name of ['free', 'held']) {
-      const template = {
-        metadata: { labels: { name } },
-        spec: { runtimeClassName: name, containers: [{ name: 'c', image: 'x' }] },
-      }
-      await world.call('POST', path, { metadata: { name }, spec: { template } })
-      t.equal(noted('pod-security.kubernetes.io/audit-violations') === undefined, name === 'free', name)
+void t.test('events include audit annotations from PodSecurity and admission policies', async (t) => {
+  const { world, logged } = await audited('[{level: Metadata}]')
+  await world.call('POST', '/api/v1/namespaces', {
+    metadata: { name: 'a', labels: { 'pod-security.kubernetes.io/audit': 'restricted' } },
+  })
+  const resourceRules = [{ apiGroups: ['*'], apiVersions: ['*'], operations: ['*'], resources: ['*/scale'] }]
+  const [root, metadata] = ['/apis/admissionregistration.k8s.io/v1/validatingadmission', { name: 'p' }]
+  const auditAnnotations = [{ key: 'count', valueExpression: 'string(object.spec.replicas)' }]
+  await world.call('POST', `${root}policies`, {
+    metadata,
+    spec: { matchConstraints: { resourceRules }, auditAnnotations },
+  })
+  await world.call('POST', `${root}policybindings`, {
+    metadata,
+    spec: { policyName: 'p', validationActions: ['Audit'] },
+  })
+  await world.world.run(100)
+  const path = '/api/v1/namespaces/a/replicationcontrollers'
+  const noted = (key: string) => logged().at(-1)?.['annotations']?.[key]
+  for (const name of ['free', 'held']) {
+    const template = {
+      metadata: { labels: { name } },
+      spec: { runtimeClassName: name, containers: [{ name: 'c', image: 'x' }] },
     }
-    await world.call('PUT', `${path}/held/scale`, { spec: { replicas: 3 } })
-    t.equal(noted('p/count'), '3')
-    await world.close()
-  },
-)
+    await world.call('POST', path, { metadata: { name }, spec: { template } })
+    t.equal(noted('pod-security.kubernetes.io/audit-violations') === undefined, name === 'free', name)
+  }
+  await world.call('PUT', `${path}/held/scale`, { spec: { replicas: 3 } })
+  t.equal(noted('p/count'), '3')
+  await world.close()
+})

@@ -19,7 +19,14 @@ import type { User } from '../authn/user.ts'
 import { followBody } from '../pipeline/follow-body.ts'
 import { isLongRunning } from '../pipeline/long-running.ts'
 import type { RequestInfo } from '../pipeline/request-info.ts'
-import { type AuditPolicy, evaluatePolicy, levels, type Stage, type AuditDecision, withoutManagedFields } from './policy.ts'
+import {
+  type AuditPolicy,
+  evaluatePolicy,
+  levels,
+  type Stage,
+  type AuditDecision,
+  withoutManagedFields,
+} from './policy.ts'
 
 /** Parsing a larger body would block the event loop, so it is omitted and the event is marked truncated. */
 const objectBytesMax = 256 * 1024

@@ -108,7 +108,11 @@ function memberList<T extends string>(
 }
 
 /** Returns the audit settings for a request. A request that matches no rule is not audited. */
-export function evaluatePolicy({ rules }: AuditPolicy, info: RequestInfo, user: User | undefined): AuditDecision {
+export function evaluatePolicy(
+  { rules }: AuditPolicy,
+  info: RequestInfo,
+  user: User | undefined,
+): AuditDecision {
   return rules.find((rule) => matches(rule, info, user)) ?? notAudited
 }
 

@@ -44,7 +44,8 @@ function anonymousAt(value: unknown): 'all' | readonly string[] {
     ),
   )
   if (enabled !== true) {
-    if (paths.length > 0) throw new Error('anonymous.conditions: enabled must be true when conditions are set')
+    if (paths.length > 0)
+      throw new Error('anonymous.conditions: enabled must be true when conditions are set')
     return []
   }
   return paths.length === 0 ? 'all' : paths

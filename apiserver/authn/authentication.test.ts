@@ -104,7 +104,11 @@ void t.test('front proxy headers are trusted only with a front proxy certificate
     ...(authority ? { authority } : {}),
   })
   const joe = 'joe (devs x,system:masters system:authenticated)'
-  t.equal(await identify(world, as('front-proxy-client', proxies)), joe, 'a group header is not split at commas')
+  t.equal(
+    await identify(world, as('front-proxy-client', proxies)),
+    joe,
+    'a group header is not split at commas',
+  )
   t.equal(await identify(world, as('another', proxies)), 401)
   t.equal(await identify(world, { ...as('front-proxy-client', proxies), headers: {} }), 401)
   t.equal(await identify(world, as('front-proxy-client')), 'front-proxy-client (system:authenticated)')

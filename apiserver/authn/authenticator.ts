@@ -59,7 +59,8 @@ export class Authenticator {
       if (!verdict) throw unauthorized()
       return authenticated(verdict.user)
     }
-    if (peer && frontProxy?.isProxy(peer)) throw unauthorized('Unauthorized: the front proxy did not send a username')
+    if (peer && frontProxy?.isProxy(peer))
+      throw unauthorized('Unauthorized: the front proxy did not send a username')
     if (peerError !== undefined)
       throw unauthorized(`Unauthorized: the client certificate was not accepted: ${peerError}`)
     if (!isAnonymousAllowed(request.url.split('?')[0] ?? '')) throw unauthorized()

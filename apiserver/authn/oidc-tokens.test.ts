@@ -93,7 +93,11 @@ void t.test('authenticates valid tokens from an OpenID provider and rejects inva
   )
   const symmetric = `${Buffer.from('{"alg":"HS256"}').toString('base64url')}.${body}`
   const forged = createHmac('sha256', '').update(symmetric).digest('base64url')
-  t.equal(await tokens.userOf(`${symmetric}.${forged}`), undefined, 'the public key is used as an HMAC secret')
+  t.equal(
+    await tokens.userOf(`${symmetric}.${forged}`),
+    undefined,
+    'the public key is used as an HMAC secret',
+  )
   const strict = oidcTokens(platform, [{ ...config, signingAlgorithms: ['RS256'] }])
   t.equal(await strict.userOf(token), undefined, 'disallowed signing algorithm')
   const astray = oidcTokens(platform, [

@@ -110,6 +110,7 @@ export function claimsProblem(
   if (!issuer.audiences.some((audience) => audiences.includes(audience)))
     return `expected audience ${issuer.audiences.join(' or ')}, got ${JSON.stringify(aud)}`
   if (typeof exp !== 'number' || nowMs >= exp * 1000) return 'token has expired'
-  if (typeof nbf === 'number' && nowMs < (nbf - notBeforeLeewaySeconds) * 1000) return 'token is not valid yet'
+  if (typeof nbf === 'number' && nowMs < (nbf - notBeforeLeewaySeconds) * 1000)
+    return 'token is not valid yet'
   return undefined
 }

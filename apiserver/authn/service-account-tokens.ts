@@ -74,10 +74,7 @@ export class ServiceAccountTokens implements TokenAuthenticator {
   readonly #platform: { readonly clock: Clock; readonly crypto: Crypto; readonly random: Random }
   readonly #keys: TokenKeys
   readonly #objects: BoundObjects
-  readonly #cache = new Map<
-    string,
-    { readonly verdict: TokenResult | undefined; readonly untilMs: number }
-  >()
+  readonly #cache = new Map<string, { readonly verdict: TokenResult | undefined; readonly untilMs: number }>()
   #keyId: string | undefined
 
   constructor(
@@ -140,7 +137,9 @@ export class ServiceAccountTokens implements TokenAuthenticator {
   /** Whether tokens bound to this object are still valid. */
   isValidBinding(object: KubeObject): boolean {
     const deletion = object.metadata.deletionTimestamp
-    return deletion === undefined || this.#platform.clock.wallMs() < (parseTime(deletion) ?? 0) + deletionGraceMs
+    return (
+      deletion === undefined || this.#platform.clock.wallMs() < (parseTime(deletion) ?? 0) + deletionGraceMs
+    )
   }
 
   async authenticate(token: string, audiences: readonly string[]): Promise<TokenResult | undefined> {

@@ -53,7 +53,8 @@ export function verdictOf(status: unknown, requested: readonly string[]): TokenR
   const name = fieldOf(user, 'username')
   if (fieldOf(status, 'authenticated') !== true || typeof name !== 'string' || name === '') return undefined
   const answered = textsOf(fieldOf(status, 'audiences'))
-  const audiences = answered.length === 0 ? requested : requested.filter((audience) => answered.includes(audience))
+  const audiences =
+    answered.length === 0 ? requested : requested.filter((audience) => answered.includes(audience))
   if (audiences.length === 0) return undefined
   const extra = fieldOf(user, 'extra')
   return {

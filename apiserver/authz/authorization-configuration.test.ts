@@ -57,32 +57,29 @@ void t.test('parses the authorizers, their order and their match conditions', (t
   t.end()
 })
 
-void t.test(
-  'a webhook is called only if its conditions match, and can fail closed',
-  async (t) => {
-    const [rules] = parseAuthorizationConfiguration(fileOf({ type: 'Webhook', name: 'guard', webhook }))
-    if (rules?.type !== 'Webhook') throw new Error('no webhook')
-    const sim = new SimWorld(63n)
-    const { clock, log } = sim.startProcess({ name: 'a1', machine: sim.machine('a1') }).platform
-    let calls = 0
-    const ask = () => {
-      calls += 1
-      return calls === 1 ? Promise.resolve({ allowed: true }) : Promise.reject(new Error('gone'))
-    }
-    const authorizer = new WebhookAuthorizer({ ...rules, clock, log, webhook: { version: 'v1', ask } })
-    const joe: User = { name: 'joe', uid: '', groups: ['devs'], extra: {} }
-    const decide = (namespace: string, more: object = {}) =>
-      authorizer.authorize({
-        ...{ user: joe, verb: 'get', isResource: true, group: '', version: 'v1', resource: 'pods' },
-        ...{ subresource: '', namespace, name: 'p', path: '' },
-        ...more,
-      })
-    t.same(await decide('dev'), { allowed: false, reason: '' })
-    t.same(await decide('', { isResource: false, path: '/healthz' }), { allowed: false, reason: '' })
-    const inSystem = { user: { ...joe, groups: ['system:serviceaccounts:kube-system'] } }
-    t.same(await decide('prod', inSystem), { allowed: false, reason: '' })
-    t.equal(calls, 0)
-    t.match(await decide('prod'), { allowed: true })
-    t.match(await decide('prod', { name: 'other' }), { allowed: false, isDenied: true })
-  },
-)
+void t.test('a webhook is called only if its conditions match, and can fail closed', async (t) => {
+  const [rules] = parseAuthorizationConfiguration(fileOf({ type: 'Webhook', name: 'guard', webhook }))
+  if (rules?.type !== 'Webhook') throw new Error('no webhook')
+  const sim = new SimWorld(63n)
+  const { clock, log } = sim.startProcess({ name: 'a1', machine: sim.machine('a1') }).platform
+  let calls = 0
+  const ask = () => {
+    calls += 1
+    return calls === 1 ? Promise.resolve({ allowed: true }) : Promise.reject(new Error('gone'))
+  }
+  const authorizer = new WebhookAuthorizer({ ...rules, clock, log, webhook: { version: 'v1', ask } })
+  const joe: User = { name: 'joe', uid: '', groups: ['devs'], extra: {} }
+  const decide = (namespace: string, more: object = {}) =>
+    authorizer.authorize({
+      ...{ user: joe, verb: 'get', isResource: true, group: '', version: 'v1', resource: 'pods' },
+      ...{ subresource: '', namespace, name: 'p', path: '' },
+      ...more,
+    })
+  t.same(await decide('dev'), { allowed: false, reason: '' })
+  t.same(await decide('', { isResource: false, path: '/healthz' }), { allowed: false, reason: '' })
+  const inSystem = { user: { ...joe, groups: ['system:serviceaccounts:kube-system'] } }
+  t.same(await decide('prod', inSystem), { allowed: false, reason: '' })
+  t.equal(calls, 0)
+  t.match(await decide('prod'), { allowed: true })
+  t.match(await decide('prod', { name: 'other' }), { allowed: false, isDenied: true })
+})

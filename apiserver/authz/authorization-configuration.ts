@@ -68,7 +68,10 @@ function webhookAt(value: unknown, at: string): ConfiguredWebhook {
   if (timeoutMs > timeoutMsMax) throw new Error(`${at}.timeout: must be at most 30s`)
   const matchConditions = listAt(fields['matchConditions'], `${at}.matchConditions`).map((item, index) => {
     const fieldPath = `${at}.matchConditions[${index}]`
-    const expression = textAt(objectAt(item, fieldPath, ['expression'])['expression'], `${fieldPath}.expression`)
+    const expression = textAt(
+      objectAt(item, fieldPath, ['expression'])['expression'],
+      `${fieldPath}.expression`,
+    )
     try {
       compileCondition(expression)
     } catch (error) {

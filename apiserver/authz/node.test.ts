@@ -86,44 +86,47 @@ void t.test('access to pod dependencies requires a relationship to the node', (t
   t.end()
 })
 
-void t.test('a kubelet can read the PersistentVolumes of its pods and the Secrets needed to mount them', async (t) => {
-  const simulation = { world: new SimWorld(12n), identity: simIdentity, tokenKey: simTokenKey }
-  const world = await new ServerWorld(simulation).start()
-  const core = '/api/v1'
-  const own = `${core}/namespaces/default`
-  const make = async (path: string, kind: string, name: string, fields: object = {}) => {
-    const answer = await world.call('POST', path, { apiVersion: 'v1', kind, metadata: { name }, ...fields })
-    t.equal(answer.status, 201, answer.text)
-  }
-  await make(`${own}/serviceaccounts`, 'ServiceAccount', 'default')
-  for (const name of ['key', 'controllers', 'other']) await make(`${own}/secrets`, 'Secret', name)
-  const volume = (claim: string) => ({
-    spec: {
-      capacity: { storage: '1Gi' },
-      accessModes: ['ReadWriteOnce'],
-      claimRef: { kind: 'PersistentVolumeClaim', namespace: 'default', name: claim },
-      csi: {
-        driver: 'd.example.com',
-        volumeHandle: claim,
-        nodeStageSecretRef: { name: 'key', namespace: 'default' },
-        controllerPublishSecretRef: { name: 'controllers', namespace: 'default' },
+void t.test(
+  'a kubelet can read the PersistentVolumes of its pods and the Secrets needed to mount them',
+  async (t) => {
+    const simulation = { world: new SimWorld(12n), identity: simIdentity, tokenKey: simTokenKey }
+    const world = await new ServerWorld(simulation).start()
+    const core = '/api/v1'
+    const own = `${core}/namespaces/default`
+    const make = async (path: string, kind: string, name: string, fields: object = {}) => {
+      const answer = await world.call('POST', path, { apiVersion: 'v1', kind, metadata: { name }, ...fields })
+      t.equal(answer.status, 201, answer.text)
+    }
+    await make(`${own}/serviceaccounts`, 'ServiceAccount', 'default')
+    for (const name of ['key', 'controllers', 'other']) await make(`${own}/secrets`, 'Secret', name)
+    const volume = (claim: string) => ({
+      spec: {
+        capacity: { storage: '1Gi' },
+        accessModes: ['ReadWriteOnce'],
+        claimRef: { kind: 'PersistentVolumeClaim', namespace: 'default', name: claim },
+        csi: {
+          driver: 'd.example.com',
+          volumeHandle: claim,
+          nodeStageSecretRef: { name: 'key', namespace: 'default' },
+          controllerPublishSecretRef: { name: 'controllers', namespace: 'default' },
+        },
       },
-    },
-  })
-  await make(`${core}/persistentvolumes`, 'PersistentVolume', 'v1', volume('mine'))
-  await make(`${core}/persistentvolumes`, 'PersistentVolume', 'v2', volume('theirs'))
-  const claims = [{ name: 'v', persistentVolumeClaim: { claimName: 'mine' } }]
-  const spec = { nodeName: 'n1', containers: [{ name: 'c', image: 'x' }], volumes: claims }
-  await make(`${own}/pods`, 'Pod', 'p', { spec })
-  const read = async (path: string) =>
-    (await world.call('GET', path, undefined, { user: 'system:node:n1', groups: ['system:nodes'] })).status
-  t.equal(await read(`${core}/persistentvolumes/v1`), 200)
-  t.equal(await read(`${core}/persistentvolumes/v2`), 403)
-  t.equal(await read(`${own}/secrets/key`), 200)
-  t.equal(await read(`${own}/secrets/controllers`), 403)
-  t.equal(await read(`${own}/secrets/other`), 403)
-  t.equal(await read(`${own}/pods/p`), 200)
-  t.equal(await read(`${own}/pods`), 403)
-  t.equal(await read(`${own}/pods?fieldSelector=spec.nodeName%3Dn1`), 200)
-  await world.close()
-})
+    })
+    await make(`${core}/persistentvolumes`, 'PersistentVolume', 'v1', volume('mine'))
+    await make(`${core}/persistentvolumes`, 'PersistentVolume', 'v2', volume('theirs'))
+    const claims = [{ name: 'v', persistentVolumeClaim: { claimName: 'mine' } }]
+    const spec = { nodeName: 'n1', containers: [{ name: 'c', image: 'x' }], volumes: claims }
+    await make(`${own}/pods`, 'Pod', 'p', { spec })
+    const read = async (path: string) =>
+      (await world.call('GET', path, undefined, { user: 'system:node:n1', groups: ['system:nodes'] })).status
+    t.equal(await read(`${core}/persistentvolumes/v1`), 200)
+    t.equal(await read(`${core}/persistentvolumes/v2`), 403)
+    t.equal(await read(`${own}/secrets/key`), 200)
+    t.equal(await read(`${own}/secrets/controllers`), 403)
+    t.equal(await read(`${own}/secrets/other`), 403)
+    t.equal(await read(`${own}/pods/p`), 200)
+    t.equal(await read(`${own}/pods`), 403)
+    t.equal(await read(`${own}/pods?fieldSelector=spec.nodeName%3Dn1`), 200)
+    await world.close()
+  },
+)

@@ -69,7 +69,9 @@ export class WebhookAuthorizer implements Authorizer {
         if (program.evaluate(variables) === false) return false
       } catch (error) {
         if (!(error instanceof CelError)) throw error
-        this.#parts.log.warn('failed to evaluate authorization webhook match condition', { error: error.message })
+        this.#parts.log.warn('failed to evaluate authorization webhook match condition', {
+          error: error.message,
+        })
         failed = true
       }
     }

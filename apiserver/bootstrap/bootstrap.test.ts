@@ -38,20 +38,23 @@ void t.test('concurrent bootstraps converge, and a later one writes nothing', as
   await world.close()
 })
 
-void t.test('an API server is removed from the endpoints eventually after a crash, and immediately on shutdown', async (t) => {
-  const world = await worldOf().start('a1')
-  const second = await world.settle(world.launch('a2'))
-  await world.world.runUntil(() => second.isReady(), 5_000)
-  await world.world.run(1_000)
-  const count = async () => {
-    const slice = await world.call('GET', `${slicePath}/kubernetes`)
-    return Object.keys(slice.json['endpoints'] ?? {}).length
-  }
-  t.equal(await count(), 2)
-  await world.settle(second.close())
-  t.equal(await count(), 1)
-  await world.close()
-})
+void t.test(
+  'an API server is removed from the endpoints eventually after a crash, and immediately on shutdown',
+  async (t) => {
+    const world = await worldOf().start('a1')
+    const second = await world.settle(world.launch('a2'))
+    await world.world.runUntil(() => second.isReady(), 5_000)
+    await world.world.run(1_000)
+    const count = async () => {
+      const slice = await world.call('GET', `${slicePath}/kubernetes`)
+      return Object.keys(slice.json['endpoints'] ?? {}).length
+    }
+    t.equal(await count(), 2)
+    await world.settle(second.close())
+    t.equal(await count(), 1)
+    await world.close()
+  },
+)
 
 void t.test('a new cluster has a default StorageClass, which is not recreated after deletion', async (t) => {
   const path = '/apis/storage.k8s.io/v1/storageclasses'

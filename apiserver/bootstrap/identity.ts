@@ -51,11 +51,17 @@ export async function removeOwnLease(parts: Parts): Promise<void> {
   }
   try {
     await withDeadline(
-      { clock: parts.platform.clock, timeoutMs: shutdownTimeoutMs, attempted: 'removal of the identity Lease' },
+      {
+        clock: parts.platform.clock,
+        timeoutMs: shutdownTimeoutMs,
+        attempted: 'removal of the identity Lease',
+      },
       (signal) => untilAborted(leave(), signal),
     )
   } catch (error) {
-    parts.platform.log.info('failed to delete the identity Lease; it will expire', { error: messageOf(error) })
+    parts.platform.log.info('failed to delete the identity Lease; it will expire', {
+      error: messageOf(error),
+    })
   }
 }
 

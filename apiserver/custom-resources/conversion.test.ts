@@ -74,26 +74,30 @@ async function started(change: (object: Json) => Json = (object) => object) {
   return { world, calls }
 }
 
-void t.test('objects can be read and written in any version, regardless of the storage version', async (t) => {
-  const { world, calls } = await started()
-  for (const name of ['a', 'b', 'c']) await world.call('POST', pathOf('v1'), widget('v1', name, { size: 1 }))
-  t.same(calls, [], 'nothing to convert')
-  const list = await world.call('GET', pathOf('v2'))
-  t.same(
-    Object.values(list.json['items'] ?? {}).map((item) => [item['apiVersion'], item['spec']]),
-    Array.from({ length: 3 }, () => ['example.test/v2', { length: 1 }]),
-  )
-  t.same(calls, [3], 'all in one call')
-  await world.call('GET', pathOf('v2'))
-  t.same(calls, [3], 'and once')
-  const made = await world.call('POST', pathOf('v2'), widget('v2', 'd', { length: 7 }))
-  t.same([made.status, made.json['spec']], [201, { length: 7 }], made.text)
-  t.same((await world.call('GET', `${pathOf('v1')}/d`)).json['spec'], { size: 7 })
-  const patched = await world.call('PATCH', `${pathOf('v2')}/d`, { spec: { length: 8 } }, merge)
-  t.same([patched.status, patched.json['spec']], [200, { length: 8 }], patched.text)
-  t.same((await world.call('GET', `${pathOf('v1')}/d`)).json['spec'], { size: 8 })
-  await world.close()
-})
+void t.test(
+  'objects can be read and written in any version, regardless of the storage version',
+  async (t) => {
+    const { world, calls } = await started()
+    for (const name of ['a', 'b', 'c'])
+      await world.call('POST', pathOf('v1'), widget('v1', name, { size: 1 }))
+    t.same(calls, [], 'nothing to convert')
+    const list = await world.call('GET', pathOf('v2'))
+    t.same(
+      Object.values(list.json['items'] ?? {}).map((item) => [item['apiVersion'], item['spec']]),
+      Array.from({ length: 3 }, () => ['example.test/v2', { length: 1 }]),
+    )
+    t.same(calls, [3], 'all in one call')
+    await world.call('GET', pathOf('v2'))
+    t.same(calls, [3], 'and once')
+    const made = await world.call('POST', pathOf('v2'), widget('v2', 'd', { length: 7 }))
+    t.same([made.status, made.json['spec']], [201, { length: 7 }], made.text)
+    t.same((await world.call('GET', `${pathOf('v1')}/d`)).json['spec'], { size: 7 })
+    const patched = await world.call('PATCH', `${pathOf('v2')}/d`, { spec: { length: 8 } }, merge)
+    t.same([patched.status, patched.json['spec']], [200, { length: 8 }], patched.text)
+    t.same((await world.call('GET', `${pathOf('v1')}/d`)).json['spec'], { size: 8 })
+    await world.close()
+  },
+)
 
 void t.test('a watch returns objects in the requested version', async (t) => {
   const { world } = await started()
@@ -113,24 +117,21 @@ void t.test('a watch returns objects in the requested version', async (t) => {
   await world.close()
 })
 
-void t.test(
-  'an invalid conversion is rejected, and the storage version is still served',
-  async (t) => {
-    const { world } = await started((object) => ({
-      ...object,
-      metadata: { name: 'x' },
-    }))
-    await world.call('POST', pathOf('v1'), widget('v1', 'a', { size: 1 }))
-    const read = await world.call('GET', `${pathOf('v2')}/a`)
-    t.equal(read.status, 500)
-    t.match(
-      read.json['message'],
-      /conversion webhook for example\.test\/v1, Kind=Widget failed: .*metadata\.name/,
-    )
-    t.equal((await world.call('GET', `${pathOf('v1')}/a`)).status, 200)
-    await world.close()
-  },
-)
+void t.test('an invalid conversion is rejected, and the storage version is still served', async (t) => {
+  const { world } = await started((object) => ({
+    ...object,
+    metadata: { name: 'x' },
+  }))
+  await world.call('POST', pathOf('v1'), widget('v1', 'a', { size: 1 }))
+  const read = await world.call('GET', `${pathOf('v2')}/a`)
+  t.equal(read.status, 500)
+  t.match(
+    read.json['message'],
+    /conversion webhook for example\.test\/v1, Kind=Widget failed: .*metadata\.name/,
+  )
+  t.equal((await world.call('GET', `${pathOf('v1')}/a`)).status, 200)
+  await world.close()
+})
 
 void t.test('an object keeps its fields when the storage version changes', async (t) => {
   const { world } = await started()

@@ -109,24 +109,21 @@ void t.test('status and scale are subresources, and generation tracks spec chang
   await world.close()
 })
 
-void t.test(
-  'server-side apply merges lists by key and rejects undeclared fields',
-  async (t) => {
-    const world = await started()
-    await define(world, definitionOf())
-    const ports = (name: string, port: number) => ({ size: 1, ports: [{ name, port }] })
-    const as = (manager: string) => `${widgets}/a?fieldManager=${manager}`
-    await world.call('PATCH', as('one'), widget('a', ports('http', 80)), apply)
-    const both = await world.call('PATCH', as('two'), widget('a', ports('https', 443)), apply)
-    const names = Object.values(both.json['spec']?.['ports'] ?? {}).map((port) => String(port['name']))
-    t.same(names.sort(), ['http', 'https'])
-    const conflict = await world.call('PATCH', as('two'), widget('a', ports('http', 81)), apply)
-    t.match([conflict.status, conflict.json['message']], [409, /\.spec\.ports\[name="http"\]\.port/])
-    const typo = await world.call('PATCH', as('two'), widget('a', { sise: 1 }), apply)
-    t.match([typo.status, typo.json['message']], [400, /\.spec\.sise: field not declared in schema/])
-    await world.close()
-  },
-)
+void t.test('server-side apply merges lists by key and rejects undeclared fields', async (t) => {
+  const world = await started()
+  await define(world, definitionOf())
+  const ports = (name: string, port: number) => ({ size: 1, ports: [{ name, port }] })
+  const as = (manager: string) => `${widgets}/a?fieldManager=${manager}`
+  await world.call('PATCH', as('one'), widget('a', ports('http', 80)), apply)
+  const both = await world.call('PATCH', as('two'), widget('a', ports('https', 443)), apply)
+  const names = Object.values(both.json['spec']?.['ports'] ?? {}).map((port) => String(port['name']))
+  t.same(names.sort(), ['http', 'https'])
+  const conflict = await world.call('PATCH', as('two'), widget('a', ports('http', 81)), apply)
+  t.match([conflict.status, conflict.json['message']], [409, /\.spec\.ports\[name="http"\]\.port/])
+  const typo = await world.call('PATCH', as('two'), widget('a', { sise: 1 }), apply)
+  t.match([typo.status, typo.json['message']], [400, /\.spec\.sise: field not declared in schema/])
+  await world.close()
+})
 
 void t.test('an object can be read and written in any served version', async (t) => {
   const world = await started()

@@ -78,7 +78,9 @@ export class CustomResources {
       await this.catchUp(signal)
     } catch (error) {
       if (signal.aborted) throw error
-      this.#parts.platform.log.info('failed to sync CRDs; discovery and OpenAPI may be stale', { error: messageOf(error) })
+      this.#parts.platform.log.info('failed to sync CRDs; discovery and OpenAPI may be stale', {
+        error: messageOf(error),
+      })
     }
   }
 
@@ -193,8 +195,7 @@ export class CustomResources {
 
   async #reconcileStatus(name: string, definition: CustomResourceDefinition): Promise<void> {
     const now = formatTime(this.#parts.platform.clock.wallMs())
-    const plan = (current: CustomResourceDefinition) =>
-      plannedStatus(current, this.#namesInUse(current), now)
+    const plan = (current: CustomResourceDefinition) => plannedStatus(current, this.#namesInUse(current), now)
     if (plan(definition) === definition.status) return
     try {
       const { object } = await updateObject(this.#parts.registry, scopeOf('status'), name, {
@@ -218,7 +219,11 @@ export class CustomResources {
     this.#leaving.add(name)
     this.#parts.tasks.run(`instances of ${name}`, async (signal) => {
       try {
-        for (let found = this.#terminatingDefinition(name); found; found = this.#terminatingDefinition(name)) {
+        for (
+          let found = this.#terminatingDefinition(name);
+          found;
+          found = this.#terminatingDefinition(name)
+        ) {
           await this.#removeInstances(name, found, signal)
           await sleep(this.#parts.platform.clock, retryMs, signal)
         }
@@ -246,7 +251,10 @@ export class CustomResources {
       else await release(this.#parts.registry, name, scopeOf)
     } catch (error) {
       signal.throwIfAborted()
-      this.#parts.platform.log.info('failed to delete custom resources, retrying', { name, error: messageOf(error) })
+      this.#parts.platform.log.info('failed to delete custom resources, retrying', {
+        name,
+        error: messageOf(error),
+      })
     }
   }
 }

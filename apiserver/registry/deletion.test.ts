@@ -33,7 +33,12 @@ void t.test('pod deletion depends on the node, phase, grace period and earlier d
     ['failed', pod(running, {}, { phase: 'Failed' }), {}, 'remove'],
     ['again', pod(running, deleting), {}, 'keep'],
     ['second delete with a longer grace period', pod(running, deleting), { gracePeriodSeconds: 60 }, 'keep'],
-    ['second delete with a shorter grace period', pod(running, deleting), { gracePeriodSeconds: 3 }, 'mark 3'],
+    [
+      'second delete with a shorter grace period',
+      pod(running, deleting),
+      { gracePeriodSeconds: 3 },
+      'mark 3',
+    ],
     ['confirmed by the kubelet', pod(running, deleting), { gracePeriodSeconds: 0 }, 'remove'],
     ['forced with a finalizer', pod(running, { finalizers: ['x/y'] }), { gracePeriodSeconds: 0 }, 'mark 0'],
   ]

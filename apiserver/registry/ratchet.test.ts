@@ -8,8 +8,16 @@ void t.test('an update is rejected only for errors that it introduces', (t) => {
     addedProblems(next, () => previous)
   t.same(added([port(0, 70_000)], [port(0, 70_000)]), [])
   t.same(added([port(1, 70_000)], [port(0, 70_000)]), [], 'an invalid item can move within its list')
-  t.same(added([port(0, 80_000)], [port(0, 70_000)]), [port(0, 80_000)], 'a different invalid value is a new error')
-  t.same(added([port(0, 70_000), port(1, 70_000)], [port(0, 70_000)]), [port(1, 70_000)], 'a duplicate is a new error')
+  t.same(
+    added([port(0, 80_000)], [port(0, 70_000)]),
+    [port(0, 80_000)],
+    'a different invalid value is a new error',
+  )
+  t.same(
+    added([port(0, 70_000), port(1, 70_000)], [port(0, 70_000)]),
+    [port(1, 70_000)],
+    'a duplicate is a new error',
+  )
   t.same(added([required('spec.x')], []), [required('spec.x')])
   t.end()
 })

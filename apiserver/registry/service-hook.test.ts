@@ -45,31 +45,23 @@ void t.test('a dual-stack Service gets an IP per family and can release the seco
   await world.close()
 })
 
-void t.test(
-  'a LoadBalancer has a health check port only while externalTrafficPolicy is Local',
-  async (t) => {
-    const world = await started('10.96.0.0/16')
-    const spec = { type: 'LoadBalancer', externalTrafficPolicy: 'Local' }
-    const made = await world.call('POST', path, serviceOf('web', spec))
-    const port = Number(made.json['spec']?.['healthCheckNodePort'])
-    t.ok(port >= 30_000 && port <= 32_767)
-    const labelled = await world.call('PATCH', `${path}/web`, { metadata: { labels: { a: 'b' } } }, merge)
-    t.equal(labelled.json['spec']?.['healthCheckNodePort'], port)
-    const other = await world.call('PATCH', `${path}/web`, { spec: { healthCheckNodePort: 30_000 } }, merge)
-    t.equal(other.status, 422)
-    const taken = { type: 'NodePort', ports: [{ port: 80, nodePort: port }] }
-    t.equal((await world.call('POST', path, serviceOf('other', taken))).status, 422)
-    const wide = await world.call(
-      'PATCH',
-      `${path}/web`,
-      { spec: { externalTrafficPolicy: 'Cluster' } },
-      merge,
-    )
-    t.same([wide.status, wide.json['spec']?.['healthCheckNodePort']], [200, undefined])
-    t.equal((await world.call('POST', path, serviceOf('other', taken))).status, 201)
-    await world.close()
-  },
-)
+void t.test('a LoadBalancer has a health check port only while externalTrafficPolicy is Local', async (t) => {
+  const world = await started('10.96.0.0/16')
+  const spec = { type: 'LoadBalancer', externalTrafficPolicy: 'Local' }
+  const made = await world.call('POST', path, serviceOf('web', spec))
+  const port = Number(made.json['spec']?.['healthCheckNodePort'])
+  t.ok(port >= 30_000 && port <= 32_767)
+  const labelled = await world.call('PATCH', `${path}/web`, { metadata: { labels: { a: 'b' } } }, merge)
+  t.equal(labelled.json['spec']?.['healthCheckNodePort'], port)
+  const other = await world.call('PATCH', `${path}/web`, { spec: { healthCheckNodePort: 30_000 } }, merge)
+  t.equal(other.status, 422)
+  const taken = { type: 'NodePort', ports: [{ port: 80, nodePort: port }] }
+  t.equal((await world.call('POST', path, serviceOf('other', taken))).status, 422)
+  const wide = await world.call('PATCH', `${path}/web`, { spec: { externalTrafficPolicy: 'Cluster' } }, merge)
+  t.same([wide.status, wide.json['spec']?.['healthCheckNodePort']], [200, undefined])
+  t.equal((await world.call('POST', path, serviceOf('other', taken))).status, 201)
+  await world.close()
+})
 
 void t.test('IP families depend on the Service spec and the cluster configuration', async (t) => {
   const of = (spec: Partial<ServiceSpec>, configured: readonly IpFamily[], before?: ServiceSpec) => {
@@ -80,7 +72,11 @@ void t.test('IP families depend on the Service spec and the cluster configuratio
   t.same(of({ ipFamilyPolicy: 'PreferDualStack', ipFamilies: ['IPv6'] }, ['IPv4', 'IPv6']), ['IPv6', 'IPv4'])
   t.match(of({ ipFamilyPolicy: 'RequireDualStack' }, ['IPv4']), [/not configured for dual-stack/])
   t.match(of({ ipFamilies: ['IPv6'] }, ['IPv4']), [/not configured on this cluster/])
-  t.same(of({ clusterIP: 'None' }, ['IPv4']), ['IPv4', 'IPv6'], 'a headless Service without a selector can have both')
+  t.same(
+    of({ clusterIP: 'None' }, ['IPv4']),
+    ['IPv4', 'IPv6'],
+    'a headless Service without a selector can have both',
+  )
   t.same(of({ clusterIP: 'None', selector: { a: 'b' } }, ['IPv4']), ['IPv4'])
   const before = { clusterIPs: ['10.96.0.5', 'fd00::5'], ipFamilies: ['IPv4', 'IPv6'] }
   t.match(of({ ...before, clusterIPs: ['10.96.0.5'] }, ['IPv4', 'IPv6'], before), [

@@ -252,10 +252,18 @@ async function withHealthPort(
   if (!needsHealthPort(spec)) return rest
   const kept = before && needsHealthPort(before) ? before.healthCheckNodePort : undefined
   if (!requested)
-    return { ...rest, healthCheckNodePort: kept ?? (await allocatePortNumber(allocators, ledger, healthItem)) }
+    return {
+      ...rest,
+      healthCheckNodePort: kept ?? (await allocatePortNumber(allocators, ledger, healthItem)),
+    }
   if (requested !== kept) {
     const field = 'spec.healthCheckNodePort'
-    await takePort(allocators, ledger, { held: new Set(), item: healthItem(requested), nodePort: requested, field })
+    await takePort(allocators, ledger, {
+      held: new Set(),
+      item: healthItem(requested),
+      nodePort: requested,
+      field,
+    })
   }
   return spec
 }
@@ -333,7 +341,8 @@ async function allocatePortNumber(
   const { min, max } = allocators.parts.nodePortRange ?? defaultNodePortRange
   const size = max - min + 1
   for (let draw = 0; draw < randomAttemptsMax + size; draw += 1) {
-    const drawn = draw < randomAttemptsMax ? min + allocators.parts.random.int(size) : min + draw - randomAttemptsMax
+    const drawn =
+      draw < randomAttemptsMax ? min + allocators.parts.random.int(size) : min + draw - randomAttemptsMax
     const nodePort = draw === 0 && first ? first : drawn
     if (await tryTake(allocators.ports, ledger, ledger.takenPorts, itemOf(nodePort))) return nodePort
   }

@@ -47,23 +47,20 @@ async function started(): Promise<ServerWorld> {
   return world
 }
 
-void t.test(
-  'reads node and pod usage from kubelets, omitting unreachable ones',
-  async (t) => {
-    const world = await started()
-    const nodes = await world.call('GET', `${path}/nodes`)
-    t.match(nodes.json, {
-      kind: 'NodeMetricsList',
-      items: [{ metadata: { name: 'n1' }, usage: { cpu: '500n', memory: '4Ki' } }],
-    })
-    t.equal(nodes.json['items']?.['length'], 1)
-    const pods = await world.call('GET', `${path}/namespaces/default/pods?labelSelector=node%3Dn1`)
-    t.match(pods.json, {
-      items: [{ kind: 'PodMetrics', containers: [{ name: 'c', usage: { cpu: '200n' } }] }],
-    })
-    t.equal((await world.call('GET', `${path}/namespaces/default/pods/on-n1`)).json['kind'], 'PodMetrics')
-    t.equal((await world.call('GET', `${path}/namespaces/default/pods/on-n2`)).status, 404)
-    t.equal((await world.call('DELETE', `${path}/nodes/n1`)).status, 405)
-    await world.close()
-  },
-)
+void t.test('reads node and pod usage from kubelets, omitting unreachable ones', async (t) => {
+  const world = await started()
+  const nodes = await world.call('GET', `${path}/nodes`)
+  t.match(nodes.json, {
+    kind: 'NodeMetricsList',
+    items: [{ metadata: { name: 'n1' }, usage: { cpu: '500n', memory: '4Ki' } }],
+  })
+  t.equal(nodes.json['items']?.['length'], 1)
+  const pods = await world.call('GET', `${path}/namespaces/default/pods?labelSelector=node%3Dn1`)
+  t.match(pods.json, {
+    items: [{ kind: 'PodMetrics', containers: [{ name: 'c', usage: { cpu: '200n' } }] }],
+  })
+  t.equal((await world.call('GET', `${path}/namespaces/default/pods/on-n1`)).json['kind'], 'PodMetrics')
+  t.equal((await world.call('GET', `${path}/namespaces/default/pods/on-n2`)).status, 404)
+  t.equal((await world.call('DELETE', `${path}/nodes/n1`)).status, 405)
+  await world.close()
+})

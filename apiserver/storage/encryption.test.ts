@@ -96,31 +96,28 @@ void t.test('the first matching rule applies, and wildcards shadow later rules',
   t.end()
 })
 
-void t.test(
-  'configuration errors name the field and never include a secret',
-  (t) => {
-    const good = aes('aesgcm', 'key1', 'k')
-    const wrong: readonly (readonly [string, RegExp])[] = [
-      [configuration('secrets', '{kms: {apiVersion: v2, name: a}}'), /providers\[0\]\.kms\.endpoint/],
-      [configuration('secrets', '{kms: {name: a}}'), /kms\.apiVersion: must be v2/],
-      [configuration('secrets', '{}'), /exactly one of/],
-      [configuration('secrets'), /providers: at least one/],
-      [configuration('', good), /resources\[0\]\.resources: at least one/],
-      [configuration('"*"', good), /use "\*\."/],
-      [configuration('secrets, "*."', good), /\*\. covers secrets already/],
-      [configuration('secrets, secrets', good), /duplicated/],
-      [configuration('Secrets', good), /must be like secrets/],
-      [
-        configuration('secrets', '{aesgcm: {keys: [{name: a, secret: c2hvcnQ=}]}}'),
-        /secret: must have .* found 5$/,
-      ],
-      [
-        configuration('secrets', '{aesgcm: {keys: [{name: a, secret: "!hidden"}]}}'),
-        /secret: must be in base64$/,
-      ],
-      [configuration('secrets', good).replace('/v1\n', '/v1beta1\n'), /apiVersion: must be/],
-    ]
-    for (const [text, expected] of wrong) t.throws(() => parseEncryptionConfiguration(text), expected)
-    t.end()
-  },
-)
+void t.test('configuration errors name the field and never include a secret', (t) => {
+  const good = aes('aesgcm', 'key1', 'k')
+  const wrong: readonly (readonly [string, RegExp])[] = [
+    [configuration('secrets', '{kms: {apiVersion: v2, name: a}}'), /providers\[0\]\.kms\.endpoint/],
+    [configuration('secrets', '{kms: {name: a}}'), /kms\.apiVersion: must be v2/],
+    [configuration('secrets', '{}'), /exactly one of/],
+    [configuration('secrets'), /providers: at least one/],
+    [configuration('', good), /resources\[0\]\.resources: at least one/],
+    [configuration('"*"', good), /use "\*\."/],
+    [configuration('secrets, "*."', good), /\*\. covers secrets already/],
+    [configuration('secrets, secrets', good), /duplicated/],
+    [configuration('Secrets', good), /must be like secrets/],
+    [
+      configuration('secrets', '{aesgcm: {keys: [{name: a, secret: c2hvcnQ=}]}}'),
+      /secret: must have .* found 5$/,
+    ],
+    [
+      configuration('secrets', '{aesgcm: {keys: [{name: a, secret: "!hidden"}]}}'),
+      /secret: must be in base64$/,
+    ],
+    [configuration('secrets', good).replace('/v1\n', '/v1beta1\n'), /apiVersion: must be/],
+  ]
+  for (const [text, expected] of wrong) t.throws(() => parseEncryptionConfiguration(text), expected)
+  t.end()
+})

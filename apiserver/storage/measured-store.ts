@@ -17,7 +17,11 @@ export function measuredStore(store: StoreClient, clock: Clock, metrics: Metrics
     buckets,
   })
   const requests = metrics.counter({ name: 'etcd_requests_total', help: 'Requests to the store.', labels })
-  const errors = metrics.counter({ name: 'etcd_request_errors_total', help: 'Failed requests to the store.', labels })
+  const errors = metrics.counter({
+    name: 'etcd_request_errors_total',
+    help: 'Failed requests to the store.',
+    labels,
+  })
   const measured = async <R>(operation: string, key: Uint8Array | undefined, call: () => Promise<R>) => {
     const of = { operation, type: typeOf(key) }
     const startMs = clock.monotonicMs()

@@ -127,11 +127,7 @@ function lostResponses(test: Declare): void {
     t.equal(result.outcome === 'written' && result.object.revision, found?.revision)
   })
 
-  test('a write whose request was lost is resent', async (t, {
-    store,
-    storage,
-    key,
-  }) => {
+  test('a write whose request was lost is resent', async (t, { store, storage, key }) => {
     store.faults.push('lose-before', 'lose-before')
     const result = await storage.put(key, bytes('x'), 0)
     t.equal(result.outcome, 'written')
@@ -148,11 +144,7 @@ function lostResponses(test: Declare): void {
     t.equal(result.outcome === 'written' && decoder.decode(result.object.value), 'v2')
   })
 
-  test('a lost update that conflicts on retry is reported as stale', async (t, {
-    store,
-    storage,
-    key,
-  }) => {
+  test('a lost update that conflicts on retry is reported as stale', async (t, { store, storage, key }) => {
     const first = await store.put(key, 'v1')
     store.faults.push('lose-before')
     beforeSecondTxn(store, () => store.put(key, 'by another'))
@@ -180,11 +172,7 @@ function lostResponses(test: Declare): void {
     await t.rejects(storage.put(key, bytes('mine'), first), OutcomeUnknown)
   })
 
-  test('a delete whose response was lost succeeds if the key is gone', async (t, {
-    store,
-    storage,
-    key,
-  }) => {
+  test('a delete whose response was lost succeeds if the key is gone', async (t, { store, storage, key }) => {
     const first = await store.put(key, 'v1')
     store.faults.push('lose-after')
     t.equal((await storage.delete(key, first)).outcome, 'deleted')
@@ -226,11 +214,7 @@ function maintenance(test: Declare): void {
     await t.resolves(store.range({ ...all, revision: before }))
   })
 
-  test('a lease is reused for one minute or a thousand objects', async (t, {
-    store,
-    storage,
-    key,
-  }) => {
+  test('a lease is reused for one minute or a thousand objects', async (t, { store, storage, key }) => {
     let now = 0
     const leases = new EventLeases({ monotonicMs: () => now }, store)
     const first = await leases.leaseFor(3600)

@@ -118,11 +118,7 @@ void t.test('rejects a malformed CSR, an invalid signer name and the system:mast
   const client = 'kubernetes.io/kube-apiserver-client'
   t.equal(await ask(csr('masters', client, 'system:masters')), 403)
   t.equal(await ask(csr('devs', client, 'not-system:masters-x')), 201)
-  t.equal(
-    await ask(csr('own', 'example.com/own', 'system:masters')),
-    201,
-    'other signers are not restricted',
-  )
+  t.equal(await ask(csr('own', 'example.com/own', 'system:masters')), 201, 'other signers are not restricted')
   for (const name of [
     'web',
     'example/web',

@@ -111,7 +111,8 @@ async function serviceUrl(parts: Parts, request: ResourceExchange, target: Targe
   let simulatedPod: string | undefined
   for (const choice of [...choices.slice(start), ...choices.slice(0, start)]) {
     if (await isSimulatedAddress(parts, choice)) simulatedPod = choice.pod
-    else if (await isPodAddress(parts, namespace, choice)) return `${target.scheme}://${formatAddress(choice)}`
+    else if (await isPodAddress(parts, namespace, choice))
+      return `${target.scheme}://${formatAddress(choice)}`
   }
   if (simulatedPod) refuseSimulated(simulatedPod)
   throw serviceUnavailable(`no endpoints available for service ${JSON.stringify(target.name)}`)

@@ -90,41 +90,38 @@ void t.test('proxies only to Service endpoints that match a pod IP', async (t) =
   await world.close()
 })
 
-void t.test(
-  'proxies over HTTPS, strips credentials and rewrites links',
-  async (t) => {
-    const world = await started()
-    const asked: Readonly<Record<string, string>>[] = []
-    await world.settle(
-      world.platformOn('10.1.0.5').network.listenHttp({
-        address: { host: '10.1.0.5', port: 443 },
-        tls: simIdentity('an authority of its own', 'web'),
-        handler: {
-          request: async ({ headers }) => {
-            asked.push(headers)
-            return {
-              status: 302,
-              headers: { 'content-type': 'text/html', location: 'https://10.1.0.5/login', 'x-b': 'b' },
-              body: '<a href="/a">',
-            }
-          },
-          upgrade: async ({ url }) => ({ status: 101, headers: { 'x-url': url }, serve: async () => {} }),
+void t.test('proxies over HTTPS, strips credentials and rewrites links', async (t) => {
+  const world = await started()
+  const asked: Readonly<Record<string, string>>[] = []
+  await world.settle(
+    world.platformOn('10.1.0.5').network.listenHttp({
+      address: { host: '10.1.0.5', port: 443 },
+      tls: simIdentity('an authority of its own', 'web'),
+      handler: {
+        request: async ({ headers }) => {
+          asked.push(headers)
+          return {
+            status: 302,
+            headers: { 'content-type': 'text/html', location: 'https://10.1.0.5/login', 'x-b': 'b' },
+            body: '<a href="/a">',
+          }
         },
-      }),
-    )
-    const prefix = `${core}/pods/https:web:443/proxy`
-    const headers = { cookie: ['a=1', 'b=2'], 'x-a': 'a', authorization: 'Bearer secret' }
-    t.match(await world.call('GET', `${prefix}/`, undefined, { headers }), {
-      status: 302,
-      headers: { location: `${prefix}/login`, 'x-b': 'b' },
-      text: `<a href="${prefix}/a">`,
-    })
-    t.match(asked, [{ cookie: 'a=1; b=2', 'x-a': 'a' }])
-    t.notMatch(JSON.stringify(asked), 'secret')
-    t.match(await world.upgrade(`${prefix}/socket?a=b`), { status: 101, headers: { 'x-url': '/socket?a=b' } })
-    await world.close()
-  },
-)
+        upgrade: async ({ url }) => ({ status: 101, headers: { 'x-url': url }, serve: async () => {} }),
+      },
+    }),
+  )
+  const prefix = `${core}/pods/https:web:443/proxy`
+  const headers = { cookie: ['a=1', 'b=2'], 'x-a': 'a', authorization: 'Bearer secret' }
+  t.match(await world.call('GET', `${prefix}/`, undefined, { headers }), {
+    status: 302,
+    headers: { location: `${prefix}/login`, 'x-b': 'b' },
+    text: `<a href="${prefix}/a">`,
+  })
+  t.match(asked, [{ cookie: 'a=1; b=2', 'x-a': 'a' }])
+  t.notMatch(JSON.stringify(asked), 'secret')
+  t.match(await world.upgrade(`${prefix}/socket?a=b`), { status: 101, headers: { 'x-url': '/socket?a=b' } })
+  await world.close()
+})
 
 void t.test('node ports other than the kubelet port follow the rules for pods', async (t) => {
   const world = await started()

@@ -41,17 +41,14 @@ void t.test('protobuf and JSON watchers each receive an event in their own encod
   await world.close()
 })
 
-void t.test(
-  'custom resources fall back from protobuf to the next accepted media type',
-  async (t) => {
-    const world = await started()
-    await world.call('POST', '/apis/apiextensions.k8s.io/v1/customresourcedefinitions', definitionOf())
-    await world.world.run(500)
-    for (const query of ['', '?watch=1&timeoutSeconds=1'])
-      t.match(await world.call('GET', `/apis/example.test/v1/widgets${query}`, undefined, asClientGo), {
-        status: 200,
-        headers: { 'content-type': 'application/json' },
-      })
-    await world.close()
-  },
-)
+void t.test('custom resources fall back from protobuf to the next accepted media type', async (t) => {
+  const world = await started()
+  await world.call('POST', '/apis/apiextensions.k8s.io/v1/customresourcedefinitions', definitionOf())
+  await world.world.run(500)
+  for (const query of ['', '?watch=1&timeoutSeconds=1'])
+    t.match(await world.call('GET', `/apis/example.test/v1/widgets${query}`, undefined, asClientGo), {
+      status: 200,
+      headers: { 'content-type': 'application/json' },
+    })
+  await world.close()
+})

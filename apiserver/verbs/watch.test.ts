@@ -50,42 +50,45 @@ async function act(world: ServerWorld, { name, color, remove, server }: Step): P
 const versionOf = (event: Body) => String(event['object']?.['metadata']?.['resourceVersion'])
 const nameOf = (event: Body) => String(event['object']?.['metadata']?.['name'])
 
-void t.test('a client that resumes on different replicas receives every event once and in order', async (t) => {
-  await fc.assert(
-    fc.asyncProperty(
-      fc.array(step, { minLength: 1, maxLength: 14 }),
-      fc.array(fc.record({ server: fc.constantFrom('a1', 'a2'), take: fc.integer({ min: 1, max: 4 }) }), {
-        minLength: 1,
-        maxLength: 4,
-      }),
-      async (steps, readers) => {
-        const world = await twoServers()
-        const list = await world.call('GET', path)
-        let version = String(list.json['metadata']?.['resourceVersion'])
-        const expected: string[] = []
-        for (const one of steps) {
-          const line = await act(world, one)
-          if (line !== undefined) expected.push(line)
-        }
-        const received: string[] = []
-        for (let turn = 0; received.length < expected.length; turn += 1) {
-          const { server, take } = readers[turn % readers.length] ?? { server: 'a1', take: 1 }
-          const body = await world.open('GET', `${path}?watch=true&resourceVersion=${version}`, { server })
-          const wanted = Math.min(take, expected.length - received.length)
-          const events = (await readEvents(world, body, wanted)).slice(0, wanted)
-          body.cancel()
-          for (const event of events) {
-            received.push(`${String(event['type'])} ${nameOf(event)}`)
-            version = versionOf(event)
+void t.test(
+  'a client that resumes on different replicas receives every event once and in order',
+  async (t) => {
+    await fc.assert(
+      fc.asyncProperty(
+        fc.array(step, { minLength: 1, maxLength: 14 }),
+        fc.array(fc.record({ server: fc.constantFrom('a1', 'a2'), take: fc.integer({ min: 1, max: 4 }) }), {
+          minLength: 1,
+          maxLength: 4,
+        }),
+        async (steps, readers) => {
+          const world = await twoServers()
+          const list = await world.call('GET', path)
+          let version = String(list.json['metadata']?.['resourceVersion'])
+          const expected: string[] = []
+          for (const one of steps) {
+            const line = await act(world, one)
+            if (line !== undefined) expected.push(line)
           }
-        }
-        t.same(received, expected)
-        await world.close()
-      },
-    ),
-    { numRuns: runs(8) },
-  )
-})
+          const received: string[] = []
+          for (let turn = 0; received.length < expected.length; turn += 1) {
+            const { server, take } = readers[turn % readers.length] ?? { server: 'a1', take: 1 }
+            const body = await world.open('GET', `${path}?watch=true&resourceVersion=${version}`, { server })
+            const wanted = Math.min(take, expected.length - received.length)
+            const events = (await readEvents(world, body, wanted)).slice(0, wanted)
+            body.cancel()
+            for (const event of events) {
+              received.push(`${String(event['type'])} ${nameOf(event)}`)
+              version = versionOf(event)
+            }
+          }
+          t.same(received, expected)
+          await world.close()
+        },
+      ),
+      { numRuns: runs(8) },
+    )
+  },
+)
 
 void t.test('replaying a filtered watch yields the same state as a filtered list', async (t) => {
   await fc.assert(

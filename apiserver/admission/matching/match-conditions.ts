@@ -29,7 +29,11 @@ export type Matching =
   | { readonly outcome: 'failed'; readonly message: string }
 
 /** The variables available to every expression: `object`, `oldObject`, `request` and `authorizer`. */
-export function requestVariables(attributes: Attributes, kind: Kind, decisions: AuthorizationCache): Variables {
+export function requestVariables(
+  attributes: Attributes,
+  kind: Kind,
+  decisions: AuthorizationCache,
+): Variables {
   const known = new Map<string, CelValue>()
   const make = (name: string): CelValue | undefined => {
     switch (name) {

@@ -92,64 +92,70 @@ void t.test('an invalid label is an error and never relaxes enforcement', async 
   t.equal(problems.length, 1)
 })
 
-void t.test('rejects pods, warns about workloads, and lists violating pods when a level is raised', async (t) => {
-  const simulation = { world: new SimWorld(9n), identity: simIdentity, tokenKey: simTokenKey }
-  const world = await new ServerWorld(simulation).start()
-  const namespace = (name: string, labels: object): Promise<Answer> =>
-    world.call('POST', '/api/v1/namespaces', {
+void t.test(
+  'rejects pods, warns about workloads, and lists violating pods when a level is raised',
+  async (t) => {
+    const simulation = { world: new SimWorld(9n), identity: simIdentity, tokenKey: simTokenKey }
+    const world = await new ServerWorld(simulation).start()
+    const namespace = (name: string, labels: object): Promise<Answer> =>
+      world.call('POST', '/api/v1/namespaces', {
+        apiVersion: 'v1',
+        kind: 'Namespace',
+        metadata: { name, labels },
+      })
+    const bad = await namespace('odd', { 'pod-security.kubernetes.io/enforce': 'strict' })
+    t.equal(bad.status, 422)
+    const levels = {
+      'pod-security.kubernetes.io/enforce': 'baseline',
+      'pod-security.kubernetes.io/warn': 'restricted',
+    }
+    await namespace('strict', levels)
+    await world.world.run(100)
+    await world.call('POST', '/api/v1/namespaces/strict/serviceaccounts', {
       apiVersion: 'v1',
-      kind: 'Namespace',
-      metadata: { name, labels },
+      kind: 'ServiceAccount',
+      metadata: { name: 'default' },
     })
-  const bad = await namespace('odd', { 'pod-security.kubernetes.io/enforce': 'strict' })
-  t.equal(bad.status, 422)
-  const levels = {
-    'pod-security.kubernetes.io/enforce': 'baseline',
-    'pod-security.kubernetes.io/warn': 'restricted',
-  }
-  await namespace('strict', levels)
-  await world.world.run(100)
-  await world.call('POST', '/api/v1/namespaces/strict/serviceaccounts', {
-    apiVersion: 'v1',
-    kind: 'ServiceAccount',
-    metadata: { name: 'default' },
-  })
-  const containers = (securityContext: object) => [{ name: 'c', image: 'x', securityContext }]
-  const pod = (name: string, securityContext: object) => ({
-    apiVersion: 'v1',
-    kind: 'Pod',
-    metadata: { name },
-    spec: { containers: containers(securityContext) },
-  })
-  const refused = await world.call(
-    'POST',
-    '/api/v1/namespaces/strict/pods',
-    pod('root', { privileged: true }),
-  )
-  t.equal(
-    refused.json['message'],
-    'pods "root" is forbidden: violates PodSecurity "baseline:latest": privileged (container "c" must not set securityContext.privileged=true)',
-  )
-  const warned = await world.call('POST', '/api/v1/namespaces/strict/pods', pod('plain', {}))
-  t.equal(warned.status, 201)
-  t.match(warned.headers['warning'], /would violate PodSecurity \\"restricted:latest\\"/)
-  const deployment = await world.call('POST', '/apis/apps/v1/namespaces/strict/deployments', {
-    apiVersion: 'apps/v1',
-    kind: 'Deployment',
-    metadata: { name: 'd' },
-    spec: {
-      selector: { matchLabels: { a: 'b' } },
-      template: { metadata: { labels: { a: 'b' } }, spec: { containers: containers({ privileged: true }) } },
-    },
-  })
-  t.equal(deployment.status, 201)
-  t.match(deployment.headers['warning'], /privileged/)
-  const patch = { metadata: { labels: { 'pod-security.kubernetes.io/enforce': 'restricted' } } }
-  const headers = { 'content-type': 'application/merge-patch+json' }
-  const stricter = await world.call('PATCH', '/api/v1/namespaces/strict', patch, { headers })
-  t.match(
-    stricter.headers['warning'],
-    /existing pods in namespace \\"strict\\" violate .*plain: allowPrivilegeEscalation/,
-  )
-  await world.close()
-})
+    const containers = (securityContext: object) => [{ name: 'c', image: 'x', securityContext }]
+    const pod = (name: string, securityContext: object) => ({
+      apiVersion: 'v1',
+      kind: 'Pod',
+      metadata: { name },
+      spec: { containers: containers(securityContext) },
+    })
+    const refused = await world.call(
+      'POST',
+      '/api/v1/namespaces/strict/pods',
+      pod('root', { privileged: true }),
+    )
+    t.equal(
+      refused.json['message'],
+      'pods "root" is forbidden: violates PodSecurity "baseline:latest": privileged (container "c" must not set securityContext.privileged=true)',
+    )
+    const warned = await world.call('POST', '/api/v1/namespaces/strict/pods', pod('plain', {}))
+    t.equal(warned.status, 201)
+    t.match(warned.headers['warning'], /would violate PodSecurity \\"restricted:latest\\"/)
+    const deployment = await world.call('POST', '/apis/apps/v1/namespaces/strict/deployments', {
+      apiVersion: 'apps/v1',
+      kind: 'Deployment',
+      metadata: { name: 'd' },
+      spec: {
+        selector: { matchLabels: { a: 'b' } },
+        template: {
+          metadata: { labels: { a: 'b' } },
+          spec: { containers: containers({ privileged: true }) },
+        },
+      },
+    })
+    t.equal(deployment.status, 201)
+    t.match(deployment.headers['warning'], /privileged/)
+    const patch = { metadata: { labels: { 'pod-security.kubernetes.io/enforce': 'restricted' } } }
+    const headers = { 'content-type': 'application/merge-patch+json' }
+    const stricter = await world.call('PATCH', '/api/v1/namespaces/strict', patch, { headers })
+    t.match(
+      stricter.headers['warning'],
+      /existing pods in namespace \\"strict\\" violate .*plain: allowPrivilegeEscalation/,
+    )
+    await world.close()
+  },
+)

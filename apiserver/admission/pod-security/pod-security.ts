@@ -30,7 +30,16 @@ export interface PodSecurityConfig {
 /** The maximum number of pods checked when a namespace's level is raised. */
 const podsMax = 3000
 /** Subresources that cannot change security-relevant fields. */
-const ignoredSubresources = new Set(['exec', 'attach', 'binding', 'eviction', 'log', 'portforward', 'proxy', 'status'])
+const ignoredSubresources = new Set([
+  'exec',
+  'attach',
+  'binding',
+  'eviction',
+  'log',
+  'portforward',
+  'proxy',
+  'status',
+])
 
 export function podSecurity(
   parts: Lookup & { readonly log: Log },

@@ -55,7 +55,8 @@ class Budget {
       return { value: program.evaluate(variables, meter) }
     } catch (error) {
       if (!(error instanceof CelError || error instanceof CostError)) throw error
-      const text = error instanceof CostError && this.#left < costPerCallMax ? outOfBudgetMessage : error.message
+      const text =
+        error instanceof CostError && this.#left < costPerCallMax ? outOfBudgetMessage : error.message
       return { failure: `expression '${program.text}' resulted in error: ${text}` }
     } finally {
       this.#left -= meter.spent

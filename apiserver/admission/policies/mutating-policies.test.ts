@@ -89,26 +89,23 @@ void t.test('only an IfNeeded policy is reinvoked after a later policy changes t
   await world.close()
 })
 
-void t.test(
-  'a failed mutation denies the request unless failurePolicy is Ignore',
-  async (t) => {
-    const world = await started()
-    const failures = [
-      ['typo: 1', /unknown field "spec.typo"/],
-      ['hostname: 1', /cannot unmarshal number/],
-      ['hostname: object.spec.missing', /no such key: missing/],
-      ['tolerations: []', /may not mutate atomic .*spec.tolerations/],
-    ] as const
-    for (const [index, [field, message]] of failures.entries()) {
-      const mutations = [applying(`Object{spec: Object.spec{${field}}}`)]
-      await bind(world, `ignored-${index}`, { mutations, failurePolicy: 'Ignore' })
-      await bind(world, `p${index}`, {
-        mutations,
-        matchConditions: [{ name: 'own', expression: `request.name == 'p${index}'` }],
-      })
-      t.match((await createPod(world, `p${index}`)).json, { code: 422, message })
-    }
-    t.equal((await createPod(world)).status, 201)
-    await world.close()
-  },
-)
+void t.test('a failed mutation denies the request unless failurePolicy is Ignore', async (t) => {
+  const world = await started()
+  const failures = [
+    ['typo: 1', /unknown field "spec.typo"/],
+    ['hostname: 1', /cannot unmarshal number/],
+    ['hostname: object.spec.missing', /no such key: missing/],
+    ['tolerations: []', /may not mutate atomic .*spec.tolerations/],
+  ] as const
+  for (const [index, [field, message]] of failures.entries()) {
+    const mutations = [applying(`Object{spec: Object.spec{${field}}}`)]
+    await bind(world, `ignored-${index}`, { mutations, failurePolicy: 'Ignore' })
+    await bind(world, `p${index}`, {
+      mutations,
+      matchConditions: [{ name: 'own', expression: `request.name == 'p${index}'` }],
+    })
+    t.match((await createPod(world, `p${index}`)).json, { code: 422, message })
+  }
+  t.equal((await createPod(world)).status, 201)
+  await world.close()
+})

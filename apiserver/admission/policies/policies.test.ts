@@ -84,37 +84,34 @@ void t.test('a failed validation is denied with the upstream message', async (t)
   await world.close()
 })
 
-void t.test(
-  'parameters can be of any kind, and missing ones follow parameterNotFoundAction',
-  async (t) => {
-    const world = await started()
-    const spec = {
-      paramKind: { apiVersion: 'v1', kind: 'ConfigMap' },
-      validations: [{ expression: 'object.spec.replicas <= int(params.data.max)' }],
-    }
-    await policy(world, 'absent', spec, { paramRef: { name: 'none', parameterNotFoundAction: 'Allow' } })
-    t.equal((await deploy(world, 'a', 9)).status, 201)
-    const limit = (name: string, max: string) =>
-      world.call('POST', `${core}/configmaps`, {
-        apiVersion: 'v1',
-        kind: 'ConfigMap',
-        metadata: { name, labels: { limit: 'yes' } },
-        data: { max },
-      })
-    await limit('low', '3')
-    await limit('high', '7')
-    const paramRef = { selector: { matchLabels: { limit: 'yes' } }, parameterNotFoundAction: 'Deny' }
-    await policy(world, 'selected', spec, { paramRef })
-    t.equal((await deploy(world, 'b', 3)).status, 201)
-    t.match((await deploy(world, 'c', 5)).json['message'], /'selected'.*denied request/)
-    await policy(world, 'strict', spec, { paramRef: { name: 'none', parameterNotFoundAction: 'Deny' } })
-    t.match(
-      (await deploy(world, 'd', 1)).json['message'],
-      /failed to configure binding: no params found for policy binding with `Deny` parameterNotFoundAction$/,
-    )
-    await world.close()
-  },
-)
+void t.test('parameters can be of any kind, and missing ones follow parameterNotFoundAction', async (t) => {
+  const world = await started()
+  const spec = {
+    paramKind: { apiVersion: 'v1', kind: 'ConfigMap' },
+    validations: [{ expression: 'object.spec.replicas <= int(params.data.max)' }],
+  }
+  await policy(world, 'absent', spec, { paramRef: { name: 'none', parameterNotFoundAction: 'Allow' } })
+  t.equal((await deploy(world, 'a', 9)).status, 201)
+  const limit = (name: string, max: string) =>
+    world.call('POST', `${core}/configmaps`, {
+      apiVersion: 'v1',
+      kind: 'ConfigMap',
+      metadata: { name, labels: { limit: 'yes' } },
+      data: { max },
+    })
+  await limit('low', '3')
+  await limit('high', '7')
+  const paramRef = { selector: { matchLabels: { limit: 'yes' } }, parameterNotFoundAction: 'Deny' }
+  await policy(world, 'selected', spec, { paramRef })
+  t.equal((await deploy(world, 'b', 3)).status, 201)
+  t.match((await deploy(world, 'c', 5)).json['message'], /'selected'.*denied request/)
+  await policy(world, 'strict', spec, { paramRef: { name: 'none', parameterNotFoundAction: 'Deny' } })
+  t.match(
+    (await deploy(world, 'd', 1)).json['message'],
+    /failed to configure binding: no params found for policy binding with `Deny` parameterNotFoundAction$/,
+  )
+  await world.close()
+})
 
 void t.test('custom resources can be validated and used as parameters', async (t) => {
   const world = await started()

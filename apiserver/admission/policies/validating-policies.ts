@@ -43,7 +43,9 @@ export function validatingPolicies(parts: PolicyParts): AdmissionPlugin {
         for await (const next of invocationsOf(parts, bound, attributes)) {
           if ('message' in next) denials.push(next)
           else
-            denials.push(...(await runValidations(parts, { ...next, policy: bound.policy }, attributes, decisions)))
+            denials.push(
+              ...(await runValidations(parts, { ...next, policy: bound.policy }, attributes, decisions)),
+            )
         }
       }
       if (denials[0]) throw denial(attributes, pluginName, denials[0])

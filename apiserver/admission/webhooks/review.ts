@@ -72,7 +72,8 @@ function patchOf(response: JsonObject, { isMutating, isV1 }: Expected): readonly
   }
   const bytes = Uint8Array.from(atob(patch), (char) => char.charCodeAt(0))
   const operations: unknown = parseJsonText(new TextDecoder().decode(bytes))
-  if (!isArray(operations)) throw new Error('webhook returned a response.patch that is not a list of operations')
+  if (!isArray(operations))
+    throw new Error('webhook returned a response.patch that is not a list of operations')
   return operations
 }
 

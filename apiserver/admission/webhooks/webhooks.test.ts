@@ -228,31 +228,30 @@ void t.test('webhooks match by selector, condition and equivalent version', asyn
   t.equal(received.length, 3, 'an Exact rule does not match')
   t.equal(received[2]?.['object']?.['apiVersion'], 'autoscaling/v2')
   t.equal(received[2]?.['object']?.['spec']?.['metrics']?.['0']?.['type'], 'Resource')
-  t.same(received[2]?.['requestKind'], { group: 'autoscaling', version: 'v1', kind: 'HorizontalPodAutoscaler' })
+  t.same(received[2]?.['requestKind'], {
+    group: 'autoscaling',
+    version: 'v1',
+    kind: 'HorizontalPodAutoscaler',
+  })
   await world.close()
 })
 
-void t.test(
-  'webhook configurations bypass webhooks, and invalid expressions are rejected',
-  async (t) => {
-    const { world, received } = await started(() => ({ allowed: false }))
-    await configure(world, 'Validating', [webhook('all', { resources: ['*/*'] })])
-    const path = `${configurations}/validatingwebhookconfigurations`
-    t.equal((await world.call('POST', `${core}/configmaps`, configMap('x'))).status, 400)
-    t.equal((await world.call('DELETE', `${path}/c`)).status, 200)
-    const conditions = [{ name: 'n', expression: 'request.nonsense > 1' }]
-    const refused = await configure(world, 'Validating', [
-      webhook('bad', {}, { matchConditions: conditions }),
-    ])
-    t.equal(refused.status, 422)
-    t.match(
-      refused.json['message'],
-      /matchConditions\[0\].expression: Invalid value: .*undefined field 'nonsense'/s,
-    )
-    t.equal(received.length, 1)
-    await world.close()
-  },
-)
+void t.test('webhook configurations bypass webhooks, and invalid expressions are rejected', async (t) => {
+  const { world, received } = await started(() => ({ allowed: false }))
+  await configure(world, 'Validating', [webhook('all', { resources: ['*/*'] })])
+  const path = `${configurations}/validatingwebhookconfigurations`
+  t.equal((await world.call('POST', `${core}/configmaps`, configMap('x'))).status, 400)
+  t.equal((await world.call('DELETE', `${path}/c`)).status, 200)
+  const conditions = [{ name: 'n', expression: 'request.nonsense > 1' }]
+  const refused = await configure(world, 'Validating', [webhook('bad', {}, { matchConditions: conditions })])
+  t.equal(refused.status, 422)
+  t.match(
+    refused.json['message'],
+    /matchConditions\[0\].expression: Invalid value: .*undefined field 'nonsense'/s,
+  )
+  t.equal(received.length, 1)
+  await world.close()
+})
 
 void t.test('fields that a webhook adds to a custom resource are pruned by its schema', async (t) => {
   const patch = [add('/spec/color', 'blue'), add('/spec/nonsense', 1)]
@@ -264,6 +263,10 @@ void t.test('fields that a webhook adds to a custom resource are pruned by its s
   const widget = { apiVersion: 'example.test/v1', kind: 'Widget', metadata: { name: 'w' }, spec: { size: 2 } }
   const made = await world.call('POST', widgets, widget)
   t.same(made.json['spec'], { size: 2, color: 'blue' })
-  t.equal(String(received[0]?.['object']?.['spec']?.['color']), 'red', 'the webhook received the defaulted object')
+  t.equal(
+    String(received[0]?.['object']?.['spec']?.['color']),
+    'red',
+    'the webhook received the defaulted object',
+  )
   await world.close()
 })
