@@ -63,11 +63,11 @@ void t.test('a webhook is called only if its conditions match, and can fail clos
   const sim = new SimWorld(63n)
   const { clock, log } = sim.startProcess({ name: 'a1', machine: sim.machine('a1') }).platform
   let calls = 0
-  const ask = () => {
+  const call = () => {
     calls += 1
     return calls === 1 ? Promise.resolve({ allowed: true }) : Promise.reject(new Error('gone'))
   }
-  const authorizer = new WebhookAuthorizer({ ...rules, clock, log, webhook: { version: 'v1', ask } })
+  const authorizer = new WebhookAuthorizer({ ...rules, clock, log, webhook: { version: 'v1', call } })
   const joe: User = { name: 'joe', uid: '', groups: ['devs'], extra: {} }
   const decide = (namespace: string, more: object = {}) =>
     authorizer.authorize({
