@@ -12,14 +12,15 @@ import { type AdmissionPlugin, type Attributes, isCore } from './plugin.ts'
 const lists = ['containers', 'initContainers', 'ephemeralContainers'] as const
 
 export function alwaysPullImages(): AdmissionPlugin {
-  const isMeant = (attributes: Attributes) =>
+  const isPodWrite = (attributes: Attributes) =>
     isCore(attributes, 'pods') &&
     (attributes.subresource === '' || attributes.subresource === 'ephemeralcontainers')
   return {
     name: 'AlwaysPullImages',
     async mutate(attributes, object) {
+      if (!isPodWrite(attributes)) return object
       const { spec } = asKind('Pod', object)
-      if (!isMeant(attributes) || !spec || !hasNewImage(object, attributes.oldObject)) return object
+      if (!spec || !hasNewImage(object, attributes.oldObject)) return object
       const pulled = lists.flatMap((list) => {
         const containers = spec[list]?.map((container) => ({ ...container, imagePullPolicy: 'Always' }))
         return containers ? [[list, containers] as const] : []
@@ -28,7 +29,7 @@ export function alwaysPullImages(): AdmissionPlugin {
     },
     async validate(attributes) {
       const { object, oldObject, kind, name } = attributes
-      if (!isMeant(attributes) || !object || !hasNewImage(object, oldObject)) return
+      if (!isPodWrite(attributes) || !object || !hasNewImage(object, oldObject)) return
       const { spec } = asKind('Pod', object)
       for (const list of lists) {
         const index = spec?.[list]?.findIndex(({ imagePullPolicy }) => imagePullPolicy !== 'Always') ?? -1

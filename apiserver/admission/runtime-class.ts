@@ -15,9 +15,10 @@ export function runtimeClass(lookup: Lookup): AdmissionPlugin {
     name: 'RuntimeClass',
     async mutate(attributes, object) {
       const isPod = isCore(attributes, 'pods') && attributes.subresource === ''
+      if (!isPod || attributes.operation !== 'CREATE') return object
       const pod = asKind('Pod', object)
-      const name = pod.spec?.runtimeClassName
-      if (!isPod || attributes.operation !== 'CREATE' || !pod.spec) return object
+      if (!pod.spec) return object
+      const name = pod.spec.runtimeClassName
       if (!name && pod.spec.overhead)
         throw forbidden(
           attributes.kind,

@@ -142,7 +142,7 @@ async function reconcileSlices(parts: Parts, alive: readonly Address[]): Promise
   const names = new Set(wanted.map((slice) => slice.metadata.name))
   const { objects } = await parts.storage.list({ prefix: `${collectionPrefix(kind, 'default')}kubernetes-` })
   for (const stored of objects) {
-    const { name = '' } = stored.object().metadata
+    const { name } = stored.object().metadata
     if (/^kubernetes-\d+$/.test(name) && !names.has(name)) await deleteIfPresent(parts, kind, 'default', name)
   }
 }

@@ -1,6 +1,5 @@
 /** How components reach the API: `--kubeconfig` for who they are, `--master` for where the apiservers are. */
 import { type Command, InvalidArgumentError, Option } from 'commander'
-import { dirname, resolve } from 'node:path'
 import {
   type ApiClient,
   type ApiClientConfig,
@@ -104,6 +103,7 @@ function parseServers(text: string): readonly string[] {
 
 /** Paths in a kubeconfig are relative to its own directory. @throws CliError, KubeconfigError */
 export function readKubeconfig(files: Files, flag: string, path: string): Promise<KubeconfigContext> {
-  const readFile = (name: string) => readFlagFile(files, flag, resolve(dirname(path), name))
+  const directory = path.slice(0, path.lastIndexOf('/') + 1)
+  const readFile = (name: string) => readFlagFile(files, flag, name.startsWith('/') ? name : directory + name)
   return parseKubeconfig(readFlagFile(files, flag, path), { readFile })
 }

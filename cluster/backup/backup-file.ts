@@ -112,7 +112,7 @@ async function entriesOf(archive: ByteSource): Promise<readonly ByteSource[]> {
   let endOffset = 0
   const list = async () => {
     for await (const entry of tar) {
-      const { name, size = 0 } = entry.header
+      const { name, size } = entry.header
       const offset = Number(valueAt(entry.header, ['byteOffset']))
       entries.push({
         path: name,

@@ -125,10 +125,13 @@ function redirect(agent: Agent, isRouted: Route, dial: (address: Address) => Pro
   const direct = hooks.createConnection.bind(agent)
   hooks.createConnection = (options, onCreated) => {
     if (!isRouted(options.host)) return direct(options, onCreated)
-    dial({ host: options.host, port: Number(options.port) }).then((socket) => {
-      socket.allowHalfOpen = false
-      onCreated?.(null, agent instanceof TlsAgent ? direct({ ...options, socket }) : socket.resume())
-    }, onCreated)
+    dial({ host: options.host, port: Number(options.port) }).then(
+      (socket) => {
+        socket.allowHalfOpen = false
+        onCreated?.(null, agent instanceof TlsAgent ? direct({ ...options, socket }) : socket.resume())
+      },
+      (error: unknown) => onCreated?.(error),
+    )
     return undefined
   }
 }
