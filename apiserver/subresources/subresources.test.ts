@@ -176,11 +176,13 @@ void t.test('an eviction consumes the budget and is rejected when it is exhauste
 
 void t.test('a budget with a stale status allows no evictions', (t) => {
   const budget = asObject({
+    kind: 'PodDisruptionBudget',
     metadata: { name: 'b', generation: 2 },
     status: { observedGeneration: 1, disruptionsAllowed: 5 },
   })
   t.throws(() => spend(budget, 'p', 'now'), { code: 429 })
   const fresh = asObject({
+    kind: 'PodDisruptionBudget',
     metadata: { name: 'b', generation: 2 },
     status: { observedGeneration: 2, disruptionsAllowed: 5 },
   })

@@ -68,7 +68,10 @@ void t.test('invalid flags are usage errors', async (t) => {
     err: /does not name this member, m1/,
   })
   t.match(await run('restore', file, '--bump-revision', '0'), { code: 64 })
-  t.match(await run('save', 'x', '--endpoints', '127.0.0.1:1,127.0.0.1:2'), { code: 64, err: /give one/ })
+  t.match(await run('save', 'x', '--endpoints', '127.0.0.1:1,127.0.0.1:2'), {
+    code: 64,
+    err: /expected a single endpoint/,
+  })
 })
 
 void t.test('an unreachable member is reported, and no partial file is left', async (t) => {

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { planCluster } from '../cluster-plan.ts'
-import { hostLines, hostLinkOf, hostRules, nodeLines, removalLines } from './network-plan.ts'
+import { hostLines, hostLinkOf, hostRules, nodeLines, overlayLinkOf, removalLines } from './network-plan.ts'
 
 const network = planCluster({
   name: 'blue',
@@ -27,7 +27,7 @@ void t.test('everything that is created on the host is removed', async (t) => {
   const removed = removalLines(network).flatMap(
     (line) => /^(?:link del|netns del) (\S+)/.exec(line)?.[1] ?? [],
   )
-  t.same([...made].sort(), [...removed].sort())
+  t.same([...made, overlayLinkOf(network)].sort(), [...removed].sort())
 })
 
 void t.test('a node has a route to every other node’s pods and none to its own', async (t) => {

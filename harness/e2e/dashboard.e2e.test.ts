@@ -91,5 +91,5 @@ void t.test('a bug report has states and logs, and no secret', { timeout }, asyn
 
 void t.test('an open page reports that the cluster has stopped', { timeout }, async (t) => {
   await cluster.purge()
-  t.match(await page.textContent('.notice'), 'does not answer')
+  t.match(await page.textContent('.notice'), 'is not responding')
 })

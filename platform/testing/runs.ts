@@ -1,10 +1,13 @@
 /**
- * The number of runs of a property test. `npm test -- --times 30` multiplies it by 30, to find rare
- * counterexamples before they fail an unrelated change.
+ * The number of runs and the seed of property tests. `npm test` fixes the seed, so that its result depends only on the
+ * commit. `--times 30` and the nightly run search with random seeds.
  */
+import fc from 'fast-check'
+
 const times = Number(process.env['SKEDIA_TEST_TIMES'] ?? 1)
 
-/** `usual` multiplied by `--times`. */
+/** Returns `usual` multiplied by `--times`, and fixes fast-check's seed unless that is above 1. */
 export function runs(usual: number): number {
+  if (times === 1) fc.configureGlobal({ ...fc.readConfigureGlobal(), seed: 1 })
   return usual * times
 }

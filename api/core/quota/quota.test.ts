@@ -12,8 +12,15 @@ function quota(hard: Record<string, string>, more: object = {}): ResourceQuota {
   return trusted<ResourceQuota>({ metadata: { name: 'q' }, spec: { hard, ...more } })
 }
 
+const kinds: Record<string, string> = {
+  pods: 'Pod',
+  services: 'Service',
+  persistentvolumeclaims: 'PersistentVolumeClaim',
+}
+
 function thing(resource: string, more: object = {}, group = ''): QuotaObject {
-  return { subject: { group, resource }, object: trusted<KubeObject>({ metadata: { name: 'x' }, ...more }) }
+  const object = trusted<KubeObject>({ kind: kinds[resource], metadata: { name: 'x' }, ...more })
+  return { subject: { group, resource }, object }
 }
 
 function pod(requests: object, more: object = {}, status: object = {}): QuotaObject {

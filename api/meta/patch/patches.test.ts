@@ -3,7 +3,7 @@ import t from 'tap'
 import { runs } from '../../../platform/testing/runs.ts'
 import { deepClone, deepEqual, deepFreeze, isObject } from '../json.ts'
 import { definitionArbitrary } from '../../testing/schema-arbitrary.ts'
-import { definitionOf } from '../schema.ts'
+import { type Definition, definitionOf } from '../schema.ts'
 import { ApiError } from '../status.ts'
 import { applyJsonPatch, jsonPatchOperationsMax } from './json-patch.ts'
 import { applyMergePatch, createMergePatch } from './merge-patch.ts'
@@ -302,11 +302,27 @@ void t.test('a strategic merge patch is idempotent', (t) => {
   t.end()
 })
 
+function hasRepeatedMergeKey(value: unknown, definition: Definition): boolean {
+  if (!isObject(value)) return false
+  return [...definition.fields.values()].some(({ name, type, mergeKey }) => {
+    const items: readonly unknown[] = [value[name] ?? []].flat()
+    const keys = items.map((item) => (mergeKey !== undefined && isObject(item) ? item[mergeKey] : {}))
+    if (new Set(keys).size < keys.length) return true
+    const itemType = type.kind === 'list' ? type.item : type
+    return (
+      itemType.kind === 'struct' &&
+      items.some((item) => hasRepeatedMergeKey(item, definitionOf(itemType.name)))
+    )
+  })
+}
+
 for (const name of ['apps.v1.Deployment', 'core.v1.Service', 'core.v1.Node', 'core.v1.Pod']) {
   void t.test(`merging any two ${name} objects is idempotent`, (t) => {
     const definition = definitionOf(`io.k8s.api.${name}`)
     const any = definitionArbitrary(definition)
     const property = fc.property(any, any, (object, patch) => {
+      // As in Kubernetes, items that share a merge key are copied into an absent list but merged into a present one.
+      fc.pre(!hasRepeatedMergeKey(patch, definition))
       try {
         const live = applyStrategicMergePatch<unknown>({}, object, definition)
         const once = applyStrategicMergePatch(deepFreeze(deepClone(live)), patch, definition)

@@ -331,8 +331,8 @@ void t.test('a flag for an unsupported feature is rejected unless it disables th
   )
   const cases = [
     ['--proxy=on', /proxy mode is not supported/],
-    ['--enable-pprof', /no profile of Go/],
-    ['--wal-dir=/wal', /the log lies in --data-dir/],
+    ['--enable-pprof', /pprof is not available/],
+    ['--wal-dir=/wal', /the WAL is stored in --data-dir/],
     ['--discovery-srv=example.com', /--initial-cluster/],
   ] as const
   for (const [flag, said] of cases) t.match(refusal(flag), said, flag)
