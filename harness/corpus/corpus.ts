@@ -2,7 +2,7 @@
 import { defined } from '../../platform/assert.ts'
 import type { Files } from '../../platform/files.ts'
 import { parseScenario } from '../sim/parse-scenario.ts'
-import type { SimResult } from '../sim/run-scenario.ts'
+import type { SimResult } from '../sim/layer.ts'
 import type { Scenario } from '../sim/scenario.ts'
 
 /** Relative to the project root. */

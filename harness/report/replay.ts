@@ -3,8 +3,8 @@ import { messageOf } from '../../platform/assert.ts'
 import { checkHistory, historyCheckers } from '../checkers/check-history.ts'
 import { verdictOf } from '../checkers/verdict.ts'
 import type { Run } from '../history/run.ts'
-import type { RunOptions } from '../sim/run-scenario.ts'
-import type { Scenario } from '../sim/scenario.ts'
+import type { LayerRunOptions } from '../sim/layer.ts'
+import { loadScenario } from '../sim/layers/catalog.ts'
 import { RunDirectoryError } from './run-directory.ts'
 
 interface Replay {
@@ -17,16 +17,12 @@ interface Replay {
  * Reruns a simulation. A run of real processes is not reproducible, so its history is checked again.
  * @throws RunDirectoryError
  */
-export async function replayRun(kept: Run, options: Pick<RunOptions, 'onStart'> = {}): Promise<Replay> {
+export async function replayRun(kept: Run, options: Pick<LayerRunOptions, 'onStart'> = {}): Promise<Replay> {
   if (kept.scenario === undefined) return recheck(kept)
-  const { parseScenario, runScenario } = await import('../sim/index.ts')
-  let scenario: Scenario
-  try {
-    scenario = parseScenario(kept.scenario)
-  } catch (cause) {
+  const { layer, scenario } = await loadScenario(kept.scenario).catch((cause: unknown) => {
     throw new RunDirectoryError(`run.json: ${messageOf(cause)}`, { cause })
-  }
-  const { run } = await runScenario(scenario, options)
+  })
+  const { run } = await layer.run(scenario, options)
   const isSame = JSON.stringify(run.history.operations) === JSON.stringify(kept.history.operations)
   const note = `the simulation ran again and gave ${isSame ? 'the same history' : 'another history: the code or the scenario has changed'}`
   return { run: { ...run, command: kept.command }, note }

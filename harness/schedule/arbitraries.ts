@@ -153,15 +153,19 @@ class ScheduleArbitrary extends fc.Arbitrary<Schedule> {
   }
 
   shrink(schedule: Schedule): fc.Stream<fc.Value<Schedule>> {
-    return fc.stream(simplerThan(schedule)).map((simpler) => new fc.Value(simpler, undefined))
+    return fc.stream(simplerSchedules(schedule)).map((simpler) => new fc.Value(simpler, undefined))
   }
 }
 
-function* simplerThan(schedule: Schedule): Generator<Schedule> {
-  for (let length = schedule.length; length >= 1; length = Math.floor(length / 2)) {
-    for (let end = schedule.length; end >= length; end -= length)
-      yield schedule.toSpliced(end - length, length)
+/** The list without all items, then without each half, each quarter and so on down to single items. */
+export function* shorterLists<T>(list: readonly T[]): Generator<readonly T[]> {
+  for (let length = list.length; length >= 1; length = Math.floor(length / 2)) {
+    for (let end = list.length; end >= length; end -= length) yield list.toSpliced(end - length, length)
   }
+}
+
+export function* simplerSchedules(schedule: Schedule): Generator<Schedule> {
+  yield* shorterLists(schedule)
   for (const [index, fault] of schedule.entries()) {
     if (fault.durationMs > 100)
       yield schedule.with(index, { ...fault, durationMs: Math.ceil(fault.durationMs / 4) })

@@ -1,13 +1,12 @@
 /** Runs a batch of scenarios in a worker process and collects their outcomes. */
 import type { Processes } from '../../platform/processes.ts'
 import type { Verdict } from '../checkers/verdict.ts'
-import type { SimResult } from './run-scenario.ts'
-import type { Scenario, Scope } from './scenario.ts'
+import type { BaseScenario, SimResult } from './layer.ts'
 
 export interface Batch {
   /** Applies to items that are given as seeds. */
-  readonly scope: Scope
-  readonly items: readonly (string | { readonly scenario: Scenario; readonly untilMs?: number })[]
+  readonly scope: string
+  readonly items: readonly (string | { readonly scenario: BaseScenario; readonly untilMs?: number })[]
   /** Whether to shrink the first failing schedule. */
   readonly shrinks: boolean
   /** Whether passing runs are returned too. */

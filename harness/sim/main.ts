@@ -9,12 +9,13 @@ import { writeRun } from '../report/run-directory.ts'
 import { findingsText } from '../report/run-text.ts'
 import { describeFault } from '../schedule/fault.ts'
 import { type Batch, type Outcome, runBatch } from './batch.ts'
-import { parseScenario } from './parse-scenario.ts'
-import type { Scenario, Scope } from './scenario.ts'
+import type { BaseScenario } from './layer.ts'
+import { layerNamed, loadScenario } from './layers/catalog.ts'
 
-const usage = `usage: npm run sim -- [--store] [--seeds N] [--base B] [--jobs J] [--log] [--report]
+const usage = `usage: npm run sim -- [--layer NAME] [--seeds N] [--base B] [--jobs J] [--log] [--report]
        npm run sim -- --scenario FILE [--log] [--report]
 
+  --layer          the layer to simulate (default plane)
   --store          the store alone, instead of the whole control plane
   --seeds, --base  run seeds B to B+N-1 (default: 1 to 100)
   --jobs           number of worker processes (default 2)
@@ -24,7 +25,7 @@ const usage = `usage: npm run sim -- [--store] [--seeds N] [--base B] [--jobs J]
 `
 
 interface Options {
-  readonly scope: Scope
+  readonly scope: string
   readonly items: Batch['items']
   readonly jobs: number
   readonly printsLog: boolean
@@ -47,12 +48,12 @@ const worker = {
 const print = (text: string): void => void process.stdout.write(text)
 
 /** @throws a usage message */
-function parseOptions(args: readonly string[]): Options {
+async function parseOptions(args: readonly string[]): Promise<Options> {
   const given = new Map<string, string>()
   for (let index = 0; index < args.length; index += 1) {
     const flag = args[index] ?? ''
     if (['--store', '--log', '--report'].includes(flag)) given.set(flag, '')
-    else if (['--seeds', '--base', '--jobs', '--scenario'].includes(flag))
+    else if (['--seeds', '--base', '--jobs', '--scenario', '--layer'].includes(flag))
       given.set(flag, args[(index += 1)] ?? '')
     else throw new Error(`unknown flag ${flag}`)
   }
@@ -71,20 +72,20 @@ function parseOptions(args: readonly string[]): Options {
   const surplus = ['--store', '--seeds', '--base'].find((flag) => given.has(flag))
   if (path !== undefined && surplus) throw new Error(`${surplus} cannot be combined with --scenario`)
   return {
-    scope: given.has('--store') ? 'store' : 'plane',
+    scope: layerNamed(given.get('--layer') ?? (given.has('--store') ? 'store' : 'plane')).name,
     items:
       path === undefined
         ? Array.from({ length }, (_, index) => String(base + BigInt(index)))
-        : [{ scenario: readScenario(path) }],
+        : [{ scenario: await readScenario(path) }],
     jobs: Math.min(length + 1, Math.max(1, Number(numberOf('--jobs', '2')))),
     printsLog: given.has('--log'),
     keepsRuns: given.has('--report'),
   }
 }
 
-function readScenario(path: string): Scenario {
+async function readScenario(path: string): Promise<BaseScenario> {
   try {
-    return parseScenario(JSON.parse(files.readText(path))?.scenario)
+    return (await loadScenario(JSON.parse(files.readText(path))?.scenario)).scenario
   } catch (cause) {
     throw new Error(`cannot run the scenario in "${path}": ${messageOf(cause)}`, { cause })
   }
@@ -186,7 +187,7 @@ async function main(args: readonly string[]): Promise<number> {
   }
   let options: Options
   try {
-    options = parseOptions(args)
+    options = await parseOptions(args)
   } catch (error) {
     process.stderr.write(`${messageOf(error)}\n${usage}`)
     return 64

@@ -5,17 +5,16 @@
  *                                   └ faultsEndMs                 convergence (plane)  │
  *     the oracles check every event, and the first violation ends the run ─────────────┘
  */
-import { messageOf } from '../../platform/assert.ts'
 import type { Clock } from '../../platform/clock.ts'
 import type { StoreClient } from '../../store/client/index.ts'
 import { checkHistory } from '../checkers/check-history.ts'
 import { mergeVerdicts, verdictOf } from '../checkers/verdict.ts'
-import type { Run } from '../history/run.ts'
 import { Workload } from '../history/workload.ts'
 import { Nemesis } from './faults/nemesis.ts'
+import type { LayerRunOptions, SimResult } from './layer.ts'
 import type { Plane } from './plane/plane.ts'
 import type { Scenario } from './scenario.ts'
-import { Simulation } from './simulation.ts'
+import { type Observations, Simulation } from './simulation.ts'
 import { StoreCluster } from './store/cluster.ts'
 import { playEnding } from './store/endings.ts'
 import { keepLease } from './store/lease-keeper.ts'
@@ -23,24 +22,10 @@ import { Operator } from './store/operator.ts'
 
 const firstCheckMs = 750
 const recoverWithinMs = 30_000
-/** Every wait has a shorter deadline of its own; this one is for a task that never ends. */
-const endWithinMs = 600_000
 
-export interface RunOptions {
+export interface RunOptions extends LayerRunOptions {
   /** An additional client. Any error that it throws is a violation. */
   readonly task?: (context: { readonly store: StoreClient; readonly clock: Clock }) => Promise<void>
-  /** Receives a function that fails this run, for unhandled rejections. */
-  readonly onStart?: (fail: (error: unknown) => void) => void
-  /** Stops the run at this time and checks the history so far. */
-  readonly untilMs?: number | undefined
-}
-
-export interface SimResult {
-  readonly run: Run & { readonly scenario: Scenario }
-  /** A digest of all events and all bytes sent: equal for two runs of one scenario. */
-  readonly traceHash: string
-  readonly events: number
-  readonly virtualMs: number
 }
 
 interface Parts {
@@ -52,43 +37,32 @@ interface Parts {
   readonly plane: Plane | undefined
 }
 
-export async function runScenario(scenario: Scenario, options: RunOptions = {}): Promise<SimResult> {
+export async function runScenario(
+  scenario: Scenario,
+  options: RunOptions = {},
+): Promise<SimResult<Scenario>> {
   const parts = await assemble(scenario, options)
   const { simulation } = parts
-  const { world } = simulation
-  options.onStart?.((error) =>
-    world.violate(`unhandled rejection: ${error instanceof Error ? error.stack : messageOf(error)}`),
-  )
-  const endMs = scenario.settings.faultsEndMs + endWithinMs
-  simulation.outside.clock.setTimer(endMs, () => simulation.violate('liveness', 'the run did not end'))
-  simulation.background(
-    'client',
-    play(scenario, parts, options).then(() => world.loop.stop()),
-  )
+  const playing = play(scenario, parts, options)
   // Check periodically, to stop early after a violation.
   for (let atMs = firstCheckMs; atMs <= scenario.settings.faultsEndMs; atMs *= 2) {
     simulation.outside.clock.setTimer(atMs, () => {
-      if (evaluate(scenario, parts).verdict.result === 'violated') world.loop.stop()
+      if (evaluate(scenario, parts).verdict?.result === 'violated') simulation.world.loop.stop()
     })
   }
-  await world.run(options.untilMs ?? endMs).catch((error: unknown) => world.violate(messageOf(error)))
-  return {
-    run: evaluate(scenario, parts),
-    traceHash: world.loop.traceHash,
-    events: world.loop.eventCount,
-    virtualMs: Math.round(world.nowMs),
-  }
+  await simulation.run(playing, options)
+  return simulation.resultOf(scenario, evaluate(scenario, parts))
 }
 
 async function assemble({ scope, seed, settings }: Scenario, { task }: RunOptions): Promise<Parts> {
-  const simulation = new Simulation(BigInt(seed))
+  const simulation = new Simulation(BigInt(seed), settings.faultsEndMs)
   const { outside } = simulation
   const store = new StoreCluster(simulation, settings)
   const operator = new Operator(simulation, store)
   // Loaded on demand, because loading takes as long as dozens of store runs.
   const plane =
     scope === 'plane' ? new (await import('./plane/plane.ts')).Plane(simulation, store) : undefined
-  const nemesis = new Nemesis({ simulation, store, operator, watchGates: plane?.watchGates ?? new Map() })
+  const nemesis = new Nemesis({ simulation, store, operator, watchGates: plane?.watchGates })
   const workload = new Workload({
     ...settings,
     clock: outside.clock,
@@ -125,22 +99,21 @@ async function play(scenario: Scenario, parts: Parts, { task }: RunOptions): Pro
   await (plane ? plane.settle() : playEnding(ending, parts))
 }
 
-function evaluate(scenario: Scenario, { simulation, store, nemesis, workload }: Parts): SimResult['run'] {
-  const { scope, seed, settings } = scenario
+function evaluate(scenario: Scenario, { store, nemesis, workload }: Parts): Observations {
   const history = workload.history()
   const checkOptions = { isTimeVirtual: true, clockRateMax: clockRateMaxOf(scenario) }
   const { strikes } = nemesis
   const doubts = strikes.length === 0 ? ['no fault had a target'] : []
   return {
-    title: `${scope === 'store' ? `${settings.members} simulated members` : 'the simulated control plane'}, seed ${seed}`,
-    command: `npm run sim -- ${scope === 'store' ? '--store ' : ''}--seeds 1 --base ${seed}`,
-    scenario,
+    subject:
+      scenario.scope === 'store'
+        ? `${scenario.settings.members} simulated members`
+        : 'the simulated control plane',
     history,
     checkOptions,
     strikes,
     samples: store.samples,
-    verdict: mergeVerdicts([verdictOf(simulation.violations, doubts), checkHistory(history, checkOptions)]),
-    log: simulation.world.logLines,
+    verdict: mergeVerdicts([verdictOf([], doubts), checkHistory(history, checkOptions)]),
   }
 }
 

@@ -3,7 +3,8 @@ import { sleep } from '../../platform/clock.ts'
 import type { Fault } from '../schedule/fault.ts'
 import { Overrides } from './faults/overrides.ts'
 import { parseScenario, runScenario, scenarioOf } from './index.ts'
-import { type Runner, shrink } from './shrink.ts'
+import { storeLayer } from './layers/stack.ts'
+import { shrink } from './shrink.ts'
 
 t.setTimeout(240_000)
 
@@ -49,7 +50,7 @@ t.test('a triggered fault immediately hits the process that fired it', async (t)
 })
 
 t.test('a failing run shrinks to the fault that causes it, and repeats exactly', async (t) => {
-  const run: Runner = (scenario, options) =>
+  const run: typeof runScenario = (scenario, options) =>
     runScenario(scenario, {
       ...options,
       task: async ({ store, clock }) => {
@@ -59,8 +60,8 @@ t.test('a failing run shrinks to the fault that causes it, and repeats exactly',
     })
   const pause: Fault = { kind: 'pause', target: 'm1', atMs: 180, durationMs: 100 }
   const smallest = await shrink(
+    { ...storeLayer, run },
     await run(idle(1, { ...pause, atMs: 20 }, pause, { ...pause, atMs: 900 })),
-    run,
   )
   t.same(smallest.run.scenario.schedule, [pause])
   t.equal((await run(smallest.run.scenario)).traceHash, smallest.traceHash)

@@ -3,13 +3,24 @@ import { messageOf } from '../../platform/assert.ts'
 import { sleep } from '../../platform/clock.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { SimWorld } from '../../platform/sim/index.ts'
-import type { Violation } from '../checkers/verdict.ts'
+import { verdictOf, type Violation } from '../checkers/verdict.ts'
+import type { Run } from '../history/run.ts'
 import type { Target, Trigger } from '../schedule/fault.ts'
+import type { BaseScenario, LayerRunOptions, SimResult } from './layer.ts'
 import type { Slot } from './slot.ts'
 
 /** Eight seconds before a full minute, so that CronJobs are due during the faults. */
 const startMs = Date.UTC(2026, 0, 1, 0, 0, 52)
 const pollMs = 50
+/** Every wait has a shorter deadline of its own; this one is for a task that never ends. */
+const endWithinMs = 600_000
+
+/** What a layer adds to the record of a run. `verdict` is merged with the simulation's own violations. */
+export interface Observations
+  extends Partial<Pick<Run, 'history' | 'checkOptions' | 'strikes' | 'samples' | 'verdict'>> {
+  /** What was simulated, such as `3 simulated members`. */
+  readonly subject: string
+}
 
 /** A description of what is still wrong, or undefined. */
 export type Problem = string | undefined
@@ -25,7 +36,10 @@ export class Simulation {
   /** By message. */
   readonly #checkers = new Map<string, string>()
 
-  constructor(seed: bigint) {
+  readonly #faultsEndMs: number
+
+  constructor(seed: bigint, faultsEndMs: number = 0) {
+    this.#faultsEndMs = faultsEndMs
     this.world = new SimWorld(seed, { startMs })
     this.outside = this.world.startProcess({
       name: 'outside',
@@ -41,6 +55,44 @@ export class Simulation {
       atMs,
       operations: [],
     }))
+  }
+
+  /** Runs the world until `main` has finished, a violation occurs or `untilMs` is reached. */
+  async run(main: Promise<unknown>, { onStart, untilMs }: LayerRunOptions): Promise<void> {
+    const { world } = this
+    onStart?.((error) =>
+      world.violate(`unhandled rejection: ${error instanceof Error ? error.stack : messageOf(error)}`),
+    )
+    this.background(
+      'client',
+      main.then(() => world.loop.stop()),
+    )
+    const endMs = this.#faultsEndMs + endWithinMs
+    this.outside.clock.setTimer(endMs, () => this.violate('liveness', 'the run did not end'))
+    await world.run(untilMs ?? endMs).catch((error: unknown) => world.violate(messageOf(error)))
+  }
+
+  resultOf<S extends BaseScenario>(scenario: S, { subject, verdict, ...seen }: Observations): SimResult<S> {
+    const { world } = this
+    const violations = [...this.violations, ...(verdict?.violations ?? [])]
+    return {
+      run: {
+        title: `${subject}, seed ${scenario.seed}`,
+        command: `npm run sim -- --layer ${scenario.scope} --seeds 1 --base ${scenario.seed}`,
+        scenario,
+        history: { operations: [], watches: [], startRevision: 0, isShared: true, stalls: [] },
+        checkOptions: { isTimeVirtual: true },
+        strikes: [],
+        samples: [],
+        ...seen,
+        // Doubts explain why a run proves nothing, so they do not apply to one that found a violation.
+        verdict: verdictOf(violations, violations.length > 0 ? [] : verdict?.doubts),
+        log: world.logLines,
+      },
+      traceHash: world.loop.traceHash,
+      events: world.loop.eventCount,
+      virtualMs: Math.round(world.nowMs),
+    }
   }
 
   /** Ends the run. */

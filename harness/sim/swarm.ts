@@ -36,7 +36,7 @@ export function scenarioOf(
   }
 }
 
-export function schedulesOf({ scope, seed, settings }: Omit<Scenario, 'schedule'>): fc.Arbitrary<Schedule> {
+function schedulesOf({ scope, seed, settings }: Omit<Scenario, 'schedule'>): fc.Arbitrary<Schedule> {
   return schedules({
     ...profileOf(scope, BigInt(seed)).faults,
     members: memberNames(settings.members),

@@ -5,9 +5,8 @@
  */
 import { watchParent } from '../../platform/node/parent.ts'
 import type { Batch, Outcome } from './batch.ts'
-import { runScenario } from './run-scenario.ts'
-import { type Runner, shrink } from './shrink.ts'
-import { scenarioOf } from './swarm.ts'
+import { layerNamed } from './layers/catalog.ts'
+import { shrink } from './shrink.ts'
 
 function cpuMs(): number {
   const { user, system } = process.cpuUsage()
@@ -22,20 +21,18 @@ async function work(batch: Batch): Promise<void> {
   const onStart = (failRun: typeof fail): void => {
     fail = failRun
   }
-  const run: Runner = (scenario, options) => runScenario(scenario, { ...options, onStart })
   // One bug fails many seeds, and shrinking costs dozens of runs.
   let mayShrink = batch.shrinks
   for (const item of batch.items) {
+    const layer = await layerNamed(typeof item === 'string' ? batch.scope : item.scenario.scope).load()
     const { scenario, untilMs } =
-      typeof item === 'string'
-        ? { scenario: scenarioOf(batch.scope, BigInt(item)), untilMs: undefined }
-        : item
+      typeof item === 'string' ? { scenario: layer.scenarioOf(BigInt(item)), untilMs: undefined } : item
     const startMs = cpuMs()
-    const result = await run(scenario, { untilMs })
+    const result = await layer.run(scenario, { untilMs, onStart })
     const tookMs = cpuMs() - startMs
     const { verdict, strikes, history } = result.run
     const isViolated = verdict.result === 'violated'
-    const shown = isViolated && mayShrink ? await shrink(result, run) : result
+    const shown = isViolated && mayShrink ? await shrink(layer, result, { onStart }) : result
     const outcome: Outcome = {
       ...result,
       seed: scenario.seed,

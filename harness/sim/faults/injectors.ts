@@ -8,13 +8,13 @@ import type { StoreCluster } from '../store/cluster.ts'
 import type { Operator } from '../store/operator.ts'
 import type { Overrides } from './overrides.ts'
 
-/** What faults can act on. */
+/** What faults can act on. In a layer that lacks a part, the faults of that part have no target. */
 export interface FaultTargets {
   readonly simulation: Simulation
-  readonly store: StoreCluster
-  readonly operator: Operator
+  readonly store?: StoreCluster
+  readonly operator?: Operator
   /** By apiserver: the switch that stalls its watches of the store. */
-  readonly watchGates: ReadonlyMap<string, { isClosed: boolean }>
+  readonly watchGates?: ReadonlyMap<string, { isClosed: boolean }> | undefined
 }
 
 interface Aim extends FaultTargets {
@@ -53,7 +53,7 @@ function begin(fault: FaultEffect, aim: Aim): Undo {
       const scope = {
         target: name,
         to: aim.to,
-        members: store.names,
+        members: store?.names ?? [],
         hosts: [...aim.simulation.slots.keys()],
       }
       return together(linksOf(fault, scope).map((link) => impairLink(fault, link, aim)))
@@ -67,23 +67,23 @@ function begin(fault: FaultEffect, aim: Aim): Undo {
     case 'disk-error':
       return overrides.set(machine.disk.faults, 'failsSyncs', true)
     case 'bit-flip':
-      return store.members.get(name)?.damageWal()
+      return store?.members.get(name)?.damageWal()
     case 'clock-jump':
       return overrides.set(machine.clock, 'wallOffsetMs', fault.offsetMs)
     case 'clock-drift':
       return overrides.set(machine.clock, 'rate', fault.ratePercent / 100)
     case 'transfer-leadership':
-      return lasting(operator.transferLeadership(name))
+      return lasting(operator?.transferLeadership(name))
     case 'defragment':
-      return lasting(operator.defragment(name))
+      return lasting(operator?.defragment(name))
     case 'add-member':
-      return lasting(operator.addMember(name))
+      return lasting(operator?.addMember(name))
     case 'remove-member':
-      return lasting(operator.removeMember(name))
+      return lasting(operator?.removeMember(name))
     case 'replace-member':
-      return lasting(operator.replaceMember(name))
+      return lasting(operator?.replaceMember(name))
     case 'stale-apiserver': {
-      const gate = aim.watchGates.get(name)
+      const gate = aim.watchGates?.get(name)
       return gate && overrides.set(gate, 'isClosed', true)
     }
     default:
@@ -98,7 +98,7 @@ function begin(fault: FaultEffect, aim: Aim): Undo {
 function impairLink(fault: FaultEffect, [from, to]: Link, { simulation, store, overrides }: Aim): Undo {
   const { links } = simulation.world.network
   const stream = links.faults(from, to)
-  const frames = store.members.has(to) ? store.members.get(from)?.frameFaultsTo(to) : undefined
+  const frames = store?.members.has(to) ? store.members.get(from)?.frameFaultsTo(to) : undefined
   if (fault.kind === 'delay')
     return overrides.set(stream, 'delayUs', [fault.delayMs * 500, fault.delayMs * 1500])
   if (fault.kind === 'drop' && !frames) return overrides.set(stream, 'lossProbability', fault.percent / 100)
@@ -120,14 +120,14 @@ function resetConnections({ simulation, slot }: Aim): Undo {
 
 function fillDisk({ slot, store, overrides }: Aim): Undo {
   const { faults } = slot.machine.disk
-  const notifyBackend = (): void => store.members.get(slot.name)?.backend.setFull(faults.freeBytes === 0)
+  const notifyBackend = (): void => store?.members.get(slot.name)?.backend.setFull(faults.freeBytes === 0)
   const undo = overrides.set(faults, 'freeBytes', 0)
   notifyBackend()
   return together([undo, notifyBackend])
 }
 
 /** For one-time operations that are not undone. */
-function lasting(isDone: boolean): Undo {
+function lasting(isDone: boolean | undefined): Undo {
   return isDone ? () => {} : undefined
 }
 

@@ -1,0 +1,47 @@
+/**
+ * A layer is one part of the system under simulation, with its workload, faults and oracles. The driver knows
+ * layers only through this interface and `layers/catalog.ts`.
+ */
+import type { Run } from '../history/run.ts'
+import type { Schedule } from '../schedule/fault.ts'
+
+/** What the scenarios of all layers have in common. A scenario is plain JSON and determines a run. */
+export interface BaseScenario {
+  /** The layer's name in the catalog. */
+  readonly scope: string
+  /** In decimal. */
+  readonly seed: string
+  readonly schedule: Schedule
+}
+
+export interface LayerRunOptions {
+  /** Receives a function that fails this run, for unhandled rejections. */
+  readonly onStart?: ((fail: (error: unknown) => void) => void) | undefined
+  /** Stops the run at this time and checks what has happened so far. */
+  readonly untilMs?: number | undefined
+}
+
+export interface SimResult<S extends BaseScenario = BaseScenario> {
+  readonly run: Run & { readonly scenario: S }
+  /** A digest of all events and all bytes sent: equal for two runs of one scenario. */
+  readonly traceHash: string
+  readonly events: number
+  readonly virtualMs: number
+}
+
+export interface Layer<S extends BaseScenario = BaseScenario> {
+  scenarioOf(seed: bigint): S
+  /** Validates a saved scenario for replay. @throws RangeError that names the first invalid field */
+  parse(value: unknown): S
+  /** Deterministic. A failure of the system under test is a violation in the result, never a rejection. */
+  run(scenario: S, options: LayerRunOptions): Promise<SimResult<S>>
+  /**
+   * Scenarios that are one step simpler, the largest step first. The driver continues from the first one
+   * that fails the same checker. It shrinks `schedule` itself, so this is for everything else.
+   */
+  simplerThan(scenario: S): Iterable<S>
+  /** Bounds shrinking by runs instead of time, so that it gives the same result on every machine. */
+  readonly shrinkRunsMax: number
+  /** Lines that describe a failing scenario apart from its schedule, such as the user's actions. */
+  describe(scenario: S): readonly string[]
+}

@@ -1,0 +1,45 @@
+/** The layers of the simulation. Each is loaded on demand, because loading costs as much as many runs. */
+import type { BaseScenario, Layer } from '../layer.ts'
+
+export interface LayerEntry {
+  /** The value of `--layer`, and the `scope` of its scenarios. */
+  readonly name: string
+  readonly summary: string
+  /** Its weight when `--time` is divided among layers. */
+  readonly share: number
+  /** The number of seeds in `npm test`. */
+  readonly testSeeds: number
+  readonly load: () => Promise<Layer>
+}
+
+export const layers: readonly LayerEntry[] = [
+  {
+    name: 'store',
+    summary: 'store members with their Raft, WAL and clients',
+    share: 3,
+    testSeeds: 32,
+    load: async () => (await import('./stack.ts')).storeLayer,
+  },
+  {
+    name: 'plane',
+    summary: 'the whole control plane on the store',
+    share: 1,
+    testSeeds: 2,
+    load: async () => (await import('./stack.ts')).planeLayer,
+  },
+]
+
+/** @throws RangeError */
+export function layerNamed(name: unknown): LayerEntry {
+  const found = layers.find((layer) => layer.name === name)
+  if (found) return found
+  const names = layers.map((layer) => layer.name).join(', ')
+  throw new RangeError(`the layer must be one of ${names}, found ${JSON.stringify(name) ?? 'nothing'}`)
+}
+
+/** Validates a saved scenario of any layer. @throws RangeError */
+export async function loadScenario(value: unknown): Promise<{ layer: Layer; scenario: BaseScenario }> {
+  if (typeof value !== 'object' || value === null) throw new RangeError('scenario must be an object')
+  const layer = await layerNamed('scope' in value ? value.scope : undefined).load()
+  return { layer, scenario: layer.parse(value) }
+}

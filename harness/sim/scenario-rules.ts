@@ -1,0 +1,104 @@
+/** Rules from which a layer builds the validation of its saved scenarios. */
+import { type FaultKind, triggers } from '../schedule/fault.ts'
+
+/** @throws RangeError that names `path` */
+export type Rule = (value: unknown, path: string) => void
+
+export function rule(expected: string, holds: (value: unknown) => boolean): Rule {
+  return (value, path) => {
+    if (!holds(value))
+      throw new RangeError(`${path} must be ${expected}, found ${JSON.stringify(value) ?? 'nothing'}`)
+  }
+}
+
+export const oneOf = (choices: readonly unknown[]): Rule =>
+  rule(`one of ${choices.join(', ')}`, (value) => choices.includes(value))
+export const matching = (expected: string, pattern: RegExp): Rule =>
+  rule(expected, (value) => typeof value === 'string' && pattern.test(value))
+export const between = (min: number, max: number): Rule =>
+  rule(
+    `a whole number from ${min} to ${max}`,
+    (value) => Number.isInteger(value) && Number(value) >= min && Number(value) <= max,
+  )
+export const optional =
+  (inner: Rule): Rule =>
+  (value, path) =>
+    value === undefined ? undefined : inner(value, path)
+
+function fieldsOf(value: unknown, path: string): ReadonlyMap<string, unknown> {
+  rule('an object', () => typeof value === 'object' && value !== null && !Array.isArray(value))(value, path)
+  return new Map(Object.entries(value ?? {}))
+}
+
+export function record(rules: Readonly<Record<string, Rule>>): Rule {
+  return (value, path) => {
+    const fields = fieldsOf(value, path)
+    for (const [name, check] of Object.entries(rules)) check(fields.get(name), `${path}.${name}`)
+    for (const name of fields.keys()) oneOf(Object.keys(rules))(name, `each field of ${path}`)
+  }
+}
+
+export const hourMs = 3_600_000
+export const time = between(0, hourMs)
+const percent = between(0, 100)
+const target = matching(
+  'a process such as m1, or leader, follower, members, lease-holders or trigger',
+  /^([macsn]\d+|leader|follower|members|lease-holders|trigger)$/,
+)
+
+const effects: Readonly<Record<FaultKind, Readonly<Record<string, Rule>>>> = {
+  'add-member': {},
+  'bit-flip': {},
+  bridge: {},
+  'clock-drift': { ratePercent: between(1, 1000) },
+  'clock-jump': { offsetMs: between(-1e12, 1e12) },
+  clog: { to: target },
+  cut: { to: target },
+  defragment: {},
+  delay: { delayMs: time },
+  'disk-error': {},
+  drop: { percent },
+  duplicate: { percent },
+  'full-disk': {},
+  isolate: { direction: oneOf(['both', 'inbound', 'outbound']) },
+  kill: {},
+  partition: { size: between(1, 6) },
+  pause: {},
+  'power-cut': {},
+  'remove-member': {},
+  reorder: { percent },
+  'replace-member': {},
+  reset: {},
+  ring: {},
+  'slow-disk': { delayMs: time },
+  'stale-apiserver': {},
+  stop: {},
+  'transfer-leadership': {},
+}
+
+function checkFault(value: unknown, path: string): void {
+  const kind = fieldsOf(value, path).get('kind')
+  const [, own] = Object.entries(effects).find(([name]) => name === kind) ?? []
+  const when = optional(oneOf(Object.keys(triggers)))
+  record({ kind: oneOf(Object.keys(effects)), target, atMs: time, durationMs: time, when, ...own })(
+    value,
+    path,
+  )
+}
+
+export function listOf(item: Rule): Rule {
+  return (items, path) => {
+    rule('a list', Array.isArray)(items, path)
+    for (const [index, each] of Object.entries(items ?? [])) item(each, `${path}[${index}]`)
+  }
+}
+
+/** Checks the fields that every scenario has, and the layer's own. @throws RangeError */
+export function checkScenario(
+  value: unknown,
+  scopes: readonly string[],
+  own: Readonly<Record<string, Rule>>,
+): void {
+  const seed = matching('a whole number in quotes', /^-?\d+$/)
+  record({ scope: oneOf(scopes), seed, ...own, schedule: listOf(checkFault) })(value, 'scenario')
+}
