@@ -94,7 +94,7 @@ async function decideByTarget(parts: Parts, kind: Kind, { info, signal }: Exchan
   }
   if (info.name === '') return {}
   const key = objectKey(kind, info.namespace, info.name)
-  // Subresources such as binding and eviction do their own reads, so an estimate from the cache has to do.
+  // Subresources such as binding and eviction do their own reads, so an estimate from the cache must suffice.
   if (info.verb === 'create')
     return isLarge(parts.cachers.started().get(kindPrefix(kind))?.get(key)) ? { reason: 'object' } : {}
   const prefetched = await parts.storage.get(key)

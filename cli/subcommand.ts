@@ -2,7 +2,7 @@
 import type { Command } from 'commander'
 import type { Shell } from '../cluster/shell.ts'
 
-/** Runs the parsed command; the number is the exit code. @throws CliError */
+/** Runs the parsed command and returns its exit code. @throws CliError */
 export type Run = (shell: Shell) => Promise<number>
 
 export interface Subcommand {
@@ -10,7 +10,7 @@ export interface Subcommand {
   define(command: Command, choose: (run: Run) => void): void
 }
 
-/** A line of `catalog.ts`. */
+/** An entry in `catalog.ts`. */
 export interface SubcommandEntry {
   readonly name: string
   readonly summary: string

@@ -94,7 +94,7 @@ export type WatchEvent<T> =
 /** Events in the order of their resourceVersions. One `read` at a time. */
 export interface WatchStream<T> {
   /**
-   * The next event; undefined when the server ended the watch in the regular way.
+   * Returns the next event, or undefined if the server ended the watch normally.
    * @throws ApiError (410: relist) or NetworkError (resume from the last resourceVersion)
    */
   read(): Promise<WatchEvent<T> | undefined>
@@ -110,7 +110,7 @@ export interface ResourceClient<T, Result = T> {
   get(name: string, options?: GetOptions): Promise<Result>
   list(options?: ListOptions): Promise<ListResult<Result>>
   watch(options: WatchOptions): Promise<WatchStream<Result>>
-  /** Namespace: the object's own, else the client's. */
+  /** Uses the object's namespace, or else the client's. */
   create(object: T, options?: WriteOptions): Promise<Result>
   update(object: T, options?: WriteOptions): Promise<Result>
   updateStatus(object: T, options?: WriteOptions): Promise<Result>
@@ -127,7 +127,7 @@ export interface RawRequest extends CallOptions {
   readonly method: string
   /** Path and query, from the root. */
   readonly path: string
-  /** A Uint8Array or text is sent as it is, anything else as JSON. */
+  /** A Uint8Array or string is sent unchanged, and anything else as JSON. */
   readonly body?: unknown
   readonly contentType?: string | undefined
   readonly accept?: string | undefined
@@ -145,7 +145,7 @@ export interface ApiClient {
   resource<T extends ApiObject>(resource: Resource<T>, namespace?: string): ResourceClient<T, Persisted<T>>
   /** GETs any path, with its query, and parses the JSON response. @throws ApiError, NetworkError */
   read(path: string, options?: CallOptions & { readonly accept?: string }): Promise<unknown>
-  /** Any request; HTTP errors come back as responses. @throws NetworkError */
+  /** Sends any request. HTTP errors are returned as responses. @throws NetworkError */
   raw(request: RawRequest): Promise<RawResponse>
   /** Aborts requests in flight. Idempotent. */
   close(): void

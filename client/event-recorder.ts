@@ -44,7 +44,7 @@ export const eventQueueLengthMax = 1000
 const attemptsMax = 6
 const retryBaseMs = 500
 
-/** Makes a recorder; its writer runs until `close`. */
+/** Creates a recorder, whose writer runs until `close`. */
 export function createEventRecorder(
   platform: Pick<ClientPlatform, 'clock' | 'random' | 'log'>,
   client: ApiClient,
@@ -174,7 +174,7 @@ async function writeDecision(
   }
 }
 
-/** What to write: a new event, or a higher count of the one named `repeats`. */
+/** A pending write: a new event, or an increment of the count of the event named `repeats`. */
 export interface EventDecision {
   readonly key: string
   readonly event: Event

@@ -51,7 +51,7 @@ t.test('an unchanged object is not delivered again', (t) => {
   t.end()
 })
 
-t.test('another object of the same name is a delete and an add', (t) => {
+t.test('a replacement with the same name is a delete and an add', (t) => {
   const cache = new Cache<ApiObject>()
   cache.replace([object('a', 1)], '1')
   const seen = recorded(cache)

@@ -50,7 +50,7 @@ export function objectKey(namespace: string | undefined, name: string): string {
   return namespace ? `${namespace}/${name}` : name
 }
 
-/** The two parts of a key that `keyOf` made. */
+/** Splits a key from `keyOf` into namespace and name. */
 export function splitKey(key: string): { readonly namespace: string | undefined; readonly name: string } {
   const slash = key.indexOf('/')
   if (slash === -1) return { namespace: undefined, name: key }

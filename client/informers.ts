@@ -13,7 +13,10 @@ export interface InformerScope extends SelectorOptions {
 }
 
 export interface Informers {
-  /** The shared informer of this collection; made on first use, running once `start` was called. */
+  /**
+   * Returns the collection's shared informer. It is created on first use, and runs once `start` has been
+   * called.
+   */
   for<T extends ApiObject>(resource: Resource<T>, scope?: InformerScope): Informer<Persisted<T>>
   /** Starts all informers, including those created later. */
   start(): void
@@ -23,7 +26,7 @@ export interface Informers {
   missing(): readonly string[]
 }
 
-/** Makes informers whose reflectors run in `tasks` until it closes. */
+/** Creates informers whose reflectors run in `tasks` until it closes. */
 export function createInformers(
   platform: Pick<ClientPlatform, 'clock' | 'random' | 'log'>,
   client: ApiClient,
@@ -73,7 +76,7 @@ export function createInformers(
     for: <T extends ApiObject>(resource: Resource<T>, scope: InformerScope = {}): Informer<Persisted<T>> => {
       const name = scopeName(resource, scope)
       const known = byName.get(name)
-      // The name holds group, version and resource, which decide T.
+      // The name includes the group, version and resource, which determine T.
       if (known !== undefined) return trusted<Informer<Persisted<T>>>(known)
       const cache = create(resource, scope, name)
       byName.set(name, cache)

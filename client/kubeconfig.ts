@@ -1,9 +1,8 @@
 /**
- * kubeconfig: read the current context, write a small one. Credentials as data, as files, or a bearer
- * token; exec and auth-provider plugins are refused with a clear error.
+ * Reads the current context of a kubeconfig, and writes minimal ones. Credentials can be embedded, in files,
+ * or a bearer token. Exec and auth-provider plugins are rejected.
  *
- * A kubeconfig may be JSON, which is YAML too: then the YAML library is never loaded, and a component
- * starts that much sooner.
+ * A JSON kubeconfig is parsed without loading the YAML library, which speeds up a component's startup.
  *
  * Source: Kubernetes docs, "Organizing Cluster Access Using kubeconfig Files".
  */
@@ -30,7 +29,7 @@ export class KubeconfigError extends Error {
 }
 
 export interface ParseKubeconfigOptions {
-  /** Instead of `current-context`. */
+  /** Overrides `current-context`. */
   readonly context?: string | undefined
   /** Reads the files that `certificate-authority`, `client-certificate`, `client-key`, `tokenFile` name. */
   readonly readFile?: ((path: string) => string) | undefined
@@ -87,7 +86,7 @@ export interface FormatKubeconfigOptions {
   readonly namespace?: string | undefined
 }
 
-/** One cluster, one user, one context named as the cluster; credentials as data. */
+/** Formats a kubeconfig with one cluster, user and context, and embedded credentials. */
 export async function formatKubeconfig(options: FormatKubeconfigOptions): Promise<string> {
   const { formatYaml } = await import('../api/meta/yaml.ts')
   const { clusterName, userName, server, tls, token, namespace } = options
@@ -158,7 +157,7 @@ function entry(root: Fields, list: string, body: string, name: string): Fields {
   return fieldsOf(found[body] ?? {}, `${body} "${name}"`)
 }
 
-/** `<field>-data` decoded, else the file that `<field>` names. */
+/** Decodes `<field>-data`, or else reads the file that `<field>` names. */
 function credential(
   fields: Fields,
   field: string,

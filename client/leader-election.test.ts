@@ -70,7 +70,7 @@ t.test('a killed leader is replaced after the lease duration, not before', async
   t.ok(tookMs > 12_000 && tookMs < 21_000, `took ${tookMs} ms`)
 })
 
-t.test('a leader that is cut off stops before another may lead', async (t) => {
+t.test('a partitioned leader stops before another can lead', async (t) => {
   const world = await testWorld(3n)
   const first = candidate(world, 'c1')
   await world.until(() => first.isActing, 'a leader')
@@ -89,44 +89,47 @@ t.test('a leader that is cut off stops before another may lead', async (t) => {
 })
 
 for (const seed of [21n, 22n, 23n, 24n, 25n, 26n, 27n, 28n]) {
-  t.test(`partitions and kills never give two leaders, and one leads in the end, seed ${seed}`, async (t) => {
-    const world = await testWorld(seed)
-    const random = seededRandom(seed)
-    const candidates = ['c1', 'c2', 'c3'].map((name) => candidate(world, name))
-    let worst = 0
-    let healFromStep = 0
-    let takeovers = 0
-    for (let step = 0; step < 300; step += 1) {
-      const { links } = world.world.network
-      const server = `a${random.int(2) + 1}`
-      const index = random.int(3)
-      const name = `c${index + 1}`
-      if (random.int(6) === 0) links.cut(name, server)
-      if (random.int(6) === 0) links.cut(server, name)
-      if (random.int(5) === 0 && step >= healFromStep) links.healAll()
-      // Only a cut that outlasts the lease lets another take over from a leader that still runs.
-      const leader = candidates.find(({ isActing }) => isActing)
-      if (step % 50 === 10 && leader) {
-        links.healAll()
-        for (const each of ['a1', 'a2']) links.cut(leader.name, each)
-        healFromStep = step + 25
+  t.test(
+    `partitions and kills never cause two leaders, and one is eventually elected, seed ${seed}`,
+    async (t) => {
+      const world = await testWorld(seed)
+      const random = seededRandom(seed)
+      const candidates = ['c1', 'c2', 'c3'].map((name) => candidate(world, name))
+      let worst = 0
+      let healFromStep = 0
+      let takeovers = 0
+      for (let step = 0; step < 300; step += 1) {
+        const { links } = world.world.network
+        const server = `a${random.int(2) + 1}`
+        const index = random.int(3)
+        const name = `c${index + 1}`
+        if (random.int(6) === 0) links.cut(name, server)
+        if (random.int(6) === 0) links.cut(server, name)
+        if (random.int(5) === 0 && step >= healFromStep) links.healAll()
+        // Only a partition that outlasts the Lease lets another candidate replace a running leader.
+        const leader = candidates.find(({ isActing }) => isActing)
+        if (step % 50 === 10 && leader) {
+          links.healAll()
+          for (const each of ['a1', 'a2']) links.cut(leader.name, each)
+          healFromStep = step + 25
+        }
+        const known = candidates[index]
+        if (random.int(40) === 0 && known) {
+          world.world.kill(known.process)
+          known.isActing = false
+          candidates[index] = candidate(world, name)
+        }
+        for (let look = 0; look < 10; look += 1) {
+          await world.world.run(random.int(200))
+          worst = Math.max(worst, candidates.filter(({ isActing }) => isActing).length)
+        }
+        if (step < healFromStep && !leader && candidates.some(({ isActing }) => isActing)) takeovers += 1
       }
-      const known = candidates[index]
-      if (random.int(40) === 0 && known) {
-        world.world.kill(known.process)
-        known.isActing = false
-        candidates[index] = candidate(world, name)
-      }
-      for (let look = 0; look < 10; look += 1) {
-        await world.world.run(random.int(200))
-        worst = Math.max(worst, candidates.filter(({ isActing }) => isActing).length)
-      }
-      if (step < healFromStep && !leader && candidates.some(({ isActing }) => isActing)) takeovers += 1
-    }
-    t.ok(takeovers > 0, 'another took over while the leader was cut off')
-    t.ok(worst <= 1, `${worst} acted at once`)
-    world.world.network.links.healAll()
-    await world.until(() => candidates.some(({ isActing }) => isActing), 'a leader in the end')
-    t.same(world.world.violations, [])
-  })
+      t.ok(takeovers > 0, 'another took over while the leader was cut off')
+      t.ok(worst <= 1, `${worst} acted at once`)
+      world.world.network.links.healAll()
+      await world.until(() => candidates.some(({ isActing }) => isActing), 'a leader in the end')
+      t.same(world.world.violations, [])
+    },
+  )
 }

@@ -90,7 +90,7 @@ class Elector {
   readonly #timings: LeaderElectionTimings
   readonly #leases: ResourceClient<Lease>
   #observed: Lease | undefined
-  /** When `#observed` was seen to change, or was renewed by us; monotonic. */
+  /** The monotonic time at which `#observed` last changed or was renewed by this candidate. */
   #observedMs = 0
   isLeading = false
 

@@ -19,7 +19,7 @@ import type { ClientPlatform, ResourceClient, SelectorOptions, WatchEvent } from
 import { Backoff } from './backoff.ts'
 import { listAll } from './pages.ts'
 
-/** Where a reflector delivers. Called synchronously, in order. */
+/** Receives a reflector's lists and events, synchronously and in order. */
 export interface ReflectorTarget<T> {
   replace(items: readonly T[], resourceVersion: string): void
   apply(event: WatchEvent<T>): void

@@ -79,7 +79,7 @@ function deleteBody(options: DeleteCallOptions): unknown {
   }
 }
 
-/** `object` with the apiVersion and kind that list items leave out. */
+/** Adds the apiVersion and kind that list items omit. */
 function withType<T extends ApiObject>(resource: Resource<unknown>, object: T): T {
   if (object.kind && object.apiVersion) return object
   const apiVersion = resource.group === '' ? resource.version : `${resource.group}/${resource.version}`

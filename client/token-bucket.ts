@@ -1,4 +1,6 @@
-/** A token bucket: `burst` at once, `perSecond` in the long run (client-go's flowcontrol). */
+/**
+ * A token bucket that allows bursts of `burst` and a sustained rate of `perSecond` (client-go's flowcontrol).
+ */
 import { type Clock, sleep } from '../platform/clock.ts'
 
 export interface RateLimit {

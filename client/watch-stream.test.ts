@@ -33,7 +33,7 @@ t.test('lines are reassembled for any chunk boundaries', (t) => {
   t.end()
 })
 
-t.test('a line beyond the bound ends the watch instead of filling memory', (t) => {
+t.test('an oversized line ends the watch instead of filling memory', (t) => {
   const splitter = new LineSplitter(10)
   splitter.push(new Uint8Array(8).fill(97))
   t.throws(() => splitter.push(new Uint8Array(8).fill(97)), { code: 'EMSGSIZE' })

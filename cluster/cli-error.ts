@@ -21,7 +21,7 @@ export const exitCodes = {
   interrupted: 130,
 } as const
 
-/** Every error code of the command and the exit code that goes with it. */
+/** Maps each error code to its exit code. */
 export const errorCodes = {
   E_USAGE: exitCodes.usage,
   E_NODE_VERSION: exitCodes.usage,
@@ -61,7 +61,7 @@ export const errorCodes = {
 /** The name of an error in `docs/errors.md`. */
 export type ErrorCode = keyof typeof errorCodes
 
-/** A command that may help, and why it would. */
+/** A suggested command and its purpose. */
 export interface Fix {
   readonly command: string
   readonly why?: string

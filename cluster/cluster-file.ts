@@ -87,13 +87,13 @@ export interface ClusterShape {
   readonly fakeNodes: number
 }
 
-/** How the store's members came to be. Absent until all founders have started once. */
+/** The store's membership history. Absent until every founding member has started once. */
 export interface Membership {
-  /** Raft's log does not record the first members, so a founder always starts with this list. */
+  /** Raft's log does not record the first members, so a founding member always starts with this list. */
   readonly founders: readonly string[]
   /** Members on this machine that were added or replaced later. */
   readonly joined: readonly string[]
-  /** The one of them that is not yet known to be a voter. */
+  /** The added member that is not yet known to be a voter. */
   readonly joining?: string | undefined
 }
 
@@ -259,7 +259,7 @@ export function numbersOfKind(cluster: ClusterFile, kind: ProcessKind): readonly
   return processesOfKind(cluster, kind).map(({ name }) => numberOf(name))
 }
 
-/** A port that the spec must have by construction. */
+/** Returns a port that the plan always assigns to this process. */
 export function portOf(spec: ProcessSpec, purpose: string): number {
   const port = spec.ports[purpose]
   if (port === undefined) throw new Error(`process ${spec.name} has no ${purpose} port in cluster.json`)

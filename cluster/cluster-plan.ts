@@ -45,7 +45,7 @@ export interface PlanOptions extends Pick<ClusterFile, 'tlsSans' | 'machine' | '
   readonly shape: ClusterShape
   readonly basePort: number
   readonly runtime: RuntimeChoice
-  /** Which address range; undefined for a fake runtime. */
+  /** Selects the address ranges. Undefined with the fake runtime. */
   readonly networkIndex: number | undefined
   /** An external store. */
   readonly etcd?: EtcdEngine | undefined
@@ -96,7 +96,7 @@ export function planCluster(options: PlanOptions): ClusterFile {
   }
 }
 
-/** The same cluster with some changes. */
+/** Returns a copy of the cluster with `changes` applied. */
 export function replan(cluster: ClusterFile, changes: Partial<PlanOptions>): ClusterFile {
   const { network } = cluster
   return planCluster({

@@ -33,7 +33,7 @@ export function openEtcdEngine(platform: Platform, engine: EtcdEngine): StoreCli
   return openStore(platform, flags, readStoreTls(platform.files, flags))
 }
 
-/** What a gRPC channel to it needs. @throws CliError if a file cannot be read */
+/** Returns the options for a gRPC channel to etcd. @throws CliError if a file cannot be read */
 export function etcdEndpoints(
   files: Files,
   engine: EtcdEngine,

@@ -8,7 +8,7 @@ const options: KubeconfigOptions = {
   credentials: { type: 'embedded', ca: 'CA\n', certificate: 'CERT\n', key: 'KEY\n' },
 }
 
-void t.test('both forms are read back as the same identity', async (t) => {
+void t.test('YAML and JSON kubeconfigs yield the same identity', async (t) => {
   for (const form of ['yaml', 'json'] as const) {
     t.match(
       await parseKubeconfig(kubeconfigText(options, form)),
@@ -22,7 +22,7 @@ void t.test('both forms are read back as the same identity', async (t) => {
   }
 })
 
-void t.test('paths with blanks and colons survive', async (t) => {
+void t.test('paths with spaces and colons are preserved', async (t) => {
   const path = '/home/ada lovelace/a: b/ca.crt'
   const credentials = { type: 'files' as const, ca: path, certificate: path, key: path }
   const readFile = (asked: string) => `content of ${asked}`

@@ -1,6 +1,6 @@
-/** Kubeconfig files as text, in the shape that kubectl writes (client-go `clientcmd/api/v1`). */
+/** Serializes kubeconfig files in the layout that kubectl writes (client-go `clientcmd/api/v1`). */
 export interface KubeconfigOptions {
-  /** Names cluster, user and context. */
+  /** The name of the cluster, the user and the context. */
   readonly name: string
   readonly server: string
   /** Embedded PEM, or absolute paths. */
@@ -55,7 +55,7 @@ function kubeconfigYaml(options: KubeconfigOptions): string {
   ].join('')
 }
 
-/** Names, addresses and base64 need no quotes; anything else gets them. */
+/** Quotes everything except names, addresses and base64. */
 function plain(value: string): string {
   return /^[\w./+=:-]+$/.test(value) && !value.endsWith(':') ? value : JSON.stringify(value)
 }

@@ -1,4 +1,4 @@
-/** What a running cluster accepts in its API but cannot enforce on this machine, for `up` and `status`. */
+/** Lists the features that the API accepts but this machine cannot enforce, for `up` and `status`. */
 import type { Platform } from '../platform/platform.ts'
 import type { FoundCluster } from './location.ts'
 import { bridgeSysctlDirectory } from './network/host-rules.ts'

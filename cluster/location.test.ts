@@ -35,7 +35,7 @@ void t.test(
       [dir],
     )
     t.equal(findCluster(shell, files, { name: 'blue' }).dir, dir)
-    t.equal(findCluster(shell, files, {}).dir, dir, 'the only one there is')
+    t.equal(findCluster(shell, files, {}).dir, dir, 'the only cluster is the default')
     t.equal(dirForUp(shell, files, { name: 'blue' }), dir)
     t.equal(dirForUp(shell, files, {}), `${home}/skedia/skedia`, 'up without a name uses the default cluster')
     files.symlink('somewhere', `${home}/link`)

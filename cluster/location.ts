@@ -1,4 +1,4 @@
-/** Where clusters are stored on this machine, and which one a command refers to. */
+/** Locates the clusters on this machine, and selects the one that a command refers to. */
 import { canonicalPath } from '../platform/canonical-path.ts'
 import type { Files } from '../platform/files.ts'
 import { CliError } from './cli-error.ts'

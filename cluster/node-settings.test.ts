@@ -18,16 +18,19 @@ function settle(args: readonly string[], before?: NodeSettings): NodeSettings {
   return resolveNodeSettings(createNodeFiles(), { asked, before, cwd })
 }
 
-void t.test('settings reach the kubelets at every start, until an empty value takes them back', async (t) => {
-  const mirror = '--registry-mirror=docker.io=https://mirror.example'
-  const first = settle([mirror, '--registry-ca-file=ca.pem'])
-  t.same(nodeSettingsFlags(settle([], first)), [mirror, `--registry-ca-file=${cwd}/ca.pem`])
-  t.same(nodeSettingsFlags(settle(['--registry-mirror', '', '--registry-ca-file', ''], first)), [])
-})
+void t.test(
+  'settings are passed to the kubelets at every start until an empty value clears them',
+  async (t) => {
+    const mirror = '--registry-mirror=docker.io=https://mirror.example'
+    const first = settle([mirror, '--registry-ca-file=ca.pem'])
+    t.same(nodeSettingsFlags(settle([], first)), [mirror, `--registry-ca-file=${cwd}/ca.pem`])
+    t.same(nodeSettingsFlags(settle(['--registry-mirror', '', '--registry-ca-file', ''], first)), [])
+  },
+)
 
 void t.test('a mirror without a URL and a file without a certificate are refused', async (t) => {
   t.throws(() => settle(['--registry-mirror=docker.io=mirror']), /expected something like/)
-  t.throws(() => settle(['--registry-ca-file=key.pem']), /key.pem as the authorities/)
+  t.throws(() => settle(['--registry-ca-file=key.pem']), /registry CA file .*key.pem/)
 })
 
 void t.test('only namespaced sysctls can be allowed', async (t) => {

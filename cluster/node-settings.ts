@@ -1,4 +1,7 @@
-/** The kubelet's flags that `skedia up` takes too, keeps in `cluster.json` and passes to every node. */
+/**
+ * The kubelet flags that `skedia up` also accepts. They are stored in `cluster.json` and passed to every
+ * node.
+ */
 import { type Command, InvalidArgumentError } from 'commander'
 import { messageOf } from '../platform/assert.ts'
 import type { Files } from '../platform/files.ts'
@@ -6,28 +9,28 @@ import { CliError } from './cli-error.ts'
 
 type Pairs = readonly (readonly [key: string, value: string])[]
 
-/** Named as commander names the flags. */
+/** The field names are commander's names for the flags. */
 export interface NodeSettings {
-  /** Registry and URL, in the order in which they are tried. */
+  /** Pairs of registry and mirror URL, in order of preference. */
   readonly registryMirror?: Pairs
   readonly registryCaFile?: string
-  /** Handler and program. */
+  /** Pairs of RuntimeClass handler and program. */
   readonly runtimeHandler?: Pairs
   readonly allowedUnsafeSysctls?: readonly string[]
 }
 
-/** An empty value stands for none, which is how `skedia up` takes back what an earlier start was given. */
+/** An empty value clears the setting of an earlier `skedia up`. */
 export function addNodeSettingsFlags(command: Command): Command {
   return command
     .option(
       '--registry-mirror <registry=url>',
-      'where to pull from first, * for every registry; may be given again',
+      'mirror to try first; * matches every registry (repeatable)',
       collectPairs(/^([^=/\s]+)=(https?:\/\/\S+)$/, 'docker.io=https://mirror.example'),
     )
-    .option('--registry-ca-file <file>', "authorities of registries (PEM), beside the machine's")
+    .option('--registry-ca-file <file>', "PEM file of registry CAs to trust in addition to the system's")
     .option(
       '--runtime-handler <name=program>',
-      'another OCI runtime, for RuntimeClasses with that handler; may be given again',
+      'additional OCI runtime for RuntimeClasses with this handler (repeatable)',
       collectPairs(/^([a-z0-9][a-z0-9-]*)=(.+)$/, 'crun=/usr/bin/crun'),
     )
     .option(
@@ -58,7 +61,7 @@ function collectPairs(pattern: RegExp, example: string): (text: string, before: 
   }
 }
 
-/** What was asked for, else what was before. @throws CliError when the file of authorities is unusable */
+/** Merges the requested settings over the previous ones. @throws CliError if the CA file is invalid */
 export function resolveNodeSettings(
   files: Files,
   {
@@ -78,24 +81,24 @@ export function resolveNodeSettings(
   return settings
 }
 
-/** PEM; undefined when no file is named. @throws CliError */
+/** Returns the registry CAs as PEM, or undefined if no file is set. @throws CliError */
 export function readRegistryAuthorities(files: Files, { registryCaFile }: NodeSettings): string | undefined {
   if (!registryCaFile) return undefined
   try {
     const text = files.readText(registryCaFile)
-    if (!text.includes('-----BEGIN CERTIFICATE-----')) throw new Error('it holds no certificate in PEM')
+    if (!text.includes('-----BEGIN CERTIFICATE-----')) throw new Error('it contains no PEM certificate')
     return text
   } catch (error) {
     throw new CliError({
       code: 'E_IMAGE',
-      message: `cannot use ${registryCaFile} as the authorities of registries`,
+      message: `cannot use the registry CA file ${registryCaFile}`,
       found: messageOf(error),
-      fixes: [{ command: "skedia up --registry-ca-file ''", why: "with the machine's authorities alone" }],
+      fixes: [{ command: "skedia up --registry-ca-file ''", why: "trust only the system's CAs" }],
     })
   }
 }
 
-/** The settings as a kubelet's arguments. */
+/** Converts the settings to kubelet flags. */
 export function nodeSettingsFlags(settings: NodeSettings = {}): readonly string[] {
   const { registryMirror = [], registryCaFile, runtimeHandler = [], allowedUnsafeSysctls = [] } = settings
   return [

@@ -4,7 +4,7 @@ import { CliError } from './cli-error.ts'
 import { chooseBasePort, defaultBasePort } from './ports.ts'
 import { FakeProcesses } from './testing/fakes.ts'
 
-/** A loopback on which some ports are taken. */
+/** A fake loopback on which some ports are in use. */
 function platformWith(taken: readonly number[]) {
   const refuse = () => Promise.reject(new Error('not in this test'))
   const network: Network = {
@@ -33,7 +33,7 @@ const plan = (basePort: number) => [
   { name: 'm1', port: basePort + 11 },
 ]
 
-void t.test('the default is taken when it is free', async (t) => {
+void t.test('the default range is used if it is free', async (t) => {
   const chosen = await chooseBasePort(platformWith([]), {
     requested: undefined,
     reserved: new Set(),
@@ -42,7 +42,7 @@ void t.test('the default is taken when it is free', async (t) => {
   t.same(chosen, { basePort: defaultBasePort, conflict: undefined })
 })
 
-void t.test('a busy port moves the cluster to the next range and is named', async (t) => {
+void t.test('a busy port is reported, and moves the cluster to the next range', async (t) => {
   const chosen = await chooseBasePort(platformWith([6454]), {
     requested: undefined,
     reserved: new Set(),

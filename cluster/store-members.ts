@@ -25,7 +25,7 @@ export function memberAddressOf(cluster: ClusterFile, name: string): MemberAddre
   return { name, client: { host, port: client }, peerUrl: `https://${host}:${peer}` }
 }
 
-/** The membership of a store whose current members have just founded it. */
+/** The membership of a new store that consists of the current members. */
 export function foundedMembership(cluster: ClusterFile): Membership {
   return { founders: processesOfKind(cluster, 'store').map(({ name }) => name), joined: [] }
 }
@@ -39,7 +39,7 @@ export function membershipFlags(cluster: ClusterFile, name: string): readonly st
   return [
     `--initial-cluster=${initial.map((member) => `${member.name}=${member.peerUrl}`).join(',')}`,
     `--initial-cluster-token=${cluster.token}`,
-    // Without this, members that lost their data could found a second, empty cluster.
+    // Without this, members that lost their data could bootstrap a second, empty cluster.
     ...(membership ? ['--initial-cluster-state=existing'] : []),
   ]
 }

@@ -48,7 +48,7 @@ function setUp(t: Test) {
   return { home, at, found: at(6443), path: `${home}/config` }
 }
 
-void t.test('the first context of a kubeconfig is its current one, and follows the port', async (t) => {
+void t.test('the first context becomes the current one, and tracks port changes', async (t) => {
   const { at, found, path } = setUp(t)
   t.match(mergeContext(files, found, path), 'context skedia is the current one')
   mergeContext(files, at(7443), path)
@@ -56,7 +56,7 @@ void t.test('the first context of a kubeconfig is its current one, and follows t
   t.equal(files.stat(path)?.mode, 0o600)
 })
 
-void t.test('entries, comments and links of the user survive a merge and its removal', async (t) => {
+void t.test("the user's entries, comments and symlinks survive adding and removing a context", async (t) => {
   const { home, found, path } = setUp(t)
   files.write(`${home}/real`, theirs)
   files.symlink('real', path)
@@ -82,7 +82,7 @@ void t.test('a file that is not a kubeconfig is not modified', async (t) => {
   }
 })
 
-void t.test("a cluster's own kubeconfig in KUBECONFIG is not taken for the user's", async (t) => {
+void t.test("a cluster's own kubeconfig in KUBECONFIG is not mistaken for the user's", async (t) => {
   const { found } = setUp(t)
   writeClusterFile(files, found.dir, found.cluster)
   const pathWith = (KUBECONFIG: string) => userKubeconfigPath(fakeShell({ env: { KUBECONFIG } }), files)

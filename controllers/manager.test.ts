@@ -277,7 +277,7 @@ t.test('user-created Endpoints are kept, and managed ones are deleted with their
   t.ok(cluster.get(endpoints, 'default', 'lonely'))
 })
 
-t.test('controllers are chosen by name, and an unknown name is refused with the known ones', (t) => {
+t.test('controllers are selected by name, and an unknown name is rejected with the valid ones', (t) => {
   t.equal(chooseControllers(controllers, undefined).length, controllers.length)
   t.same(
     chooseControllers(controllers, ['job-controller']).map(({ name }) => name),
@@ -336,7 +336,7 @@ t.test('a ReplicaSet name collision leads to a new hash', async (t) => {
     },
   })
   world.createDeployment(deploymentOf('web'))
-  await world.until(() => isRolledOut(world, 3, 'web:1'), 'the rollout beside the foreign set')
+  await world.until(() => isRolledOut(world, 3, 'web:1'), 'the rollout despite the foreign ReplicaSet')
   t.equal(world.cluster.get(deployments, web.namespace, web.name)?.status?.collisionCount, 1)
   t.equal(world.cluster.get(replicaSets, 'default', name)?.spec?.replicas, 0)
 })

@@ -80,7 +80,7 @@ export async function startControllerManager(
   }
 }
 
-/** One term of leadership: resolves when `signal` has aborted and everything has ended. */
+/** Runs one leadership term. Resolves when `signal` has aborted and all tasks have ended. */
 async function runTerm(
   platform: ControllerPlatform,
   config: ControllerManagerConfig,

@@ -20,7 +20,7 @@ const steps = [
   { min: 9000, max: Number.POSITIVE_INFINITY, seconds: 600 },
 ] as const
 
-/** The step for a cluster of `count` nodes that was at `step`. Pure. */
+/** Returns the TTL step for `count` nodes, given the current `step`. Pure. */
 export function nextStep(step: number, count: number): number {
   let next = step
   while (next < steps.length - 1 && count > (steps[next]?.max ?? 0)) next += 1

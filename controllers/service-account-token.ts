@@ -17,7 +17,7 @@ export const accountUidAnnotation = 'kubernetes.io/service-account.uid'
 
 export interface ObservedTokenSecret {
   readonly secret: Secret
-  /** The account that it names; undefined when there is none. */
+  /** The Secret's ServiceAccount, or undefined if it does not exist. */
   readonly account: ServiceAccount | undefined
   readonly rootCa: string
   readonly sign: (claims: Readonly<Record<string, string>>) => string

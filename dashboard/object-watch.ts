@@ -1,4 +1,4 @@
-/** Follows the cluster's nodes, workloads, pods and leader Leases through the API. */
+/** Watches the cluster's nodes, workloads, pods and leader Leases through the API. */
 import { daemonSets } from '../api/apps/daemon-set.ts'
 import { deployments } from '../api/apps/deployment.ts'
 import { statefulSets } from '../api/apps/stateful-set.ts'
@@ -34,7 +34,7 @@ export class ObjectWatch {
   readonly #api: ApiClient
   readonly #informers: Informers
   readonly #leases: Informer<Lease>
-  /** By uid, since `takeChanges`; undefined for an object that is gone. */
+  /** Rows changed since `takeChanges`, by uid. A deleted object maps to undefined. */
   readonly #changed = new Map<string, ObjectRow | undefined>()
 
   /** The caller starts the informers. */
@@ -75,7 +75,7 @@ export class ObjectWatch {
     })
   }
 
-  /** A log that cannot be read has the reason as its text. @throws when the API does not answer */
+  /** If a log cannot be read, its text is the reason. @throws if the API does not respond */
   async details(row: ObjectRow, signal: AbortSignal): Promise<Details> {
     const spec =
       row.kind === 'Pod' && row.node

@@ -1,7 +1,6 @@
 /**
- * The lamp. One client at each member reads and writes the same key, and the harness's checker searches for
- * an order that explains their answers. Every round has a new key, so its history is short and can be judged
- * by itself.
+ * The dashboard's live linearizability check. One client per member reads and writes a shared key. Each round
+ * uses a new key, so its history is short and can be checked independently.
  */
 
 import type { ConsistencyCheck, StoreClients } from '../cluster/observer/consistency-check.ts'
@@ -37,7 +36,7 @@ export class RegisterCheck implements ConsistencyCheck {
     return this.#verdict
   }
 
-  /** One call at a time. */
+  /** Must not be called concurrently. */
   async runRound(signal: AbortSignal): Promise<void> {
     const prefix = `${this.#keys.keyOf(++this.#round)}/`
     const recorder = new Recorder(this.#platform.clock)

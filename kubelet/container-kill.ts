@@ -24,7 +24,7 @@ export class GracePeriod {
   #deadlineMs: number
   #floorMs = 0
 
-  /** `deadlineMs`: wall clock. */
+  /** `deadlineMs` is wall clock time. */
   constructor(clock: Clock, deadlineMs: number) {
     this.#clock = clock
     this.#deadlineMs = deadlineMs

@@ -123,7 +123,7 @@ t.test('the cgroup path matches the upstream layout', async (t) => {
   t.equal(specOf({ resources: { requests: { cpu: '1m' } } }).cgroupParent, 'kubepods/burstable/poduid-web')
 })
 
-t.test("the container's security context wins over the pod's", async (t) => {
+t.test("the container's security context overrides the pod's", async (t) => {
   const spec = specOf(
     { securityContext: { runAsUser: 5 } },
     { securityContext: { runAsUser: 9, runAsGroup: 8, fsGroup: 3, runAsNonRoot: true } },

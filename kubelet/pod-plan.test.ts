@@ -168,7 +168,7 @@ t.test('a resize is in place unless resizePolicy requires a restart', async (t) 
   t.same(plan(wanting('200m', { resizePolicy }), { containers }), ['kill c Resized in 30 s'])
 })
 
-t.test('a container that was created and never started is thrown away', async (t) => {
+t.test('a container that was created but never started is discarded', async (t) => {
   t.same(plan(podOf(), { containers: [recordOf('c', { state: 'created' })] }), ['kill c NeverStarted in 0 s'])
 })
 

@@ -27,7 +27,7 @@ t.test('simulated pods', async (t) => {
     await cluster.sleep(ms)
   }
 
-  await t.test('a pod as charts write it becomes Ready, and a Job completes', async (t) => {
+  await t.test("a typical Helm chart's pod becomes Ready, and a Job completes", async (t) => {
     const template = {
       spec: { restartPolicy: 'Never', containers: [container('migrate', { command: ['/migrate'] })] },
     }
@@ -50,7 +50,7 @@ t.test('simulated pods', async (t) => {
     t.equal((await cluster.client.resource(resources.jobs, 'default').get('job')).status?.succeeded, 1)
   })
 
-  await t.test('only a pod from Helm starts without the Secret of a variable', async (t) => {
+  await t.test('only a Helm-managed pod starts when the Secret of a variable is missing', async (t) => {
     const env = [{ name: 'PASSWORD', valueFrom: { secretKeyRef: { name: 'from-hook', key: 'auth' } } }]
     const plain = pod('plain', {}, { containers: [container('main', { env })] })
     await after(1000, plain, {

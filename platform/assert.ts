@@ -12,7 +12,9 @@ export class AssertionFailed extends Error {
   }
 }
 
-/** Throws `AssertionFailed` unless `condition`. Give a function where the message is costly. */
+/**
+ * Throws `AssertionFailed` unless `condition` holds. Pass a function if the message is expensive to build.
+ */
 export function assert(condition: boolean, message: string | (() => string)): asserts condition {
   if (!condition) throw new AssertionFailed(typeof message === 'string' ? message : message())
 }

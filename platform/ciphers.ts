@@ -11,7 +11,7 @@ const gcmTagBytes = 16
 const cbcNonceBytes = 16
 const secretboxNonceBytes = 24
 
-/** `randomBytes`: where the nonce comes from. */
+/** `randomBytes` supplies the nonce. */
 export function encrypt(
   by: CipherKey,
   bytes: Uint8Array,
@@ -55,7 +55,7 @@ export function decrypt(by: CipherKey, message: Uint8Array): Uint8Array | undefi
   }
 }
 
-/** A key of 32 bytes from a seed: HKDF-Expand with SHA-256 (RFC 5869), which for this length is one block. */
+/** Derives a 32-byte key from a seed: HKDF-Expand with SHA-256 (RFC 5869), which takes one block. */
 export function deriveKey(seed: Uint8Array, info: Uint8Array): Uint8Array {
   return createHmac('sha256', seed).update(info).update(Uint8Array.of(1)).digest()
 }

@@ -37,7 +37,7 @@ export function parseTime(text: string): number | undefined {
 
 /**
  * Resolves after `delayMs`.
- * @throws the signal's reason when `signal` aborts first; the timer is then gone.
+ * @throws the signal's reason if `signal` aborts first, which also cancels the timer
  */
 export function sleep(clock: Clock, delayMs: number, signal?: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {

@@ -31,7 +31,7 @@ t.test('handles any length and start offset', (t) => {
   t.end()
 })
 
-t.test('notices every single flipped bit', (t) => {
+t.test('detects every single-bit error', (t) => {
   const bytes = Uint8Array.from({ length: 40 }, (_, i) => i)
   const whole = crc32c(bytes)
   let missed = 0

@@ -8,8 +8,8 @@ export interface Crypto {
   /** Incremental SHA-256. */
   hasher(): Hasher
   /**
-   * `privateKey` is PEM; with HMAC the secret in base64.
-   * @throws on a key that is malformed or of another kind
+   * `privateKey` is PEM or, for HMAC, the secret in base64.
+   * @throws if the key is malformed or of the wrong type
    */
   sign(by: { readonly method: SignMethod; readonly privateKey: string }, bytes: Uint8Array): Uint8Array
   /** Verifies against a PEM public key or certificate, or HMAC's secret in base64; false on any mismatch. */
@@ -21,7 +21,9 @@ export interface Crypto {
   isKeyOf(by: { readonly method: SignMethod; readonly publicKey: string }): boolean
   /** The PEM public key (SPKI) of a PEM private key or certificate. */
   publicKeyOf(pem: string): string
-  /** The PEM public key (SPKI) of a JSON Web Key (RFC 7517). @throws on one that is malformed or symmetric */
+  /**
+   * Converts a JSON Web Key (RFC 7517) to a PEM public key (SPKI). @throws if it is malformed or symmetric
+   */
   publicKeyOfJwk(jwk: Readonly<Record<string, unknown>>): string
   /** The result starts with a fresh nonce. @throws on an invalid key length */
   encrypt(by: CipherKey, bytes: Uint8Array): Uint8Array

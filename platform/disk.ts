@@ -19,7 +19,9 @@ export class DiskError extends Error {
 
 export interface DiskFile {
   readonly path: string
-  /** Writes at `position` (bytes from the start); returns when the bytes are in the OS. @throws DiskError */
+  /**
+   * Writes at byte offset `position`. Returns once the OS has the data, without syncing. @throws DiskError
+   */
   write(bytes: Uint8Array, position: number): void
   /**
    * fdatasync. `done(undefined)` means that all bytes written before this call are durable. Set `isBrief` if
@@ -37,12 +39,11 @@ export interface DiskFile {
 
 export interface Disk {
   /**
-   * Opens a file for reading and writing.
-   * `create` makes a new one and fails with EEXIST when there is one; `preallocateBytes` sizes it with
-   * zeros so that later `sync`s need no metadata. @throws DiskError
+   * Opens a file for reading and writing. With `create`, it fails with EEXIST if the file exists.
+   * `preallocateBytes` fills it with zeros, so that later syncs need no metadata update. @throws DiskError
    */
   open(path: string, options?: { create?: boolean; preallocateBytes?: number }): DiskFile
-  /** The whole file. @throws DiskError with ENOENT when there is none */
+  /** Reads the whole file. @throws DiskError, with ENOENT if it does not exist */
   readFile(path: string): Uint8Array
   /** Atomically replaces a small file: temporary file, fsync, rename, directory fsync. */
   replaceFile(path: string, bytes: Uint8Array): void

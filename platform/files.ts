@@ -14,13 +14,13 @@ export interface FileStat {
   readonly inode: number
 }
 
-/** @see DiskError for the shape of `code` */
+/** `code` is the OS error code, as in `DiskError`. */
 export interface Files {
   /** Every call below throws `FilesError` with the OS's code (ENOENT, EACCES, ENOSPC…). */
   /** Honours and removes a byte order mark. */
   readText(path: string): string
   readBytes(path: string, range?: { readonly position: number; readonly length: number }): Uint8Array
-  /** Writes the whole file, replacing it in one step (temporary and rename) unless `append`. */
+  /** Replaces the file atomically by renaming a temporary file, unless `append` is set. */
   write(
     path: string,
     content: Uint8Array | string,

@@ -96,7 +96,7 @@ function unaryCalls(name: string, create: () => Promise<NetworkUnderTest>): void
     await close()
   })
 
-  t.test(`${name}: a status, its text and its trailers arrive as they were given`, async (t) => {
+  t.test(`${name}: the status code, message and trailers arrive unchanged`, async (t) => {
     const under = await create()
     const { channel, close } = await serve(under, {
       grpc: (call) => {
@@ -305,7 +305,7 @@ function connections(name: string, create: () => Promise<NetworkUnderTest>): voi
     await close()
   })
 
-  t.test(`${name}: a server that closes lets an open call end`, async (t) => {
+  t.test(`${name}: a closing server lets an open call finish`, async (t) => {
     const under = await create()
     const arrived = deferred<GrpcServerCall>()
     const { listener, channel } = await serve(under, { grpc: (call) => arrived.resolve(call) })

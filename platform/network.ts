@@ -74,12 +74,10 @@ export function formatAddress(address: Address): string {
   return address.host.includes(':') ? `[${address.host}]:${address.port}` : `${address.host}:${address.port}`
 }
 
-/**
- * A connection could not be made, was cut, or was refused. `code` is the OS's (ECONNREFUSED, EADDRINUSE…).
- */
+/** A connection failed, was reset or was refused. `code` is the OS error code, such as ECONNREFUSED. */
 export class NetworkError extends Error {
   readonly code: string
-  /** False when it is certain that the other side saw no byte of the request. */
+  /** False if the peer certainly received no part of the request. */
   readonly maybeDelivered: boolean
   constructor(options: { code: string; message: string; maybeDelivered: boolean; cause?: unknown }) {
     super(options.message, { cause: options.cause })
@@ -115,7 +113,7 @@ export interface Listener {
 
 /** A stream that the reader pulls. One `read` at a time. */
 export interface ByteSource {
-  /** The next chunk; undefined at the end. @throws NetworkError when it was cut off */
+  /** Returns the next chunk, or undefined at the end. @throws NetworkError if the stream was truncated */
   read(): Promise<Uint8Array | undefined>
   /** Ends the stream early and releases its resources. Idempotent. */
   cancel(): void
@@ -164,7 +162,7 @@ export interface HttpResponse {
 }
 
 export interface HttpHandler {
-  /** A thrown error is a bug: it becomes a bare 500 and goes to the log. */
+  /** A thrown error is a bug: it is logged and becomes a 500 response. */
   request(request: HttpRequest): Promise<HttpResponse>
   /**
    * Handles an `Upgrade` request. Return a response to refuse it, or a function that receives the raw

@@ -62,9 +62,9 @@ export interface Processes {
   /** @throws ProcessError ENOENT, EACCES */
   spawn(options: SpawnOptions): Promise<ChildProcess>
   /**
-   * Runs to the end and gives all output (at most 16 MiB).
-   * @throws ProcessError when it cannot start, ends by a signal, exceeds `timeoutMs` (SIGKILL), or exits
-   * with a code other than 0 and `allowFailure` is not set.
+   * Runs a command to completion and returns its output, up to 16 MiB.
+   * @throws ProcessError if it cannot start, is killed by a signal, exceeds `timeoutMs`, or exits with a
+   * non-zero code without `allowFailure`
    */
   run(options: {
     readonly command: string

@@ -10,7 +10,7 @@ export type Revocations = ReadonlyMap<string, readonly string[]>
 
 const tags = { ...derTags, utcTime: 0x17, generalizedTime: 0x18, version: 0xa0 } as const
 
-/** Reads one list as DER, or any number as PEM. @throws Error when there is none, or one is malformed */
+/** Parses one DER list, or any number of PEM lists. @throws Error if there is none, or one is malformed */
 export function parseRevocations(file: Uint8Array): Revocations {
   const blocks = Buffer.from(file).toString('latin1').split('-----BEGIN X509 CRL-----').slice(1)
   const lists =

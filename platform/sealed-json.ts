@@ -24,6 +24,6 @@ export function openSealedJson(bytes: Uint8Array): unknown {
   if (typeof parsed !== 'object' || parsed === null || !(field in parsed)) return parsed
   const { [field]: stored, ...value } = parsed
   const found = checksumOf(value)
-  if (stored !== found) throw new Error(`its checksum is ${found}, stored is ${String(stored)}`)
+  if (stored !== found) throw new Error(`its checksum is ${found}, but ${String(stored)} is stored`)
   return value
 }

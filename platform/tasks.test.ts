@@ -33,7 +33,7 @@ t.test('a task that fails is reported by name', async (t) => {
   t.same(failures, ['bad: boom'])
 })
 
-t.test('a deadline aborts its work and says what was attempted', async (t) => {
+t.test('a deadline aborts its work and names the operation', async (t) => {
   const { simulated, clock } = world()
   const outcome = withDeadline({ clock, timeoutMs: 100, attempted: 'asking m1' }, (signal) =>
     sleep(clock, 1000, signal),

@@ -31,7 +31,7 @@ void t.test('fragments are reassembled, a ping gets a pong, and a close frame en
   t.equal(await socket.read(), undefined)
 })
 
-void t.test('a frame without a mask and a message above the bound are refused', async (t) => {
+void t.test('an unmasked frame and an oversized message are refused', async (t) => {
   await t.rejects(receiving([formatFrame(2, Uint8Array.of(1), 'server')]).read(), /MASK must be set/)
   await t.rejects(receiving([formatFrame(2, new Uint8Array(5 << 20), 'client')]).read(), /Max payload/)
 })

@@ -76,7 +76,7 @@ function feedStorage({ queue }: SchedulerCore, storage: StorageInformers): reado
   ]
 }
 
-/** Turns single changes of nodes and pods into calls of cache and queue. */
+/** Translates node and pod events into cache and queue calls. */
 class CoreFeeder {
   readonly #core: SchedulerCore
 

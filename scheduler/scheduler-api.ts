@@ -10,7 +10,7 @@ import type { PodCondition } from '../api/types.ts'
 import type { ApiClient } from '../client/index.ts'
 import type { PodInfo } from './cache/pod-info.ts'
 
-/** A change of a pod's status; `nominatedNodeName` '' clears it, undefined leaves it. */
+/** A pod status update. For `nominatedNodeName`, '' clears it and undefined leaves it unchanged. */
 export interface StatusChange {
   readonly condition?: PodCondition | undefined
   readonly nominatedNodeName?: string | undefined
@@ -26,18 +26,18 @@ export interface EventText {
 /** Every call throws ApiError or NetworkError, or the signal's reason. */
 export interface SchedulerApi {
   /**
-   * Binds exactly this pod (by uid).
-   * @throws Conflict when it has a node already, NotFound when it is gone
+   * Binds the pod with this uid.
+   * @throws Conflict if it already has a node, NotFound if it was deleted
    */
   bind(pod: PodInfo, nodeName: string, signal: AbortSignal): Promise<void>
   /** Reads the pod from the API server. */
   get(pod: PodInfo, signal: AbortSignal): Promise<Pod>
   patchStatus(pod: PodInfo, change: StatusChange, signal: AbortSignal): Promise<void>
-  /** Deletes exactly this pod (by uid), with its own grace period. */
+  /** Deletes the pod with this uid, using its own grace period. */
   remove(pod: PodInfo, signal: AbortSignal): Promise<void>
   /** Updates a volume, conditional on its resourceVersion. @throws Conflict */
   updateVolume(volume: PersistentVolume, signal: AbortSignal): Promise<void>
-  /** The same for a claim. @throws Conflict */
+  /** Updates a claim, conditional on its resourceVersion. @throws Conflict */
   updateClaim(claim: PersistentVolumeClaim, signal: AbortSignal): Promise<void>
   /** Records an event asynchronously. */
   event(pod: PodInfo, event: EventText): void

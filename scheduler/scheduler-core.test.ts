@@ -135,7 +135,7 @@ void t.test('after a lost bind response, the pod is read back instead of bound a
   })
 })
 
-void t.test('a pod deleted while it is being bound leaves no trace', async (t) => {
+void t.test('a pod deleted during binding releases its resources', async (t) => {
   await withCluster(9n, async (cluster) => {
     cluster.setNode(nodeOf({ name: 'n1', cpu: '1' }))
     cluster.setPod(podOf({ name: 'web', cpu: '1' }))

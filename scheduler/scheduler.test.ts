@@ -35,7 +35,7 @@ function loseBindResponses(world: TestWorld): string[] {
         spec: { ...pod.spec, containers: pod.spec?.containers ?? [], nodeName: 'n1' },
       })
     }
-    return { type: 'refuse', error: conflict(pods, name, 'the answer was lost') }
+    return { type: 'refuse', error: conflict(pods, name, 'the response was lost') }
   }
   return bound
 }

@@ -58,7 +58,7 @@ const cases: readonly (readonly [spec: object, warning: string])[] = [
 ]
 
 for (const [spec, warning] of cases) {
-  void t.test(`a pod's author hears: ${warning}`, async (t) => {
+  void t.test(`a pod gets the warning: ${warning}`, async (t) => {
     t.same(warningsOf(pod(spec)), [warning])
   })
 }

@@ -8,9 +8,9 @@ type WatchType = 'ADDED' | 'MODIFIED' | 'DELETED'
 export class CacheEvent {
   readonly revision: number
   readonly key: string
-  /** After the change; undefined when it deleted the key. */
+  /** The object after the change. Undefined for a delete. */
   readonly current: StoredObject | undefined
-  /** Before the change; undefined when it created the key. */
+  /** The object before the change. Undefined for a create. */
   readonly previous: StoredObject | undefined
   #last: StoredObject | undefined
   #nodeNames: readonly string[] | undefined
@@ -36,7 +36,7 @@ export class CacheEvent {
     return this.#nodeNames
   }
 
-  /** The state before the change with the change's revision: what a DELETED event carries. */
+  /** The previous state with this change's revision, as a DELETED event carries it. */
   lastState(): StoredObject | undefined {
     this.#last ??= this.previous?.at(this.revision)
     return this.#last
@@ -49,7 +49,7 @@ export class CacheEvent {
     this.previous?.forget()
   }
 
-  /** The bytes of this change in one form (event type and media type), encoded once for all watchers. */
+  /** Encodes this change once per event type and media type, for all watchers. */
   encoded(form: string, encode: () => Uint8Array): Uint8Array {
     this.#encoded ??= new Map()
     const known = this.#encoded.get(form)

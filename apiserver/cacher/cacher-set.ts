@@ -14,9 +14,9 @@ import type { StoredObject } from '../storage/stored-object.ts'
 import type { ValueTransformer } from '../storage/value-transformer.ts'
 import { Cacher, CannotCatchUp } from './cacher.ts'
 
-/** Watchers that asked for bookmarks get one about this often. */
+/** The approximate interval between bookmarks. */
 const bookmarkIntervalMs = 60_000
-/** Time for the store to answer a progress request before the bookmarks go out. */
+/** The time allowed for a progress notification from the store before bookmarks are sent. */
 const progressSettleMs = 500
 
 export class CacherSet {
@@ -73,9 +73,8 @@ export class CacherSet {
   }
 
   /**
-   * The objects below `prefix` with every write acknowledged before this call: from the cache if it can catch
-   * up, else from the store. With `nodeName`, pods on other nodes may be omitted.
-   * @throws DeadlineExceeded; StoreError
+   * Returns the objects under `prefix`, including every write acknowledged before this call. Uses the cache
+   * if it can catch up, and otherwise the store. With `nodeName`, pods on other nodes may be omitted.
    */
   async freshObjects(
     cacher: Cacher,

@@ -250,20 +250,23 @@ void t.test('a watcher that does not read is closed at its queue limit, and othe
   await stop()
 })
 
-void t.test('waiting for a revision asks the store for progress and gives up at its deadline', async (t) => {
-  const store = new MemoryStore()
-  const { cacher, world, stop } = await running(store)
-  const revision = store.put('/registry/other/x', '{}')
-  const reached = cacher.waitFor(revision, 3000)
-  await world.run(200)
-  await reached
-  t.ok(cacher.revision >= revision)
-  const never = cacher.waitFor(revision + 100, 500)
-  const rejected = t.rejects(never, { code: 'E_DEADLINE_EXCEEDED' })
-  await world.run(1000)
-  await rejected
-  await stop()
-})
+void t.test(
+  'waiting for a revision requests progress from the store, and times out at its deadline',
+  async (t) => {
+    const store = new MemoryStore()
+    const { cacher, world, stop } = await running(store)
+    const revision = store.put('/registry/other/x', '{}')
+    const reached = cacher.waitFor(revision, 3000)
+    await world.run(200)
+    await reached
+    t.ok(cacher.revision >= revision)
+    const never = cacher.waitFor(revision + 100, 500)
+    const rejected = t.rejects(never, { code: 'E_DEADLINE_EXCEEDED' })
+    await world.run(1000)
+    await rejected
+    await stop()
+  },
+)
 
 void t.test('a sorted map lists the keys with a prefix in order', (t) => {
   const map = new SortedMap<number>()

@@ -59,7 +59,7 @@ export interface WatchStart {
   readonly present?: PresentObjects | undefined
   /** Send a bookmark that marks the end of the initial events. */
   readonly withInitialEnd: boolean
-  /** Resume after this revision; undefined: from now. */
+  /** Resume after this revision. If undefined, start at the current one. */
   readonly afterRevision: number | undefined
   readonly wantsBookmarks: boolean
 }
@@ -89,9 +89,9 @@ export class RevisionTooOld extends Error {
 export class Cacher {
   readonly #options: CacherOptions
   readonly #objects = new SortedMap<StoredObject>()
-  /** Watchers that select no single node are filed under the empty name. */
+  /** Watchers without a node selector are stored under the empty name. */
   readonly #watchers = new NodeIndex<Watcher>()
-  /** Built on first use, so only the cache of pods has it. */
+  /** Built on first use, so only the pod cache has it. */
   #keysByNode: NodeIndex<string> | undefined
   readonly #waiting = new Set<() => void>()
   #ring: EventRing | undefined
@@ -312,7 +312,7 @@ export class Cacher {
     return revision
   }
 
-  /** `objects` are those of the batch's events, decrypted. */
+  /** `objects` are the decrypted objects of the batch's events. */
   #apply(batch: WatchBatch, objects: readonly StoredObject[]): void {
     const events: CacheEvent[] = []
     for (const [index, { type, kv }] of batch.events.entries()) {

@@ -1,6 +1,6 @@
 /**
- * The window of recent changes from which watches resume. Events leave from the old end once there are
- * more than `eventsMin` and they are older than `freshMs`, and in any case beyond `eventsMax`.
+ * The window of recent changes from which watches resume. The oldest events are evicted if there are more
+ * than `eventsMin` and they are older than `freshMs`, or if there are more than `eventsMax`.
  *
  * Invariant: every change with `oldestResumable < revision <= newest` is in the window, so a watch from any
  * revision >= `oldestResumable` misses nothing.
@@ -15,7 +15,10 @@ export interface RingLimits {
 
 export const defaultRingLimits: RingLimits = { eventsMin: 100, eventsMax: 20_000, freshMs: 75_000 }
 
-/** The newest events keep their encodings and decoded states; watchers that keep up read no others. */
+/**
+ * This many of the newest events keep their encodings and decoded states. Only lagging watchers read older
+ * ones.
+ */
 const memoizedMax = 128
 
 export class EventRing {
@@ -29,7 +32,7 @@ export class EventRing {
     this.#oldestResumable = startRevision
   }
 
-  /** The smallest revision after which nothing is missing. */
+  /** The oldest revision from which a watch can resume. */
   get oldestResumable(): number {
     return this.#oldestResumable
   }

@@ -20,8 +20,8 @@ export interface ReadSources {
 }
 
 /**
- * The kind's cache at `revision` or later; without a revision, with every write acknowledged before this
- * call.
+ * Returns the kind's cache once it has reached `revision` or, by default, every write acknowledged before
+ * this call.
  * @returns undefined when the store has to be read instead
  * @throws ApiError 504 for a future revision; StoreError; the signal's reason
  */

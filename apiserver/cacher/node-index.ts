@@ -1,6 +1,6 @@
 /**
- * Pods and their watchers by `spec.nodeName`. Every kubelet lists and watches its own pods, and is authorized
- * by them, so without this index the work per pod grows with the size of the cluster.
+ * Indexes pods and their watchers by `spec.nodeName`. Every kubelet lists and watches its own pods, and the
+ * Node authorizer looks them up. Without this index, the work per pod would grow with the cluster.
  */
 import { fieldOf } from '../../api/meta/json.ts'
 import type { StoredObject } from '../storage/stored-object.ts'

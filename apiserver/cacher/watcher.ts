@@ -3,14 +3,13 @@
  *
  *     initial events (optional, not counted)  →  [initial-events-end]  →  changes and bookmarks, by revision
  *
- * A watcher that does not keep up is ended, not waited for: the client resumes from its last
- * resourceVersion. Bookmarks go through the same queue, so one at revision R is read after every
- * selected change up to R.
+ * A watcher that falls behind is closed, and its client resumes from its last resourceVersion. Bookmarks go
+ * through the same queue, so one at revision R is read after every selected change up to R.
  */
 import type { StoredObject } from '../storage/stored-object.ts'
 import { type CacheEvent, viewOf, type WatcherEvent } from './cache-event.ts'
 
-/** Changes that may wait for a slow reader before its watch is ended. */
+/** The number of queued changes at which a slow reader's watch is closed. */
 export const queuedEventsMax = 4_096
 
 export type WatchItem =
@@ -46,7 +45,7 @@ export class Watcher {
     return this.#end
   }
 
-  /** Synthetic events that come before everything else. Only before the first read. */
+  /** Adds synthetic initial events. Must be called before the first read. */
   begin(items: readonly WatchItem[]): void {
     for (const item of items) this.#initial.push(item)
   }
@@ -66,7 +65,10 @@ export class Watcher {
     this.#enqueue({ kind: 'bookmark', revision, isInitialEnd: false })
   }
 
-  /** Everything that is ready, waiting for at least one item; undefined at the end. One reader. */
+  /**
+   * Waits for at least one item and returns all that are ready, or undefined at the end. One reader at a
+   * time.
+   */
   async read(batchMax: number): Promise<readonly WatchItem[] | undefined> {
     for (;;) {
       if (this.#initialAt < this.#initial.length) {

@@ -3,7 +3,7 @@ import { tooManyRequests } from '../../api/meta/status.ts'
 
 /** Smaller bodies are bounded well enough by the lengths of the queues. */
 const largeBytes = 64 * 1024
-/** Per user, so that a client that announces bodies and never sends them blocks nobody else. */
+/** The budget is per user, so a client that announces bodies and never sends them cannot block others. */
 const bytesPerUserMax = 128 * 1024 * 1024
 
 export class BodyBudget {

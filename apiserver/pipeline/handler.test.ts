@@ -106,7 +106,7 @@ void t.test('open watches and their events are counted until they end', async (t
   t.notMatch(text, open)
 })
 
-void t.test('events in protobuf are counted by their frames, whatever bytes they hold', async (t) => {
+void t.test('protobuf events are counted by frame, regardless of their content', async (t) => {
   const body = sourceOf(Uint8Array.of(0, 0, 0, 3, 10, 10, 10, 0, 0, 0, 1, 7))
   const headers = { 'content-type': 'application/vnd.kubernetes.protobuf;stream=watch' }
   const { metrics, send } = setUp({ route: () => Promise.resolve({ status: 200, headers, body }) })
@@ -126,7 +126,7 @@ void t.test('warnings are limited to 4,096 characters in total, and encoded as v
   t.end()
 })
 
-void t.test('large bodies in flight are bounded, and small requests pass beside them', async (t) => {
+void t.test('large bodies in flight are bounded, and do not block small requests', async (t) => {
   const gate = deferred()
   const { world, send } = setUp({ route: () => gate.promise.then(() => ({ status: 200, headers: {} })) })
   const large = new Uint8Array(2 * 1024 * 1024)

@@ -1,9 +1,9 @@
 /**
- * Which representation an Accept header asks for.
+ * Negotiates the response representation from the Accept header.
  *
  *     application/json;as=Table;v=v1;g=meta.k8s.io, application/json
  *
- * The first range that can be served wins, as in kube-apiserver. Source:
+ * As in kube-apiserver, the first supported media range is used. Source:
  * k8s.io/apiserver/pkg/endpoints/handlers/negotiation.
  */
 import { protobufMediaType } from '../../api/meta/codec.ts'

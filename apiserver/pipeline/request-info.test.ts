@@ -4,7 +4,7 @@ import { isLongRunning } from './long-running.ts'
 import { negotiate } from './negotiation.ts'
 import { parseRequestInfo } from './request-info.ts'
 
-void t.test('a request is read from its method and path', (t) => {
+void t.test('request attributes are parsed from the method and path', (t) => {
   const rows: readonly (readonly [string, string, string])[] = [
     ['GET', '/api/v1/pods', 'list //v1/pods'],
     ['GET', '/api/v1/pods?watch=true', 'watch //v1/pods'],
@@ -37,7 +37,7 @@ void t.test('a request is read from its method and path', (t) => {
   t.end()
 })
 
-void t.test('the first acceptable representation wins', (t) => {
+void t.test('the first supported representation is used', (t) => {
   const rows: readonly (readonly [string | undefined, string])[] = [
     [undefined, 'application/json none'],
     ['*/*', 'application/json none'],

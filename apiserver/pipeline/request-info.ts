@@ -1,5 +1,5 @@
 /**
- * What a request asks for, read from its method and path alone.
+ * Parses a request's verb and resource from its method and path.
  *
  *     /api/v1/namespaces/{ns}/pods/{name}/{subresource}      /apis/{group}/{version}/…
  *
@@ -20,11 +20,11 @@ export interface RequestInfo {
   readonly resource: string
   readonly subresource: string
   readonly name: string
-  /** Path segments below the subresource: what `proxy` passes on. */
+  /** The path segments after the subresource, which `proxy` forwards. */
   readonly rest: readonly string[]
 }
 
-/** Subresources of a Namespace itself; every other third segment is a resource in it. */
+/** The subresources of a Namespace. Any other third segment is a resource in that namespace. */
 const namespaceSubresources = new Set(['status', 'finalize'])
 const verbsByMethod: Readonly<Record<string, string>> = {
   POST: 'create',
@@ -62,7 +62,10 @@ export function parseRequestInfo(method: string, url: string): RequestInfo {
   }
 }
 
-/** `/api/v1/watch/…`, the old form of `?watch=true`; a name there is a selector. Changes `query`. */
+/**
+ * Handles `/api/v1/watch/…`, the legacy form of `?watch=true`, in which a name is a selector. Modifies
+ * `query`.
+ */
 function asWatch(parts: Parts, query: URLSearchParams): Parts {
   query.set('watch', 'true')
   if (parts.name === '') return parts

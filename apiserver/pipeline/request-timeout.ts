@@ -1,6 +1,6 @@
 /**
- * `?timeout=32s`: how long the client is willing to wait, never longer than the server is.
- * Source: k8s.io/apiserver/pkg/endpoints/filters/request_deadline.go.
+ * Parses `?timeout=32s`, which can shorten the server's request timeout but not extend it. Source:
+ * k8s.io/apiserver/pkg/endpoints/filters/request_deadline.go.
  */
 import { badRequest } from '../../api/meta/status.ts'
 import { parseDuration } from '../../api/meta/time.ts'

@@ -3,7 +3,7 @@ import { type Clock, sleep } from '../../platform/clock.ts'
 
 const sliceMs = 10
 
-/** One for each response: a slice may span several calls. */
+/** Use one per response, because a time slice can span several calls. */
 export class Slicer {
   readonly #clock: Clock
   #spentMs = 0

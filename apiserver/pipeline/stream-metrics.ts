@@ -79,7 +79,7 @@ function endOfLine(chunk: Uint8Array, start: number): number {
   return chunk.indexOf(newline, start) + 1 || chunk.length
 }
 
-/** A frame begins with its length in four bytes. */
+/** Each frame starts with a four-byte length. */
 function endOfFrame(chunk: Uint8Array, start: number): number {
   return start + 4 + chunk.subarray(start, start + 4).reduce((length, byte) => length * 256 + byte, 0)
 }

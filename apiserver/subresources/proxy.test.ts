@@ -96,7 +96,7 @@ void t.test('proxies over HTTPS, strips credentials and rewrites links', async (
   await world.settle(
     world.platformOn('10.1.0.5').network.listenHttp({
       address: { host: '10.1.0.5', port: 443 },
-      tls: simIdentity('an authority of its own', 'web'),
+      tls: simIdentity('untrusted CA', 'web'),
       handler: {
         request: async ({ headers }) => {
           asked.push(headers)

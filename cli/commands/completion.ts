@@ -56,7 +56,7 @@ function print(shell: Shell, lines: readonly string[]): number {
   return exitCodes.ok
 }
 
-/** Returns the candidates for the last word of `typed`. */
+/** Returns the completions for the last word of `typed`. */
 async function wordsAfter(
   shell: Shell,
   catalog: readonly SubcommandEntry[],

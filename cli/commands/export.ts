@@ -1,4 +1,4 @@
-/** `skedia export`: logs, states and versions of a cluster in one archive, for a bug report. */
+/** `skedia export`: collects a cluster's logs, status and versions in one archive for a bug report. */
 import { pack } from 'tar-stream'
 import { CliError, exitCodes } from '../../cluster/cli-error.ts'
 import type { Shell } from '../../cluster/shell.ts'

@@ -1,4 +1,4 @@
-/** `skedia kubeconfig`: the path of the cluster's kubeconfig, or its text. */
+/** `skedia kubeconfig`: prints the path or the contents of the cluster's kubeconfig. */
 
 import { exitCodes } from '../../cluster/cli-error.ts'
 import { clusterPaths } from '../../cluster/cluster-file.ts'

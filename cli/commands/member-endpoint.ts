@@ -29,7 +29,7 @@ export function addEndpointFlags(command: Command): Command {
     .option('--user <name:password>', 'a user with the root role, if authentication is enabled', parseUser)
 }
 
-/** A URL, or a bare address as etcdctl takes it. */
+/** Parses a URL, or a bare address as etcdctl accepts. */
 function parseEndpoint(text: string): StoreUrl {
   if (text.includes(',')) throw new InvalidArgumentError('expected a single endpoint.')
   return parseStoreUrl(text.includes('://') ? text : `http://${text}`)

@@ -1,4 +1,4 @@
-/** `skedia recover`: shows what a recovery from quorum loss would keep, asks, and runs it. */
+/** `skedia recover`: shows what a recovery from quorum loss would keep, and runs it after confirmation. */
 import { CliError } from '../../cluster/cli-error.ts'
 import type { RecoveryPlan } from '../../cluster/operations/protocol.ts'
 import type { Shell } from '../../cluster/shell.ts'

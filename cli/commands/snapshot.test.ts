@@ -4,7 +4,7 @@ import t from 'tap'
 import { fakeShell } from '../../cluster/testing/fakes.ts'
 import { main } from '../main.ts'
 
-/** A snapshot that etcd 3.4 made; see `store/snapshot-file/etcd-file.test.ts`. */
+/** A snapshot written by etcd 3.4; see `store/snapshot-file/etcd-file.test.ts`. */
 const packed = 'store/snapshot-file/testdata/etcd-3.4.snap.gz.base64'
 const bytes = gunzipSync(Buffer.from(readFileSync(packed, 'utf8'), 'base64'))
 const dir = t.testdir()
@@ -17,7 +17,7 @@ async function run(...args: string[]): Promise<{ code: number; out: string; err:
   return { code, out: shell.out.join(''), err: shell.err.join('') }
 }
 
-void t.test('status prints what etcdctl prints, in its three forms', async (t) => {
+void t.test('status matches etcdctl in all three output formats', async (t) => {
   t.match(await run('status', 'etcd.snap'), { code: 0, out: 'a09fdb26, 6, 15, 20 kB\n' })
   t.match(await run('status', file, '-w', 'table'), { out: /HASH +REVISION +TOTAL KEYS +TOTAL SIZE\n/ })
   const { out } = await run('status', file, '-w', 'json')

@@ -172,7 +172,7 @@ async function runStatus(shell: Shell, flags: StatusFlags, file: string): Promis
   }
 }
 
-/** As `etcdctl snapshot status` prints it. */
+/** Formats the status like `etcdctl snapshot status`. */
 function statusText(status: SnapshotStatus, form: StatusFlags['writeOut']): string {
   const { hash, revision, totalKeys, totalBytes, hasDigest } = status
   if (form === 'json') {
@@ -183,7 +183,7 @@ function statusText(status: SnapshotStatus, form: StatusFlags['writeOut']): stri
   return renderTable([['HASH', 'REVISION', 'TOTAL KEYS', 'TOTAL SIZE'], cells])
 }
 
-/** `20 kB`, `1.4 MB`: decimal units, as etcdctl has them. */
+/** Formats a size in decimal units like etcdctl: `20 kB`, `1.4 MB`. */
 function sizeText(bytes: number): string {
   const units = ['B', 'kB', 'MB', 'GB', 'TB']
   let size = bytes

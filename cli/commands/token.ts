@@ -11,7 +11,7 @@ export const token: Subcommand = {
   define: (command, choose) => {
     addClusterFlags(command)
       .addOption(
-        new Option('--role <role>', 'what the new machine becomes')
+        new Option('--role <role>', 'role of the new machine')
           .choices(['worker', 'control-plane'])
           .default('worker'),
       )

@@ -1,4 +1,6 @@
-/** How the user of `skedia up` gets at the cluster: a client copy under sudo, and a kubeconfig context. */
+/**
+ * Gives the user of `skedia up` access to the cluster: a client copy under sudo, and a kubeconfig context.
+ */
 import { clusterPaths } from '../../cluster/cluster-file.ts'
 import type { FoundCluster } from '../../cluster/location.ts'
 import type { Shell } from '../../cluster/shell.ts'

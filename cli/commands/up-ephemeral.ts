@@ -12,7 +12,7 @@ export function ephemeralOption(): Option {
   return new Option('--ephemeral', description).conflicts('detach')
 }
 
-/** @throws CliError when `dir` holds a cluster already */
+/** @throws CliError if `dir` already contains a cluster */
 export async function runEphemeral(shell: Shell, dir: string, run: () => Promise<number>): Promise<number> {
   const platform = createNodePlatform({ component: 'cli', logLevel: 'silent' })
   const existing = readClusterFile(platform.files, dir)

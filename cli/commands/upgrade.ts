@@ -26,7 +26,7 @@ async function runUpgrade(shell: Shell, flags: OperationFlags): Promise<number> 
   const { cluster, dir } = found
   const form = outputForm(shell, flags)
   checkUpgrade(await withControl(shell, flags, (control) => control.status()), cluster)
-  // The new supervisor must start inside the service, or systemd would take the old one's end for a crash.
+  // The new supervisor must start inside the service, or systemd would treat the old one's exit as a crash.
   if (platform.files.exists(clusterPaths(dir).pidFile) && !shell.env['SKEDIA_SERVICE'])
     throw new CliError({
       code: 'E_UPGRADE',

@@ -15,7 +15,7 @@ const forms = {
   utf16be: Buffer.from(text, 'utf16le').swap16(),
 }
 
-void t.test('a kubeconfig that kubectl reads is read too', async (t) => {
+void t.test('reads a kubeconfig in any form that kubectl accepts', async (t) => {
   const dir = t.testdir({ ...forms, pki: { 'ca.crt': 'CA' } })
   for (const name of Object.keys(forms)) {
     const { context } = await readApiAccess({ kubeconfig: `${dir}/${name}` })

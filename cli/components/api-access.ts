@@ -1,4 +1,7 @@
-/** How components reach the API: `--kubeconfig` for who they are, `--master` for where the apiservers are. */
+/**
+ * The flags for connecting to the API: `--kubeconfig` provides credentials, and `--master` overrides the
+ * server.
+ */
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import {
   type ApiClient,
@@ -30,25 +33,26 @@ export function addApiAccessFlags(
 ): Command {
   return command
     .addOption(
-      new Option('--kubeconfig <file>', 'credentials, and the address of the API').makeOptionMandatory(
-        isRequired,
-      ),
+      new Option(
+        '--kubeconfig <file>',
+        'kubeconfig with credentials and the API address',
+      ).makeOptionMandatory(isRequired),
     )
     .option(
       '--master <url,…>',
-      'apiservers, tried in turn; overrides the address in the kubeconfig',
+      'apiservers to fail over between; overrides the address in the kubeconfig',
       parseServers,
     )
 }
 
-/** How to reach the API, and as whom. */
+/** The API's addresses and the credentials for it. */
 export interface ApiAccess {
   readonly servers: readonly string[]
   readonly context: KubeconfigContext
   readonly rateLimit?: RateLimit | undefined
 }
 
-/** What the flags name, read. @throws CliError */
+/** Reads the kubeconfig and applies `--master`. @throws CliError */
 export async function readApiAccess(flags: ApiAccessFlags): Promise<ApiAccess> {
   try {
     const context = await readKubeconfig(createNodeFiles(), '--kubeconfig', flags.kubeconfig)
@@ -59,13 +63,13 @@ export async function readApiAccess(flags: ApiAccessFlags): Promise<ApiAccess> {
       code: 'E_COMPONENT',
       message: `cannot use the kubeconfig ${flags.kubeconfig}`,
       found: error.message,
-      fixes: [{ command: 'skedia kubeconfig', why: 'the path of one that works' }],
+      fixes: [{ command: 'skedia kubeconfig', why: "print the path of the cluster's kubeconfig" }],
       cause: error,
     })
   }
 }
 
-/** A client with the identity of the kubeconfig. @throws CliError */
+/** Creates a client with the kubeconfig's credentials. @throws CliError */
 export async function apiClientFrom(
   platform: Platform,
   flags: ApiAccessFlags,
@@ -74,7 +78,7 @@ export async function apiClientFrom(
   return clientOf(platform, await readApiAccess(flags), userAgent)
 }
 
-/** The same for what has been read already. */
+/** Creates a client from settings that have already been read. */
 export function clientOf(
   platform: Platform,
   { servers, context, rateLimit }: ApiAccess,

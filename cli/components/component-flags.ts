@@ -71,7 +71,7 @@ export function parseBoolean(text: string): boolean {
   throw new InvalidArgumentError('expected true or false.')
 }
 
-/** A TCP port, 0 for any. */
+/** Parses a TCP port; 0 selects a free one. */
 export function parsePort(text: string): number {
   const port = Number(text)
   if (!/^\d+$/.test(text) || port > 65_535) throw new InvalidArgumentError('expected a port from 0 to 65535.')

@@ -33,7 +33,7 @@ const flagsByField: ReadonlyMap<string, string> = new Map([
   ['tlsPrivateKeyFile', '--tls-private-key-file'],
 ])
 
-/** Values that describe what this kubelet does anyway. */
+/** Values that match this kubelet's fixed behaviour. */
 const builtInValues: ReadonlyMap<string, unknown> = new Map<string, unknown>([
   ['authentication.anonymous.enabled', false],
   ['authentication.webhook.enabled', true],

@@ -59,7 +59,7 @@ void t.test('the banner reports simulated pods and missing processes', async (t)
   t.match(text, /export KUBECONFIG=\/d\/kubeconfig/)
 })
 
-void t.test('columns are as wide as their widest cell; ages read as kubectl shows them', async (t) => {
+void t.test('columns fit their widest cell, and ages are formatted as in kubectl', async (t) => {
   t.equal(
     renderTable([
       ['a', 'long'],

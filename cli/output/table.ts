@@ -17,7 +17,7 @@ export function renderTable(rows: readonly (readonly string[])[], indent = ''): 
     .join('')
 }
 
-/** `4m`, `2h10m`, `17s`: as kubectl shows an age. */
+/** Formats an age like kubectl: `17s`, `4m`, `2h10m`. */
 export function formatAge(ms: number): string {
   const seconds = Math.floor(ms / 1000)
   if (seconds < 120) return `${seconds}s`

@@ -1,4 +1,4 @@
-/** One screen of `skedia top`: the dashboard's recording as lines of text. */
+/** Renders the dashboard's recording as one text screen for `skedia top`. */
 import {
   counted,
   duration,
@@ -19,7 +19,7 @@ import { renderTable } from './table.ts'
 
 const problemsMax = 3
 const labelWidth = 10
-/** Each bar stands for three times the latency of the one before it; the first for up to 3 ms. */
+/** Each bar represents three times the latency of the previous one; the first is up to 3 ms. */
 const bars = '▁▂▃▄▅▆▇█'
 
 /** At most `rows` lines of `columns` characters. Events fill the remaining rows. */
@@ -95,7 +95,7 @@ function latencySign({ traffic }: Frame): string {
   return bars.charAt(Math.min(bars.length - 1, Math.floor(Math.log(slowestMs) / Math.log(3))))
 }
 
-/** Apiservers and leases always; other processes when they are not ready. */
+/** Apiservers and Leases are always shown, other processes only if they are not ready. */
 function processLines({ processes, caches, leases, atMs }: Frame): readonly string[] {
   const shown = processes.filter(({ kind, state }) => kind === 'apiserver' || state !== 'ready')
   return table([

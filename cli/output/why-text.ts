@@ -1,4 +1,4 @@
-/** What `skedia why` prints. Pure. */
+/** Formats the output of `skedia why`. Pure. */
 import type { Explanation } from '../../scheduler/index.ts'
 import { renderTable } from './table.ts'
 
@@ -12,9 +12,9 @@ export interface WhyReport {
   /** The message of the PodScheduled condition. */
   readonly message: string | undefined
   readonly schedulerName: string | undefined
-  /** Undefined: the explanation comes from a dry run. */
+  /** Undefined if the explanation comes from a dry run. */
   readonly recordedAt: string | undefined
-  /** Undefined: no known profile has the pod's scheduler name. */
+  /** Undefined if no known profile has the pod's scheduler name. */
   readonly explanation: Explanation | undefined
 }
 

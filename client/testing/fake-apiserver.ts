@@ -1,7 +1,7 @@
 /**
- * A small API server in memory, for tests only: real HTTP through the simulated network, so that the client,
- * informers and controllers run unchanged above it. It knows resourceVersions, uids, conflicts, finalizers,
- * status subresources, generateName, merge patches and watches; it validates nothing.
+ * A small in-memory API server for tests. It serves HTTP on the simulated network, so the client, informers
+ * and controllers run unchanged. It implements resourceVersions, uids, conflicts, finalizers, status
+ * subresources, generateName, merge patches and watches, but no validation.
  *
  * Several servers on one `FakeCluster` are replicas of one control plane.
  */
@@ -109,7 +109,7 @@ export class FakeCluster {
     )
   }
 
-  /** Changes an object by a function of it. */
+  /** Replaces an object with the result of `change`. */
   change<T extends ApiObject>(
     kind: Kind<T>,
     namespace: string | undefined,
@@ -326,7 +326,7 @@ async function answer(
   return response
 }
 
-/** An APIGroupDiscoveryList of the kinds beyond the catalogue, each in a group of its own. */
+/** An APIGroupDiscoveryList of the custom kinds, each in its own group. */
 function discoveryOf(kinds: readonly Kind[]): unknown {
   const custom = kinds.filter((kind) => !catalog.includes(kind))
   return {

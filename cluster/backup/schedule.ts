@@ -20,7 +20,7 @@ export function scheduleBackups(managed: ManagedCluster): void {
   // The id keeps retention away from the files of other clusters in a shared directory.
   const prefix = `${directory}/${cluster.name}-${cluster.id}-`
   const pathAt = (wallMs: number) => `${prefix}${fileTimestamp(wallMs)}.tar`
-  // Files from a time when the clock was ahead neither delay nor displace new backups.
+  // Files with a future timestamp neither delay nor displace new backups.
   const existing = () =>
     files
       .list(directory)

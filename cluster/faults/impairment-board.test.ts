@@ -58,7 +58,7 @@ t.test('a partition deposes the leader in the minority, and outlasts its restart
   t.equal(leader.member?.status().revision, 3)
 })
 
-t.test('a cut has one direction, and lasts until the last impairment that names it ends', async (t) => {
+t.test('a cut is one-directional, and lasts until all impairments of that link have ended', async (t) => {
   const { board, leader, followers, writeMs, wait } = await impairable()
   const follower = defined(followers[0], 'follower')
   const revisionAfterWrite = async () => {

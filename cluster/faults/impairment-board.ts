@@ -29,7 +29,9 @@ const impairmentsMax = 64
 export class ImpairmentBoard {
   readonly #options: BoardOptions
   readonly #posted = new Map<number, Posted>()
-  /** By member, its last request: one at a time, so that an old list cannot overtake a new one. */
+  /**
+   * The last request to each member. Requests are serialized, so that an old list cannot overtake a new one.
+   */
   readonly #requests = new Map<string, Promise<void>>()
   readonly #repeats = new Map<string, Timer>()
   #lastId = 0

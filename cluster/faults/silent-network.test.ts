@@ -3,7 +3,7 @@ import type { FrameConnection, Network } from '../../platform/network.ts'
 import { FakeClock, settle } from '../testing/fakes.ts'
 import { createSilentNetwork } from './silent-network.ts'
 
-/** A connection whose other side is the test. */
+/** A connection whose remote end the test controls. */
 class FakeConnection implements FrameConnection {
   readonly peer = undefined
   readonly remote = { host: 'm2', port: 1 }
@@ -75,7 +75,7 @@ void t.test('healing closes a connection that lost a frame', async (t) => {
   t.match(seen, [/^closed: frames were lost/])
 })
 
-void t.test('healing leaves a connection alone that lost nothing', async (t) => {
+void t.test('healing keeps a connection that lost no frames', async (t) => {
   const { links, inner, connection, seen } = await linked()
   links.cut()
   links.heal()

@@ -7,7 +7,7 @@ import type { Clock } from '../../platform/clock.ts'
 import { type FrameConnection, formatAddress, type Network, NetworkError } from '../../platform/network.ts'
 import { Silence, silentGrpc, silentHttp } from './silent-calls.ts'
 
-/** A network together with the switch that cuts it. */
+/** A network with a switch that partitions it. */
 export interface SilentNetwork {
   readonly network: Network
   cut(): void

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { compareWithStored, figuresOf, isFlowing, type WriteRecord } from './write-record.ts'
 
-/** Writes every 20 ms from 0 on; `ackOf` says when each is acknowledged. */
+/** One write every 20 ms from time 0. `ackOf` returns the time of each acknowledgement. */
 function writes(count: number, ackOf: (sentMs: number) => number | undefined): readonly WriteRecord[] {
   return Array.from({ length: count }, (_, index) => {
     const sentMs = index * 20
@@ -25,7 +25,7 @@ void t.test('an acknowledgement in flight at the fault does not end the failover
   t.equal(figuresOf(records, 185).failoverMs, 365, 'the one sent at 180 arrived at 192, after the fault')
 })
 
-void t.test('without a disturbance the failover is as long as one write', async (t) => {
+void t.test('without a fault, the failover time is the latency of one write', async (t) => {
   t.ok(
     (figuresOf(
       writes(60, (sentMs) => sentMs + 2),

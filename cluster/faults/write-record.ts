@@ -2,7 +2,7 @@
  * Computes failover statistics from a probe's write records. Pure. Times are on the client's monotonic clock.
  */
 
-/** One write: when it was sent, and when its acknowledgement came, if it did. */
+/** The times at which one write was sent and, if it succeeded, acknowledged. */
 export interface WriteRecord {
   readonly sequence: number
   readonly sentMs: number
@@ -21,7 +21,7 @@ export interface StoredWrite {
 /** The measurements in `skedia kill leader --json`. */
 export interface FaultFigures {
   /**
-   * From the fault to the end of the longest time without an acknowledgement; undefined when none followed.
+   * The time from the fault to the end of the longest gap in acknowledgements. Undefined if none followed.
    */
   readonly failoverMs: number | undefined
   /** Writes that took longer than `slowMs` or were not acknowledged at all. */

@@ -54,7 +54,7 @@ async function world() {
     running = one
   })
   await sim.run(2_000)
-  if (running === undefined) throw new Error('the front did not start')
+  if (running === undefined) throw new Error('the load balancer did not start')
   const started: LoadBalancer = running
   const connect = async (): Promise<ByteConnection> => {
     let connection: ByteConnection | undefined

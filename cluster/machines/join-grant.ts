@@ -1,4 +1,7 @@
-/** What a control-plane machine gives to a machine that joins. A worker gets no key except its node's own. */
+/**
+ * Builds the settings and credentials that a joining machine receives. A worker gets only its own node's
+ * keys.
+ */
 import { defined } from '../../platform/assert.ts'
 import type { Files } from '../../platform/files.ts'
 import { planCertificates, rootCredentialFiles } from '../certificate-plan.ts'

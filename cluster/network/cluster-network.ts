@@ -33,7 +33,7 @@ export async function startClusterNetwork(
   const { network } = cluster
   if (network === undefined) return { kubeletEnv: {}, close: async () => {} }
   if (cluster.runtime.rootless) {
-    // There the bridge's address already stands for the host's loopback.
+    // In a rootless cluster, the bridge's address already maps to the host's loopback.
     const kubeletEnv = await proxyEnvironment(shell.env, network, async ({ port }) => port)
     if (options.isStandby) return { kubeletEnv, close: async () => {} }
     return { kubeletEnv, ...(await startRootlessNetwork(options, network, cluster.basePort)) }

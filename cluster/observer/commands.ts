@@ -1,4 +1,4 @@
-/** The dashboard's buttons, in terms of the supervisor's actions and impairments. */
+/** Maps the dashboard's commands to supervisor actions and impairments. */
 import type { FaultCommand } from '../../dashboard/index.ts'
 import type { MemberLink } from '../faults/impairment.ts'
 import type { ImpairmentBoard } from '../faults/impairment-board.ts'

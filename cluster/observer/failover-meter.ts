@@ -1,10 +1,10 @@
 /**
- * Measures each change of the leader as `skedia kill leader` does.
+ * Measures each leader change as `skedia kill leader` does.
  *
  *     old leader seen │ fault ✗ │ leader missed │ new term seen │ writes settled and read back → Failover
  *
- * The clock starts at the fault where the supervisor has injected one just before. Otherwise it starts at the
- * last acknowledgement before the longest silence. Times are monotonic.
+ * If the supervisor has just injected a fault, the failover starts at that fault. Otherwise it starts at the
+ * last acknowledgement before the longest gap. Times are monotonic.
  */
 import type { Failover } from '../../dashboard/index.ts'
 import type { Clock } from '../../platform/clock.ts'
@@ -84,7 +84,7 @@ export class FailoverMeter {
   }
 }
 
-/** A leader that has lost its links still looks like one for a while, but acknowledges nothing. */
+/** A partitioned leader keeps its role for a while, but acknowledges nothing. */
 function servedUntil(records: readonly WriteRecord[], lastSeenMs: number): number {
   const lastServed = records.findLastIndex(({ ackedMs = Infinity }) => ackedMs <= lastSeenMs)
   return Math.min(lastSeenMs, records[lastServed + 1]?.sentMs ?? Infinity)

@@ -6,7 +6,7 @@ import { type StoreClient, StoreError } from '../../store/client/index.ts'
 
 export const encodeKey = (key: string): Uint8Array => new TextEncoder().encode(key)
 
-/** Above every number that is used. */
+/** Greater than any sequence number in use. */
 export const numberMax = 999_999_999_999
 
 export class ScratchKeys {

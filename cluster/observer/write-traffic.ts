@@ -82,7 +82,7 @@ export class WriteTraffic {
     this.#unansweredSinceMs = undefined
   }
 
-  /** One call at a time. */
+  /** Must not be called concurrently. */
   async audit(signal: AbortSignal): Promise<void> {
     const startMs = this.#clock.monotonicMs()
     // Captured before the read, which need not include writes acknowledged later.

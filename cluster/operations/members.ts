@@ -78,7 +78,7 @@ export function resumeJoin(managed: ManagedCluster, name: string): void {
   })
 }
 
-/** Takes the member that `cluster.json` marks as joining from wherever it is to a voter. */
+/** Adds, starts and promotes the member that `cluster.json` marks as joining, skipping completed steps. */
 async function completeJoin(managed: ManagedCluster): Promise<void> {
   const { membership } = managed.cluster
   const name = membership?.joining

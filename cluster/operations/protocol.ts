@@ -1,4 +1,4 @@
-/** What a command and the supervisor exchange for an operation. */
+/** The request and response types of the supervisor's operations. */
 
 export interface OperationRequest {
   readonly operation:
@@ -19,7 +19,7 @@ export interface RecoveryPlan {
   readonly lastIndex: number
   /** Members that cannot be examined. Writes that only they stored are lost. */
   readonly unreachable: readonly string[]
-  /** Those of them that still have a data directory on this machine. */
+  /** The unreachable members that still have a data directory on this machine. */
   readonly withData: readonly string[]
 }
 

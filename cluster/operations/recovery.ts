@@ -1,7 +1,7 @@
 /**
  * Rebuilds the store from one surviving member after a majority is lost. The survivor is forced into a
- * cluster of its own, which commits its whole log. A snapshot of that founds a new store with a new cluster
- * id, which locks out old members, and with higher revisions, which makes every watcher list again.
+ * cluster of its own, which commits its whole log. Its snapshot bootstraps a new store with a new cluster id,
+ * which locks out old members, and with higher revisions, which makes every watcher list again.
  */
 import type { DiskFile } from '../../platform/disk.ts'
 import { saveSnapshot, sourceOf } from '../backup/backup.ts'

@@ -1,4 +1,6 @@
-/** Who ran `sudo`, which directories root may trust then, and how to write a sudo command that works. */
+/**
+ * Identifies the user behind `sudo`, checks which directories root can trust, and builds sudo command lines.
+ */
 import type { Files } from '../../platform/files.ts'
 import type { UserIds } from '../../platform/node/user-files.ts'
 import { CliError } from '../cli-error.ts'

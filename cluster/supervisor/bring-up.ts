@@ -312,7 +312,7 @@ function networkDetail(cluster: ClusterFile): string {
   return `${network.bridge} ${network.nodeCidr}, pods ${network.podCidr}`
 }
 
-/** Numbers the steps and times each from the end of the one before. */
+/** Numbers the steps, and measures each one from the end of the previous one. */
 export class StepCounter {
   readonly #options: BringUpOptions
   readonly #total: number

@@ -76,7 +76,7 @@ function statusOf(observations: readonly Observation[]) {
   })
 }
 
-void t.test('three members, one leader: one more may be lost', async (t) => {
+void t.test('three of three members tolerate one failure', async (t) => {
   const status = statusOf([
     member('m1', { role: 'follower', leaderId: 'm2', applied: 8 }),
     member('m2', { role: 'leader', leaderId: 'm2' }),
@@ -89,7 +89,7 @@ void t.test('three members, one leader: one more may be lost', async (t) => {
   t.match(renderStatus(status, ''), /m2 leads term 2 · 3 of 3 members up · can lose 1 more member/)
 })
 
-void t.test('two of three: a quorum that tolerates no more', async (t) => {
+void t.test('two of three members are a quorum that tolerates no failure', async (t) => {
   const status = statusOf([
     member('m1', {}),
     member('m2', { role: 'leader', leaderId: 'm2' }),

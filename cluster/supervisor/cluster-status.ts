@@ -76,7 +76,7 @@ export function clusterStatus(input: {
   /** Set if the store is an external etcd. */
   readonly etcd?: readonly EtcdEndpointView[] | undefined
   readonly impairments?: readonly ActiveImpairment[]
-  /** Found by other means than the observations. */
+  /** Problems that do not come from the observations. */
   readonly problems?: readonly Problem[]
   readonly machines?: readonly MachineRow[] | undefined
   readonly nowMs: number
@@ -127,7 +127,9 @@ function ownHealth(input: {
   }
 }
 
-/** An etcd has a quorum when a majority of its endpoints follow the same leader, which is one of them. */
+/**
+ * An etcd has a quorum if a majority of its endpoints follow the same leader, and that leader is among them.
+ */
 function etcdHealth(views: readonly EtcdEndpointView[]): StoreHealth {
   let leader: EtcdEndpointView | undefined
   for (const view of views)

@@ -1,5 +1,6 @@
 /**
- * The supervisor's port: JSON over HTTP on loopback, open to whoever can read `run/supervisor.json`.
+ * The supervisor's control port: JSON over HTTP on loopback, authenticated by the token in
+ * `run/supervisor.json`.
  *
  *     GET  /status                      → ClusterStatus
  *     POST /act   {action, target}      → Acted

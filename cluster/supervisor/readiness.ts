@@ -112,7 +112,7 @@ function stagesOf(options: ReadinessOptions, api: HttpClient): readonly Stage[] 
       reached: async (all) => {
         // With several machines, the leaders can be elsewhere.
         const leaders = options.cluster.machine ? whenReady(all, 'ready') : leadersOf(all, managers)
-        // No pod is admitted before a controller has made this account.
+        // Pods are rejected until a controller has created this ServiceAccount.
         const account =
           leaders && (await readApi(options, api, '/api/v1/namespaces/default/serviceaccounts/default'))
         return account === undefined ? undefined : leaders

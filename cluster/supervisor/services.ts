@@ -1,5 +1,5 @@
 /**
- * What the supervisor process serves besides running its children, and the order in which everything stops.
+ * Starts the supervisor's own services, and stops the cluster in the right order.
  */
 import type { Component } from '../../platform/platform.ts'
 import { stopPods } from '../network/node-cleanup.ts'

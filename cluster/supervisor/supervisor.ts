@@ -141,7 +141,7 @@ export class Supervisor {
     this.#record()
   }
 
-  /** Stops one process gracefully: a leader hands over first. */
+  /** Stops one process gracefully. A leader transfers leadership first. */
   async stopProcess(name: string): Promise<void> {
     this.#cut.delete(name)
     await this.#process(name).stop(stopGraceMs)
@@ -226,7 +226,7 @@ export class Supervisor {
     })
   }
 
-  /** Does `action` to `target` (a process's name, or `leader`). @throws CliError */
+  /** Applies `action` to `target`, a process name or `leader`. @throws CliError */
   async act(action: Action, target: string): Promise<Acted> {
     const status = target === 'leader' || /^m\d/.test(target) ? await this.status() : undefined
     const name = target === 'leader' ? this.#leaderOf(status, action) : target

@@ -10,7 +10,7 @@ import {
 } from '../../platform/processes.ts'
 import type { Shell } from '../shell.ts'
 
-/** A clock that `advance` moves; timers fire in the order of their time. */
+/** A clock that only `advance` moves. Timers fire in deadline order. */
 export class FakeClock implements Clock {
   #nowMs = 1000
   #timers: { atMs: number; callback: () => void }[] = []
@@ -64,7 +64,7 @@ export interface FakeChild {
   end(exit: Partial<ProcessExit>): void
 }
 
-/** Processes that only exist in a list. SIGKILL and SIGTERM end them, unless `ignoresTerm`. */
+/** Fake processes, which exit on SIGKILL, and on SIGTERM unless `ignoresTerm` is set. */
 export class FakeProcesses implements Processes {
   readonly pid = 1
   readonly children: FakeChild[] = []

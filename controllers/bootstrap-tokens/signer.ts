@@ -1,7 +1,7 @@
 /**
- * Bootstrap signer: signs the kubeconfig in ConfigMap `cluster-info` (kube-public) with each bootstrap token,
- * so that a node which knows a token can trust the address and the CA in it without any certificate.
- * Source: Kubernetes pkg/controller/bootstrap/bootstrapsigner.go; RFC 7515 appendix F (detached content).
+ * The bootstrap signer. It signs the kubeconfig in the ConfigMap `kube-public/cluster-info` with each
+ * bootstrap token, so that a joining node can verify the API address and CA with only its token. Source:
+ * Kubernetes pkg/controller/bootstrap/bootstrapsigner.go; RFC 7515 appendix F (detached content).
  */
 import { configMaps } from '../../api/core/config-map.ts'
 import { deepEqual } from '../../api/meta/json.ts'

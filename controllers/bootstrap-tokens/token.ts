@@ -17,7 +17,7 @@ export function tokenInformer(context: ControllerContext): Informer<Secret> {
   return context.informer(secrets, { namespace: tokenNamespace, fieldSelector: `type=${tokenType}` })
 }
 
-/** A value of the Secret as text; '' where there is none. */
+/** Decodes a value of the Secret. Returns '' if it is missing. */
 function textAt({ data }: Secret, key: string): string {
   return Buffer.from(data?.[key] ?? '', 'base64').toString('utf8')
 }

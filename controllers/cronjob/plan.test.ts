@@ -96,7 +96,7 @@ t.test('a run that is later than its starting deadline is missed', (t) => {
   t.end()
 })
 
-t.test('Forbid waits for the Job that runs, Replace deletes it, Allow does neither', (t) => {
+t.test('Forbid waits for the running Job, Replace deletes it, and Allow does neither', (t) => {
   const running = (concurrencyPolicy: string) =>
     plan(cronJobOf({ concurrencyPolicy }, { active: [activeJob] }), minuteMs, [jobOf('cj-1')])
   t.equal(running('Forbid').run, undefined)
@@ -154,7 +154,7 @@ t.test('whenever syncs happen, each scheduled time runs at most once, and the la
       for (const delayMs of delays) {
         nowMs += delayMs
         const { run, requeueAfterMs } = plan(cronJob, nowMs)
-        if (requeueAfterMs === undefined || requeueAfterMs <= 0) throw new Error('no next look')
+        if (requeueAfterMs === undefined || requeueAfterMs <= 0) throw new Error('no requeue')
         if (!run) continue
         if (made.has(run.scheduledMs) || run.scheduledMs > epochMs + nowMs) throw new Error('twice, or early')
         made.add(run.scheduledMs)

@@ -207,7 +207,7 @@ function completedAt({ status }: Job): string | undefined {
   return status?.completionTime ?? findCondition(status?.conditions, 'Complete')?.lastTransitionTime
 }
 
-/** The oldest ended Jobs beyond each of the two limits. */
+/** The oldest finished Jobs beyond each of the two history limits. */
 function outdated({ cronJob, jobs }: ObservedCronJob): readonly Job[] {
   const { successfulJobsHistoryLimit: good, failedJobsHistoryLimit: bad } = cronJob.spec ?? {}
   const startOf = ({ status }: Job) => parseTime(status?.startTime) ?? Number.POSITIVE_INFINITY

@@ -46,7 +46,7 @@ t.test('node name, labels and taints decide placement, and NoSchedule keeps an e
   t.end()
 })
 
-t.test('a pod is sent to its node by affinity and carries the hash of its revision', (t) => {
+t.test('a pod targets its node by affinity and carries its revision hash', (t) => {
   const pod = daemonPod(setOf(), { nodeName: 'n7', hash: 'h1' })
   t.equal(targetNode(pod), 'n7')
   t.equal(pod.metadata.labels?.['controller-revision-hash'], 'h1')
@@ -104,7 +104,7 @@ class Model {
       )
       if (!isChanged && !isMoving) return
     }
-    throw new Error('no end after 100 rounds')
+    throw new Error('not converged after 100 rounds')
   }
 
   available(): number {

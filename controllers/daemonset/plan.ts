@@ -33,7 +33,7 @@ export interface DaemonSetPlan {
   /** The nodes that need a new pod. */
   readonly create: readonly string[]
   readonly delete: readonly Pod[]
-  /** Failed pods among them, and the nodes on which they failed. */
+  /** The failed pods to delete, and their nodes. */
   readonly failed: readonly { readonly pod: Pod; readonly nodeName: string }[]
   readonly status: DaemonSetStatus
 }
@@ -113,7 +113,7 @@ function manageNode(observed: ObservedDaemonSet, view: NodeView): NodePlan {
   return { create, delete: [...replaceable, ...surplus], failed }
 }
 
-/** All but the oldest; while a surge is allowed, all but the oldest of each of the two revisions. */
+/** The duplicates: all but the oldest pod or, during a surge, all but the oldest of each revision. */
 function surplusOf(observed: ObservedDaemonSet, running: readonly Pod[]): readonly Pod[] {
   if (limitsOf(observed, 1).maxSurge === 0) return running.slice(1)
   const isNew = (pod: Pod) => isUpdated(pod, observed.hash)
@@ -132,7 +132,7 @@ function isAvailable({ set, nowMs }: ObservedDaemonSet, pod: Pod): boolean {
 }
 
 /**
- * maxSurge and maxUnavailable over `desired` nodes, both rounded up; unavailable is 1 when both come to 0.
+ * Resolves maxSurge and maxUnavailable for `desired` nodes, rounding up. If both are 0, maxUnavailable is 1.
  */
 function limitsOf({ set }: ObservedDaemonSet, desired: number): { maxSurge: number; maxUnavailable: number } {
   const { maxSurge = 0, maxUnavailable = 1 } = set.spec?.updateStrategy?.rollingUpdate ?? {}

@@ -148,7 +148,7 @@ export class DeploymentModel {
     })
   }
 
-  /** One round of both controllers, then every pod that can becomes ready. */
+  /** Syncs both controllers once, then marks every startable pod as ready. */
   step(): boolean {
     const isChanged = this.planOnce()
     const before = JSON.stringify(this.replicaSets)

@@ -172,7 +172,7 @@ export function replicaAnnotations(deployment: Deployment): Record<string, strin
   }
 }
 
-/** A number that an annotation holds; undefined where there is none. */
+/** Parses a numeric annotation. Undefined if it is missing. */
 export function annotatedNumber(set: ReplicaSet, annotation: string): number | undefined {
   const text = set.metadata.annotations?.[annotation]
   return text !== undefined && /^-?\d+$/.test(text) ? Number(text) : undefined

@@ -69,7 +69,7 @@ export function syncCurrentSet(draft: Draft): boolean {
   return true
 }
 
-/** Plans the new set of a Deployment that has none. */
+/** Plans the new ReplicaSet of a Deployment that has none. */
 export function createCurrentSet(draft: Draft): void {
   const { deployment } = draft
   const empty = newReplicaSet(draft, 0)
@@ -122,7 +122,7 @@ function inheritedAnnotations(deployment: Deployment): Record<string, string> {
   return Object.fromEntries(all.filter(([key]) => !ownAnnotations.has(key)))
 }
 
-/** The same map when nothing changes. */
+/** Returns the same map if nothing changes. */
 function currentAnnotations(
   deployment: Deployment,
   current: ReplicaSet,

@@ -64,7 +64,7 @@ export function notePause(draft: Draft): void {
   })
 }
 
-/** Counts and availability, from the sets as they were observed (their own status lags their size). */
+/** Computes counts and availability from the observed ReplicaSets, whose status lags their spec. */
 export function countedStatus(draft: Draft): DeploymentStatus {
   const { deployment, current } = draft
   const sets = allSets(draft)

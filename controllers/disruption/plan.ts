@@ -24,7 +24,7 @@ export interface ObservedBudget {
   readonly budget: PodDisruptionBudget
   /** The pods that it selects. */
   readonly pods: readonly Pod[]
-  /** The scale of the workload behind a pod's controller; undefined when it has none that can be scaled. */
+  /** Returns the scale of the workload that controls a pod, or undefined if it has none. */
   readonly scaleOf: (pod: Pod) => OwnerScale | undefined
   readonly nowMs: number
 }

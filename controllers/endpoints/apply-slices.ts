@@ -4,7 +4,7 @@ import type { ControllerContext } from '../framework/controller.ts'
 import { createOnce, ignoreNotFound } from '../framework/errors.ts'
 import type { SlicePlan } from './slices.ts'
 
-/** New slices first, so that no endpoint is missing in between. @throws ApiError, NetworkError */
+/** Creates new slices first, so that no endpoint is ever missing. @throws ApiError, NetworkError */
 export async function applySlicePlan(
   { client }: ControllerContext,
   {

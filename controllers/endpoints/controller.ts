@@ -88,7 +88,7 @@ function watchBackends(context: ControllerContext, queue: WorkQueue): void {
   })
 }
 
-/** Endpoints name their node's zone, and hints follow the zones' shares of CPU. */
+/** Endpoints carry their node's zone, and hints depend on each zone's share of CPU. */
 function watchZones(context: ControllerContext, queue: WorkQueue): void {
   const enqueue = (isSelected: (service: Service) => boolean) => {
     for (const service of context.informer(services).list())

@@ -68,7 +68,7 @@ export function planMirror({ endpoints, service, slices }: ObservedEndpoints): S
   }
 }
 
-/** The subset's addresses of one family; none, or one group. */
+/** Returns the subset's addresses of one family, as at most one group. */
 function groupOf(subset: EndpointSubset, type: AddressType): readonly EndpointGroup[] {
   const ready = (subset.addresses ?? []).map((address) => endpointOf(address, true))
   const unready = (subset.notReadyAddresses ?? []).map((address) => endpointOf(address, false))

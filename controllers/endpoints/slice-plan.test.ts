@@ -126,12 +126,12 @@ t.test('slices contain exactly the pods, at most 100 each, and converge in one s
         slices = apply(slices, pods).slices
         const expected = pods.map(({ status }) => status?.podIP ?? '').toSorted()
         if (JSON.stringify(addresses(slices)) !== JSON.stringify(expected))
-          throw new Error('other addresses than pods')
+          throw new Error("the addresses differ from the pods'")
         if (slices.some(({ endpoints }) => endpoints.length > endpointsPerSliceMax))
           throw new Error('a slice too large')
         const names = slices.map(({ metadata }) => metadata.name)
-        if (new Set(names).size !== names.length) throw new Error('a name twice')
-        if (apply(slices, pods).writes !== 0) throw new Error('a second look writes')
+        if (new Set(names).size !== names.length) throw new Error('a duplicate name')
+        if (apply(slices, pods).writes !== 0) throw new Error('a second sync writes')
       }
     }),
     { numRuns: runs(60) },

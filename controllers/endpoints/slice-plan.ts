@@ -1,4 +1,6 @@
-/** EndpointSlices of a Service: the pods that it selects, by family of addresses and by ports. Pure. */
+/**
+ * Plans a Service's EndpointSlices from the pods that it selects, grouped by address family and ports. Pure.
+ */
 import { services } from '../../api/core/service.ts'
 import { serviceNameLabel } from '../../api/meta/labels.ts'
 import { ownerReferenceFor } from '../../api/meta/owner.ts'

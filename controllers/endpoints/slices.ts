@@ -92,7 +92,7 @@ interface Content {
   readonly endpoints: readonly Endpoint[]
 }
 
-/** Which endpoints go into which slice. Slices that would be empty are not kept, unless all are. */
+/** Assigns endpoints to slices. Empty slices are dropped, unless all are empty. */
 function distribute(
   group: EndpointGroup,
   slices: readonly EndpointSlice[],

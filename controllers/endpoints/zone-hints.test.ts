@@ -9,7 +9,7 @@ const service: Service = {
   metadata: persistedMeta({ annotations: { 'service.kubernetes.io/topology-mode': 'Auto' } }),
 }
 
-/** A letter is the zone of one node or endpoint, `-` is none. */
+/** Each letter is the zone of one node or endpoint, and `-` means no zone. */
 function hints(zonesOf: { nodes: string; endpoints: string }): string {
   const nodes = zonesOf.nodes.split('').map(
     (zone): Node => ({

@@ -71,9 +71,7 @@ function proportionalZones(
   return zones
 }
 
-/**
- * How many endpoints each zone needs at least; undefined when there are too few, or a node lacks zone or CPU.
- */
+/** The minimum endpoints per zone. Undefined if there are too few endpoints, or a node has no zone or CPU. */
 function quotasOf(
   ready: readonly Endpoint[],
   nodes: readonly Node[],

@@ -29,7 +29,7 @@ export function addOwnerIndexes<T extends ApiObject>(informer: Informer<T>): voi
   )
 }
 
-/** What `owner` controls, and the orphans of its namespace. */
+/** Returns the objects that `owner` controls, and the orphans in its namespace. */
 export function candidatesFor<T extends ApiObject>(
   informer: Informer<T>,
   owner: Persisted<ApiObject>,

@@ -1,4 +1,4 @@
-/** Builds the context of one term of leadership, and runs its queues and loops. */
+/** Builds the controllers' context for one leadership term, and runs its queues and loops. */
 import { ApiError, isAlreadyExists, isConflict, isNotFound } from '../../api/meta/status.ts'
 import { createEventRecorder, createInformers, type EventRecorder, WorkQueue } from '../../client/index.ts'
 import { messageOf } from '../../platform/assert.ts'

@@ -89,7 +89,7 @@ export interface ControllerContext {
 
 /** An entry in `catalog.ts`. */
 export interface Controller {
-  /** Upstream's name, as `--controllers` takes it. */
+  /** The upstream name, as used in `--controllers`. */
   readonly name: string
   readonly start: (context: ControllerContext) => void
 }

@@ -86,8 +86,8 @@ export function hashOfRevision(revision: Unsaved<ControllerRevision>): string {
 }
 
 /**
- * StatefulSets count the collisions from 0 and hash the bytes; DaemonSets have a hash and a label of their
- * own.
+ * StatefulSets hash the serialized bytes and count collisions from 0. DaemonSets use a different hash and
+ * label.
  */
 function newRevision<O extends ApiObject>(
   options: HistoryOptions<O>,
@@ -136,7 +136,7 @@ export async function syncHistory(
   }
 }
 
-/** Deletes the oldest revisions beyond `limit` that no pod carries and that are not current. */
+/** Deletes the oldest revisions beyond `limit`, except the current one and those that a pod uses. */
 export async function cleanHistory(
   client: ApiClient,
   options: {

@@ -144,7 +144,7 @@ t.test('custom resources can be owners and dependents, even if their CRD is crea
   world.cluster.remove(widgets, 'default', 'w')
   await world.until(() => names(world).length + world.cluster.all(widgets).length === 0, 'all to go')
   put(world, 'orphan', [owner])
-  await world.until(() => names(world).length === 0, 'what came after its owner had gone')
+  await world.until(() => names(world).length === 0, 'the dependent created after its owner was deleted')
 })
 
 t.test('an ownership cycle does not block foreground deletion', async (t) => {
@@ -153,7 +153,7 @@ t.test('an ownership cycle does not block foreground deletion', async (t) => {
   put(world, 'b', [reference('a', { block: true })])
   await world.base.world.run(1000)
   remove(world, 'a', 'Foreground')
-  await world.until(() => names(world).length === 0, 'the circle to go', 120_000)
+  await world.until(() => names(world).length === 0, 'the cycle to be deleted', 120_000)
   t.pass('gone')
 })
 
@@ -195,7 +195,7 @@ for (const seed of [41n, 42n, 43n, 44n, 45n]) {
         if (deletionTimestamp !== undefined) return false
         return ownerReferences.every((owner) => find(world, owner.name)?.metadata.uid === owner.uid)
       })
-    await world.until(isSettled, 'every reference to be to a living owner', 120_000)
+    await world.until(isSettled, 'every reference to point to an existing owner', 120_000)
     await world.base.world.run(2000)
     t.ok(isSettled())
     t.same(violations, [])

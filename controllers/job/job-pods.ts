@@ -20,7 +20,7 @@ export function isIndexed(job: Job): boolean {
   return job.spec?.completionMode === 'Indexed'
 }
 
-/** The completion index that a pod works on; undefined when it has none. */
+/** The pod's completion index, or undefined if it has none. */
 export function indexOf(pod: Pod): number | undefined {
   const text = pod.metadata.annotations?.[indexAnnotation]
   return text !== undefined && /^\d+$/.test(text) ? Number(text) : undefined

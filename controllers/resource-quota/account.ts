@@ -42,7 +42,7 @@ function usedBy(quota: ResourceQuota, objects: Iterable<QuotaObject>, nowMs: num
 
 export interface AccountPlan {
   readonly status: ResourceQuotaStatus
-  /** To be handed to `settle` once the status is written. */
+  /** Pass this to `settle` once the status is written. */
   readonly credit: Resources
   /** More is charged than exists, so a recount may be needed. */
   readonly isOpen: boolean

@@ -27,7 +27,7 @@ t.test('the status tracks creations and deletions, and an unused charge is refun
   await world.until(() => used()['pods'] === '2', 'the first count')
   t.same(used(), { pods: '2', configmaps: '0', 'count/widgets.example.com': '0' })
   cluster.remove(pods, 'default', 'a')
-  await world.until(() => used()['pods'] === '1', 'a pod less', 2000)
+  await world.until(() => used()['pods'] === '1', 'one pod fewer', 2000)
   cluster.change(resourceQuotas, 'default', 'q', (known) => ({
     ...known,
     status: { ...known.status, used: { ...known.status?.used, configmaps: '1' } },

@@ -34,7 +34,7 @@ function isNeeded(range: ServiceCIDR, ranges: readonly ServiceCIDR[], all: reado
     )
 }
 
-/** The condition Ready. Pure. */
+/** Computes the Ready condition. Pure. */
 function readiness({ metadata }: ServiceCIDR): Condition {
   const base = { type: 'Ready', lastTransitionTime: '', observedGeneration: metadata.generation }
   if (metadata.deletionTimestamp !== undefined) {

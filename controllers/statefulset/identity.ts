@@ -25,7 +25,7 @@ export function podName(set: StatefulSet, ordinal: number): string {
   return `${set.metadata.name}-${ordinal}`
 }
 
-/** The ordinal in a pod's name; undefined when the name is not one of this set's. */
+/** Parses the ordinal from a pod's name. Undefined if the name does not belong to this StatefulSet. */
 export function ordinalOf(set: StatefulSet, pod: Pod): number | undefined {
   const prefix = `${set.metadata.name}-`
   const name = pod.metadata.name
@@ -44,7 +44,7 @@ export interface Revision {
   readonly template: PodTemplateSpec | undefined
 }
 
-/** The pod of an ordinal, made from a revision's template. */
+/** Builds the pod for an ordinal from a revision's template. */
 export function statefulPod(set: StatefulSet, ordinal: number, revision: Revision): Unsaved<Pod> {
   const name = podName(set, ordinal)
   const pod = podFromTemplate(revision.template, set, statefulSets)

@@ -82,7 +82,7 @@ class Model {
       quiet = this.step() ? 0 : quiet + 1
       if (quiet > 3) return
     }
-    throw new Error('no end after 300 rounds')
+    throw new Error('not converged after 300 rounds')
   }
 
   names(): readonly string[] {
@@ -196,7 +196,7 @@ t.test(
   },
 )
 
-t.test('OnDelete changes nothing by itself', (t) => {
+t.test('OnDelete replaces no pod automatically', (t) => {
   const model = new Model(setOf({ updateStrategy: { type: 'OnDelete' } }))
   model.settle()
   model.update = revision('r2')

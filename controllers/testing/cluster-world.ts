@@ -113,7 +113,9 @@ export class ClusterWorld {
     return this.base.until(condition, what, timeoutMs)
   }
 
-  /** Scheduler and kubelets: every 50 ms pods move on by one step; Leases are renewed each second. */
+  /**
+   * Acts as the scheduler and kubelets: advances pods one step every 50 ms, and renews Leases every second.
+   */
   #beat(): void {
     const { loop } = this.base.world
     let turn = 0

@@ -72,7 +72,7 @@ export function podOf(options: PodOptions): Pod {
   }
 }
 
-/** A Deployment as the server serves it: defaults filled in. */
+/** A Deployment with the server's defaults applied. */
 export function deploymentOf(
   name: string,
   spec: Partial<DeploymentSpec> & { readonly image?: string } = {},

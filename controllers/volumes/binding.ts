@@ -16,7 +16,7 @@ export interface VolumePhase {
   readonly message?: string | undefined
 }
 
-/** Writes the volume's phase where it differs. */
+/** Updates the PV's phase if it differs. */
 export async function setVolumePhase(
   context: ControllerContext,
   volume: PersistentVolume,
@@ -30,7 +30,7 @@ export async function setVolumePhase(
   return await context.client.resource(persistentVolumes).updateStatus({ ...volume, status }, { signal })
 }
 
-/** Writes the claim's status where it differs. */
+/** Updates the PVC's status if it differs. */
 export async function setClaimStatus(
   context: ControllerContext,
   claim: PersistentVolumeClaim,

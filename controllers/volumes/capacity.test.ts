@@ -75,7 +75,7 @@ t.test('capacity is published per zone, refreshed, and deleted with its StorageC
   await world.until(() => Object.keys(published()).length === 2, 'both zones to be published')
   t.same(published(), { a: '5Gi', b: '0' })
   freeInA = 2 * gibibyte
-  await world.until(() => published()['a'] === '2Gi', 'the next look')
+  await world.until(() => published()['a'] === '2Gi', 'the next poll')
   world.cluster.remove(storageClasses, undefined, 'disks')
   await world.until(() => Object.keys(published()).length === 0, 'the capacities to go')
 })

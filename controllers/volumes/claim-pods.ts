@@ -15,7 +15,7 @@ export function addClaimIndex(pods: Informer<Pod>): void {
   pods.addIndex(claimIndex, claimKeysOf)
 }
 
-/** The pods that name the claim of this key. */
+/** Returns the pods that refer to the PVC with this key. */
 export function podsUsing(pods: Informer<Pod>, claimKey: string): readonly Pod[] {
   return pods.byIndex(claimIndex, claimKey)
 }

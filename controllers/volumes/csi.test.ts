@@ -145,11 +145,11 @@ t.test('a CSI volume is provisioned, attached, detached and deleted', async (t) 
     },
   ])
   const hangingOn = () => world.cluster.get(nodes, undefined, 'n1')?.status?.volumesAttached
-  await world.until(() => hangingOn() !== undefined, 'the node to tell of it')
+  await world.until(() => hangingOn() !== undefined, 'the Node to list the volume')
   t.same(hangingOn(), [{ name: `kubernetes.io/csi/${driver}^disk-1`, devicePath: '' }])
   world.cluster.remove(pods, 'default', 'user')
   await world.until(() => requested().length === 0, 'the volume to be detached')
-  await world.until(() => hangingOn() === undefined, 'the node to be rid of it')
+  await world.until(() => hangingOn() === undefined, 'the Node to stop listing the volume')
   world.cluster.remove(persistentVolumeClaims, 'default', 'c')
   await world.until(() => world.cluster.all(persistentVolumes).length === 0, 'the volume to go')
   t.same(

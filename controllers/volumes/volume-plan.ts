@@ -26,7 +26,7 @@ export type VolumePlan =
   | { readonly type: 'sync-claim' }
   /** The volume modes differ. Both objects get an event. */
   | { readonly type: 'mismatch' }
-  /** The claim got another volume. */
+  /** The PVC is bound to another PV. */
   | { readonly type: 'unbind' }
   | { readonly type: 'reclaim' }
 

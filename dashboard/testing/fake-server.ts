@@ -1,4 +1,4 @@
-/** Serves the built page with a made-up history, and notes the commands that the page sends. */
+/** Serves the built page with a fixture history, and records the commands that the page sends. */
 import type { HttpRequest } from '../../platform/network.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import { readAllText } from '../../platform/read-all.ts'

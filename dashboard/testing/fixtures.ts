@@ -10,7 +10,7 @@ export const hello: Hello = {
   runtime: 'fake',
 }
 
-/** The ticks at which `frameAt` has m1 killed and m2 elected. */
+/** The ticks at which `frameAt` shows m1 killed and m2 elected. */
 export const killedTick = 100
 const electedTick = 102
 

@@ -1,4 +1,4 @@
-// A small operator with six typical bugs, each behind a switch. None of them shows without a fault.
+// A small operator with six typical bugs, each behind a switch. Each needs a fault to appear.
 //
 // A Database gets a pod that initializes it, a volume claim, a Secret and a Service. The claim has no owner
 // reference: a finalizer deletes it.

@@ -114,7 +114,7 @@ const wrong: Readonly<Record<string, readonly [Script | History, RegExp]>> = {
     })),
     /watches: .* replaced nothing/,
   ],
-  'a watch compacted by nobody': [
+  'a watch that reports a compaction that never happened': [
     watched(() => [], { error: { code: 'compacted', atMs: 50 } }),
     /watches: .* ended as compacted/,
   ],

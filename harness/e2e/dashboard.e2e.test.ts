@@ -76,7 +76,7 @@ void t.test('an unschedulable pod shows the reason', { timeout }, async (t) => {
   t.same(problems, [])
 })
 
-void t.test('a bug report has states and logs, and no secret', { timeout }, async (t) => {
+void t.test('a bug report has status and logs, but no secrets', { timeout }, async (t) => {
   const archive = `${cluster.dir}/run/report.tar.gz`
   await cluster.mustSkedia('export', archive)
   const { stdout: text } = await cluster.run('tar', ['-xzOf', archive])

@@ -113,7 +113,9 @@ async function aClusterOnIt(etcd: StoreCluster, files: TlsFiles): Promise<void> 
     t.not(after.leader, before.leader)
     await restart(etcd, victim)
     const last = 'DELETED e2e-1'
-    await cluster.waitFor(`the watch to hear ${last}`, 60_000, () => Promise.resolve(received.includes(last)))
+    await cluster.waitFor(`the watch to receive ${last}`, 60_000, () =>
+      Promise.resolve(received.includes(last)),
+    )
     watching.kill('SIGTERM')
     t.same(
       received,

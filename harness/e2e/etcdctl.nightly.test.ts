@@ -206,7 +206,7 @@ if (etcdctlPath === undefined) {
       await ctl.must(['endpoint', 'status', '-w=table']),
       /\| +ENDPOINT +\| +ID +\| VERSION \| DB SIZE \|/,
     )
-    // Each member hashes what it has applied: one may be a moment behind.
+    // Each member hashes what it has applied, and one may lag briefly.
     await until('all to have the same hash', async () => {
       const lines = (await ctl.must(['endpoint', 'hashkv'])).split('\n')
       const hashes = new Set(lines.map((line) => line.split(', ')[1]))
@@ -261,7 +261,7 @@ if (etcdctlPath === undefined) {
     // A member lists what it has applied, and may lag briefly.
     const listed = (line: string, isListed = true) =>
       until(
-        `${line} to be${isListed ? '' : ' no more'} in the list`,
+        `${line} to be ${isListed ? 'listed' : 'unlisted'}`,
         async () => (await ctl.must(['member', 'list'])).includes(line) === isListed,
       )
     await listed(`${id}, unstarted, , ${store.peerUrl(3)}, , true`)
@@ -349,7 +349,7 @@ if (etcdctlPath === undefined) {
     await store.stop(index, 'SIGKILL')
     const rest = urls.filter((each) => each !== url)
     await until(
-      'writes to go on',
+      'writes to resume',
       async () => (await ctl.run(['put', 'after', 'the death'], { endpoints: rest })).code === 0,
     )
     t.match((await ctl.run(['endpoint', 'health'])).stderr, new RegExp(`${url} is unhealthy`))

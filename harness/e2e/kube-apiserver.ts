@@ -190,7 +190,7 @@ export class KubeApiserver {
     }
   }
 
-  /** What kubectl prints. @throws when it does not exit with 0 */
+  /** Returns kubectl's output. @throws if kubectl fails */
   kubectl(args: readonly string[], input = ''): Promise<string> {
     return new Promise((resolve, reject) => {
       const options = { env: this.#env, timeout: commandTimeoutMs, maxBuffer: 64 * 1024 * 1024 }

@@ -1,4 +1,4 @@
-/** Three control-plane machines and a worker survive the loss of the first. The nightly test does more. */
+/** Three control-plane machines and a worker survive the loss of the first machine. */
 import t from 'tap'
 import { readdirSync } from 'node:fs'
 import { skip } from '../../platform/testing/skip.ts'

@@ -143,7 +143,10 @@ function tests(kube: KubeApiserver): void {
     }
     t.equal((await kube.request('POST', path, event)).status, 201)
     t.equal((await kube.request('GET', `${path}/passing`)).status, 200)
-    await until('the event to go', async () => (await kube.request('GET', `${path}/passing`)).status === 404)
+    await until(
+      'the event to expire',
+      async () => (await kube.request('GET', `${path}/passing`)).status === 404,
+    )
   })
 
   void t.test('a watch receives each event once across two leader kills', async (t) => {
@@ -171,7 +174,7 @@ function tests(kube: KubeApiserver): void {
       await store.untilListening(killed)
       await until('a leader', async () => (await store.metrics('etcd_server_is_leader', 3)).includes(1))
     }
-    await until('the watch to hear the last', () => received.includes(expected.at(-1) ?? ''))
+    await until('the watch to receive the last event', () => received.includes(expected.at(-1) ?? ''))
     t.same(received, expected)
     t.match(await kube.kubectl(['get', '--raw', '/readyz?verbose']), /\[\+\]etcd ok/)
   })

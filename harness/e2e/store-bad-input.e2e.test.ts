@@ -83,7 +83,7 @@ const noises: readonly (readonly [what: string, noise: Uint8Array])[] = [
   ['a header of a megabyte', Buffer.from(`GET / HTTP/1.1\r\nHost: ${'x'.repeat(1_000_000)}\r\n\r\n`)],
   ['an HTTP/2 frame of 16 MiB', Buffer.concat([preface, frame(0xffffff, 0, 1, randomBytes(65_536))])],
   [
-    'HTTP/2 headers that are none',
+    'malformed HTTP/2 headers',
     Buffer.concat([preface, frame(64, 4, 0, new Uint8Array(64)), frame(64, 1, 1, randomBytes(64))]),
   ],
   ['an HTTP/2 preface and nothing else', preface],
@@ -92,7 +92,7 @@ const noises: readonly (readonly [what: string, noise: Uint8Array])[] = [
     Buffer.concat([Buffer.from(upgrade), Buffer.from('82ff4000000000000000', 'hex'), randomBytes(5000)]),
   ],
   [
-    'WebSocket frames of noise',
+    'random bytes as WebSocket frames',
     Buffer.concat([Buffer.from(upgrade), Buffer.from('82fe0fa000000000', 'hex'), randomBytes(4000)]),
   ],
   [
@@ -275,7 +275,7 @@ void t.test(
     const { kvs } = await user.range({ key: bytes('kept') })
     t.equal(Buffer.from(kvs[0]?.value ?? []).toString(), 'safe')
     rmSync(`${place}/ballast`)
-    await until('writes to be taken again', () => serves(user).catch(() => false))
+    await until('writes to be accepted again', () => serves(user).catch(() => false))
     t.notMatch(small.log(0), /fatal/i)
   },
 )

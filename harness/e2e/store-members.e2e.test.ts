@@ -55,7 +55,7 @@ void t.test('three members are replaced one by one without disrupting a writer',
       return id !== ''
     })
     const asked = [`--peer-urls=${store.peerUrl(next)}`, `--endpoints=${store.clientUrl(old)}`]
-    await until('the replacement is taken', async () => {
+    await until('the replacement is accepted', async () => {
       await put()
       return (await skedia('member', 'replace', id, `s${next + 1}`, ...asked)).code === 0
     })
@@ -74,7 +74,7 @@ void t.test('three members are replaced one by one without disrupting a writer',
   await store.stop(5, 'SIGTERM')
   store.spawn(5, { members: [5], state: 'existing', flags: ['--force-new-cluster'] })
   await store.untilListening(5)
-  await until('the last one takes writes', () =>
+  await until('the last member accepts writes', () =>
     put().then(
       () => true,
       () => false,

@@ -15,7 +15,7 @@ const platform = createNodePlatform({ component: 'e2e', logLevel: 'silent' })
 const names = ['m1', 'm2', 'm3']
 const clientPort = (index: number) => 21_610 + index
 const peerPort = (index: number) => 21_620 + index
-/** `a` = `1`, and a read of `a`. */
+/** A put of `a=1`, and a read of `a`. */
 const put = new Uint8Array([10, 1, 97, 18, 1, 49])
 const range = new Uint8Array([10, 1, 97])
 

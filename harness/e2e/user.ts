@@ -49,7 +49,7 @@ export class User {
     this.#client = undefined
   }
 
-  /** `kubectl …`; @throws when it does not exit with 0 */
+  /** Runs kubectl. @throws if it fails */
   async kubectl(...args: readonly string[]): Promise<string> {
     const result = await this.#cluster.run('kubectl', args)
     if (result.code !== 0)

@@ -82,17 +82,17 @@ export class StoreProcesses {
     }
   }
 
-  /** `etcdctl` with these arguments. */
+  /** Runs etcdctl. */
   etcdctl(endpoint: string, ...args: readonly string[]): Promise<CommandOutput> {
     return run('etcdctl', [`--endpoints=${endpoint}`, ...args])
   }
 
-  /** `skedia` with these arguments. */
+  /** Runs the `skedia` command. */
   skedia(...args: readonly string[]): Promise<CommandOutput> {
     return run(process.execPath, ['bin/skedia.js', ...args])
   }
 
-  /** Every key with its value, revisions and version, as etcdctl's JSON has them. */
+  /** Returns every key with its value, revisions and version, in etcdctl's JSON format. */
   async keys(endpoint: string, ...flags: readonly string[]): Promise<unknown> {
     const { stdout } = await this.etcdctl(endpoint, ...flags, 'get', '', '--prefix', '-w', 'json')
     const { kvs }: { kvs?: unknown } = JSON.parse(stdout)

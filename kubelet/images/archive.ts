@@ -140,7 +140,7 @@ async function loadDocker(
     if (names.length === 0)
       throw new ImageError(
         'ErrImagePull',
-        `cannot load ${options.path}: an image in it has no name; give one with --tag`,
+        `cannot load ${options.path}: an image in it has no name; set one with --tag`,
       )
     const config = platform.files.readBytes(inside(source, entry.Config ?? ''))
     const layers: LayerArchive[] = []
@@ -167,7 +167,7 @@ async function archiveDigest(platform: LoadPlatform, path: string): Promise<stri
   return `sha256:${stdout.slice(0, 64)}`
 }
 
-/** A path inside the archive; one that points out of it is refused. */
+/** Resolves a path inside the archive, and rejects one that escapes it. */
 function inside(source: string, path: string): string {
   if (path.startsWith('/') || path.split('/').includes('..'))
     throw new ImageError('ErrImagePull', `the archive refers to ${path}, which is outside of it`)

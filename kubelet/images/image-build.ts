@@ -34,7 +34,7 @@ export interface ImageDescription {
   readonly config: Readonly<Record<string, unknown>>
 }
 
-/** Writes an OCI layout of the images to `directory`, layers shared. */
+/** Writes the images to `directory` as an OCI layout with shared layers. */
 export async function writeLayout(
   platform: { readonly files: Files; readonly crypto: Crypto },
   directory: string,

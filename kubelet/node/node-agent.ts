@@ -180,7 +180,7 @@ export class NodeAgent {
     }
   }
 
-  /** Creates the node, or brings the labels of an existing one up to date. */
+  /** Creates the Node, or updates the labels of an existing one. */
   async #register(observation: NodeObservation, signal: AbortSignal): Promise<Node> {
     const { client, config } = this.#options
     const resource = client.resource(nodes)

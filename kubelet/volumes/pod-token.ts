@@ -10,7 +10,7 @@ interface PodToken {
   readonly expirationTimestamp: string
 }
 
-/** Without an audience the token is for the API server. @throws VolumeError, ApiError, NetworkError */
+/** Without an audience, the token is for the API server. @throws VolumeError, ApiError, NetworkError */
 export async function requestPodToken(
   client: ApiClient,
   { metadata, spec }: Pod,

@@ -16,7 +16,7 @@ t.test(
   'each bug of the example is found by its perturbation, and the correct operator passes',
   { timeout },
   async (t) => {
-    // The bugs do not show without faults, so they can share fault-free runs. One changes the pod's name.
+    // The bugs need a fault to appear, so they can share fault-free runs. One of them changes the pod's name.
     let options = await exampleTest()
     const controller: ControllerProgram = (context) =>
       typeof options.controller === 'function' && options.controller(context)

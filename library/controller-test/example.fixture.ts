@@ -1,4 +1,4 @@
-/** The example operator and what each of its bugs must be reported as. */
+/** The example operator, and the expected finding for each of its bugs. */
 import { spawnSync } from 'node:child_process'
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'

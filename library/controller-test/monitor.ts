@@ -45,7 +45,7 @@ export class Monitor {
   step: StepRecord = newStep()
   /** Idle time since anything happened. */
   quietMs = 0
-  /** The same, but disregarding changes that comparisons ignore, such as a heartbeat timestamp. */
+  /** Like the above, but ignoring changes that comparisons also ignore, such as a heartbeat timestamp. */
   stableMs = 0
   /** Whether the controller has sent a request since it last started. */
   isConnected = false

@@ -56,7 +56,7 @@ export function planPerturbations(steps: readonly StepActivity[]): readonly Pert
     for (const { resource } of events) ids.push(`delay:${step}:${resource}`, `expire:${step}:${resource}`)
     const next = steps[step + 1]
     if (next === undefined) continue
-    // Only an input of the controller that changes again in the next step has a state that can be missed.
+    // A state can be missed only if the controller watches the resource and the next step changes it again.
     const changedNext = new Set(externalEvents(next).map(({ resource, key }) => `${resource} ${key}`))
     for (const { resource, key } of externalEvents(activity))
       if (!created.has(resource) && changedNext.has(`${resource} ${key}`))

@@ -24,7 +24,7 @@ const ignoredKeys = new Set([
   'deletionGracePeriodSeconds',
   conflictAnnotation,
 ])
-/** The history of a condition shows in its message and times. */
+/** A condition's message and times depend on its history. */
 const ignoredPaths =
   /^(apiVersion|kind|metadata\.(uid|name|namespace|generateName))$|\.conditions\[[^\]]*\]\.(message|last\w+Time)$/
 const placeholders: readonly (readonly [RegExp, string])[] = [

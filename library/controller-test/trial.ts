@@ -158,7 +158,7 @@ class Trial {
     void this.#act(cluster, step, isAfterSkip)
     if (this.#holds.length > 0) {
       await this.#hold(this.#holds)
-      // A user, too, would wait for a running script or a finalizer before taking the next step.
+      // Wait for a running script or a finalizer before the next step, as a user would.
       const isBlocked = this.#isActing || observer.objects.some(({ metadata }) => metadata.deletionTimestamp)
       if (!isBlocked && !isAfterSkip && own.some(({ kind }) => kind === 'skip')) return
       this.#release()
@@ -184,7 +184,7 @@ class Trial {
     try {
       await step.run(cluster, this.#ended.signal)
     } catch (error) {
-      // A step that needs the result of the previous one makes skipping that one impossible.
+      // A step cannot be skipped if the next one depends on its result.
       if (isAfterSkip) {
         this.#armed.clear()
         this.#ended.abort()

@@ -81,7 +81,7 @@ export class Http2Connection implements StreamOwner {
   #headBytes = 0
   /** The sender's count of drained bytes at the last queue overflow. */
   #takenBytes = 0
-  /** Streams that the peer reset, less those that ended otherwise. */
+  /** Streams that the peer reset, minus those that ended normally. */
   #rapidResets = 0
   /** A header block that awaits a CONTINUATION frame. */
   #block:
@@ -454,7 +454,7 @@ export class Http2Connection implements StreamOwner {
   }
 
   #goAway(frame: Frame): void {
-    if (frame.payload.length < 8) throw new Http2Error(errorCodes.frameSizeError, 'a cut off GOAWAY')
+    if (frame.payload.length < 8) throw new Http2Error(errorCodes.frameSizeError, 'a truncated GOAWAY')
     this.#isPeerLeaving = true
     const lastId = frame.payload.readUInt32BE(0) & windowBytesMax
     const text = frame.payload.toString('utf8', 8)

@@ -162,7 +162,7 @@ export function metadataFields(
     .filter(({ name }) => !reservedNames.has(name) && !name.startsWith(':'))
 }
 
-/** The value of a field; undefined when it is not there. */
+/** Returns a header field's value, or undefined if it is absent. */
 export function fieldOf(fields: readonly string[], name: string): string | undefined {
   for (let index = 0; index < fields.length; index += 2) if (fields[index] === name) return fields[index + 1]
   return undefined

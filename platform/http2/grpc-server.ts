@@ -1,6 +1,6 @@
 /**
- * The server's side of gRPC and HTTP over one HTTP/2 connection: a stream whose type is `application/grpc` is
- * a call, every other is an HTTP request.
+ * Serves gRPC and HTTP over one HTTP/2 connection. A stream with content type `application/grpc` is a gRPC
+ * call, and any other is an HTTP request.
  */
 import {
   grpcCodes,

@@ -10,7 +10,7 @@ import type { StreamReset } from './stream.ts'
 export type HttpCall = Parameters<HttpClient['request']>[0]
 
 /**
- * Sends a request on a connection that has room for it. `onEnd` is called once, when the stream is gone.
+ * Sends a request on a connection that has a free stream. `onEnd` is called once, when the stream is gone.
  * @throws NetworkError, also if the call's signal aborts
  */
 export function sendHttpCall(

@@ -350,7 +350,7 @@ void t.test('a full dynamic table evicts entries', (t) => {
   t.end()
 })
 
-void t.test('a damaged conversation at most closes the connection', async (t) => {
+void t.test('corrupted input at most closes the connection', async (t) => {
   const closed = new Error('the server closed the connection')
   const refused = checkDamagedInput({
     samples: [await conversation()],

@@ -103,8 +103,8 @@ export async function createCa(options: {
 }
 
 /**
- * A leaf certificate with a key of its own.
- * `usages`: `server` for TLS servers, `client` for identities; `days` may be negative to make an expired one.
+ * Issues a leaf certificate with a new key. `usages` is `server` for TLS servers and `client` for identities.
+ * A negative `days` creates an expired certificate.
  */
 export async function issueCertificate(
   authority: CertificateAuthority,

@@ -1,8 +1,8 @@
-/** Real time. */
+/** Implements `Clock` with Node's timers. */
 import { performance } from 'node:perf_hooks'
 import type { Clock } from '../clock.ts'
 
-/** 24.8 days. `setTimeout` fires at once when it is given more. */
+/** 24.8 days. `setTimeout` fires immediately for longer delays. */
 const timeoutMaxMs = 2 ** 31 - 1
 
 export function createNodeClock(): Clock {
@@ -11,8 +11,7 @@ export function createNodeClock(): Clock {
     monotonicMs: () => performance.now(),
     setTimer: (delayMs, callback) => {
       if (delayMs <= 0) {
-        // `setTimeout` would wait a whole millisecond: the event loop's next turn is what "after the current
-        // event" means.
+        // `setTimeout` would wait a whole millisecond, but a delay of 0 means the next event loop iteration.
         const immediate = setImmediate(callback)
         return { cancel: () => clearImmediate(immediate) }
       }

@@ -1,4 +1,4 @@
-/** Ordinary files on `node:fs`. */
+/** Implements `Files` with `node:fs`. */
 import { execFileSync } from 'node:child_process'
 import fs from 'node:fs'
 import { decodeText } from '../text-encoding.ts'

@@ -1,4 +1,4 @@
-/** The log on pino: JSON lines on standard output. */
+/** Implements `Log` with pino, as JSON lines on standard output. */
 import { type Logger, pino } from 'pino'
 import type { Log } from '../log.ts'
 
@@ -14,7 +14,7 @@ function wrap(logger: Logger): Log {
   }
 }
 
-/** Lines go to standard output at once, so that nothing is lost when the process is killed. */
+/** Writes synchronously, so that no line is lost if the process is killed. */
 export function createNodeLog(options: { readonly component: string; readonly level: LogLevel }): Log {
   const destination = pino.destination({ dest: 1, sync: true })
   return wrap(

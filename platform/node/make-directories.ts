@@ -5,7 +5,7 @@
 import fs from 'node:fs'
 import { dirname } from 'node:path'
 
-/** Creates a directory and its missing parents; nothing happens when it exists. @throws the OS's error */
+/** Creates a directory and its missing parents. Idempotent. @throws the OS error */
 export function makeDirectories(path: string, mode: number): void {
   const missing: string[] = []
   let at = path

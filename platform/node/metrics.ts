@@ -17,7 +17,7 @@ interface Family {
   trie: LabelTrie
 }
 
-/** Finds a series by the names and values of its labels in turn, so that labels are rendered only once. */
+/** A trie of label names and values that finds a series, so that its labels are rendered only once. */
 interface LabelTrie {
   /** The label whose values are the keys of `children`. Other labels are under the key `undefined`. */
   name: string | undefined
@@ -25,7 +25,7 @@ interface LabelTrie {
   series: Series | undefined
 }
 
-/** A counter's or gauge's value; a histogram's sum, and its observations per bucket, not cumulated. */
+/** The value of a counter or gauge. For a histogram, its sum and its non-cumulative bucket counts. */
 interface Series {
   value: number
   count: number
@@ -110,7 +110,7 @@ function seriesOf(family: Family, labels: Labels | undefined): Series {
   let { trie } = family
   for (const name in labels) {
     trie.name ??= name
-    // Callers nearly always give labels in one order, so the name is a level of its own only if it differs.
+    // Callers nearly always pass labels in the same order, so a name needs its own level only if it differs.
     if (trie.name !== name) trie = childOf(childOf(trie, undefined), name)
     trie = childOf(trie, labels[name] ?? '')
   }
@@ -163,7 +163,7 @@ function renderHistogram(family: Family, labels: string, series: Series): readon
   ]
 }
 
-/** `a="x",b="y"`, by name, so that one set of labels is one series whatever its order. */
+/** Renders `a="x",b="y"` sorted by name, so that label order does not create separate series. */
 function renderLabels(labels: Labels): string {
   return Object.entries(labels)
     .sort(([one], [other]) => (one < other ? -1 : 1))

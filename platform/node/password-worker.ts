@@ -1,9 +1,9 @@
-/** The thread that `password-thread` starts: bcrypt, one task after the other. */
+/** The worker of `password-thread.ts`. It runs bcrypt tasks sequentially. */
 import bcrypt from 'bcryptjs'
 import type { PasswordResult, PasswordTask } from './password-thread.ts'
 import { serveTasks } from './worker-thread.ts'
 
-/** etcd's `--bcrypt-cost` by default. */
+/** The default of etcd's `--bcrypt-cost`. */
 const defaultCost = 10
 
 function answerOf({ password, hash, cost }: PasswordTask): PasswordResult {

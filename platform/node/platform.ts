@@ -44,7 +44,7 @@ export function createNodePlatform(options: {
   }
 }
 
-/** Makes unhandled errors of this process fatal. Called once, by a process's entry. */
+/** Makes unhandled errors fatal. Call it once, from the process's entry point. */
 export function installFatalHandlers(fatal: (error: Error) => void): void {
   const onError = (reason: unknown) => fatal(reason instanceof Error ? reason : new Error(String(reason)))
   process.on('uncaughtException', onError)

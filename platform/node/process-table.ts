@@ -21,7 +21,7 @@ function startByProc(pid: number): number | undefined {
   }
 }
 
-/** Seconds since the epoch. @throws when ps cannot be run: a lock's holder must not be taken for dead */
+/** Seconds since the epoch. @throws if ps cannot run, because a live lock holder must not be assumed dead */
 function startByPs(pid: number): number | undefined {
   const args = ['-o', 'stat=', '-o', 'lstart=', '-p', String(pid)]
   const { stdout, error } = spawnSync('/bin/ps', args, { encoding: 'utf8', env: { LC_ALL: 'C', TZ: 'UTC' } })

@@ -1,4 +1,4 @@
-/** Child processes by `node:child_process`. */
+/** Implements `Processes` with `node:child_process`. */
 import { type ChildProcess as NodeChild, spawn } from 'node:child_process'
 import { closeSync, openSync } from 'node:fs'
 import { createInterface } from 'node:readline'
@@ -71,7 +71,7 @@ async function spawnChild(options: SpawnOptions): Promise<ChildProcess> {
 
 type RunOptions = Parameters<Processes['run']>[0]
 
-/** Collects a stream's text up to the bound; the rest is dropped. */
+/** Collects a stream's text up to the size limit, and discards the rest. */
 function collect(source: NodeJS.ReadableStream | null): () => string {
   const chunks: Buffer[] = []
   let sizeBytes = 0

@@ -1,4 +1,4 @@
-/** Signatures of JSON Web Tokens by OpenSSL (RFC 7518 3, RFC 8037). */
+/** Signs and verifies JSON Web Tokens with OpenSSL (RFC 7518 3, RFC 8037). */
 import {
   constants,
   createHmac,

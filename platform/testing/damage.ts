@@ -1,4 +1,7 @@
-/** A property test for parsers: whatever is done to valid input, they return or refuse, within bounds. */
+/**
+ * A property test for parsers: given corrupted input, they must return or reject it in bounded time and
+ * memory.
+ */
 import fc from 'fast-check'
 
 /** Far above what any parser needs for a few kilobytes, and far below what a trusted length field costs. */

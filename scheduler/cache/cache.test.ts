@@ -103,7 +103,7 @@ const event = fc.oneof(
 void t.test('totals match the existing pods for any order of node and pod events', (t) => {
   const property = fc.property(fc.array(event, { maxLength: 60 }), (events) => {
     const cache = new SchedulerCache(new ManualClock())
-    /** The obvious model: pods by name, nodes by name. */
+    /** A simple reference model: pods and nodes by name. */
     const pods = new Map<string, { node: string; milliCpu: number; isAssumed: boolean }>()
     const nodes = new Set<string>()
     for (const step of events) {

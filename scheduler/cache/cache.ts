@@ -101,7 +101,9 @@ export class SchedulerCache {
     this.#place(nodeName, info)
   }
 
-  /** The binding was acknowledged: from now the assumption expires unless an informer confirms it. */
+  /**
+   * Records that the binding was acknowledged. The assumption then expires unless an informer confirms it.
+   */
   finishBinding(uid: string): void {
     const known = this.#pods.get(uid)
     if (!known?.isAssumed) return

@@ -21,7 +21,7 @@ export interface NodeInfo {
   readonly scoredMilliCpu: number
   readonly scoredMemoryBytes: number
   readonly hostPorts: readonly HostPort[]
-  /** Those with affinity or anti-affinity to other pods. */
+  /** The pods with inter-pod affinity or anti-affinity. */
   readonly podsWithAffinity: readonly PodInfo[]
 }
 

@@ -1,4 +1,4 @@
-/** The cluster as one scheduling cycle sees it. */
+/** An immutable view of the cluster for one scheduling cycle. */
 import type { Selector } from '../../api/meta/selector.ts'
 import type { NodeInfo } from './node-info.ts'
 import type { PodInfo } from './pod-info.ts'

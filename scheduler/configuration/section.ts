@@ -1,4 +1,4 @@
-/** Typed reading of one object of a configuration file. Every error starts with the path of its field. */
+/** Reads typed fields from one object of a configuration file. Every error starts with the field's path. */
 import type { FieldError } from '../../api/meta/field-error.ts'
 import { listAt, objectAt, textAt } from '../../api/meta/file-fields.ts'
 import type { JsonObject } from '../../api/meta/json.ts'

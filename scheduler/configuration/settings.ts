@@ -1,4 +1,4 @@
-/** What a KubeSchedulerConfiguration can set, with kube-scheduler's defaults. */
+/** The settings of a KubeSchedulerConfiguration, with kube-scheduler's defaults. */
 import type { Pod } from '../../api/persisted.ts'
 import type { NodeAffinity, TopologySpreadConstraint } from '../../api/types.ts'
 import type { TlsIdentity } from '../../platform/network.ts'
@@ -77,7 +77,7 @@ export interface ExtenderSettings {
   readonly weight: number
   readonly tls: Partial<TlsIdentity> | undefined
   readonly timeoutMs: number
-  /** It is sent the names of nodes instead of whole objects. */
+  /** If true, requests carry node names instead of whole objects. */
   readonly isNodeCacheCapable: boolean
   /** If non-empty, the extender is called only for pods that use one of these. */
   readonly managedResources: readonly { readonly name: string; readonly isIgnoredByScheduler: boolean }[]

@@ -41,7 +41,7 @@ export const maxNodeScore = 100
 /** The fields that the queue sorts by. Times are monotonic milliseconds. */
 export interface Orderable {
   readonly info: PodInfo
-  /** When it was queued last. */
+  /** When it was last queued. */
   readonly queuedAtMs: number
   /** Arrival order, which breaks ties within a millisecond. */
   readonly sequence: number

@@ -46,7 +46,7 @@ function verdicts(create: Create, pod: PodInfo, nodes: readonly NodeInfo[]): rea
   const outcome = framework.preFilter(state, pod, nodes)
   if (outcome.kind === 'rejected') return [outcome.rejection.reasons.join()]
   return nodes.map((node) => {
-    if (outcome.nodeNames?.has(node.name) === false) return 'not looked at'
+    if (outcome.nodeNames?.has(node.name) === false) return 'not evaluated'
     const rejection = framework.filter(state, pod, node)
     return rejection ? `${rejection.code}: ${rejection.reasons.join(', ')}` : 'fits'
   })
@@ -115,7 +115,7 @@ void t.test('NodeAffinity filters by selector and required terms, and evaluates 
     },
   })
   const named = { matchFields: [{ key: 'metadata.name', operator: 'In', values: ['n2'] }] }
-  t.same(verdicts(nodeAffinity, pod({ spec: required([named]) }), nodes), ['not looked at', 'fits'])
+  t.same(verdicts(nodeAffinity, pod({ spec: required([named]) }), nodes), ['not evaluated', 'fits'])
   const other = {
     matchFields: [{ key: 'metadata.name', operator: 'In', values: ['n1'] }, ...named.matchFields],
   }

@@ -231,7 +231,7 @@ void t.test('no pod is lost or popped twice, and every pod is eventually popped'
       applyStep({ queue, clock }, model, step)
       const { active, backoff, unschedulable, gated, inFlight } = queue.lengths
       if (active + backoff + unschedulable + gated !== model.waiting.size)
-        throw new Error('a waiting pod was lost or doubled')
+        throw new Error('a waiting pod was lost or duplicated')
       if (inFlight !== model.out.size) throw new Error('a pod in flight was lost')
     }
     for (const pod of model.out.values()) queue.done(pod.info.uid)
@@ -240,7 +240,7 @@ void t.test('no pod is lost or popped twice, and every pod is eventually popped'
       clock.advance(60_000)
       for (let pod = queue.pop(); pod; pod = queue.pop()) model.waiting.delete(pod.info.uid)
     }
-    if (model.waiting.size > 0) throw new Error(`never came out: ${[...model.waiting].join(' ')}`)
+    if (model.waiting.size > 0) throw new Error(`never popped: ${[...model.waiting].join(' ')}`)
   })
   fc.assert(property, { numRuns: runs(500) })
   t.end()
@@ -261,7 +261,7 @@ function applyStep(
     case 'pop': {
       const pod = queue.pop()
       if (pod === undefined) return
-      if (!model.waiting.delete(pod.info.uid)) throw new Error(`${pod.info.name} came out twice`)
+      if (!model.waiting.delete(pod.info.uid)) throw new Error(`${pod.info.name} was popped twice`)
       model.out.set(pod.info.uid, pod)
       return
     }

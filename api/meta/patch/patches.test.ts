@@ -321,7 +321,8 @@ for (const name of ['apps.v1.Deployment', 'core.v1.Service', 'core.v1.Node', 'co
     const definition = definitionOf(`io.k8s.api.${name}`)
     const any = definitionArbitrary(definition)
     const property = fc.property(any, any, (object, patch) => {
-      // As in Kubernetes, items that share a merge key are copied into an absent list but merged into a present one.
+      // As in Kubernetes, items that share a merge key are copied into an absent list but merged into a
+      // present one.
       fc.pre(!hasRepeatedMergeKey(patch, definition))
       try {
         const live = applyStrategicMergePatch<unknown>({}, object, definition)

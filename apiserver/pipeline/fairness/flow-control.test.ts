@@ -50,7 +50,7 @@ function send(flow: FlowControl, who: User, count: number, signal?: AbortSignal)
   return { reservations, refused }
 }
 
-void t.test('each client belongs to the flow that Kubernetes gives it', (t) => {
+void t.test('each client is classified into the same flow as in Kubernetes', (t) => {
   const rows: readonly (readonly [User, string, string])[] = [
     [user('admin', 'system:masters'), 'GET /api/v1/pods', 'exempt'],
     [jane, 'GET /readyz', 'probes'],

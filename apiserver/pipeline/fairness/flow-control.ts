@@ -36,7 +36,7 @@ export interface Classified {
 }
 
 interface RequestDetails {
-  /** Tells one user's programs apart, so that kubectl does not queue behind the same user's load test. */
+  /** Distinguishes one user's programs, so that kubectl does not queue behind the same user's load test. */
   readonly userAgent?: string | undefined
   readonly bodyBytes?: number
   /** Shortens the server's limit. */
@@ -65,14 +65,14 @@ export interface FlowControlOptions {
   readonly pacer?: Pacer
   /** The current configuration. Returns the same object until it changes. */
   readonly config: () => FlowConfig
-  /** How many objects a resource has; undefined where that is not known. */
+  /** Returns a resource's object count, or undefined if it is unknown. */
   readonly objectCount: (info: RequestInfo) => number | undefined
   /** The longest time in a queue. */
   readonly waitMsMax: number
 }
 
 const readVerbs = new Set(['get', 'list', 'watch', 'head', 'options'])
-/** How event recorders write. Under overload these requests are rejected first. */
+/** The verbs that event recorders use. Under overload, these requests are rejected first. */
 const eventVerbs = new Set(['create', 'patch'])
 
 /** Leases expire and nodes become NotReady if these levels fall behind. */
@@ -275,7 +275,7 @@ export class FlowControl {
     return wanted + this.#keptByOthers(level) <= this.#refresh().seats
   }
 
-  /** Seats that the other levels use, or do not lend. */
+  /** The seats that other levels are using or do not lend. */
   #keptByOthers(level: Level): number {
     let kept = 0
     for (const other of this.#levels.values())

@@ -8,7 +8,7 @@ import { costPerIteration, Pacer } from './pacer.ts'
 const create = 'POST /api/v1/namespaces/x/configmaps'
 const lease = 'PUT /apis/coordination.k8s.io/v1/namespaces/x/leases/l'
 const event = 'POST /api/v1/namespaces/x/events'
-/** The model's server takes this long for each iteration of its event loop. */
+/** The duration of one event loop iteration in the model server. */
 const iterationMs = 100
 const capacityPerSecond = (costPerIteration * 1000) / iterationMs
 

@@ -208,7 +208,7 @@ function bcryptCost(value: string): number {
   throw new InvalidArgumentError('expected a whole number from 4 to 31.')
 }
 
-/** A whole number above 0. */
+/** Parses a positive integer. */
 export function positive(text: string): number {
   const number = Number(text)
   if (Number.isSafeInteger(number) && number > 0) return number

@@ -1,5 +1,8 @@
-// An admission webhook for a pod or the host: node webhook.mjs <folder with tls.crt and tls.key> <address> <port>
-// /mutate labels an object with where the webhook runs; /validate refuses one that is named "forbidden".
+// An admission webhook that runs in a pod or on the host.
+//
+//     node webhook.mjs <directory with tls.crt and tls.key> <address> <port>
+//
+// /mutate labels an object with the webhook's location. /validate rejects objects named "forbidden".
 import { readFileSync } from 'node:fs'
 import { createServer } from 'node:https'
 import { json } from 'node:stream/consumers'

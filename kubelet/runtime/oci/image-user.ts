@@ -17,7 +17,7 @@ export interface UserRequest {
   readonly groups: string
 }
 
-/** @throws Error when a name is not in the image */
+/** @throws Error if the image has no such user or group */
 export function resolveUser(request: UserRequest): ResolvedUser {
   const [userPart = '', groupPart] = request.user.split(':')
   const entries = parse(request.passwd)

@@ -4,8 +4,7 @@
  * the exit code to a file that the kubelet watches for.
  *
  * It is written in core Perl, which Debian always installs and which, unlike a shell, can make raw system
- * calls. It uses about 0.5 MB of private memory, against 40 MB for Node and 10 MB for `runc run`. See
- * docs/decisions.
+ * calls. It also needs far less memory than Node; see docs/decisions/container-shim.md.
  *
  * The exit file is written once, atomically, after the last log line. If there is none, the container is
  * running or its shim was killed.

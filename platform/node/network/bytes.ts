@@ -1,4 +1,4 @@
-/** Raw byte pipes over `node:net` sockets, pulled by the reader. */
+/** Adapts `node:net` sockets to pull-based byte connections. */
 import { createConnection, createServer, type Server, type Socket } from 'node:net'
 import {
   type Address,
@@ -85,7 +85,7 @@ export function wrapSocket(socket: Socket, head?: Uint8Array): ByteConnection {
   }
 }
 
-/** Starts a server on an address and gives the port that it got. @throws NetworkError naming the address */
+/** Starts a server and returns its port. @throws NetworkError naming the address */
 export function listen(server: Server, address: Address, descriptor?: number): Promise<Address> {
   return new Promise((resolve, reject) => {
     server.once('error', (error) =>
@@ -115,7 +115,7 @@ export function closeServer(server: Server, sockets: ReadonlySet<Socket>): Promi
   })
 }
 
-/** The set of a server's open sockets, kept up to date. */
+/** Tracks a server's open sockets. */
 export function trackSockets(server: Server): ReadonlySet<Socket> {
   const sockets = new Set<Socket>()
   server.on('connection', (socket: Socket) => {

@@ -27,7 +27,7 @@ const served: Omit<ClientListenOptions, 'tls'> = {
 
 async function open(port: number): Promise<Socket> {
   const socket = connect(port, '127.0.0.1')
-  socket.on('error', () => {}) // cut off: `close` follows
+  socket.on('error', () => {}) // a reset is followed by `close`
   await once(socket, 'connect')
   return socket
 }

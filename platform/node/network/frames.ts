@@ -21,7 +21,7 @@ import { peerOf } from './identity.ts'
 import { followIdentity, serverOptions } from './live-identity.ts'
 import { contextRules, isAllowed } from './tls-rules.ts'
 
-/** How long a closing connection may take to flush before it is cut. */
+/** How long a closing connection may take to flush before it is destroyed. */
 const closeGraceMs = 1000
 
 class WebSocketFrames implements FrameConnection {
@@ -133,7 +133,7 @@ export function dialFrames(options: {
       cert: tls?.certificate,
       key: tls?.privateKey,
       ...contextRules(tls?.rules),
-      checkServerIdentity: () => false, // "no error": see the header
+      checkServerIdentity: () => false, // skip host name verification; see the file header
       rejectUnauthorized: tls?.isUnverified !== true,
       perMessageDeflate: false,
       maxPayload: options.frameBytesMax,

@@ -1,4 +1,4 @@
-/** The HTTP client over `node:http(s)` with a pool of connections of its own. */
+/** The HTTP/1.1 client, built on `node:http(s)` with its own connection pool. */
 import {
   Agent as PlainAgent,
   type ClientRequest,
@@ -21,7 +21,7 @@ import { codeOf, wrapSocket } from './bytes.ts'
 import { bodyOf, joinHeaders } from './http-server.ts'
 import { Http2Pool } from './http2-client.ts'
 
-/** Idle connections are dropped after this; shorter than our server keeps them. */
+/** Idle connections are closed after this time, which is shorter than the server's keep-alive timeout. */
 const idleMs = 60_000
 
 interface Pool {

@@ -25,7 +25,9 @@ import { peerOf } from './identity.ts'
 import { followIdentity } from './live-identity.ts'
 import { serveHttp2Socket } from './serve-http2.ts'
 
-/** Idle client connections are kept this long; longer than our client keeps them, so that it closes first. */
+/**
+ * The keep-alive timeout. It is longer than the client's, so that the client closes idle connections first.
+ */
 const keepAliveMs = 120_000
 
 /**
@@ -240,7 +242,7 @@ export function attachHandler(
   })
 }
 
-/** HTTP/1.1, and over TLS HTTP/2 as well: the client chooses by ALPN. */
+/** Serves HTTP/1.1 and, over TLS, HTTP/2 as negotiated by ALPN. */
 export async function listenHttp(options: {
   readonly address: Address
   readonly tls: TlsIdentity | undefined

@@ -37,7 +37,7 @@ async function textOf(body: ByteSource) {
   return text
 }
 
-t.test('150 watches that begin at once take two connections', async (t) => {
+t.test('150 simultaneous watches use two connections', async (t) => {
   const ports = new Set<number>()
   const { client, url } = await serve(t, async ({ remote }) => {
     ports.add(remote.port)

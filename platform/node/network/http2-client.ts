@@ -15,7 +15,10 @@ import { untilAborted } from '../../signals.ts'
 import { codeOf } from './bytes.ts'
 import { forwardEvents, transportOver } from './transport.ts'
 
-/** The least that a server should allow (RFC 9113 6.5.2). Further requests open another connection. */
+/**
+ * The minimum stream limit that a server should allow (RFC 9113 6.5.2). Further requests open another
+ * connection.
+ */
 const streamsMax = 100
 /** client-go's value. */
 const pingTimeoutMs = 15_000

@@ -52,12 +52,12 @@ export function followIdentity(
   onError: (error: unknown) => void,
 ): void {
   if (!(server instanceof TlsServer)) return
-  // Before the server's own listener, which then finds the socket destroyed.
+  // Runs before the server's own listener, which then sees a destroyed socket.
   server.prependListener('secureConnection', (socket: TLSSocket) => {
     if (!isAllowed(socket, identity.rules)) socket.destroy()
   })
   let shown = textsOf(identity)
-  // Before the server's own listener makes the TLS socket, which takes the context of that moment.
+  // Runs before the server's own listener creates the TLS socket from the current context.
   server.prependListener('connection', () => {
     const now = textsOf(identity)
     const isSame = now.ca === shown.ca && now.cert === shown.cert && now.key === shown.key

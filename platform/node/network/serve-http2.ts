@@ -1,4 +1,4 @@
-/** One client's HTTP/2 connection over its socket. */
+/** Serves one client's HTTP/2 connection on a socket. */
 import type { Socket } from 'node:net'
 import type { Http2Connection, Http2Limits } from '../../http2/connection.ts'
 import { serveHttp2 } from '../../http2/grpc-server.ts'

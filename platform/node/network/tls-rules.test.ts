@@ -86,7 +86,7 @@ t.test('clients and servers must have an allowed common name or host name', asyn
   }
 })
 
-t.test('a certificate that is revoked is refused on either side, and no other', async (t) => {
+t.test('a revoked client or server certificate is refused, and others are accepted', async (t) => {
   const rules = { revocations: await revoke(other) }
   t.equal(await canTalk({ ...one, rules }, other), false)
   t.equal(await canTalk({ ...one, rules }, one), true)

@@ -30,7 +30,7 @@ function hasRevokedCertificate(socket: Socket, { revocations }: TlsRules): boole
   try {
     return isRevoked(revocations, [...chain])
   } catch {
-    // OpenSSL takes some encodings that are not DER. Such a certificate cannot be looked up, so it is
+    // OpenSSL accepts some encodings that are not DER. Such a certificate cannot be looked up, so it is
     // refused.
     return true
   }
