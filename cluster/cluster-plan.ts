@@ -1,8 +1,8 @@
 /**
  * Plans a cluster's processes, ports and addresses. Pure, so a restarted cluster gets the same ones.
  *
- * From the base port `B` (default 6443): the API endpoint on B, apiservers from B+1, store clients from B+11,
- * peers from B+21, and health endpoints and the rest from B+30.
+ * From the base port `B` (default 6443): the API endpoint on B, apiservers from B+1, joins on B+10, store
+ * clients from B+11, the metrics relay on B+20, peers from B+21, and health endpoints from B+30.
  */
 import {
   type BackupSchedule,
@@ -114,6 +114,10 @@ export function memberPorts(basePort: number, number: number): { client: number;
 
 export function machineApiPort(basePort: number): number {
   return basePort + 10
+}
+
+export function metricsRelayPortOf(basePort: number): number {
+  return basePort + 20
 }
 
 /** The bridges of all machines share one subnet. */

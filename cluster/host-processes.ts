@@ -9,6 +9,7 @@ import {
   processNamed,
   type ProcessSpec,
 } from './cluster-file.ts'
+import { type RelaySource, scrapeAnnotationsOf } from './supervisor/metrics-relay.ts'
 import type { ProcessView } from './supervisor/supervised-process.ts'
 
 /** The node of a process's mirror pod: a proxy's own, otherwise the first. Kubelets have no pod. */
@@ -18,7 +19,7 @@ export function mirrorNodeOf(cluster: ClusterFile, spec: ProcessSpec): string | 
 
 /** `epochMs` is the wall time at which the monotonic clock was zero. */
 export function hostProcessesOf(
-  { cluster, dir }: { readonly cluster: ClusterFile; readonly dir: string },
+  { cluster, dir, metricsToken }: RelaySource & { readonly dir: string },
   views: readonly ProcessView[],
   epochMs: number,
 ): readonly HostProcess[] {
@@ -33,6 +34,8 @@ export function hostProcessesOf(
         component: kind === 'store' || kind === 'front' ? kind : `kube-${kind}`,
         tier: kind === 'proxy' ? 'node' : 'control-plane',
         nodeName,
+        address: cluster.network?.bridgeAddress,
+        annotations: scrapeAnnotationsOf({ cluster, metricsToken }, spec),
         image: `skedia.local/${kind}:${cluster.skediaVersion}`,
         logFile: `${clusterPaths(dir).logs}/${name}.log`,
         restarts: view.restarts,

@@ -4,8 +4,10 @@
 import type { Component } from '../../platform/platform.ts'
 import { stopPods } from '../network/node-cleanup.ts'
 import { ManagedCluster } from '../operations/managed-cluster.ts'
+import { withNodeAccess } from '../rootless/node-tunnel.ts'
 import { openApiEndpoint } from './api-endpoint.ts'
 import { type ControlPort, type ControlPortOptions, openControlPort } from './control-port.ts'
+import { openMetricsRelay } from './metrics-relay.ts'
 
 export interface Services {
   /** The dashboard's URL, including its token. */
@@ -16,7 +18,7 @@ export interface Services {
   stopNow(): Promise<void>
 }
 
-/** Opens the API endpoint and the control port.  */
+/** Opens the API endpoint, the metrics relay and the control port. */
 export async function openServices(
   options: ControlPortOptions,
   managed: ManagedCluster,
@@ -32,6 +34,7 @@ export async function openServices(
   try {
     const endpoint = await openApiEndpoint(platform, managed)
     opened.push(endpoint)
+    opened.push(await openMetricsRelay(withNodeAccess(platform, managed), supervisor))
     if (machine)
       opened.push(
         await (await import('../machines/machine-server.ts')).startMachineServices(

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { createNodeCrypto } from '../../platform/node/crypto.ts'
 import { silentLog } from '../../platform/log.ts'
 import { silentMetrics } from '../../platform/metrics.ts'
 import { type ByteSource, type Network, NetworkError } from '../../platform/network.ts'
@@ -90,20 +91,7 @@ async function running(answers: Answers) {
     log: silentLog,
     metrics: silentMetrics,
     fatal: refused,
-    crypto: {
-      digest: refused,
-      hasher: refused,
-      sign: refused,
-      verify: refused,
-      isKeyOf: refused,
-      publicKeyOf: refused,
-      publicKeyOfJwk: refused,
-      encrypt: refused,
-      decrypt: refused,
-      randomBytes: refused,
-      hashPassword: refused,
-      verifyPassword: refused,
-    },
+    crypto: createNodeCrypto(),
     disk: {
       open: refused,
       readFile: refused,

@@ -28,6 +28,7 @@ import { commandLineOf } from '../process-arguments.ts'
 import { membersOf } from '../store-members.ts'
 import { clusterStatus, type ClusterStatus } from './cluster-status.ts'
 import { lastError } from './log-files.ts'
+import { metricsTokenOf } from './metrics-relay.ts'
 import { memberStatusOf, type Observation } from './observation.ts'
 import { recordChildren, type RecordedChild } from './orphans.ts'
 import type { RemoteMachines } from './remote-machines.ts'
@@ -81,6 +82,8 @@ const notesInRowMax = 3
 export class Supervisor {
   /** Injected link, disk and clock faults. */
   readonly impairments: ImpairmentBoard
+  /** The token of the metrics relay. */
+  readonly metricsToken: string
   /** By process name: flags to append at its next start. */
   readonly extraFlags = new Map<string, readonly string[]>()
   /** True while another supervisor owns the files in `run/`, during an upgrade. */
@@ -102,6 +105,7 @@ export class Supervisor {
   constructor(options: SupervisorOptions) {
     this.#options = options
     this.#cluster = options.cluster
+    this.metricsToken = metricsTokenOf(options.platform.crypto, options.faultToken)
     this.#health = options.platform.network.httpClient({ connectTimeoutMs: healthTimeoutMs })
     const { etcd } = options.cluster
     this.#etcd = etcd && openEtcdEngine(options.platform, etcd)
@@ -415,7 +419,7 @@ export class Supervisor {
         this.#recorded = recordChildren(this.#options.platform, children, running, this.#recorded)
         const { clock, files } = this.#options.platform
         const shown = hostProcessesOf(
-          { ...this.#options, cluster: this.#cluster },
+          { dir: this.#options.dir, cluster: this.#cluster, metricsToken: this.metricsToken },
           this.views(),
           clock.wallMs() - clock.monotonicMs(),
         )

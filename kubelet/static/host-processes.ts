@@ -19,6 +19,9 @@ export interface HostProcess {
   readonly tier: 'control-plane' | 'node'
   /** The node that publishes the mirror pod. */
   readonly nodeName: string
+  /** The address at which pods reach the host, reported as the pod IP. */
+  readonly address?: string | undefined
+  readonly annotations?: Readonly<Record<string, string>> | undefined
   /** The program and version, reported as the image. */
   readonly image: string
   readonly logFile: string
@@ -93,14 +96,16 @@ export class HostProcesses implements LogReader {
   }
 
   #podOf(entry: HostProcess): Pod {
-    const { component, tier, image, nodeName } = entry
+    const { name, component, tier, image, nodeName, annotations = {} } = entry
+    // Prometheus copies pod labels to the target. The pods share an address, its default for `instance`.
+    const labels = { component, tier, instance: name }
     // Without explicit zero requests, the scheduler would assume defaults and avoid this node.
     const resources = { requests: { cpu: '0', memory: '0' } }
     const containers = [{ name: component, image, resources }]
     return localPodOf(
       this.#context.platform.crypto,
       {
-        metadata: { name: podNameOf(entry), namespace, labels: { component, tier } },
+        metadata: { name: podNameOf(entry), namespace, labels, annotations },
         spec: { containers, hostNetwork: true, priorityClassName: 'system-node-critical' },
       },
       { nodeName, path: this.#path },
@@ -108,7 +113,7 @@ export class HostProcesses implements LogReader {
   }
 
   #statusOf(entry: HostProcess): PodStatus {
-    const { component, image, restarts, isReady, state } = entry
+    const { component, image, restarts, isReady, state, address } = entry
     const { config, platform } = this.#context
     const now = formatTime(platform.clock.wallMs())
     const before = this.#shown.get(podNameOf(entry))?.status
@@ -122,6 +127,7 @@ export class HostProcesses implements LogReader {
       startTime: before?.startTime ?? now,
       hostIP: config.address,
       hostIPs: [{ ip: config.address }],
+      ...(address === undefined ? {} : { podIP: address, podIPs: [{ ip: address }] }),
       conditions,
       containerStatuses: [
         // Log tools such as stern skip containers that have no ID.

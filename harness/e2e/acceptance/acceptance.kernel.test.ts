@@ -103,6 +103,22 @@ await step('kubectl top, skedia top and the dashboard show the cluster', async (
   t.match(await run(`busybox wget -qO- ${new URL(await skedia('dashboard')).origin}/`), /<html/)
 })
 
+await step('a pod scrapes each component as its annotations say, and only with the token', async (t) => {
+  const { items } = JSON.parse(await run('kubectl get pods -n kube-system -o json'))
+  const urls = new Map<string, string>()
+  for (const { metadata, status } of items) {
+    const hint = (name: string) => metadata.annotations[`prometheus.io/${name}`]
+    const url = `http://${status.podIP}:${hint('port')}${hint('path')}?token=${hint('param_token')}`
+    if (hint('scrape') === 'true') urls.set(metadata.labels.instance, url)
+  }
+  t.same([...urls.keys()].sort(), ['c1', 'c2', 'f1', 'm1', 'm2', 'm3', 'p1', 'p2', 's1', 's2'])
+  const scrape = (url = '') => run(`kubectl exec deploy/webhook -- wget -qO- '${url}'`)
+  t.match(await scrape(urls.get('m1')), /^etcd_server_has_leader(\{.*\})? 1$/m)
+  t.match(await scrape(urls.get('p1')), /^kubeproxy_/m)
+  await t.rejects(scrape(`${urls.get('m1')}0`), /401 Unauthorized/)
+  await t.rejects(scrape(urls.get('m1')?.replace('/m1', '/a1')), /404 Not Found/)
+})
+
 await step('killing the leader loses no write, and the cluster keeps working', async (t) => {
   const killed = JSON.parse(await skedia('kill leader --json'))
   t.match(killed, { lost: 0, duplicated: 0 })

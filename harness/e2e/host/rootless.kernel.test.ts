@@ -31,11 +31,15 @@ await t.test('logs and port-forward reach a pod', limits, async (t) => {
   )
 })
 
-await t.test("pods reach the apiserver, but no other port of the host's loopback", limits, async (t) => {
-  const targets = `"kubernetes 443" "10.64.0.1 ${proxyPort}"`
-  const script = `for to in ${targets}; do nc -w 5 $to -e true; echo $?; done`
-  t.equal(await sh(`kubectl exec client -- sh -c '${script}'`), '0\n1\n')
-})
+await t.test(
+  "pods reach the apiserver and the metrics relay, but no other port of the host's loopback",
+  limits,
+  async (t) => {
+    const targets = `"kubernetes 443" "10.64.0.1 6463" "10.64.0.1 ${proxyPort}"`
+    const script = `for to in ${targets}; do nc -w 5 $to -e true; echo $?; done`
+    t.equal(await sh(`kubectl exec client -- sh -c '${script}'`), '0\n0\n1\n')
+  },
+)
 
 await t.test('a privileged pod with a read-only hostPath and a hostPort starts', limits, async (t) => {
   await sh(`echo '---
