@@ -90,16 +90,24 @@ void t.test('logs and exec are proxied to the kubelet', async (t) => {
     connectTimeoutMs: 1000,
   })
   const protocols = 'base64url.bearer.authorization.k8s.io.YWJj, v5.channel.k8s.io'
-  const answer = await world.settle(
-    client.upgrade({
-      method: 'GET',
-      url: `https://a1:6443${pods}/p/exec?command=sh&stdin=true`,
-      headers: { connection: 'Upgrade', upgrade: 'websocket', 'sec-websocket-protocol': protocols },
-    }),
-  )
+  const upgrade = (path: string) =>
+    world.settle(
+      client.upgrade({
+        method: 'GET',
+        url: `https://a1:6443${pods}/p/${path}`,
+        headers: { connection: 'Upgrade', upgrade: 'websocket', 'sec-websocket-protocol': protocols },
+      }),
+    )
+  const answer = await upgrade('exec?command=sh&stdin=true&tty=false&output=1')
   t.equal(answer.status, 101)
-  const passed = 'websocket /exec/default/p/c?command=sh&stdin=true v5.channel.k8s.io'
-  t.equal(seen[2], passed, 'the token is not forwarded')
+  const passed = 'websocket /exec/default/p/c?command=sh&stdin=1&input=1 v5.channel.k8s.io'
+  t.equal(
+    seen[2],
+    passed,
+    "the kubelet gets its own parameters, and neither the token nor the client's others",
+  )
+  await upgrade('portforward?ports=80&ports=81')
+  t.match(seen[3], 'websocket /portForward/default/p?port=80%2C81 ')
   if ('connection' in answer) {
     await world.settle(answer.connection.write(encoder.encode('hello')))
     t.equal(decoder.decode(await world.settle(answer.connection.read())), 'HELLO')

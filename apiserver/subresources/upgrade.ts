@@ -9,6 +9,7 @@ import { admitConnect } from '../admission/connect.ts'
 import type { Parts } from '../parts.ts'
 import type { Exchange } from '../pipeline/exchange.ts'
 import { readBody } from '../pipeline/read-body.ts'
+import { isTrue } from '../pipeline/request-info.ts'
 import { logOptions } from './log-options.ts'
 import { containerOf, findSubject, kubeletError, kubeletUrl } from './kubelet-connection.ts'
 import { serveProxyUpgrade } from './proxy.ts'
@@ -17,9 +18,11 @@ import { serveProxyUpgrade } from './proxy.ts'
 const streams: ReadonlyMap<string, string> = new Map([
   ['exec', 'exec'],
   ['attach', 'attach'],
-  ['portforward', 'portforward'],
+  ['portforward', 'portForward'],
   ['log', 'containerLogs'],
 ])
+/** The kubelet's names for the streams of exec and attach. */
+const streamParameters = { stdin: 'input', stdout: 'output', stderr: 'error', tty: 'tty' } as const
 const forwardedHeaders = [
   'connection',
   'upgrade',
@@ -43,8 +46,7 @@ export async function serveUpgrade(parts: Parts, exchange: Exchange): Promise<Ht
   const pod = await findSubject(parts, { ...exchange, kind })
   await admitConnect(parts.registry.admission, exchange, kind)
   const path = [verb, info.namespace, info.name].map(encodeURIComponent)
-  const query =
-    info.subresource === 'log' ? logOptions(info.query, info.name) : new URLSearchParams(info.query)
+  const query = info.subresource === 'log' ? logOptions(info.query, info.name) : streamQuery(info.query)
   if (info.subresource !== 'portforward') {
     path.push(encodeURIComponent(containerOf(pod, info.query.get('container'))))
     query.delete('container')
@@ -69,6 +71,22 @@ export async function serveUpgrade(parts: Parts, exchange: Exchange): Promise<Ht
   } catch (error) {
     throw kubeletError(error, base)
   }
+}
+
+/**
+ * Translates the API's parameters to the kubelet's. Others are dropped, because admission has not seen them.
+ * Skedia 0.2.0's kubelet knows only the API's names, so those are sent too.
+ */
+function streamQuery(given: URLSearchParams): URLSearchParams {
+  const query = new URLSearchParams()
+  for (const command of given.getAll('command')) query.append('command', command)
+  for (const [apiName, kubeletName] of Object.entries(streamParameters)) {
+    if (!isTrue(given.get(apiName))) continue
+    query.set(apiName, '1')
+    query.set(kubeletName, '1')
+  }
+  if (given.has('ports')) query.set('port', given.getAll('ports').join(','))
+  return query
 }
 
 /** Rejects exec, attach and portforward requests that lack an `Upgrade` header. @throws ApiError 400 */

@@ -40,13 +40,13 @@ export function isEnabled(query: URLSearchParams, name: string): boolean {
   return value !== null && value.toLowerCase() !== 'false' && value !== '0'
 }
 
-/** With a TTY there is no separate stderr. */
+/** Accepts the names of both the kubelet's API and the apiserver's. With a TTY there is no separate stderr. */
 export function wantedStreams(query: URLSearchParams): WantedStreams {
   const tty = isEnabled(query, 'tty')
   return {
-    stdin: isEnabled(query, 'stdin'),
-    stdout: isEnabled(query, 'stdout'),
-    stderr: isEnabled(query, 'stderr') && !tty,
+    stdin: isEnabled(query, 'input') || isEnabled(query, 'stdin'),
+    stdout: isEnabled(query, 'output') || isEnabled(query, 'stdout'),
+    stderr: (isEnabled(query, 'error') || isEnabled(query, 'stderr')) && !tty,
     tty,
   }
 }

@@ -23,7 +23,13 @@ const subresources: ReadonlyMap<string, readonly string[]> = new Map([
 ])
 
 /** A WebSocket handshake is a GET. Unlike upstream, read access to `nodes/proxy` does not allow exec. */
-const alwaysCreate: ReadonlySet<string> = new Set(['attach', 'exec', 'portforward', storagePath])
+const alwaysCreate: ReadonlySet<string> = new Set([
+  'attach',
+  'exec',
+  'portForward',
+  'portforward',
+  storagePath,
+])
 
 /** Any one of the returned permissions allows the request. */
 export function permissionsFor(

@@ -19,8 +19,7 @@ const portsMax = 100
 
 /** Returns undefined if the query has no ports or an invalid one. */
 export function portsOf(query: URLSearchParams): readonly number[] | undefined {
-  const ports = query
-    .getAll('ports')
+  const ports = [...query.getAll('port'), ...query.getAll('ports')]
     .flatMap((text) => text.split(','))
     .map(Number)
   const areValid = ports.every((port) => Number.isInteger(port) && port > 0 && port < 65_536)

@@ -138,6 +138,7 @@ class KubeletServer {
         return await this.#exec(upgrade)
       case 'attach':
         return await this.#attach(upgrade)
+      case 'portForward':
       case 'portforward':
         return await this.#portForward(upgrade)
       case 'containerLogs': {

@@ -226,7 +226,7 @@ void t.test(
     const headers = { 'sec-websocket-key': 'x', 'sec-websocket-protocol': 'v4.channel.k8s.io' }
     t.match(forward(headers, 'ports=none'), { status: 400, message: /ports=80&ports=443/ })
     const connection = new ScriptedConnection([masked(2, bytes('\0hi'))])
-    const serving = taken(forward(headers, 'ports=80&ports=81')).serve(connection)
+    const serving = taken(forward(headers, 'port=80&ports=81')).serve(connection)
     const sent = () => connection.sent.map((frame) => textOf(frame.subarray(2)))
     while (!sent().includes('\0HI')) await new Promise((resolve) => setImmediate(resolve))
     connection.end()
