@@ -26,9 +26,14 @@ export function lastLines(files: Files, path: string, count: number): readonly s
   return lines.slice(-count)
 }
 
-/** The last error near the end of a log, or else the last line with an `error` or `problem` field. */
-export function lastError(files: Files, path: string): string | undefined {
-  const lines = lastLines(files, path, 20).flatMap((line) => parseLogLine(line) ?? [])
+/**
+ * The last error near the end of a log, or else the last line with an `error` or `problem` field. With `pid`,
+ * the lines of earlier runs are ignored.
+ */
+export function lastError(files: Files, path: string, pid?: number): string | undefined {
+  const lines = lastLines(files, path, 20)
+    .flatMap((line) => parseLogLine(line) ?? [])
+    .filter((line) => pid === undefined || line.pid === pid)
   const last =
     lines.findLast((line) => line.level === 'error') ??
     lines.findLast((line) => line.error !== undefined || typeof line.fields['problem'] === 'string')
@@ -53,6 +58,7 @@ export interface LogLine {
   readonly time: string
   readonly level: string
   readonly msg: string
+  readonly pid: unknown
   readonly error: string | undefined
   readonly fields: Readonly<Record<string, unknown>>
 }
@@ -72,13 +78,14 @@ export function parseLogLine(line: string): LogLine | undefined {
     msg,
     error,
     component: _component,
-    pid: _pid,
+    pid,
     ...fields
   } = Object.fromEntries(Object.entries(parsed))
   return {
     time: typeof time === 'string' ? time : '',
     level: typeof level === 'string' ? level : '',
     msg: String(msg),
+    pid,
     error: errorText(error),
     fields,
   }
