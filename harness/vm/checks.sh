@@ -2,7 +2,7 @@
 # Runs in the guest as an ordinary user. Each argument names a part; parts build on the ones before them.
 cd /opt/user/app || exit
 export KUBECONFIG=~/.local/state/skedia/skedia/kubeconfig
-parts=(prepare rootless_up rootless_pods rootless_down sudo_up sudo_pods firewalls ipvs sudo_down)
+parts=(prepare rootless_up rootless_pods rootless_down sudo_up sudo_pods firewalls ipvs sudo_down service)
 node=$(command -v node)
 image=images.test:5000/app:1
 web=skedia.local/web:1
@@ -179,6 +179,26 @@ ipvs() {
 }
 
 sudo_down() { check 'purge leaves nothing' 'sudo_skedia down --purge && nothing_left'; }
+
+main_pid() { systemctl show --property MainPID --value skedia; }
+container_id() { kubectl get pod server -o 'jsonpath={.status.containerStatuses[0].containerID}'; }
+
+# keeps_pod SCRIPT: the script replaces the supervisor, and the container keeps running.
+keeps_pod() {
+  local pid id
+  pid=$(main_pid) && id=$(container_id) && eval "$1" &&
+    eventually '[ "$(main_pid)" != 0 ] && [ "$(main_pid)" != "$pid" ] && kubectl exec server -- true' &&
+    [ "$(container_id)" = "$id" ]
+}
+
+service() {
+  check 'install writes a unit' 'sudo_skedia up --detach --timeout 180 --members 1 --apiservers 1 && sudo_skedia service install && sudo_skedia down'
+  check 'systemd starts the cluster' 'sudo systemctl enable --now skedia && eventually "skedia status | matches ✓" &&
+    pod server n1 "image: $web" | create && ready server'
+  check 'systemd restarts a killed supervisor' 'keeps_pod "sudo kill -KILL $(main_pid)"'
+  check 'reload upgrades the cluster' 'eventually "skedia status | matches ✓" && keeps_pod "sudo systemctl reload skedia"'
+  check 'stop and purge leave nothing' 'sudo systemctl disable --now skedia && sudo_skedia down --purge && eventually nothing_left'
+}
 
 [ $# = 0 ] || parts=("$@")
 for part in "${parts[@]}"; do "$part"; done
