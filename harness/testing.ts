@@ -85,6 +85,8 @@ export async function simulate(
   const blank = scenarioOf('store', BigInt(seed), { members, schedule: [] })
   const scenario = scenarioOf('store', BigInt(seed), {
     members,
+    // Tunable limits are global, and the caller's process may run other clusters.
+    hasSmallLimits: false,
     schedule: parseScenario({ ...blank, schedule }).schedule,
   })
   const { run } = await runScenario(scenario, {

@@ -22,6 +22,7 @@
  * Source: Raft paper 5.2, 5.4.1; dissertation 3.10, 4.2.3, 9.6.
  */
 import { assert } from '../platform/assert.ts'
+import { sometimes } from '../platform/coverage.ts'
 import type { VoteRequest, VoteResponse } from './message.ts'
 import { Pacing } from './pacing.ts'
 import * as joint from './quorum/joint.ts'
@@ -134,6 +135,7 @@ function concludeElection(state: RaftState, role: CandidateRole): void {
   } else if (result === 'won') {
     becomeLeader(state)
   } else if (result === 'lost') {
+    sometimes('raft: a candidate loses the election')
     becomeFollower(state, { term: state.term, leaderId: undefined, reason: 'vote-lost' })
   }
 }
@@ -201,6 +203,8 @@ export function stepVoteRequest(state: RaftState, message: VoteRequest): void {
   const mayVote = state.vote === message.from || isFree || (message.isPre && message.term > state.term)
   const isUpToDate = state.log.isUpToDate({ index: message.lastIndex, term: message.lastTerm })
   const isGranted = mayVote && isUpToDate && !isAheadInTie(state, message)
+  sometimes('raft: a vote is refused because the log is behind', mayVote && !isUpToDate && !message.isPre)
+  sometimes('raft: a second vote in one term is refused', !mayVote && !message.isPre)
   const response: VoteResponse = {
     type: 'vote-response',
     from: state.id,
@@ -224,8 +228,9 @@ export function commitOf(state: RaftState): Pick<VoteResponse, 'commitIndex' | '
 /** Adopts the sender's commit index if this log has the same entry. This is safe in any term or role. */
 export function learnCommit(state: RaftState, message: VoteResponse): void {
   const { commitIndex: index, commitTerm: term } = message
-  if (state.role.kind !== 'leader' && !state.installing && state.log.matches({ index, term }))
-    state.log.commitTo(index, state.nowMs)
+  if (state.role.kind === 'leader' || state.installing || !state.log.matches({ index, term })) return
+  sometimes('raft: a vote response advances the commit index', index > state.log.commitIndex)
+  state.log.commitTo(index, state.nowMs)
 }
 
 /**
@@ -258,6 +263,7 @@ function postponeCampaign(state: RaftState, message: VoteRequest): void {
     return
   }
   const isRival = state.role.kind === 'pre-candidate'
+  sometimes('raft: a pre-candidate gives way to another', isRival)
   if (isRival) becomeFollower(state, { term, leaderId: undefined, reason: 'gave-way' })
   if (state.role.kind !== 'follower') return
   const deadlineMs = nowMs + options.heartbeatMs * (1 + random.float())

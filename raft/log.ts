@@ -22,6 +22,7 @@
  * Source: Raft paper 5.3, 5.4.2; etcd-io/raft log.go and its `async_storage_writes_append_aba_race`.
  */
 import { assert, defined } from '../platform/assert.ts'
+import { sometimes } from '../platform/coverage.ts'
 import type { Entry, LogIndex, LogPosition, Term } from './types.ts'
 import { toLogIndex, toTerm } from './types.ts'
 
@@ -289,6 +290,7 @@ export class RaftLog {
 
   #read(from: LogIndex, bytesMax: number): readonly Entry[] {
     assert(from > this.#offset.index, () => `entry ${from} is compacted (offset ${this.#offset.index})`)
+    sometimes('raft: evicted entries are read from the WAL')
     return defined(this.#storage, 'the storage of evicted entries').read(from, this.#evictedIndex, bytesMax)
   }
 
@@ -332,6 +334,8 @@ export class RaftLog {
       index > this.#commitIndex,
       () => `entry ${index} conflicts below the commit index ${this.#commitIndex}`,
     )
+    sometimes('raft: a conflict truncates the log')
+    sometimes('raft: a conflict truncates a write in flight', this.#stableIndex < this.#submittedIndex)
     const keep = toLogIndex(index - 1)
     this.#entries.length = keep - this.#evictedIndex
     this.#bytes = bytesOf(this.#entries)

@@ -10,6 +10,7 @@
  * Neither is deferred while a client on the peer is waiting for it. If a peer in the fastest quorum stalls,
  * another overtakes it within two delays and replaces it.
  */
+import { tunable } from '../platform/tunable.ts'
 import * as joint from './quorum/joint.ts'
 import type { Progress } from './tracker/progress.ts'
 import type { ConfState, LogIndex, MemberId } from './types.ts'
@@ -17,7 +18,7 @@ import type { ConfState, LogIndex, MemberId } from './types.ts'
 /** The delay when no further append is expected. Just long enough to respond to the client first. */
 const idleDelayMs = 1
 /** Larger backlogs are not deferred, because batching saves only per-message and per-sync overhead. */
-const deferredBytesMax = 16 * 1024
+const deferredBytesMax = tunable('deferred append bytes', 16 * 1024, [100])
 
 interface PeerPacing {
   /** When deferred updates must be sent; undefined if there are none. */
@@ -85,7 +86,7 @@ export class Pacing {
   defersEntries(id: MemberId, progress: Progress, nowMs: number): boolean {
     if (this.#fastestQuorum.has(id) || progress.state !== 'replicate' || progress.isAppendForced) return false
     const peer = this.#peer(id)
-    const isSmall = this.#appendedBytes - peer.sentBytes <= deferredBytesMax
+    const isSmall = this.#appendedBytes - peer.sentBytes <= deferredBytesMax()
     return isSmall && peer.urgentIndex < progress.nextIndex && nowMs < this.#dueMsOf(peer, nowMs)
   }
 

@@ -9,6 +9,7 @@
  * Source: Raft paper; Ready and its contract follow etcd-io/raft's doc.go with asynchronous storage writes.
  */
 import { assert, unreachable } from '../platform/assert.ts'
+import { sometimes } from '../platform/coverage.ts'
 import type { Random } from '../platform/random.ts'
 import type { ConfChange } from './conf-change.ts'
 import { changeMembership, checkConfState, decodeConfChange } from './conf-change.ts'
@@ -221,6 +222,7 @@ export class RawNode {
       role.uncommittedBytes > 0 &&
       role.uncommittedBytes + data.length > state.options.maxUncommittedBytes
     ) {
+      sometimes('raft: a proposal is refused as busy')
       return refuse('busy')
     }
     const index = appendOwn(state, role, { kind: 'normal', data })
@@ -235,6 +237,7 @@ export class RawNode {
     if (role.kind !== 'leader') return notNow('this member is not the leader')
     if (role.transfer) return notNow('leadership is being transferred')
     const refusal = checkConfChange(state, role, change)
+    sometimes('raft: a membership change must wait', refusal?.isFinal === false)
     if (refusal) return { accepted: false, reason: refusal.reason, isFinal: refusal.isFinal }
     return { accepted: true, term: state.term, index: appendConfChange(state, role, change) }
   }
@@ -417,6 +420,10 @@ export class RawNode {
   #stepOlderTerm(message: Message): void {
     const { id: from, term, outbox, role } = this.#state
     const to = message.from
+    sometimes(
+      'raft: an acknowledgement of an earlier term reaches a leader',
+      role.kind === 'leader' && message.type === 'append-accepted',
+    )
     // Accept a complete snapshot from any term. It contains only committed entries, and the transfer may have
     // outlasted its sender's leadership.
     if (message.type === 'snapshot' && role.kind === 'follower') stepSnapshot(this.#state, role, message)

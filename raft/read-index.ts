@@ -12,6 +12,7 @@
  * - A follower forwards a batch of reads under a unique request id and retries with the same id. A response
  *   to any attempt is valid, because all attempts were sent after the reads arrived.
  */
+import { sometimes } from '../platform/coverage.ts'
 import * as joint from './quorum/joint.ts'
 import { broadcastHeartbeat, hasCommittedInTerm } from './replication.ts'
 import type { LeaderRole, RaftState, ReadRequest } from './state.ts'
@@ -62,6 +63,10 @@ function sendRequest(
 /** Records a peer's acknowledgement of the heartbeat for round `readId`. */
 export function ackRead(state: RaftState, leader: LeaderRole, ack: { from: MemberId; readId: number }): void {
   const round = leader.readRound
+  sometimes(
+    'raft: a response to an earlier read round arrives',
+    round !== undefined && ack.readId > 0 && ack.readId < round.id,
+  )
   if (!round || ack.readId !== round.id) return
   round.acks.add(ack.from)
   concludeRound(state, leader)
@@ -117,6 +122,7 @@ export function requeueForwarded(state: RaftState): void {
   const { forwarded } = state.reads
   if (!forwarded) return
   state.reads.forwarded = undefined
+  sometimes('raft: a forwarded read is requeued')
   state.reads.waiting = [...forwarded.contexts, ...state.reads.waiting]
 }
 
@@ -135,5 +141,6 @@ export function dropReads(state: RaftState, contexts: ReadonlySet<number>): void
 export function requeueLeaderReads(state: RaftState, leader: LeaderRole): void {
   const requests = [...(leader.readRound?.requests ?? []), ...leader.readQueue]
   const own = requests.flatMap((request) => (request.kind === 'own' ? [request.context] : []))
+  sometimes('raft: a leader steps down with reads in flight', own.length > 0)
   state.reads.waiting = [...own, ...state.reads.waiting]
 }

@@ -7,6 +7,7 @@
  *
  * Source: Raft paper 5.3, 5.4.2; dissertation 10.2.1 (the leader writes to its disk in parallel).
  */
+import { sometimes } from '../platform/coverage.ts'
 import type { AppendAccepted, AppendRejected, HeartbeatResponse } from './message.ts'
 import * as joint from './quorum/joint.ts'
 import type { LeaderRole, RaftState } from './state.ts'
@@ -49,6 +50,7 @@ function sendAppend(
   // membership change, a peer with an empty log therefore needs a snapshot.
   const lacksMembership = prevIndex === 0 && state.confIndex > 0
   if (prevTerm === undefined || lacksMembership) {
+    sometimes('raft: an empty peer needs a snapshot for the membership', prevTerm !== undefined)
     progress.becomeSnapshot(log.appliedIndex)
     outbox.snapshotsToSend.push(to)
     return false
@@ -128,7 +130,10 @@ export function advanceCommit(state: RaftState, leader: LeaderRole): boolean {
     id === state.id ? log.stableIndex : (leader.progress.get(id)?.matchIndex ?? toLogIndex(0))
   const candidate = joint.committedIndex(state.confState, matchIndexOf)
   if (candidate <= log.commitIndex || candidate > log.lastIndex) return false
-  if (termOf(log, candidate) !== state.term) return false
+  if (termOf(log, candidate) !== state.term) {
+    sometimes('raft: an entry of an earlier term is on a quorum but not committed')
+    return false
+  }
   const before = log.commitIndex
   log.commitTo(candidate, state.nowMs)
   releaseUncommitted(state, leader, before)
@@ -145,7 +150,8 @@ function releaseUncommitted(state: RaftState, leader: LeaderRole, before: LogInd
   const entries = log.slice(toLogIndex(before + 1), Number.MAX_SAFE_INTEGER)
   for (const entry of entries) {
     if (entry.index > log.commitIndex) break
-    leader.uncommittedBytes = Math.max(0, leader.uncommittedBytes - entry.data.length)
+    // Entries of earlier terms were never counted.
+    if (entry.term === state.term) leader.uncommittedBytes -= entry.data.length
   }
 }
 

@@ -10,6 +10,7 @@
  * entries or campaign. It still handles votes and heartbeats. Source: Raft paper 7.
  */
 import { assert } from '../platform/assert.ts'
+import { sometimes } from '../platform/coverage.ts'
 import { checkConfState } from './conf-change.ts'
 import type { SnapshotArrived } from './message.ts'
 import type { FollowerRole, RaftState } from './state.ts'
@@ -22,8 +23,10 @@ export function stepSnapshot(state: RaftState, follower: FollowerRole, message: 
   const { meta } = message
   if (state.installing) return
   if (meta.index <= log.commitIndex) {
+    sometimes('raft: an obsolete snapshot arrives')
     acknowledge(state, message.from, log.commitIndex)
   } else if (log.matches(meta)) {
+    sometimes('raft: a snapshot matches the log')
     log.commitTo(meta.index, state.nowMs)
     follower.verifiedIndex = meta.index
     acknowledge(state, message.from, meta.index)
@@ -49,6 +52,7 @@ export function snapshotInstalled(state: RaftState): void {
 
 /** Called if the state machine rejected the snapshot and kept its old state. The leader will retry. */
 export function snapshotRefused(state: RaftState): void {
+  sometimes('raft: an install fails')
   assert(state.installing !== undefined, 'snapshotRefused called with no install in progress')
   state.installing = undefined
 }

@@ -11,6 +11,7 @@ import { describeChanges, describeEntry } from '../history/describe.ts'
 import {
   type Answer,
   type Answered,
+  type Entry,
   type History,
   hasWritten,
   isAnswered,
@@ -99,10 +100,10 @@ function responseProblem(answer: Answer, effect: Effect, revision: number): stri
     return `${effect.results.length} steps got ${answer.results.length} results`
   for (const [step, expected] of effect.results.entries()) {
     const found = answer.results[step] ?? []
-    for (let index = 0; index < Math.max(found.length, expected.length); index += 1) {
-      if (!isSameEntry(found[index], expected[index]))
-        return `a response has ${describeEntry(found[index])} where the log at revision ${revision} has ${describeEntry(expected[index])}`
-    }
+    if (found.length === expected.length && found.every((entry, at) => isSameEntry(entry, expected[at])))
+      continue
+    const whole = (entries: readonly Entry[]): string => entries.map(describeEntry).join(', ') || 'nothing'
+    return `a response has ${whole(found)} where the log at revision ${revision} has ${whole(expected)}`
   }
   return undefined
 }

@@ -12,10 +12,10 @@ t.test(
   'each regression scenario runs past the time of its original violation',
   { timeout: 600_000 },
   async (t) => {
-    const corpus = readCorpus(files)
+    const corpus = await readCorpus(files)
     const outcomes: Outcome[] = []
     const items = corpus.map(({ scenario, atMs }) => ({ scenario, untilMs: atMs + 500 }))
-    await runBatch(worker, { scope: 'store', items, shrinks: false }, (outcome) => outcomes.push(outcome))
+    await runBatch(worker, { work: { items }, shrinks: false }, (outcome) => outcomes.push(outcome))
     t.ok(corpus.length > 0)
     t.equal(outcomes.length, corpus.length)
     for (const [index, { name }] of corpus.entries())

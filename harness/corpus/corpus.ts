@@ -1,9 +1,8 @@
 /** The scenarios that once found a bug, real or planted: one JSON file each, named after the bug. */
 import { defined } from '../../platform/assert.ts'
 import type { Files } from '../../platform/files.ts'
-import { parseScenario } from '../sim/parse-scenario.ts'
-import type { SimResult } from '../sim/layer.ts'
-import type { Scenario } from '../sim/scenario.ts'
+import type { BaseScenario, SimResult } from '../sim/layer.ts'
+import { loadScenario } from '../sim/layers/catalog.ts'
 
 /** Relative to the project root. */
 const directory = 'harness/corpus'
@@ -12,15 +11,15 @@ interface CorpusEntry {
   readonly name: string
   /** The time of the original violation. */
   readonly atMs: number
-  readonly scenario: Scenario
+  readonly scenario: BaseScenario
 }
 
-export function readCorpus(files: Files): readonly CorpusEntry[] {
+export function readCorpus(files: Files): Promise<readonly CorpusEntry[]> {
   const names = files.list(directory).filter((name) => name.endsWith('.json'))
-  return names.map((name) => {
+  return Promise.all(names.map(async (name) => {
     const { atMs, scenario } = JSON.parse(files.readText(`${directory}/${name}`))
-    return { name, atMs: Number(defined(atMs, `atMs in ${name}`)), scenario: parseScenario(scenario) }
-  })
+    return { name, atMs: Number(defined(atMs, `atMs in ${name}`)), scenario: (await loadScenario(scenario)).scenario }
+  }))
 }
 
 export function addToCorpus(files: Files, name: string, { scenario, verdict }: SimResult['run']): void {

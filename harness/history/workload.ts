@@ -36,6 +36,11 @@ interface WorkloadOptions {
   readonly clients: number
   /** A client's mean pause between iterations, each of which averages 1.5 requests. */
   readonly pauseMs: number
+  /** If set, iterations start at multiples of this time, so that clients race each other. */
+  readonly burstMs?: number | undefined
+  /** The clients act only in this period. Default: always. */
+  readonly clientsFromMs?: number | undefined
+  readonly clientsUntilMs?: number | undefined
   /** Must be empty. Default `/check/`. */
   readonly prefix?: string
   /** Default: all. */
@@ -196,10 +201,13 @@ export class Workload {
         watch.ended.catch((error: Error) => this.#errors.push(error))
       },
     }
-    while (!signal.aborted) {
+    const { burstMs, clientsFromMs = 0, clientsUntilMs = Infinity } = this.#options
+    if (clientsFromMs > clock.monotonicMs()) await sleep(clock, clientsFromMs - clock.monotonicMs(), signal)
+    while (!signal.aborted && clock.monotonicMs() < clientsUntilMs) {
       await pick(random, lots)(actor)
       if (random.int(16) === 0) watch?.requestProgress()
-      await sleep(clock, random.float() * 2 * pauseMs)
+      const nextMs = clock.monotonicMs() + random.float() * 2 * pauseMs
+      await sleep(clock, (burstMs ? Math.ceil(nextMs / burstMs) * burstMs : nextMs) - clock.monotonicMs())
     }
   }
 

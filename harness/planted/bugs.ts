@@ -1,10 +1,18 @@
-/** All planted bugs. */
-import type { Bug } from './mutant.ts'
+/** All planted bugs. Those that only remove or negate a guard are left to `mutants/`. */
+import { layers } from '../sim/layers/catalog.ts'
+import type { Bug, Patch } from './patch.ts'
 import { planeBugs } from './plane-bugs.ts'
 import { raftBugs } from './raft-bugs.ts'
 import { storeBugs } from './store-bugs.ts'
 
-export const bugs: readonly Bug[] = [
-  ...[...raftBugs, ...storeBugs].map((patch): Bug => ({ ...patch, scope: 'store' })),
-  ...planeBugs.map((patch): Bug => ({ ...patch, scope: 'plane' })),
-]
+export const bugs: readonly Bug[] = [...raftBugs, ...storeBugs, ...planeBugs].map((patch) => ({
+  ...patch,
+  layers: layersOf(patch),
+}))
+
+function layersOf({ file }: Patch): readonly string[] {
+  if (/^(raft\/(driver|wal)|store\/(client|server))\//.test(file)) return ['store']
+  if (file.startsWith('raft/')) return ['raft']
+  if (file.startsWith('store/')) return ['machine', 'store']
+  return layers.map(({ name }) => name).filter((name) => !['raft', 'machine', 'store'].includes(name))
+}

@@ -3,9 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import { type Outcome, runBatch } from '../sim/batch.ts'
-import { type Bug, buildMutant } from './mutant.ts'
-
-const seedsMax = 5000
+import { type Bug, buildMutant } from './patch.ts'
 
 export interface Hunt {
   readonly seeds: number
@@ -25,9 +23,14 @@ export async function hunt(
   const outcomes: Outcome[] = []
   try {
     const worker = { processes, node: process.execPath, script: await buildMutant(bug, directory) }
-    const items = Array.from({ length: seedsMax }, (_, index) => String(index + 1))
-    await runBatch(worker, { scope: bug.scope, items, shrinks, huntMs: seconds * 1000 }, (outcome) =>
-      outcomes.push(outcome),
+    await runBatch(
+      worker,
+      {
+        work: { layers: bug.layers.map((name) => ({ name, base: '1', stride: 1 })), cpuMs: seconds * 1000 },
+        shrinks,
+        bails: true,
+      },
+      (outcome) => outcomes.push(outcome),
     )
   } finally {
     rmSync(directory, { recursive: true })

@@ -6,9 +6,8 @@ import { messageOf } from '../../platform/assert.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import { addToCorpus } from '../corpus/corpus.ts'
 import { bugs } from './bugs.ts'
-import { recordResults } from './evidence.ts'
 import { hunt } from './hunt.ts'
-import type { Bug } from './mutant.ts'
+import type { Bug } from './patch.ts'
 
 const usage = `usage: npm run planted -- [--seconds S] [--jobs J] [--quick] [--write] [PATTERN…]
 
@@ -16,7 +15,7 @@ const usage = `usage: npm run planted -- [--seconds S] [--jobs J] [--quick] [--w
   --seconds  CPU time for each bug (default 60)
   --jobs     bugs to test in parallel (default 2)
   --quick    skip shrinking, which takes longer than detection
-  --write    update docs/evidence.md, and save each shrunk schedule in harness/corpus
+  --write    save each shrunk schedule in harness/corpus
 `
 
 interface Options {
@@ -45,7 +44,7 @@ function parseOptions(): Options {
       throw new Error(`--${flag} must be from 1 to 99999, found "${values[flag]}"`)
   const matches = positionals.flatMap((pattern) => {
     const found = bugs.filter(({ name, file }) => name.includes(pattern) || file.includes(pattern))
-    if (found.length === 0) throw new Error(`no bug matches "${pattern}"; docs/evidence.md lists them`)
+    if (found.length === 0) throw new Error(`no bug matches "${pattern}"; they are in harness/planted/*-bugs.ts`)
     return found
   })
   return {
@@ -66,7 +65,6 @@ async function huntAndReport(bug: Bug, options: Options): Promise<boolean> {
     ? `${faults === undefined ? 'caught' : `${faults} faults`}\n    ${violation.checker}: ${violation.message}`
     : 'survived'
   console.log(`${violation ? '✓' : '✗'} ${bug.name}: ${seeds} seeds, ${seconds} s, ${finding}`)
-  if (options.writes) recordResults({ [bug.name]: { seeds, seconds, detector: violation?.checker, faults } })
   if (options.writes && caught && faults) addToCorpus(files, bug.name, caught)
   return violation !== undefined
 }

@@ -1,5 +1,5 @@
 /** Bugs to plant in consensus and in the WAL. */
-import type { Patch } from './mutant.ts'
+import type { Patch } from './patch.ts'
 
 export const raftBugs: readonly Patch[] = [
   {
@@ -19,12 +19,6 @@ export const raftBugs: readonly Patch[] = [
     file: 'raft/election.ts',
     find: 'mayVote && isUpToDate &&',
     replace: 'mayVote &&',
-  },
-  {
-    name: 'logs-are-compared-by-length-only',
-    file: 'raft/log.ts',
-    find: 'if (position.term !== this.lastTerm) return position.term > this.lastTerm',
-    replace: '',
   },
   {
     name: 'a-vote-is-not-written',
@@ -111,12 +105,6 @@ export const raftBugs: readonly Patch[] = [
     replace: 'granted >= voters.length / 2',
   },
   {
-    name: 'a-leader-reads-without-a-quorum',
-    file: 'raft/read-index.ts',
-    find: 'if (isSoleVoter(state)) {',
-    replace: 'if (true) {',
-  },
-  {
     name: 'a-new-leader-reads-before-it-commits',
     file: 'raft/read-index.ts',
     find: '|| !hasCommittedInTerm(state)',
@@ -138,12 +126,6 @@ export const raftBugs: readonly Patch[] = [
     name: 'the-next-index-never-backs-off',
     file: 'raft/replication.ts',
     find: 'progress.rejected(message.prevIndex, guess.index)',
-    replace: '',
-  },
-  {
-    name: 'an-old-terms-entry-is-committed-by-counting',
-    file: 'raft/replication.ts',
-    find: 'if (termOf(log, candidate) !== state.term) return false',
     replace: '',
   },
   {
@@ -200,12 +182,6 @@ export const raftBugs: readonly Patch[] = [
     file: 'raft/wal/frame.ts',
     find: 'if (crc !== frameCrc(frame, salt)) return undefined',
     replace: '',
-  },
-  {
-    name: 'corruption-is-treated-as-a-torn-tail',
-    file: 'raft/wal/recovery.ts',
-    find: 'if (follower !== undefined) {',
-    replace: 'if (false) {',
   },
   {
     name: 'a-failed-sync-is-ignored',

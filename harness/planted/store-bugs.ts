@@ -1,13 +1,7 @@
 /** Bugs to plant in the store: reads, transactions, history, watches and leases. */
-import type { Patch } from './mutant.ts'
+import type { Patch } from './patch.ts'
 
 export const storeBugs: readonly Patch[] = [
-  {
-    name: 'a-read-does-not-wait-for-the-apply',
-    file: 'store/server/reads.ts',
-    find: 'this.#appliedIndex() >= result.index',
-    replace: 'true',
-  },
   {
     name: 'a-write-takes-another-terms-outcome',
     file: 'store/server/proposals.ts',
@@ -50,12 +44,6 @@ export const storeBugs: readonly Patch[] = [
     file: 'store/mvcc/mvcc.ts',
     find: 'before === 0 ? modRevision',
     replace: 'slot < 0 ? modRevision',
-  },
-  {
-    name: 'a-compacted-revision-is-read',
-    file: 'store/txn/read-range.ts',
-    find: 'revision > 0 && revision < mvcc.compactRevision',
-    replace: 'false',
   },
   {
     name: 'the-compact-revision-is-refused',
@@ -105,12 +93,6 @@ export const storeBugs: readonly Patch[] = [
     find: 'this.#deliver(watcher, { revision: last.revision, events })',
     replace:
       'events.forEach((event) => this.#deliver(watcher, { revision: last.revision, events: [event] }))',
-  },
-  {
-    name: 'progress-overtakes-events',
-    file: 'store/watch/watch-hub.ts',
-    find: 'if (watcher.isSynced) this.#sendProgress(watcher)',
-    replace: 'if (true) this.#sendProgress(watcher)',
   },
   {
     name: 'a-future-watch-gets-older-events',

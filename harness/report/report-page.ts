@@ -45,7 +45,7 @@ export function reportPage(run: Run, replayCommand: string): string {
 <ul id="findings">${verdict.violations.map((violation) => finding(run, violation))}${verdict.doubts.map((doubt) => html`<li>${doubt}</li>`)}</ul>
 <section id="overview"><h2>The whole run</h2>${overviewChart(run)}</section>
 ${operationsSection(run)}
-${first && stateSection(run, first.atMs)}
+${first && stateSection(run, first)}
 <h2>Faults</h2>${table(
     ['time', 'fault'],
     strikes.map((strike) => [seconds(strike.startMs), describeStrike(strike)]),
@@ -107,7 +107,7 @@ function operationsSection(run: Run): Content {
 <details><summary>As a table</summary>${table(['call', 'return', 'operation'], rows)}</details></section>`
 }
 
-function stateSection({ samples, history }: Run, atMs: number): Markup {
+function stateSection({ samples, history }: Run, { atMs, message }: Violation): Markup {
   const latest = new Map(
     samples.filter((sample) => sample.atMs <= atMs).map((sample) => [sample.member, sample]),
   )
@@ -122,10 +122,12 @@ function stateSection({ samples, history }: Run, atMs: number): Markup {
       seconds(each.atMs),
     ])
   const { commits } = storeLogOf(history)
-  const near = around(
-    commits,
-    commits.findLastIndex(({ seenMs }) => seenMs <= atMs),
-    commitsAround,
+  const latestSeen = commits.findLastIndex(({ seenMs }) => seenMs <= atMs)
+  // Messages name revisions as `revision 7`, `created at 7` or `key=value@7`.
+  const named = [...message.matchAll(/(?:revision |created at |@)(\d+)/g)].map((match) => Number(match[1]))
+  const near = commits.filter(
+    ({ revision }, index) =>
+      Math.abs(index - latestSeen) <= commitsAround || named.some((each) => Math.abs(each - revision) <= 1),
   )
   return html`<section id="state"><h2>State at the first violation</h2>
 ${table(['member', 'role', 'term', 'commit index', 'applied index', 'sampled at'], members)}

@@ -30,7 +30,7 @@ export function overviewChart(run: Run): Markup {
     ...run.strikes.map(({ endMs }) => endMs),
   ]
   const view = { startMs: 0, endMs: times.reduce((a, b) => Math.max(a, b), 1) }
-  return chart(run, view, [rateLane(run.history.operations, view)])
+  return chart(run, view, run.history.operations.length > 0 ? [rateLane(run.history.operations, view)] : [])
 }
 
 /** `operations` by client, within `view`. `conflict` holds the ids to highlight. */
@@ -77,21 +77,32 @@ function chart(run: Run, view: Span, ownLanes: readonly Lane[]): Markup {
   return html`<svg viewBox="0 0 ${width + 30} ${bottom}" role="group" aria-label="${label}">${ticks}${bands}${lanes}${first && rule('error', first.atMs)}</svg>`
 }
 
-/** Overlapping faults get separate lanes. */
+/** A label that does not fit into its bar is drawn next to it. Faults that would overlap get separate lanes. */
 function faultLanes(strikes: readonly Strike[], view: Span): readonly Lane[] {
-  const rows: Strike[][] = []
+  const rows: { readonly from: number; readonly to: number; readonly shape: Markup }[][] = []
   for (const strike of strikes) {
-    const free = rows.find((row) => !row.some((other) => overlap(other, strike)))
-    if (free) free.push(strike)
-    else rows.push([strike])
+    const label = [strike.fault.kind, ...strike.targets].join(' ')
+    const [start, end, length] = [
+      xOf(view, strike.startMs),
+      xOf(view, strike.endMs) + 3,
+      label.length * characterWidth + 4,
+    ]
+    const isInside = length + 4 < end - start
+    const labelX = end + length <= width ? end + 2 : start - length
+    const style = strike.evidence === undefined ? 'failed' : 'fault'
+    const own = bar(view, strike, { style, label: isInside ? label : '', title: describeStrike(strike) })
+    const placed = isInside
+      ? { from: start, to: end, shape: html`${own}` }
+      : {
+          from: Math.min(start, labelX),
+          to: Math.max(end, labelX + length),
+          shape: html`${own}<text x="${labelX}" y="13">${label}</text>`,
+        }
+    const free = rows.find((row) => row.every(({ from, to }) => to < placed.from || placed.to < from))
+    if (free) free.push(placed)
+    else rows.push([placed])
   }
-  const shapeOf = (strike: Strike): Content =>
-    bar(view, strike, {
-      style: strike.evidence === undefined ? 'failed' : 'fault',
-      label: [strike.fault.kind, ...strike.targets].join(' '),
-      title: describeStrike(strike),
-    })
-  return rows.map((row) => ({ name: 'faults', shapes: row.map(shapeOf) }))
+  return rows.map((row) => ({ name: 'faults', shapes: row.map(({ shape }) => shape) }))
 }
 
 function memberLanes({ samples }: Run, view: Span): readonly Lane[] {
@@ -115,18 +126,18 @@ function memberLanes({ samples }: Run, view: Span): readonly Lane[] {
 function rateLane(operations: readonly Operation[], view: Span): Lane {
   const height = 70
   const bucketMs = view.endMs / bucketCount
-  const buckets = Array.from({ length: bucketCount }, () => ({ answered: 0, others: 0, slowestMs: 0 }))
+  const buckets = Array.from({ length: bucketCount }, () => ({ ok: 0, failed: 0, unknown: 0, slowestMs: 0 }))
   for (const { callMs, returnMs, outcome } of operations) {
     const bucket = buckets[Math.min(bucketCount - 1, Math.floor(returnMs / bucketMs))]
     if (!bucket) continue
-    bucket[outcome.type === 'ok' ? 'answered' : 'others'] += 1
+    bucket[outcome.type] += 1
     bucket.slowestMs = Math.max(bucket.slowestMs, returnMs - callMs)
   }
-  const most = Math.max(1, ...buckets.map(({ answered, others }) => answered + others))
-  const columns = buckets.map(({ answered, others, slowestMs }, index) => {
+  const most = Math.max(1, ...buckets.map(({ ok, failed, unknown }) => ok + failed + unknown))
+  const columns = buckets.map(({ ok, failed, unknown, slowestMs }, index) => {
     const column = (style: string, count: number): Markup =>
       html`<rect class="${style}" x="${xOf(view, index * bucketMs)}" width="${(width - left) / bucketCount - 1}" y="${height * (1 - count / most)}" height="${(height * count) / most}"/>`
-    return html`<g><title>${answered} answered, ${others} not; the slowest took ${slowestMs} ms</title>${column('unknown', answered + others)}${column('write', answered)}</g>`
+    return html`<g><title>${ok} answered, ${failed} failed, ${unknown} unknown; the slowest took ${slowestMs} ms</title>${column('unknown', ok + failed + unknown)}${column('failed', ok + failed)}${column('write', ok)}</g>`
   })
   return {
     name: 'operations',

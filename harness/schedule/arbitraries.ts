@@ -40,6 +40,7 @@ const generalKinds: readonly FaultKind[] = [
   'drop',
   'delay',
   'reset',
+  'late-timers',
 ]
 
 /** Schedules of `countMin` to `countMax` faults. They shrink to fewer faults first, then to shorter ones. */
@@ -91,9 +92,16 @@ function targetsOf(
   { members, apiservers = [], others = [] }: ScheduleOptions,
 ): fc.Arbitrary<Target> {
   if (kind === 'stale-apiserver') return fc.constantFrom(...apiservers)
-  const everyMember = ['power-cut', 'kill', 'drop', 'delay', 'duplicate', 'reorder', 'slow-disk'].includes(
-    kind,
-  )
+  const everyMember = [
+    'power-cut',
+    'kill',
+    'drop',
+    'delay',
+    'duplicate',
+    'reorder',
+    'slow-disk',
+    'late-timers',
+  ].includes(kind)
   const roles = ['leader', 'leader', everyMember ? 'members' : 'leader', 'follower']
   const inStore = fc.oneof(fc.constantFrom(...roles), fc.constantFrom(...members))
   const above = generalKinds.includes(kind) ? [...apiservers, ...others] : []
@@ -121,6 +129,8 @@ function effectsOf(
     case 'delay':
     case 'slow-disk':
       return fc.constantFrom(10, 40, 150, 600).map((delayMs) => ({ kind, delayMs }))
+    case 'late-timers':
+      return fc.constantFrom(1, 5, 30).map((delayMs) => ({ kind, delayMs }))
     case 'clock-jump':
       return fc.constantFrom(2000, -2000, 3_600_000, -3_600_000).map((offsetMs) => ({ kind, offsetMs }))
     case 'clock-drift':

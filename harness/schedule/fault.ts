@@ -41,6 +41,8 @@ export type FaultEffect =
   | { readonly kind: 'cut' | 'clog'; readonly to: Target }
   | { readonly kind: 'drop' | 'duplicate' | 'reorder'; readonly percent: number }
   | { readonly kind: 'delay' | 'slow-disk'; readonly delayMs: number }
+  /** Timers fire up to `delayMs` late, so that other events come between two steps of the process. */
+  | { readonly kind: 'late-timers'; readonly delayMs: number }
   /** Resets all of the target's connections, including client connections. */
   | { readonly kind: 'reset' }
   /** ENOSPC, EIO from fdatasync, or a restart with a flipped bit in the middle of the WAL. */

@@ -1,51 +1,87 @@
 /** Runs a batch of scenarios in a worker process and collects their outcomes. */
-import type { Processes } from '../../platform/processes.ts'
+import type { Processes, ProcessExit } from '../../platform/processes.ts'
 import type { Verdict } from '../checkers/verdict.ts'
 import type { BaseScenario, SimResult } from './layer.ts'
 
+/** A seed of a layer, or a given scenario. */
+export type Item =
+  | { readonly layer: string; readonly seed: string }
+  | { readonly scenario: BaseScenario; readonly untilMs?: number }
+
+/** Runs seeds of several layers, dividing CPU time by their shares, until a budget is spent. */
+export interface Search {
+  /** Each layer runs the seeds `base`, `base + stride` and so on. */
+  readonly layers: readonly { readonly name: string; readonly base: string; readonly stride: number }[]
+  /** Both count from the start of the process. No seed starts after either has passed. */
+  readonly wallMs?: number
+  readonly cpuMs?: number
+}
+
 export interface Batch {
-  /** Applies to items that are given as seeds. */
-  readonly scope: string
-  readonly items: readonly (string | { readonly scenario: BaseScenario; readonly untilMs?: number })[]
-  /** Whether to shrink the first failing schedule. */
+  readonly work: { readonly items: readonly Item[] } | Search
+  /** Whether to shrink the first failing scenario. */
   readonly shrinks: boolean
+  /** Whether the batch ends at the first violation. */
+  readonly bails?: boolean
   /** Whether passing runs are returned too. */
   readonly keepsRuns?: boolean
-  /** If set, the batch ends at the first violation or after this much CPU time. */
-  readonly huntMs?: number
 }
 
 /** The statistics describe the original scenario, and `run` the shrunk one. */
 export interface Outcome extends Omit<SimResult, 'run'> {
+  readonly layer: string
   readonly seed: string
   readonly result: Verdict['result']
   readonly cpuMs: number
+  /** The CPU time of the worker at the end of the seed, including its start. */
+  readonly workerCpuMs: number
   readonly faults: number
   readonly operations: number
+  /** The coverage counters that no earlier seed of this worker had reached. */
+  readonly reached: readonly string[]
   readonly run: SimResult['run'] | undefined
+  /** The layer's description of the scenario of `run`. */
+  readonly description: readonly string[]
 }
 
-interface Worker {
+export interface Worker {
   readonly processes: Processes
   /** Paths of Node and of the built `worker.ts`. */
   readonly node: string
   readonly script: string
+  /** Kills the worker, which is then not an error. */
+  readonly signal?: AbortSignal
 }
 
-/** @throws when the worker process fails */
+export class WorkerError extends Error {
+  readonly exitCode: number | undefined
+
+  constructor({ code, signal }: ProcessExit, output: string) {
+    super(`a simulation worker exited with ${code ?? signal}:\n${output}`)
+    this.exitCode = code
+  }
+}
+
+/** @throws WorkerError */
 export async function runBatch(
-  { processes, node, script }: Worker,
+  { processes, node, script, signal }: Worker,
   batch: Batch,
   onOutcome: (outcome: Outcome) => void,
 ): Promise<void> {
+  if (signal?.aborted) return
   const args = ['--max-old-space-size=2048', '--single-threaded-gc', script, JSON.stringify(batch)]
   const child = await processes.spawn({ command: node, args })
+  const kill = (): void => void child.kill('SIGKILL')
+  if (signal?.aborted) kill()
+  signal?.addEventListener('abort', kill)
   let errors = ''
   child.onLine = (line, stream) => {
+    if (signal?.aborted) return
     if (stream === 'stdout')
       onOutcome(JSON.parse(line) as Outcome) // unsafe: the worker's own line
     else errors += `${line}\n`
   }
-  const { code, signal } = await child.exited
-  if (code !== 0) throw new Error(`a simulation worker exited with ${code ?? signal}:\n${errors}`)
+  const exit = await child.exited
+  signal?.removeEventListener('abort', kill)
+  if (exit.code !== 0 && !signal?.aborted) throw new WorkerError(exit, errors)
 }

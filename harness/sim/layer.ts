@@ -39,7 +39,7 @@ export interface Layer<S extends BaseScenario = BaseScenario> {
    * Scenarios that are one step simpler, the largest step first. The driver continues from the first one
    * that fails the same checker. It shrinks `schedule` itself, so this is for everything else.
    */
-  simplerThan(scenario: S): Iterable<S>
+  simplerThan(scenario: S, failedAtMs: number): Iterable<S>
   /** Bounds shrinking by runs instead of time, so that it gives the same result on every machine. */
   readonly shrinkRunsMax: number
   /** Lines that describe a failing scenario apart from its schedule, such as the user's actions. */

@@ -1,7 +1,18 @@
 /** Validates a scenario from a run directory, the corpus or a user's file. */
 import { defaultTuning } from '../../raft/index.ts'
-import { endings, type Scenario, type Settings } from './scenario.ts'
-import { between, checkScenario, hourMs, oneOf, optional, type Rule, record, time } from './scenario-rules.ts'
+import { trafficKinds } from '../history/traffic.ts'
+import { endings, extraClientKinds, type Scenario, type Settings } from './scenario.ts'
+import {
+  between,
+  checkScenario,
+  hourMs,
+  listOf,
+  oneOf,
+  optional,
+  type Rule,
+  record,
+  time,
+} from './scenario-rules.ts'
 
 const settings: Readonly<Record<keyof Settings, Rule>> = {
   members: between(1, 7),
@@ -15,6 +26,12 @@ const settings: Readonly<Record<keyof Settings, Rule>> = {
   compactEveryMs: between(1, hourMs),
   faultsEndMs: time,
   ending: oneOf(Object.keys(endings)),
+  hasSmallLimits: optional(oneOf([true, false])),
+  extraClients: optional(oneOf(extraClientKinds)),
+  burstMs: optional(between(1, hourMs)),
+  traffic: optional(listOf(oneOf(trafficKinds))),
+  clientsFromMs: optional(time),
+  clientsUntilMs: optional(time),
 }
 
 /** Takes parsed JSON. @throws RangeError that names the first field that is wrong */

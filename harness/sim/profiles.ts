@@ -30,6 +30,7 @@ const commonKinds: readonly FaultKind[] = [
   'delay',
   'reset',
   'slow-disk',
+  'late-timers',
 ]
 const diskKinds: readonly FaultKind[] = ['full-disk', 'disk-error', 'bit-flip']
 const memberKinds: readonly FaultKind[] = ['add-member', 'remove-member', 'replace-member']
@@ -100,7 +101,7 @@ const elections: Profile = {
   },
   members: [3, 3, 3, 4, 5],
   turnEveryMs: [25, 50],
-  tuning: { snapshotEntries: 10_000, maxMessageBytes: 1 },
+  tuning: { snapshotEntries: 10_000, snapshotBytes: 1 << 25, maxMessageBytes: 1 },
   settings: { faultsEndMs: 5000 },
 }
 
@@ -115,6 +116,7 @@ const recovery: Profile = {
       'isolate',
       'isolate',
       'slow-disk',
+      'late-timers',
       ...diskKinds,
     ],
     triggers: [
@@ -145,6 +147,7 @@ const membership: Profile = {
       'partition',
       'power-cut',
       'slow-disk',
+      'late-timers',
       'transfer-leadership',
     ],
     triggers: ['membership-changed', 'membership-changed', 'became-leader', 'installing-snapshot'],

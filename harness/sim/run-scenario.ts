@@ -13,11 +13,13 @@ import { Workload } from '../history/workload.ts'
 import { Nemesis } from './faults/nemesis.ts'
 import type { LayerRunOptions, SimResult } from './layer.ts'
 import type { Plane } from './plane/plane.ts'
-import type { Scenario } from './scenario.ts'
+import type { Scenario, Settings } from './scenario.ts'
 import { type Observations, Simulation } from './simulation.ts'
 import { StoreCluster } from './store/cluster.ts'
 import { playEnding } from './store/endings.ts'
+import { FeatureClient } from './store/feature-client.ts'
 import { keepLease } from './store/lease-keeper.ts'
+import { contendForLock } from './store/lock-client.ts'
 import { Operator } from './store/operator.ts'
 
 const firstCheckMs = 750
@@ -57,6 +59,7 @@ export async function runScenario(
 async function assemble({ scope, seed, settings }: Scenario, { task }: RunOptions): Promise<Parts> {
   const simulation = new Simulation(BigInt(seed), settings.faultsEndMs)
   const { outside } = simulation
+  if (settings.hasSmallLimits) simulation.drawLimits()
   const store = new StoreCluster(simulation, settings)
   const operator = new Operator(simulation, store)
   // Loaded on demand, because loading takes as long as dozens of store runs.
@@ -70,7 +73,7 @@ async function assemble({ scope, seed, settings }: Scenario, { task }: RunOption
     members: store.names,
     connect: ({ member }) =>
       member === undefined ? store.nativeClient(outside) : store.etcdClient(outside, [member]),
-    isShared: plane !== undefined || task !== undefined,
+    isShared: plane !== undefined || task !== undefined || settings.extraClients !== undefined,
     // With a longer timeout, clients would block through each fault and not test its effects.
     timeoutMs: 500,
   })
@@ -80,12 +83,13 @@ async function assemble({ scope, seed, settings }: Scenario, { task }: RunOption
 
 async function play(scenario: Scenario, parts: Parts, { task }: RunOptions): Promise<void> {
   const { simulation, store, operator, nemesis, workload, plane } = parts
-  const { faultsEndMs, ending } = scenario.settings
+  const { faultsEndMs, ending, clients, clientsUntilMs } = scenario.settings
   store.start()
   plane?.start(faultsEndMs)
   workload.start()
   simulation.background('leases', keepLease(simulation, store, clockRateMaxOf(scenario)))
   await Promise.all([
+    ...startExtraClients(scenario.settings, parts),
     nemesis.run(scenario.schedule, faultsEndMs),
     task?.({ store: store.nativeClient(simulation.outside), clock: simulation.outside.clock }),
   ])
@@ -93,10 +97,23 @@ async function play(scenario: Scenario, parts: Parts, { task }: RunOptions): Pro
     operator.isIdle ? undefined : 'one is pending',
   )
   // Require a few more commits, so that all pending entries are resolved and some requests succeed.
-  const index = store.commitIndex + (scenario.settings.clients > 0 ? 8 : 1)
+  const index = store.commitIndex + (clients > 0 && clientsUntilMs === undefined ? 8 : 1)
   await simulation.eventually('the recovery of the store', recoverWithinMs, () => store.findLag(index))
   await workload.finish({ timeoutMs: recoverWithinMs, members: store.names })
   await (plane ? plane.settle() : playEnding(ending, parts))
+}
+
+/** Two of the kind, so that they race. */
+function startExtraClients({ extraClients, faultsEndMs }: Settings, parts: Parts): readonly Promise<void>[] {
+  const { simulation, store } = parts
+  const { outside } = simulation
+  if (extraClients === undefined) return []
+  return [0, 1].map((index) => {
+    const random = outside.random.fork(`extra client ${index}`)
+    if (extraClients === 'locks') return contendForLock(parts, random, faultsEndMs)
+    const client = index === 0 ? store.nativeClient(outside) : store.etcdClient(outside, store.names)
+    return new FeatureClient(simulation, client, random).run(faultsEndMs)
+  })
 }
 
 function evaluate(scenario: Scenario, { store, nemesis, workload }: Parts): Observations {
@@ -112,7 +129,7 @@ function evaluate(scenario: Scenario, { store, nemesis, workload }: Parts): Obse
     history,
     checkOptions,
     strikes,
-    samples: store.samples,
+    samples: store.observer.samples,
     verdict: mergeVerdicts([verdictOf([], doubts), checkHistory(history, checkOptions)]),
   }
 }

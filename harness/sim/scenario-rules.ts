@@ -62,6 +62,7 @@ const effects: Readonly<Record<FaultKind, Readonly<Record<string, Rule>>>> = {
   'full-disk': {},
   isolate: { direction: oneOf(['both', 'inbound', 'outbound']) },
   kill: {},
+  'late-timers': { delayMs: time },
   partition: { size: between(1, 6) },
   pause: {},
   'power-cut': {},

@@ -1,5 +1,6 @@
 /** All inputs of a simulated run, as plain JSON. The same scenario and code produce the same events. */
 import type { RaftTuning } from '../../raft/index.ts'
+import type { TrafficKind } from '../history/traffic.ts'
 import type { FaultEffect, Schedule, Target } from '../schedule/fault.ts'
 
 /** The last fault of a run; see `store/endings.ts`. */
@@ -12,6 +13,8 @@ export const endings = {
   'deaf follower': { kind: 'cut', target: 'leader', to: 'follower' },
   blackout: { kind: 'power-cut', target: 'members' },
 } as const satisfies Record<string, FaultEffect & { target: Target }>
+
+export const extraClientKinds = ['features', 'locks'] as const
 
 export type Ending = keyof typeof endings
 
@@ -34,6 +37,16 @@ export interface Settings {
   readonly faultsEndMs: number
   /** Used only in the `store` scope. */
   readonly ending: Ending
+  /** Whether to lower some of the limits in `platform/tunable.ts`. */
+  readonly hasSmallLimits?: boolean
+  /** Adds clients that are checked against a model instead of being recorded. */
+  readonly extraClients?: (typeof extraClientKinds)[number]
+  /** Clients start their requests at multiples of this time, so that they race. */
+  readonly burstMs?: number
+  /** Shrinking sets these: the kinds of requests, and the period in which clients send them. */
+  readonly traffic?: readonly TrafficKind[]
+  readonly clientsFromMs?: number
+  readonly clientsUntilMs?: number
 }
 
 export interface Scenario {

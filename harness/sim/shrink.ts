@@ -34,7 +34,7 @@ export async function shrink<S extends BaseScenario>(
   }
   // Faults first, but with only part of the budget, so that the workload is always shrunk too.
   await descend(withFewerFaults, layer.shrinkRunsMax * 0.6)
-  await descend((each) => layer.simplerThan(each), layer.shrinkRunsMax)
+  await descend((each) => layer.simplerThan(each, first.atMs), layer.shrinkRunsMax)
   await descend(withFewerFaults, layer.shrinkRunsMax)
   const result = await layer.run(smallest, options)
   return isAlike(result) ? result : violated

@@ -2,7 +2,9 @@
 import { messageOf } from '../../platform/assert.ts'
 import { sleep } from '../../platform/clock.ts'
 import type { Platform } from '../../platform/platform.ts'
+import { pick } from '../../platform/random.ts'
 import { SimWorld } from '../../platform/sim/index.ts'
+import { overrideTunables } from '../../platform/tunable.ts'
 import { verdictOf, type Violation } from '../checkers/verdict.ts'
 import type { Run } from '../history/run.ts'
 import type { Target, Trigger } from '../schedule/fault.ts'
@@ -37,6 +39,7 @@ export class Simulation {
   readonly #checkers = new Map<string, string>()
 
   readonly #faultsEndMs: number
+  #hasDrawnLimits = false
 
   constructor(seed: bigint, faultsEndMs: number = 0) {
     this.#faultsEndMs = faultsEndMs
@@ -57,6 +60,23 @@ export class Simulation {
     }))
   }
 
+  /**
+   * Lowers about half of the tunable limits until `run` ends. They are global, so no other cluster may run in
+   * this process meanwhile.
+   */
+  drawLimits(): void {
+    const drawn = new Map<string, number | undefined>()
+    this.#hasDrawnLimits = true
+    overrideTunables((name, small) => {
+      if (drawn.has(name)) return drawn.get(name)
+      const random = this.world.random.fork(`limit ${name}`)
+      const value = random.int(2) === 0 ? pick(random, small) : undefined
+      if (value !== undefined) this.world.log('world', 'limit', `${name}: ${value}`)
+      drawn.set(name, value)
+      return value
+    })
+  }
+
   /** Runs the world until `main` has finished, a violation occurs or `untilMs` is reached. */
   async run(main: Promise<unknown>, { onStart, untilMs }: LayerRunOptions): Promise<void> {
     const { world } = this
@@ -70,6 +90,7 @@ export class Simulation {
     const endMs = this.#faultsEndMs + endWithinMs
     this.outside.clock.setTimer(endMs, () => this.violate('liveness', 'the run did not end'))
     await world.run(untilMs ?? endMs).catch((error: unknown) => world.violate(messageOf(error)))
+    if (this.#hasDrawnLimits) overrideTunables(undefined)
   }
 
   resultOf<S extends BaseScenario>(scenario: S, { subject, verdict, ...seen }: Observations): SimResult<S> {

@@ -4,7 +4,7 @@
  */
 import fc from 'fast-check'
 import { pick, seededRandom } from '../../platform/random.ts'
-import { schedules } from '../schedule/arbitraries.ts'
+import { type ScheduleOptions, schedules } from '../schedule/arbitraries.ts'
 import type { Schedule } from '../schedule/fault.ts'
 import { profileOf } from './profiles.ts'
 import { type Ending, endings, memberNames, type Scenario, type Scope, type Settings } from './scenario.ts'
@@ -22,26 +22,19 @@ export function scenarioOf(
     ...(schedule ?? []).map(({ atMs, durationMs }) => atMs + durationMs),
   )
   const settings = { ...drawn, faultsEndMs, ...chosen }
-  const sampling = {
-    seed: seededRandom(seed)
-      .fork('schedule')
-      .int(2 ** 31),
-    numRuns: 1,
-  }
+  const { faults } = profileOf(scope, seed)
+  const members = memberNames(settings.members)
   return {
     scope,
     seed: String(seed),
     settings,
-    schedule: schedule ?? fc.sample(schedulesOf({ scope, settings, seed: String(seed) }), sampling).flat(),
+    schedule: schedule ?? drawSchedule(seed, { ...faults, members, endMs: settings.faultsEndMs }),
   }
 }
 
-function schedulesOf({ scope, seed, settings }: Omit<Scenario, 'schedule'>): fc.Arbitrary<Schedule> {
-  return schedules({
-    ...profileOf(scope, BigInt(seed)).faults,
-    members: memberNames(settings.members),
-    endMs: settings.faultsEndMs,
-  })
+export function drawSchedule(seed: bigint, options: ScheduleOptions): Schedule {
+  const random = seededRandom(seed).fork('schedule')
+  return fc.sample(schedules(options), { seed: random.int(2 ** 31), numRuns: 1 }).flat()
 }
 
 function drawSettings(scope: Scope, seed: bigint): Settings {
@@ -60,6 +53,13 @@ function drawSettings(scope: Scope, seed: bigint): Settings {
       catchUpEntries: oneOf(1, 10, 100),
       snapshotChunkBytes: oneOf(512, 1 << 16),
       walSegmentBytes: oneOf(4096, 32_768),
+      maxInflightBytes: oneOf(300, 1 << 24),
+      maxUncommittedBytes: oneOf(600, 1 << 26, 1 << 26),
+      snapshotBytes: oneOf(6000, 1 << 25, 1 << 25),
+      catchUpBytes: oneOf(1000, 1 << 24),
+      snapshotBytesPerSecond: oneOf(200_000, 1 << 26),
+      readTimeoutMs: oneOf(200, 4000),
+      forwardTimeoutMs: oneOf(200, 4000),
       ...profile.tuning,
     },
     syncUs: oneOf(300, 1000, 6000),
@@ -69,6 +69,11 @@ function drawSettings(scope: Scope, seed: bigint): Settings {
     compactEveryMs: oneOf(200, 1000, 60_000),
     faultsEndMs: oneOf(2000, 3000, 5000),
     ending: pick(random, Object.keys(endings) as Ending[]), // unsafe: the keys of a literal
+    ...(scope === 'store' && {
+      hasSmallLimits: oneOf(true, true, true, false),
+      extraClients: oneOf('features', 'features', 'locks', undefined, undefined),
+      burstMs: oneOf(40, 150, undefined),
+    }),
     ...profile.settings,
   }
 }

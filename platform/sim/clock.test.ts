@@ -32,3 +32,16 @@ t.test('a timer that fell due during a pause can still be cancelled by an earlie
   await world.run(50)
   t.same(fired, ['first at 50'])
 })
+
+t.test('late timers without a delay still fire in order', async (t) => {
+  const world = new SimWorld(1n)
+  const machine = world.machine('m')
+  const { clock } = world.startProcess({ name: 'm', machine }).platform
+  const fired: string[] = []
+  for (const latenessUs of [3000, 0, 5000]) {
+    machine.clock.drawLatenessUs = () => latenessUs
+    clock.setTimer(0, () => fired.push(`${latenessUs} at ${world.nowMs}`))
+  }
+  await world.run(10)
+  t.same(fired, ['3000 at 3', '0 at 3', '5000 at 5'])
+})

@@ -8,6 +8,8 @@ const recheckUs = 50_000
 export class SimClock {
   /** Added to the wall clock only. */
   wallOffsetMs = 0
+  /** While set, each new timer fires this much later. */
+  drawLatenessUs: (() => number) | undefined
   readonly #loop: EventLoop
   readonly #startMs: number
   #rate = 1
@@ -32,11 +34,18 @@ export class SimClock {
 
   /** The clock as one process sees it; its timers die with the process. */
   view(owner: EventOwner): Clock {
+    // As with `setImmediate`, timers without a delay keep their order even when they are late.
+    let lastImmediateUs = 0
+    const dueUsOf = (delayMs: number): number => {
+      const dueUs = this.#localUs() + Math.ceil(delayMs * 1000) + (this.drawLatenessUs?.() ?? 0)
+      if (delayMs > 0) return dueUs
+      lastImmediateUs = Math.max(lastImmediateUs, dueUs)
+      return lastImmediateUs
+    }
     return {
       wallMs: () => this.#startMs + this.wallOffsetMs + Math.floor(this.#localUs() / 1000),
       monotonicMs: () => this.#localUs() / 1000,
-      setTimer: (delayMs, callback) =>
-        this.#setTimer(owner, this.#localUs() + Math.ceil(delayMs * 1000), callback),
+      setTimer: (delayMs, callback) => this.#setTimer(owner, dueUsOf(delayMs), callback),
     }
   }
 

@@ -10,6 +10,7 @@
  *
  * The hard state's commit index may lag behind the applied index; the higher one wins.
  */
+import { sometimes } from '../../platform/coverage.ts'
 import type { StateMachine } from '../state-machine.ts'
 import { initialConfState } from '../conf-change.ts'
 import type { Restored } from '../raw-node.ts'
@@ -42,6 +43,7 @@ export function reconcile(options: {
     )
   }
   if (hasPosition(markers, applied)) {
+    sometimes('wal: the log restarts at a snapshot marker')
     return { ...restored, offset: { index: applied.index, term: applied.term }, entries: [] }
   }
   const lastIndex = offset.index + entries.length

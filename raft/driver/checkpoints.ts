@@ -3,6 +3,7 @@
  * needs every entry after the state machine's *durable* index, so those are never released (etcd #10219). Up
  * to `catchUpEntries` older entries, limited to `catchUpBytes`, are kept for slow peers.
  */
+import { sometimes } from '../../platform/coverage.ts'
 import type { LogIndex } from '../types.ts'
 import { toLogIndex } from '../types.ts'
 import type { Wal } from '../wal/wal.ts'
@@ -46,6 +47,7 @@ export class Checkpoints {
     this.#requestedBytes = log.writtenBytes
     checkpoint((error) => {
       this.#isRunning = false
+      sometimes('raft: a checkpoint fails', error !== undefined)
       if (error) onError(error)
       else this.release()
     })

@@ -9,12 +9,14 @@
  * bounded queue while there is no leader or leadership is being transferred.
  */
 import type { Clock } from '../../platform/clock.ts'
+import { sometimes } from '../../platform/coverage.ts'
+import { tunable } from '../../platform/tunable.ts'
 import type { Forward, Forwarded } from '../message.ts'
 import type { ForwardResult, ProposeResult } from '../raft-node.ts'
 import type { MemberId, Term } from '../types.ts'
 
 /** Maximum number of pending commands. Further commands are rejected as `busy`. */
-const commandsMax = 10_000
+const commandsMax = tunable('forwarded commands', 10_000, [2])
 const commandBytesMax = 64 * 1024 * 1024
 /** Retry delay after a rejection during a leadership transfer. A leader change ends the delay early. */
 const refusedMs = 10
@@ -66,8 +68,9 @@ export class Forwarding {
   /** Queues a command. `done` is called once, possibly synchronously. */
   add(data: Uint8Array, done: (result: ForwardResult) => void): void {
     const isFull =
-      this.#queue.length + this.#sent.size >= commandsMax || this.#bytes + data.length > commandBytesMax
+      this.#queue.length + this.#sent.size >= commandsMax() || this.#bytes + data.length > commandBytesMax
     if (isFull) {
+      sometimes('raft: the forwarding queue is full')
       done({ accepted: false, reason: 'busy', leaderId: undefined })
       return
     }
@@ -114,6 +117,7 @@ export class Forwarding {
     if (!sent || !this.#sent.delete(requestId)) return
     if (!result.accepted && isRetryable(result.reason)) {
       this.#queue.push(sent)
+      sometimes('raft: a forwarded command is rejected and retried')
       this.#refusedUntilMs = this.#options.clock.monotonicMs() + refusedMs
     } else this.#finish(sent, result)
   }
@@ -148,6 +152,7 @@ export class Forwarding {
     for (const [requestId, sent] of [...this.#sent]) {
       if (!isOver(sent)) continue
       this.#sent.delete(requestId)
+      sometimes('raft: a forwarded command has an unknown outcome')
       this.#finish(sent, { accepted: false, reason: 'timeout', leaderId: undefined })
     }
   }

@@ -3,6 +3,7 @@
  * heartbeat round. Each callback is called exactly once, asynchronously.
  */
 import type { Clock } from '../../platform/clock.ts'
+import { sometimes } from '../../platform/coverage.ts'
 import type { ReadIndexResult } from '../raft-node.ts'
 import type { LogIndex } from '../types.ts'
 
@@ -52,6 +53,7 @@ export class Reads {
     for (const [context, batch] of this.#waiting) {
       if (batch.deadlineMs > nowMs) break
       this.#finish(context, { ok: false, reason: hasLeader ? 'timeout' : 'no-leader' })
+      sometimes('raft: a read index request times out')
       expired.push(context)
     }
     return expired

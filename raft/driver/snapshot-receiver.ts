@@ -11,6 +11,7 @@
  */
 import { messageOf } from '../../platform/assert.ts'
 import type { Clock, Timer } from '../../platform/clock.ts'
+import { sometimes } from '../../platform/coverage.ts'
 import type { Log } from '../../platform/log.ts'
 import type { FrameConnection } from '../../platform/network.ts'
 import type { SnapshotMeta, SnapshotWriter } from '../state-machine.ts'
@@ -144,6 +145,7 @@ export class SnapshotReceiver {
     // This side may not have detected yet that the old connection is broken.
     const old = reception.connection
     reception.connection = connection
+    sometimes('raft: a snapshot transfer resumes')
     if (old !== connection) old?.close()
     this.#respond(connection, { type: 'resumed', number: reception.chunks })
     if (reception.isInstalling) return

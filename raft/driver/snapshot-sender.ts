@@ -10,13 +10,14 @@ import type { FrameConnection } from '../../platform/network.ts'
 import type { Random } from '../../platform/random.ts'
 import { uuid } from '../../platform/random.ts'
 import type { TaskGroup } from '../../platform/tasks.ts'
+import { tunable } from '../../platform/tunable.ts'
 import type { SnapshotReader } from '../state-machine.ts'
 import type { ConfState, LogIndex, MemberId, Term } from '../types.ts'
 import { toLogIndex } from '../types.ts'
 import { OutgoingSnapshot } from './snapshot-outgoing.ts'
 
 /** More concurrent streams would only compete for the same disk and network. */
-const streamsMax = 2
+const streamsMax = tunable('snapshot streams', 2, [1])
 /** A chunk may be sent this early. Shorter waits are not worth a timer. */
 const paceSlackMs = 5
 
@@ -45,7 +46,7 @@ export class SnapshotSender {
 
   /** Whether a new stream to `to` may start. */
   mayBegin(to: MemberId): boolean {
-    return this.#streams.size < streamsMax && !this.#streams.has(to)
+    return this.#streams.size < streamsMax() && !this.#streams.has(to)
   }
 
   /** The index of the oldest snapshot being sent. Its receiver will need the log entries after it. */

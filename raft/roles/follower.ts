@@ -5,6 +5,7 @@
  * leader's commit index alone does not show that the local entries match (Raft paper, Figure 2,
  * "min(leaderCommit, index of last new entry)"; etcd #5664).
  */
+import { sometimes } from '../../platform/coverage.ts'
 import { campaign, mayCampaign } from '../election.ts'
 import type { AppendRequest, Heartbeat, Message, TimeoutNow } from '../message.ts'
 import { receiveReadIndex, retryForwarded } from '../read-index.ts'
@@ -58,6 +59,7 @@ function recordLeaderContact(state: RaftState, role: FollowerRole): void {
 
 function stepAppend(state: RaftState, role: FollowerRole, message: AppendRequest): void {
   const { log, outbox } = state
+  sometimes('raft: an append arrives during an install', state.installing !== undefined)
   if (state.installing) return
   const { prev, entries } = afterCommit(state, message)
   const matchIndex = log.appendAfter(prev, entries)
@@ -76,6 +78,11 @@ function stepAppend(state: RaftState, role: FollowerRole, message: AppendRequest
   }
   if (matchIndex > role.verifiedIndex) role.verifiedIndex = matchIndex
   log.commitTo(toLogIndex(Math.min(message.commitIndex, role.verifiedIndex)), state.nowMs)
+  sometimes('raft: a late append ends before the end of the log', matchIndex < log.lastIndex)
+  sometimes(
+    'raft: unverified entries are below the commit index of the leader',
+    role.verifiedIndex < Math.min(message.commitIndex, log.lastIndex),
+  )
   outbox.messagesAfterSync.push({
     type: 'append-accepted',
     from: state.id,

@@ -3,6 +3,7 @@
  * contact with a quorum, its disk stalls, or it is removed.
  */
 import { assert, unreachable } from '../../platform/assert.ts'
+import { sometimes } from '../../platform/coverage.ts'
 import type { ConfChange } from '../conf-change.ts'
 import { type ChangeRefusal, changeMembership, encodeConfChange } from '../conf-change.ts'
 import { becomeFollower, newProgress } from '../election.ts'
@@ -65,6 +66,8 @@ export function tickLeader(state: RaftState, leader: LeaderRole): void {
   if (nowMs >= state.graceUntilMs) {
     const reason = stepDownReason(state, leader)
     if (reason) {
+      sometimes('raft: a leader steps down without a quorum', reason === 'no-quorum')
+      sometimes('raft: a leader steps down because its disk stalls', reason === 'disk-stalled')
       becomeFollower(state, { term: state.term, leaderId: undefined, reason })
       return
     }
@@ -146,6 +149,7 @@ function resignIfRemoved(state: RaftState, leader: LeaderRole): void {
   if (joint.isVoter(confState, state.id)) return
   const knows = (id: MemberId) => (leader.progress.get(id)?.knownCommitIndex ?? 0) >= confIndex
   if (!joint.hasQuorum(confState, knows)) return
+  sometimes('raft: a removed leader steps down')
   const voters = [...leader.progress].filter(([id]) => joint.isVoter(confState, id) && knows(id))
   const best = voters.sort(([, a], [, b]) => b.matchIndex - a.matchIndex)[0]
   if (best) state.outbox.messages.push({ type: 'timeout-now', from: state.id, to: best[0], term: state.term })
@@ -157,6 +161,7 @@ export function leaveJointIfDue(state: RaftState, leader: LeaderRole): void {
   const { confState, log } = state
   if (!joint.isJoint(confState) || !confState.autoLeave) return
   if (leader.pendingConfIndex > log.appliedIndex || !hasCommittedInTerm(state)) return
+  sometimes('raft: a joint configuration is left automatically')
   appendConfChange(state, leader, { transition: 'auto', changes: [] })
 }
 

@@ -23,6 +23,7 @@
  * Source: Raft paper 5.3; the states are etcd-io/raft's (tracker/progress.go).
  */
 import { assert } from '../../platform/assert.ts'
+import { sometimes } from '../../platform/coverage.ts'
 import type { LogIndex } from '../types.ts'
 import { toLogIndex } from '../types.ts'
 import type { InflightLimits } from './inflights.ts'
@@ -162,6 +163,7 @@ export class Progress {
   /** Records the end of a snapshot transfer. A failed transfer is retried at the next heartbeat. */
   snapshotEnded(isOk: boolean): void {
     if (this.#state !== 'snapshot') return
+    sometimes('raft: a snapshot transfer fails', !isOk)
     if (!isOk) this.#snapshotIndex = toLogIndex(0)
     this.becomeProbe()
     this.#isProbeSent = !isOk

@@ -11,13 +11,14 @@ import type { Address, FrameConnection, Network, TlsIdentity } from '../../platf
 import { formatAddress, NetworkError } from '../../platform/network.ts'
 import type { Random } from '../../platform/random.ts'
 import { jitter } from '../../platform/random.ts'
+import { tunable } from '../../platform/tunable.ts'
 import type { MemberId } from '../types.ts'
 import { frameBytesMax, nextFrame } from './frames.ts'
 import type { Channel, HandshakeRules } from './handshake.ts'
 import { decodeHelloResponse, encodeHello, HandshakeRefused, checkHello } from './handshake.ts'
 
 /** Frames are dropped while the send buffer exceeds this size. */
-const bufferedBytesMax = 16 * 1024 * 1024
+const bufferedBytesMax = tunable('peer buffer bytes', 16 * 1024 * 1024, [1000])
 const pauseMinMs = 10
 const pauseMaxMs = 100
 const connectTimeoutMs = 1000
@@ -104,7 +105,7 @@ export class PeerLink {
   /** False when the frame was dropped. */
   send(frame: Uint8Array): boolean {
     const connection = this.#connection
-    if (!connection || connection.bufferedBytes() > bufferedBytesMax) return false
+    if (!connection || connection.bufferedBytes() > bufferedBytesMax()) return false
     this.#unansweredSinceMs ??= this.#options.clock.monotonicMs()
     connection.send(frame)
     return true

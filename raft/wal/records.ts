@@ -11,6 +11,7 @@
  * 2^53. `RecordWriter` reuses one buffer to avoid allocating per entry.
  */
 import { assert } from '../../platform/assert.ts'
+import { tunable } from '../../platform/tunable.ts'
 import type { Entry, EntryKind, HardState, LogPosition, Term } from '../types.ts'
 import { toLogIndex, toMemberId, toTerm } from '../types.ts'
 import { frameHeaderBytes, viewOf } from './frame.ts'
@@ -26,7 +27,7 @@ const entryHeaderBytes = 13
 const initialBytes = 64 * 1024
 
 /** A buffer up to this size is always kept for the next frame. */
-const keptBytesMax = 1024 * 1024
+const keptBytesMax = tunable('WAL buffer bytes', 1024 * 1024, [1024])
 
 /** Builds one frame: 16 bytes reserved for the header, then records. */
 export class RecordWriter {
@@ -51,8 +52,8 @@ export class RecordWriter {
   clear(): void {
     const isNeeded = this.#at > this.#bytes.length / 4
     this.#at = frameHeaderBytes
-    if (this.#bytes.length <= keptBytesMax || isNeeded) return
-    this.#bytes = new Uint8Array(keptBytesMax)
+    if (this.#bytes.length <= keptBytesMax() || isNeeded) return
+    this.#bytes = new Uint8Array(keptBytesMax())
     this.#view = viewOf(this.#bytes)
   }
 

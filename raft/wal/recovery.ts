@@ -7,6 +7,7 @@
  *   … frame ▒▒▒▒▒ frame ········    corrupt: a later frame exists, so the bad one had been synced
  *   … frame ▒▒▒▒▒ ······ │ frame    corrupt: the next segment's first frame chains to a missing frame
  */
+import { sometimes } from '../../platform/coverage.ts'
 import type { Disk } from '../../platform/disk.ts'
 import type { Entry, HardState, LogPosition } from '../types.ts'
 import { toLogIndex, toTerm } from '../types.ts'
@@ -111,6 +112,7 @@ export function recoverWal(disk: Disk, directory: string, owner: number): Recove
     }
   }
   if (!end) return undefined
+  sometimes('wal: recovery finds a torn frame', tornBytes > 0)
   return { ...replay.result(), segments, frames, tail: end, tornBytes }
 }
 
@@ -126,6 +128,7 @@ function dropUnused(disk: Disk, paths: readonly string[]): readonly string[] {
     } finally {
       file.close()
     }
+    sometimes('wal: recovery removes an unused segment')
     disk.remove(path)
     kept.pop()
   }
@@ -251,6 +254,7 @@ function readFrames(segment: {
 function checkTail(bytes: Uint8Array, { salt }: SegmentHeader, end: FramesEnd): number {
   const { path, position, ordinal, crc } = end
   const follower = findFrame(bytes, { from: position, ordinal, salt })
+  sometimes('wal: recovery finds a corrupt frame', follower !== undefined)
   if (follower !== undefined) {
     throw new WalError(
       'E_WAL_CORRUPT',

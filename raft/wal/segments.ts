@@ -12,6 +12,7 @@
  */
 import type { Disk, DiskError, DiskFile } from '../../platform/disk.ts'
 import type { Random } from '../../platform/random.ts'
+import { tunable } from '../../platform/tunable.ts'
 import type { SegmentHeader } from './frame.ts'
 import { encodeSegmentHeader, segmentHeaderBytes } from './frame.ts'
 import { segmentPath } from './recovery.ts'
@@ -19,7 +20,7 @@ import { segmentPath } from './recovery.ts'
 /** The unit of preallocation. Each piece is written and synced separately. */
 const zeros = new Uint8Array(1024 * 1024)
 /** About as many segments as one checkpoint releases. Extra spares are deleted. */
-const sparesMax = 4
+const sparesMax = tunable('WAL spare segments', 4, [0, 1])
 const spareName = /\.spare$/
 
 export interface Segment {
@@ -176,7 +177,7 @@ export class SegmentAllocator {
     if (!segment) return
     this.#isRetiring = true
     const { disk, sizeBytes } = this.#options
-    const isKept = segment.sizeBytes === sizeBytes && this.#spares.length < sparesMax
+    const isKept = segment.sizeBytes === sizeBytes && this.#spares.length < sparesMax()
     const sparePath = this.#newSparePath()
     this.#runAsync(
       (done) => {

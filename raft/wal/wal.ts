@@ -13,9 +13,11 @@
  */
 import { assert, defined, messageOf } from '../../platform/assert.ts'
 import type { Clock } from '../../platform/clock.ts'
+import { sometimes } from '../../platform/coverage.ts'
 import { crc32c } from '../../platform/crc32c.ts'
 import type { Disk } from '../../platform/disk.ts'
 import type { Random } from '../../platform/random.ts'
+import { tunable } from '../../platform/tunable.ts'
 import type { DiskWrite } from '../raw-node.ts'
 import type { Entry, HardState, LogIndex, LogPosition } from '../types.ts'
 import { toLogIndex, toTerm } from '../types.ts'
@@ -35,7 +37,7 @@ const inlineSyncCount = 16
 const inlineSyncMs = 1
 
 /** A batch that exceeds this size is closed, and later appends start a new frame. */
-const frameBytesSoft = 4 * 1024 * 1024
+const frameBytesSoft = tunable('WAL frame bytes', 4 * 1024 * 1024, [1, 300])
 
 export interface WalOptions {
   readonly disk: Disk
@@ -160,7 +162,7 @@ export class Wal {
     this.#gather(write)
     assert(sequence > this.#gathering.sequence, () => `write ${sequence} after ${this.#gathering.sequence}`)
     this.#gathering.sequence = sequence
-    if (this.#gathering.writer.sizeBytes >= frameBytesSoft) this.#closeBatch()
+    if (this.#gathering.writer.sizeBytes >= frameBytesSoft()) this.#closeBatch()
   }
 
   /** Writes entries before the core exists, and calls `done` when they are durable. */
@@ -227,6 +229,7 @@ export class Wal {
     for (;;) {
       const [oldest, next] = this.#segments
       if (!oldest || !next?.hasDurablePreamble || oldest.lastIndex > index) return
+      sometimes('wal: a segment is released')
       this.#segments.shift()
       this.#frames.forget(oldest)
       this.#allocator.retire(oldest)
@@ -426,6 +429,7 @@ export class Wal {
 
   #fail(error: unknown): void {
     if (this.#state !== 'open') return
+    sometimes('wal: a write fails')
     this.#state = 'failed'
     const message = `cannot write the WAL in ${this.#options.directory}: ${messageOf(error)}. The member is stopping because it cannot persist its log; free space or replace the disk, then start it again.`
     this.#options.onError(new WalError('E_WAL_FAILED', message, { cause: error }))

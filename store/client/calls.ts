@@ -5,6 +5,7 @@
  */
 import { assert } from '../../platform/assert.ts'
 import type { Clock, Timer } from '../../platform/clock.ts'
+import { sometimes } from '../../platform/coverage.ts'
 import { RecentMap } from '../../platform/recent-map.ts'
 import { type Message, parseError, wrapForwarded } from '../native-protocol.ts'
 import type { Endpoint } from './endpoint.ts'
@@ -216,6 +217,7 @@ export class Calls {
   #expire(call: Call): void {
     const { kind, attempted, timeoutMs } = call.request
     const late = `no response within ${timeoutMs} ms`
+    sometimes('store client: a sent write times out', kind === 'write' && call.at !== undefined)
     if (kind === 'write' && call.at) this.#fail(call, unknownOutcome(call, late))
     else if (call.at)
       this.#fail(call, new StoreError('timeout', `${attempted()}: ${late} from ${call.at.name}`))

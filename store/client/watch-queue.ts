@@ -2,10 +2,11 @@
  * A bounded queue of a watch's unread batches. An error is delivered after the unread batches; cancellation
  * takes effect immediately.
  */
+import { tunable } from '../../platform/tunable.ts'
 import type { StoreError, WatchBatch } from './store-client.ts'
 
 /** Beyond these limits, the watch detaches from its member until the reader catches up. */
-const unreadBatchesMax = 1_000
+const unreadBatchesMax = tunable('unread watch batches', 1_000, [1, 2])
 const unreadBytesMax = 16 * 1024 * 1024
 
 interface Unread {
@@ -27,7 +28,7 @@ export class WatchQueue {
   }
 
   get isFull(): boolean {
-    return this.#unread.length >= unreadBatchesMax || this.#unreadBytes >= unreadBytesMax
+    return this.#unread.length >= unreadBatchesMax() || this.#unreadBytes >= unreadBytesMax
   }
 
   get isEnded(): boolean {

@@ -4,6 +4,7 @@
  *
  *   detached ──attach──▶ requested ──watched──▶ attached ──member lost──▶ detached
  */
+import { sometimes } from '../../platform/coverage.ts'
 import { type Message, parseError } from '../native-protocol.ts'
 import { parseBytes, parseCount, parseList, parseOptionalBytes } from '../parse.ts'
 import { toKeyValue } from '../mvcc/record.ts'
@@ -71,6 +72,7 @@ export class WatchStream implements Watch {
 
   /** Called when the member is lost. */
   detach(): void {
+    sometimes('store client: a watch loses its member')
     this.#avoid = this.#at
     this.#at = undefined
     if (!this.#queue.isEnded) this.#host.attachLater(this)

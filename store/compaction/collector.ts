@@ -10,7 +10,9 @@
  * - The second covers the removal of the puts. If a tombstone were removed while the put before it survived,
  *   the deleted key would reappear.
  */
+import { sometimes } from '../../platform/coverage.ts'
 import type { Platform } from '../../platform/platform.ts'
+import { tunable } from '../../platform/tunable.ts'
 import type { StoreState } from '../machine/apply.ts'
 import type { StoreMachine } from '../machine/state-machine.ts'
 import type { GarbageKind } from '../mvcc/garbage.ts'
@@ -22,7 +24,7 @@ export type CollectorState = 'working' | 'waiting' | 'idle'
 type Work = Generator<Exclude<CollectorState, 'idle'>, void>
 
 /** Bounds a step even if the clock does not advance, as in the simulation. */
-const unitsPerStepMax = 2_000
+const unitsPerStepMax = tunable('collector step units', 2_000, [1, 5])
 const checkpointRetryMs = 5_000
 /** Removal pauses above this backend backlog, well before puts are rejected (see `server/space.ts`). */
 const pendingBytesMax = 8 * 1024 * 1024
@@ -61,7 +63,7 @@ export class GarbageCollector {
     const { clock } = this.#platform
     const endMs = clock.monotonicMs() + budgetMs
     if (this.#state !== this.#machine.state) this.#startOver()
-    for (let units = 0; units < unitsPerStepMax; units += 1) {
+    for (let units = 0; units < unitsPerStepMax(); units += 1) {
       if (this.#collectedRevision === this.#state.mvcc.compactRevision) return 'idle'
       this.#round ??= this.#collect()
       const { done, value } = this.#round.next()
@@ -73,6 +75,7 @@ export class GarbageCollector {
 
   /** Restarts collection after a snapshot install, which may include the sender's garbage. */
   #startOver(): void {
+    sometimes('store: an install interrupts the collector', this.#round !== undefined)
     this.#state = this.#machine.state
     this.#round = undefined
     this.#collectedRevision = 0
@@ -118,6 +121,7 @@ export class GarbageCollector {
       while (outcomes.length === 0) yield 'waiting'
       const [error] = outcomes
       if (error === undefined) return
+      sometimes('store: the collector waits for a full disk')
       log.warn('checkpoint failed; postponing removal of compacted records', { error: error.message })
       const retryAtMs = clock.monotonicMs() + checkpointRetryMs
       while (clock.monotonicMs() < retryAtMs) yield 'waiting'

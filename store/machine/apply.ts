@@ -7,6 +7,7 @@
  * and halts the member.
  */
 import { unreachable } from '../../platform/assert.ts'
+import { sometimes } from '../../platform/coverage.ts'
 import type { AppliedEntry } from '../../raft/state-machine.ts'
 import { type ConfState, type LogIndex, type Term, toLogIndex, toTerm } from '../../raft/types.ts'
 import { type Alarm, AlarmTable } from '../alarm/alarm-table.ts'
@@ -148,6 +149,10 @@ export class StoreState {
         this.#endLease(command.id, sink)
         return nothing
       case 'lease-expire':
+        sometimes(
+          'store: an expiry names a lease that is still valid',
+          command.ids.some((id) => this.leases.has(id) && !this.leases.isExpired(id)),
+        )
         for (const id of command.ids) if (this.leases.isExpired(id)) this.#endLease(id, sink)
         return nothing
       case 'compact':

@@ -2,6 +2,7 @@
  * Opens a member's state at its last checkpoint. Rebuilds the index from the records in revision order and
  * verifies every checksum. Records after the checkpoint are deleted; replaying the log writes them again.
  */
+import { sometimes } from '../../platform/coverage.ts'
 import { BackendError } from '../errors.ts'
 import { checkRecord, allRecordKeys, type RecordWithId, type RecordId } from '../mvcc/record.ts'
 import { corruptRecord, corruptRemedy } from '../records/record-source.ts'
@@ -43,6 +44,7 @@ export async function openStoreMachine(
       `${checkpointPath(options.directory)} names ${path}, which is missing. ${corruptRemedy}`,
     )
   }
+  sometimes('store: a restart removes the database of an install', databases.length > 1)
   for (const other of databases) if (other !== file.database) await options.host.remove(other)
   const backend = await options.host.open(file.database, { onFailure: platform.fatal })
   try {
@@ -92,6 +94,7 @@ async function loadState(into: StateOnBackend, loading: Loading): Promise<number
   loader.end()
   if (metadata) restoreMetadata(state, metadata)
   const reachedIndex = Math.max(lastIndex, logIndex, file.index, furthestIndex(backend, path))
+  sometimes('store: a restart rolls back to the checkpoint', later.length > 0)
   // Use one batch, because the records being deleted are the only other evidence of that index.
   backend.write(reachedIndex > file.index ? [...later, furthestWrite(reachedIndex)] : later)
   return reachedIndex

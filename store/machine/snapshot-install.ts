@@ -4,6 +4,7 @@
  * the old state or the new one.
  */
 import { assert, defined, messageOf } from '../../platform/assert.ts'
+import { sometimes } from '../../platform/coverage.ts'
 import type { SnapshotMeta, SnapshotWriter } from '../../raft/state-machine.ts'
 import type { Backend } from '../backend/backend.ts'
 import { BackendError } from '../errors.ts'
@@ -133,6 +134,7 @@ export class SnapshotInstall implements SnapshotWriter {
     const fresh = this.#fresh
     if (this.#failure || !fresh) {
       this.abort()
+      sometimes('store: a damaged snapshot is refused')
       done(this.#failure ?? new Error('the snapshot could not be opened'))
       return
     }

@@ -11,7 +11,9 @@
  *   checkpoint: backend.checkpoint (flush) → checkpoint file, with the metadata → durableIndex
  */
 import { assert } from '../../platform/assert.ts'
+import { sometimes } from '../../platform/coverage.ts'
 import type { Platform } from '../../platform/platform.ts'
+import { tunable } from '../../platform/tunable.ts'
 import type {
   AppliedEntry,
   PeerDirectory,
@@ -49,7 +51,7 @@ export interface MachineListener {
 }
 
 /** A batch is written once it reaches this size, even partway through an `apply` call. */
-const batchBytesMax = 1024 * 1024
+const batchBytesMax = tunable('backend batch bytes', 1024 * 1024, [1, 300])
 
 export type MachinePlatform = Pick<Platform, 'disk' | 'log' | 'fatal'>
 
@@ -158,7 +160,7 @@ export class StoreMachine implements StateMachine {
         revisions.push(changes)
       })
       outcomes.push(outcome)
-      if (bytes >= batchBytesMax) {
+      if (bytes >= batchBytesMax()) {
         this.#write(batch)
         batch = []
         bytes = 0
@@ -205,6 +207,7 @@ export class StoreMachine implements StateMachine {
       before.set(key, { main: revision, sub })
       return record
     }
+    sometimes('store: a watch reads the compact revision from the backend', revision === mvcc.compactRevision)
     if (revision === mvcc.compactRevision) mvcc.survivingSubs.forEach(add)
     // Revision 1 is the empty store.
     else if (revision > 1) for (let sub = 0; !isLastOfRevision(add(sub)); ) sub += 1
@@ -214,6 +217,7 @@ export class StoreMachine implements StateMachine {
   checkpoint(done: (error: Error | undefined) => void): void {
     if (this.#checkpoint) {
       // The running checkpoint may not cover the caller's writes, so wait for the next one.
+      sometimes('store: a checkpoint waits for another')
       this.#checkpoint.waiting.push(done)
       return
     }
@@ -280,6 +284,7 @@ export class StoreMachine implements StateMachine {
         newStateOn(backend, { path, changeLog: this.#changeLog, fatal: this.#platform.fatal }),
       discard: (backend) => remove(backend, database),
       afterCheckpoint: (install) => {
+        sometimes('store: an install waits for a checkpoint', this.#checkpoint !== undefined)
         if (this.#checkpoint) this.#checkpoint.install = install
         else install()
       },

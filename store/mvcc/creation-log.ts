@@ -7,22 +7,24 @@
  *   count now  {b, c} = 2
  *   count at 6        = 2 − 1 (c) + 1 (a) = 2: {a, b}
  */
+import { sometimes } from '../../platform/coverage.ts'
+import { tunable } from '../../platform/tunable.ts'
 
 /** Must be a power of two. Beyond this many changes, a scan is no more expensive. */
-const capacity = 32_768
+const capacity = tunable('creation log items', 32_768, [4, 64])
 
 export class CreationLog {
-  readonly #revisions = new Float64Array(capacity)
+  readonly #revisions = new Float64Array(capacity())
   /** Each element is slot × 2, plus 1 for a creation. */
-  readonly #changes = new Float64Array(capacity)
+  readonly #changes = new Float64Array(capacity())
   /** The total number of changes ever pushed. The newest is at `(#count - 1) % capacity`. */
   #count = 0
   /** The ring contains every change after this revision. */
   #completeAfter = 0
 
   push(revision: number, slot: number, isCreation: boolean): void {
-    const at = this.#count % capacity
-    if (this.#count >= capacity) this.#completeAfter = this.#revisions[at] ?? 0
+    const at = this.#count % capacity()
+    if (this.#count >= capacity()) this.#completeAfter = this.#revisions[at] ?? 0
     this.#revisions[at] = revision
     this.#changes[at] = slot * 2 + (isCreation ? 1 : 0)
     this.#count += 1
@@ -35,13 +37,14 @@ export class CreationLog {
   growthSince(
     revision: number,
     isCounted: (slot: number) => boolean,
-    scanMax = capacity,
+    scanMax = capacity(),
   ): number | undefined {
+    sometimes('store: an old count needs a scan', revision < this.#completeAfter)
     if (revision < this.#completeAfter) return undefined
     let growth = 0
-    const oldest = Math.max(0, this.#count - capacity)
+    const oldest = Math.max(0, this.#count - capacity())
     for (let i = this.#count - 1; i >= oldest; i -= 1) {
-      const at = i % capacity
+      const at = i % capacity()
       if ((this.#revisions[at] ?? 0) <= revision) break
       if (this.#count - i > scanMax) return undefined
       const change = this.#changes[at] ?? 0

@@ -6,6 +6,7 @@
  * subtraction, however many records it covers.
  */
 import { assert, defined } from '../../platform/assert.ts'
+import { tunable } from '../../platform/tunable.ts'
 import type { RecordId } from './record.ts'
 
 export interface QueuedRecord extends RecordId {
@@ -16,7 +17,7 @@ export interface QueuedRecord extends RecordId {
 
 const column = { dueRevision: 0, main: 1, sub: 2, slot: 3, sizeBytes: 4, hashSum: 5 } as const
 const columnCount = 6
-const itemsPerChunk = 4096
+const itemsPerChunk = tunable('garbage chunk items', 4096, [2, 16])
 
 export class GarbageQueue {
   readonly #chunks: Float64Array[] = []
@@ -33,8 +34,8 @@ export class GarbageQueue {
 
   /** Queues a record that a compaction at `dueRevision` makes garbage. `dueRevision` never decreases. */
   push(dueRevision: number, record: QueuedRecord, hash: number): void {
-    const position = (this.#head + this.#length) % itemsPerChunk
-    if (position === 0) this.#chunks.push(new Float64Array(columnCount * itemsPerChunk))
+    const position = (this.#head + this.#length) % itemsPerChunk()
+    if (position === 0) this.#chunks.push(new Float64Array(columnCount * itemsPerChunk()))
     const chunk = defined(this.#chunks.at(-1), 'last chunk')
     const at = position * columnCount
     this.#pushedSum = (this.#pushedSum + hash) >>> 0
@@ -76,14 +77,14 @@ export class GarbageQueue {
       sizeBytes: this.#cell(0, column.sizeBytes),
     }
     this.#length -= 1
-    this.#head = (this.#head + 1) % itemsPerChunk
+    this.#head = (this.#head + 1) % itemsPerChunk()
     if (this.#head === 0) this.#chunks.shift()
     return record
   }
 
   #cell(item: number, offset: number): number {
     const position = this.#head + item
-    const chunk = defined(this.#chunks[Math.floor(position / itemsPerChunk)], 'chunk of item', item)
-    return chunk[(position % itemsPerChunk) * columnCount + offset] ?? 0
+    const chunk = defined(this.#chunks[Math.floor(position / itemsPerChunk())], 'chunk of item', item)
+    return chunk[(position % itemsPerChunk()) * columnCount + offset] ?? 0
   }
 }

@@ -11,10 +11,11 @@
  *   leaf  k1 k2(dead)     k3 k4 k5     k7     an entry's value = slot * 2 + (live ? 1 : 0)
  */
 import { assert, defined } from '../../platform/assert.ts'
+import { tunable } from '../../platform/tunable.ts'
 import type { KeyRange } from './key.ts'
 
 /** Maximum number of entries in a leaf or children in an inner node. */
-const defaultFanOut = 64
+const defaultFanOut = tunable('index fan-out', 64, [4])
 
 interface Leaf {
   readonly kind: 'leaf'
@@ -76,7 +77,7 @@ export class OrderedIndex {
   #size = 0
 
   /** Tests use a small `fanOut` to get deep trees. */
-  constructor(fanOut = defaultFanOut) {
+  constructor(fanOut = defaultFanOut()) {
     this.#fanOut = fanOut
   }
 

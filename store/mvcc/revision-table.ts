@@ -6,13 +6,14 @@
  * sub-revision is stored as `-1 - sub`.
  */
 import { assert, AssertionFailed, defined } from '../../platform/assert.ts'
+import { tunable } from '../../platform/tunable.ts'
 import type { RecordWithId, RecordFields, RecordId } from './record.ts'
 
 export interface KeyVersion extends RecordId {
   readonly isTombstone: boolean
 }
 
-const initialSlots = 1024
+const initialSlots = tunable('revision table slots', 1024, [2])
 const cellsPerRevision = 2
 
 function grown<T extends Float64Array | Int32Array | Uint32Array>(from: T, to: T): T {
@@ -22,12 +23,12 @@ function grown<T extends Float64Array | Int32Array | Uint32Array>(from: T, to: T
 
 export class RevisionTable {
   #keys: string[] = []
-  #main = new Float64Array(initialSlots)
-  #sub = new Int32Array(initialSlots)
-  #size = new Int32Array(initialSlots)
-  #create = new Float64Array(initialSlots)
-  #version = new Float64Array(initialSlots)
-  #hash = new Uint32Array(initialSlots)
+  #main = new Float64Array(initialSlots())
+  #sub = new Int32Array(initialSlots())
+  #size = new Int32Array(initialSlots())
+  #create = new Float64Array(initialSlots())
+  #version = new Float64Array(initialSlots())
+  #hash = new Uint32Array(initialSlots())
   readonly #history: (number[] | undefined)[] = []
   readonly #free: number[] = []
 

@@ -4,10 +4,11 @@
  * until `closeGaps`.
  */
 import { assert } from '../../platform/assert.ts'
+import { tunable } from '../../platform/tunable.ts'
 import type { RecordId } from '../mvcc/record.ts'
 import { type BlockSpan, positionIn } from './block.ts'
 
-const initialRows = 256
+const initialRows = tunable('block directory rows', 256, [2])
 const countMask = 0x3f
 const withinBit = 0x40
 const markedBit = 0x80
@@ -40,7 +41,7 @@ export class BlockDirectory {
   #empty = 0
 
   constructor(from?: { readonly columns: Columns; readonly length: number }) {
-    this.#columns = from?.columns ?? newColumns(initialRows)
+    this.#columns = from?.columns ?? newColumns(initialRows())
     this.#length = from?.length ?? 0
   }
 
@@ -142,7 +143,7 @@ export class BlockDirectory {
 
   /** Removes empty rows once they make up half of the directory. No row may be dirty. */
   closeGaps(): void {
-    if (this.#empty * 2 <= this.#length || this.#length <= initialRows) return
+    if (this.#empty * 2 <= this.#length || this.#length <= initialRows()) return
     const columns = Object.values(this.#columns)
     let to = 0
     for (let from = this.#firstFilled(0); from < this.#length; ) {
@@ -153,7 +154,8 @@ export class BlockDirectory {
     }
     this.#length = to
     this.#empty = 0
-    if (this.#columns.main.length > Math.max(initialRows, 4 * to)) this.#resize(Math.max(initialRows, 2 * to))
+    if (this.#columns.main.length > Math.max(initialRows(), 4 * to))
+      this.#resize(Math.max(initialRows(), 2 * to))
   }
 
   #firstFilled(from: number): number {

@@ -14,6 +14,7 @@
  * record's position therefore follows from its id, even after other records have been removed.
  */
 import { crc32c } from '../../platform/crc32c.ts'
+import { tunable } from '../../platform/tunable.ts'
 import { isLastOfRevision, type RecordWithId, type RecordId } from '../mvcc/record.ts'
 
 const format = 2
@@ -22,7 +23,7 @@ const headerBytes = 22
 /** Limited by the 32-bit live mask. */
 const positionsMax = 32
 /** Kept small, because reading a record reads its whole block. */
-const recordsBytesMax = 16 * 1024
+const recordsBytesMax = tunable('block bytes', 16 * 1024, [1, 200])
 
 export interface BlockSpan {
   readonly first: RecordId
@@ -64,7 +65,7 @@ export function packBlocks(records: Iterable<RecordWithId>, logIndex: number): r
     const { main, sub, record } = stored
     const isWithinRevision = sub > 0 || !isLastOfRevision(record)
     let position = span?.isWithinRevision === isWithinRevision ? positionIn(span, stored) : -1
-    if (position < 0 || position >= positionsMax || bytes + record.length > recordsBytesMax) {
+    if (position < 0 || position >= positionsMax || bytes + record.length > recordsBytesMax()) {
       close()
       span = { first: { main, sub }, isWithinRevision, count: 0 }
       held = []

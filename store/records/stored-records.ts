@@ -13,6 +13,7 @@
  */
 import { assert } from '../../platform/assert.ts'
 import { crc32c } from '../../platform/crc32c.ts'
+import { tunable } from '../../platform/tunable.ts'
 import type { Backend, BackendEntry, BackendWrite } from '../backend/backend.ts'
 import { type RecordWithId, backendKeyOf, recordIdOf, type RecordId } from '../mvcc/record.ts'
 import { type Block, decodeBlock, encodeBlock, packBlocks, positionIn } from './block.ts'
@@ -20,7 +21,7 @@ import { BlockDirectory } from './block-directory.ts'
 import { corruptRecord, type RecordReader, type RecordSnapshot } from './record-source.ts'
 
 /** Recently read blocks are cached, because a list often reads adjacent records. */
-const cachedBlocksMax = 32
+const cachedBlocksMax = tunable('cached blocks', 32, [1, 2])
 
 export interface StoredRecordsOptions {
   readonly backend: Backend
@@ -194,7 +195,7 @@ class BlockReader implements RecordReader {
 
   #cache(block: Block): Block {
     this.#cached[this.#next] = block
-    this.#next = (this.#next + 1) % cachedBlocksMax
+    this.#next = (this.#next + 1) % cachedBlocksMax()
     return block
   }
 

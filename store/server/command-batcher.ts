@@ -9,13 +9,14 @@
  *
  * Commands beyond `entryBytesMax` go into additional entries in the same turn.
  */
+import { tunable } from '../../platform/tunable.ts'
 import type { ForwardResult, RaftNode } from '../../raft/raft-node.ts'
 import type { LogIndex, Term } from '../../raft/types.ts'
 import { type Command, encodeFrame } from '../machine/command.ts'
 import type { Responder, Applied } from './responder.ts'
 
 /** Approximate size limit of an entry. A larger command gets an entry of its own. */
-const entryBytesMax = 512 * 1024
+const entryBytesMax = tunable('command batch bytes', 512 * 1024, [1, 200])
 
 /** The fixed overhead charged per command. */
 const commandBytes = 32
@@ -72,7 +73,7 @@ export class CommandBatcher {
 
   add(gathered: GatheredCommand): void {
     const size = sizeOf(gathered.command)
-    if (this.#gathered.length > 0 && this.#bytes + size > entryBytesMax) this.#propose()
+    if (this.#gathered.length > 0 && this.#bytes + size > entryBytesMax()) this.#propose()
     if (this.#gathered.length === 0) this.#raft.beforeTurn(() => this.#propose())
     this.#gathered.push(gathered)
     this.#bytes += size

@@ -1,5 +1,6 @@
 /** A member's configuration and the limits derived from it. */
 import type { Address, TlsIdentity } from '../../platform/network.ts'
+import { tunable } from '../../platform/tunable.ts'
 import { entryBytesMax, type RaftTuning } from '../../raft/index.ts'
 import type { BackendHost } from '../backend/backend.ts'
 import type { AutoCompaction } from '../compaction/auto-compaction.ts'
@@ -88,6 +89,10 @@ export const defaultLimits: ServiceLimits = {
   requestBytesMax,
 }
 
+const proposalsMax = tunable('pending proposals', defaultLimits.proposalsMax, [4])
+const pageKeysMax = tunable('page keys', defaultLimits.pageKeysMax, [1, 3])
+const pageBytesMax = tunable('page bytes', defaultLimits.pageBytesMax, [150])
+
 /** A request must outlive an election. Source: etcd `ReqTimeout`. */
 function requestTimeoutOf({ raftTuning }: StoreMemberConfig): number {
   return Math.max(defaultLimits.requestTimeoutMs, 5_000 + 2 * (raftTuning?.electionTimeoutMs ?? 0))
@@ -103,7 +108,10 @@ export function limitsOf(config: StoreMemberConfig): ServiceLimits {
   const electionMs = config.raftTuning?.electionTimeoutMs ?? 0
   return {
     ...defaultLimits,
-    requestTimeoutMs: requestTimeoutOf(config),
+    proposalsMax: proposalsMax(),
+    pageKeysMax: pageKeysMax(),
+    pageBytesMax: pageBytesMax(),
+    requestTimeoutMs: tunable('request timeout ms', requestTimeoutOf(config), [150])(),
     quotaBytes: config.quotaBackendBytes || defaultLimits.quotaBytes,
     txnOperationsMax: config.maxTxnOps ?? defaultLimits.txnOperationsMax,
     requestBytesMax: config.maxRequestBytes ?? defaultLimits.requestBytesMax,

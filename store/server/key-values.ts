@@ -2,6 +2,7 @@
  * Ranges and transactions. A single page is read synchronously. An unpaginated range is read page by page at
  * one revision, yielding in between, so that a large range does not block the event loop.
  */
+import { sometimes } from '../../platform/coverage.ts'
 import type { Caller } from '../auth/actions.ts'
 import { StoreError, type TxnRequest } from '../client/store-client.ts'
 import { commandAs } from '../machine/command.ts'
@@ -116,6 +117,7 @@ export class KeyValueOperations {
 
   #next(whole: Whole, last: Uint8Array): void {
     const { request, records, first } = whole
+    sometimes('store: a range is read in several pages')
     const key = fromKeyText(`${recordKeyText(last)}\0`)
     const revision = request.revision || (first?.revision ?? 0)
     const left = isSortedOrFiltered(request) || !request.limit ? 0 : request.limit - records.length

@@ -4,6 +4,7 @@
  */
 import { toHex } from '../../platform/hex.ts'
 import type { Random } from '../../platform/random.ts'
+import { tunable } from '../../platform/tunable.ts'
 import type { Caller } from '../auth/actions.ts'
 import { StoreError } from '../client/store-client.ts'
 import { commandAs } from '../machine/command.ts'
@@ -16,7 +17,7 @@ import type { Replica } from './replica.ts'
 const ttlSecondsMax = 9_000_000_000
 /** While leases exist, the lease clock is replicated at least this often. */
 const leaseClockEveryMs = 1_000
-const expiriesPerEntryMax = 500
+const expiriesPerEntryMax = tunable('lease expiries per entry', 500, [1])
 
 export interface LeaseGranted {
   readonly id: string
@@ -150,7 +151,7 @@ export class LeaseOperations {
     const replica = this.#replica
     const { leases } = replica.machine.state
     if (leases.size === 0 || !replica.leaseClock.isRunning || !replica.isLeader) return
-    const ids = leases.expired(replica.leaseClock.nowMs(), expiriesPerEntryMax).map(({ id }) => id)
+    const ids = leases.expired(replica.leaseClock.nowMs(), expiriesPerEntryMax()).map(({ id }) => id)
     this.#isExpiring = ids.length > 0 && !this.#isExpiring
     // Ignore the outcomes. A later tick retries anything that failed.
     if (this.#isExpiring)

@@ -9,6 +9,7 @@
  * is applied there.
  */
 import { assert } from '../../platform/assert.ts'
+import { sometimes } from '../../platform/coverage.ts'
 import type { LogIndex, Term } from '../../raft/types.ts'
 import { StoreError } from '../client/store-client.ts'
 import type { CommandOutcome, EntryOutcome } from '../machine/apply.ts'
@@ -60,6 +61,7 @@ export class Proposals {
     this.#pending.delete(index)
     for (const pending of waiting) {
       const isOurs = pending.term === term
+      sometimes('store: another entry takes the index of a proposal', !isOurs)
       assert(
         !isOurs || outcomes.length === pending.responders.length,
         () => `entry ${index} has ${outcomes.length} outcomes, expected ${pending.responders.length}`,
@@ -103,6 +105,7 @@ export class Proposals {
   #endWhere(isOver: (index: LogIndex, pending: Pending) => boolean, error: () => StoreError): void {
     for (const [index, waiting] of [...this.#pending]) {
       const over = waiting.filter((pending) => isOver(index, pending))
+      sometimes('store: a proposal ends with an unknown outcome', over.length > 0)
       if (over.length === 0) continue
       const left = waiting.filter((pending) => !over.includes(pending))
       if (left.length === 0) this.#pending.delete(index)

@@ -8,6 +8,8 @@
  * Yielding between slices keeps a burst of large lists from delaying the leader's heartbeats.
  */
 import type { Clock, Timer } from '../../platform/clock.ts'
+import { sometimes } from '../../platform/coverage.ts'
+import { tunable } from '../../platform/tunable.ts'
 import type { RaftNode, ReadIndexResult } from '../../raft/raft-node.ts'
 import { StoreError } from '../client/store-client.ts'
 
@@ -31,7 +33,7 @@ interface Waiting extends PendingRead {
 }
 
 /** Maximum number of reads waiting for a quorum or for apply. */
-export const readsMax = 10_000
+const readsMax = tunable('pending reads', 10_000, [6])
 /** A slice ends after the first read that exceeds this budget. */
 const sliceMs = 5
 
@@ -55,8 +57,9 @@ export class Reads {
 
   /** Calls `run` once a local read is linearizable, or `fail` if that cannot be confirmed. */
   linearizable(expiresAtMs: number, run: () => void, fail: (error: StoreError) => void): void {
-    if (this.#unconfirmed + this.#waiting.length + this.#ready.length >= readsMax) {
-      fail(new StoreError('too-many-requests', `${readsMax} reads are already waiting; try again later`))
+    if (this.#unconfirmed + this.#waiting.length + this.#ready.length >= readsMax()) {
+      sometimes('store: too many reads are waiting')
+      fail(new StoreError('too-many-requests', `${readsMax()} reads are already waiting; try again later`))
       return
     }
     this.#unconfirmed += 1
@@ -117,6 +120,7 @@ export class Reads {
     const index = this.#appliedIndex()
     this.#ready.push(...this.#waiting.filter((each) => each.index <= index))
     this.#waiting = this.#waiting.filter((each) => each.index > index)
+    sometimes('store: a read has waited for an entry to be applied', this.#ready.length > 0)
     if (this.#ready.length > 0) this.#serveReady()
   }
 

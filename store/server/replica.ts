@@ -4,6 +4,7 @@
  * delivered by callback. Requests beyond the proposal and read limits are rejected, not queued.
  */
 import { messageOf } from '../../platform/assert.ts'
+import { sometimes } from '../../platform/coverage.ts'
 import type { Platform } from '../../platform/platform.ts'
 import type { ChangeRefusal, ConfChange } from '../../raft/conf-change.ts'
 import type { RaftNode } from '../../raft/raft-node.ts'
@@ -85,6 +86,7 @@ export class Replica {
     const count = this.proposals.count + this.#batcher.count
     const sizeBytes = this.proposals.sizeBytes + this.#batcher.sizeBytes
     if (count >= limits.proposalsMax || sizeBytes >= limits.proposalBytesMax) {
+      sometimes('store: too many writes are in flight')
       respond(new StoreError('too-many-requests', `${count} writes are in flight; try again later`))
       return
     }
@@ -149,6 +151,10 @@ export class Replica {
   /** Responds with the result of `read`. The read is linearizable unless `isSerializable` is set. */
   read<T>(isSerializable: boolean, respond: Responder<T>, read: () => T): void {
     const run = () => respond(this.guard(read))
+    sometimes(
+      'store: a local read waits for the replay',
+      isSerializable && this.machine.state.index < this.machine.appliedBeforeRestart,
+    )
     // A restarted member goes back to its checkpoint; clients must not see that older state.
     if (isSerializable) this.atIndex(this.machine.appliedBeforeRestart, run, respond)
     else this.#reads.linearizable(this.#deadlineMs(), run, respond)

@@ -6,6 +6,7 @@
  * may read them.
  */
 import { AssertionFailed } from '../../platform/assert.ts'
+import { tunable } from '../../platform/tunable.ts'
 import type { RevisionChanges } from '../mvcc/mvcc.ts'
 import type { RecordId } from '../mvcc/record.ts'
 
@@ -13,9 +14,9 @@ import type { RecordId } from '../mvcc/record.ts'
  * The size limit for changes that the backend already has. The newest revision is always kept. The limit is
  * small so that, under load, records are freed while still in V8's young generation.
  */
-export const logBytesMax = 512 * 1024
+export const logBytesMax = tunable('change log bytes', 512 * 1024, [0, 600])
 /** The ring's size is always a power of two. */
-const initialRevisions = 1_024
+const initialRevisions = tunable('change log slots', 1_024, [2])
 
 function sizeOf({ changes }: RevisionChanges): number {
   let bytes = 0
@@ -25,9 +26,9 @@ function sizeOf({ changes }: RevisionChanges): number {
 
 export class ChangeLog {
   /** A ring buffer indexed by revision modulo its length. */
-  #held: (RevisionChanges | undefined)[] = emptyRing(initialRevisions)
+  #held: (RevisionChanges | undefined)[] = emptyRing(initialRevisions())
   /** The size of each revision, stored separately so that eviction does not touch cold objects. */
-  #sizes = new Float64Array(initialRevisions)
+  #sizes = new Float64Array(initialRevisions())
   /** The oldest buffered revision, or 0 if the buffer is empty. */
   #first = 0
   #last = 0
@@ -54,7 +55,7 @@ export class ChangeLog {
 
   /** Evicts down to the limit. Call once the backend has all buffered changes. */
   stored(): void {
-    while (this.#first < this.#last && this.#bytes > logBytesMax) this.#dropFirst()
+    while (this.#first < this.#last && this.#bytes > logBytesMax()) this.#dropFirst()
   }
 
   #dropFirst(): void {
@@ -87,8 +88,8 @@ export class ChangeLog {
 
   /** Empties the buffer. The next push may have any revision. */
   clear(): void {
-    this.#held = emptyRing(initialRevisions)
-    this.#sizes = new Float64Array(initialRevisions)
+    this.#held = emptyRing(initialRevisions())
+    this.#sizes = new Float64Array(initialRevisions())
     this.#first = 0
     this.#bytes = 0
   }

@@ -16,6 +16,8 @@
  *               └──── connection is full ────┘
  */
 import { AssertionFailed } from '../../platform/assert.ts'
+import { sometimes } from '../../platform/coverage.ts'
+import { tunable } from '../../platform/tunable.ts'
 import { StoreError } from '../client/store-client.ts'
 import { isInRange, type KeyRange } from '../mvcc/key.ts'
 import type { Change, RevisionChanges } from '../mvcc/mvcc.ts'
@@ -73,8 +75,8 @@ export interface WatchOptions {
 }
 
 /** Limits on the revisions and bytes scanned for one watcher before moving to the next. */
-const pumpRevisionsMax = 1000
-const pumpBytesMax = 512 * 1024
+const pumpRevisionsMax = tunable('watch batch revisions', 1000, [1, 3])
+const pumpBytesMax = tunable('watch batch bytes', 512 * 1024, [1, 300])
 
 export class Watcher {
   readonly options: WatchOptions
@@ -250,6 +252,7 @@ export class WatchHub {
   }
 
   #fallBehind(watcher: Watcher, next: number): void {
+    sometimes('store: a watcher falls behind')
     watcher.next = Math.max(watcher.next, next)
     watcher.isSynced = false
     this.#unlist(watcher)
@@ -276,12 +279,13 @@ export class WatchHub {
   #pumpOne(watcher: Watcher, isOver: () => boolean): void {
     const source = this.#source()
     if (watcher.next < source.compactRevision) {
+      sometimes('store: a watch ends as compacted')
       this.#end(watcher, compactedError(watcher.next, source.compactRevision))
       return
     }
     const gathered: Gathered = { events: [], bytes: 0 }
-    const until = Math.min(source.revision, watcher.next + pumpRevisionsMax - 1)
-    while (watcher.next <= until && gathered.bytes < pumpBytesMax && !isOver()) {
+    const until = Math.min(source.revision, watcher.next + pumpRevisionsMax() - 1)
+    while (watcher.next <= until && gathered.bytes < pumpBytesMax() && !isOver()) {
       for (const change of source.changesAt(watcher.next).changes) {
         if (!isInRange(watcher.options.range, change.key)) continue
         const revision = watcher.next
@@ -327,6 +331,7 @@ export class WatchHub {
   #sendProgress(watcher: Watcher): void {
     // A watch that starts in the future has no progress yet (etcd 20221).
     watcher.isProgressPending = this.#revision < watcher.next - 1
+    sometimes('store: progress waits for a future start revision', watcher.isProgressPending)
     if (!watcher.isProgressPending) this.#deliver(watcher, { revision: this.#revision, events: [] })
   }
 

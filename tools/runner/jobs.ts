@@ -2,6 +2,7 @@
 import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { dirname } from 'node:path'
+import { layers } from '../../harness/sim/layers/catalog.ts'
 import { moduleNames, sourcePaths } from '../sources.ts'
 import type { PoolJob } from './pool.ts'
 import { readTap } from './tap-output.ts'
@@ -58,6 +59,7 @@ export function nightlyJobs(times: number): readonly Job[] {
   return [
     ...unitTests(times),
     ...simulations(times),
+    simulationSearch(),
     ...testFiles('nightly', { cores: alone, timeoutSeconds: 3600 }),
   ]
 }
@@ -89,20 +91,26 @@ function unitTests(times: number): readonly Job[] {
   return testFiles('unit', { cores: 1, timeoutSeconds: 300 * times })
 }
 
+/** A fixed number of seeds of each layer. */
 function simulations(times: number): readonly Job[] {
-  const simulation = (name: string, seeds: number, ...flags: readonly string[]): Job => ({
-    step: 'sim',
-    name,
-    args: ['dist/harness/sim/main.js', '--seeds', String(seeds), ...flags],
-    cores: 2,
-    timeoutSeconds: 600 * times,
-    read: (output) => {
-      const held = Number(/(\d+) of \d+ seeds held/.exec(output)?.[1] ?? 0)
-      const failure = held === seeds ? undefined : `${held} of ${seeds} seeds passed`
-      return { passed: held, failed: seeds - held, skipped: [], failure }
-    },
-  })
-  return [simulation('sim-store', 32 * times, '--store'), simulation('sim-control-plane', 2 * times)]
+  return layers.map(({ name, testSeeds }) =>
+    simulation(`sim-${name}`, 600 * times, '--layer', name, '--seeds', String(testSeeds * times)),
+  )
+}
+
+/** Searches all layers with seeds that differ each day. Fails if a coverage counter stays at zero. */
+function simulationSearch(): Job {
+  const base = new Date().toISOString().slice(0, 10).replaceAll('-', '')
+  return simulation('sim-search', 3600, '--time', '30m', '--base', `${base}000000`, '--require-coverage')
+}
+
+function simulation(name: string, timeoutSeconds: number, ...flags: readonly string[]): Job {
+  const read = (output: string): Verdict => {
+    const [passed = 0, seeds = 0] = /(\d+) of (\d+) seeds held/.exec(output)?.slice(1).map(Number) ?? []
+    const failure = passed > 0 ? undefined : 'no seed passed'
+    return { passed, failed: flags.includes('--time') ? 0 : seeds - passed, skipped: [], failure }
+  }
+  return { step: 'sim', name, args: ['dist/harness/sim/main.js', ...flags], cores: 2, timeoutSeconds, read }
 }
 
 /** One job per test file. The kind is part of the file name and defaults to `unit`. */

@@ -4,15 +4,36 @@ import type { FaultEffect, Injector } from '../../schedule/fault.ts'
 import { type Link, linksOf } from '../../schedule/links.ts'
 import type { Simulation } from '../simulation.ts'
 import type { Slot } from '../slot.ts'
-import type { StoreCluster } from '../store/cluster.ts'
-import type { Operator } from '../store/operator.ts'
+import type { FrameFaults } from '../store/peer-tap.ts'
 import type { Overrides } from './overrides.ts'
+
+/** The members of a Raft cluster. Only those with real storage have the optional parts. */
+interface Members {
+  readonly names: readonly string[]
+  readonly members: ReadonlyMap<
+    string,
+    {
+      frameFaultsTo(host: string): FrameFaults
+      damageWal?(): Undo
+      readonly backend?: { setFull(isFull: boolean): void }
+    }
+  >
+}
+
+/** Each method starts its operation, or returns false if it does not apply now. */
+export interface Administration {
+  addMember(via: string): boolean
+  removeMember(name: string): boolean
+  replaceMember(name: string): boolean
+  transferLeadership(name: string): boolean
+  defragment?(name: string): boolean
+}
 
 /** What faults can act on. In a layer that lacks a part, the faults of that part have no target. */
 export interface FaultTargets {
   readonly simulation: Simulation
-  readonly store?: StoreCluster
-  readonly operator?: Operator
+  readonly store?: Members
+  readonly operator?: Administration
   /** By apiserver: the switch that stalls its watches of the store. */
   readonly watchGates?: ReadonlyMap<string, { isClosed: boolean }> | undefined
 }
@@ -67,7 +88,13 @@ function begin(fault: FaultEffect, aim: Aim): Undo {
     case 'disk-error':
       return overrides.set(machine.disk.faults, 'failsSyncs', true)
     case 'bit-flip':
-      return store?.members.get(name)?.damageWal()
+      return store?.members.get(name)?.damageWal?.()
+    case 'late-timers': {
+      const random = aim.simulation.world.random.fork(`late timers ${name} ${aim.simulation.world.nowMs}`)
+      return overrides.set(machine.clock, 'drawLatenessUs', () =>
+        random.int(3) === 0 ? random.int(fault.delayMs * 1000 + 1) : 0,
+      )
+    }
     case 'clock-jump':
       return overrides.set(machine.clock, 'wallOffsetMs', fault.offsetMs)
     case 'clock-drift':
@@ -75,7 +102,7 @@ function begin(fault: FaultEffect, aim: Aim): Undo {
     case 'transfer-leadership':
       return lasting(operator?.transferLeadership(name))
     case 'defragment':
-      return lasting(operator?.defragment(name))
+      return lasting(operator?.defragment?.(name))
     case 'add-member':
       return lasting(operator?.addMember(name))
     case 'remove-member':
@@ -120,7 +147,7 @@ function resetConnections({ simulation, slot }: Aim): Undo {
 
 function fillDisk({ slot, store, overrides }: Aim): Undo {
   const { faults } = slot.machine.disk
-  const notifyBackend = (): void => store?.members.get(slot.name)?.backend.setFull(faults.freeBytes === 0)
+  const notifyBackend = (): void => store?.members.get(slot.name)?.backend?.setFull(faults.freeBytes === 0)
   const undo = overrides.set(faults, 'freeBytes', 0)
   notifyBackend()
   return together([undo, notifyBackend])

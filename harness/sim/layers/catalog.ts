@@ -14,6 +14,20 @@ export interface LayerEntry {
 
 export const layers: readonly LayerEntry[] = [
   {
+    name: 'raft',
+    summary: "Raft's core on models of its disk and network",
+    share: 2,
+    testSeeds: 100,
+    load: async () => (await import('./raft.ts')).raftLayer,
+  },
+  {
+    name: 'machine',
+    summary: "the store's state machine against a model, without Raft",
+    share: 2,
+    testSeeds: 30,
+    load: async () => (await import('./machine.ts')).machineLayer,
+  },
+  {
     name: 'store',
     summary: 'store members with their Raft, WAL and clients',
     share: 3,

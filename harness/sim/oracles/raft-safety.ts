@@ -87,15 +87,24 @@ export class RaftSafety {
     for (const message of step.sent) this.#checkMessage(step.name, disk, message)
   }
 
+  /** Checks the match index that a leader has for one of its peers. */
+  checkMatch({ name, after: { term } }: Step, id: MemberId, index: number): void {
+    if (!this.#holds(id, { term, index }))
+      this.#violate(
+        'commit rule',
+        `${name} counts entry ${index} as stored by ${id}, whose disk does not hold it`,
+      )
+  }
+
   /**
    * Whether a member's disk matches the log of the leader of `term` up to `index`, or has moved on to a later
    * term.
    */
-  holds(id: MemberId, { term, index }: { readonly term: number; readonly index: number }): boolean {
+  #holds(id: MemberId, { term, index }: { readonly term: number; readonly index: number }): boolean {
     const disk = this.#diskOf(id)
-    return (
-      disk.term > term || index <= disk.checkpointIndex || disk.log[index] === this.#termAtLeader(term, index)
-    )
+    // A late snapshot of an earlier leader is acknowledged in the current term, which may have no leader yet.
+    const expected = this.#leaders.has(term) ? this.#termAtLeader(term, index) : this.#committed[index]
+    return disk.term > term || index <= disk.checkpointIndex || (disk.log[index] ?? -1) === expected
   }
 
   #termAtLeader(term: number, index: number): number {
@@ -246,7 +255,7 @@ export class RaftSafety {
     const { from, to, term } = message
     if (message.type === 'append') this.#checkEntries(name, message.prevTerm, message.entries)
     else if (message.type === 'append-accepted') {
-      if (disk.term < term || !this.holds(from, { term, index: message.matchIndex }))
+      if (disk.term < term || !this.#holds(from, { term, index: message.matchIndex }))
         this.#violate(
           'durability',
           `${name} acknowledged entry ${message.matchIndex} in term ${term}, which its disk does not hold`,

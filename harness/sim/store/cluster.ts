@@ -5,16 +5,14 @@ import type { Platform } from '../../../platform/platform.ts'
 import { simIdentity } from '../../../platform/sim/index.ts'
 import type { MemberId } from '../../../raft/index.ts'
 import { createEtcdClient, createStoreClient, type StoreClient } from '../../../store/client/index.ts'
-import type { MemberSample } from '../../history/run.ts'
-import { RaftSafety, type Step } from '../oracles/raft-safety.ts'
-import { Refinement } from '../oracles/refinement.ts'
+import { RaftObserver, rankMembers } from '../oracles/raft-observer.ts'
+import type { Step } from '../oracles/raft-safety.ts'
 import { Replicas } from '../oracles/replicas.ts'
 import { memberNames, type Settings } from '../scenario.ts'
 import type { Problem, Simulation } from '../simulation.ts'
 import { SimMember } from './member.ts'
 
 const tls = simIdentity('store-ca', 'simulation')
-const sampleEveryEntries = 20
 
 export const peerAddress = (host: string): Address => ({ host, port: 2380 })
 const clientAddress = (host: string): Address => ({ host, port: 2379 })
@@ -22,12 +20,10 @@ const clientAddress = (host: string): Address => ({ host, port: 2379 })
 export class StoreCluster {
   /** Includes removed members. */
   readonly members = new Map<string, SimMember>()
-  readonly samples: MemberSample[] = []
+  readonly observer: RaftObserver
   readonly replicas: Replicas
   readonly #simulation: Simulation
   readonly #settings: Settings
-  readonly #safety: RaftSafety
-  readonly #refinement: Refinement
   readonly #joinListeners: ((name: string) => void)[] = []
   /** The membership according to the most advanced member. */
   #membership: { readonly index: number; readonly ids: ReadonlyMap<string, MemberId> } | undefined
@@ -35,17 +31,14 @@ export class StoreCluster {
   constructor(simulation: Simulation, settings: Settings) {
     this.#simulation = simulation
     this.#settings = settings
-    const violate = (checker: string, message: string): void => simulation.violate(checker, message)
-    this.#safety = new RaftSafety(violate)
-    this.#refinement = new Refinement(violate)
-    this.replicas = new Replicas(violate)
+    this.observer = new RaftObserver(simulation)
+    this.replicas = new Replicas((checker, message) => simulation.violate(checker, message))
   }
 
   start(): void {
     const { roles, world } = this.#simulation
-    // Without a leader, the member with the highest term is most likely the next one.
-    roles.set('leader', () => this.#ranked().slice(0, 1))
-    roles.set('follower', () => this.#ranked().slice(1, 2))
+    roles.set('leader', () => rankMembers(this.names, this.members).slice(0, 1))
+    roles.set('follower', () => rankMembers(this.names, this.members).slice(1, 2))
     roles.set('members', () => this.names)
     world.loop.afterEachEvent((owner) => {
       const member = owner && this.members.get(owner.name)
@@ -61,11 +54,11 @@ export class StoreCluster {
   }
 
   get commitIndex(): number {
-    return this.#safety.commitIndex
+    return this.observer.safety.commitIndex
   }
 
   get leader(): SimMember | undefined {
-    const first = this.members.get(this.#ranked()[0] ?? '')
+    const first = this.members.get(rankMembers(this.names, this.members)[0] ?? '')
     return first?.status?.role === 'leader' ? first : undefined
   }
 
@@ -120,16 +113,8 @@ export class StoreCluster {
     return undefined
   }
 
-  #ranked(): readonly string[] {
-    const rankOf = (name: string): number => {
-      const status = this.members.get(name)?.status
-      return status ? 2 * status.term + Number(status.role === 'leader') : -1
-    }
-    return this.names.toSorted((a, b) => rankOf(b) - rankOf(a))
-  }
-
   #add(name: string, initialClusterState: 'new' | 'existing'): void {
-    const { world, slots } = this.#simulation
+    const { slots } = this.#simulation
     const { tuning, checkpointMs, syncUs } = this.#settings
     const member = new SimMember(this.#simulation, {
       config: {
@@ -147,9 +132,8 @@ export class StoreCluster {
         strictReconfigCheck: false,
       },
       checkpointMs,
-      safety: this.#safety,
+      observer: this.observer,
       replicas: this.replicas,
-      onDown: () => this.samples.push({ atMs: world.nowMs, member: name, role: 'down' }),
     })
     member.slot.machine.disk.faults.syncUs = [100, syncUs]
     this.members.set(name, member)
@@ -157,27 +141,9 @@ export class StoreCluster {
     member.slot.start()
   }
 
-  #follow(member: SimMember, step: Step): void {
-    const { name, before, after } = step
-    this.#refinement.observe(step)
-    if (!member.running) return
-    fireTriggers(this.#simulation, step)
-    const { role, term, commitIndex, appliedIndex } = after
-    const hasApplied = appliedIndex !== before?.appliedIndex
-    if (
-      role !== before?.role ||
-      term !== before.term ||
-      (hasApplied && appliedIndex % sampleEveryEntries === 0)
-    )
-      this.samples.push({
-        atMs: this.#simulation.world.nowMs,
-        member: name,
-        role,
-        term,
-        commitIndex,
-        appliedIndex,
-      })
-    if (appliedIndex <= (this.#membership?.index ?? 0)) return
+  /** Starts the members that have been added to the cluster. */
+  #follow(member: SimMember, { after: { appliedIndex } }: Step): void {
+    if (!member.running || appliedIndex <= (this.#membership?.index ?? 0)) return
     const { members } = member.running.inspect.machine.peers()
     // The initial members appear in the log one by one.
     if (!this.#membership && members.length < this.#settings.members) return
@@ -190,18 +156,5 @@ export class StoreCluster {
       this.#add(joined, 'existing')
       for (const listener of this.#joinListeners) listener(joined)
     }
-  }
-}
-
-function fireTriggers(simulation: Simulation, { name, before, after, records, sent }: Step): void {
-  if (!before) return
-  if (after.role === 'leader' && before.role !== 'leader') simulation.fire('became-leader', name)
-  if (after.role === 'leader' && after.commitIndex > before.commitIndex) simulation.fire('committed', name)
-  if (after.confState !== before.confState) simulation.fire('membership-changed', name)
-  if (records.some(({ type }) => type === 'marker')) simulation.fire('installing-snapshot', name)
-  for (const message of sent) {
-    if (message.type === 'append-accepted') simulation.fire('acknowledged', name)
-    if (message.type === 'vote-response' && message.isGranted && !message.isPre)
-      simulation.fire('voted', name)
   }
 }

@@ -14,7 +14,8 @@ import {
   startStoreMember,
 } from '../../../store/index.ts'
 import { DurableLog } from '../oracles/durable-log.ts'
-import type { RaftSafety, Step } from '../oracles/raft-safety.ts'
+import type { RaftObserver } from '../oracles/raft-observer.ts'
+import type { Step } from '../oracles/raft-safety.ts'
 import type { Replicas } from '../oracles/replicas.ts'
 import type { Simulation } from '../simulation.ts'
 import { Slot } from '../slot.ts'
@@ -28,9 +29,8 @@ const readEveryMs = 400
 interface MemberOptions {
   readonly config: Omit<StoreMemberConfig, 'backend' | 'dataDir'>
   readonly checkpointMs: number
-  readonly safety: RaftSafety
+  readonly observer: RaftObserver
   readonly replicas: Replicas
-  readonly onDown: () => void
 }
 
 export class SimMember {
@@ -72,7 +72,7 @@ export class SimMember {
       onDeath: (cause) => {
         if (cause === 'kill') this.backend.kill()
         else this.backend.crash(random)
-        options.onDown()
+        options.observer.down(this.name)
       },
     })
     this.#wal = new DurableLog(this.slot.machine.disk, `${dataDir}/wal`)
@@ -125,7 +125,7 @@ export class SimMember {
     const step: Step = { name, before, after, records: this.#wal.read(), checkpointIndex, sent: this.#sent }
     this.#running.status = after
     this.#sent = []
-    this.#options.safety.observe(step)
+    this.#options.observer.observe(step)
     if (this.#wal.releasedIndex > checkpointIndex)
       this.#simulation.violate(
         'durability',
@@ -133,7 +133,9 @@ export class SimMember {
       )
     if (!this.slot.isAlive) return step
     if (after.appliedIndex !== before?.appliedIndex) this.#options.replicas.observe(name, member.inspect)
-    if (after.role === 'leader' && step.sent[0]?.type === 'heartbeat') this.#checkProgress(after)
+    if (after.role === 'leader' && step.sent[0]?.type === 'heartbeat')
+      for (const { id, matchIndex } of after.progress)
+        this.#options.observer.safety.checkMatch(step, id, matchIndex)
     if (after.role === 'leader' && before?.role !== 'leader') this.#read(member)
     return step
   }
@@ -171,7 +173,7 @@ export class SimMember {
 
   /** A read index must cover everything committed before the request. Clients would notice only in a race. */
   #read({ inspect }: StoreMember): void {
-    const { commitIndex } = this.#options.safety
+    const { commitIndex } = this.#options.observer.safety
     inspect.raft.readIndex((result) => {
       if (result.ok && result.index < commitIndex)
         this.#simulation.violate(
@@ -179,15 +181,5 @@ export class SimMember {
           `${this.name} may read at entry ${result.index}, but ${commitIndex} was committed before the request`,
         )
     })
-  }
-
-  #checkProgress({ term, progress }: RaftStatus): void {
-    for (const { id, matchIndex: index } of progress) {
-      if (!this.#options.safety.holds(id, { term, index }))
-        this.#simulation.violate(
-          'commit rule',
-          `${this.name} counts entry ${index} as stored by ${id}, whose disk does not hold it`,
-        )
-    }
   }
 }

@@ -4,6 +4,7 @@ import { formatAddress } from '../../../platform/network.ts'
 import { pick, type Random } from '../../../platform/random.ts'
 import { MemberAddRequest, MemberIdRequest } from '../../../store/etcd-protocol/cluster.ts'
 import { replaceMember } from '../../../store/index.ts'
+import type { Administration } from '../faults/injectors.ts'
 import type { Simulation } from '../simulation.ts'
 import { peerAddress, type StoreCluster } from './cluster.ts'
 
@@ -11,7 +12,7 @@ const membersMax = 7
 const timeoutMs = 2000
 const promoteEveryMs = 700
 
-export class Operator {
+export class Operator implements Administration {
   readonly #simulation: Simulation
   readonly #store: StoreCluster
   readonly #random: Random
@@ -30,7 +31,6 @@ export class Operator {
     return this.#inFlight === 0
   }
 
-  /** Each of these methods starts its operation, or returns false if it does not apply now. */
   addMember(via: string): boolean {
     if (this.#store.names.length >= membersMax) return false
     const request = MemberAddRequest.encode({

@@ -29,7 +29,7 @@ interface TapOptions {
 }
 
 /** From "after the next frame" to "after the next election". */
-const latenessesMs = [1, 5, 30, 150, 600]
+export const latenessesMs = [1, 5, 30, 150, 600]
 const holdMs = 0.001
 
 /** Wraps the network so that every outgoing connection is intercepted. */

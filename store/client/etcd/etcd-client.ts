@@ -16,6 +16,7 @@ import {
 import { TxnRequest as TxnRequestMessage, TxnResponse as TxnResponseMessage } from '../../etcd-protocol/kv.ts'
 import { LeaseGrantRequest, LeaseGrantResponse, LeaseIdRequest } from '../../etcd-protocol/lease.ts'
 import { noId } from '../../../platform/protobuf/field.ts'
+import { tunable } from '../../../platform/tunable.ts'
 import { toKeyText } from '../../mvcc/key.ts'
 import { isReadOnly } from '../../txn/validate.ts'
 import {
@@ -46,7 +47,7 @@ export interface EtcdClientOptions {
 /**
  * The page size. A page must fit in memory, but small pages are slow: etcd counts the whole range for each.
  */
-const pageKeysMax = 5_000
+const pageKeysMax = tunable('etcd client page keys', 5_000, [2])
 /** Maximum number of attempts at a paginated list whose revision keeps being compacted. */
 const listTriesMax = 3
 const statusTimeoutMs = 2_000
@@ -94,7 +95,7 @@ class EtcdClient implements StoreClient {
     const wanted = request.limit || Number.POSITIVE_INFINITY
     const isPaged = request.rangeEnd !== undefined && !request.countOnly && isByKey(request)
     const first = await this.#page(
-      isPaged ? { ...request, limit: Math.min(wanted, pageKeysMax) } : request,
+      isPaged ? { ...request, limit: Math.min(wanted, pageKeysMax()) } : request,
       options,
     )
     if (!isPaged) return first
@@ -104,7 +105,7 @@ class EtcdClient implements StoreClient {
       const rest = {
         ...request,
         key: Uint8Array.of(...last.key, 0),
-        limit: Math.min(wanted - kvs.length, pageKeysMax),
+        limit: Math.min(wanted - kvs.length, pageKeysMax()),
         revision: request.revision || first.revision,
       }
       page = await this.#page(rest, options)

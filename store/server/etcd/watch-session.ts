@@ -11,6 +11,7 @@ import { type GrpcServerCall, type GrpcStatus, grpcCodes } from '../../../platfo
 import { StoreError } from '../../client/store-client.ts'
 import { noId } from '../../../platform/protobuf/field.ts'
 import type { Read, Written } from '../../../platform/protobuf/message.ts'
+import { tunable } from '../../../platform/tunable.ts'
 import { type WatchCreateRequest, WatchRequest, WatchResponse } from '../../etcd-protocol/watch.ts'
 import { toKeyRange } from '../../mvcc/key.ts'
 import type { OutgoingBatch, OutgoingEvent, Watcher, WatchOptions } from '../../watch/watch-hub.ts'
@@ -21,7 +22,7 @@ import { sizeOfEvent } from './replies.ts'
 /** Watches pause while more than this is unsent. */
 const highWaterBytes = 1024 * 1024
 /** The approximate response size for a watch that requested fragments. */
-const fragmentBytes = 1536 * 1024
+const fragmentBytes = tunable('watch fragment bytes', 1536 * 1024, [100])
 const watchesMax = 10_000
 /** The watch id −1, which means no watch or the whole stream. */
 const allId = 'ffffffffffffffff'
@@ -255,7 +256,7 @@ function fragmentsOf(events: readonly OutgoingEvent[]): readonly (readonly Outgo
   for (const event of events) {
     bytes += sizeOfEvent(event)
     const last = pieces[pieces.length - 1]
-    if (last !== undefined && bytes <= fragmentBytes) last.push(event)
+    if (last !== undefined && bytes <= fragmentBytes()) last.push(event)
     else {
       pieces.push([event])
       bytes = sizeOfEvent(event)

@@ -2,7 +2,6 @@
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { build, type Plugin } from 'esbuild'
-import type { Scope } from '../sim/scenario.ts'
 
 export interface Patch {
   /** The bug as a sentence, in kebab case. */
@@ -16,8 +15,8 @@ export interface Patch {
 }
 
 export interface Bug extends Patch {
-  /** The simulation that should catch it. */
-  readonly scope: Scope
+  /** The layers that should catch it. */
+  readonly layers: readonly string[]
 }
 
 /** @throws when the patch no longer applies */
@@ -41,21 +40,20 @@ export async function buildMutant(bug: Bug, directory: string): Promise<string> 
         path === target ? { contents, loader: 'ts' } : undefined,
       ),
   }
-  const outfile = `${directory}/worker.js`
   const { metafile } = await build({
     entryPoints: ['harness/sim/worker.ts'],
-    outfile,
+    outdir: directory,
     bundle: true,
     format: 'esm',
     platform: 'node',
     packages: 'external',
-    // A run of the store never loads the control plane.
-    external: bug.scope === 'store' ? ['*/plane.ts'] : [],
+    // Each layer is a chunk of its own, so that a worker loads only what it runs.
+    splitting: true,
     plugins: [plant],
     metafile: true,
     logLevel: 'silent',
   })
   if (!(bug.file in metafile.inputs))
     throw new Error(`cannot plant ${bug.name}: the simulation does not load ${bug.file}`)
-  return outfile
+  return `${directory}/worker.js`
 }

@@ -1,0 +1,27 @@
+/** Runs inside a worker: activates one mutant, records which way each guard went, and detects endless loops. */
+import { writeFileSync } from 'node:fs'
+
+export interface Switch {
+  readonly guardCount: number
+  readonly mutant?: { readonly number: number; readonly values: readonly [boolean, boolean] }
+  /** Receives one byte per guard: bit 0 if its condition was ever false, and bit 1 if it was ever true. */
+  readonly surveyPath?: string
+}
+
+export const hangExitCode = 70
+/** The simulation yields to the real event loop every few hundred events, after far fewer guards than this. */
+const guardsPerTurnMax = 30_000_000
+
+export function installSwitch({ guardCount, mutant, surveyPath }: Switch): void {
+  const seen = new Uint8Array(guardCount)
+  let left = guardsPerTurnMax
+  setInterval(() => (left = guardsPerTurnMax), 100).unref()
+  if (surveyPath) process.on('exit', () => writeFileSync(surveyPath, seen))
+  const guard = (number: number, condition: unknown): unknown => {
+    left -= 1
+    if (left < 0) process.exit(hangExitCode)
+    seen[number] = (seen[number] ?? 0) | (condition ? 2 : 1)
+    return number === mutant?.number ? mutant.values[condition ? 1 : 0] : condition
+  }
+  Object.assign(globalThis, { guard })
+}

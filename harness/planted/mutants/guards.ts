@@ -1,0 +1,82 @@
+/**
+ * Finds the guards of a source file and derives two mutants from each. Every `if` statement is a guard.
+ * *Negating* it inverts its condition. *Removing* it skips a branch that ends in `return`, `throw`, `continue`
+ * or `break`, and makes any other branch unconditional.
+ */
+import { createHash } from 'node:crypto'
+import ts from 'typescript'
+
+export interface Guard {
+  /** The file and the condition, so that it survives edits elsewhere. */
+  readonly id: string
+  readonly path: string
+  readonly line: number
+  /** The offsets of the condition. */
+  readonly start: number
+  readonly end: number
+  readonly isExit: boolean
+}
+
+export interface Mutant {
+  readonly id: string
+  readonly guard: Guard
+  /** What the condition evaluates to when it is false, and when it is true. */
+  readonly values: readonly [boolean, boolean]
+}
+
+export const sampleCount = 10
+
+export function guardsOf(path: string, source: string): readonly Guard[] {
+  const file = ts.createSourceFile(path, source, ts.ScriptTarget.Latest)
+  const guards: Guard[] = []
+  const counts = new Map<string, number>()
+  const visit = (node: ts.Node): void => {
+    if (ts.isIfStatement(node)) {
+      const [start, end] = [node.expression.getStart(file), node.expression.end]
+      const text = source.slice(start, end).replaceAll(/\s+/g, ' ')
+      const count = (counts.get(text) ?? 0) + 1
+      counts.set(text, count)
+      const line = file.getLineAndCharacterOfPosition(start).line + 1
+      const id = `${path}: if (${text})${count > 1 ? ` #${count}` : ''}`
+      guards.push({ id, path, line, start, end, isExit: isExit(node.thenStatement) })
+    }
+    node.forEachChild(visit)
+  }
+  visit(file)
+  return guards
+}
+
+export function mutantsOf(guard: Guard): readonly Mutant[] {
+  return [
+    { id: `negate ${guard.id}`, guard, values: [true, false] },
+    { id: `remove ${guard.id}`, guard, values: [!guard.isExit, !guard.isExit] },
+  ]
+}
+
+/**
+ * Orders the mutants on a circle by a hash of their ids, and starts each sample at its own point. Samples are
+ * therefore random, stable under edits, and disjoint while each has less than a tenth of all mutants.
+ */
+export function drawSample(mutants: readonly Mutant[], sample: number, size: number): readonly Mutant[] {
+  const ranked = mutants.map((mutant) => {
+    const point = createHash('sha256').update(mutant.id).digest().readUInt32BE(0) / 2 ** 32
+    return { mutant, rank: (1 + point - sample / sampleCount) % 1 }
+  })
+  return ranked.sort((a, b) => a.rank - b.rank).slice(0, size).map(({ mutant }) => mutant)
+}
+
+/** Passes each condition through `globalThis.guard`, with the number that `numberOf` gives the guard. */
+export function instrument(source: string, guards: readonly Guard[], numberOf: (guard: Guard) => number): string {
+  const insertions = guards.flatMap((guard) => [
+    { at: guard.start, text: `globalThis.guard(${numberOf(guard)}, ` },
+    { at: guard.end, text: ')' },
+  ])
+  return insertions
+    .sort((a, b) => b.at - a.at)
+    .reduce((text, insertion) => text.slice(0, insertion.at) + insertion.text + text.slice(insertion.at), source)
+}
+
+function isExit(statement: ts.Statement): boolean {
+  const last = ts.isBlock(statement) ? statement.statements.at(-1) : statement
+  return last !== undefined && (ts.isReturnStatement(last) || ts.isThrowStatement(last) || ts.isBreakOrContinueStatement(last))
+}

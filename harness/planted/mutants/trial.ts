@@ -1,0 +1,90 @@
+/** Runs the simulation on one mutant, in the layers that reach its guard. */
+import { readFileSync } from 'node:fs'
+import type { Processes } from '../../../platform/processes.ts'
+import { type Batch, type Outcome, runBatch, WorkerError } from '../../sim/batch.ts'
+import { writeEntry } from './build.ts'
+import { hangExitCode, type Switch } from './guard-switch.ts'
+import type { Guard, Mutant } from './guards.ts'
+
+export interface Build {
+  readonly processes: Processes
+  readonly directory: string
+  readonly guards: readonly Guard[]
+}
+
+/** By guard id, the bits that `Switch.surveyPath` describes. Guards that never ran are absent. */
+export type LayerSurvey = Readonly<Record<string, number>>
+
+export interface Trial {
+  /** The CPU time of all its workers, including their start. */
+  readonly cpuMs: number
+  /** By layer, how many seeds have run. Empty if no layer reaches the guard. */
+  readonly seeds: Readonly<Record<string, number>>
+  readonly caught?: { readonly by: string; readonly message: string }
+}
+
+/** The whole stack costs as much as hundreds of seeds of one layer, so it is the last resort. */
+const slowLayer = 'plane'
+
+/** Runs the unmodified code, and records which guards it reaches. @throws if it has a violation */
+export async function surveyLayer(build: Build, name: string, cpuMs: number): Promise<LayerSurvey> {
+  const surveyPath = `${build.directory}/survey-${name}`
+  const work = { layers: [{ name, base: '1', stride: 1 }], cpuMs }
+  await run(build, `survey-${name}`, { surveyPath }, work, requireHeld)
+  const seen = readFileSync(surveyPath)
+  return Object.fromEntries(build.guards.flatMap(({ id }, number) => (seen[number] ? [[id, seen[number]]] : [])))
+}
+
+/** The layers in which the mutant takes another branch, or else those that at least evaluate its guard. */
+export function layersFor({ guard, values }: Mutant, surveys: Readonly<Record<string, LayerSurvey>>): readonly string[] {
+  const differing = Number(values[0]) + 2 * Number(!values[1])
+  const having = (bits: number): readonly string[] =>
+    Object.keys(surveys).filter((name) => ((surveys[name]?.[guard.id] ?? 0) & bits) !== 0)
+  const names = having(differing).length > 0 ? having(differing) : having(3)
+  return names.length > 1 ? names.filter((name) => name !== slowLayer) : names
+}
+
+/** Continues `before` until the first violation, or until it has used `cpuMsMax` in total. */
+export async function continueTrial(build: Build, mutant: Mutant, before: Trial, cpuMsMax: number): Promise<Trial> {
+  const number = build.guards.indexOf(mutant.guard)
+  const name = `${number}-${mutant.values.join('-')}`
+  const layers = Object.entries(before.seeds).map(([layer, count]) => ({ name: layer, base: String(count + 1), stride: 1 }))
+  const seeds = { ...before.seeds }
+  let last: Outcome | undefined
+  const spentMs = (): number => Math.round(before.cpuMs + (last?.workerCpuMs ?? 0))
+  try {
+    await run(build, name, { mutant: { number, values: mutant.values } }, { layers, cpuMs: cpuMsMax - before.cpuMs }, (outcome) => {
+      seeds[outcome.layer] = Number(outcome.seed)
+      last = outcome
+    })
+  } catch (error) {
+    if (!(error instanceof WorkerError)) throw error
+    const by = error.exitCode === hangExitCode ? 'endless loop' : 'worker crash'
+    return { cpuMs: spentMs(), seeds, caught: { by, message: error.message.slice(0, 500) } }
+  }
+  const violation = last?.run?.verdict.violations[0]
+  if (!last || !violation || spentMs() > cpuMsMax) return { cpuMs: spentMs(), seeds }
+  await run(build, `${name}-control`, {}, { items: [{ layer: last.layer, seed: last.seed }] }, requireHeld)
+  const by = `${violation.checker} in ${last.layer} seed ${last.seed}`
+  return { cpuMs: spentMs(), seeds, caught: { by, message: violation.message.slice(0, 500) } }
+}
+
+function requireHeld({ result, layer, seed }: Outcome): void {
+  if (result === 'violated') throw new Error(`the unmodified code fails: npm run sim -- --layer ${layer} --seeds 1 --base ${seed}`)
+}
+
+async function run(
+  { processes, directory, guards }: Build,
+  name: string,
+  options: Omit<Switch, 'guardCount'>,
+  work: Batch['work'],
+  onOutcome: (outcome: Outcome) => void,
+): Promise<void> {
+  const script = writeEntry(directory, name, { ...options, guardCount: guards.length })
+  const outcomes: Outcome[] = []
+  try {
+    await runBatch({ processes, node: process.execPath, script }, { work, shrinks: false, bails: true }, (outcome) => outcomes.push(outcome))
+  } finally {
+    outcomes.forEach(onOutcome)
+  }
+}

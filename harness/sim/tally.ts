@@ -1,0 +1,49 @@
+/** Sums up the outcomes of `npm run sim` by layer, and formats the summary. */
+import type { Outcome } from './batch.ts'
+import type { Counter } from './counters.ts'
+
+interface Totals {
+  seeds: number
+  faults: number
+  virtualMs: number
+  cpuMs: number
+}
+
+export class Tally {
+  readonly results = { held: 0, violated: 0, unknown: 0 }
+  readonly #layers = new Map<string, Totals>()
+  readonly #reached = new Set<string>()
+
+  get count(): number {
+    return this.results.held + this.results.violated + this.results.unknown
+  }
+
+  add(outcome: Outcome): void {
+    const totals = this.#layers.get(outcome.layer) ?? { seeds: 0, faults: 0, virtualMs: 0, cpuMs: 0 }
+    this.#layers.set(outcome.layer, totals)
+    totals.seeds += 1
+    for (const field of ['faults', 'virtualMs', 'cpuMs'] as const) totals[field] += outcome[field]
+    this.results[outcome.result] += 1
+    for (const name of outcome.reached) this.#reached.add(name)
+  }
+
+  unreached(counters: readonly Counter[]): readonly Counter[] {
+    return counters.filter(({ name }) => !this.#reached.has(name))
+  }
+
+  table(): string {
+    const heads = ['seeds', 'faults', 'virtual s', 'CPU s', 'seeds per CPU s']
+    const line = (name: string, cells: readonly (string | number)[]): string =>
+      `${name.padEnd(12)}${cells.map((cell, at) => String(cell).padStart((heads[at]?.length ?? 0) + 4)).join('')}\n`
+    const rows = [...this.#layers].map(([name, { seeds, faults, virtualMs, cpuMs }]) =>
+      line(name, [
+        seeds,
+        faults,
+        Math.round(virtualMs / 1000),
+        (cpuMs / 1000).toFixed(1),
+        Number(((1000 * seeds) / cpuMs).toPrecision(3)),
+      ]),
+    )
+    return line('layer', heads) + rows.sort().join('')
+  }
+}
