@@ -19,7 +19,7 @@ export type Phase = 'stopped' | 'running' | 'waiting' | 'down'
 export const backoffFirstMs = 100
 export const backoffMaxMs = 10_000
 /** A run of this length resets the backoff. */
-export export const healthyRunMs = 10_000
+export const healthyRunMs = 10_000
 
 /** A snapshot of a process's state. */
 export interface ProcessView {
