@@ -34,7 +34,9 @@ export class MemoryStore implements StoreClient {
   beforeTxn: ((request: TxnRequest) => void) | undefined
   txnCount = 0
   /** Set to false to emulate etcd before 3.4.31 and 3.5.13. */
-  canTellProgress = true
+  supportsProgress = true
+  /** While set, watches miss all changes, so that caches stay stale. */
+  areWatchesStalled = false
   #revision = 1
   #compactRevision = 0
   #leases = 0
@@ -74,7 +76,7 @@ export class MemoryStore implements StoreClient {
     if (events.length > 0) {
       this.#revision = revision
       this.#changes.push({ revision, events })
-      for (const watch of this.#watches) watch.offer({ revision, events })
+      if (!this.areWatchesStalled) for (const watch of this.#watches) watch.offer({ revision, events })
     }
     return { revision: this.#revision, succeeded, results }
   }
@@ -96,7 +98,7 @@ export class MemoryStore implements StoreClient {
     const watch = new MemoryWatch(
       request,
       () => this.#revision,
-      () => this.canTellProgress,
+      () => this.supportsProgress,
       (closed) => this.#watches.delete(closed),
     )
     if (start <= this.#compactRevision) {
@@ -210,7 +212,7 @@ export class MemoryStore implements StoreClient {
 class MemoryWatch implements Watch {
   readonly #request: WatchRequest
   readonly #now: () => number
-  readonly #canTellProgress: () => boolean
+  readonly #supportsProgress: () => boolean
   readonly #onClose: (watch: MemoryWatch) => void
   readonly #queue: WatchBatch[] = []
   #error: StoreError | undefined
@@ -220,12 +222,12 @@ class MemoryWatch implements Watch {
   constructor(
     request: WatchRequest,
     now: () => number,
-    canTellProgress: () => boolean,
+    supportsProgress: () => boolean,
     onClose: (watch: MemoryWatch) => void,
   ) {
     this.#request = request
     this.#now = now
-    this.#canTellProgress = canTellProgress
+    this.#supportsProgress = supportsProgress
     this.#onClose = onClose
   }
 
@@ -258,7 +260,7 @@ class MemoryWatch implements Watch {
   }
 
   requestProgress(): boolean {
-    if (!this.#canTellProgress()) return false
+    if (!this.#supportsProgress()) return false
     this.#push({ revision: this.#now(), events: [] })
     return true
   }

@@ -202,7 +202,15 @@ export function buildParts(platform: Platform, config: ApiserverConfig, tasks: T
   const admission = createAdmission({ ...looks, kinds, webhooks, log: platform.log, metrics })
   const dial = (tls: Partial<TlsIdentity>): HttpClient =>
     platform.network.httpClient({ tls, connectTimeoutMs: kubeletConnectTimeoutMs })
-  const registry = { clock, random, storage, leases: new EventLeases(clock, store), admission, hooks }
+  const registry = {
+    clock,
+    random,
+    storage,
+    cachers,
+    leases: new EventLeases(clock, store),
+    admission,
+    hooks,
+  }
   return {
     platform,
     config,

@@ -13,7 +13,7 @@ import type { Exchange, Route } from './pipeline/exchange.ts'
 import { isLongRunning } from './pipeline/long-running.ts'
 import { negotiate } from './pipeline/negotiation.ts'
 import { readBody, sourceOf } from './pipeline/read-body.ts'
-import { kindPrefix, objectKey } from './storage/keys.ts'
+import { objectKey } from './storage/keys.ts'
 import type { StoredObject } from './storage/stored-object.ts'
 import { parseListOptions, parseSelection } from './verbs/list-options.ts'
 import { listObjects } from './verbs/list.ts'
@@ -94,9 +94,9 @@ async function decideByTarget(parts: Parts, kind: Kind, { info, signal }: Exchan
   }
   if (info.name === '') return {}
   const key = objectKey(kind, info.namespace, info.name)
-  // Subresources such as binding and eviction do their own reads, so an estimate from the cache must suffice.
-  if (info.verb === 'create')
-    return isLarge(parts.cachers.started().get(kindPrefix(kind))?.get(key)) ? { reason: 'object' } : {}
+  const cached = parts.cachers.peek(kind, key)
+  // Subresources such as binding and eviction do their own reads, so they get no prefetched object.
+  if (cached || info.verb === 'create') return isLarge(cached) ? { reason: 'object' } : {}
   const prefetched = await parts.storage.get(key)
   return isLarge(prefetched) ? { reason: 'object' } : { prefetched }
 }

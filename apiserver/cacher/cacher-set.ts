@@ -91,6 +91,12 @@ export class CacherSet {
     }
   }
 
+  /** The cached object, which may be stale. Undefined if the key or the kind is not cached. */
+  peek(kind: { readonly storagePath: string }, key: string): StoredObject | undefined {
+    const cacher = this.#cachers.get(kindPrefix(kind))
+    return cacher?.isReady ? cacher.get(key) : undefined
+  }
+
   /** The running caches by storage prefix, in start order. */
   started(): ReadonlyMap<string, Cacher> {
     return this.#cachers

@@ -2,6 +2,7 @@
 import type { Clock } from '../../platform/clock.ts'
 import type { Random } from '../../platform/random.ts'
 import type { Admission } from '../admission/plugin.ts'
+import type { CacherSet } from '../cacher/cacher-set.ts'
 import type { EventLeases } from '../storage/event-leases.ts'
 import type { ObjectStorage } from '../storage/object-storage.ts'
 import type { ResourceHooks } from './hooks.ts'
@@ -10,6 +11,7 @@ export interface RegistryParts {
   readonly clock: Clock
   readonly random: Random
   readonly storage: ObjectStorage
+  readonly cachers: Pick<CacherSet, 'peek'>
   readonly leases: EventLeases
   readonly admission: Admission
   readonly hooks: ResourceHooks

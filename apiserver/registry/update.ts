@@ -2,13 +2,16 @@
  * Updates an existing object: read, modify, validate and compare-and-swap, retrying on conflict. PUT, PATCH
  * and subresources all use this path.
  *
+ * As upstream, the first attempt starts from the watch cache, which saves a read. The cache may be stale. The
+ * compare-and-swap detects that for a write, and any other result is confirmed by reading the store.
+ *
  * A no-op update writes nothing and keeps the resourceVersion. Removing the last finalizer of a terminating
  * object deletes it. Existing validation errors do not block an update (see `ratchet.ts`).
  */
 import type { KubeObject } from '../../api/kind.ts'
 import { metadataProblems } from '../../api/meta/metadata-validation.ts'
 import { inFormOf } from '../../api/meta/same-form.ts'
-import { conflict, invalid, notFound } from '../../api/meta/status.ts'
+import { ApiError, conflict, invalid, notFound } from '../../api/meta/status.ts'
 import type { Attributes } from '../admission/plugin.ts'
 import { objectKey } from '../storage/keys.ts'
 import { asObject } from '../storage/parse.ts'
@@ -47,10 +50,12 @@ export async function updateObject(
   change: Change,
 ): Promise<WriteOutcome> {
   const key = objectKey(scope.kind, scope.namespace, name)
-  let stored = scope.prefetched?.key === key ? scope.prefetched : await parts.storage.get(key)
+  const prefetched = scope.prefetched?.key === key ? scope.prefetched : undefined
+  const cached = prefetched || scope.dryRun ? undefined : parts.cachers.peek(scope.kind, key)
+  let stored = prefetched ?? cached ?? (await parts.storage.get(key))
   for (let race = 1; ; race += 1) {
     const attempt = stored
-      ? await updateOnce(parts, scope, { name, key, stored, change })
+      ? await updateOnce(parts, scope, { name, key, stored, change, isCached: stored === cached })
       : await createMissing(parts, scope, { name, key, change })
     if (attempt.outcome) return attempt.outcome
     if (race >= conflictsMax) throw conflict(scope.kind, name)
@@ -62,6 +67,8 @@ interface Attempt {
   readonly name: string
   readonly key: string
   readonly stored: StoredObject
+  /** Whether `stored` came from the watch cache. */
+  readonly isCached: boolean
   readonly change: Change
 }
 
@@ -72,7 +79,7 @@ type AttemptResult =
 async function createMissing(
   parts: RegistryParts,
   scope: WriteScope,
-  { name, key, change }: Omit<Attempt, 'stored'>,
+  { name, key, change }: Pick<Attempt, 'name' | 'key' | 'change'>,
 ): Promise<AttemptResult> {
   if (!change.createIfMissing) throw notFound(scope.kind, name)
   const outcome = await createOnce(parts, scope, await change.createIfMissing())
@@ -80,15 +87,36 @@ async function createMissing(
 }
 
 async function updateOnce(parts: RegistryParts, scope: WriteScope, attempt: Attempt): Promise<AttemptResult> {
-  const current = await readStored(scope.kind, attempt.stored)
-  const next = await prepareUpdate(parts, scope, attempt, current)
-  return await withHook(await runUpdateHook(parts, scope, next, current), async (object) => {
-    if (!scope.isAdmitted) await parts.admission.validate(updateAttributes(scope, attempt, object, current))
-    if (scope.dryRun || (isSameState(object, current) && isStoredForm(scope.kind, attempt.stored)))
-      return { outcome: { object: scope.dryRun ? object : current, created: false }, isWritten: false }
-    const result = await swap(parts, scope, attempt, object)
-    return { ...result, isWritten: result.outcome !== undefined }
-  })
+  let isSent = false
+  try {
+    const current = await readStored(scope.kind, attempt.stored)
+    const next = await prepareUpdate(parts, scope, attempt, current)
+    const result = await withHook(await runUpdateHook(parts, scope, next, current), async (object) => {
+      if (!scope.isAdmitted) await parts.admission.validate(updateAttributes(scope, attempt, object, current))
+      if (scope.dryRun || (isSameState(object, current) && isStoredForm(scope.kind, attempt.stored)))
+        return { outcome: { object: scope.dryRun ? object : current, created: false }, isWritten: false }
+      isSent = true
+      const swapped = await swap(parts, scope, attempt, object)
+      return { ...swapped, isWritten: swapped.outcome !== undefined }
+    })
+    return isSent ? result : ((await retryIfStale(parts, attempt)) ?? result)
+  } catch (error) {
+    const retry = !isSent && error instanceof ApiError && (await retryIfStale(parts, attempt))
+    if (retry) return retry
+    throw error
+  }
+}
+
+/** Returns undefined if the attempt started from the current object, so that its result stands. */
+async function retryIfStale(
+  parts: RegistryParts,
+  { key, stored, isCached }: Attempt,
+): Promise<AttemptResult | undefined> {
+  if (!isCached) return undefined
+  const found = await parts.storage.get(key)
+  // The encryption keys may have been rotated since the object was cached.
+  const isCurrent = found?.revision === stored.revision && found.isStale === stored.isStale
+  return isCurrent ? undefined : { outcome: undefined, found }
 }
 
 async function prepareUpdate(

@@ -25,6 +25,11 @@ export class CreateFences {
     this.#owner = owner
   }
 
+  /** The highest revision that was observed. */
+  get revision(): number {
+    return this.#revision
+  }
+
   /** Records a revision that the store is known to have reached. */
   observe(revision: number): void {
     this.#revision = Math.max(this.#revision, revision)

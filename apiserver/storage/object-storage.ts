@@ -141,6 +141,8 @@ export class ObjectStorage {
     const bytes = keyBytes(key)
     // Encrypt only once: retries recognize the write by its bytes, and encryption is randomized.
     const sent = this.#transformer ? await this.#transformer.toStorage(key, value) : value
+    // `expectedRevision` may come from a stale cache, and a write that is already known is not this one.
+    const afterRevision = Math.max(expectedRevision, this.#fences.revision)
     const { response, hadUnknown } = await this.#attempt(`write of ${key}`, (timeoutMs) =>
       this.#store.txn(
         {
@@ -161,7 +163,7 @@ export class ObjectStorage {
       return { outcome: 'written', object: new StoredObject(key, response.revision, value) }
     const found = rangeResult(response)
     if (hadUnknown) {
-      const ours = await this.#findOurs({ key, value: sent, expectedRevision, found })
+      const ours = await this.#findOurs({ key, value: sent, afterRevision, found })
       if (ours !== undefined) return { outcome: 'written', object: new StoredObject(key, ours, value) }
     }
     return { outcome: 'stale', found: await this.#read(found) }
@@ -220,21 +222,21 @@ export class ObjectStorage {
   }
 
   /**
-   * Searches the key's history, from `found` back to `expectedRevision`, for the value that was sent. If the
+   * Searches the key's history, from `found` back to `afterRevision`, for the value that was sent. If the
    * key was recreated in between and no match is found, the outcome is unknown.
    * @returns the revision of the matching write
    */
   async #findOurs(write: {
     key: string
     value: Uint8Array
-    expectedRevision: number
+    afterRevision: number
     found: KeyValue | undefined
   }): Promise<number | undefined> {
     let at = write.found
     for (let step = 0; step < historyStepsMax; step += 1) {
       if (!at) throw new OutcomeUnknown(`write of ${write.key} (concurrently deleted)`)
+      if (at.modRevision <= write.afterRevision) return undefined
       if (equalBytes(at.value, write.value)) return at.modRevision
-      if (at.modRevision <= write.expectedRevision) return undefined
       if (at.version === 1) throw new OutcomeUnknown(`write of ${write.key} (concurrently recreated)`)
       at = await this.#before(write.key, at.modRevision)
     }

@@ -131,7 +131,9 @@ async function nodeOf(
 ): Promise<{ readonly name: string; readonly uid: string } | undefined> {
   const name = fieldOf(pod['spec'], 'nodeName')
   if (typeof name !== 'string' || name === '') return undefined
-  const node = await parts.storage.get(objectKey(nodes, '', name))
+  const key = objectKey(nodes, '', name)
+  // As upstream, from the cache: the claim is only informational.
+  const node = parts.cachers.peek(nodes, key) ?? (await parts.storage.get(key))
   return { name, uid: node?.object().metadata.uid ?? '' }
 }
 

@@ -9,7 +9,7 @@ const secrets = '/api/v1/namespaces/default/secrets'
 /** Starts an API server on a store without watch progress requests, like etcd before 3.4.31 and 3.5.13. */
 async function started(): Promise<ServerWorld> {
   const store = new MemoryStore()
-  store.canTellProgress = false
+  store.supportsProgress = false
   const simulation = { world: new SimWorld(11n), identity: simIdentity, tokenKey: simTokenKey }
   const world = await new ServerWorld(simulation, store).start()
   await world.call('POST', configMaps, object('ConfigMap', 'a'))
