@@ -57,8 +57,7 @@ export function findDuplicateFields(json: string, also?: ReadonlySet<string>): r
 const quote = 0x22
 const colon = 0x3a
 const backslash = 0x5c
-/** `[` and `{`. The code of each closing bracket is 2 higher. */
-const openings = new Set([0x5b, 0x7b])
+const [openBracket, closeBracket, openBrace, closeBrace] = [0x5b, 0x5d, 0x7b, 0x7d]
 
 /** Whether UTF-8 JSON is nested deeper than `max`. Runs in linear time without recursion. */
 export function isNestedDeeper(json: Uint8Array, max: number): boolean {
@@ -69,10 +68,10 @@ export function isNestedDeeper(json: Uint8Array, max: number): boolean {
     const byte = json[at] ?? 0
     if (byte === quote) {
       for (at += 1; at < json.length && json[at] !== quote; at += 1) if (json[at] === backslash) at += 1
-    } else if (openings.has(byte)) {
+    } else if (byte === openBracket || byte === openBrace) {
       depth += 1
       if (depth > max) return true
-    } else if (openings.has(byte - 2)) depth -= 1
+    } else if (byte === closeBracket || byte === closeBrace) depth -= 1
   }
   return false
 }
@@ -93,6 +92,6 @@ export function hasDuplicateFields(json: Uint8Array, parsed: unknown): boolean {
 function countFields(value: unknown): number {
   let count = 0
   if (isArray(value)) for (const item of value) count += countFields(item)
-  else if (isObject(value)) for (const key of Object.keys(value)) count += 1 + countFields(value[key])
+  else if (isObject(value)) for (const key in value) count += 1 + countFields(value[key])
   return count
 }

@@ -47,14 +47,35 @@ export class FloatLiteral {
   }
 }
 
-/**
- * `path` includes list indexes and is used in strict errors. `goPath` omits them and is used in type errors.
- */
-interface Location {
-  readonly path: string
-  readonly goPath: string
-  /** Name of the Go struct that holds the field. */
-  readonly struct: string
+/** Where a value is. Paths are formatted only for errors. Undefined is the root. */
+type Location =
+  | undefined
+  | {
+      readonly parent: Location
+      /** A field name, a map key or a list index. */
+      readonly key: string | number
+      /** The definition that declares the field. Undefined for a map key or a list index. */
+      readonly owner: string | undefined
+    }
+
+/** The path in strict errors, which includes map keys and list indexes. */
+function pathOf(location: Location): string {
+  if (location === undefined) return ''
+  const { parent, key } = location
+  if (typeof key === 'number') return `${pathOf(parent)}[${key}]`
+  return parent === undefined ? key : `${pathOf(parent)}.${key}`
+}
+
+/** Names a field as Go's type errors do: the struct that holds it, then its path without keys and indexes. */
+function goFieldOf(location: Location): string {
+  const names: (string | number)[] = []
+  let struct: string | undefined
+  for (let at = location; at !== undefined; at = at.parent) {
+    if (at.owner === undefined) continue
+    struct ??= shortName(at.owner)
+    names.unshift(at.key)
+  }
+  return struct === undefined ? 'value' : `struct field ${struct}.${names.join('.')}`
 }
 
 const int32Max = 2 ** 31 - 1
@@ -101,7 +122,7 @@ function goType(type: TypeSchema): string {
 }
 
 function mismatch(value: unknown, type: TypeSchema, location: Location, found = goKind(value)): never {
-  const field = location.goPath === '' ? 'value' : `struct field ${location.struct}.${location.goPath}`
+  const field = goFieldOf(location)
   throw new FieldTypeError(`json: cannot unmarshal ${found} into Go ${field} of type ${goType(type)}`)
 }
 
@@ -224,7 +245,7 @@ function zeroOf(type: TypeSchema): unknown {
 function decodeList(list: unknown[], item: TypeSchema, location: Location, context: Context): void {
   for (let i = 0; i < list.length; i += 1) {
     const value = list[i]
-    const itemLocation = { ...location, path: `${location.path}[${i}]` }
+    const itemLocation = { parent: location, key: i, owner: undefined }
     list[i] = value === null ? zeroOf(item) : decodeValue(value, item, itemLocation, context)
   }
 }
@@ -232,7 +253,7 @@ function decodeList(list: unknown[], item: TypeSchema, location: Location, conte
 function decodeMap(map: MutableObject, type: TypeSchema, location: Location, context: Context): void {
   for (const key of Object.keys(map)) {
     const value = map[key]
-    const valueLocation = { ...location, path: `${location.path}.${key}` }
+    const valueLocation = { parent: location, key, owner: undefined }
     const decoded = value === null ? zeroOf(type) : decodeValue(value, type, valueLocation, context)
     // Every map of quantities is a resource list.
     map[key] = type.kind === 'quantity' ? canonicalAmount(String(decoded)) : decoded
@@ -288,12 +309,11 @@ function decodeStruct(
   location: Location,
   context: Context,
 ): void {
-  const struct = shortName(definition.name)
-  for (const name of Object.keys(object)) {
+  for (const name in object) {
     const field = definition.fields.get(name)
-    const path = location.path === '' ? name : `${location.path}.${name}`
+    const fieldLocation = { parent: location, key: name, owner: definition.name }
     if (field === undefined) {
-      if (context.unknownFields.length < fieldProblemsMax) context.unknownFields.push(path)
+      if (context.unknownFields.length < fieldProblemsMax) context.unknownFields.push(pathOf(fieldLocation))
       delete object[name]
       continue
     }
@@ -302,8 +322,7 @@ function decodeStruct(
       delete object[name]
       continue
     }
-    const goPath = location.goPath === '' ? name : `${location.goPath}.${name}`
-    const decoded = decodeValue(value, field.type, { path, goPath, struct }, context)
+    const decoded = decodeValue(value, field.type, fieldLocation, context)
     if (isAbsent(decoded, field)) delete object[name]
     else if (decoded !== value) object[name] = decoded
   }
@@ -319,7 +338,7 @@ export function decodeFields(
   options: DecodeOptions = {},
 ): readonly string[] {
   const context: Context = { unknownFields: [], ...options }
-  decodeStruct(object, definition, { path: '', goPath: '', struct: '' }, context)
+  decodeStruct(object, definition, undefined, context)
   return context.unknownFields
 }
 
@@ -330,6 +349,6 @@ export function decodePart(
   path: string,
 ): readonly string[] {
   const context: Context = { unknownFields: [] }
-  decodeStruct(object, definition, { path, goPath: path, struct: '' }, context)
+  decodeStruct(object, definition, { parent: undefined, key: path, owner: '' }, context)
   return context.unknownFields
 }

@@ -45,12 +45,13 @@ export function unionSets(a: FieldSet, b: FieldSet): FieldSet {
 }
 
 export function intersectSets(a: FieldSet, b: FieldSet): FieldSet {
+  if (isEmptySet(a) || isEmptySet(b)) return emptySet
   return combine(a, b, (inA, inB) => inA && inB)
 }
 
 /** Paths in `a` and not in `b`. */
 export function subtractSets(a: FieldSet, b: FieldSet): FieldSet {
-  if (isEmptySet(b)) return a
+  if (isEmptySet(a) || isEmptySet(b)) return a
   return combine(a, b, (inA, inB) => inA && !inB)
 }
 

@@ -63,8 +63,9 @@ function cloneValue(value: unknown): unknown {
   if (isArray(value)) return value.map(cloneValue)
   if (!isObject(value)) return value
   const copy: Record<string, unknown> = {}
-  for (const key of Object.keys(value)) {
-    if (value[key] !== undefined) setField(copy, key, cloneValue(value[key]))
+  for (const key in value) {
+    const field = value[key]
+    if (field !== undefined) setField(copy, key, cloneValue(field))
   }
   return copy
 }
@@ -113,7 +114,8 @@ export function withValueAt<T>(object: T, path: readonly string[], value: unknow
 /** Fills in missing top-level fields. Returns the same object if none is missing. */
 export function withDefaults<T extends object>(object: T, defaults: Partial<T>): T {
   let result: Record<string, unknown> | undefined
-  for (const [field, value] of Object.entries(defaults)) {
+  for (const field in defaults) {
+    const value = defaults[field]
     if (value === undefined || fieldOf(object, field) !== undefined) continue
     result ??= { ...trusted<Record<string, unknown>>(object) }
     result[field] = value
@@ -127,7 +129,8 @@ export function withDefaults<T extends object>(object: T, defaults: Partial<T>):
  */
 export function withFields<T extends object>(object: T, fields: Partial<T>): T {
   let result: Record<string, unknown> | undefined
-  for (const [field, value] of Object.entries(fields)) {
+  for (const field in fields) {
+    const value = fields[field]
     if (fieldOf(object, field) === value) continue
     result ??= { ...trusted<Record<string, unknown>>(object) }
     if (value === undefined) result = withoutKey(result, field)

@@ -6,6 +6,7 @@
  *
  * Source: k8s.io/apimachinery pkg/api/resource (quantity.go, suffix.go).
  */
+import { memoize } from '../../platform/memoize.ts'
 
 export type QuantityFormat = 'BinarySI' | 'DecimalSI' | 'DecimalExponent'
 
@@ -84,7 +85,13 @@ function ceilDivide(dividend: bigint, divisor: bigint): bigint {
 
 /** @throws QuantityError */
 export function parseQuantity(text: string | number): Quantity {
-  const match = shape.exec(String(text))
+  return parseMemoized(String(text))
+}
+
+const parseMemoized = memoize(parseText)
+
+function parseText(text: string): Quantity {
+  const match = shape.exec(text)
   if (match === null || text === '') throw new QuantityError(formatText)
   const [, sign = '', number = '', letters = '', digits = ''] = match
   const { multiplier, exponent, format } = scaleOf(letters, digits)

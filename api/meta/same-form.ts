@@ -35,7 +35,11 @@ const plainZeros: ReadonlyMap<string, string> = new Map([
  */
 export function inFormOf(definition: string, next: KubeObject, previous: KubeObject): KubeObject {
   const { metadata, status } = next
-  return trusted<KubeObject>(structInFormOf(definition, next, { ...previous, metadata, status }))
+  // Most updates leave the spec alone. Sharing it lets this and all later comparisons skip it.
+  const shared = deepEqual(next['spec'], previous['spec'])
+    ? withFields(next, { spec: previous['spec'] })
+    : next
+  return trusted<KubeObject>(structInFormOf(definition, shared, { ...previous, metadata, status }))
 }
 
 function structInFormOf(definition: string, next: JsonObject, previous: JsonObject): JsonObject {

@@ -6,20 +6,21 @@
  * Source: k8s.io/apimachinery pkg/apis/meta/v1/time.go, pkg/util/duration.
  */
 
-const pattern = /^(\d{4})-(\d{2})-(\d{2})[Tt](\d{2}):(\d{2}):(\d{2})(\.\d+)?([Zz]|[+-]\d{2}:\d{2})$/
+const pattern = /^\d{4}-\d\d-\d\d[Tt]\d\d:\d\d:\d\d(?:\.\d+)?(?:[Zz]|[+-]\d\d:\d\d)$/
 
 /** Parses RFC 3339, truncating to milliseconds. Returns undefined for invalid input. */
 export function parseTime(text: string | undefined): number | undefined {
   if (text === undefined || !pattern.test(text)) return undefined
-  const ms = Date.parse(text.replace(/(\.\d{3})\d+/, '$1'))
+  const ms = Date.parse(text.includes('.') ? text.replace(/(\.\d{3})\d+/, '$1') : text)
   return Number.isNaN(ms) ? undefined : ms
 }
 
 /** True for an RFC 3339 time that Go accepts. `parseTime` also reads February 30 and 24:00. */
 export function isValidTime(text: string): boolean {
-  const [, year, month, day, hour] = pattern.exec(text) ?? []
-  if (parseTime(text) === undefined || hour === '24' || /[tz]/.test(text)) return false
-  return Number(day) <= 28 || isoText(Date.parse(`${year}-${month}-${day}`)).slice(8, 10) === day
+  if (parseTime(text) === undefined || text[10] === 't' || text.endsWith('z') || text.startsWith('24', 11))
+    return false
+  const date = text.slice(0, 10)
+  return Number(date.slice(8)) <= 28 || isoText(Date.parse(date)).startsWith(date)
 }
 
 function isoText(ms: number): string {

@@ -223,13 +223,13 @@ function collect(target: Map<string, FieldSet>, element: string, set: FieldSet):
  * would serialize them.
  */
 export function compareValues(before: unknown, after: unknown, typed: Typed, addsZeros = false): Comparison {
-  if (before === after) return noDifference
+  // Untyped values can be nested so deeply that this check at every level would take quadratic time.
+  if (before === after || (typed.type !== undefined && deepEqual(before, after))) return noDifference
+  if (before === undefined) return { ...noDifference, added: allPathsOf(after, typed, addsZeros) }
+  if (after === undefined) return { ...noDifference, removed: allPathsOf(before, typed, addsZeros) }
   const [oldShape, newShape] = [shapeOf(before, typed), shapeOf(after, typed)]
-  if (oldShape === atomic && newShape === atomic) {
-    if (before === undefined) return { ...noDifference, added: leafSet }
-    if (after === undefined) return { ...noDifference, removed: leafSet }
+  if (oldShape === atomic && newShape === atomic)
     return deepEqual(before, after) ? noDifference : { ...noDifference, modified: leafSet }
-  }
   const oldChildren = childrenOf(addsZeros ? withGoZeros(before, typed.type) : before, typed, oldShape)
   const newChildren = childrenOf(addsZeros ? withGoZeros(after, typed.type) : after, typed, newShape)
   const added = new Map<string, FieldSet>()
@@ -249,13 +249,23 @@ export function compareValues(before: unknown, after: unknown, typed: Typed, add
     const old = oldChildren.get(element)
     record(next, isPair(next, old) ? old?.value : undefined, next.value)
   }
-  const isRetyped = before !== undefined && after !== undefined && oldShape.kind !== newShape.kind
+  const isRetyped = oldShape.kind !== newShape.kind
   const isNullWithParts = (before === null || after === null) && oldChildren.size + newChildren.size > 0
   return {
-    added: { isMember: before === undefined, children: added },
+    added: { isMember: false, children: added },
     modified: { isMember: isRetyped && !isNullWithParts, children: modified },
-    removed: { isMember: after === undefined, children: removed },
+    removed: { isMember: false, children: removed },
   }
+}
+
+/** The paths of a value and of all its parts. */
+function allPathsOf(value: unknown, typed: Typed, addsZeros: boolean): FieldSet {
+  const shape = shapeOf(value, typed)
+  if (shape === atomic) return leafSet
+  const children = new Map<string, FieldSet>()
+  for (const child of childrenOf(addsZeros ? withGoZeros(value, typed.type) : value, typed, shape).values())
+    children.set(child.element, allPathsOf(child.value, child.typed, addsZeros))
+  return { isMember: true, children }
 }
 
 /** Merges `over` into `base`. Values in `over` take precedence. */

@@ -8,6 +8,7 @@
  */
 import { protobufMediaType } from '../../api/meta/codec.ts'
 import { notAcceptable } from '../../api/meta/status.ts'
+import { memoize } from '../../platform/memoize.ts'
 
 export type MediaType = 'application/json' | 'application/yaml' | 'application/vnd.kubernetes.protobuf'
 export type Transform = 'none' | 'Table' | 'PartialObjectMetadata' | 'PartialObjectMetadataList'
@@ -54,8 +55,14 @@ export function negotiate(
 }
 
 /** The media ranges of an Accept header, stably sorted by descending q. */
-export function parseAccept(accept: string | undefined): readonly MediaRange[] {
-  if (accept === undefined || accept.trim() === '') return [{ type: '*/*', parameters: new Map() }]
+export function parseAccept(accept = ''): readonly MediaRange[] {
+  return parseMemoized(accept)
+}
+
+const parseMemoized = memoize(parseRanges)
+
+function parseRanges(accept: string): readonly MediaRange[] {
+  if (accept.trim() === '') return [{ type: '*/*', parameters: new Map() }]
   const ranges = accept.split(',').map(parseRange)
   return ranges
     .map((range, at) => ({ range, at, q: Number(range.parameters.get('q') ?? '1') }))

@@ -5,11 +5,10 @@
  */
 import type { Kind, Resource } from '../../api/kind.ts'
 
-const encoder = new TextEncoder()
 const decoder = new TextDecoder()
 
 export function keyBytes(key: string): Uint8Array {
-  return encoder.encode(key)
+  return Buffer.from(key)
 }
 
 export function keyText(key: Uint8Array): string {

@@ -23,7 +23,7 @@ const canonicalHead = /^\{"apiVersion":"([^"\\]*)","kind":"([^"\\]*)","metadata"
 export function encodeForStore(object: KubeObject): Uint8Array {
   const { apiVersion, kind, metadata, ...rest } = object
   const { resourceVersion: _resourceVersion, selfLink: _selfLink, ...meta } = metadata
-  return encoder.encode(escapeJson(stringifyJson({ apiVersion, kind, metadata: meta, ...rest })))
+  return Buffer.from(escapeJson(stringifyJson({ apiVersion, kind, metadata: meta, ...rest })))
 }
 
 /** Wraps store values in order, decrypting them if there is a transformer. */
