@@ -1,4 +1,9 @@
-/** One shared informer per collection and selector (client-go's SharedInformerFactory). */
+/**
+ * One shared informer per collection and selector (client-go's SharedInformerFactory).
+ *
+ * As in kube-controller-manager, cached objects have no `managedFields`, which are nearly half of a pod. An
+ * update without them keeps the stored ones.
+ */
 import type { Resource } from '../api/kind.ts'
 import type { Persisted } from '../api/persisted.ts'
 import { messageOf } from '../platform/assert.ts'
@@ -62,7 +67,15 @@ export function createInformers(
             name,
             client: client.resource(resource, namespace),
             selectors: { labelSelector, fieldSelector },
-            target: cache,
+            target: {
+              replace: (items, version) => cache.replace(items.map(withoutManagedFields), version),
+              apply: (event) =>
+                cache.apply(
+                  event.type === 'BOOKMARK'
+                    ? event
+                    : { type: event.type, object: withoutManagedFields(event.object) },
+                ),
+            },
             resourceVersionOf: (object) => object.metadata.resourceVersion,
           },
           signal,
@@ -91,6 +104,11 @@ export function createInformers(
     waitForSync: (signal) =>
       waitUntil(() => started.every(({ cache }) => cache.hasSynced()), waiters, signal),
   }
+}
+
+function withoutManagedFields<T extends ApiObject>(object: T): T {
+  const { managedFields, ...metadata } = object.metadata
+  return managedFields === undefined ? object : { ...object, metadata }
 }
 
 /**

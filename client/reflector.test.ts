@@ -94,3 +94,22 @@ for (const seed of [11n, 12n, 13n, 14n, 15n, 16n]) {
     t.same(back, [], 'no object went back in time')
   })
 }
+
+t.test('informers drop managedFields from listed and watched objects', async (t) => {
+  const world = await testWorld(1n)
+  const set = (name: string) =>
+    world.cluster.set(configMaps, {
+      apiVersion: 'v1',
+      kind: 'ConfigMap',
+      metadata: { name, namespace: 'default', managedFields: [{ manager: 'kubectl' }] },
+    })
+  set('listed')
+  const { informer, informers } = start(world, 'k')
+  await world.settle(informers.waitForSync())
+  set('watched')
+  await world.until(() => informer.list().length === 2, 'both objects')
+  t.same(
+    informer.list().map(({ metadata }) => 'managedFields' in metadata),
+    [false, false],
+  )
+})

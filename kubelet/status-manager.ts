@@ -74,7 +74,8 @@ export class StatusManager {
             : undefined,
       })
     } else {
-      if (isNewer(pod, entry.pod)) {
+      // At the same version the informer's copy is preferred, so that a pod is kept in memory once.
+      if (versionOf(pod) >= versionOf(entry.pod)) {
         // The node controller marks the pods of an unresponsive node as not ready. Only the kubelet can undo
         // that.
         if (isPodReady(pod) !== isPodReady(entry.pod)) entry.written = undefined
@@ -181,9 +182,8 @@ function needsWork(entry: Entry): boolean {
   return entry.isFinished && entry.pod.metadata.deletionTimestamp !== undefined && !entry.isDeleted
 }
 
-function isNewer(a: Pod, b: Pod): boolean {
-  const version = (pod: Pod) => Number(pod.metadata.resourceVersion ?? 0)
-  return version(a) > version(b)
+function versionOf(pod: Pod): number {
+  return Number(pod.metadata.resourceVersion ?? 0)
 }
 
 /** Merges the status into the pod, preserving other writers' conditions. Each condition type appears once. */

@@ -110,8 +110,10 @@ export class FakeRuntime implements OciRuntime {
   }
 
   async list(podUid?: string): Promise<readonly ContainerRecord[]> {
-    const all = Array.from(this.#containers.values(), ({ record }) => record)
-    return podUid === undefined ? all : all.filter((record) => record.podUid === podUid)
+    const records: ContainerRecord[] = []
+    for (const { record } of this.#containers.values())
+      if (podUid === undefined || record.podUid === podUid) records.push(record)
+    return records
   }
 
   async kill(id: string, signal: string): Promise<boolean> {
