@@ -76,11 +76,11 @@ export function termMatchesPod(
 
 function parseTerm(term: PodAffinityTerm, pod: Pod): AffinityTerm {
   const { namespaces = [], namespaceSelector } = term
-  const isUnresponsive = namespaces.length === 0 && namespaceSelector === undefined
+  const isOwnNamespace = namespaces.length === 0 && namespaceSelector === undefined
   return {
     topologyKey: term.topologyKey,
     selector: withOwnLabels(selectorOf(term.labelSelector), term, pod),
-    namespaces: new Set(isUnresponsive ? [pod.metadata.namespace ?? ''] : namespaces),
+    namespaces: new Set(isOwnNamespace ? [pod.metadata.namespace ?? ''] : namespaces),
     namespaceSelector: selectorOf(namespaceSelector),
   }
 }

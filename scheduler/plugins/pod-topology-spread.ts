@@ -181,11 +181,16 @@ function countSoft(options: {
   const { constraints, needsAllKeys, pod, feasible, snapshot } = options
   const isIgnored = (node: NodeInfo) => needsAllKeys && !hasAllKeys(node, constraints)
   const ignored = new Set(feasible.filter(isIgnored).map((node) => node.name))
+  const feasibleNames = new Set(feasible.map((node) => node.name))
   const counts = constraints.map((constraint) => {
     const byDomain = new Map<string, number>()
     for (const node of snapshot.nodesWithPods([constraint.selector])) {
+      const domain = softDomainOf(node, constraint)
+      // A node's own count matters only if the node is scored.
+      if (domain === undefined || (constraint.topologyKey === hostnameKey && !feasibleNames.has(domain)))
+        continue
       if (isIgnored(node) || !countsNode(constraint, pod, node)) continue
-      addTo(byDomain, softDomainOf(node, constraint), countMatching(node, constraint.selector, pod.namespace))
+      addTo(byDomain, domain, countMatching(node, constraint.selector, pod.namespace))
     }
     return byDomain
   })

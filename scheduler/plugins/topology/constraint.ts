@@ -84,8 +84,8 @@ export function countsNode(constraint: Constraint, pod: PodInfo, { node }: NodeI
 export function countMatching(node: NodeInfo, selector: Selector, namespace: string): number {
   let count = 0
   for (const { pod, namespace: theirs, labels } of node.pods) {
-    if (theirs !== namespace || pod.metadata.deletionTimestamp !== undefined) continue
-    if (matchesLabels(selector, labels)) count += 1
+    if (!matchesLabels(selector, labels)) continue
+    if (theirs === namespace && pod.metadata.deletionTimestamp === undefined) count += 1
   }
   return count
 }
