@@ -1,7 +1,8 @@
 /** Tests authentication and authorization against a real server, with TLS, certificates and tokens. */
 import t from 'tap'
 import type { HttpClient } from '../platform/network.ts'
-import { createCa, createTokenKey, issueCertificate } from '../platform/node/certificates.ts'
+import { createCa, issueCertificate } from '../platform/node/certificates.ts'
+import { createTokenKey } from '../platform/node/token-key.ts'
 import { createNodePlatform } from '../platform/node/platform.ts'
 import { startApiserver } from './index.ts'
 import { MemoryStore } from './memory-store.fixture.ts'
@@ -70,7 +71,7 @@ async function started() {
     })),
   })
   const tls = await identityOf('kube-apiserver')
-  const key = createTokenKey()
+  const key = await createTokenKey()
   const server = await startApiserver(platform, {
     name: 'a1',
     bindAddresses: [{ host: '127.0.0.1', port: 0 }],

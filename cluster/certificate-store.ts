@@ -11,6 +11,7 @@ import {
   publicKeyIn,
 } from '../platform/node/certificate-check.ts'
 import type { IssuedCertificate } from '../platform/node/certificates.ts'
+import { createTokenKey } from '../platform/node/token-key.ts'
 import { type CaName, caNames, type CertificateSpec, planCertificates } from './certificate-plan.ts'
 import { CliError } from './cli-error.ts'
 import { type ClusterFile, clusterPaths, isWorker } from './cluster-file.ts'
@@ -74,7 +75,7 @@ export class CertificateStore {
     this.#files.makeDirectory(this.#pki, { mode: 0o700 })
     const specs = planCertificates(cluster)
     const due = this.faults(cluster, nowMs).map(({ name }) => name)
-    if (!isWorker(cluster)) await this.#reissue(cluster, due)
+    if (!isWorker(cluster)) await Promise.all([this.#ensureServiceAccountKey(), this.#reissue(cluster, due)])
     else if (due.length > 0 && this.#download)
       writePkiFiles(this.#files, this.#pki, await this.#download(cluster))
     if (due.length > 0) {
@@ -91,9 +92,17 @@ export class CertificateStore {
 
   async #reissue(cluster: ClusterFile, due: readonly string[]): Promise<void> {
     for (const name of caNames) if (due.includes(name)) await this.#issueCa(name, cluster)
-    await this.#ensureServiceAccountKey()
     const leaves = planCertificates(cluster).filter(({ name }) => due.includes(name))
-    await Promise.all(leaves.map(async (spec) => this.#writePair(spec.name, await this.issue(spec))))
+    await Promise.all(
+      caNames.flatMap((name) => {
+        const authority = this.#readPair(name)
+        return leaves
+          .filter((spec) => spec.authority === name)
+          .map(async (spec) =>
+            this.#writePair(spec.name, await (await loadIssuer()).issueCertificate(authority, spec)),
+          )
+      }),
+    )
   }
 
   #faultOf(
@@ -140,7 +149,7 @@ export class CertificateStore {
   async #ensureServiceAccountKey(): Promise<void> {
     const publicKey = publicKeyIn(this.#read('sa.key'))
     if (publicKey === undefined) {
-      const pair = (await loadIssuer()).createTokenKey()
+      const pair = await createTokenKey()
       this.#files.write(`${this.#pki}/sa.pub`, pair.publicKey)
       this.#files.write(`${this.#pki}/sa.key`, pair.privateKey, { mode: 0o600 })
     } else if (publicKeyIn(this.#read('sa.pub')) === undefined)

@@ -9,7 +9,8 @@ import t from 'tap'
 import { definitionOf } from '../../apiserver/custom-resources/definitions.fixture.ts'
 import { largeDefinition } from '../../apiserver/custom-resources/operators.fixture.ts'
 import { readBody } from '../../apiserver/pipeline/read-body.ts'
-import { createCa, createTokenKey, issueCertificate } from '../../platform/node/certificates.ts'
+import { createCa, issueCertificate } from '../../platform/node/certificates.ts'
+import { createTokenKey } from '../../platform/node/token-key.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import { end } from '../processes/children.ts'
 
@@ -61,7 +62,7 @@ async function timed(what: string, run: () => Promise<unknown>): Promise<number>
 
 execFileSync(process.execPath, ['bin/skedia.js', 'envtest', dir])
 writeFileSync(`${dir}/ca.crt`, authority.certificate)
-writeFileSync(`${dir}/sa.key`, createTokenKey().privateKey)
+writeFileSync(`${dir}/sa.key`, (await createTokenKey()).privateKey)
 start('etcd', [
   '--listen-peer-urls=http://localhost:0',
   `--advertise-client-urls=${etcdUrl}`,

@@ -10,7 +10,8 @@ import { request } from 'node:https'
 import { text } from 'node:stream/consumers'
 import { parseJsonText, stringifyJson } from '../../api/meta/json-text.ts'
 import { sleep } from '../../platform/clock.ts'
-import { createCa, createTokenKey, issueCertificate } from '../../platform/node/certificates.ts'
+import { createCa, issueCertificate } from '../../platform/node/certificates.ts'
+import { createTokenKey } from '../../platform/node/token-key.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { end } from '../processes/children.ts'
 
@@ -121,7 +122,7 @@ export class KubeApiserver {
     writeFileSync(`${dir}/ca.crt`, authority.certificate)
     writeFileSync(`${dir}/leaf.crt`, leaf.certificate)
     writeFileSync(`${dir}/leaf.key`, leaf.privateKey)
-    writeFileSync(`${dir}/tokens.key`, createTokenKey().privateKey)
+    writeFileSync(`${dir}/tokens.key`, (await createTokenKey()).privateKey)
     const kubeconfig = {
       apiVersion: 'v1',
       kind: 'Config',

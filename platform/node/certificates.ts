@@ -3,7 +3,7 @@
  * It is asynchronous and not used on any request path.
  */
 import 'reflect-metadata'
-import { createPrivateKey, createPublicKey, generateKeyPairSync, randomBytes, webcrypto } from 'node:crypto'
+import { createPrivateKey, createPublicKey, randomBytes, webcrypto } from 'node:crypto'
 import {
   AuthorityKeyIdentifierExtension,
   BasicConstraintsExtension,
@@ -102,9 +102,36 @@ export async function createCa(options: {
   return { certificate: `${certificate.toString('pem')}\n`, privateKey }
 }
 
+/** What all leaf certificates of one CA have in common. */
+interface Issuer {
+  readonly subject: string
+  readonly signingKey: webcrypto.CryptoKey
+  readonly constraints: readonly Extension[]
+  readonly keyIdentifier: Extension
+}
+
+/** Reading a CA costs as much as issuing a certificate. */
+const issuers = new WeakMap<CertificateAuthority, Promise<Issuer>>()
+
+async function readIssuer(authority: CertificateAuthority): Promise<Issuer> {
+  const certificate = new X509Certificate(authority.certificate)
+  const keyId = certificate.getExtension(SubjectKeyIdentifierExtension)?.keyId
+  return {
+    subject: certificate.subject,
+    signingKey: (await importKeys(authority.privateKey)).keys.privateKey,
+    constraints: [
+      new BasicConstraintsExtension(false, undefined, true),
+      new KeyUsagesExtension(KeyUsageFlags.digitalSignature, true),
+    ],
+    keyIdentifier: keyId
+      ? new AuthorityKeyIdentifierExtension(keyId)
+      : await AuthorityKeyIdentifierExtension.create(certificate.publicKey),
+  }
+}
+
 /**
  * Issues a leaf certificate with a new key. `usages` is `server` for TLS servers and `client` for identities.
- * A negative `days` creates an expired certificate.
+ * A negative `days` creates an expired certificate. To issue many, pass the same `authority` object.
  */
 export async function issueCertificate(
   authority: CertificateAuthority,
@@ -118,9 +145,9 @@ export async function issueCertificate(
   },
 ): Promise<IssuedCertificate> {
   const { keys, privateKey } = await generateKeys()
-  const { privateKey: signingKey } = (await importKeys(authority.privateKey)).keys
-  const issuer = new X509Certificate(authority.certificate)
-  const issuerKeyId = issuer.getExtension(SubjectKeyIdentifierExtension)?.keyId
+  const issuer = issuers.get(authority) ?? readIssuer(authority)
+  issuers.set(authority, issuer)
+  const { subject, signingKey, constraints, keyIdentifier } = await issuer
   const names = [
     ...(options.dnsNames ?? []).map((value) => ({ type: 'dns' as const, value })),
     ...(options.ipAddresses ?? []).map((value) => ({ type: 'ip' as const, value })),
@@ -129,20 +156,17 @@ export async function issueCertificate(
     usage === 'server' ? ExtendedKeyUsage.serverAuth : ExtendedKeyUsage.clientAuth,
   )
   const extensions: Extension[] = [
-    new BasicConstraintsExtension(false, undefined, true),
-    new KeyUsagesExtension(KeyUsageFlags.digitalSignature, true),
+    ...constraints,
     new ExtendedKeyUsageExtension(usages),
     await SubjectKeyIdentifierExtension.create(keys.publicKey),
-    issuerKeyId
-      ? new AuthorityKeyIdentifierExtension(issuerKeyId)
-      : await AuthorityKeyIdentifierExtension.create(issuer.publicKey),
+    keyIdentifier,
     ...(names.length > 0 ? [new SubjectAlternativeNameExtension(names)] : []),
   ]
   const organizations = (options.organizations ?? []).map((name) => `O=${escapeName(name)}`)
   const certificate = await X509CertificateGenerator.create({
     serialNumber: serial(),
     subject: [...organizations, `CN=${escapeName(options.commonName)}`].join(', '),
-    issuer: issuer.subject,
+    issuer: subject,
     ...validity(options.days ?? 365),
     signingAlgorithm: algorithm,
     publicKey: keys.publicKey,
@@ -186,15 +210,6 @@ export async function createSelfSigned(options: {
 /** The certificate's expiry, in epoch milliseconds. */
 export function expiryMs(certificate: string): number {
   return new X509Certificate(certificate).notAfter.getTime()
-}
-
-/** An RSA key pair (2048 bits) for signing ServiceAccount tokens (RS256), as PEM. */
-export function createTokenKey(): { readonly privateKey: string; readonly publicKey: string } {
-  return generateKeyPairSync('rsa', {
-    modulusLength: 2048,
-    publicKeyEncoding: { type: 'spki', format: 'pem' },
-    privateKeyEncoding: { type: 'pkcs8', format: 'pem' },
-  })
 }
 
 /** The start of a certificate's validity, in Unix milliseconds. */
