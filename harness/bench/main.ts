@@ -1,11 +1,11 @@
 /** `npm run bench -- <benchmark> [flags]`: benchmarks that run real processes. */
 import { Command, InvalidArgumentError, Option } from 'commander'
 import { withPorts } from '../processes/children.ts'
-import { type ApiserverBenchOptions, benchApiserver } from './apiserver/apiserver.ts'
+import { type ApiserverBenchOptions, benchApiserver, benchFormats } from './apiserver/apiserver.ts'
 import { benchCluster, type ClusterBenchOptions } from './cluster/cluster.ts'
 import { profile, profileScenarios, profileTools } from './profile/profile.ts'
 import { benchScheduler, type SchedulerBenchOptions, schedulerBenchParts } from './scheduler/scheduler.ts'
-import { runBareMember } from './store/bare-limit.ts'
+import { runBaselineMember } from './store/baseline.ts'
 import { benchStore, defaultScenarios, scenarioNames } from './store/store.ts'
 import { benchUp } from './up.ts'
 import { fileURLToPath } from 'node:url'
@@ -85,7 +85,7 @@ program
       .argParser(parseSomeOf(scenarioNames))
       .default(defaultScenarios, 'all but soak'),
   )
-  .option('--subjects <list>', 'label substrings, such as native,skedia gRPC,etcd,bare (default: all)')
+  .option('--subjects <list>', 'label substrings, such as native,skedia gRPC,etcd,baseline (default: all)')
   .option('--seconds <s>', 'duration of each measurement (default: 5)', parseNumber)
   .option('--rounds <n>', 'measurements per row (default: 3)', parseNumber)
   .option('--clients <list>', 'concurrent writers', parseNumbers, [1, 10, 100, 1000])
@@ -142,7 +142,8 @@ program
   .description('creates, gets, patches, lists and watches of pods through one API server')
   .option('--kube-apiserver <file>', 'also measure this kube-apiserver binary, on three etcd members')
   .option('--seconds <s>', 'duration of each measurement', parseNumber, 3)
-  .option('--clients <list>', 'concurrent requests', parseNumbers, [1, 10, 100])
+  .option('--clients <list>', 'concurrent requests', parseNumbers, [100, 10, 1])
+  .option('--formats <list>', `any of ${benchFormats.join(',')}`, parseSomeOf(benchFormats), benchFormats)
   .option('--pods <n>', 'stored pods to read and list', parseNumber, 10_000)
   .option('--watches <n>', 'watches that receive each event', parseNumber, 300)
   .option('--port <p>', 'first of 20 ports', parseNumber, 11_800)
@@ -164,15 +165,15 @@ interface ProfileFlags {
 
 program
   .command('profile')
-  .description('where the time goes: `npm run profile -- [flags]`')
+  .description('profiles the store under load: `npm run profile -- [flags]`')
   .addOption(new Option('--scenario <s>').choices(profileScenarios).default('put'))
-  .option('--clients <n>', '', parseNumber, 100)
-  .option('--seconds <s>', '', parseNumber, 5)
-  .option('--top <n>', 'functions', parseNumber, 25)
+  .option('--clients <n>', 'concurrent requests', parseNumber, 100)
+  .option('--seconds <s>', 'duration of the load', parseNumber, 5)
+  .option('--top <n>', 'number of functions to list', parseNumber, 25)
   .addOption(new Option('--tool <t>').choices(profileTools).default('cpu-prof'))
-  .option('--grpc', "over etcd's API")
+  .option('--grpc', "use etcd's gRPC API")
   .option('--tls', 'mutual TLS')
-  .option('--dir <d>', 'where profiles stay (default: .clinic/<time>)')
+  .option('--dir <d>', 'where profiles are written (default: .clinic/<time>)')
   .option('--port <p>', 'first of 30 ports', parseNumber, 26_400)
   .action(async ({ scenario, clients, seconds, top, tool, grpc, tls, dir, port }: ProfileFlags) => {
     const options = {
@@ -192,10 +193,10 @@ program
 
 /** A member process of the baseline. The benchmark starts and stops it. */
 program
-  .command('bare-member <port> <peers> <directory>', { hidden: true })
+  .command('baseline-member <port> <peers> <directory>', { hidden: true })
   .action(async (port: string, peers: string, directory: string) => {
     const others = peers === '' ? [] : peers.split(',').map(Number)
-    await runBareMember({ port: Number(port), peers: others, directory })
+    await runBaselineMember({ port: Number(port), peers: others, directory })
     await new Promise(() => {})
   })
 

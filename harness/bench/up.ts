@@ -1,6 +1,6 @@
 /**
- * How long until a cluster is Ready, until a pod runs, until writes flow again after the leader is lost by
- * kill, pause and cut; how much memory each process holds; and whether load alone ever caused an election.
+ * `npm run bench -- up`: the time to Ready, pod start time, failover after the leader is killed, paused or
+ * partitioned, the memory of each process, and the number of elections under load.
  */
 import { writeFileSync } from 'node:fs'
 import { configMaps } from '../../api/core/config-map.ts'
@@ -61,7 +61,7 @@ export async function benchUp(options: BenchUpOptions): Promise<void> {
   }
 }
 
-/** From the command to the first pod that runs, as a watch of the API shows it. */
+/** The time from creating a Deployment until a watch reports its pod as Running. */
 async function deployToRunning(cluster: E2eCluster, user: User, run: number): Promise<number> {
   const name = `bench-${run}`
   const { clock } = cluster.platform
@@ -115,7 +115,7 @@ interface LoadResult {
   readonly elections: number
 }
 
-/** Writes through kubectl's address every 20 ms. */
+/** Writes through the load balancer every 20 ms. */
 async function loadFor(cluster: E2eCluster, user: User, minutes: number): Promise<LoadResult> {
   const { clock } = cluster.platform
   const termOf = async () => Math.max(...(await cluster.status()).members.map((row) => row.term ?? 0))
@@ -196,7 +196,7 @@ function report(options: BenchUpOptions, found: Report): void {
   for (const fault of faults)
     print(row(`${fault} leader to the next write`, result.failoverMs[fault], '≤ 500'))
   for (const fault of faults)
-    print(row(`${fault} leader, through kubectl's address`, result.apiFailoverMs[fault], ''))
+    print(row(`${fault} leader, through the load balancer`, result.apiFailoverMs[fault], ''))
   print('')
   print(
     `load: ${load.writes} writes in ${load.minutes} minutes, ${load.failed} failed, ${load.elections} elections (goal 0)`,

@@ -5,6 +5,7 @@
 import { once } from 'node:events'
 import type { ClientHttp2Session } from 'node:http2'
 import { tmpdir } from 'node:os'
+import { setTimeout as delay } from 'node:timers/promises'
 import { jsonMediaType, protobufMediaType } from '../../../api/meta/codec.ts'
 import { componentV8Flags, mallocEnvironment } from '../../../cluster/memory-settings.ts'
 import { createNodePlatform } from '../../../platform/node/platform.ts'
@@ -20,6 +21,7 @@ export interface ApiserverBenchOptions {
   readonly kubeApiserver?: string
   readonly seconds: number
   readonly clients: readonly number[]
+  readonly formats: readonly (typeof benchFormats)[number][]
   readonly pods: number
   readonly watches: number
   readonly port: number
@@ -36,10 +38,10 @@ interface Contender {
 type Work = (client: PodClient, n: number) => Promise<void>
 
 const members = [0, 1, 2]
-const formats = [
-  ['JSON', jsonMediaType],
-  ['protobuf', protobufMediaType],
-] as const
+export const benchFormats = ['json', 'protobuf'] as const
+const mediaTypes = { json: jsonMediaType, protobuf: protobufMediaType } as const
+/** The burst of new connections, and the concurrent creates that it competes with. */
+const burst = { connections: 90, clients: 100 } as const
 /** Samples per sequential measurement. */
 const samples = 10
 /** kube-apiserver's limit per connection. */
@@ -67,7 +69,8 @@ export async function benchApiserver(options: ApiserverBenchOptions): Promise<vo
     await row('', ({ name }) => name)
     await row('---', () => '---')
     await row(`memory with ${pods} pods`, memory)
-    for (const [format, mediaType] of formats) {
+    for (const format of options.formats) {
+      const mediaType = mediaTypes[format]
       await row(`list of all ${pods}, ${format}`, (one) => wholeList(clientOf(one, mediaType)))
       await row(`a patch reaches ${watches} watches, ${format}`, (one) => fanOut(one, mediaType, watches))
       for (const [verb, work] of Object.entries(works))
@@ -76,6 +79,7 @@ export async function benchApiserver(options: ApiserverBenchOptions): Promise<vo
             underLoad(one, work, { mediaType, clients, seconds: options.seconds }),
           )
     }
+    await row(`${burst.connections} new connections under load`, connectionBurst)
     await row('memory at the end', memory)
   } finally {
     for (const { sessions, server, store } of all) {
@@ -153,6 +157,29 @@ async function underLoad(
   return `${Math.round(perSecond)}/s, p99 ${p99Ms.toFixed(1)} ms, CPU ${Math.round(cpuUs['server'] ?? 0)} µs${failed > 0 ? `, ${failed} failed` : ''}`
 }
 
+/** The time from dialling until the first response, while other clients create pods. */
+async function connectionBurst(one: Contender): Promise<string> {
+  const writer = clientOf(one, jsonMediaType)
+  let isOver = false
+  const write = async (): Promise<void> => {
+    do await writer.create('kube-public')
+    while (!isOver)
+  }
+  const connectAll = async (): Promise<number[]> => {
+    await delay(1_000) // the load reaches its full rate
+    const startMs = performance.now()
+    const connect = (): Promise<number> =>
+      clientOf(one, jsonMediaType)
+        .read('/p0')
+        .then(() => performance.now() - startMs)
+    return await Promise.all(Array.from({ length: burst.connections }, connect)).finally(
+      () => (isOver = true),
+    )
+  }
+  const [times] = await Promise.all([connectAll(), ...Array.from({ length: burst.clients }, write)])
+  return describeTimes(Float64Array.from(times))
+}
+
 function wholeList(client: PodClient): Promise<string> {
   return timed(() => client.read(''))
 }
@@ -179,6 +206,10 @@ async function timed(run: () => Promise<unknown>): Promise<string> {
     await run()
     times[index] = performance.now() - startMs
   }
+  return describeTimes(times)
+}
+
+function describeTimes(times: Float64Array): string {
   times.sort()
   return `median ${quantile(times, 0.5).toFixed(1)} ms, at most ${quantile(times, 1).toFixed(1)} ms`
 }

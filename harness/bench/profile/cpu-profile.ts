@@ -25,7 +25,7 @@ export interface ProfileSummary {
   readonly top: readonly HotFunction[]
 }
 
-/** The newest profile of a main thread in a directory; undefined when there is none. */
+/** The newest profile of a main thread in a directory, if any. */
 export function readNewestProfile(directory: string): CpuProfile | undefined {
   const names = readdirSync(directory).filter((name) => /\.0\.\d+\.cpuprofile$/.test(name))
   const newest = names.sort().at(-1)

@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- scheduler`: prints two tables (see docs/scheduling.md), a row as soon as it is measured.
+ * `npm run bench -- scheduler`: prints two tables, one row at a time. See docs/performance.md.
  */
 import { type BindingOptions, measureBindings } from './bindings.ts'
 import { decisionMicroseconds } from './decisions.ts'

@@ -50,7 +50,7 @@ export const workloads: readonly Workload[] = [
   },
 ]
 
-/** The node `node-<index>`, in one of three zones, with room for a thousand pods. */
+/** The node `node-<index>`, in one of three zones, with capacity for 1,000 pods. */
 export function benchNode(index: number): Node {
   return nodeOf({
     name: `node-${index}`,

@@ -1,4 +1,4 @@
-/** Three members of etcd as its Debian package installs it, over plain connections, with its own defaults. */
+/** Three etcd members with default settings and without TLS. */
 import { type ChildProcess, spawnSync } from 'node:child_process'
 import { mkdirSync, rmSync } from 'node:fs'
 import { end, isListening, pidOf, until } from '../../processes/children.ts'
@@ -8,7 +8,7 @@ import { bytesFields, numberField } from './reply-fields.ts'
 import { leaderFirst } from './skedia-cluster.ts'
 import type { Cluster, MemberProcess, Subject } from './subject.ts'
 
-/** Its version; undefined where etcd is not installed. */
+/** The installed etcd's version, if any. */
 export function etcdVersion(): string | undefined {
   const { status, stdout } = spawnSync('etcd', ['--version'], { encoding: 'utf8' })
   return status === 0 ? /etcd Version: (\S+)/.exec(stdout)?.[1] : undefined
@@ -101,9 +101,9 @@ async function isLeading(member: MemberProcess): Promise<boolean> {
 async function statusOf(member: MemberProcess): Promise<{ leader: number; id: number } | undefined> {
   const driver = new GrpcDriver([`http://127.0.0.1:${member.clientPort}`])
   try {
-    const answer = await driver.unary('/etcdserverpb.Maintenance/Status', new Uint8Array(0))
-    const [header] = bytesFields(answer, 1)
-    return { leader: numberField(answer, 4), id: header === undefined ? 0 : numberField(header, 2) }
+    const response = await driver.unary('/etcdserverpb.Maintenance/Status', new Uint8Array(0))
+    const [header] = bytesFields(response, 1)
+    return { leader: numberField(response, 4), id: header === undefined ? 0 : numberField(header, 2) }
   } catch {
     return undefined // not up, or paused
   } finally {

@@ -67,27 +67,27 @@ export class GrpcDriver implements Driver {
   }
 
   async update(key: string, value: Uint8Array, modRevision: number): Promise<number> {
-    const answer = await this.unary('/etcdserverpb.KV/Txn', updateRequest(toBytes(key), value, modRevision))
-    if (numberField(answer, 2) === 1) return numberField(bytesFields(answer, 1)[0] ?? answer, 3)
-    const range = bytesFields(bytesFields(answer, 3)[0] ?? answer, 1)[0]
+    const response = await this.unary('/etcdserverpb.KV/Txn', updateRequest(toBytes(key), value, modRevision))
+    if (numberField(response, 2) === 1) return numberField(bytesFields(response, 1)[0] ?? response, 3)
+    const range = bytesFields(bytesFields(response, 3)[0] ?? response, 1)[0]
     const keyValue = range === undefined ? undefined : bytesFields(range, 2)[0]
     return keyValue === undefined ? 0 : numberField(keyValue, 3)
   }
 
   async get(key: string, isSerializable: boolean): Promise<void> {
-    const answer = await this.unary(
+    const response = await this.unary(
       '/etcdserverpb.KV/Range',
       RangeRequest.encode({ key: toBytes(key), serializable: isSerializable }),
     )
-    if (bytesFields(answer, 2).length !== 1) throw new Error(`${key} was not found`)
+    if (bytesFields(response, 2).length !== 1) throw new Error(`${key} was not found`)
   }
 
   async list(prefix: string, from: string, limit: number): Promise<number> {
     const rangeEnd = Buffer.from(prefix)
     rangeEnd[rangeEnd.length - 1] = (rangeEnd[rangeEnd.length - 1] ?? 0) + 1
     const request = RangeRequest.encode({ key: toBytes(from), rangeEnd, limit })
-    const answer = await this.unary('/etcdserverpb.KV/Range', request)
-    return bytesFields(answer, 2).length
+    const response = await this.unary('/etcdserverpb.KV/Range', request)
+    return bytesFields(response, 2).length
   }
 
   watch(key: string, onEvent: () => void): Promise<void> {

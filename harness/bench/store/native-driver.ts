@@ -27,13 +27,13 @@ export class NativeDriver implements Driver {
 
   async update(key: string, value: Uint8Array, modRevision: number): Promise<number> {
     const bytes = toBytes(key)
-    const answer = await this.#client.txn({
+    const response = await this.#client.txn({
       compare: [{ key: bytes, operator: '=', target: 'mod', value: modRevision }],
       success: [{ type: 'put', key: bytes, value }],
       failure: [{ type: 'range', key: bytes }],
     })
-    const [result] = answer.results
-    if (answer.succeeded) return answer.revision
+    const [result] = response.results
+    if (response.succeeded) return response.revision
     return result?.type === 'range' ? (result.kvs[0]?.modRevision ?? 0) : 0
   }
 

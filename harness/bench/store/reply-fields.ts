@@ -11,7 +11,7 @@ function fields<T>(message: Uint8Array, wanted: number, read: (reader: ProtoRead
   return found
 }
 
-/** The value of a number field; 0 when it is not there. */
+/** The value of a number field; 0 if it is absent. */
 export function numberField(message: Uint8Array, wanted: number): number {
   return fields(message, wanted, (reader) => reader.uint())[0] ?? 0
 }

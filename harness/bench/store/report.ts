@@ -11,7 +11,7 @@ export interface Row {
   readonly rounds: readonly number[]
   readonly p50Ms?: readonly number[]
   readonly p99Ms?: readonly number[]
-  /** Microseconds per request by process, the median round's. */
+  /** Microseconds per request by process, in the median round. */
   readonly cpuUs?: Readonly<Record<string, number>>
   readonly failed?: number
 }
@@ -53,7 +53,7 @@ function cells(report: Report): readonly (readonly string[])[] {
     'p50 ms',
     'p99 ms',
     '× etcd',
-    'of bare',
+    'of baseline',
     'µs CPU: leader',
     'follower',
     'client',
@@ -63,7 +63,7 @@ function cells(report: Report): readonly (readonly string[])[] {
     const peer = (subject: string) =>
       report.rows.find((other) => other.what === row.what && other.subject === subject)
     const etcd = row.subject.startsWith('skedia') ? peer('etcd gRPC') : undefined
-    const bare = row.subject.startsWith('skedia') ? peer('bare limit') : undefined
+    const baseline = row.subject.startsWith('skedia') ? peer('bare baseline') : undefined
     const { cpuUs } = row
     return [
       row.what,
@@ -73,7 +73,7 @@ function cells(report: Report): readonly (readonly string[])[] {
       row.p50Ms ? number(median(row.p50Ms)) : '',
       row.p99Ms ? number(median(row.p99Ms)) : '',
       etcd ? `${(value / median(etcd.rounds)).toFixed(2)}` : '',
-      bare ? `${Math.round((100 * value) / median(bare.rounds))} %` : '',
+      baseline ? `${Math.round((100 * value) / median(baseline.rounds))} %` : '',
       cpuUs ? number(cpuUs['leader'] ?? 0) : '',
       cpuUs ? number(((cpuUs['follower 1'] ?? 0) + (cpuUs['follower 2'] ?? 0)) / 2) : '',
       cpuUs ? number(cpuUs['client'] ?? 0) : '',
@@ -107,6 +107,6 @@ export function toMarkdown(report: Report): string {
 function heading({ machine, etcd, connections, seconds }: Report): string {
   return (
     `${machine.cores} cores of ${machine.cpu}, ${machine.memoryGb} GB, Node ${machine.node}, ` +
-    `${etcd === undefined ? 'no etcd here' : `etcd ${etcd}`}, ${connections}; ${seconds} s a measurement.`
+    `${etcd === undefined ? 'etcd not installed' : `etcd ${etcd}`}, ${connections}; ${seconds} s per measurement.`
   )
 }

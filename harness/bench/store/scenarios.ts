@@ -5,7 +5,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { cpuMicroseconds, until } from '../../processes/children.ts'
 import { memoryOf } from '../memory.ts'
-import type { BareLimit } from './bare-limit.ts'
+import type { Baseline } from './baseline.ts'
 import { closedLoop, type LoadResult, quantile } from './closed-loop.ts'
 import { GrpcDriver, requestTimeoutMs } from './grpc-driver.ts'
 import type { Cluster, Driver, Subject } from './subject.ts'
@@ -75,7 +75,7 @@ export interface LoadOptions {
   readonly seconds: number
 }
 
-/** Loads a subject. */
+/** Runs one closed-loop measurement. */
 export async function loadSubject(
   subject: Subject,
   kind: LoadKind,
@@ -127,9 +127,9 @@ async function mustList(driver: Driver, from: string, limit: number): Promise<vo
   if (count !== limit) throw new Error(`a list of ${limit} gave ${count} keys`)
 }
 
-/** Loads the bare limit with puts. */
-export function loadBare(bare: BareLimit, options: LoadOptions): Promise<LoadResult> {
-  return closedLoop({ ...options, request: (n) => bare.put(valueOf(n)), pids: bare.pids })
+/** Runs puts against the baseline. */
+export function loadBaseline(baseline: Baseline, options: LoadOptions): Promise<LoadResult> {
+  return closedLoop({ ...options, request: (n) => baseline.put(valueOf(n)), pids: baseline.pids })
 }
 
 /** Writes keys in large transactions. */
@@ -225,7 +225,7 @@ export async function failover(subject: Subject, fault: Fault): Promise<number> 
     return performance.now() - startMs
   } finally {
     await driver.close()
-    await mend(cluster, leader, fault)
+    await recover(cluster, leader, fault)
   }
 }
 
@@ -251,7 +251,7 @@ async function inTime(work: Promise<void>): Promise<void> {
   await Promise.race([work, timeout])
 }
 
-async function mend(cluster: Cluster, leader: Cluster['members'][number], fault: Fault): Promise<void> {
+async function recover(cluster: Cluster, leader: Cluster['members'][number], fault: Fault): Promise<void> {
   if (fault === 'kill') cluster.restart(leader)
   else if (fault === 'pause') process.kill(leader.pid, 'SIGCONT')
   else await cluster.heal?.(leader)
@@ -259,7 +259,7 @@ async function mend(cluster: Cluster, leader: Cluster['members'][number], fault:
   await delay(1500)
 }
 
-/** Kills a follower and starts it again: milliseconds until it serves reads of its own state. */
+/** Kills a follower and starts it again: milliseconds until it serves serializable reads. */
 export async function restartMs(cluster: Cluster): Promise<number> {
   const leader = await cluster.leader()
   const follower = cluster.members.find((member) => member !== leader)

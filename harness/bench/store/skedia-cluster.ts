@@ -18,7 +18,7 @@ export interface SkediaClusterOptions {
   readonly directory: string
   readonly basePort: number
   readonly isTls: boolean
-  /** The clone's `bin/skedia.js`. */
+  /** The checkout's `bin/skedia.js`. */
   readonly bin: string
   /** Node flags for a member, such as `--cpu-prof`. */
   readonly nodeFlags?: (name: string) => readonly string[]
@@ -57,7 +57,7 @@ export class SkediaCluster implements Cluster {
     }))
   }
 
-  /** Makes certificates where they are needed and starts all members. */
+  /** Issues certificates if needed and starts all members. */
   async open(): Promise<this> {
     const { directory, isTls } = this.#options
     rmSync(directory, { recursive: true, force: true })
@@ -79,7 +79,7 @@ export class SkediaCluster implements Cluster {
     const { bin, directory, nodeFlags, env } = this.#options
     const { name } = member
     const flags = nodeFlags?.(name)
-    // Without a profiler the command is started as a user does: its first line has Node's flags.
+    // Without a profiler the command is run as a user runs it, so that it sets its own Node flags.
     const before = flags ? [process.execPath, ...flags] : []
     const [path = bin, ...args] = before
     const child = start({
@@ -141,8 +141,8 @@ export class SkediaCluster implements Cluster {
   async status(member: MemberProcess): Promise<HealthStatus | undefined> {
     const port = this.members.find(({ name }) => name === member.name)?.healthPort ?? 0
     try {
-      const answer = await fetch(`http://127.0.0.1:${port}/status`, { signal: AbortSignal.timeout(1000) })
-      const status: unknown = await answer.json()
+      const response = await fetch(`http://127.0.0.1:${port}/status`, { signal: AbortSignal.timeout(1000) })
+      const status: unknown = await response.json()
       return status as HealthStatus // unsafe: our own health endpoint
     } catch {
       return undefined // not up, or paused
@@ -171,8 +171,9 @@ export class SkediaCluster implements Cluster {
   async #act(member: MemberProcess, action: string): Promise<void> {
     const port = this.members.find(({ name }) => name === member.name)?.healthPort ?? 0
     const headers = { authorization: `Bearer ${faultToken}` }
-    const answer = await fetch(`http://127.0.0.1:${port}/${action}`, { method: 'POST', headers })
-    if (!answer.ok) throw new Error(`${action} of ${member.name}: ${answer.status} ${await answer.text()}`)
+    const response = await fetch(`http://127.0.0.1:${port}/${action}`, { method: 'POST', headers })
+    if (!response.ok)
+      throw new Error(`${action} of ${member.name}: ${response.status} ${await response.text()}`)
   }
 
   /** A client of the native protocol. */
@@ -181,7 +182,7 @@ export class SkediaCluster implements Cluster {
     return createStoreClient(this.platform, { endpoints, tls: this.#tls })
   }
 
-  /** The cluster under the native protocol. */
+  /** The cluster, accessed through the native protocol. */
   native(): Subject {
     return {
       label: 'skedia native',
@@ -190,7 +191,7 @@ export class SkediaCluster implements Cluster {
     }
   }
 
-  /** The cluster under etcd's gRPC API; requests go to the leader. */
+  /** The cluster, accessed through etcd's gRPC API; requests go to the leader. */
   grpc(): Subject {
     return {
       label: 'skedia gRPC',

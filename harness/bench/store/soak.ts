@@ -28,20 +28,20 @@ interface Interval {
 
 export interface SoakOptions extends SkediaClusterOptions {
   readonly minutes: number
-  readonly say: (line: string) => void
+  readonly print: (line: string) => void
 }
 
-/** Runs the load on a cluster of its own. */
+/** Runs the load on a dedicated cluster. */
 export async function soak(options: SoakOptions): Promise<readonly Row[]> {
-  const { directory, minutes, say } = options
+  const { directory, minutes, print } = options
   const env = { NODE_OPTIONS: `--import=${probe}`, SKEDIA_PROBE_DIR: directory }
   const cluster = new SkediaCluster({ ...options, flags: ['--auto-compaction-retention=1m'], env })
   try {
     await cluster.open()
     const idle = start({ path: process.execPath, args: [idleLoop], env, name: 'idle', directory })
     await untilCalm()
-    const news = roleChangesOf(cluster)
-    await news()
+    const newChanges = roleChangesOf(cluster)
+    await newChanges()
     let elections = 0
     const sinceMs = performance.timeOrigin + performance.now()
     const others = startBackgroundLoad(cluster.client())
@@ -50,9 +50,9 @@ export async function soak(options: SoakOptions): Promise<readonly Row[]> {
     for (let n = 1; n <= count; n += 1) {
       const load = await loadSubject(cluster.native(), 'put', { clients, seconds: (minutes * 60) / count })
       intervals.push({ load, residentMb: residentMb(cluster) })
-      say(`soak ${n} of ${count}: ${Math.round(load.perSecond)} puts per second, ${load.failed} failed`)
-      for (const change of await news()) {
-        say(`  ${change}`)
+      print(`soak ${n} of ${count}: ${Math.round(load.perSecond)} puts per second, ${load.failed} failed`)
+      for (const change of await newChanges()) {
+        print(`  ${change}`)
         if (change.includes(' leader: ')) elections += 1
       }
     }
@@ -70,7 +70,7 @@ export async function soak(options: SoakOptions): Promise<readonly Row[]> {
       row('elections after the first', 'skedia', 'times', [elections]),
       row('stalls over 50 ms', 'idle event loop', 'times', [machine.filter(isLong).length]),
       row('longest stall', 'idle event loop', 'ms', [longest(machine)]),
-      ...cluster.members.flatMap(({ name, pid }) => stallRows(name, stallsOf(name, pid), machine, say)),
+      ...cluster.members.flatMap(({ name, pid }) => stallRows(name, stallsOf(name, pid), machine, print)),
     ]
   } finally {
     await cluster.close()
@@ -81,14 +81,14 @@ function row(what: string, subject: string, unit: Row['unit'], rounds: readonly 
   return { what: `soak: ${what}`, subject, unit, rounds }
 }
 
-function intervalRows(which: string, stretch: Interval | undefined, minutes: number): readonly Row[] {
-  if (stretch === undefined) return []
-  const { load } = stretch
+function intervalRows(which: string, interval: Interval | undefined, minutes: number): readonly Row[] {
+  if (interval === undefined) return []
+  const { load } = interval
   const when = `${which} ${minutes < 2 ? 'half' : 'minute'}`
   const puts = row(`puts, ${clients} clients, ${when}`, 'skedia native', 'per second', [load.perSecond])
   return [
     { ...puts, p50Ms: [load.p50Ms], p99Ms: [load.p99Ms], cpuUs: load.cpuUs },
-    row(`resident, ${when}`, 'skedia', 'MB', stretch.residentMb),
+    row(`resident, ${when}`, 'skedia', 'MB', interval.residentMb),
   ]
 }
 
@@ -99,13 +99,13 @@ function stallRows(
   name: string,
   stalls: readonly Stall[],
   machine: readonly Stall[],
-  say: SoakOptions['say'],
+  print: SoakOptions['print'],
 ): readonly Row[] {
   const long = stalls.filter(isLong)
   const worst = [...long].sort((one, other) => other.ms - one.ms).slice(0, 10)
   for (const stall of worst) {
     const shared = Math.round(sharedMs(stall, machine))
-    say(`${name} stalled for ${describeStall(stall)}; delay of the idle event loop: ${shared}`)
+    print(`${name} stalled for ${describeStall(stall)}; delay of the idle event loop: ${shared}`)
   }
   const own = stalls.map(ownMs)
   return [
@@ -124,13 +124,13 @@ function longest(stalls: readonly Stall[]): number {
 function roleChangesOf(cluster: SkediaCluster): () => Promise<readonly string[]> {
   const known = new Set<string>()
   return async () => {
-    const told = await Promise.all(
+    const reported = await Promise.all(
       cluster.members.map(async (member) => {
         const { changes = [] } = (await cluster.status(member))?.detail ?? {}
         return changes.map((change) => `${member.name}: ${change}`)
       }),
     )
-    const fresh = told.flat().filter((change) => !known.has(change))
+    const fresh = reported.flat().filter((change) => !known.has(change))
     for (const change of fresh) known.add(change)
     return fresh
   }

@@ -5,7 +5,7 @@
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { untilCalm } from '../../processes/children.ts'
-import { BareLimit } from './bare-limit.ts'
+import { Baseline } from './baseline.ts'
 import type { LoadResult } from './closed-loop.ts'
 import { EtcdCluster, etcdVersion } from './etcd-cluster.ts'
 import { type Report, type Row, thisMachine, toMarkdown, toText } from './report.ts'
@@ -18,7 +18,7 @@ import {
   type LoadKind,
   listedKey,
   listedKeys,
-  loadBare,
+  loadBaseline,
   loadSubject,
   residentMb,
   restartMs,
@@ -54,7 +54,7 @@ export interface StoreBenchOptions {
   readonly hasGrpc: boolean
   readonly isMarkdown: boolean
   readonly basePort: number
-  /** The bench's entry, and the clone's `bin/skedia.js`. */
+  /** The benchmark's entry point, and the checkout's `bin/skedia.js`. */
   readonly entry: string
   readonly bin: string
   readonly outFile: string | undefined
@@ -63,11 +63,11 @@ export interface StoreBenchOptions {
 interface Bench {
   readonly options: StoreBenchOptions
   readonly subjects: readonly Subject[]
-  readonly bare: BareLimit | undefined
+  readonly baseline: Baseline | undefined
   readonly rows: Row[]
 }
 
-/** Runs what was asked for and prints the report. */
+/** Runs the selected scenarios and prints the report. */
 export async function benchStore(options: StoreBenchOptions): Promise<void> {
   const version = etcdVersion()
   const root = `${tmpdir()}/skedia-bench-${process.pid}`
@@ -83,15 +83,15 @@ export async function benchStore(options: StoreBenchOptions): Promise<void> {
     ...(version !== undefined && wants('etcd gRPC') ? [etcd.grpc()] : []),
   ]
   const clusters = [...new Set<Cluster>(subjects.map(({ cluster }) => cluster))]
-  let bare: BareLimit | undefined
+  let baseline: Baseline | undefined
   try {
     if (clusters.includes(skedia)) await skedia.open()
     if (clusters.includes(etcd)) await etcd.open()
-    if (wants('bare limit') && options.only.includes('put')) {
+    if (wants('bare baseline') && options.only.includes('put')) {
       const { entry, basePort } = options
-      bare = await BareLimit.open({ directory: `${root}/bare`, basePort: basePort + 200, entry })
+      baseline = await Baseline.open({ directory: `${root}/baseline`, basePort: basePort + 200, entry })
     }
-    const bench: Bench = { options, subjects, bare, rows: [] }
+    const bench: Bench = { options, subjects, baseline, rows: [] }
     for (const name of scenarioNames) if (options.only.includes(name)) await scenarios[name](bench)
     report(options, {
       machine: thisMachine(),
@@ -101,7 +101,7 @@ export async function benchStore(options: StoreBenchOptions): Promise<void> {
       rows: bench.rows,
     })
   } finally {
-    await bare?.close()
+    await baseline?.close()
     await Promise.all([skedia.close(), etcd.close()])
     rmSync(root, { recursive: true, force: true })
   }
@@ -127,7 +127,7 @@ const scenarios: Readonly<Record<ScenarioName, (bench: Bench) => Promise<void>>>
   soak: benchSoak,
 }
 
-/** The first subject of each cluster: what a cluster holds does not depend on the protocol. */
+/** The first subject of each cluster: a cluster's data does not depend on the protocol. */
 function perCluster({ subjects }: Bench): readonly Subject[] {
   return subjects.filter(({ cluster }, i) => subjects.findIndex((other) => other.cluster === cluster) === i)
 }
@@ -142,7 +142,7 @@ async function ensureListed(bench: Bench): Promise<void> {
     const startMs = performance.now()
     await fill(subject, listedKey, listedKeys)
     filled.add(subject.cluster)
-    say(`${subject.label}: ${listedKeys} keys written in ${Math.round(performance.now() - startMs)} ms`)
+    print(`${subject.label}: ${listedKeys} keys written in ${Math.round(performance.now() - startMs)} ms`)
   }
 }
 
@@ -159,17 +159,17 @@ async function benchLoad(
   kind: LoadKind,
   plan: { readonly what: string; readonly clients: readonly number[] },
 ): Promise<void> {
-  const { options, subjects, bare } = bench
+  const { options, subjects, baseline } = bench
   const { seconds, rounds } = options
   const warmUp = { clients: 100, seconds: warmUpSliceSeconds }
-  if (bare && kind === 'put') await settle(() => loadBare(bare, warmUp))
+  if (baseline && kind === 'put') await settle(() => loadBaseline(baseline, warmUp))
   for (const subject of subjects) await settle(() => loadSubject(subject, kind, warmUp))
   for (const clients of plan.clients) {
     const results = new Map<string, LoadResult[]>()
     for (let round = 0; round < rounds; round += 1) {
-      if (bare && kind === 'put') {
+      if (baseline && kind === 'put') {
         await untilCalm()
-        note(results, 'bare limit', await loadBare(bare, { clients, seconds }))
+        note(results, 'bare baseline', await loadBaseline(baseline, { clients, seconds }))
       }
       for (const subject of subjects) {
         await untilCalm()
@@ -237,14 +237,14 @@ async function benchWatch(bench: Bench): Promise<void> {
 }
 
 async function benchFailover(bench: Bench): Promise<void> {
-  const words: Readonly<Record<Fault, string>> = { kill: 'kill -9', pause: 'SIGSTOP', cut: 'cut links' }
+  const labels: Readonly<Record<Fault, string>> = { kill: 'kill -9', pause: 'SIGSTOP', cut: 'cut links' }
   for (const fault of ['kill', 'pause', 'cut'] as const) {
     for (const subject of perCluster(bench)) {
       if (fault === 'cut' && subject.cluster.cut === undefined) continue
       const rounds: number[] = []
       for (let round = 0; round < bench.options.rounds; round += 1)
         rounds.push(await failover(subject, fault))
-      add(bench, { what: `${words[fault]} of the leader`, subject: subject.label, unit: 'ms', rounds })
+      add(bench, { what: `${labels[fault]} of the leader`, subject: subject.label, unit: 'ms', rounds })
     }
   }
 }
@@ -255,7 +255,7 @@ async function benchRestart(bench: Bench): Promise<void> {
   for (const subject of perCluster(bench)) {
     const startMs = performance.now()
     await fill(subject, (n) => `/bench/restart/${`${n}`.padStart(9, '0')}`, restartKeys)
-    say(`${subject.label}: ${restartKeys} keys written in ${Math.round(performance.now() - startMs)} ms`)
+    print(`${subject.label}: ${restartKeys} keys written in ${Math.round(performance.now() - startMs)} ms`)
     const what = `restart with ${restartKeys.toLocaleString('en')} keys`
     add(bench, {
       what,
@@ -269,7 +269,7 @@ async function benchRestart(bench: Bench): Promise<void> {
 async function benchSoak(bench: Bench): Promise<void> {
   const { isTls, bin, basePort, soakMinutes: minutes } = bench.options
   const directory = `${tmpdir()}/skedia-soak-${process.pid}`
-  const rows = await soak({ directory, basePort: basePort + 250, isTls, bin, minutes, say })
+  const rows = await soak({ directory, basePort: basePort + 250, isTls, bin, minutes, print })
   for (const row of rows) add(bench, row)
 }
 
@@ -278,20 +278,20 @@ function add(bench: Bench, row: Row): void {
   bench.rows.push(row)
   const values = row.rounds.map((each) => Math.round(each * 100) / 100).join(' ')
   const cpu = Object.entries(row.cpuUs ?? {}).map(([name, us]) => `${name} ${us.toFixed(1)}`)
-  say(
+  print(
     `${row.what}: ${row.subject}: ${values} ${row.unit}${cpu.length > 0 ? `; µs CPU: ${cpu.join(', ')}` : ''}`,
   )
 }
 
 function report(options: StoreBenchOptions, found: Report): void {
-  say(`\n${options.isMarkdown ? toMarkdown(found) : toText(found)}`)
+  print(`\n${options.isMarkdown ? toMarkdown(found) : toText(found)}`)
   const stamp = new Date().toISOString().slice(0, 19).replaceAll(':', '')
   const path = options.outFile ?? `bench-results/store-${stamp}.json`
   mkdirSync('bench-results', { recursive: true })
   writeFileSync(path, `${JSON.stringify({ v: 1, ...found }, undefined, 2)}\n`)
-  say(`written to ${path}`)
+  print(`written to ${path}`)
 }
 
-function say(line: string): void {
+function print(line: string): void {
   process.stdout.write(`${line}\n`)
 }

@@ -1,5 +1,5 @@
 /**
- * The baseline ("bare limit"): the same bytes through ws, fdatasync on a majority and LevelDB, without Raft,
+ * The baseline: the same bytes through ws, fdatasync on a majority and LevelDB, without Raft,
  * revisions, an index or msgpack. Any cost above it is due to consensus and the store.
  *
  *   client ─ws─▶ leader ─ write, fdatasync ∥ ws ─▶ followers: write, fdatasync, ack ─▶ leader: LevelDB, reply
@@ -110,7 +110,7 @@ class Database {
  * Runs one member. `peers` are the followers' ports, empty for a follower. It listens once they are
  * connected.
  */
-export async function runBareMember(options: {
+export async function runBaselineMember(options: {
   readonly port: number
   readonly peers: readonly number[]
   readonly directory: string
@@ -123,7 +123,7 @@ export async function runBareMember(options: {
   const server = new WebSocketServer({ port: options.port, host: '127.0.0.1', ...socketOptions })
   server.on('connection', (socket, request) => {
     request.socket.setNoDelay(true)
-    socket.on('message', (frame: Buffer) => serve(frame, (answer) => socket.send(answer)))
+    socket.on('message', (frame: Buffer) => serve(frame, (reply) => socket.send(reply)))
   })
   process.stdin.on('end', () => process.exit(0)).resume()
 }
@@ -134,13 +134,13 @@ async function opened(port: number): Promise<WebSocket> {
   return socket
 }
 
-type Serve = (frame: Buffer, answer: (frame: Buffer) => void) => void
+type Serve = (frame: Buffer, reply: (frame: Buffer) => void) => void
 
 function follow(file: SyncedFile, database: Database): Serve {
   const ack = Buffer.of(1)
-  return (frame, answer) =>
+  return (frame, reply) =>
     file.write(frame, () => {
-      answer(ack)
+      reply(ack)
       database.put([frame])
     })
 }
@@ -150,15 +150,15 @@ function lead(file: SyncedFile, database: Database, peers: readonly WebSocket[])
   const acked = [0, 0]
   let synced = 0
   let sent = 0
-  let answered = 0
-  const frames: { readonly frame: Buffer; readonly answer: (frame: Buffer) => void }[] = []
+  let acknowledged = 0
+  const frames: { readonly frame: Buffer; readonly reply: (frame: Buffer) => void }[] = []
   const settle = () => {
     const [second = 0] = [synced, ...acked].sort((a, b) => b - a).slice(1)
-    if (second === answered) return
-    const done = frames.splice(0, second - answered)
-    answered = second
+    if (second === acknowledged) return
+    const done = frames.splice(0, second - acknowledged)
+    acknowledged = second
     database.put(done.map(({ frame }) => frame))
-    for (const { frame, answer } of done) answer(idsOf(frame))
+    for (const { frame, reply } of done) reply(idsOf(frame))
   }
   peers.forEach((peer, i) => {
     peer.on('message', () => {
@@ -180,8 +180,8 @@ function lead(file: SyncedFile, database: Database, peers: readonly WebSocket[])
     })
     if (merged > 1) mergeTail(frames, merged)
   }
-  return (frame, answer) => {
-    frames.push({ frame, answer })
+  return (frame, reply) => {
+    frames.push({ frame, reply })
     gathered.push(frame)
     if (gathered.length === 1) setImmediate(flush)
   }
@@ -189,19 +189,19 @@ function lead(file: SyncedFile, database: Database, peers: readonly WebSocket[])
 
 /** Frames of one batch are acknowledged together. */
 function mergeTail(
-  frames: { readonly frame: Buffer; readonly answer: (frame: Buffer) => void }[],
+  frames: { readonly frame: Buffer; readonly reply: (frame: Buffer) => void }[],
   count: number,
 ): void {
   const tail = frames.splice(frames.length - count, count)
-  const answers = tail.map(
-    ({ frame, answer }) =>
+  const replies = tail.map(
+    ({ frame, reply }) =>
       () =>
-        answer(idsOf(frame)),
+        reply(idsOf(frame)),
   )
   frames.push({
     frame: Buffer.concat(tail.map(({ frame }) => frame)),
-    answer: () => {
-      for (const answer of answers) answer()
+    reply: () => {
+      for (const reply of replies) reply()
     },
   })
 }
@@ -209,13 +209,13 @@ function mergeTail(
 function idsOf(frame: Buffer): Buffer {
   const ids: number[] = []
   readFrame(frame, (id) => ids.push(id))
-  const answer = Buffer.allocUnsafe(ids.length * 4)
-  ids.forEach((id, i) => answer.writeUInt32LE(id, i * 4))
-  return answer
+  const ack = Buffer.allocUnsafe(ids.length * 4)
+  ids.forEach((id, i) => ack.writeUInt32LE(id, i * 4))
+  return ack
 }
 
 /** The baseline's three processes and its client. */
-export class BareLimit {
+export class Baseline {
   readonly pids = new Map<string, number>()
   readonly #directory: string
   readonly #children: ChildProcess[] = []
@@ -232,29 +232,29 @@ export class BareLimit {
     readonly directory: string
     readonly basePort: number
     readonly entry: string
-  }): Promise<BareLimit> {
-    const bare = new BareLimit(options.directory)
+  }): Promise<Baseline> {
+    const baseline = new Baseline(options.directory)
     rmSync(options.directory, { recursive: true, force: true })
     const ports = [3, 2, 1].map((n) => options.basePort + n)
     const [followers, leader] = [ports.slice(0, 2), ports[2] ?? 0]
-    for (const port of followers) bare.#start(options.entry, port, [])
-    await bare.#listening(followers)
-    bare.#start(options.entry, leader, followers)
-    await bare.#listening([leader])
-    await bare.#connect(leader)
-    return bare
+    for (const port of followers) baseline.#start(options.entry, port, [])
+    await baseline.#listening(followers)
+    baseline.#start(options.entry, leader, followers)
+    await baseline.#listening([leader])
+    await baseline.#connect(leader)
+    return baseline
   }
 
   #start(entry: string, port: number, peers: readonly number[]): void {
     const name = `b${port}`
-    const args = [entry, 'bare-member', `${port}`, peers.join(','), `${this.#directory}/${name}`]
+    const args = [entry, 'baseline-member', `${port}`, peers.join(','), `${this.#directory}/${name}`]
     const child = start({ path: process.execPath, args, name, directory: this.#directory })
     this.#children.push(child)
     this.pids.set(peers.length > 0 ? 'leader' : `follower ${this.#children.length}`, pidOf(child))
   }
 
   #listening(ports: readonly number[]): Promise<void> {
-    return until('the bare limit listens', async () =>
+    return until('the baseline listens', async () =>
       (await Promise.all(ports.map((port) => isListening(port)))).every((isUp) => isUp),
     )
   }
