@@ -39,7 +39,7 @@ t.test('a request fails over from a dead server after one attempt', async (t) =>
 
 t.test('a write whose response was lost is not retried', async (t) => {
   const { cluster, client, settle } = await testWorld(3n)
-  cluster.intercept = () => ({ type: 'lose-answer' })
+  cluster.intercept = () => ({ type: 'lose-response' })
   const maps = client('k').client.resource(configMaps, 'default')
   const error = await settle(
     maps.create(map('once')).then(

@@ -11,10 +11,9 @@ type Settings = readonly Readonly<Record<StartedAs, string>>[]
 const always = (setting: string): Settings[number] => ({ alone: setting, supervised: setting })
 
 const mallocSettings: Settings = [
-  // Per-thread arenas retain freed memory. One arena also gives 1.09 times the put throughput of two.
+  // Per-thread arenas retain freed memory, and are no faster here.
   always('MALLOC_ARENA_MAX=1'),
-  // An mmapped buffer faults on each page, and frames reach 1 MiB. This gives 1.24 times the put throughput
-  // of 128 KiB.
+  // An mmapped buffer faults on each page, and frames reach 1 MiB.
   always('MALLOC_MMAP_THRESHOLD_=2097152'),
   // The amount of free memory kept for reuse.
   { alone: 'MALLOC_TRIM_THRESHOLD_=16777216', supervised: 'MALLOC_TRIM_THRESHOLD_=2097152' },
@@ -23,9 +22,9 @@ const mallocSettings: Settings = [
 const v8Settings: Settings = [
   // A semi-space stays resident once written, and a small one fits in the CPU cache.
   always('--max-semi-space-size=4'),
-  // 25% saves a fifth of a process's memory, and costs a fully loaded member a fifth more CPU time.
+  // A low percentage saves memory, at the cost of more frequent full collections.
   { alone: '--heap-growing-percent=150', supervised: '--heap-growing-percent=25' },
-  // On a busy machine, V8's helper threads starve and block the event loop for up to 110 ms.
+  // On a busy machine, V8's helper threads starve and block the event loop.
   always('--single-threaded-gc'),
   // Under load, V8 pretenures in-flight requests, and then needs a full GC to free them.
   always('--no-allocation-site-pretenuring'),

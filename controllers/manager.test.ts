@@ -81,7 +81,7 @@ t.test('a lost response causes no duplicate pod or ReplicaSet', async (t) => {
     if (method !== 'POST' || lost >= 4 || !['pods', 'replicasets'].includes(target.kind.resource))
       return undefined
     lost += 1
-    return { type: 'lose-answer' }
+    return { type: 'lose-response' }
   }
   let most = 0
   world.createDeployment(deploymentOf('web'))

@@ -77,8 +77,8 @@ function unaryCalls(name: string, create: () => Promise<NetworkUnderTest>): void
       },
     })
     const options = { metadata: { Token: 'abc' }, timeoutMs: 2500 }
-    const answer = await under.settle(channel.unary('/a.B/C', encode('hello'), options))
-    t.equal(decode(answer), '/a.B/C abc 2500 someone hello')
+    const response = await under.settle(channel.unary('/a.B/C', encode('hello'), options))
+    t.equal(decode(response), '/a.B/C abc 2500 someone hello')
     await close()
   })
 
@@ -86,8 +86,8 @@ function unaryCalls(name: string, create: () => Promise<NetworkUnderTest>): void
     const under = await create()
     const { channel, close } = await serve(under, { isPlain: true })
     const sizes = [0, 1, 16_379, 16_380, 100_000, messageBytesMax, 3]
-    const answers = sizes.map((size) => channel.unary('/a.B/C', new Uint8Array(size).fill(size % 251)))
-    const echoed = await under.settle(Promise.all(answers))
+    const responses = sizes.map((size) => channel.unary('/a.B/C', new Uint8Array(size).fill(size % 251)))
+    const echoed = await under.settle(Promise.all(responses))
     t.same(
       echoed.map((bytes) => bytes.length),
       sizes,
@@ -309,11 +309,11 @@ function connections(name: string, create: () => Promise<NetworkUnderTest>): voi
     const under = await create()
     const arrived = deferred<GrpcServerCall>()
     const { listener, channel } = await serve(under, { grpc: (call) => arrived.resolve(call) })
-    const answer = channel.unary('/a.B/C', encode('x'))
+    const response = channel.unary('/a.B/C', encode('x'))
     const call = await under.settle(arrived.promise)
     const closed = listener.close()
     call.reply(encode('just in time'))
-    t.equal(decode(await under.settle(answer)), 'just in time')
+    t.equal(decode(await under.settle(response)), 'just in time')
     await under.settle(closed)
     channel.close()
   })

@@ -171,14 +171,14 @@ function http(name: string, create: () => Promise<NetworkUnderTest>): void {
       request: ({ headers, repeated }) =>
         Promise.resolve({ status: 200, headers: {}, body: JSON.stringify([headers['x-group'], repeated]) }),
     })
-    const ask = async (values: string | readonly string[]) => {
+    const send = async (values: string | readonly string[]) => {
       const response = await under.settle(
         client.request({ method: 'GET', url, headers: { 'X-Group': values } }),
       )
       return JSON.parse(await under.settle(readAll(response.body))) as unknown // unsafe: looked at by the test
     }
-    t.same(await ask(['a,b', 'c']), ['a,b, c', { 'x-group': ['a,b', 'c'] }])
-    t.match(await ask('a,b'), ['a,b'])
+    t.same(await send(['a,b', 'c']), ['a,b, c', { 'x-group': ['a,b', 'c'] }])
+    t.match(await send('a,b'), ['a,b'])
     await close()
   })
 
@@ -279,12 +279,12 @@ function http(name: string, create: () => Promise<NetworkUnderTest>): void {
         },
       })
       const headers = { connection: 'Upgrade', upgrade: 'echo' }
-      const answer = await under.settle(client.upgrade({ method: 'GET', url: `${url}/yes`, headers }))
-      if (!('connection' in answer)) throw new Error(`not upgraded: ${answer.status}`)
-      await under.settle(answer.connection.write(encode('ping')))
-      t.equal(decode((await under.settle(answer.connection.read())) ?? new Uint8Array()), 'ping')
-      answer.connection.end()
-      t.equal(await under.settle(answer.connection.read()), undefined)
+      const outcome = await under.settle(client.upgrade({ method: 'GET', url: `${url}/yes`, headers }))
+      if (!('connection' in outcome)) throw new Error(`not upgraded: ${outcome.status}`)
+      await under.settle(outcome.connection.write(encode('ping')))
+      t.equal(decode((await under.settle(outcome.connection.read())) ?? new Uint8Array()), 'ping')
+      outcome.connection.end()
+      t.equal(await under.settle(outcome.connection.read()), undefined)
       const refused = await under.settle(client.upgrade({ method: 'GET', url: `${url}/no`, headers }))
       t.equal(refused.status, 403)
       await close()
@@ -331,7 +331,7 @@ function datagrams(name: string, create: () => Promise<NetworkUnderTest>): void 
     const asker = await settle(
       client.openDatagrams({ address: any(host), onDatagram: (bytes) => notifications(decode(bytes)) }),
     )
-    const ask = (to: Address) =>
+    const send = (to: Address) =>
       settle(
         new Promise<string>((resolve) => {
           notifications = resolve
@@ -339,11 +339,11 @@ function datagrams(name: string, create: () => Promise<NetworkUnderTest>): void 
         }),
       )
     const first = await answerAs('first', any(host))
-    t.equal(await ask(first.address), 'first got x')
+    t.equal(await send(first.address), 'first got x')
     const second = await answerAs('second', first.address)
-    t.equal(await ask(first.address), 'second got x')
+    t.equal(await send(first.address), 'second got x')
     await settle(second.close())
-    t.equal(await ask(first.address), 'first got x')
+    t.equal(await send(first.address), 'first got x')
     const alone = settle(server.openDatagrams({ address: first.address, onDatagram: () => {} }))
     t.equal((await failure(alone)).code, 'EADDRINUSE', 'an unshared socket cannot bind the address')
     await settle(Promise.all([first.close(), asker.close()]))

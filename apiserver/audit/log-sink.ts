@@ -33,24 +33,25 @@ export function createLogSink(
 ): AuditSink {
   const { path } = options
   const at = path.lastIndexOf('/')
-  const folder = path.slice(0, at) || '/'
-  files.makeDirectory(folder)
+  const directory = path.slice(0, at) || '/'
+  files.makeDirectory(directory)
   // Standard output, pipes and devices are never rotated.
   const { type = 'file', sizeBytes: present = 0 } = files.stat(path) ?? {}
   let sizeBytes = present
   const rotate = () => {
     const [, name = '', extension = ''] = /^(.*?)(\.[^.]*)?$/.exec(path.slice(at + 1)) ?? []
     const time = new Date(clock.wallMs()).toISOString().slice(0, -1).replaceAll(':', '-')
-    files.rename(path, `${folder}/${name}-${time}${extension}`)
+    files.rename(path, `${directory}/${name}-${time}${extension}`)
     sizeBytes = 0
     const aside = files
-      .list(folder)
+      .list(directory)
       .filter((one) => one.startsWith(`${name}-`) && one.endsWith(extension))
       .reverse()
     for (const [index, one] of aside.entries()) {
-      const ageMs = clock.wallMs() - (files.stat(`${folder}/${one}`)?.modifiedMs ?? 0)
+      const ageMs = clock.wallMs() - (files.stat(`${directory}/${one}`)?.modifiedMs ?? 0)
       const isOld = options.ageDaysMax > 0 && ageMs > options.ageDaysMax * dayMs
-      if (isOld || (options.backupsMax > 0 && index >= options.backupsMax)) files.remove(`${folder}/${one}`)
+      if (isOld || (options.backupsMax > 0 && index >= options.backupsMax))
+        files.remove(`${directory}/${one}`)
     }
   }
   return {

@@ -109,7 +109,7 @@ export class WebhookSink implements AuditSink {
           return response.status
         })
         if (status < 300) return
-        throw new Error(`${webhook.url} answered ${status}`)
+        throw new Error(`${webhook.url} responded with ${status}`)
       } catch (error) {
         if (attempt >= attemptsMax) throw error
         await sleep(clock, backoffMs * 2 ** (attempt - 1))

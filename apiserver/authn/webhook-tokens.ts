@@ -52,9 +52,9 @@ export function verdictOf(status: unknown, requested: readonly string[]): TokenR
   const user = fieldOf(status, 'user')
   const name = fieldOf(user, 'username')
   if (fieldOf(status, 'authenticated') !== true || typeof name !== 'string' || name === '') return undefined
-  const answered = textsOf(fieldOf(status, 'audiences'))
+  const returned = textsOf(fieldOf(status, 'audiences'))
   const audiences =
-    answered.length === 0 ? requested : requested.filter((audience) => answered.includes(audience))
+    returned.length === 0 ? requested : requested.filter((audience) => returned.includes(audience))
   if (audiences.length === 0) return undefined
   const extra = fieldOf(user, 'extra')
   return {

@@ -56,7 +56,7 @@ function fromStoreError(error: StoreError): ApiError {
       return serviceUnavailable(`the store refused, nothing was written: ${error.message}`, retrySeconds)
     case 'timeout':
     case 'unknown-outcome':
-      return timeout(`the store did not answer in time: ${error.message}`)
+      return timeout(`the store did not respond in time: ${error.message}`)
     case 'compacted':
     case 'future-revision':
       return new ApiError({

@@ -133,7 +133,7 @@ async function fetchSummaries(
   names: readonly string[],
 ): Promise<ReadonlyMap<string, Summary>> {
   const { clock, log } = parts.platform
-  const answers = await Promise.all(
+  const responses = await Promise.all(
     names.map(async (name) => {
       const deadline = {
         clock,
@@ -156,7 +156,7 @@ async function fetchSummaries(
       }
     }),
   )
-  return new Map(answers.flat())
+  return new Map(responses.flat())
 }
 
 function json(value: unknown): HttpResponse {

@@ -35,13 +35,13 @@ export class TestKmsPlugin {
         const { request, response } = kmsMethods[method]
         call.onMessage = (message) => {
           if (this.isDown) call.finish({ code: grpcCodes.unavailable, message: 'the vault is sealed' })
-          else call.reply(encodeMessage(response, this.#answer(method, decodeMessage(request, message))))
+          else call.reply(encodeMessage(response, this.#respond(method, decodeMessage(request, message))))
         }
       },
     })
   }
 
-  #answer(method: keyof typeof kmsMethods, request: JsonObject): JsonObject {
+  #respond(method: keyof typeof kmsMethods, request: JsonObject): JsonObject {
     this.calls[method] += 1
     const { crypto } = this.#platform
     const keyId = String(request['keyId'] ?? this.keyId)

@@ -133,10 +133,10 @@ export class Kms {
 
   async #generateSeed(keyId: string): Promise<Omit<Seed, 'expiresAtMs'>> {
     const secret = this.#platform.crypto.randomBytes(seedBytes)
-    const answer = await this.#call('Encrypt', { plaintext: secret })
-    if (answer['keyId'] !== keyId || answer['ciphertext'] === undefined)
+    const encrypted = await this.#call('Encrypt', { plaintext: secret })
+    if (encrypted['keyId'] !== keyId || encrypted['ciphertext'] === undefined)
       throw new Error(`it did not encrypt with key ${keyId}, which its status reports`)
-    const wrapped = { ...answer, isSeed: true }
+    const wrapped = { ...encrypted, isSeed: true }
     this.#secrets.set(idOf(wrapped), Promise.resolve(secret))
     return { secret, wrapped }
   }

@@ -47,9 +47,9 @@ interface Target {
 export type Interception =
   | { readonly type: 'refuse'; readonly error: ApiError }
   /** The write is applied, but the response is lost. */
-  | { readonly type: 'lose-answer' }
+  | { readonly type: 'lose-response' }
   /** Responds with this body, as a proxied backend such as a kubelet would. */
-  | { readonly type: 'answer'; readonly body: unknown }
+  | { readonly type: 'respond'; readonly body: unknown }
 
 /** The objects and history that all replicas share. */
 export class FakeCluster {
@@ -239,7 +239,7 @@ export class FakeCluster {
       JSON.parse(JSON.stringify({ ...object, metadata: { ...object.metadata, resourceVersion } })),
     )
     this.#collection(kind).set(keyOf(stored), stored)
-    this.#tell({ version: this.#version, kind, type, object: stored })
+    this.#broadcast({ version: this.#version, kind, type, object: stored })
     return stored
   }
 
@@ -247,11 +247,11 @@ export class FakeCluster {
     this.#version += 1
     const gone = { ...object, metadata: { ...object.metadata, resourceVersion: String(this.#version) } }
     this.#collection(kind).delete(keyOf(object))
-    this.#tell({ version: this.#version, kind, type: 'DELETED', object: gone })
+    this.#broadcast({ version: this.#version, kind, type: 'DELETED', object: gone })
     return gone
   }
 
-  #tell(event: StoredEvent): void {
+  #broadcast(event: StoredEvent): void {
     this.#history.push(event)
     for (const watcher of [...this.#watchers]) watcher(event)
   }
@@ -275,7 +275,7 @@ export async function startFakeApiserver(
     handler: {
       request: async (request) => {
         try {
-          return await answer(platform, cluster, request)
+          return await respond(platform, cluster, request)
         } catch (error) {
           if (!(error instanceof ApiError)) throw error
           const response = json(error.code, error.status)
@@ -293,7 +293,7 @@ function json(status: number, body: unknown): HttpResponse {
   return { status, headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) }
 }
 
-async function answer(
+async function respond(
   platform: Pick<Platform, 'clock'>,
   cluster: FakeCluster,
   request: HttpRequest,
@@ -312,7 +312,7 @@ async function answer(
   if (request.method === 'GET') return read(cluster, target)
   const interception = cluster.intercept({ method: request.method, target, body })
   if (interception?.type === 'refuse') throw interception.error
-  if (interception?.type === 'answer') return json(200, interception.body)
+  if (interception?.type === 'respond') return json(200, interception.body)
   const response = write(cluster, {
     method: request.method,
     target,
@@ -322,7 +322,7 @@ async function answer(
   cluster.writes.push(
     `${request.method} ${[target.kind.resource, target.subresource].filter(Boolean).join('/')}`,
   )
-  if (interception?.type === 'lose-answer') return new Promise(() => {})
+  if (interception?.type === 'lose-response') return new Promise(() => {})
   return response
 }
 

@@ -74,7 +74,7 @@ t.test('a PVC is provisioned on the selected node, and its directory is deleted 
   world.cluster.intercept = ({ target, body }) => {
     if (target.subresource !== 'storage') return undefined
     calls.push({ node: target.name, ...Object(body) })
-    return { type: 'answer', body: { volume: { volumeId: '/folders/x' } } }
+    return { type: 'respond', body: { volume: { volumeId: '/folders/x' } } }
   }
   const local = { provisioner: localPathDriver, volumeBindingMode: 'WaitForFirstConsumer' }
   world.cluster.set(storageClasses, defaultClassOf('standard', local))
@@ -103,7 +103,7 @@ t.test('a PVC is provisioned on the selected node, and its directory is deleted 
 t.test('after a failed attempt, provisioning waits for the scheduler to select a node again', async (t) => {
   const world = await ClusterWorld.start(3n, { controllers })
   world.cluster.intercept = ({ target }) =>
-    target.subresource === 'storage' ? { type: 'answer', body: {} } : undefined
+    target.subresource === 'storage' ? { type: 'respond', body: {} } : undefined
   const local = { provisioner: localPathDriver, volumeBindingMode: 'WaitForFirstConsumer' }
   world.cluster.set(storageClasses, defaultClassOf('standard', local))
   const claim = claimOf('c', { storageClassName: 'standard' })

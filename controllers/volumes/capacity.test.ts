@@ -50,7 +50,7 @@ t.test('capacity is published per zone, refreshed, and deleted with its StorageC
     if (target.subresource !== 'storage') return undefined
     const { zone } = Object(body).request.accessibleTopology.segments
     // proto3 omits zero values.
-    return { type: 'answer', body: zone === 'a' ? { availableCapacity: freeInA } : {} }
+    return { type: 'respond', body: zone === 'a' ? { availableCapacity: freeInA } : {} }
   }
   for (const [name, zone] of [
     ['n1', 'a'],

@@ -106,7 +106,7 @@ function serveDriver(world: ClusterWorld): string[] {
       ControllerGetCapabilities: { capabilities: [{ rpc: { type: 'PUBLISH_UNPUBLISH_VOLUME' } }] },
       ControllerPublishVolume: { publishContext: { device: 'sdb' } },
     }
-    return { type: 'answer', body: answers[method] ?? {} }
+    return { type: 'respond', body: answers[method] ?? {} }
   }
   return calls
 }

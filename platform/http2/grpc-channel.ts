@@ -205,7 +205,7 @@ class Channel implements GrpcChannel {
   #connection: Http2Connection | undefined
   #dialling: { abort(): void } | undefined
   #isClosed = false
-  #isHeard = false
+  #hasReceived = false
   #keepAlive: Timer | undefined
 
   constructor(options: ChannelOptions) {
@@ -247,14 +247,14 @@ class Channel implements GrpcChannel {
               reject(new GrpcError({ code: grpcCodes.deadlineExceeded, message: text, maybeDelivered }))
             })
       signal?.addEventListener('abort', onAbort, { once: true })
-      let answer: Uint8Array | undefined
+      let reply: Uint8Array | undefined
       call.onMessage = (bytes) => {
-        answer ??= bytes
+        reply ??= bytes
       }
       call.onOutcome = ({ status, metadata, maybeDelivered }) => {
         timer?.cancel()
         signal?.removeEventListener('abort', onAbort)
-        if (status.code === grpcCodes.ok && answer !== undefined) resolve(answer)
+        if (status.code === grpcCodes.ok && reply !== undefined) resolve(reply)
         else reject(errorOf(path, status, { metadata, maybeDelivered }))
       }
       call.send(message)
@@ -348,7 +348,7 @@ class Channel implements GrpcChannel {
     this.#watch(connection)
     return {
       receive: (bytes) => {
-        this.#isHeard = true
+        this.#hasReceived = true
         connection.receive(bytes)
       },
       transportDrained: () => connection.transportDrained(),
@@ -377,18 +377,18 @@ class Channel implements GrpcChannel {
 
   #watch(connection: Http2Connection): void {
     this.#keepAlive?.cancel()
-    let isAsked = false
+    let isPingPending = false
     const look = () => {
       if (this.#connection !== connection) return
-      if (this.#isHeard || connection.streamCount === 0) isAsked = false
-      else if (isAsked) {
+      if (this.#hasReceived || connection.streamCount === 0) isPingPending = false
+      else if (isPingPending) {
         connection.destroy(`keepalive timed out after ${2 * this.#options.keepAliveMs} ms`)
         return
       } else {
-        isAsked = true
+        isPingPending = true
         connection.ping()
       }
-      this.#isHeard = false
+      this.#hasReceived = false
       this.#keepAlive = this.#options.setTimer(this.#options.keepAliveMs, look)
     }
     this.#keepAlive = this.#options.setTimer(this.#options.keepAliveMs, look)

@@ -6,10 +6,10 @@ import { serveTasks } from './worker-thread.ts'
 /** The default of etcd's `--bcrypt-cost`. */
 const defaultCost = 10
 
-function answerOf({ password, hash, cost }: PasswordTask): PasswordResult {
+function runTask({ password, hash, cost }: PasswordTask): PasswordResult {
   if (hash === undefined) return bcrypt.hashSync(password, cost ?? defaultCost)
   // A malformed hash matches no password.
   return /^\$2[aby]\$\d\d\$[./A-Za-z0-9]{53}$/.test(hash) && bcrypt.compareSync(password, hash)
 }
 
-serveTasks(answerOf)
+serveTasks(runTask)

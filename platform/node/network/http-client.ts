@@ -41,7 +41,7 @@ interface Call {
   readonly signal?: AbortSignal | undefined
 }
 
-type Answer =
+type Outcome =
   | { readonly response: IncomingMessage }
   | { readonly upgraded: IncomingMessage; readonly socket: Socket; readonly head: Uint8Array }
 
@@ -96,7 +96,7 @@ function causeOf(error: Error): string {
   return error instanceof AggregateError ? error.errors.map(messageOf).join(', ') : error.message
 }
 
-function send(pool: Pool, call: Call): Promise<Answer> {
+function send(pool: Pool, call: Call): Promise<Outcome> {
   const url = new URL(call.url)
   const proxy = pool.proxyFor?.(url)
   return new Promise((resolve, reject) => {
@@ -131,7 +131,7 @@ function send(pool: Pool, call: Call): Promise<Answer> {
 }
 
 /** Retries a GET once after a reset, because the server may just have closed the pooled connection. */
-async function sendOnce(pool: Pool, call: Call): Promise<Answer> {
+async function sendOnce(pool: Pool, call: Call): Promise<Outcome> {
   try {
     return await send(pool, call)
   } catch (error) {
@@ -189,9 +189,9 @@ export function createHttpClient(
     request: async (call) => {
       const response = http2 && (await http2.request(call))
       if (response) return response
-      const answer = await sendOnce(pool, call)
-      if ('response' in answer) return toResponse(answer.response)
-      answer.socket.destroy()
+      const outcome = await sendOnce(pool, call)
+      if ('response' in outcome) return toResponse(outcome.response)
+      outcome.socket.destroy()
       throw new NetworkError({
         code: 'EPROTO',
         message: `${call.url}: the server upgraded a plain request`,
@@ -199,12 +199,12 @@ export function createHttpClient(
       })
     },
     upgrade: async (call) => {
-      const answer = await send(pool, call)
-      if ('response' in answer) return toResponse(answer.response)
+      const outcome = await send(pool, call)
+      if ('response' in outcome) return toResponse(outcome.response)
       return {
         status: 101,
-        headers: joinHeaders(answer.upgraded.headers),
-        connection: wrapSocket(answer.socket, answer.head),
+        headers: joinHeaders(outcome.upgraded.headers),
+        connection: wrapSocket(outcome.socket, outcome.head),
       }
     },
     close: () => {
