@@ -80,6 +80,11 @@ const profiles = [
 
 t.setTimeout(timeout)
 
+/** The fixtures look like stored objects, which cannot be created. */
+function unsaved<T extends Node | Pod>(object: T): T {
+  return { ...object, metadata: { ...object.metadata, resourceVersion: undefined } }
+}
+
 void t.test('every plugin produces the same scores as kube-scheduler', { timeout }, async (t) => {
   if (binary === undefined || !existsSync(binary)) {
     skip(t, 'needs kube-scheduler beside a kube-apiserver')
@@ -98,7 +103,8 @@ void t.test('every plugin produces the same scores as kube-scheduler', { timeout
     client.resource(serviceAccounts, 'default').get('default'),
   )
   for (const name of ['c1', 'c2', 's1', 's2']) await cluster.mustSkedia('kill', name, '--no-measure')
-  for (let index = 0; index < 12; index += 1) await client.resource(nodes).create(drawNode(`n${index}`))
+  for (let index = 0; index < 12; index += 1)
+    await client.resource(nodes).create(unsaved(drawNode(`n${index}`)))
   await client.resource(services, 'default').create({
     apiVersion: 'v1',
     kind: 'Service',
@@ -129,7 +135,7 @@ void t.test('every plugin produces the same scores as kube-scheduler', { timeout
   let compared = 0
   for (let index = 0; index < 100; index += 1) {
     const name = `p${index}`
-    await resource.create(drawPod(name))
+    await resource.create(unsaved(drawPod(name)))
     const pod = await cluster.waitFor(`a decision about ${name}`, 90_000, async () => {
       const now = await resource.get(name)
       return now.status?.conditions !== undefined && now
