@@ -1,10 +1,12 @@
-/** Caches the results of a pure parser whose inputs are short and mostly repeat. */
+/** Caches the results of a pure parser whose inputs mostly repeat. */
 
 const entriesMax = 512
-const textLengthMax = 256
 
 /** Callers share the results, which must therefore be immutable. Errors are not cached. */
-export function memoize<R extends object>(parse: (text: string) => R): (text: string) => R {
+export function memoize<R extends object>(
+  parse: (text: string) => R,
+  { textLengthMax = 256 } = {},
+): (text: string) => R {
   const results = new Map<string, R>()
   return (text) => {
     if (text.length > textLengthMax) return parse(text)

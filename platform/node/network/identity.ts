@@ -2,6 +2,7 @@
 import { X509Certificate } from 'node:crypto'
 import type { Socket } from 'node:net'
 import { type DetailedPeerCertificate, type PeerCertificate, TLSSocket } from 'node:tls'
+import { memoize } from '../../memoize.ts'
 import type { PeerIdentity } from '../../network.ts'
 
 export interface PeerCheck {
@@ -38,20 +39,25 @@ function identityOf(socket: TLSSocket, certificate: PeerCertificate): PeerIdenti
  * issuer when two CAs have the same name.
  */
 function isIssued(leaf: DetailedPeerCertificate, authorities: string): boolean {
-  const roots = (authorities.match(certificates) ?? []).map((pem) => new X509Certificate(pem))
-  const isSignedBy = (certificate: X509Certificate, issuer: X509Certificate) =>
-    certificate.checkIssued(issuer) && certificate.verify(issuer.publicKey)
-  let link = leaf
-  for (let depth = 0; depth < chainLengthMax; depth += 1) {
-    const certificate = new X509Certificate(link.raw)
-    if (roots.some((root) => isSignedBy(certificate, root))) return true
-    const next = link.issuerCertificate
-    if (next === undefined || next === link || !isSignedBy(certificate, new X509Certificate(next.raw)))
-      return false
-    link = next
+  const roots = parseRoots(authorities)
+  const chain = [new X509Certificate(leaf.raw)]
+  for (let link = leaf; chain.length < chainLengthMax; link = link.issuerCertificate) {
+    if (link.issuerCertificate === undefined || link.issuerCertificate === link) break
+    chain.push(new X509Certificate(link.issuerCertificate.raw))
   }
-  return false
+  // Links are verified only if the chain reaches a root, which for most clients it does not.
+  const end = chain.findIndex((certificate) => roots.some((root) => isSignedBy(certificate, root)))
+  return end >= 0 && chain.slice(0, end).every((certificate, at) => isSignedBy(certificate, chain[at + 1]))
 }
+
+function isSignedBy(certificate: X509Certificate, issuer: X509Certificate | undefined): boolean {
+  return issuer !== undefined && certificate.checkIssued(issuer) && certificate.verify(issuer.publicKey)
+}
+
+const parseRoots = memoize(
+  (authorities) => (authorities.match(certificates) ?? []).map((pem) => new X509Certificate(pem)),
+  { textLengthMax: 64 * 1024 },
+)
 
 function check(socket: TLSSocket): PeerCheck {
   const certificate = socket.getPeerCertificate()
