@@ -363,7 +363,10 @@ export class PodWorker {
     if (nowMs < dueMs || this.#volumesReady === undefined || this.#termination !== undefined) return
     this.#refreshAtMs = nowMs + refreshMs
     const facts = this.#context.facts(this.#sandbox)
+    // A refresh must not repeat the requests of a setup that is still waiting for an overloaded apiserver.
+    const setup = this.#volumesReady.catch(() => {})
     this.#tasks.run('refresh volumes', async (signal) => {
+      await setup
       await this.#volumes.refresh(facts, signal)
     })
   }
