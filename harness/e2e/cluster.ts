@@ -19,7 +19,6 @@ export interface CommandResult {
 /** Applies to each test and to each file. */
 export const testTimeoutMs = 300_000
 
-const commandTimeoutMs = 120_000
 const pollMs = 100
 
 /** A member or process in `skedia status -o json`. */
@@ -46,8 +45,10 @@ export class E2eCluster {
   readonly stateHome: string
   readonly platform: Platform
   readonly #basePort: number
+  readonly #commandTimeoutMs: number
 
-  constructor(name: string, basePort: number) {
+  constructor(name: string, basePort: number, commandTimeoutMs = 120_000) {
+    this.#commandTimeoutMs = commandTimeoutMs
     this.name = `e2e-${name}`
     this.stateHome = `${tmpdir()}/skedia-e2e-${process.getuid?.() ?? 0}`
     this.#basePort = basePort
@@ -101,7 +102,7 @@ export class E2eCluster {
       command,
       args,
       env: this.#env,
-      timeoutMs: commandTimeoutMs,
+      timeoutMs: this.#commandTimeoutMs,
       allowFailure: true,
     })
     return { code: result.code ?? -1, stdout: result.stdout, stderr: result.stderr }

@@ -25,6 +25,7 @@ export interface ClusterBenchOptions {
 type Pids = ReadonlyMap<string, number>
 
 const pollMs = 2_000
+const startSecondsMax = 300
 const groups = {
   store: /^m\d/,
   apiservers: /^a\d/,
@@ -36,13 +37,13 @@ const groups = {
 export async function benchCluster(options: ClusterBenchOptions): Promise<void> {
   checkOptions(options)
   const { nodes, upstream } = options
-  const cluster = new E2eCluster(`bench-${options.port}`, options.port + 20)
+  const cluster = new E2eCluster(`bench-${options.port}`, options.port + 20, 2 * startSecondsMax * 1000)
   const shape = nodes === 0 ? [] : ['--runtime=fake', '--nodes=0', `--fake-nodes=${nodes}`]
   // The cluster is detached, so it would outlive an interrupted benchmark.
   for (const signal of ['SIGINT', 'SIGTERM'])
     process.on(signal, () => void cluster.purge().finally(() => process.exit(1)))
   try {
-    const { readyMs } = await cluster.create(...shape, '--timeout=110')
+    const { readyMs } = await cluster.create(...shape, `--timeout=${startSecondsMax}`)
     process.stdout.write('Skedia\n')
     report('start to Ready', `${(readyMs / 1000).toFixed(1)} s`)
     const pids = await pidsOf(cluster)
@@ -85,7 +86,10 @@ async function measureUpstream(
     await workload.leaderLeases()
     return (await workload.nodesReadySince(Infinity)) === options.nodes
   }
-  await until('upstream is Ready', () => isReady().catch(() => false), { timeoutMs: 180_000, everyMs: 1_000 })
+  await until('upstream is Ready', () => isReady().catch(() => false), {
+    timeoutMs: startSecondsMax * 1000,
+    everyMs: 1_000,
+  })
   process.stdout.write('\nKubernetes\n')
   report('start to Ready', secondsSince(startMs))
   await measure(workload, plane.pids(), options)
