@@ -56,6 +56,15 @@ t.test('a running, ready pod has its addresses and is Ready', async (t) => {
   })
 })
 
+t.test('a pod is finished only when its sidecars have exited too', async (t) => {
+  const pod = podOf({
+    restartPolicy: 'Never',
+    initContainers: [containerOf('side', { restartPolicy: 'Always' })],
+  })
+  t.equal(statusOf(pod, { containers: [recordOf('side'), endedOf('c', 0)] }).phase, 'Running')
+  t.equal(statusOf(pod, { containers: [endedOf('side', 143), endedOf('c', 0)] }).phase, 'Succeeded')
+})
+
 t.test("a pod on the host's network has the node's address", async (t) => {
   t.equal(statusOf(podOf({ hostNetwork: true }), {}).podIP, '192.168.0.1')
 })

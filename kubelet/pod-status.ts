@@ -105,7 +105,8 @@ export function phaseOf(input: PodStatusInput): Phase {
   if (!isAnythingAlive && (observed.termination?.failure !== undefined || pod.status?.reason === 'Evicted')) {
     return input.isFinished || observed.containers.length === 0 ? 'Failed' : currentPhase(input)
   }
-  const isOver = isPodDone(pod, observed) && !mainOrInitAlive(input)
+  // The scheduler and quotas give a finished pod's resources away, so its sidecars must have exited too.
+  const isOver = isPodDone(pod, observed) && !isAnythingAlive
   if (isOver) return haveAllSucceeded(input) ? 'Succeeded' : 'Failed'
   if (input.isFinished && observed.termination !== undefined)
     return haveAllSucceeded(input) ? 'Succeeded' : 'Failed'
@@ -119,11 +120,6 @@ function currentPhase({ pod, observed, previous }: PodStatusInput): Phase {
     (container) => reportedRecord(observed, container.name) !== undefined,
   )
   return haveAllStarted ? 'Running' : 'Pending'
-}
-
-function mainOrInitAlive({ pod, observed }: PodStatusInput): boolean {
-  const names = [...initContainersOf(pod).filter((one) => !isSidecar(one)), ...mainContainersOf(pod)]
-  return names.some((container) => isAlive(latestRecord(observed, container.name)))
 }
 
 function haveAllSucceeded({ pod, observed }: PodStatusInput): boolean {
