@@ -104,7 +104,7 @@ async function runTerm(
     })
     await ended
   } finally {
-    await tasks.close()
-    await running.close()
+    // A worker can take long to end, and a former leader must not write its queued events meanwhile.
+    await Promise.all([tasks.close(), running.close()])
   }
 }

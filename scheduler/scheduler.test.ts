@@ -2,7 +2,7 @@ import t from 'tap'
 import { leases } from '../api/coordination/lease.ts'
 import { nodes } from '../api/core/node.ts'
 import { pods } from '../api/core/pod.ts'
-import { conflict } from '../api/meta/status.ts'
+import { conflict, serviceUnavailable } from '../api/meta/status.ts'
 import type { Pod } from '../api/persisted.ts'
 import { testWorld, type TestWorld } from '../client/testing/world.ts'
 import type { SimProcess } from '../platform/sim/index.ts'
@@ -69,6 +69,25 @@ void t.test('a closed scheduler releases its Lease within seconds and stops bind
   await world.until(() => bound.includes('late'), 'the second takes over')
   t.ok(second.scheduler.isLeading())
   t.ok(world.world.nowMs - sinceMs < 6000)
+})
+
+void t.test('a scheduler that has lost its Lease stops writing events', async (t) => {
+  const world = await testWorld(3n)
+  const leaderElection = { leaseDurationMs: 900, renewDeadlineMs: 600, retryPeriodMs: 200 }
+  const { process, client } = world.client('s1')
+  const scheduler = await startScheduler(process.platform, { identity: 's1', client, leaderElection })
+  let eventCount = 0
+  // From the first event on, all writes fail: the event is retried, and the Lease is lost.
+  world.cluster.intercept = ({ target }) => {
+    if (target.kind.resource === 'events') eventCount += 1
+    return eventCount > 0 ? { type: 'refuse', error: serviceUnavailable('try again') } : undefined
+  }
+  world.cluster.set(pods, podOf({ name: 'pending' }))
+  await world.until(() => eventCount > 0 && !scheduler.isLeading(), 'the Lease is lost')
+  await world.world.run(10)
+  const countAtLoss = eventCount
+  await world.world.run(30_000)
+  t.equal(eventCount, countAtLoss)
 })
 
 void t.test('a pod that names another scheduler is left alone', async (t) => {

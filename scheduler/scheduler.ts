@@ -43,13 +43,16 @@ export async function startScheduler(
     ...timings
   } = config.leaderElection ?? {}
   const tasks = new TaskGroup((error) => platform.fatal(error))
-  const events = new PodEvents(platform, client, settings)
-  const api = createSchedulerApi(client, (pod, event) => events.record(pod, event))
+  // One per term, so that a former leader does not keep writing its queued events.
+  let events: PodEvents | undefined
+  const api = createSchedulerApi(client, (pod, event) => events?.record(pod, event))
   const view = watchCluster(client, tasks, { platform, api, settings })
   const lead = (signal: AbortSignal): Promise<void> =>
     view.withCore(signal, (core) => {
+      const own = new PodEvents(platform, client, settings)
+      events = own
       platform.log.info('scheduling', { identity, nodes: core.cache.nodesTotal, ...core.queue.lengths })
-      return core.run(signal)
+      return core.run(signal).finally(() => own.close())
     })
   const election = isEnabled
     ? runLeaderElection(platform, {
@@ -67,7 +70,6 @@ export async function startScheduler(
     async close() {
       await election?.close()
       await tasks.close()
-      await events.close()
     },
   }
 }

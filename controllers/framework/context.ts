@@ -70,6 +70,7 @@ export function createContext(
         recorder: (component) => {
           const recorder = recorders.get(component) ?? createEventRecorder(platform, client, { component })
           recorders.set(component, recorder)
+          if (tasks.isClosed) recorder.close().catch(platform.fatal)
           return recorder
         },
       }
@@ -85,7 +86,7 @@ export function createContext(
       for (const start of starters) start()
     },
     close: async () => {
-      for (const recorder of recorders.values()) await recorder.close()
+      await Promise.all([...recorders.values()].map((recorder) => recorder.close()))
     },
   }
 }
