@@ -7,6 +7,7 @@ import type { AuthorizerConfig } from './authz/catalog.ts'
 import type { AuditLogOptions } from './audit/log-sink.ts'
 import type { AuditPolicy } from './audit/policy.ts'
 import type { AuditWebhookOptions } from './audit/webhook-sink.ts'
+import type { CacheLimits } from './cacher/cache-limits.ts'
 import type { User } from './authn/user.ts'
 import type { EncryptionRule } from './storage/encryption-configuration.ts'
 import type { DescriptionTable } from './openapi/descriptions.ts'
@@ -94,6 +95,7 @@ export interface ApiserverConfig {
   readonly encryption?: readonly EncryptionRule[] | undefined
   readonly admission?: AdmissionOptions | undefined
   readonly flowLimits?: FlowLimits
+  readonly cacheLimits?: CacheLimits
   readonly audit?: AuditOptions | undefined
   /** If unset, all requests are served on the main thread. */
   readonly side?: SideServer

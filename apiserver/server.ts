@@ -25,6 +25,7 @@ import { RbacAuthorizer } from './authz/rbac.ts'
 import { bootstrap } from './bootstrap/bootstrap.ts'
 import { reconcileFlowObjects } from './bootstrap/flow-control.ts'
 import { removeOwnLease, runIdentity } from './bootstrap/identity.ts'
+import { defaultCacheLimits } from './cacher/cache-limits.ts'
 import { CacherSet } from './cacher/cacher-set.ts'
 import type { Apiserver, ApiserverConfig, AuditOptions, FlowLimits } from './config.ts'
 import { CustomResources } from './custom-resources/custom-resources.ts'
@@ -174,7 +175,8 @@ export function buildParts(platform: Platform, config: ApiserverConfig, tasks: T
   const transformer = config.encryption && createTransformer(platform, config.encryption)
   const storage = new ObjectStorage(clock, store, `${config.name}@${addressText(config)}`, transformer)
   const revisions = new RevisionReader(store)
-  const cachers = new CacherSet(platform, store, revisions, tasks, transformer)
+  const limits = config.cacheLimits ?? defaultCacheLimits
+  const cachers = new CacherSet(platform, store, revisions, tasks, { transformer, limits })
   const rbac = new RbacAuthorizer(cachedRbacObjects(cachers))
   const tokens = new ServiceAccountTokens(
     { clock, crypto: platform.crypto, random: platform.random.fork('token-ids') },

@@ -14,6 +14,7 @@
  * - The cache can be stale for as long as the server is unreachable, but never goes back in time.
  * - Iteration order is deterministic in a replay, and otherwise unspecified.
  */
+import { sometimes } from '../platform/coverage.ts'
 import type { ApiObject, WatchEvent } from './api-client.ts'
 
 export interface InformerHandler<T> {
@@ -174,6 +175,7 @@ export class Cache<T extends ApiObject> implements Informer<T> {
       this.#store(key, object)
       this.#notify((handler) => handler.add?.(object))
     } else if (previous.metadata.uid !== object.metadata.uid) {
+      sometimes('informer: a relist finds an object replaced')
       this.#remove(key, previous)
       this.#put(object)
     } else if (previous.metadata.resourceVersion !== object.metadata.resourceVersion) {

@@ -17,6 +17,7 @@ import { isAlreadyExists, isConflict, isNotFound } from '../api/meta/status.ts'
 import type { Lease, LeaseSpec } from '../api/types.ts'
 import { messageOf } from '../platform/assert.ts'
 import { formatMicroTime, sleep } from '../platform/clock.ts'
+import { sometimes } from '../platform/coverage.ts'
 import type { Component } from '../platform/platform.ts'
 import { TaskGroup } from '../platform/tasks.ts'
 import type { ApiClient, ClientPlatform, ResourceClient } from './api-client.ts'
@@ -177,6 +178,7 @@ class Elector {
     this.isLeading = false
     status.set(0, { name: leaseName })
     log.info(signal.aborted ? 'stopped leading' : 'lost leadership', { lease: leaseName, identity })
+    sometimes('leader election: a leader loses its Lease', !signal.aborted)
     leading.abort(new Error('leadership has ended'))
     await work.catch(() => {})
     this.#options.onStoppedLeading?.()
@@ -223,6 +225,7 @@ class Elector {
       return true
     } catch (error) {
       if (isConflict(error) || isAlreadyExists(error) || isNotFound(error)) {
+        sometimes('leader election: a write of the Lease conflicts')
         await this.#observe({ signal, timeoutMs }).catch(() => {})
       } else if (!signal.aborted) {
         this.#platform.log.warn('cannot acquire or renew the Lease', {
@@ -253,6 +256,7 @@ class Elector {
     const isOurs = holder === identity
     const runsOutMs = this.#observedMs + this.#timings.leaseDurationMs
     if (holder !== undefined && !isOurs && nowMs < runsOutMs) return undefined
+    sometimes('leader election: an expired Lease is taken over', holder !== undefined && !isOurs)
     const now = formatMicroTime(this.#platform.clock.wallMs())
     const next: LeaseSpec = {
       ...spec,

@@ -1,5 +1,6 @@
 /** Paginated lists. */
 import { isGone } from '../api/meta/status.ts'
+import { sometimes } from '../platform/coverage.ts'
 import type { ListOptions, ListResult, ResourceClient } from './api-client.ts'
 
 /** Objects per page. */
@@ -23,6 +24,7 @@ export async function listAll<T>(
       if (token === undefined) return { resourceVersion: page.resourceVersion, items }
     } catch (error) {
       if (token === undefined || !isGone(error)) throw error
+      sometimes('client: an expired page falls back to a whole list')
       return client.list(options)
     }
   }

@@ -15,6 +15,7 @@
 import { ApiError, isGone } from '../api/meta/status.ts'
 import { messageOf } from '../platform/assert.ts'
 import { sleep } from '../platform/clock.ts'
+import { sometimes } from '../platform/coverage.ts'
 import type { ClientPlatform, ResourceClient, SelectorOptions, WatchEvent } from './api-client.ts'
 import { Backoff } from './backoff.ts'
 import { listAll } from './pages.ts'
@@ -80,6 +81,7 @@ export async function runReflector<T>(
       await watchOnce(resourceVersion)
     } catch (error) {
       if (signal.aborted) return
+      sometimes('reflector: an expired watch causes a relist', isGone(error))
       if (isGone(error)) resourceVersion = undefined
       const report = error instanceof ApiError && !isGone(error) && error.code < 500 ? 'warn' : 'debug'
       platform.log[report]('watch interrupted', { resource: options.name, error: messageOf(error) })

@@ -13,6 +13,7 @@ import { parseJsonText, stringifyJson } from '../api/meta/json-text.ts'
 import type { Status } from '../api/types.ts'
 import { type ApiError, internalError, isStatus, statusToError } from '../api/meta/status.ts'
 import { sleep, withDeadline } from '../platform/clock.ts'
+import { sometimes } from '../platform/coverage.ts'
 import type { ByteSource, HttpClient, HttpClientResponse, NetworkError } from '../platform/network.ts'
 import type { Random } from '../platform/random.ts'
 import { readAllText } from '../platform/read-all.ts'
@@ -115,6 +116,7 @@ export class Transport {
       if (status < 400) return parseJson(text, attempted)
       const waitMs = Number(retryAfter ?? Number.NaN) * 1000
       if (status !== 429 || !(waitMs >= 0) || retries >= retriesMax) throw errorOf(status, text, attempted)
+      sometimes('client: a request is repeated after 429')
       await this.#pause(waitMs, request.signal)
     }
   }
@@ -186,7 +188,9 @@ export class Transport {
         this.#count.add(1, { code: '<error>', method: request.method, host: server })
         this.#pool.failed(server, networkError)
         const mayRepeat = request.method === 'GET' || !networkError.maybeDelivered
+        sometimes('client: a write that may have been delivered is not repeated', !mayRepeat)
         if (!mayRepeat || attempt >= attemptsMax) throw networkError
+        sometimes('client: a request fails over to the next server')
         await this.#pause(retryPauseMs * attempt, request.signal)
       }
     }

@@ -9,6 +9,7 @@
  * - Each key appears once, so the length is bounded by the number of objects.
  */
 import type { Clock, Timer } from '../platform/clock.ts'
+import { sometimes } from '../platform/coverage.ts'
 import { type Counter, type Gauge, type Histogram, type Metrics, silentMetrics } from '../platform/metrics.ts'
 
 export interface WorkQueueOptions {
@@ -108,6 +109,7 @@ export class WorkQueue<K extends string = string> {
   add(key: K): void {
     if (this.#isClosed) return
     if (this.#working.has(key)) {
+      sometimes('work queue: a key changes while it is being processed')
       this.#again.add(key)
       return
     }

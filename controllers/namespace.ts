@@ -17,6 +17,7 @@ import type { Namespace, Unsaved } from '../api/persisted.ts'
 import type { NamespaceCondition } from '../api/types.ts'
 import { type ApiClient, type ApiObject, keyOf, listAll } from '../client/index.ts'
 import { messageOf } from '../platform/assert.ts'
+import { sometimes } from '../platform/coverage.ts'
 import type { Controller, ControllerContext, ReconcileResult } from './framework/controller.ts'
 import { inBatches } from './framework/slow-start.ts'
 import { discoverResources } from './framework/discovered-resources.ts'
@@ -160,6 +161,7 @@ async function reconcile(
     const status = { ...namespace.status, phase: 'Terminating', conditions }
     latest = await client.resource(namespaces).updateStatus({ ...namespace, status }, { signal })
   }
+  sometimes('namespace: content delays the deletion', isLeft(remains))
   if (isLeft(remains)) return { requeueAfterMs: retryMs }
   await finalize(client, latest, signal)
   return undefined

@@ -10,6 +10,7 @@ import { parseTime } from '../api/meta/time.ts'
 import type { Pod } from '../api/persisted.ts'
 import type { PodCondition } from '../api/types.ts'
 import { setCondition } from '../api/meta/conditions.ts'
+import { sometimes } from '../platform/coverage.ts'
 import { compareTexts } from './framework/adoption.ts'
 import type { Controller, ControllerContext } from './framework/controller.ts'
 import { ignoreNotFound } from './framework/errors.ts'
@@ -109,6 +110,7 @@ async function findGoneNodes(
     missingSinceMs.set(name, sinceMs)
     if (nowMs - sinceMs < quarantineMs) continue
     const live = await ignoreNotFound(context.client.resource(nodes).get(name, { signal: options.signal }))
+    sometimes('pod collector: a node is confirmed missing', !live)
     if (!live) gone.add(name)
   }
   return gone

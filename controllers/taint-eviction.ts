@@ -17,6 +17,7 @@ import { parseTime } from '../api/meta/time.ts'
 import type { Node, Pod } from '../api/persisted.ts'
 import type { Taint } from '../api/types.ts'
 import { keyOf, splitKey } from '../client/index.ts'
+import { sometimes } from '../platform/coverage.ts'
 import type { Controller, ControllerContext, ReconcileResult } from './framework/controller.ts'
 import { ignoreNotFound } from './framework/errors.ts'
 import { addNodeNameIndex, nodeNameIndex } from './framework/pods-by-node.ts'
@@ -95,6 +96,7 @@ async function reconcile(
   if (!pod || isPodTerminating(pod)) return undefined
   const atMs = evictionMs(pod, tainted.get(pod.spec?.nodeName ?? '') ?? [], context.nowMs())
   if (atMs === undefined) return undefined
+  sometimes('taint eviction: a toleration delays an eviction', atMs > context.nowMs())
   if (atMs > context.nowMs()) return { requeueAfterMs: atMs - context.nowMs() }
   await evict(context, pod, signal)
   return undefined

@@ -11,6 +11,7 @@ import { parseQuantity, toMilli } from '../api/meta/quantity.ts'
 import type { Node, Pod, PodStatus } from '../api/types.ts'
 import { messageOf } from '../platform/assert.ts'
 import { formatTime } from '../platform/clock.ts'
+import { sometimes } from '../platform/coverage.ts'
 import type { TaskGroup } from '../platform/tasks.ts'
 import { type AdmissionInput, admitPod, type Rejection } from './admission.ts'
 import { qosCgroups } from './control-groups.ts'
@@ -103,6 +104,7 @@ export class PodManager {
       })
     }
     for (const pod of checkpoints) this.#start(pod, await this.#newest(sandboxes, pod))
+    sometimes('kubelet: pods are adopted after a restart', checkpoints.length > 0)
     if (checkpoints.length > 0) platform.log.info('adopted existing pods', { pods: checkpoints.length })
   }
 
@@ -229,6 +231,7 @@ export class PodManager {
 
   #admit(pod: Pod): boolean {
     const rejection = this.#rejectionOf(pod, this.#options.node())
+    sometimes('kubelet: a pod is rejected at admission', rejection !== undefined)
     if (rejection === undefined) return true
     // The scheduler may have seen newer node labels than this kubelet. Rejecting on stale labels would make
     // the pod's controller recreate it in a loop.

@@ -13,6 +13,7 @@
  * containers).
  */
 import type { Container, Pod } from '../api/types.ts'
+import { sometimes } from '../platform/coverage.ts'
 import { retryAtMs } from './backoff.ts'
 import {
   allContainersOf,
@@ -126,6 +127,7 @@ class Planning {
       return
     }
     if (!sandbox.isReady) {
+      sometimes('kubelet: a dead sandbox is replaced')
       this.#discardSandbox()
       return
     }
@@ -241,6 +243,7 @@ class Planning {
       return
     }
     if (record.state === 'created') {
+      sometimes('kubelet: a container was created but never started')
       // The kubelet crashed between create and start. The container is discarded and created again.
       this.#kill(record, this.#nowMs, 'NeverStarted')
       return

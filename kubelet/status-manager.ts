@@ -13,6 +13,7 @@ import type { Pod, PodStatus } from '../api/types.ts'
 import type { ApiClient } from '../client/index.ts'
 import { messageOf } from '../platform/assert.ts'
 import { type Clock, sleep, type Timer } from '../platform/clock.ts'
+import { sometimes } from '../platform/coverage.ts'
 import type { Log } from '../platform/log.ts'
 import { TaskGroup } from '../platform/tasks.ts'
 import { ownConditions } from './pod-status.ts'
@@ -152,10 +153,12 @@ export class StatusManager {
         return
       } catch (error) {
         if (!isConflict(error)) throw error
+        sometimes('kubelet: a status update conflicts')
         const uid = entry.pod.metadata.uid
         const current = await client.get(entry.pod.metadata.name ?? '', { signal })
         // The pod was deleted and recreated under the same name, so this status is obsolete.
         if (current.metadata.uid !== uid) {
+          sometimes('kubelet: a status belongs to a pod that was replaced')
           entry.written = status
           entry.isDeleted = true
           return

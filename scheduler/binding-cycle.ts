@@ -18,6 +18,7 @@
 import { isNotFound } from '../api/meta/status.ts'
 import { messageOf } from '../platform/assert.ts'
 import { type Clock, sleep } from '../platform/clock.ts'
+import { sometimes } from '../platform/coverage.ts'
 import type { PodInfo } from './cache/pod-info.ts'
 import type { Extenders } from './extenders/extenders.ts'
 import type { CycleState } from './framework/cycle-state.ts'
@@ -78,12 +79,15 @@ async function findOut(binding: Binding, bindError: Error, signal: AbortSignal):
       const current = await api.get(pod, signal)
       if (current.metadata.uid !== pod.uid) return { kind: 'gone' }
       const found = current.spec?.nodeName ?? ''
+      sometimes('scheduler: a binding succeeded although its response was lost', found === nodeName)
       if (found === nodeName) return { kind: 'bound' }
       if (found !== '') return { kind: 'bound-elsewhere', nodeName: found }
+      sometimes('scheduler: a binding fails and the pod is requeued')
       return { kind: 'failed', error: bindError }
     } catch (error) {
       signal.throwIfAborted()
       if (isNotFound(error)) return { kind: 'gone' }
+      sometimes('scheduler: the outcome of a binding stays unknown')
       await sleep(clock, retryMs, signal)
     }
   }

@@ -12,6 +12,7 @@
 import { labelSelectorFrom, matchesLabels } from '../api/meta/selector.ts'
 import type { PodDisruptionBudget } from '../api/persisted.ts'
 import { parseTime } from '../platform/clock.ts'
+import { sometimes } from '../platform/coverage.ts'
 import { type NodeInfo, withoutPod, withPod } from './cache/node-info.ts'
 import type { PodInfo } from './cache/pod-info.ts'
 import type { CycleState } from './framework/cycle-state.ts'
@@ -66,6 +67,7 @@ export function selectVictims(trial: Trial, node: NodeInfo): Candidate | Rejecti
   }
   for (const other of violating) if (!isReprieved(other)) budgetViolations += 1
   for (const other of others) isReprieved(other)
+  sometimes('scheduler: preemption finds victims', victims.length > 0)
   if (victims.length === 0) return unschedulable(plugin, 'No preemption victims found for incoming pod')
   return { nodeName: node.name, victims: victims.sort(byImportance), budgetViolations }
 }

@@ -7,6 +7,7 @@ import { namespaces } from '../../api/core/namespace.ts'
 import { fieldOf } from '../../api/meta/json.ts'
 import { forbidden, namespaceTerminating, notFound } from '../../api/meta/status.ts'
 import type { KubeObject } from '../../api/kind.ts'
+import { sometimes } from '../../platform/coverage.ts'
 import { objectKey } from '../storage/keys.ts'
 import { findObject, type Lookup } from './lookup.ts'
 import { type AdmissionPlugin, type Attributes, isCore } from './plugin.ts'
@@ -36,6 +37,7 @@ async function requireActiveNamespace(lookup: Lookup, attributes: Attributes): P
   const cached = await findObject(lookup, namespaces, '', namespace)
   if (!cached) throw notFound(namespaces, namespace)
   if (!isTerminating(cached)) return
+  sometimes('admission: a create finds its namespace terminating')
   const stored = await lookup.storage.get(objectKey(namespaces, '', namespace))
   if (!stored) throw notFound(namespaces, namespace)
   if (isTerminating(stored.object())) throw namespaceTerminating(kind, attributes.name, namespace)

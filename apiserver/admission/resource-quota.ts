@@ -15,6 +15,7 @@ import { valueAt } from '../../api/meta/json.ts'
 import { conflict, forbidden } from '../../api/meta/status.ts'
 import type { KubeObject } from '../../api/kind.ts'
 import type { Clock } from '../../platform/clock.ts'
+import { sometimes } from '../../platform/coverage.ts'
 import { objectKey } from '../storage/keys.ts'
 import { encodeForStore, type StoredObject } from '../storage/stored-object.ts'
 import { listObjectsOf, type Lookup } from './lookup.ts'
@@ -116,6 +117,7 @@ async function spend(lookup: Lookup, attributes: Attributes, spending: Spending)
     if (!stored || !next) return
     const result = await lookup.storage.put(key, encodeForStore(next), stored.revision)
     if (result.outcome === 'written') return
+    sometimes('admission: a quota charge loses a race')
     stored = result.found
   }
   throw conflict(kind, name)
@@ -125,6 +127,7 @@ async function spend(lookup: Lookup, attributes: Attributes, spending: Spending)
 function charged(attributes: Attributes, stored: StoredObject, charge: Charge): KubeObject | undefined {
   const quota = asKind('ResourceQuota', stored.object())
   const result = chargeQuota(quota, charge)
+  sometimes('admission: a quota refuses a write', result.outcome === 'refused')
   if (result.outcome === 'refused') throw forbidden(attributes.kind, attributes.name, result.message)
   return result.outcome === 'free' ? undefined : { ...quota, status: result.status }
 }

@@ -12,14 +12,14 @@ import { readPresent } from '../storage/present-objects.ts'
 import type { RevisionReader } from '../storage/revision-reader.ts'
 import type { StoredObject } from '../storage/stored-object.ts'
 import type { ValueTransformer } from '../storage/value-transformer.ts'
+import type { CacheLimits } from './cache-limits.ts'
 import { Cacher, CannotCatchUp } from './cacher.ts'
 
-/** The approximate interval between bookmarks. */
-const bookmarkIntervalMs = 60_000
 /** The time allowed for a progress notification from the store before bookmarks are sent. */
 const progressSettleMs = 500
 
 export class CacherSet {
+  readonly limits: CacheLimits
   readonly #platform: { readonly clock: Clock; readonly log: Log }
   readonly #store: StoreClient
   readonly #tasks: TaskGroup
@@ -33,8 +33,12 @@ export class CacherSet {
     store: StoreClient,
     revisions: RevisionReader,
     tasks: TaskGroup,
-    transformer?: ValueTransformer,
+    {
+      transformer,
+      limits,
+    }: { readonly transformer: ValueTransformer | undefined; readonly limits: CacheLimits },
   ) {
+    this.limits = limits
     this.#transformer = transformer
     this.#revisions = revisions
     this.#platform = platform
@@ -52,6 +56,7 @@ export class CacherSet {
       ...this.#platform,
       store: this.#store,
       prefix,
+      limits: this.limits,
       transformer: this.#transformer,
     })
     if (resumeFrom !== undefined) cacher.hintStart(resumeFrom)
@@ -104,7 +109,7 @@ export class CacherSet {
 
   async #sendBookmarks(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
-      await sleep(this.#platform.clock, bookmarkIntervalMs - progressSettleMs, signal)
+      await sleep(this.#platform.clock, this.limits.bookmarkIntervalMs - progressSettleMs, signal)
       for (const cacher of this.#cachers.values()) cacher.requestProgress()
       await sleep(this.#platform.clock, progressSettleMs, signal)
       for (const cacher of this.#cachers.values()) cacher.sendBookmarks()

@@ -10,6 +10,7 @@ import { Cacher, RevisionTooOld, type WatchStart } from './cacher.ts'
 import type { RingLimits } from './event-ring.ts'
 import { nodeNameOf } from './node-index.ts'
 import { SortedMap } from './sorted-map.ts'
+import { defaultCacheLimits } from './cache-limits.ts'
 import { queuedEventsMax, type WatchItem } from './watcher.ts'
 
 const prefix = '/registry/pods/'
@@ -43,7 +44,7 @@ async function running(store: MemoryStore, ringLimits?: RingLimits) {
     log: silentLog,
     store,
     prefix,
-    ...(ringLimits ? { ringLimits } : {}),
+    limits: { ...defaultCacheLimits, ring: ringLimits ?? defaultCacheLimits.ring },
   })
   const tasks = new TaskGroup((error) => {
     throw error
@@ -223,7 +224,13 @@ void t.test('a first watch from an old revision finds its history in the store',
   store.remove(`${prefix}default/a`)
   const world = new SimWorld(1n)
   const { platform } = world.startProcess({ name: 'a1', machine: world.machine('a1') })
-  const cacher = new Cacher({ clock: platform.clock, log: silentLog, store, prefix })
+  const cacher = new Cacher({
+    clock: platform.clock,
+    log: silentLog,
+    store,
+    prefix,
+    limits: defaultCacheLimits,
+  })
   cacher.hintStart(first)
   const tasks = new TaskGroup(() => {})
   tasks.run('cacher', (signal) => cacher.run(signal))

@@ -13,6 +13,7 @@
  */
 import { type Clock, DeadlineExceeded, sleep } from '../../platform/clock.ts'
 import { messageOf } from '../../platform/assert.ts'
+import { sometimes } from '../../platform/coverage.ts'
 import type { Log } from '../../platform/log.ts'
 import {
   prefixEnd,
@@ -26,7 +27,8 @@ import { type PresentObjects, readPresent } from '../storage/present-objects.ts'
 import { fromStore, type StoredObject } from '../storage/stored-object.ts'
 import type { ValueTransformer } from '../storage/value-transformer.ts'
 import { CacheEvent } from './cache-event.ts'
-import { defaultRingLimits, EventRing, type RingLimits } from './event-ring.ts'
+import type { CacheLimits } from './cache-limits.ts'
+import { EventRing } from './event-ring.ts'
 import { NodeIndex, nodeNameOf } from './node-index.ts'
 import { SortedMap } from './sorted-map.ts'
 import { Watcher, type WatchItem } from './watcher.ts'
@@ -43,7 +45,7 @@ export interface CacherOptions {
   readonly store: StoreClient
   /** `/registry/pods/` */
   readonly prefix: string
-  readonly ringLimits?: RingLimits
+  readonly limits: CacheLimits
   /** How objects are encrypted in the store; the cache holds them in plain text. */
   readonly transformer?: ValueTransformer | undefined
 }
@@ -197,6 +199,10 @@ export class Cacher {
     const ring = this.#ring
     if (!ring) throw new RevisionTooOld(start.afterRevision ?? 0, this.#revision)
     const isResume = start.afterRevision !== undefined && !start.withInitial
+    sometimes(
+      'cacher: a watch resumes at the edge of the window',
+      isResume && start.afterRevision === ring.oldestResumable,
+    )
     if (isResume && (start.afterRevision ?? 0) < ring.oldestResumable)
       throw new RevisionTooOld(start.afterRevision ?? 0, ring.oldestResumable)
     const watcher = new Watcher({
@@ -204,6 +210,7 @@ export class Cacher {
       matches: start.matches,
       afterRevision: isResume ? (start.afterRevision ?? 0) : (start.present?.revision ?? this.#revision),
       wantsBookmarks: start.wantsBookmarks,
+      queuedEventsMax: this.#options.limits.queuedEventsMax,
       onClose: (closed) => this.#watchers.delete(closed),
     })
     if (start.withInitial) watcher.begin(this.#initialItems(start))
@@ -271,6 +278,7 @@ export class Cacher {
       }
     } catch (error) {
       if (signal.aborted) return
+      sometimes('cacher: the cache reloads after losing its watch')
       this.#options.log.warn('reloading the watch cache', {
         prefix: this.#options.prefix,
         error: messageOf(error),
@@ -300,14 +308,19 @@ export class Cacher {
   }
 
   async #loadAt(at: number | undefined, signal: AbortSignal): Promise<number> {
-    const { store, prefix, transformer } = this.#options
-    const { objects: loaded, revision } = await readPresent(store, prefix, { at, signal, transformer })
+    const { store, prefix, transformer, limits } = this.#options
+    const { objects: loaded, revision } = await readPresent(store, prefix, {
+      at,
+      signal,
+      transformer,
+      pageMax: limits.storePageMax,
+    })
     this.#objects.clear()
     this.#keysByNode = undefined
     for (const object of loaded) this.#objects.set(object.key, object)
     this.#revision = revision
     this.#changes += 1
-    this.#ring = new EventRing(revision, this.#options.ringLimits ?? defaultRingLimits)
+    this.#ring = new EventRing(revision, limits.ring)
     this.#wakeWaiting()
     return revision
   }

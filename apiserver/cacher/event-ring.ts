@@ -5,6 +5,7 @@
  * Invariant: every change with `oldestResumable < revision <= newest` is in the window, so a watch from any
  * revision >= `oldestResumable` misses nothing.
  */
+import { sometimes } from '../../platform/coverage.ts'
 import type { CacheEvent } from './cache-event.ts'
 
 export interface RingLimits {
@@ -69,6 +70,7 @@ export class EventRing {
       const isOver = this.length > this.#limits.eventsMax
       const isOld = this.length > this.#limits.eventsMin && nowMs - first.at > this.#limits.freshMs
       if (!isOver && !isOld) break
+      sometimes('cacher: an event leaves the window')
       this.#oldestResumable = first.event.revision
       this.#head += 1
     }

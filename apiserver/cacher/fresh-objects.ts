@@ -5,6 +5,7 @@
 import type { Kind } from '../../api/kind.ts'
 import { tooLargeResourceVersion } from '../../api/meta/status.ts'
 import { DeadlineExceeded } from '../../platform/clock.ts'
+import { sometimes } from '../../platform/coverage.ts'
 import type { ObjectStorage } from '../storage/object-storage.ts'
 import type { RevisionReader } from '../storage/revision-reader.ts'
 import { type Cacher, CannotCatchUp } from './cacher.ts'
@@ -38,10 +39,13 @@ export async function freshObjects(
     return cacher
   } catch (error) {
     if (signal.aborted) throw error
-    if (error instanceof CannotCatchUp) return undefined
-    if (!(error instanceof DeadlineExceeded)) throw error
-    if (revision !== undefined && cacher.isReady)
-      throw tooLargeResourceVersion(String(revision), String(cacher.revision), 1)
+    sometimes('cacher: a read goes to a store that reports no progress', error instanceof CannotCatchUp)
+    if (!(error instanceof CannotCatchUp || error instanceof DeadlineExceeded)) throw error
+    sometimes('cacher: a read times out waiting for the cache', error instanceof DeadlineExceeded)
+    if (revision === undefined) return undefined
+    const isBehind = error instanceof DeadlineExceeded && cacher.isReady
+    const reached = isBehind ? cacher.revision : await sources.revisions.current()
+    if (reached < revision) throw tooLargeResourceVersion(String(revision), String(reached), 1)
     return undefined
   }
 }

@@ -6,6 +6,7 @@
  * A watcher that falls behind is closed, and its client resumes from its last resourceVersion. Bookmarks go
  * through the same queue, so one at revision R is read after every selected change up to R.
  */
+import { sometimes } from '../../platform/coverage.ts'
 import type { StoredObject } from '../storage/stored-object.ts'
 import { type CacheEvent, viewOf, type WatcherEvent } from './cache-event.ts'
 
@@ -22,6 +23,7 @@ export interface WatcherOptions {
   /** Changes at or below this revision are skipped. */
   readonly afterRevision: number
   readonly wantsBookmarks: boolean
+  readonly queuedEventsMax: number
   readonly onClose: (watcher: Watcher) => void
 }
 
@@ -111,7 +113,8 @@ export class Watcher {
   }
 
   #enqueue(item: WatchItem): void {
-    if (this.#queue.length >= queuedEventsMax) {
+    if (this.#queue.length >= this.#options.queuedEventsMax) {
+      sometimes('cacher: a slow watcher is closed')
       this.close('slow')
       return
     }

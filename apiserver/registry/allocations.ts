@@ -5,12 +5,17 @@
  * A crash between allocating a value and writing its Service leaks the key. A later allocation reclaims it
  * after checking that the owner does not use it.
  */
-import type { ObjectStorage } from '../storage/object-storage.ts'
+import { sometimes } from '../../platform/coverage.ts'
+import type { Random } from '../../platform/random.ts'
+import { StoreError } from '../../store/client/store-client.ts'
+import { type ObjectStorage, OutcomeUnknown } from '../storage/object-storage.ts'
+import type { StoredObject } from '../storage/stored-object.ts'
 
 const encoder = new TextEncoder()
 const decoder = new TextDecoder()
 /** The minimum age for reclaiming an orphan. A younger one may belong to a Service that is being created. */
 const orphanAgeMs = 60_000
+const conflictsMax = 30
 
 export interface Owner {
   readonly namespace: string
@@ -22,11 +27,18 @@ interface Allocation extends Owner {
   readonly atMs: number
 }
 
+/** An item as it was allocated at a revision of the store. */
+export interface Claim {
+  readonly item: string
+  readonly revision: number
+}
+
 export interface AllocatorParts {
+  readonly random: Random
   readonly storage: ObjectStorage
   readonly nowMs: () => number
   /** Whether the owner still uses the allocated value. */
-  readonly isHeld: (owner: Owner) => Promise<boolean>
+  readonly isHeld: (owner: Owner, item: string) => Promise<boolean>
 }
 
 export class Allocator {
@@ -39,18 +51,26 @@ export class Allocator {
     this.#prefix = prefix
   }
 
-  /** Returns false if the item is allocated to another owner. @throws StoreError */
-  async take(item: string, owner: Owner): Promise<boolean> {
-    const { storage, nowMs } = this.#parts
-    const value = encoder.encode(JSON.stringify({ ...owner, atMs: nowMs() }))
-    const result = await storage.put(this.#prefix + item, value, 0)
-    if (result.outcome === 'written') return true
-    if (!result.found) return false
-    const allocation = parseAllocation(result.found.value)
-    if (allocation.uid === owner.uid) return true
-    if (nowMs() - allocation.atMs < orphanAgeMs || (await this.#parts.isHeld(allocation))) return false
-    const taken = await storage.put(this.#prefix + item, value, result.found.revision)
-    return taken.outcome === 'written'
+  /** Returns undefined if the item is allocated to another owner. @throws StoreError */
+  async take(item: string, owner: Owner): Promise<Claim | undefined> {
+    const { storage, nowMs, random, isHeld } = this.#parts
+    const key = this.#prefix + item
+    // The nonce tells this write from that of a concurrent update if the response is lost.
+    const value = encoder.encode(JSON.stringify({ ...owner, atMs: nowMs(), nonce: random.int(2 ** 31) }))
+    let found: StoredObject | undefined
+    for (let race = 0; race < conflictsMax; race += 1) {
+      const allocation = found && parseAllocation(found.value)
+      const isOwn = allocation?.uid === owner.uid
+      if (allocation && !isOwn) {
+        if (nowMs() - allocation.atMs < orphanAgeMs || (await isHeld(allocation, item))) return undefined
+        sometimes('registry: a leaked allocation is reclaimed')
+      }
+      const result = await storage.put(key, value, found?.revision ?? 0)
+      // If the owner had it already, a concurrent update may be about to use it.
+      if (result.outcome === 'written') return { item, revision: isOwn ? 0 : result.object.revision }
+      found = result.found
+    }
+    return undefined
   }
 
   /** Checks availability without allocating, for dry runs. */
@@ -58,11 +78,20 @@ export class Allocator {
     return (await this.#parts.storage.get(this.#prefix + item)) !== undefined
   }
 
-  /** Releases the item only if `uid` owns it. */
-  async release(item: string, uid: string): Promise<void> {
+  /**
+   * Releases the item if `uid` owns it and has not taken it again since the claim's revision. A failure only leaks
+   * the item, so it must not change the response to a write that has already been decided.
+   */
+  async release({ item, revision }: Claim, uid: string): Promise<void> {
     const { storage } = this.#parts
-    const found = await storage.get(this.#prefix + item)
-    if (found && parseAllocation(found.value).uid === uid) await storage.delete(found.key, found.revision)
+    try {
+      const found = await storage.get(this.#prefix + item)
+      if (found && found.revision <= revision && parseAllocation(found.value).uid === uid)
+        await storage.delete(found.key, found.revision)
+    } catch (error) {
+      if (!(error instanceof StoreError || error instanceof OutcomeUnknown)) throw error
+      sometimes('registry: an allocation leaks because its release fails')
+    }
   }
 }
 

@@ -14,6 +14,7 @@ import type { Kind, KubeObject } from '../../api/kind.ts'
 import { deepClone, type JsonObject } from '../../api/meta/json.ts'
 import { conflict, notFound } from '../../api/meta/status.ts'
 import { formatTime } from '../../platform/clock.ts'
+import { sometimes } from '../../platform/coverage.ts'
 import { objectKey } from '../storage/keys.ts'
 import { encodeForStore, type StoredObject } from '../storage/stored-object.ts'
 import { readStored, toStorage } from './conversion.ts'
@@ -88,6 +89,7 @@ export async function deleteObject(
       }
     }
     if (race >= conflictsMax) throw conflict(scope.kind, name)
+    sometimes('registry: a deletion loses a race and is repeated')
     stored = result.found
   }
 }
@@ -118,6 +120,7 @@ export function planDeletion(
   const before = object.metadata.deletionGracePeriodSeconds ?? 0
   const isShorter = graceSeconds < before
   const hasOtherFinalizers = finalizers.join(' ') !== (object.metadata.finalizers ?? []).join(' ')
+  sometimes('registry: a second deletion shortens the grace period', isShorter)
   if (isShorter) return { action: 'mark', object: marked }
   if (!hasOtherFinalizers) return { action: 'keep' }
   return { action: 'mark', object: withMetadata(object, { finalizers }) }

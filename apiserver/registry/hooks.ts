@@ -3,6 +3,7 @@
  * releasing after it. The write can still fail, so a hook that allocates must provide a rollback.
  */
 import type { KubeObject } from '../../api/kind.ts'
+import { sometimes } from '../../platform/coverage.ts'
 import { OutcomeUnknown } from '../storage/object-storage.ts'
 import type { WriteScope } from './scope.ts'
 
@@ -48,6 +49,7 @@ export async function withHook<R extends { readonly isWritten: boolean }>(
   write: (object: KubeObject) => Promise<R>,
 ): Promise<R> {
   const result = await write(prepared.object).catch(async (error: unknown) => {
+    sometimes('registry: allocations are kept after an unknown outcome', error instanceof OutcomeUnknown)
     if (!(error instanceof OutcomeUnknown)) await prepared.rollback()
     throw error
   })

@@ -1,8 +1,10 @@
 import t from 'tap'
 import type { IpFamily } from '../../api/meta/ip-address.ts'
 import type { ServiceSpec } from '../../api/types.ts'
+import { sleep } from '../../platform/clock.ts'
 import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import { ServerWorld } from '../server.fixture.ts'
+import { keyText } from '../storage/keys.ts'
 import { parseIpRanges } from './ip-range.ts'
 import { familiesOf } from './service-families.ts'
 
@@ -116,5 +118,41 @@ void t.test('a ServiceCIDR adds addresses until it is deleted, and an IPAddress 
     [await addressOf('d'), await addressOf('e', { clusterIP: '10.97.0.6' })],
     [/is full/, /not in the valid range/],
   )
+  await world.close()
+})
+
+const withPort = (nodePort: number) => ({ type: 'NodePort', ports: [{ port: 80, nodePort }] })
+
+void t.test('of two concurrent updates to the same node port, the loser does not release it', async (t) => {
+  const world = await started('10.96.0.0/16')
+  await world.call('POST', path, serviceOf('one', withPort(30_001)))
+  // The first update has taken the port when the second one stores the Service with it.
+  const { json: one } = await world.call('GET', `${path}/one`)
+  world.store.beforeTxn = ({ success: [write] }) => {
+    if (write?.type !== 'put' || !keyText(write.key).endsWith('/default/one')) return
+    world.store.beforeTxn = undefined
+    const metadata = { ...one['metadata'], resourceVersion: undefined }
+    const owner = { namespace: 'default', name: 'one', uid: one['metadata']?.['uid'], atMs: 0 }
+    world.store.put('/registry/skedia/nodeports/30002-TCP', JSON.stringify(owner))
+    world.store.put(
+      keyText(write.key),
+      JSON.stringify({ ...one, metadata, spec: { ...one['spec'], ...withPort(30_002) } }),
+    )
+  }
+  t.equal((await world.call('PATCH', `${path}/one`, { spec: withPort(30_002) }, merge)).status, 200)
+  t.equal((await world.call('POST', path, serviceOf('two', withPort(30_002)))).status, 422)
+  await world.close()
+})
+
+void t.test('a failed release does not fail the update, and the port is reclaimed later', async (t) => {
+  const world = await started('10.96.0.0/16')
+  await world.call('POST', path, serviceOf('one', withPort(30_001)))
+  world.store.beforeTxn = ({ success: [write] }) => {
+    if (write?.type === 'delete') world.store.faults.push('no-leader')
+  }
+  t.equal((await world.call('PATCH', `${path}/one`, { spec: withPort(30_002) }, merge)).status, 200)
+  world.store.beforeTxn = undefined
+  await world.settle(sleep(world.platformOn('client').clock, 61_000))
+  t.equal((await world.call('POST', path, serviceOf('two', withPort(30_001)))).status, 201)
   await world.close()
 })

@@ -19,7 +19,7 @@ import type { Clock } from '../../platform/clock.ts'
 import type { Random } from '../../platform/random.ts'
 import { objectKey } from '../storage/keys.ts'
 import type { ObjectStorage } from '../storage/object-storage.ts'
-import { Allocator, type Owner } from './allocations.ts'
+import { Allocator, type Claim, type Owner } from './allocations.ts'
 import type { Prepared, ResourceHook } from './hooks.ts'
 import { type IpRange, isAllocatable, parseIpRanges } from './ip-range.ts'
 import type { WriteScope } from './scope.ts'
@@ -51,15 +51,16 @@ interface Allocators {
 interface Ledger {
   readonly owner: Owner
   readonly dryRun: boolean
-  readonly takenAddresses: string[]
-  readonly takenPorts: string[]
+  readonly takenAddresses: Claim[]
+  readonly takenPorts: Claim[]
 }
 
 export function serviceHook(parts: ServiceHookParts): ResourceHook {
-  const shared = { storage: parts.storage, nowMs: () => parts.clock.wallMs() }
-  const isHeld = async (owner: Owner) => {
+  const shared = { storage: parts.storage, random: parts.random, nowMs: () => parts.clock.wallMs() }
+  const isHeld = async (owner: Owner, item: string) => {
     const stored = await parts.storage.get(objectKey(services, owner.namespace, owner.name))
-    return stored?.object().metadata.uid === owner.uid
+    const { metadata, spec } = stored ? asKind('Service', stored.object()) : {}
+    return metadata?.uid === owner.uid && [...(spec?.clusterIPs ?? []), ...portItems(spec)].includes(item)
   }
   const allocators: Allocators = {
     parts,
@@ -206,16 +207,12 @@ async function tryAddress(
   )
 }
 
-async function tryTake(
-  allocator: Allocator,
-  ledger: Ledger,
-  taken: string[],
-  item: string,
-): Promise<boolean> {
+async function tryTake(allocator: Allocator, ledger: Ledger, taken: Claim[], item: string): Promise<boolean> {
   if (ledger.dryRun) return !(await allocator.isTaken(item))
-  const isOurs = await allocator.take(item, ledger.owner)
-  if (isOurs) taken.push(item)
-  return isOurs
+  if (taken.some((claim) => claim.item === item)) return false
+  const claim = await allocator.take(item, ledger.owner)
+  if (claim) taken.push(claim)
+  return claim !== undefined
 }
 
 function wantsPorts(spec: ServiceSpec): boolean {
@@ -303,7 +300,7 @@ async function takePort(
   },
 ): Promise<void> {
   const { held, item, nodePort, field } = requested
-  if (held.has(item) || ledger.takenPorts.includes(item)) return
+  if (held.has(item) || ledger.takenPorts.some((claim) => claim.item === item)) return
   const { min, max } = allocators.parts.nodePortRange ?? defaultNodePortRange
   const isInRange = nodePort >= min && nodePort <= max
   if (isInRange && (await tryTake(allocators.ports, ledger, ledger.takenPorts, item))) return
@@ -362,14 +359,17 @@ async function releaseAll(
     : []
   const kept = new Set(portItems(after))
   const ports = portItems(before).filter((item) => !kept.has(item))
-  await release(allocators, previous.metadata.uid ?? '', addresses, ports)
+  // A later update may have taken an item again. After a deletion, none can use it.
+  const revision = next ? Number(previous.metadata.resourceVersion) : Number.POSITIVE_INFINITY
+  const claimOf = (item: string): Claim => ({ item, revision })
+  await release(allocators, previous.metadata.uid ?? '', addresses.map(claimOf), ports.map(claimOf))
 }
 
 async function release(
   allocators: Allocators,
   uid: string,
-  addresses: readonly string[],
-  ports: readonly string[],
+  addresses: readonly Claim[],
+  ports: readonly Claim[],
 ): Promise<void> {
   for (const address of addresses) await allocators.addresses.release(address, uid)
   for (const port of ports) await allocators.ports.release(port, uid)

@@ -12,6 +12,7 @@ import type { KubeObject } from '../../api/kind.ts'
 import { metadataProblems } from '../../api/meta/metadata-validation.ts'
 import { inFormOf } from '../../api/meta/same-form.ts'
 import { ApiError, conflict, invalid, notFound } from '../../api/meta/status.ts'
+import { sometimes } from '../../platform/coverage.ts'
 import type { Attributes } from '../admission/plugin.ts'
 import { objectKey } from '../storage/keys.ts'
 import { asObject } from '../storage/parse.ts'
@@ -59,6 +60,7 @@ export async function updateObject(
       : await createMissing(parts, scope, { name, key, change })
     if (attempt.outcome) return attempt.outcome
     if (race >= conflictsMax) throw conflict(scope.kind, name)
+    sometimes('registry: an update loses a race and is repeated')
     stored = attempt.found
   }
 }
@@ -116,6 +118,7 @@ async function retryIfStale(
   const found = await parts.storage.get(key)
   // The encryption keys may have been rotated since the object was cached.
   const isCurrent = found?.revision === stored.revision && found.isStale === stored.isStale
+  sometimes('registry: an update began from a stale cache', !isCurrent)
   return isCurrent ? undefined : { outcome: undefined, found }
 }
 
@@ -207,7 +210,10 @@ function checkVersion(scope: WriteScope, name: string, given: KubeObject, curren
       },
     ])
   }
-  if (version !== current.metadata.resourceVersion) throw conflict(scope.kind, name)
+  if (version !== current.metadata.resourceVersion) {
+    sometimes('registry: an update names an old version')
+    throw conflict(scope.kind, name)
+  }
 }
 
 /**
@@ -242,6 +248,7 @@ async function swap(
   next: KubeObject,
 ): Promise<AttemptResult> {
   if (next.metadata.deletionTimestamp !== undefined && isDeletable(scope.kind, next)) {
+    sometimes('registry: removing the last finalizer deletes the object')
     const result = await parts.storage.delete(attempt.key, attempt.stored.revision)
     if (result.outcome === 'stale') return { outcome: undefined, found: result.found }
     await parts.hooks.get(hookKey(scope.kind))?.afterDelete?.(next)

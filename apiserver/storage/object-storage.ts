@@ -12,6 +12,7 @@
  *     the history is incomplete              → `OutcomeUnknown`
  */
 import { type Clock, sleep } from '../../platform/clock.ts'
+import { sometimes } from '../../platform/coverage.ts'
 import {
   type KeyValue,
   prefixEnd,
@@ -127,6 +128,10 @@ export class ObjectStorage {
     if (expectedRevision !== 0) return await this.#put(write)
     for (let tries = 0; tries < fencesMax; tries += 1) {
       const result = await this.#fences.with((fence) => this.#put(write, fence))
+      sometimes(
+        'storage: a create is repeated because its fence has moved',
+        result.outcome === 'stale' && !result.found,
+      )
       // Otherwise only the fence comparison failed, because an earlier process wrote it. Retry at the new
       // revision.
       if (result.outcome === 'written' || result.found) return result
@@ -163,14 +168,16 @@ export class ObjectStorage {
       return { outcome: 'written', object: new StoredObject(key, response.revision, value) }
     const found = rangeResult(response)
     if (hadUnknown) {
+      sometimes('storage: a write is resolved from history after a lost response')
       const ours = await this.#findOurs({ key, value: sent, afterRevision, found })
+      sometimes('storage: a lost write turns out to have been applied', ours !== undefined)
       if (ours !== undefined) return { outcome: 'written', object: new StoredObject(key, ours, value) }
     }
     return { outcome: 'stale', found: await this.#read(found) }
   }
 
   /** Deletes the key if it is at `expectedRevision`. @throws StoreError; OutcomeUnknown */
-  async delete(key: string, expectedRevision: number, createRevision?: number): Promise<DeleteResult> {
+  async delete(key: string, expectedRevision: number): Promise<DeleteResult> {
     const bytes = keyBytes(key)
     const { response, hadUnknown } = await this.#attempt(`deletion of ${key}`, (timeoutMs) =>
       this.#store.txn(
@@ -184,7 +191,8 @@ export class ObjectStorage {
     )
     if (response.succeeded) return { outcome: 'deleted', revision: response.revision }
     const found = rangeResult(response)
-    const isGone = !found || (createRevision !== undefined && found.createRevision !== createRevision)
+    const isGone = !found || found.createRevision > expectedRevision
+    sometimes('storage: a lost deletion turns out to have been applied', hadUnknown && isGone)
     if (hadUnknown && isGone) return { outcome: 'deleted', revision: response.revision }
     return { outcome: 'stale', found: await this.#read(found) }
   }
@@ -211,6 +219,7 @@ export class ObjectStorage {
       } catch (error) {
         if (!(error instanceof StoreError)) throw error
         if (error.code !== 'unknown-outcome') {
+          sometimes('storage: a refusal follows a lost response', lost !== undefined)
           if (lost) throw new OutcomeUnknown(attempted, error)
           throw error
         }
@@ -234,6 +243,7 @@ export class ObjectStorage {
   }): Promise<number | undefined> {
     let at = write.found
     for (let step = 0; step < historyStepsMax; step += 1) {
+      sometimes('storage: the object of a lost write has been deleted', !at)
       if (!at) throw new OutcomeUnknown(`write of ${write.key} (concurrently deleted)`)
       if (at.modRevision <= write.afterRevision) return undefined
       if (equalBytes(at.value, write.value)) return at.modRevision

@@ -4,7 +4,7 @@ import { keyBytes } from './keys.ts'
 import { fromStore, type StoredObject } from './stored-object.ts'
 import type { ValueTransformer } from './value-transformer.ts'
 
-const pageMax = 500
+export const storePageMax = 500
 
 export interface PresentObjects {
   readonly objects: readonly StoredObject[]
@@ -18,6 +18,7 @@ export async function readPresent(
   options: {
     readonly at?: number | undefined
     readonly signal?: AbortSignal
+    readonly pageMax?: number
     readonly transformer: ValueTransformer | undefined
   },
 ): Promise<PresentObjects> {
@@ -27,7 +28,12 @@ export async function readPresent(
   let revision = options.at
   for (;;) {
     const page = await store.range(
-      { key, rangeEnd, limit: pageMax, ...(revision === undefined ? {} : { revision }) },
+      {
+        key,
+        rangeEnd,
+        limit: options.pageMax ?? storePageMax,
+        ...(revision === undefined ? {} : { revision }),
+      },
       { signal: options.signal },
     )
     revision ??= page.revision

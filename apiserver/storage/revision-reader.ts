@@ -2,6 +2,7 @@
  * Batches linearizable reads of the store's revision. Callers that arrive during a read share the next one,
  * because the read in flight could miss a write committed just before they arrived.
  */
+import { sometimes } from '../../platform/coverage.ts'
 import type { StoreClient } from '../../store/client/store-client.ts'
 import { keyBytes } from './keys.ts'
 
@@ -21,6 +22,7 @@ export class RevisionReader {
   /** A revision at or above every write acknowledged before this call. @throws StoreError */
   current(): Promise<number> {
     if (!this.#running) return this.#start()
+    sometimes('storage: a reader waits for the next revision read')
     this.#next ??= this.#running.then(
       () => this.#startNext(),
       () => this.#startNext(),

@@ -172,6 +172,16 @@ function lostResponses(test: Declare): void {
     await t.rejects(storage.put(key, bytes('mine'), first), OutcomeUnknown)
   })
 
+  test('a delete whose response was lost succeeds if the key was created again', async (t, world) => {
+    const { store, storage, key } = world
+    const first = await store.put(key, 'first')
+    store.faults.push('lose-after')
+    store.beforeTxn = async () => {
+      if (store.faults.length === 0) await store.put(key, 'successor')
+    }
+    t.equal((await storage.delete(key, first)).outcome, 'deleted')
+  })
+
   test('a delete whose response was lost succeeds if the key is gone', async (t, { store, storage, key }) => {
     const first = await store.put(key, 'v1')
     store.faults.push('lose-after')

@@ -13,6 +13,7 @@ import { badRequest, conflict, methodNotSupported, success } from '../../api/met
 import type { KubeObject } from '../../api/kind.ts'
 import type { PodCondition } from '../../api/types.ts'
 import { formatTime } from '../../platform/clock.ts'
+import { sometimes } from '../../platform/coverage.ts'
 import type { HttpResponse } from '../../platform/network.ts'
 import type { Parts } from '../parts.ts'
 import { readBody } from '../pipeline/read-body.ts'
@@ -94,6 +95,7 @@ export function bind(
     throw conflict(kind, name, `pod ${name} is being deleted, cannot be assigned to a host`)
   const { spec, status } = asKind('Pod', pod)
   const present = spec?.nodeName ?? ''
+  sometimes('binding: a pod is already bound', present !== '')
   if (present !== '')
     throw conflict(kind, name, `pod ${name} is already assigned to node ${JSON.stringify(present)}`)
   if ((spec?.schedulingGates ?? []).length > 0)

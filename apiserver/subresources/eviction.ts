@@ -3,7 +3,7 @@
  * decremented by compare-and-swap before the deletion, so concurrent evictions cannot exceed the budget.
  * Source: k8s.io/kubernetes pkg/registry/core/pod/storage/eviction.go.
  */
-import { isPodReady } from '../../api/core/pod-conditions.ts'
+import { isPodReady, isPodTerminal, isPodTerminating } from '../../api/core/pod-conditions.ts'
 import { asKind } from '../../api/meta/as-kind.ts'
 import { decode } from '../../api/meta/codec.ts'
 import { setCondition } from '../../api/meta/conditions.ts'
@@ -11,6 +11,7 @@ import { stringifyJson } from '../../api/meta/json-text.ts'
 import { labelSelectorFrom, matchesLabels } from '../../api/meta/selector.ts'
 import {
   internalError,
+  isConflict,
   isNotFound,
   methodNotSupported,
   notFound,
@@ -22,10 +23,12 @@ import { podDisruptionBudgets } from '../../api/policy/pod-disruption-budget.ts'
 import { anyKind } from '../../api/meta/kind-definition.ts'
 import type { Pod, PodCondition, PodDisruptionBudget } from '../../api/types.ts'
 import { formatTime } from '../../platform/clock.ts'
+import { sometimes } from '../../platform/coverage.ts'
 import type { HttpResponse } from '../../platform/network.ts'
 import type { Parts } from '../parts.ts'
 import { readBody } from '../pipeline/read-body.ts'
-import { checkPreconditions, deleteObject } from '../registry/deletion.ts'
+import { checkPreconditions, type DeleteOptions, deleteObject } from '../registry/deletion.ts'
+import type { WriteScope } from '../registry/scope.ts'
 import { updateObject } from '../registry/update.ts'
 import { collectionPrefix, objectKey } from '../storage/keys.ts'
 import { encodedResponse } from '../verbs/encode.ts'
@@ -36,6 +39,7 @@ import { checkNameAndNamespace, writeCall } from '../verbs/write-scope.ts'
 
 const encoder = new TextEncoder()
 const retrySeconds = 10
+const conflictsMax = 30
 
 /** @throws ApiError 400, 404, 405, 409, 429 */
 export async function serveEviction(parts: Parts, request: ResourceExchange): Promise<HttpResponse> {
@@ -50,29 +54,46 @@ export async function serveEviction(parts: Parts, request: ResourceExchange): Pr
   const dryRun = deletionOf(request, sent).dryRun || scope.dryRun
   const eviction = await admitted(parts, request, { object: sent, dryRun })
   const { options } = deletionOf(request, eviction)
-  const stored = await parts.storage.get(objectKey(kind, info.namespace, info.name))
-  if (!stored) throw notFound(kind, info.name)
-  const pod = stored.object()
-  checkPreconditions(kind, info.name, pod, options)
-  if (needsBudget(asKind('Pod', pod))) await spendBudgets(parts, request, pod, dryRun)
-  // Adding the condition changes the resourceVersion. That update checks the caller's preconditions, and the
-  // delete checks only the UID.
-  const { uid } = pod.metadata
-  const write = { ...scope, dryRun, isAdmitted: true }
-  await updateObject(parts.registry, { ...write, subresource: 'status' }, info.name, {
-    apply: (current) => {
-      checkPreconditions(kind, info.name, current, {
-        ...options,
-        preconditions: { ...options.preconditions, uid },
-      })
-      return withDisruptionTarget(asKind('Pod', current), formatTime(parts.platform.clock.wallMs()))
-    },
-  })
-  await deleteObject(parts.registry, { ...write, subresource: '' }, info.name, {
-    ...options,
-    preconditions: { uid },
-  })
+  await evict(parts, request, { scope: { ...scope, dryRun, isAdmitted: true }, options })
   return encodedResponse({ ...context.representation, as: 'none' }, 201, { ...success(), code: 201 })
+}
+
+/** A pod that is spared the budget for not being ready is deleted only in the version that was examined. */
+async function evict(
+  parts: Parts,
+  request: ResourceExchange,
+  { scope, options }: { readonly scope: WriteScope; readonly options: DeleteOptions },
+): Promise<void> {
+  const { kind, info } = request
+  let { preconditions } = options
+  for (let race = 1; ; race += 1) {
+    const stored = await parts.storage.get(objectKey(kind, info.namespace, info.name))
+    if (!stored) throw notFound(kind, info.name)
+    const pod = stored.object()
+    const { uid, resourceVersion } = pod.metadata
+    checkPreconditions(kind, info.name, pod, { ...options, preconditions })
+    preconditions = { ...preconditions, uid }
+    const isSpared = await spendBudgets(parts, request, pod, scope.dryRun)
+    const examined = { ...options, preconditions: isSpared ? { uid, resourceVersion } : preconditions }
+    try {
+      const { object } = await updateObject(parts.registry, { ...scope, subresource: 'status' }, info.name, {
+        apply: (current) => {
+          checkPreconditions(kind, info.name, current, examined)
+          return withDisruptionTarget(asKind('Pod', current), formatTime(parts.platform.clock.wallMs()))
+        },
+      })
+      // Adding the condition has changed the resourceVersion.
+      const marked = { uid, resourceVersion: isSpared ? object.metadata.resourceVersion : undefined }
+      await deleteObject(parts.registry, { ...scope, subresource: '' }, info.name, {
+        ...options,
+        preconditions: marked,
+      })
+      return
+    } catch (error) {
+      if (!isSpared || !isConflict(error) || race >= conflictsMax) throw error
+      sometimes('eviction: an unready pod changes while it is being evicted')
+    }
+  }
 }
 
 /** Adds the DisruptionTarget condition, which lets a Job's pod failure policy recognize evictions. */
@@ -92,23 +113,19 @@ function deletionOf(request: ResourceExchange, eviction: KubeObject) {
   return parseDeleteOptions(inner, 'application/json', request.info.query)
 }
 
-/** Pending, finished and terminating pods are evicted without checking a budget. */
-function needsBudget(pod: Pod): boolean {
-  const phase = pod.status?.phase
-  return (
-    phase !== 'Succeeded' &&
-    phase !== 'Failed' &&
-    phase !== 'Pending' &&
-    pod.metadata?.deletionTimestamp === undefined
-  )
-}
-
+/**
+ * Pending, finished and terminating pods are evicted without checking a budget.
+ * @returns whether the pod was spared the budget only because it is not ready yet
+ */
 async function spendBudgets(
   parts: Parts,
   request: ResourceExchange,
   pod: KubeObject,
   dryRun: boolean,
-): Promise<void> {
+): Promise<boolean> {
+  const typed = asKind('Pod', pod)
+  if (isPodTerminal(typed) || isPodTerminating(typed)) return false
+  if (typed.status?.phase === 'Pending') return true
   const { storage, registry, platform } = parts
   const kind = anyKind(podDisruptionBudgets)
   const prefix = collectionPrefix(kind, request.info.namespace)
@@ -121,13 +138,13 @@ async function spendBudgets(
         pod.metadata.labels,
       ),
     )
-  if (budgets.length === 0) return
+  if (budgets.length === 0) return false
   const [budget, ...more] = budgets
   if (!budget || more.length > 0)
     throw internalError(
       'This pod has more than one PodDisruptionBudget, which the eviction subresource does not support.',
     )
-  if (canEvictUnready(asKind('Pod', pod), asKind('PodDisruptionBudget', budget))) return
+  if (canEvictUnready(typed, asKind('PodDisruptionBudget', budget))) return true
   const { scope } = writeCall(request, 'status')
   const name = budget.metadata.name
   const nowText = formatTime(platform.clock.wallMs())
@@ -138,6 +155,7 @@ async function spendBudgets(
   } catch (error) {
     if (!isNotFound(error)) throw error
   }
+  return false
 }
 
 /**
@@ -157,6 +175,7 @@ export function spend(budget: KubeObject, pod: string, nowText: string): KubeObj
   const allowed = status?.disruptionsAllowed ?? 0
   const isStale = (status?.observedGeneration ?? 0) < (budget.metadata.generation ?? 0)
   if (isStale || allowed <= 0) {
+    sometimes('eviction: a budget refuses')
     const message = isStale
       ? `The disruption budget ${name} is still being processed by the server.`
       : `The disruption budget ${name} needs ${status?.desiredHealthy ?? 0} healthy pods and has ${status?.currentHealthy ?? 0} currently`

@@ -182,6 +182,24 @@ void t.test('an eviction consumes the budget and is rejected when it is exhauste
   await world.close()
 })
 
+void t.test('a pending pod that becomes ready during its eviction needs the budget', async (t) => {
+  const world = await started()
+  await world.call('POST', pods, pod('a'))
+  const spec = { minAvailable: 1, selector: { matchLabels: { app: 'web' } } }
+  const budget = { apiVersion: 'policy/v1', kind: 'PodDisruptionBudget', metadata: { name: 'web' }, spec }
+  await world.call('POST', '/apis/policy/v1/namespaces/default/poddisruptionbudgets', budget)
+  const { json: pending } = await world.call('GET', `${pods}/a`)
+  world.store.beforeTxn = () => {
+    world.store.beforeTxn = undefined
+    const metadata = { ...pending['metadata'], resourceVersion: undefined }
+    const status = { phase: 'Running', conditions: [{ type: 'Ready', status: 'True' }] }
+    world.store.put('/registry/pods/default/a', JSON.stringify({ ...pending, metadata, status }))
+  }
+  const eviction = { apiVersion: 'policy/v1', kind: 'Eviction', metadata: { name: 'a' } }
+  t.equal((await world.call('POST', `${pods}/a/eviction`, eviction)).status, 429)
+  await world.close()
+})
+
 void t.test('a budget with a stale status allows no evictions', (t) => {
   const budget = asObject({
     kind: 'PodDisruptionBudget',

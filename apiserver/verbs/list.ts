@@ -14,6 +14,7 @@
  */
 import { badRequest, expired, expiredContinue, tooLargeResourceVersion } from '../../api/meta/status.ts'
 import type { Kind } from '../../api/kind.ts'
+import { sometimes } from '../../platform/coverage.ts'
 import { StoreError } from '../../store/client/store-client.ts'
 import type { Cacher } from '../cacher/cacher.ts'
 import { freshObjects, type ReadSources } from '../cacher/fresh-objects.ts'
@@ -23,9 +24,6 @@ import { kindPrefix } from '../storage/keys.ts'
 import type { StoredObject } from '../storage/stored-object.ts'
 import type { ListPayload } from './encode-list.ts'
 import { type ListOptions, parseRevision, type Selection } from './list-options.ts'
-
-/** The store page size when filtering by selector. */
-const storePageMax = 500
 
 export interface ListRequest {
   readonly kind: Kind
@@ -50,10 +48,7 @@ async function readList(sources: ReadSources, request: ListRequest): Promise<Lis
   if (isExact) return await listFromStore(sources, request, { revision, start: '' })
   const cacher = await freshObjects(sources, request.kind, revision, request.signal)
   if (cacher) return await listFromCache(cacher, request)
-  const list = await listFromStore(sources, request, { revision: undefined, start: '' })
-  if (revision !== undefined && Number(list.resourceVersion) < revision)
-    throw tooLargeResourceVersion(options.resourceVersion, list.resourceVersion, 1)
-  return list
+  return await listFromStore(sources, request, { revision: undefined, start: '' })
 }
 
 async function listFromCache(cacher: Cacher, request: ListRequest): Promise<ListPayload> {
@@ -90,6 +85,7 @@ async function continueList(sources: ReadSources, request: ListRequest): Promise
       'the continue parameter, or use the continue token in this response to retrieve the remainder of the results. ' +
       'Continuing with the provided token results in an inconsistent list - objects that were created, modified, or ' +
       'deleted between the time the first chunk was returned and now may show up in the list.'
+    sometimes('list: a continue token has expired')
     throw expiredContinue(text, encodeContinue({ revision: -1, start: token.start }))
   }
 }
@@ -108,7 +104,7 @@ async function listFromStore(
   let revision = from.revision
   for (;;) {
     const left = options.limit > 0 ? options.limit - picked.length : 0
-    const pageMax = options.limit > 0 && selection.isEverything ? left : storePageMax
+    const pageMax = options.limit > 0 && selection.isEverything ? left : sources.cachers.limits.storePageMax
     const page = await listPage(sources, {
       prefix: selection.prefix,
       start: start.startsWith(base) ? start.slice(base.length) : start,
@@ -128,6 +124,7 @@ async function listFromStore(
       })
     }
     if (!page.more || page.objects.length === 0) return payload(picked, revision)
+    sometimes('list: a filtered list needs another page from the store')
     start = startAfter(kind, page.objects)
   }
 }

@@ -33,8 +33,11 @@ void t.test('a list promptly returns all earlier writes at the current revision'
   t.ok(world.nowMs - startMs < 200, `after ${world.nowMs - startMs} ms`)
   const again = await world.call('GET', `${configMaps}?resourceVersion=${versionOf(list.json)}`)
   t.same([again.status, namesIn(again.json)], [200, ['a']])
-  const future = await world.call('GET', `${configMaps}?resourceVersion=${world.store.revision + 50}`)
-  t.equal(future.status, 504)
+  const initial = 'watch=true&sendInitialEvents=true&resourceVersionMatch=NotOlderThan&timeoutSeconds=1&'
+  for (const read of ['?', '/a?', `?${initial}`]) {
+    const future = await world.call('GET', `${configMaps}${read}resourceVersion=${world.store.revision + 50}`)
+    t.equal(future.status, 504, `${read} at a future version`)
+  }
   const one = await world.call('GET', `${configMaps}/a?resourceVersion=${versionOf(list.json)}`)
   t.equal(one.status, 200)
   await world.close()

@@ -12,6 +12,7 @@
 import type { Kind } from '../../api/kind.ts'
 import { expired, internalError, timeout } from '../../api/meta/status.ts'
 import { type Clock, DeadlineExceeded } from '../../platform/clock.ts'
+import { sometimes } from '../../platform/coverage.ts'
 import type { ByteSource, HttpResponse } from '../../platform/network.ts'
 import type { Random } from '../../platform/random.ts'
 import { concatBytes } from '../../platform/read-all.ts'
@@ -63,6 +64,7 @@ export async function watchObjects(
     return { status: 200, headers, body }
   } catch (error) {
     if (!(error instanceof RevisionTooOld)) throw error
+    sometimes('watch: the version to resume from is too old')
     const status = expired(error.message).status
     return { status: 200, headers, body: framing.ofValue('ERROR', status) }
   }
@@ -82,6 +84,7 @@ async function waitUntilFresh(
   await waitUntilLoaded(cacher, signal)
   if (revision !== undefined && !options.sendInitialEvents) return undefined
   const isFresh = await freshObjects(sources, kind, revision, signal)
+  sometimes('watch: the initial events come from the store', !isFresh)
   return isFresh ? undefined : await sources.storage.present(selection.prefix)
 }
 

@@ -13,6 +13,7 @@ import type { CronJob, Job, Unsaved } from '../../api/persisted.ts'
 import type { CronJobStatus } from '../../api/types.ts'
 import { keyOf, referenceTo, splitKey } from '../../client/index.ts'
 import { messageOf } from '../../platform/assert.ts'
+import { sometimes } from '../../platform/coverage.ts'
 import { addOwnerIndexes, controllerIndex } from '../framework/adoption.ts'
 import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
@@ -56,6 +57,7 @@ async function reconcile(
   const live = await ignoreNotFound(context.client.resource(cronJobs, namespace).get(name, { signal }))
   if (!live || live.metadata.uid !== cached.metadata.uid) return undefined
   const isSame = live.metadata.resourceVersion === cached.metadata.resourceVersion
+  sometimes('cronjob: the cached CronJob is out of date', !isSame)
   const latest = isSame ? first : await plan(context, live, signal)
   await execute({ context, cronJob: live, signal }, latest)
   return { requeueAfterMs: latest.requeueAfterMs }
@@ -125,6 +127,7 @@ async function createJob(
   } catch (error) {
     if (isNamespaceTerminating(error)) return undefined
     if (isAlreadyExists(error)) {
+      sometimes('cronjob: a run already has its Job')
       // Either a previous leader created it and failed to update the status, or it belongs to someone else.
       const found = await resource.get(job.metadata.name ?? '', { signal })
       return isControlledBy(found, cronJob) ? found : undefined

@@ -10,6 +10,7 @@ import { controllerOf } from '../../api/meta/owner.ts'
 import { formatTime, parseTime } from '../../api/meta/time.ts'
 import type { Pod, PodDisruptionBudget } from '../../api/persisted.ts'
 import type { Condition, PodDisruptionBudgetStatus } from '../../api/types.ts'
+import { sometimes } from '../../platform/coverage.ts'
 
 /** If a pod has not been deleted this long after its eviction, the eviction is assumed to have failed. */
 export const disruptedTimeoutMs = 120_000
@@ -96,6 +97,7 @@ function stillDisrupted({ budget, pods, nowMs }: ObservedBudget) {
       overdue.push(name)
       continue
     }
+    sometimes('disruption: an eviction is not in the cache yet')
     kept[name] = at
     untilMs = Math.min(untilMs ?? endMs, endMs)
   }

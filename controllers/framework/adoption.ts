@@ -12,6 +12,7 @@ import { matchesLabels, type Selector } from '../../api/meta/selector.ts'
 import { isInvalid, isNotFound } from '../../api/meta/status.ts'
 import type { Persisted } from '../../api/persisted.ts'
 import type { ApiClient, ApiObject, Informer } from '../../client/index.ts'
+import { sometimes } from '../../platform/coverage.ts'
 
 /** Index of objects by the uid of their controller. */
 export const controllerIndex = 'controller-uid'
@@ -96,10 +97,12 @@ export async function adoptAndRelease<O extends ApiObject, T extends ApiObject>(
       const adopted = await patchQuietly(() =>
         objects.patch(orphan.metadata.name, adoptPatch(options, orphan), { type: 'strategic', signal }),
       )
+      sometimes('controllers: an orphan is adopted', adopted !== undefined)
       if (adopted) owned.push(adopted)
     }
   }
   for (const object of plan.release) {
+    sometimes('controllers: an object is released')
     const patch = {
       metadata: {
         uid: object.metadata.uid,
@@ -145,6 +148,7 @@ async function canAdopt<O extends ApiObject, T extends ApiObject>(
     const live = await client
       .resource(ownerResource, owner.metadata.namespace)
       .get(owner.metadata.name, { signal })
+    sometimes('controllers: a live read stops an adoption', live.metadata.deletionTimestamp !== undefined)
     return live.metadata.uid === owner.metadata.uid && live.metadata.deletionTimestamp === undefined
   } catch (error) {
     if (isNotFound(error)) return false

@@ -14,6 +14,7 @@
  * UIDTrackingControllerExpectations).
  */
 import type { Clock } from '../../platform/clock.ts'
+import { sometimes } from '../../platform/coverage.ts'
 
 /** Upstream's ExpectationsTimeout. */
 export const expectationsTimeoutMs = 300_000
@@ -43,10 +44,12 @@ export class Expectations {
     if (!found) return true
     const nowMs = this.#clock.monotonicMs()
     while (found.uncertainUntilMs[0] !== undefined && found.uncertainUntilMs[0] <= nowMs) {
+      sometimes('expectations: a create with a lost response is given up')
       found.uncertainUntilMs.shift()
       found.creations -= 1
     }
     if (found.creations > 0 || found.deletions.size > 0) {
+      sometimes('expectations: a controller waits for its cache')
       if (nowMs - found.sinceMs < expectationsTimeoutMs) return false
     }
     this.#byKey.delete(key)

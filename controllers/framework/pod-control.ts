@@ -10,6 +10,7 @@ import type { Pod, Unsaved } from '../../api/persisted.ts'
 import type { PodTemplateSpec } from '../../api/types.ts'
 import type { ApiClient, ApiObject, EventRecorder } from '../../client/index.ts'
 import { messageOf } from '../../platform/assert.ts'
+import { sometimes } from '../../platform/coverage.ts'
 import { NetworkError } from '../../platform/network.ts'
 import type { Expectations } from './expectations.ts'
 import { inBatches, slowStart } from './slow-start.ts'
@@ -81,6 +82,7 @@ export async function createPods(control: PodControl, options: CreatePodsOptions
       const created = await resource.create(pod, { signal })
       recorder.event(owner, 'Normal', 'SuccessfulCreate', `Created pod: ${created.metadata.name}`)
     } catch (error) {
+      sometimes('controllers: the response to a pod creation is lost', isUncertain(error))
       if (isUncertain(error)) expectations.creationUncertain(key)
       else expectations.creationFailed(key)
       if (!isNamespaceTerminating(error)) {

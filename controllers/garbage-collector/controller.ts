@@ -13,6 +13,7 @@ import { isConflict, isNotFound } from '../../api/meta/status.ts'
 import type { OwnerReference } from '../../api/types.ts'
 import type { ApiObject, WorkQueue } from '../../client/index.ts'
 import { unreachable } from '../../platform/assert.ts'
+import { sometimes } from '../../platform/coverage.ts'
 import type { Controller, ControllerContext } from '../framework/controller.ts'
 import { AbsentOwners } from './absent-owners.ts'
 import {
@@ -128,6 +129,7 @@ async function readLive(
   const namespace = kind.namespaced ? identity.namespace : undefined
   try {
     const live = await context.client.resource(kind, namespace).get(identity.name, { signal })
+    sometimes('garbage collector: a name belongs to a successor', live.metadata.uid !== identity.uid)
     return live.metadata.uid === identity.uid ? live : undefined
   } catch (error) {
     if (isNotFound(error)) return undefined
@@ -289,6 +291,7 @@ async function finishForeground(
   const { uid } = node.identity
   const blocking = blockingDependents(uid, collector.graph.dependentsOf(uid))
   if (blocking.length > 0) {
+    sometimes('garbage collector: a foreground deletion waits for a dependent')
     for (const dependent of blocking)
       if (!dependent.isWaiting) collector.deletions.add(dependent.identity.uid)
     return

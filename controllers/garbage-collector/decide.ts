@@ -10,6 +10,7 @@
  */
 import type { OwnerReference } from '../../api/types.ts'
 import type { ApiObject } from '../../client/index.ts'
+import { sometimes } from '../../platform/coverage.ts'
 import { foregroundFinalizer, type GraphNode, orphanFinalizer } from './graph.ts'
 
 /** The result of a live read of an owner. `unknown` means that its kind cannot be resolved. */
@@ -44,6 +45,7 @@ export function decide({ live, owners, dependents }: ObservedItem): CollectActio
   const gone = owners.filter(({ state }) => state !== 'solid')
   if (gone.length === 0) return { type: 'none' }
   if (gone.length < owners.length) {
+    sometimes('garbage collector: an object keeps one of its owners')
     return { type: 'drop-references', uids: gone.map(({ reference }) => reference.uid) }
   }
   if (owners.some(({ state }) => state === 'waiting') && dependents.length > 0) {

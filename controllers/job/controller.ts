@@ -11,6 +11,7 @@ import { labelSelectorFrom } from '../../api/meta/selector.ts'
 import { isInvalid, isNotFound } from '../../api/meta/status.ts'
 import type { Job, Pod } from '../../api/persisted.ts'
 import { keyOf, splitKey, type WorkQueue } from '../../client/index.ts'
+import { sometimes } from '../../platform/coverage.ts'
 import { addOwnerIndexes, adoptAndRelease, candidatesFor } from '../framework/adoption.ts'
 import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
 import { throwIfFailed } from '../framework/errors.ts'
@@ -112,6 +113,7 @@ async function releaseOrphan(state: JobState, key: string, signal: AbortSignal):
         if (isNotFound(error)) return undefined
         throw error
       })
+    sometimes('job: a pod has outlived its Job', job?.metadata.uid !== controller.uid)
     if (job?.metadata.uid === controller.uid) return
   }
   await release(state, pod, signal)
@@ -187,6 +189,7 @@ async function release(state: JobState, pod: Pod, signal: AbortSignal): Promise<
     // The watch event may have arrived before the response.
     const cached = state.context.informer(podResource).get(namespace, name)
     if (cached?.metadata.uid !== uid) return
+    sometimes('job: a finalizer is removed before the cache shows it')
     state.released.set(uid, Number(metadata.resourceVersion))
     settleRelease(state, cached)
   } catch (error) {

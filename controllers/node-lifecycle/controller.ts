@@ -11,6 +11,7 @@ import { setCondition } from '../../api/meta/conditions.ts'
 import { isConflict } from '../../api/meta/status.ts'
 import type { Node, Pod } from '../../api/persisted.ts'
 import { keyOf, TokenBucket } from '../../client/index.ts'
+import { sometimes } from '../../platform/coverage.ts'
 import { byName } from '../framework/adoption.ts'
 import type { Controller, ControllerContext } from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
@@ -103,6 +104,7 @@ async function enqueueForNode(monitor: Monitor, node: Node, signal: AbortSignal)
     )
   }
   if (!isUnresponsive(node, next, monotonicMs)) return
+  sometimes('node lifecycle: a node stops responding')
   const conditions = unknownConditions(node, context.now())
   if (conditions !== node.status?.conditions) {
     const status = { ...node.status, conditions }

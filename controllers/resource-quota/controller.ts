@@ -10,6 +10,7 @@ import type { KubeObject, Resource } from '../../api/kind.ts'
 import { deepEqual } from '../../api/meta/json.ts'
 import type { ResourceQuota } from '../../api/persisted.ts'
 import { type Informer, keyOf, listAll, splitKey, type WorkQueue } from '../../client/index.ts'
+import { sometimes } from '../../platform/coverage.ts'
 import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
 import { isUncertain } from '../framework/pod-control.ts'
@@ -90,6 +91,7 @@ async function reconcile(
   let plan = memory.account.plan(quota, objects(), { nowMs: context.nowMs(), isSettled: false })
   const isQuiet = nowMs - memory.sinceMs >= quietMs
   if (plan.isOpen && isQuiet && (await isCurrent(context, watched, namespace, signal))) {
+    sometimes('quota: usage is recounted')
     plan = memory.account.plan(quota, objects(), { nowMs: context.nowMs(), isSettled: true })
   }
   await write(state, { quota, memory, plan, signal })
@@ -114,6 +116,7 @@ async function write(
       memory.resourceVersion = written.metadata.resourceVersion
       memory.sinceMs = context.platform.clock.monotonicMs()
     } catch (error) {
+      sometimes('quota: the response to a refund is lost', isUncertain(error))
       // The write may have succeeded, and refunding twice is worse than refunding late.
       if (isUncertain(error)) memory.account.settle(plan.credit)
       throw error

@@ -13,6 +13,7 @@ import { isAlreadyExists } from '../../api/meta/status.ts'
 import type { StatefulSet } from '../../api/persisted.ts'
 import { keyOf, splitKey } from '../../client/index.ts'
 import { messageOf } from '../../platform/assert.ts'
+import { sometimes } from '../../platform/coverage.ts'
 import { addOwnerIndexes, adoptAndRelease, candidatesFor, controllerIndex } from '../framework/adoption.ts'
 import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
@@ -146,6 +147,7 @@ async function execute(
         `create Pod ${podName} in StatefulSet ${name} successful`,
       )
     } catch (error) {
+      sometimes('statefulset: a stale cache repeats a creation', isAlreadyExists(error))
       if (isAlreadyExists(error)) continue
       const message = `create Pod ${podName} in StatefulSet ${name} failed error: ${messageOf(error)}`
       recorder.event(set, 'Warning', 'FailedCreate', message)

@@ -13,6 +13,7 @@ import { claimProtection, volumeProtection } from '../../api/core/volume-protect
 import type { PersistentVolume, PersistentVolumeClaim, Pod } from '../../api/persisted.ts'
 import type { ObjectMeta, Volume } from '../../api/types.ts'
 import { keyOf, listAll, splitKey } from '../../client/index.ts'
+import { sometimes } from '../../platform/coverage.ts'
 import type { Controller, ControllerContext } from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
 import { addClaimIndex, claimKeysOf, podsUsing } from './claim-pods.ts'
@@ -77,6 +78,7 @@ async function reconcileClaim(context: ControllerContext, key: string, signal: A
     ? await listAll(context.client.resource(podResource, namespace), { signal })
     : undefined
   const finalizers = planProtection(claim.metadata, claimProtection, live?.items.some(isUser) ?? false)
+  sometimes('volumes: a claim in use is being deleted', isLeaving)
   if (finalizers === undefined) return
   const next = { ...claim, metadata: { ...claim.metadata, finalizers } }
   await ignoreNotFound(context.client.resource(persistentVolumeClaims, namespace).update(next, { signal }))

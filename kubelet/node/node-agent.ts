@@ -11,6 +11,7 @@ import type { Lease, Node } from '../../api/types.ts'
 import type { ApiClient } from '../../client/index.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { formatMicroTime, sleep } from '../../platform/clock.ts'
+import { sometimes } from '../../platform/coverage.ts'
 import { jitter, type Random } from '../../platform/random.ts'
 import { withAnySignal } from '../../platform/signals.ts'
 import type { TaskGroup } from '../../platform/tasks.ts'
@@ -147,6 +148,7 @@ export class NodeAgent {
     } catch (error) {
       // The Node may have been modified or deleted, so the retry must not use the cached copy.
       this.#node = undefined
+      sometimes('kubelet: a node update conflicts', isConflict(error))
       if (isConflict(error)) this.#node = await resource.get(config.nodeName, { signal })
       throw error
     }
