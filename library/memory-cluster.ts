@@ -73,7 +73,7 @@ export class MemoryCluster {
     }
     for (const name of ['c1', 'c2'])
       add(name, ({ platform }) =>
-        components.startSimControllers({ platform, name, apiservers }, settings.controllers),
+        components.startSimControllers({ platform, name, apiservers }, { controllers: settings.controllers }),
       )
     for (const name of ['s1', 's2'])
       add(name, ({ platform }) => components.startSimScheduler({ platform, name, apiservers }))

@@ -79,8 +79,8 @@ export class Allocator {
   }
 
   /**
-   * Releases the item if `uid` owns it and has not taken it again since the claim's revision. A failure only leaks
-   * the item, so it must not change the response to a write that has already been decided.
+   * Releases the item if `uid` owns it and has not taken it again since the claim's revision. A failure only
+   * leaks the item, so it must not change the response to a write that has already been decided.
    */
   async release({ item, revision }: Claim, uid: string): Promise<void> {
     const { storage } = this.#parts

@@ -16,10 +16,16 @@ interface CorpusEntry {
 
 export function readCorpus(files: Files): Promise<readonly CorpusEntry[]> {
   const names = files.list(directory).filter((name) => name.endsWith('.json'))
-  return Promise.all(names.map(async (name) => {
-    const { atMs, scenario } = JSON.parse(files.readText(`${directory}/${name}`))
-    return { name, atMs: Number(defined(atMs, `atMs in ${name}`)), scenario: (await loadScenario(scenario)).scenario }
-  }))
+  return Promise.all(
+    names.map(async (name) => {
+      const { atMs, scenario } = JSON.parse(files.readText(`${directory}/${name}`))
+      return {
+        name,
+        atMs: Number(defined(atMs, `atMs in ${name}`)),
+        scenario: (await loadScenario(scenario)).scenario,
+      }
+    }),
+  )
 }
 
 export function addToCorpus(files: Files, name: string, { scenario, verdict }: SimResult['run']): void {

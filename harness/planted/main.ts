@@ -44,7 +44,8 @@ function parseOptions(): Options {
       throw new Error(`--${flag} must be from 1 to 99999, found "${values[flag]}"`)
   const matches = positionals.flatMap((pattern) => {
     const found = bugs.filter(({ name, file }) => name.includes(pattern) || file.includes(pattern))
-    if (found.length === 0) throw new Error(`no bug matches "${pattern}"; they are in harness/planted/*-bugs.ts`)
+    if (found.length === 0)
+      throw new Error(`no bug matches "${pattern}"; they are in harness/planted/*-bugs.ts`)
     return found
   })
   return {

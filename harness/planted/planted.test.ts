@@ -4,7 +4,8 @@ import { drawSample, guardsOf, instrument, mutantsOf } from './mutants/guards.ts
 import { layersFor } from './mutants/trial.ts'
 import { patchedSource } from './patch.ts'
 
-const source = 'function f(a) { if (a < 0) { log(); return 0 } if (a) g(); if (a) h(); else if (b(() => { if (c) return })) k() }'
+const source =
+  'function f(a) { if (a < 0) { log(); return 0 } if (a) g(); if (a) h(); else if (b(() => { if (c) return })) k() }'
 
 t.test('every planted bug still applies to its file', (t) => {
   for (const bug of bugs) t.doesNotThrow(() => patchedSource(bug), bug.name)
@@ -34,7 +35,9 @@ t.test('a guard inside the condition of another is instrumented too', (t) => {
 })
 
 t.test('samples are disjoint, and do not depend on the order of the mutants', (t) => {
-  const all = Array.from({ length: 200 }, (_, index) => guardsOf(`${index}.ts`, source)).flat().flatMap(mutantsOf)
+  const all = Array.from({ length: 200 }, (_, index) => guardsOf(`${index}.ts`, source))
+    .flat()
+    .flatMap(mutantsOf)
   t.equal(new Set([...drawSample(all, 0, 50), ...drawSample(all, 1, 50)]).size, 100)
   t.same(drawSample(all.toReversed(), 1, 50), drawSample(all, 1, 50))
   t.end()
@@ -43,7 +46,11 @@ t.test('samples are disjoint, and do not depend on the order of the mutants', (t
 t.test('a mutant runs in the layers in which it takes another branch', (t) => {
   const [, removal] = guardsOf('f.ts', source).flatMap(mutantsOf)
   const layersWith = (bits: Readonly<Record<string, number>>): readonly string[] | undefined =>
-    removal && layersFor(removal, Object.fromEntries(Object.entries(bits).map(([name, seen]) => [name, { [removal.guard.id]: seen }])))
+    removal &&
+    layersFor(
+      removal,
+      Object.fromEntries(Object.entries(bits).map(([name, seen]) => [name, { [removal.guard.id]: seen }])),
+    )
   t.same(layersWith({ raft: 1, store: 3, plane: 3 }), ['store'])
   t.same(layersWith({ raft: 1, store: 0 }), ['raft'])
   t.same(layersWith({ raft: 0 }), [])

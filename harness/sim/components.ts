@@ -1,7 +1,7 @@
 /** Starts the components above the store in a simulation. Each runs on a host with the same name. */
 import { type Apiserver, type ApiserverConfig, startApiserver } from '../../apiserver/index.ts'
 import { type ApiClient, createAccountClients, createApiClient } from '../../client/index.ts'
-import { startControllerManager } from '../../controllers/index.ts'
+import { type ControllerManagerConfig, startControllerManager } from '../../controllers/index.ts'
 import { createFakeNodeHost, type NodeHost, startKubelet } from '../../kubelet/index.ts'
 import type { TlsIdentity } from '../../platform/network.ts'
 import type { Component, Platform } from '../../platform/platform.ts'
@@ -9,10 +9,12 @@ import { simIdentity, simTokenKey } from '../../platform/sim/index.ts'
 import { startScheduler } from '../../scheduler/index.ts'
 
 /** A process, and the names of the apiservers that it may use. */
-interface Placement {
+export interface Placement {
   readonly platform: Platform
   readonly name: string
   readonly apiservers: readonly string[]
+  /** Wraps or replaces each API client. `account` is set for the client of a controller. */
+  readonly wrap?: (client: ApiClient, account?: string) => ApiClient
 }
 
 /** Short Leases, so that leadership changes within a run of a few seconds. */
@@ -27,11 +29,11 @@ export function apiserverUrl(name: string): string {
 }
 
 export function simApiClient(
-  { platform, apiservers }: Omit<Placement, 'name'>,
+  { platform, apiservers, wrap = (client) => client }: Omit<Placement, 'name'>,
   tls: TlsIdentity,
   userAgent: string,
 ): ApiClient {
-  return createApiClient(platform, { servers: apiservers.map(apiserverUrl), tls, userAgent })
+  return wrap(createApiClient(platform, { servers: apiservers.map(apiserverUrl), tls, userAgent }))
 }
 
 /** `keyName` is the secret that signs ServiceAccount tokens. */
@@ -59,9 +61,9 @@ export function startSimApiserver(
 
 export function startSimControllers(
   placement: Placement,
-  controllers?: readonly string[],
+  config: Partial<ControllerManagerConfig>,
 ): ReturnType<typeof startControllerManager> {
-  const { platform, name: identity, apiservers } = placement
+  const { platform, name: identity, apiservers, wrap = (each) => each } = placement
   const userAgent = 'kube-controller-manager'
   const client = simApiClient(placement, simIdentity(clusterCa, `system:${userAgent}`), userAgent)
   const accounts = createAccountClients(platform, {
@@ -71,14 +73,14 @@ export function startSimControllers(
     certificateAuthority: clusterCa,
     userAgent,
   })
-  const clientOf = (account: string): ApiClient => accounts.for(account)
+  const clientOf = (account: string): ApiClient => wrap(accounts.for(account), account)
   return startControllerManager(platform, {
     identity,
     client,
     clientOf,
-    controllers,
     rootCa: clusterCa,
     leaderElection,
+    ...config,
   })
 }
 
@@ -110,6 +112,6 @@ export function startSimKubelet(placement: Placement, host: NodeHost, port?: num
   return startKubelet(platform, config, host)
 }
 
-function podCidrOf(nodeName: string): string {
+export function podCidrOf(nodeName: string): string {
   return `10.244.${nodeName.slice(1)}.0/24`
 }

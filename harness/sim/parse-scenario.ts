@@ -35,7 +35,7 @@ const settings: Readonly<Record<keyof Settings, Rule>> = {
 }
 
 /** Takes parsed JSON. @throws RangeError that names the first field that is wrong */
-export function parseScenario(value: unknown): Scenario {
-  checkScenario(value, ['store', 'plane'], { settings: record(settings) })
+export function parseScenario(value: unknown, more: Readonly<Record<string, Rule>> = {}): Scenario {
+  checkScenario(value, ['store', 'plane'], { settings: record(settings), ...more })
   return value as Scenario // unsafe: every field was checked above
 }

@@ -56,7 +56,8 @@ export async function runScenario(
   return simulation.resultOf(scenario, evaluate(scenario, parts))
 }
 
-async function assemble({ scope, seed, settings }: Scenario, { task }: RunOptions): Promise<Parts> {
+async function assemble(scenario: Scenario, { task }: RunOptions): Promise<Parts> {
+  const { scope, seed, settings } = scenario
   const simulation = new Simulation(BigInt(seed), settings.faultsEndMs)
   const { outside } = simulation
   if (settings.hasSmallLimits) simulation.drawLimits()
@@ -64,8 +65,10 @@ async function assemble({ scope, seed, settings }: Scenario, { task }: RunOption
   const operator = new Operator(simulation, store)
   // Loaded on demand, because loading takes as long as dozens of store runs.
   const plane =
-    scope === 'plane' ? new (await import('./plane/plane.ts')).Plane(simulation, store) : undefined
-  const nemesis = new Nemesis({ simulation, store, operator, watchGates: plane?.watchGates })
+    scope === 'plane'
+      ? new (await import('./plane/plane.ts')).Plane(simulation, store, scenario, () => nemesis.strikes)
+      : undefined
+  const nemesis: Nemesis = new Nemesis({ simulation, store, operator, watchGates: plane?.watchGates })
   const workload = new Workload({
     ...settings,
     clock: outside.clock,

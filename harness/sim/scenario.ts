@@ -2,6 +2,7 @@
 import type { RaftTuning } from '../../raft/index.ts'
 import type { TrafficKind } from '../history/traffic.ts'
 import type { FaultEffect, Schedule, Target } from '../schedule/fault.ts'
+import type { Action } from '../workloads/actions.ts'
 
 /** The last fault of a run; see `store/endings.ts`. */
 export const endings = {
@@ -55,6 +56,8 @@ export interface Scenario {
   readonly seed: string
   readonly settings: Settings
   readonly schedule: Schedule
+  /** Only in the `plane` scope. Without them, the seed determines what the users do. */
+  readonly actions?: readonly Action[]
 }
 
 export function memberNames(count: number): readonly string[] {

@@ -17,7 +17,13 @@ t.teardown(() => rmSync(cwd, { recursive: true }))
 
 function sim(...args: readonly string[]): ReturnType<typeof processes.run> {
   const script = resolve('dist/harness/sim/main.js')
-  return processes.run({ command: process.execPath, args: [script, ...args], cwd, timeoutMs: 200_000, allowFailure: true })
+  return processes.run({
+    command: process.execPath,
+    args: [script, ...args],
+    cwd,
+    timeoutMs: 200_000,
+    allowFailure: true,
+  })
 }
 
 t.test('the scenarios of every layer round-trip through JSON, and an unknown field is named', async (t) => {
@@ -37,7 +43,10 @@ t.test('a search gives every layer to a worker, and no seed to two', (t) => {
     for (const name of names) {
       const own = searches.flatMap((search) => search.layers).filter((layer) => layer.name === name)
       t.ok(own.length > 0)
-      t.same(own, own.map((_, offset) => ({ name, base: String(5 + offset), stride: own.length })))
+      t.same(
+        own,
+        own.map((_, offset) => ({ name, base: String(5 + offset), stride: own.length })),
+      )
     }
   }
   t.end()
@@ -53,8 +62,14 @@ t.test('invalid flags are explained', async (t) => {
 t.test('each coverage counter has a literal name of its own', (t) => {
   const names = declaredCounters(files, resolve('.')).map(({ name }) => name)
   t.ok(names.includes('raft: a conflict truncates the log'))
-  t.same(names.filter((name, index) => names.indexOf(name) < index), [])
-  t.throws(() => countersIn("import { sometimes } from 'x'\nsometimes(name)", 'a.ts'), /a\.ts: .* string literal/)
+  t.same(
+    names.filter((name, index) => names.indexOf(name) < index),
+    [],
+  )
+  t.throws(
+    () => countersIn("import { sometimes } from 'x'\nsometimes(name)", 'a.ts'),
+    /a\.ts: .* string literal/,
+  )
   t.end()
 })
 
@@ -68,7 +83,12 @@ t.test('a timed search reports its speed, and fails on request if a counter stay
 t.test('a violation exits with 1 and saves a run that replays it', async (t) => {
   const scenario = raftLayer.scenarioOf(1n)
   // No member campaigns before its first heartbeat interval has passed.
-  const settings = { ...scenario.settings, members: 3, faultsEndMs: 1, core: { ...scenario.settings.core, heartbeatMs: 100_000 } }
+  const settings = {
+    ...scenario.settings,
+    members: 3,
+    faultsEndMs: 1,
+    core: { ...scenario.settings.core, heartbeatMs: 100_000 },
+  }
   writeFileSync(`${cwd}/slow.json`, JSON.stringify({ scenario: { ...scenario, settings, schedule: [] } }))
   for (const path of ['slow.json', 'runs/latest/run.json'])
     t.match(await sim('--scenario', path, '--bail'), { code: 1, stdout: /liveness: .* there is no leader/ })

@@ -1,4 +1,6 @@
-/** One build of the simulation worker that contains all mutants (mutant schemata: Untch et al., ISSTA 1993). */
+/**
+ * One build of the simulation worker that contains all mutants (mutant schemata: Untch et al., ISSTA 1993).
+ */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { relative } from 'node:path'
 import { build } from 'esbuild'
@@ -9,7 +11,12 @@ import { type Guard, guardsOf, instrument } from './guards.ts'
 /** The guards of all safety-critical files. A guard's index in the list is its number in the build. */
 export function readGuards(): readonly Guard[] {
   const paths = criticalFiles.flatMap((path) =>
-    path.endsWith('/') ? readdirSync(path).sort().map((name) => path + name).filter((name) => /\/[^.]*\.ts$/.test(name)) : path,
+    path.endsWith('/')
+      ? readdirSync(path)
+          .sort()
+          .map((name) => path + name)
+          .filter((name) => /\/[^.]*\.ts$/.test(name))
+      : path,
   )
   return paths.flatMap((path) => guardsOf(path, readFileSync(path, 'utf8')))
 }
@@ -18,7 +25,9 @@ export function readGuards(): readonly Guard[] {
 export async function buildAllMutants(guards: readonly Guard[], directory: string): Promise<void> {
   const contentsOf = (path: string): string | undefined => {
     const own = guards.filter((guard) => guard.path === path)
-    return own.length === 0 ? undefined : instrument(readFileSync(path, 'utf8'), own, (guard) => guards.indexOf(guard))
+    return own.length === 0
+      ? undefined
+      : instrument(readFileSync(path, 'utf8'), own, (guard) => guards.indexOf(guard))
   }
   await build({
     entryPoints: ['harness/sim/worker.ts', 'harness/planted/mutants/guard-switch.ts'],

@@ -1,7 +1,7 @@
 /**
  * Finds the guards of a source file and derives two mutants from each. Every `if` statement is a guard.
- * *Negating* it inverts its condition. *Removing* it skips a branch that ends in `return`, `throw`, `continue`
- * or `break`, and makes any other branch unconditional.
+ * *Negating* it inverts its condition. *Removing* it skips a branch that ends in `return`, `throw`,
+ * `continue` or `break`, and makes any other branch unconditional.
  */
 import { createHash } from 'node:crypto'
 import ts from 'typescript'
@@ -62,21 +62,34 @@ export function drawSample(mutants: readonly Mutant[], sample: number, size: num
     const point = createHash('sha256').update(mutant.id).digest().readUInt32BE(0) / 2 ** 32
     return { mutant, rank: (1 + point - sample / sampleCount) % 1 }
   })
-  return ranked.sort((a, b) => a.rank - b.rank).slice(0, size).map(({ mutant }) => mutant)
+  return ranked
+    .sort((a, b) => a.rank - b.rank)
+    .slice(0, size)
+    .map(({ mutant }) => mutant)
 }
 
 /** Passes each condition through `globalThis.guard`, with the number that `numberOf` gives the guard. */
-export function instrument(source: string, guards: readonly Guard[], numberOf: (guard: Guard) => number): string {
+export function instrument(
+  source: string,
+  guards: readonly Guard[],
+  numberOf: (guard: Guard) => number,
+): string {
   const insertions = guards.flatMap((guard) => [
     { at: guard.start, text: `globalThis.guard(${numberOf(guard)}, ` },
     { at: guard.end, text: ')' },
   ])
   return insertions
     .sort((a, b) => b.at - a.at)
-    .reduce((text, insertion) => text.slice(0, insertion.at) + insertion.text + text.slice(insertion.at), source)
+    .reduce(
+      (text, insertion) => text.slice(0, insertion.at) + insertion.text + text.slice(insertion.at),
+      source,
+    )
 }
 
 function isExit(statement: ts.Statement): boolean {
   const last = ts.isBlock(statement) ? statement.statements.at(-1) : statement
-  return last !== undefined && (ts.isReturnStatement(last) || ts.isThrowStatement(last) || ts.isBreakOrContinueStatement(last))
+  return (
+    last !== undefined &&
+    (ts.isReturnStatement(last) || ts.isThrowStatement(last) || ts.isBreakOrContinueStatement(last))
+  )
 }

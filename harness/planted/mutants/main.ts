@@ -41,11 +41,18 @@ function parseOptions(): Options {
   const text = (fallback: string) => ({ type: 'string', default: fallback }) as const
   const { values, positionals } = parseArgs({
     allowPositionals: true,
-    options: { sample: text('0'), size: text('50'), seconds: text('60'), jobs: text('2'), state: text('runs/mutants.json') },
+    options: {
+      sample: text('0'),
+      size: text('50'),
+      seconds: text('60'),
+      jobs: text('2'),
+      state: text('runs/mutants.json'),
+    },
   })
   const number = (flag: keyof typeof values, min: number, max: number): number => {
     const value = /^\d+$/.test(values[flag]) ? Number(values[flag]) : Number.NaN
-    if (!(value >= min && value <= max)) throw new Error(`--${flag} must be from ${min} to ${max}, found "${values[flag]}"`)
+    if (!(value >= min && value <= max))
+      throw new Error(`--${flag} must be from ${min} to ${max}, found "${values[flag]}"`)
     return value
   }
   return {
@@ -59,7 +66,11 @@ function parseOptions(): Options {
 }
 
 /** Waits for all workers even if one fails, because they use the build directory. */
-async function inParallel<T>(items: readonly T[], jobs: number, work: (item: T) => Promise<void>): Promise<void> {
+async function inParallel<T>(
+  items: readonly T[],
+  jobs: number,
+  work: (item: T) => Promise<void>,
+): Promise<void> {
   const queue = [...items]
   const drain = async (): Promise<void> => {
     for (let item = queue.shift(); item !== undefined; item = queue.shift()) await work(item)
@@ -70,7 +81,9 @@ async function inParallel<T>(items: readonly T[], jobs: number, work: (item: T) 
 
 async function measure(build: Build, sample: readonly Mutant[], options: Options): Promise<State> {
   const { statePath, jobs } = options
-  const state: State = existsSync(statePath) ? JSON.parse(readFileSync(statePath, 'utf8')) : { surveys: {}, trials: {} }
+  const state: State = existsSync(statePath)
+    ? JSON.parse(readFileSync(statePath, 'utf8'))
+    : { surveys: {}, trials: {} }
   const save = (): void => {
     mkdirSync(dirname(statePath), { recursive: true })
     writeFileSync(`${statePath}.new`, JSON.stringify(state, undefined, 1))
@@ -83,7 +96,10 @@ async function measure(build: Build, sample: readonly Mutant[], options: Options
   const cpuMsMax = options.seconds * 1000
   await inParallel(sample, jobs, async (mutant) => {
     const names = layersFor(mutant, state.surveys)
-    let trial = state.trials[mutant.id] ?? { cpuMs: 0, seeds: Object.fromEntries(names.map((name) => [name, 0])) }
+    let trial = state.trials[mutant.id] ?? {
+      cpuMs: 0,
+      seeds: Object.fromEntries(names.map((name) => [name, 0])),
+    }
     const isOpen = !trial.caught && trial.cpuMs < cpuMsMax && names.length > 0 && !(mutant.id in equivalents)
     if (isOpen) trial = await continueTrial(build, mutant, trial, cpuMsMax)
     state.trials[mutant.id] = trial
@@ -130,7 +146,9 @@ async function main(): Promise<number> {
     const missed = sample.filter(({ id }) => !trials[id]?.caught)
     const equivalent = missed.filter(({ id }) => id in equivalents).length
     const caught = sample.length - missed.length
-    console.log(`${caught} of ${sample.length} were caught, or ${caught} of ${sample.length - equivalent} without the equivalent ones`)
+    console.log(
+      `${caught} of ${sample.length} were caught, or ${caught} of ${sample.length - equivalent} without the equivalent ones`,
+    )
     return 0
   } catch (error) {
     console.error(messageOf(error))

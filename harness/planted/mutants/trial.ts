@@ -32,11 +32,16 @@ export async function surveyLayer(build: Build, name: string, cpuMs: number): Pr
   const work = { layers: [{ name, base: '1', stride: 1 }], cpuMs }
   await run(build, `survey-${name}`, { surveyPath }, work, requireHeld)
   const seen = readFileSync(surveyPath)
-  return Object.fromEntries(build.guards.flatMap(({ id }, number) => (seen[number] ? [[id, seen[number]]] : [])))
+  return Object.fromEntries(
+    build.guards.flatMap(({ id }, number) => (seen[number] ? [[id, seen[number]]] : [])),
+  )
 }
 
 /** The layers in which the mutant takes another branch, or else those that at least evaluate its guard. */
-export function layersFor({ guard, values }: Mutant, surveys: Readonly<Record<string, LayerSurvey>>): readonly string[] {
+export function layersFor(
+  { guard, values }: Mutant,
+  surveys: Readonly<Record<string, LayerSurvey>>,
+): readonly string[] {
   const differing = Number(values[0]) + 2 * Number(!values[1])
   const having = (bits: number): readonly string[] =>
     Object.keys(surveys).filter((name) => ((surveys[name]?.[guard.id] ?? 0) & bits) !== 0)
@@ -45,18 +50,33 @@ export function layersFor({ guard, values }: Mutant, surveys: Readonly<Record<st
 }
 
 /** Continues `before` until the first violation, or until it has used `cpuMsMax` in total. */
-export async function continueTrial(build: Build, mutant: Mutant, before: Trial, cpuMsMax: number): Promise<Trial> {
+export async function continueTrial(
+  build: Build,
+  mutant: Mutant,
+  before: Trial,
+  cpuMsMax: number,
+): Promise<Trial> {
   const number = build.guards.indexOf(mutant.guard)
   const name = `${number}-${mutant.values.join('-')}`
-  const layers = Object.entries(before.seeds).map(([layer, count]) => ({ name: layer, base: String(count + 1), stride: 1 }))
+  const layers = Object.entries(before.seeds).map(([layer, count]) => ({
+    name: layer,
+    base: String(count + 1),
+    stride: 1,
+  }))
   const seeds = { ...before.seeds }
   let last: Outcome | undefined
   const spentMs = (): number => Math.round(before.cpuMs + (last?.workerCpuMs ?? 0))
   try {
-    await run(build, name, { mutant: { number, values: mutant.values } }, { layers, cpuMs: cpuMsMax - before.cpuMs }, (outcome) => {
-      seeds[outcome.layer] = Number(outcome.seed)
-      last = outcome
-    })
+    await run(
+      build,
+      name,
+      { mutant: { number, values: mutant.values } },
+      { layers, cpuMs: cpuMsMax - before.cpuMs },
+      (outcome) => {
+        seeds[outcome.layer] = Number(outcome.seed)
+        last = outcome
+      },
+    )
   } catch (error) {
     if (!(error instanceof WorkerError)) throw error
     const by = error.exitCode === hangExitCode ? 'endless loop' : 'worker crash'
@@ -70,7 +90,8 @@ export async function continueTrial(build: Build, mutant: Mutant, before: Trial,
 }
 
 function requireHeld({ result, layer, seed }: Outcome): void {
-  if (result === 'violated') throw new Error(`the unmodified code fails: npm run sim -- --layer ${layer} --seeds 1 --base ${seed}`)
+  if (result === 'violated')
+    throw new Error(`the unmodified code fails: npm run sim -- --layer ${layer} --seeds 1 --base ${seed}`)
 }
 
 async function run(
@@ -83,7 +104,11 @@ async function run(
   const script = writeEntry(directory, name, { ...options, guardCount: guards.length })
   const outcomes: Outcome[] = []
   try {
-    await runBatch({ processes, node: process.execPath, script }, { work, shrinks: false, bails: true }, (outcome) => outcomes.push(outcome))
+    await runBatch(
+      { processes, node: process.execPath, script },
+      { work, shrinks: false, bails: true },
+      (outcome) => outcomes.push(outcome),
+    )
   } finally {
     outcomes.forEach(onOutcome)
   }

@@ -35,11 +35,25 @@ export const layers: readonly LayerEntry[] = [
     load: async () => (await import('./stack.ts')).storeLayer,
   },
   {
+    name: 'api',
+    summary: 'two apiservers on a model store',
+    share: 3,
+    testSeeds: 15,
+    load: async () => (await import('../api/layer.ts')).apiLayer,
+  },
+  {
+    name: 'controllers',
+    summary: 'controllers, schedulers and kubelets on a model API',
+    share: 4,
+    testSeeds: 34,
+    load: async () => (await import('../controllers/layer.ts')).controllersLayer,
+  },
+  {
     name: 'plane',
     summary: 'the whole control plane on the store',
     share: 1,
     testSeeds: 2,
-    load: async () => (await import('./stack.ts')).planeLayer,
+    load: async () => (await import('../plane/layer.ts')).planeLayer,
   },
 ]
 

@@ -8,9 +8,8 @@ import type { Scenario, Scope, Settings } from '../scenario.ts'
 import { scenarioOf } from '../swarm.ts'
 
 export const storeLayer: Layer<Scenario> = stackLayer('store', 100)
-export const planeLayer: Layer<Scenario> = stackLayer('plane', 8)
 
-function stackLayer(scope: Scope, shrinkRunsMax: number): Layer<Scenario> {
+export function stackLayer(scope: Scope, shrinkRunsMax: number): Layer<Scenario> {
   return {
     scenarioOf: (seed) => scenarioOf(scope, seed),
     parse: parseScenario,

@@ -1,84 +1,99 @@
-/** The control plane on a simulated store: its processes, its workloads, and their expected final state. */
-import type { ApiClient } from '../../../client/index.ts'
-import type { Platform } from '../../../platform/platform.ts'
-import { adminIdentity, simApiClient } from '../components.ts'
-import { planeNames } from '../scenario.ts'
-import type { Problem, Simulation } from '../simulation.ts'
+/**
+ * The whole control plane on a simulated store. It has the users, invariants and audit of the two layers that
+ * it combines, and also audits the requests of every component.
+ */
+import { pick, seededRandom } from '../../../platform/random.ts'
+import type { Strike } from '../../history/run.ts'
+import { ObjectLog } from '../../objects/object-log.ts'
+import { type Action, sampleActions } from '../../workloads/actions.ts'
+import { clusterWorkloads } from '../../workloads/catalog.ts'
+import { objectsWorkload } from '../../workloads/requests.ts'
+import { drawSettings } from '../action-scenario.ts'
+import { addApiservers, auditOf, type Gate, userClients } from '../api/apiservers.ts'
+import { apiserverLimits, limitChoices, withClientLimits } from '../api/limits.ts'
+import { Cluster } from '../controllers/cluster.ts'
+import { noRequestFaults, RequestFaults } from '../faults/request-faults.ts'
+import { planeNames, type Scenario } from '../scenario.ts'
+import type { Simulation } from '../simulation.ts'
 import type { StoreCluster } from '../store/cluster.ts'
-import { ApiConsistency } from './api-consistency.ts'
-import { createClaims, readBindings } from './claims.ts'
-import { PlaneCluster } from './cluster.ts'
-import { ControllerWatch, crowd, readRuns, scheduleRuns } from './controller-checks.ts'
-import { ObjectLog } from './object-log.ts'
-import { findGarbage, replaceOwners } from './ownership.ts'
-import { runStatefulSet, statefulSetProblem, watchPods } from './pod-safety.ts'
-import { readRollout, rollOut } from './rollout.ts'
+import { gateWatches } from './watch-gate.ts'
 
-const restWithinMs = 90_000
+const startMs = 1500
 
-const adminClient = (platform: Platform, apiservers: readonly string[]): ApiClient =>
-  simApiClient({ platform, apiservers }, adminIdentity, 'outside')
+/** Some limits of the API layer would keep the informers of a whole cluster from ever syncing. */
+const choices = {
+  ...limitChoices,
+  compactEveryMs: [300_000],
+  inFlightMax: [400],
+  requestTimeoutMs: [60_000],
+  watchSeconds: [300, 7],
+  clientPage: [500],
+  storePage: [500, 20],
+} as const
+
+/** A scenario that lists no actions, such as one that an earlier release saved, gets those of its seed. */
+export function actionsOf({ seed, settings, actions }: Scenario): readonly Action[] {
+  if (actions) return actions
+  const random = seededRandom(BigInt(seed)).fork('actions')
+  const drawn = [objectsWorkload, ...Array.from({ length: 3 }, () => pick(random, clusterWorkloads))]
+  const endMs = Math.max(settings.faultsEndMs, startMs + 1000)
+  return sampleActions(
+    { workloads: [...new Set(drawn)], startMs, endMs, bursts: 12, burstMax: 3 },
+    random.int(2 ** 31),
+  )
+}
 
 export class Plane {
+  readonly watchGates: ReadonlyMap<string, Gate>
   readonly #simulation: Simulation
-  readonly #cluster: PlaneCluster
-  readonly #objects: ObjectLog
-  readonly #api: ApiClient
-  /** For each workload, a check that reports why it has not converged. */
-  readonly #problems = new Map<string, () => Problem | Promise<Problem>>()
+  readonly #cluster: Cluster
 
-  constructor(simulation: Simulation, store: StoreCluster) {
-    this.#simulation = simulation
-    this.#cluster = new PlaneCluster(simulation, store)
-    this.#objects = new ObjectLog(simulation, store.replicas)
-    this.#api = adminClient(simulation.outside, planeNames.apiservers)
-  }
-
-  get watchGates(): PlaneCluster['watchGates'] {
-    return this.#cluster.watchGates
-  }
-
-  /** Runs the workloads until `untilMs`. */
-  start(untilMs: number): void {
-    const [simulation, cluster, objects, api] = [this.#simulation, this.#cluster, this.#objects, this.#api]
-    const { outside } = simulation
-    const claims: string[] = []
-    const consistency = new ApiConsistency(
-      simulation,
-      objects,
-      planeNames.apiservers.map((name) => adminClient(outside, [name])),
-    )
-    const controllers = new ControllerWatch({
-      violate: (message) => simulation.violate('controllers', message),
-      nowMs: () => outside.clock.wallMs(),
+  constructor(
+    simulation: Simulation,
+    store: StoreCluster,
+    scenario: Scenario,
+    strikes: () => readonly Strike[],
+  ) {
+    const { world } = simulation
+    const objects = new ObjectLog(() => world.nowMs)
+    const audit = auditOf(simulation, objects)
+    const limits = drawSettings(choices, world.random.fork('limits'))
+    const faults = new RequestFaults(simulation, {
+      rates: noRequestFaults,
+      startMs,
+      endMs: 0,
+      usualLagMs: 1000,
+      recoveryMs: 30_000,
+      strikes,
     })
-    controllers.watch(objects)
-    watchPods(simulation, objects, cluster)
-    cluster.start()
-    this.#use('the rollout', rollOut(outside, api), () => readRollout(api))
-    this.#use('the StatefulSet', runStatefulSet(simulation, api), () => statefulSetProblem(objects))
-    this.#use('the claims', createClaims(outside, api, claims, untilMs), () => readBindings(api, claims))
-    this.#use('the CronJobs', scheduleRuns(outside, api), () => readRuns(api, controllers))
-    this.#use('the quota', crowd(outside, api, controllers, untilMs), () => undefined)
-    this.#use('the garbage collector', replaceOwners(simulation, { api, objects, untilMs }), () =>
-      findGarbage(objects),
-    )
-    this.#use('reads and watches', consistency.run(untilMs), () => consistency.findLag())
+    store.replicas.onChange((kv, isDeleted) => objects.recordKey(kv, isDeleted))
+    this.#simulation = simulation
+    // One apiserver uses the native protocol and the other etcd's gRPC. Their results must agree.
+    this.watchGates = addApiservers(simulation, ({ name, platform }, gate) => {
+      const client =
+        name === planeNames.apiservers[0]
+          ? store.nativeClient(platform)
+          : store.etcdClient(platform, store.names)
+      gateWatches(client, gate, platform)
+      return { ...apiserverLimits(limits), store: client }
+    })
+    this.#cluster = new Cluster(simulation, {
+      objects,
+      actions: actionsOf(scenario),
+      userClients: userClients(simulation, audit, (backend) => withClientLimits(backend, limits)),
+      connect: (_process, client, originOf) => audit.client(client, originOf),
+      horizonMs: () => faults.horizonMs(),
+      terminateMs: 50,
+    })
   }
 
-  /** Resolves when every workload has converged. */
-  async settle(): Promise<void> {
-    for (const [name, find] of this.#problems) await this.#simulation.eventually(name, restWithinMs, find)
+  start(faultsEndMs: number): void {
+    for (const name of planeNames.apiservers) this.#simulation.slots.get(name)?.start()
+    this.#cluster.start(faultsEndMs)
   }
 
-  #use(name: string, work: Promise<void>, findProblem: () => Problem | Promise<Problem>): void {
-    let isDone = false
-    this.#problems.set(name, () => (isDone ? findProblem() : 'its requests do not succeed'))
-    this.#simulation.background(
-      name,
-      work.then(() => {
-        isDone = true
-      }),
-    )
+  /** Resolves when the cluster has converged. */
+  settle(): Promise<void> {
+    return this.#cluster.settle()
   }
 }

@@ -1,0 +1,196 @@
+/** The invariants of Jobs and CronJobs. */
+import { cronJobs } from '../../api/batch/cron-job.ts'
+import { jobs } from '../../api/batch/job.ts'
+import { pods } from '../../api/core/pod.ts'
+import { isPodActive, isPodTerminal } from '../../api/core/pod-conditions.ts'
+import { isConditionTrue } from '../../api/meta/conditions.ts'
+import { controllerOf } from '../../api/meta/owner.ts'
+import { parseTime } from '../../api/meta/time.ts'
+import type { CronJob, Job, Pod } from '../../api/types.ts'
+import { keyOf } from '../../client/index.ts'
+import type { ObjectLog } from '../objects/object-log.ts'
+import {
+  countUids,
+  firstProblem,
+  type Invariant,
+  isLive,
+  on,
+  onCreate,
+  onDelete,
+  onUpdate,
+  ownedBy,
+  type Problem,
+  removesFinalizer,
+  unless,
+} from './invariant.ts'
+import { ownershipRules, podsOf, surplusProblem } from './pod-owners.ts'
+
+const tracking = 'batch.kubernetes.io/job-tracking'
+const minuteMs = 60_000
+
+const has = ({ status }: Job, ...types: readonly string[]): boolean =>
+  types.some((type) => isConditionTrue(status?.conditions, type))
+const isFinished = (job: Job): boolean => has(job, 'Complete', 'Failed')
+const isEnding = (job: Job): boolean => isFinished(job) || has(job, 'FailureTarget', 'SuccessCriteriaMet')
+const isSucceeded = ({ status }: Pod): boolean => status?.phase === 'Succeeded'
+const isIndexed = ({ spec }: Job): boolean => spec?.completionMode === 'Indexed'
+
+/** Each pod is counted at most once, and nothing that was counted is forgotten. */
+function countingProblem(before: Job, after: Job, objects: ObjectLog): Problem {
+  const total = ({ status }: Job, outcome: 'succeeded' | 'failed'): number =>
+    (status?.[outcome] ?? 0) + (status?.uncountedTerminatedPods?.[outcome]?.length ?? 0)
+  const ever = ownedBy(objects.versions(pods, after.metadata.namespace, 0), after.metadata.uid)
+  const [succeeded, failed] = [total(after, 'succeeded'), total(after, 'failed')]
+  const failedMax = countUids(
+    isEnding(after) ? ever : ever.filter((pod) => pod.status?.phase === 'Failed' || !isLive(pod)),
+  )
+  return (
+    unless(
+      succeeded <= countUids(ever.filter(isSucceeded)),
+      `counts ${succeeded} succeeded pods, which it never had`,
+    ) ??
+    unless(failed <= failedMax, `counts ${failed} failed pods, which it never had`) ??
+    unless(
+      succeeded >= total(before, 'succeeded') && failed >= total(before, 'failed'),
+      'has forgotten a finished pod',
+    ) ??
+    unless(!has(after, 'Complete') || succeeded >= (after.spec?.completions ?? 1), 'is complete too early') ??
+    unless(
+      !has(after, 'Failed') || failed > (after.spec?.backoffLimit ?? 6) || after.spec?.activeDeadlineSeconds,
+      'has failed too early',
+    ) ??
+    unless(
+      !isFinished(before) ||
+        (has(before, 'Complete') === has(after, 'Complete') &&
+          has(before, 'Failed') === has(after, 'Failed')),
+      'changed its outcome',
+    )
+  )
+}
+
+export const jobInvariant: Invariant = {
+  safety: [
+    ...ownershipRules(jobs),
+    onCreate(pods, (pod, view, change) => {
+      const running = view.owners(jobs, pod).filter((job) => !job.spec?.suspend && !isEnding(job))
+      const limits = running.map(({ spec, status }) =>
+        Math.min(spec?.parallelism ?? 1, (spec?.completions ?? Infinity) - (status?.succeeded ?? 0)),
+      )
+      return (
+        unless(running.length > 0, 'was created for a Job that is not running') ??
+        surplusProblem(change, view, Math.max(...limits))
+      )
+    }),
+    onUpdate(jobs, (before, after, { objects }) => countingProblem(before, after, objects)),
+    on(pods, (change, view) => {
+      const pod = change.before
+      if (!pod || !removesFinalizer(change, tracking) || !view.versionsOf(pods, pod).every(isSucceeded))
+        return undefined
+      const owner = controllerOf(pod)
+      const history = view.objects.states(jobs, `${pod.metadata.namespace}/${owner?.name}`, 0)
+      const job = history.at(-1)
+      if (!job || job.metadata.uid !== owner?.uid || isIndexed(job) || isEnding(job)) return undefined
+      const isNoted = history.some((each) =>
+        each?.status?.uncountedTerminatedPods?.succeeded?.includes(pod.metadata.uid),
+      )
+      // A pod that is being deleted can count as failed.
+      return unless(isNoted || !isLive(pod), 'lost its finalizer before its success was recorded')
+    }),
+  ],
+  findWork: (objects) =>
+    firstProblem(objects.list(jobs).filter(isLive), (job) =>
+      unless(
+        (isFinished(job) || job.spec?.suspend) && !podsOf(objects, job).some(isPodActive),
+        `is still running: ${JSON.stringify(job.status)}`,
+      ),
+    ) ??
+    firstProblem(objects.list(pods), (pod) =>
+      unless(!isPodTerminal(pod) || !pod.metadata.finalizers?.includes(tracking), 'is still tracked'),
+    ),
+}
+
+function expiryMs(job: Job): number {
+  const ended = job.status?.conditions?.find(
+    ({ type, status }) => ['Complete', 'Failed'].includes(type) && status === 'True',
+  )
+  return (
+    (parseTime(ended?.lastTransitionTime) ?? Infinity) +
+    (job.spec?.ttlSecondsAfterFinished ?? Infinity) * 1000
+  )
+}
+
+export const ttlAfterFinishedInvariant: Invariant = {
+  safety: [
+    onDelete(jobs, (job, { wallMs }) => unless(expiryMs(job) <= wallMs, 'was deleted before it expired')),
+  ],
+  findWork: (objects, wallMs) =>
+    firstProblem(objects.list(jobs), (job) =>
+      unless(expiryMs(job) > wallMs + minuteMs, 'has expired or is about to'),
+    ),
+}
+
+const scheduledMsOf = ({ metadata }: Job): number => Number(metadata.name?.split('-').at(-1)) * minuteMs
+const lastRunMs = ({ status }: CronJob): number => parseTime(status?.lastScheduleTime) ?? 0
+
+/** Workloads schedule only minutes of the first hour of the day. */
+function dueTimesMs({ metadata, spec }: CronJob): number[] {
+  const createdMs = parseTime(metadata.creationTimestamp) ?? 0
+  const dayMs = createdMs - (createdMs % (1440 * minuteMs))
+  const minutes = spec?.schedule.split(' ')[0]?.split(',') ?? []
+  return minutes.map((minute) => dayMs + Number(minute) * minuteMs).filter((dueMs) => dueMs > createdMs)
+}
+
+export const cronJobInvariant: Invariant = {
+  safety: [
+    onCreate(jobs, (job, view) => {
+      const dueMs = scheduledMsOf(job)
+      const owners = view.owners(cronJobs, job).filter((each) => isLive(each) && !each.spec?.suspend)
+      const running = view.lasting(
+        jobs,
+        job.metadata.namespace,
+        (each) => controllerOf(each)?.uid === controllerOf(job)?.uid && !isFinished(each),
+      )
+      const isListed = ({ status }: CronJob): boolean =>
+        running.some(({ metadata }) => status?.active?.some(({ uid }) => uid === metadata.uid))
+      return (
+        unless(
+          dueMs <= view.wallMs && owners.some((owner) => dueTimesMs(owner).includes(dueMs)),
+          'is not due',
+        ) ??
+        unless(
+          owners.some((owner) => lastRunMs(owner) < dueMs),
+          'has run before',
+        ) ??
+        unless(
+          owners.some((owner) => owner.spec?.concurrencyPolicy === 'Allow' || !isListed(owner)),
+          'runs concurrently with another',
+        )
+      )
+    }),
+    onDelete(jobs, (job, view) => {
+      const specs = view.owners(cronJobs, job).map(({ spec }) => spec)
+      const isReplaced = specs.some((spec) => spec?.concurrencyPolicy === 'Replace')
+      const isHistory =
+        isFinished(job) &&
+        (has(job, 'Failed') || specs.some((spec) => (spec?.successfulJobsHistoryLimit ?? 3) < 2))
+      return unless(
+        isReplaced || isHistory,
+        `was deleted, although CronJob ${controllerOf(job)?.name} should keep it`,
+      )
+    }),
+    onUpdate(cronJobs, (before, after) =>
+      unless(lastRunMs(after) >= lastRunMs(before), 'went back to an earlier run'),
+    ),
+  ],
+  findWork: (objects) =>
+    firstProblem(objects.list(cronJobs), (cronJob) => {
+      const dueMs = dueTimesMs(cronJob).at(-1) ?? 0
+      const hasRun = objects.history(jobs, `${keyOf(cronJob)}-${dueMs / minuteMs}`).length > 0
+      return (
+        unless(
+          cronJob.spec?.suspend || dueMs === 0 || (hasRun && lastRunMs(cronJob) === dueMs),
+          'has a run that is due',
+        ) ?? unless(!cronJob.status?.active?.length, 'has an active Job')
+      )
+    }),
+}

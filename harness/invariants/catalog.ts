@@ -1,0 +1,96 @@
+/** The invariant of every controller by its name, and those of the scheduler and the kubelet. */
+import { cronJobInvariant, jobInvariant, ttlAfterFinishedInvariant } from './batch.ts'
+import {
+  accountTokenInvariant,
+  aggregationInvariant,
+  bootstrapSignerInvariant,
+  certificateApprovalInvariant,
+  certificateCleanerInvariant,
+  certificateSigningInvariant,
+  legacyTokenInvariant,
+  policyStatusInvariant,
+  tokenCleanerInvariant,
+} from './credentials.ts'
+import { autoscalerInvariant, deploymentInvariant } from './deployments.ts'
+import type { Invariant } from './invariant.ts'
+import {
+  disruptionInvariant,
+  garbageCollectorInvariant,
+  namespaceInvariant,
+  quotaInvariant,
+  rootCaInvariant,
+  serviceAccountInvariant,
+} from './lifecycle.ts'
+import {
+  kubeletInvariant,
+  nodeIpamInvariant,
+  nodeLifecycleInvariant,
+  nodeTtlInvariant,
+  podCollectorInvariant,
+  schedulerInvariant,
+  taintEvictionInvariant,
+} from './nodes.ts'
+import {
+  daemonSetInvariant,
+  replicaSetInvariant,
+  replicationControllerInvariant,
+  statefulSetInvariant,
+} from './pod-owners.ts'
+import {
+  endpointSliceInvariant,
+  endpointsInvariant,
+  mirroringInvariant,
+  serviceCidrInvariant,
+} from './services.ts'
+import {
+  attachDetachInvariant,
+  binderInvariant,
+  claimProtectionInvariant,
+  ephemeralVolumeInvariant,
+  expanderInvariant,
+  volumeProtectionInvariant,
+} from './volumes.ts'
+
+export const invariants: Readonly<Record<string, Invariant>> = {
+  kubelet: kubeletInvariant,
+  scheduler: schedulerInvariant,
+  'bootstrap-signer-controller': bootstrapSignerInvariant,
+  'certificatesigningrequest-approving-controller': certificateApprovalInvariant,
+  'certificatesigningrequest-cleaner-controller': certificateCleanerInvariant,
+  'certificatesigningrequest-signing-controller': certificateSigningInvariant,
+  'clusterrole-aggregation-controller': aggregationInvariant,
+  'cronjob-controller': cronJobInvariant,
+  'daemonset-controller': daemonSetInvariant,
+  'deployment-controller': deploymentInvariant,
+  'disruption-controller': disruptionInvariant,
+  'endpoints-controller': endpointsInvariant,
+  'endpointslice-controller': endpointSliceInvariant,
+  'endpointslice-mirroring-controller': mirroringInvariant,
+  'ephemeral-volume-controller': ephemeralVolumeInvariant,
+  'garbage-collector-controller': garbageCollectorInvariant,
+  'horizontal-pod-autoscaler-controller': autoscalerInvariant,
+  'job-controller': jobInvariant,
+  'legacy-serviceaccount-token-cleaner-controller': legacyTokenInvariant,
+  'namespace-controller': namespaceInvariant,
+  'node-ipam-controller': nodeIpamInvariant,
+  'node-lifecycle-controller': nodeLifecycleInvariant,
+  'persistentvolume-attach-detach-controller': attachDetachInvariant,
+  'persistentvolume-binder-controller': binderInvariant,
+  'persistentvolume-expander-controller': expanderInvariant,
+  'persistentvolume-protection-controller': volumeProtectionInvariant,
+  'persistentvolumeclaim-protection-controller': claimProtectionInvariant,
+  'pod-garbage-collector-controller': podCollectorInvariant,
+  'replicaset-controller': replicaSetInvariant,
+  'replicationcontroller-controller': replicationControllerInvariant,
+  'resourcequota-controller': quotaInvariant,
+  'root-ca-certificate-publisher-controller': rootCaInvariant,
+  'service-cidr-controller': serviceCidrInvariant,
+  'serviceaccount-controller': serviceAccountInvariant,
+  'serviceaccount-token-controller': accountTokenInvariant,
+  'statefulset-controller': statefulSetInvariant,
+  'taint-eviction-controller': taintEvictionInvariant,
+  'token-cleaner-controller': tokenCleanerInvariant,
+  'ttl-after-finished-controller': ttlAfterFinishedInvariant,
+  'ttl-controller': nodeTtlInvariant,
+  'validatingadmissionpolicy-status-controller': policyStatusInvariant,
+}

@@ -1,0 +1,163 @@
+/** The invariants of Deployments and of the autoscaler. */
+import { deployments } from '../../api/apps/deployment.ts'
+import { replicaSets } from '../../api/apps/replica-set.ts'
+import { horizontalPodAutoscalers } from '../../api/autoscaling/horizontal-pod-autoscaler.ts'
+import { pods } from '../../api/core/pod.ts'
+import { isPodActive } from '../../api/core/pod-conditions.ts'
+import { resolveIntOrPercent } from '../../api/meta/int-or-string.ts'
+import { controllerOf } from '../../api/meta/owner.ts'
+import type { Deployment, ReplicaSet } from '../../api/types.ts'
+import {
+  firstProblem,
+  type Invariant,
+  isLive,
+  on,
+  onCreate,
+  onDelete,
+  ownedBy,
+  type Problem,
+  unless,
+  type View,
+} from './invariant.ts'
+import { replicasOf, wantedImage } from './pod-owners.ts'
+
+const sum = (numbers: readonly number[]): number => numbers.reduce((total, each) => total + each, 0)
+
+function isComplete(deployment: Deployment): boolean {
+  const {
+    observedGeneration,
+    replicas = 0,
+    updatedReplicas = 0,
+    availableReplicas = 0,
+  } = deployment.status ?? {}
+  const counts = [replicas, updatedReplicas, availableReplicas]
+  return (
+    observedGeneration === deployment.metadata.generation &&
+    counts.every((count) => count === replicasOf(deployment))
+  )
+}
+
+/**
+ * The Deployment, if all recent writes of its controller belong to one rollout between two ReplicaSets. While
+ * the spec keeps changing, a stale cache can lead Kubernetes' algorithm beyond its bounds.
+ */
+function steadyOwner(view: View, set: ReplicaSet): Deployment | undefined {
+  const versions = view.owners(deployments, set)
+  const [first, last] = [versions[0], versions.at(-1)]
+  if (!first || !last || replicasOf(first) !== replicasOf(last) || last.spec?.paused) return undefined
+  const changeCount = (last.metadata.generation ?? 0) - (first.metadata.generation ?? 0)
+  const sets = ownedBy(view.all(replicaSets, set.metadata.namespace), last.metadata.uid)
+  const isUndisturbed = sets.every(
+    (each) =>
+      isLive(each) &&
+      view.objects.get(replicaSets, `${each.metadata.namespace}/${each.metadata.name}`)?.metadata.uid ===
+        each.metadata.uid,
+  )
+  return isUndisturbed && (changeCount === 0 || (changeCount === 1 && isComplete(first))) ? last : undefined
+}
+
+function scalingProblem(view: View, set: ReplicaSet, before: number): Problem {
+  const deployment = steadyOwner(view, set)
+  if (!deployment || replicasOf(set) === before) return undefined
+  const { namespace, uid } = deployment.metadata
+  const wanted = replicasOf(deployment)
+  const sets = ownedBy(view.objects.list(replicaSets, namespace), uid)
+  const old = sets.filter((each) => wantedImage(each) !== wantedImage(deployment))
+  const { type, rollingUpdate } = deployment.spec?.strategy ?? {}
+  const isGrowing = replicasOf(set) > before
+  if (type === 'Recreate') {
+    const running = view
+      .lasting(pods, namespace, isPodActive)
+      .filter((pod) => old.some(({ metadata }) => metadata.uid === controllerOf(pod)?.uid))
+    return unless(
+      !isGrowing || sum(old.map(replicasOf)) + running.length === 0,
+      'was scaled up before the old pods were gone',
+    )
+  }
+  const total = sum(sets.map(replicasOf))
+  const limit = wanted + resolveIntOrPercent(rollingUpdate?.maxSurge ?? 0, wanted, true)
+  if (isGrowing)
+    return unless(total <= limit, `was scaled up to a total of ${total} replicas, where ${limit} are allowed`)
+  const updated = ownedBy(view.all(replicaSets, namespace), uid).filter(
+    (each) => wantedImage(each) === wantedImage(deployment),
+  )
+  const available =
+    sum(old.map(replicasOf)) + Math.max(0, ...updated.map(({ status }) => status?.availableReplicas ?? 0))
+  const needed = wanted - resolveIntOrPercent(rollingUpdate?.maxUnavailable ?? 0, wanted, false)
+  const isOld = wantedImage(set) !== wantedImage(deployment)
+  return unless(
+    !isOld || available >= needed,
+    `was scaled down to ${available} available replicas, where ${needed} are needed`,
+  )
+}
+
+export const deploymentInvariant: Invariant = {
+  safety: [
+    onCreate(replicaSets, (set, view) => {
+      const isWanted = view
+        .owners(deployments, set)
+        .some((each) => isLive(each) && !each.spec?.paused && wantedImage(each) === wantedImage(set))
+      const twins = view.lasting(
+        replicaSets,
+        set.metadata.namespace,
+        (each) =>
+          isLive(each) &&
+          controllerOf(each)?.uid === controllerOf(set)?.uid &&
+          wantedImage(each) === wantedImage(set),
+      )
+      return (
+        unless(isWanted, 'has a template that no active Deployment wants') ??
+        unless(twins.length === 0, 'duplicates another')
+      )
+    }),
+    on(
+      replicaSets,
+      ({ before, after }, view) => after && scalingProblem(view, after, before ? replicasOf(before) : 0),
+    ),
+    onDelete(replicaSets, (set, view) =>
+      unless(
+        view
+          .versionsOf(replicaSets, set)
+          .some((each) => replicasOf(each) + (each.status?.replicas ?? 0) === 0) &&
+          view.owners(deployments, set).some((each) => wantedImage(each) !== wantedImage(set)),
+        'was deleted while in use',
+      ),
+    ),
+  ],
+  findWork: (objects) =>
+    firstProblem(objects.list(deployments).filter(isLive), (deployment) => {
+      const { metadata, spec, status } = deployment
+      if (spec?.paused)
+        return unless(status?.observedGeneration === metadata.generation, 'has an outdated status')
+      const sets = ownedBy(objects.list(replicaSets, metadata.namespace), metadata.uid)
+      const old = sets.filter((set) => wantedImage(set) !== wantedImage(deployment))
+      const isScaled = sum(sets.map(replicasOf)) === replicasOf(deployment) && sum(old.map(replicasOf)) === 0
+      return (
+        unless(
+          isScaled && isComplete(deployment),
+          `has not rolled out: ${JSON.stringify({ ...status, conditions: undefined })}`,
+        ) ?? unless(old.length <= (spec?.revisionHistoryLimit ?? 10), 'has too many old ReplicaSets')
+      )
+    }),
+}
+
+export const autoscalerInvariant: Invariant = {
+  safety: [
+    {
+      kind: undefined,
+      check: ({ kind, after }, view) => {
+        if (!kind.scale || !after) return undefined
+        const replicas = replicasOf(after)
+        const isAllowed = view
+          .all(horizontalPodAutoscalers, after.metadata.namespace)
+          .some(
+            ({ spec }) =>
+              spec?.scaleTargetRef.name === after.metadata.name &&
+              replicas >= (spec.minReplicas ?? 1) &&
+              replicas <= spec.maxReplicas,
+          )
+        return unless(isAllowed, `was scaled to ${replicas}, outside the limits of its autoscaler`)
+      },
+    },
+  ],
+}

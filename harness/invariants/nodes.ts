@@ -1,0 +1,313 @@
+/** The invariants of the scheduler, the kubelet's writes, and the controllers of nodes. */
+import { leases } from '../../api/coordination/lease.ts'
+import { nodes } from '../../api/core/node.ts'
+import { matchesRequiredNodeAffinity } from '../../api/core/node-affinity.ts'
+import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.ts'
+import { pods } from '../../api/core/pod.ts'
+import { isPodActive, isPodReady, isPodTerminal } from '../../api/core/pod-conditions.ts'
+import { findUntoleratedTaint, isTaintTolerated, toleratesTaint } from '../../api/core/taints.ts'
+import { claimNamesOf } from '../../api/core/volume-claims.ts'
+import { findCondition, isConditionTrue } from '../../api/meta/conditions.ts'
+import { deepEqual } from '../../api/meta/json.ts'
+import { parseQuantity, toMilli } from '../../api/meta/quantity.ts'
+import type { Node, Pod, Taint } from '../../api/types.ts'
+import { keyOf } from '../../client/index.ts'
+import type { ObjectChange, ObjectLog } from '../objects/object-log.ts'
+import {
+  firstProblem,
+  type Invariant,
+  isLive,
+  on,
+  onDelete,
+  onUpdate,
+  type Problem,
+  termOf,
+  unless,
+  type View,
+} from './invariant.ts'
+
+const nodeOf = ({ spec }: Pod): string => spec?.nodeName ?? ''
+const isReady = ({ status }: Node): boolean => isConditionTrue(status?.conditions, 'Ready')
+const cpuOf = ({ spec }: Pod): number =>
+  toMilli(parseQuantity(spec?.containers[0]?.resources?.requests?.['cpu'] ?? 0))
+const hasHostPort = ({ spec }: Pod): boolean =>
+  Boolean(spec?.containers[0]?.ports?.some(({ hostPort }) => hostPort))
+const isExclusive = ({ spec }: Pod): boolean => spec?.affinity?.podAntiAffinity !== undefined
+const cordonTaint: Taint = { key: 'node.kubernetes.io/unschedulable', effect: 'NoSchedule' }
+
+function accepts(node: Node | undefined, pod: Pod): boolean {
+  const { tolerations } = pod.spec ?? {}
+  if (!node || (node.spec?.unschedulable && !isTaintTolerated(tolerations, cordonTaint))) return false
+  return (
+    matchesRequiredNodeAffinity(pod, node) &&
+    !findUntoleratedTaint(node.spec?.taints, tolerations, ['NoSchedule', 'NoExecute'])
+  )
+}
+
+/** `together` are the pods on the node. Workloads use one host port and one anti-affinity term. */
+function crowdingProblem(node: Node | undefined, together: readonly Pod[]): Problem {
+  const cpu = together.reduce((total, pod) => total + cpuOf(pod), 0)
+  return (
+    unless(
+      cpu <= toMilli(parseQuantity(node?.status?.allocatable?.['cpu'] ?? 0)),
+      `brings the requests on its node to ${cpu}m CPU`,
+    ) ??
+    unless(together.filter(hasHostPort).length <= 1, 'shares a host port') ??
+    unless(together.filter(isExclusive).length <= 1, 'violates its anti-affinity')
+  )
+}
+
+function hasUsableClaims(objects: ObjectLog, pod: Pod): boolean {
+  return claimNamesOf(pod).every((name) => {
+    const claim = objects.get(persistentVolumeClaims, `${pod.metadata.namespace}/${name}`)
+    return isLive(claim) && claim?.status?.phase === 'Bound'
+  })
+}
+
+function bindingProblem(pod: Pod, view: View, change: ObjectChange<Pod>): Problem {
+  // The binding of a pod with claims waits until they are bound, long after the node was chosen.
+  const chosenAt = claimNamesOf(pod).length > 0 ? 0 : view.horizon
+  const node = view.objects.states(nodes, nodeOf(pod), chosenAt).findLast((each) => accepts(each, pod))
+  if (!node) return `was bound to ${nodeOf(pod)}, which does not accept it`
+  const unbound = claimNamesOf(pod).find(
+    (name) =>
+      !view
+        .states(persistentVolumeClaims, pod.metadata.namespace, name)
+        .some((claim) => claim?.spec?.volumeName),
+  )
+  if (unbound) return `was bound before its claim ${unbound}`
+  const isKnown = (other: Pod): boolean => {
+    const binding = view.objects.history(pods, keyOf(other)).findLast(({ before }) => !before?.spec?.nodeName)
+    return binding !== undefined && view.isKnown(binding, termOf(change))
+  }
+  const together = view.objects
+    .list(pods)
+    .filter((each) => nodeOf(each) === nodeOf(pod) && !isPodTerminal(each) && isKnown(each))
+  return isKnown(pod) ? crowdingProblem(node, together) : undefined
+}
+
+export const schedulerInvariant: Invariant = {
+  safety: [
+    onUpdate(pods, (before, after, view, change) =>
+      nodeOf(before) === nodeOf(after) ? undefined : bindingProblem(after, view, change),
+    ),
+    onDelete(pods, (victim, view) =>
+      unless(
+        view
+          .all(pods)
+          .some((pod) => nodeOf(pod) === '' && (pod.spec?.priority ?? 0) > (victim.spec?.priority ?? 0)),
+        'was preempted for no pod of higher priority',
+      ),
+    ),
+  ],
+  findWork: (objects) => {
+    const active = objects.list(pods).filter(isPodActive)
+    return firstProblem(active, (pod) => {
+      if (nodeOf(pod) !== '' || pod.spec?.schedulingGates?.length || !hasUsableClaims(objects, pod))
+        return undefined
+      const rivals = active.filter(({ spec }) => (spec?.priority ?? 0) >= (pod.spec?.priority ?? 0))
+      const free = objects
+        .list(nodes)
+        .find(
+          (node) =>
+            accepts(node, pod) &&
+            !crowdingProblem(node, [pod, ...rivals.filter((each) => nodeOf(each) === node.metadata.name)]),
+        )
+      return (
+        unless(!free, `is not scheduled, but fits on ${free?.metadata.name}`) ??
+        unless(findCondition(pod.status?.conditions, 'PodScheduled'), 'does not say why it is pending')
+      )
+    })
+  },
+}
+
+function statusProblem(before: Pod, after: Pod): Problem {
+  const restarts = ({ status }: Pod): number =>
+    (status?.containerStatuses ?? []).reduce((total, each) => total + each.restartCount, 0)
+  const isRunning = after.status?.containerStatuses?.some(({ state }) => state?.running)
+  const hasFailure = after.status?.containerStatuses?.some(({ state }) => state?.terminated?.exitCode !== 0)
+  return (
+    unless(
+      !isPodTerminal(before) || before.status?.phase === after.status?.phase,
+      `left the phase ${before.status?.phase}`,
+    ) ??
+    unless(restarts(after) >= restarts(before), 'has fewer restarts than before') ??
+    unless(
+      !isPodTerminal(after) || (!isRunning && !isPodReady(after)),
+      'is finished, but running or ready',
+    ) ??
+    unless(
+      after.status?.phase !== 'Succeeded' || !hasFailure,
+      'has succeeded, although a container has not',
+    ) ??
+    unless(
+      !isPodReady(after) ||
+        after.status?.containerStatuses?.every(({ ready, state }) => ready && state?.running),
+      'is ready, although a container is not',
+    )
+  )
+}
+
+/** Whether the pod ends by itself. */
+function isFinite({ spec }: Pod): boolean {
+  const isTask = spec?.restartPolicy !== 'Always' && !spec?.containers[0]?.command?.includes('serve')
+  return isTask || spec?.activeDeadlineSeconds !== undefined
+}
+
+export const kubeletInvariant: Invariant = {
+  safety: [
+    on(pods, ({ before, after, causes }) => {
+      if (!before) return undefined
+      return (
+        unless(
+          causes.some(({ origin }) => origin.process === nodeOf(before)),
+          `was changed by a kubelet other than that of ${nodeOf(before)}`,
+        ) ??
+        unless(!isLive(before) || isLive(after), 'was deleted by its kubelet') ??
+        (after && statusProblem(before, after))
+      )
+    }),
+  ],
+  findWork: (objects) =>
+    firstProblem(objects.list(pods), (pod) => {
+      if (!isLive(pod)) return 'is terminating'
+      if (isPodTerminal(pod) || !objects.get(nodes, nodeOf(pod)) || !hasUsableClaims(objects, pod))
+        return undefined
+      const images = pod.status?.containerStatuses?.map(({ image }) => image)
+      const isCurrent = pod.spec?.containers.every(({ image = '' }) => images?.includes(image))
+      // Without restarts, a pod stays unready once one of its containers has ended.
+      const isDamaged =
+        pod.spec?.restartPolicy === 'Never' &&
+        pod.status?.containerStatuses?.some(({ state }) => state?.terminated)
+      return unless(
+        !isFinite(pod) && (isDamaged || (isPodReady(pod) && isCurrent)),
+        `is ${pod.status?.phase} and has not reached its final state`,
+      )
+    }),
+}
+
+const userTaints = ({ spec }: Node): readonly Taint[] =>
+  (spec?.taints ?? []).filter(({ key }) => !key.startsWith('node.kubernetes.io/'))
+const hasTaint = ({ spec }: Node, name: string): boolean =>
+  Boolean(spec?.taints?.some(({ key }) => key === `node.kubernetes.io/${name}`))
+/** The grace period of 50 s, less the rounding of clocks. */
+const silenceMsMin = 49_000
+
+export const nodeLifecycleInvariant: Invariant = {
+  safety: [
+    onUpdate(nodes, (before, after, view, { key, atMs }) => {
+      const renewals = [
+        ...view.objects.history(leases, `kube-node-lease/${key}`),
+        ...view.objects.history(nodes, key).slice(0, 1),
+      ]
+      const lastSeenMs = Math.max(
+        0,
+        ...renewals.filter(({ revision }) => revision <= view.horizon).map((change) => change.atMs),
+      )
+      const isNewlyTainted = ['unreachable', 'not-ready'].some(
+        (name) => hasTaint(after, name) && !hasTaint(before, name),
+      )
+      return (
+        unless(
+          !isReady(before) || isReady(after) || atMs - lastSeenMs >= silenceMsMin,
+          'was marked unreachable within its grace period',
+        ) ??
+        unless(!isNewlyTainted || !isReady(after), 'was tainted while ready') ??
+        unless(deepEqual(userTaints(before), userTaints(after)), "lost a user's taint")
+      )
+    }),
+  ],
+  findWork: (objects) =>
+    firstProblem(objects.list(nodes), (node) =>
+      unless(
+        isReady(node) &&
+          !hasTaint(node, 'not-ready') &&
+          !hasTaint(node, 'unreachable') &&
+          hasTaint(node, 'unschedulable') === Boolean(node.spec?.unschedulable),
+        'is not ready, or has the wrong taints',
+      ),
+    ),
+}
+
+/** How long the pod may stay on the node. */
+function toleratedMs(node: Node | undefined, { spec }: Pod): number {
+  const limits = (node?.spec?.taints ?? [])
+    .filter(({ effect }) => effect === 'NoExecute')
+    .map((taint) => {
+      const matching = (spec?.tolerations ?? []).filter((toleration) => toleratesTaint(toleration, taint))
+      return matching.length === 0
+        ? 0
+        : Math.min(...matching.map(({ tolerationSeconds }) => tolerationSeconds ?? Infinity))
+    })
+  return Math.min(...limits) * 1000
+}
+
+export const taintEvictionInvariant: Invariant = {
+  safety: [
+    onDelete(pods, (pod, view, { atMs }) => {
+      const limitMs = Math.min(
+        ...view.states(nodes, undefined, nodeOf(pod)).map((node) => toleratedMs(node, pod)),
+      )
+      const tainted = view.objects
+        .history(nodes, nodeOf(pod))
+        .find(({ after }) => toleratedMs(after, pod) < Infinity)
+      // Timestamps are rounded down to seconds.
+      return unless(
+        atMs - (tainted?.atMs ?? atMs) >= limitMs - 1000,
+        'was evicted while it tolerated the taints of its node',
+      )
+    }),
+  ],
+  findWork: (objects) =>
+    firstProblem(objects.list(pods), (pod) =>
+      unless(toleratedMs(objects.get(nodes, nodeOf(pod)), pod) === Infinity, 'is on a tainted node'),
+    ),
+}
+
+export const podCollectorInvariant: Invariant = {
+  safety: [
+    on(pods, ({ before }, view) => {
+      if (!before) return undefined
+      const isAbandoned =
+        nodeOf(before) === ''
+          ? !isLive(before)
+          : view.states(nodes, undefined, nodeOf(before)).includes(undefined)
+      return unless(isAbandoned, 'was collected, although its node exists')
+    }),
+  ],
+  findWork: (objects) =>
+    firstProblem(objects.list(pods), (pod) =>
+      unless(nodeOf(pod) === '' || objects.get(nodes, nodeOf(pod)), 'is on a missing node'),
+    ),
+}
+
+export const nodeIpamInvariant: Invariant = {
+  safety: [
+    onUpdate(nodes, (before, after, view, change) => {
+      const range = after.spec?.podCIDR
+      if (before.spec?.podCIDR === range || !view.isKnown(change, termOf(change))) return undefined
+      const holders = view.objects.list(nodes).filter((node) => {
+        const allocation = view.objects
+          .history(nodes, keyOf(node))
+          .findLast((each) => !each.before?.spec?.podCIDR)
+        return node.spec?.podCIDR === range && allocation && view.isKnown(allocation, termOf(change))
+      })
+      return unless(holders.length <= 1, `shares the pod CIDR ${range}`)
+    }),
+  ],
+}
+
+const ttlOf = ({ metadata }: Node): string | undefined =>
+  metadata.annotations?.['node.alpha.kubernetes.io/ttl']
+
+export const nodeTtlInvariant: Invariant = {
+  safety: [
+    onUpdate(nodes, (before, after) =>
+      unless(
+        ttlOf(after) === '0' && deepEqual(before.spec, after.spec),
+        'has the wrong TTL for a small cluster',
+      ),
+    ),
+  ],
+  findWork: (objects) => firstProblem(objects.list(nodes), (node) => unless(ttlOf(node), 'has no TTL')),
+}

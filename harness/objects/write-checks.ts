@@ -1,0 +1,156 @@
+/**
+ * Compares writes with the model in `write-model.ts`. A write is atomic: its response and its effect must be
+ * the model's for one state that the object had while the request was in flight.
+ */
+import { namespaces } from '../../api/core/namespace.ts'
+import type { KubeObject } from '../../api/kind.ts'
+import { deepEqual, fieldOf, isArray, isObject, trusted, valueAt } from '../../api/meta/json.ts'
+import { ApiError, isNamespaceTerminating } from '../../api/meta/status.ts'
+import { objectKey } from '../../client/index.ts'
+import type { Write } from './api-backend.ts'
+import type { ObjectChange, ObjectLog } from './object-log.ts'
+import { describeObject, type Problem, type Window } from './read-checks.ts'
+import { Selection } from './read-model.ts'
+import { type Effect, effectOf, stepsOf } from './write-model.ts'
+
+/** Fields whose values depend on a server's clock or bookkeeping. */
+const unpredictable = /^(managedFields|resourceVersion|creationTimestamp|last\w+Time)$/
+/** Admission completes the spec of these kinds from other objects. */
+const admittedKinds = new Set(['Pod', 'PersistentVolumeClaim', 'CertificateSigningRequest'])
+
+/** Whether the write affects several objects or takes several steps. */
+export function isComposite({ verb, subresource }: Write): boolean {
+  return verb === 'deletecollection' || subresource === 'eviction'
+}
+
+/** Whether the write can have made the change. */
+export function explains(objects: ObjectLog, write: Write, { key, before, after }: ObjectChange): boolean {
+  const { name = '', namespace, generateName } = (after ?? before)?.metadata ?? {}
+  if (write.options.dryRun || write.namespace !== namespace) return false
+  if (write.verb === 'deletecollection') {
+    // The objects are selected first and deleted one by one, so their labels may have changed since.
+    const { matches } = new Selection(objects, write, write.options)
+    if (!objects.states(write.kind, key, 0).some((state) => state && matches(state))) return false
+  } else if (
+    write.name === ''
+      ? generateName !== valueAt(write.body, ['metadata', 'generateName'])
+      : write.name !== name
+  )
+    return false
+  return stepsOf(write, name).some((step) => leadsTo(attempt(step, before, after), before, after))
+}
+
+export function successProblem(objects: ObjectLog, write: Write, window: Window, response: unknown): Problem {
+  if (write.verb === 'deletecollection') return survivorProblem(objects, write, window)
+  const hasObject = write.verb !== 'delete' && (write.subresource === '' || write.subresource === 'status')
+  const returned = hasObject ? trusted<KubeObject>(response) : undefined
+  const name = returned?.metadata.name ?? write.name
+  const states = objects.states(write.kind, objectKey(write.namespace, name), window.floor, window.ceiling)
+  const step = stepsOf(write, name).at(-1) ?? write
+  const isExplained = states.some((state, index) => {
+    const effect = attempt(step, state, returned)
+    if (effect instanceof ApiError) return false
+    if (write.options.dryRun) return !returned || leadsTo({ ...effect, isRemoved: false }, state, returned)
+    // After a lost response the apiserver cannot tell whether it or another request removed the object.
+    if (effect.isRemoved) return states.includes(undefined, index + 1)
+    return [state, states[index + 1]].some(
+      (result) => result && (!returned || deepEqual(returned, result)) && leadsTo(effect, state, result),
+    )
+  })
+  if (isExplained) return undefined
+  return `succeeded with ${describeObject(returned)}, while the object was ${states.map(describeObject).join(', ')}`
+}
+
+export function refusalProblem(objects: ObjectLog, write: Write, window: Window, error: ApiError): Problem {
+  const { kind, namespace, name } = write
+  const { floor, ceiling } = window
+  const isAboutNamespace =
+    kind.namespaced && error.code === 404 && error.status.details?.kind === 'namespaces'
+  if (isAboutNamespace || isNamespaceTerminating(error)) {
+    const isRight = objects
+      .states(namespaces, namespace ?? '', floor, ceiling)
+      .some((state) => (isAboutNamespace ? !state : state?.metadata.deletionTimestamp))
+    return isRight ? undefined : `was refused, although its namespace was active: ${error.message}`
+  }
+  // The other refusals depend on authorization, load, quotas or allocations.
+  const isAboutObject =
+    [400, 404, 409].includes(error.code) || (error.code === 422 && kind.kind !== 'Service')
+  if (!isAboutObject || isComposite(write)) return undefined
+  const states = objects.states(kind, objectKey(namespace, name), floor, ceiling)
+  // A request with several faults may be refused for any of them.
+  const isRight = states.some((state) => {
+    const effect = attempt(write, state, undefined)
+    return effect instanceof ApiError && (effect.code === 404) === (error.code === 404)
+  })
+  if (isRight) return undefined
+  return `was refused while the object was ${states.map(describeObject).join(', ')}: ${error.message}`
+}
+
+/** An object that matched during the whole request must be terminating afterwards. */
+function survivorProblem(objects: ObjectLog, write: Write, { floor, ceiling }: Window): Problem {
+  const selection = new Selection(objects, write, write.options)
+  const survivor = selection
+    .listAt(floor)
+    .find(({ metadata }) =>
+      objects
+        .states(write.kind, objectKey(metadata.namespace, metadata.name), floor, ceiling)
+        .every((state) => state && selection.matches(state) && !state.metadata.deletionTimestamp),
+    )
+  return survivor && !write.options.dryRun ? `did not delete ${describeObject(survivor)}` : undefined
+}
+
+/** `result` supplies the name and uid that the server chose. */
+function attempt(
+  write: Write,
+  before: KubeObject | undefined,
+  result: KubeObject | undefined,
+): Effect | ApiError {
+  const { name = write.name || 'generated', uid = '' } = result?.metadata ?? {}
+  try {
+    return effectOf(write, before, { nowMs: 0, name, uid })
+  } catch (error) {
+    if (error instanceof ApiError) return error
+    throw error
+  }
+}
+
+function leadsTo(
+  effect: Effect | ApiError,
+  before: KubeObject | undefined,
+  after: KubeObject | undefined,
+): boolean {
+  if (effect instanceof ApiError) return false
+  if (effect.isRemoved || !after) return effect.isRemoved && !after
+  const comparable = (object: KubeObject): unknown => {
+    if (object.kind === 'Service') return { ...object, spec: valueAt(object, ['spec', 'type']) }
+    return !before && admittedKinds.has(object.kind) ? { ...object, spec: {} } : object
+  }
+  return isAlike(comparable(effect.object), comparable(after))
+}
+
+/** Equality up to unpredictable fields, and up to zero values, which Go omits. */
+export function isAlike(a: unknown, b: unknown): boolean {
+  if (a === b) return true
+  if (isArray(a) || isArray(b)) {
+    const [left, right] = [isArray(a) ? a : [], isArray(b) ? b : []]
+    return left.length === right.length && left.every((item, index) => isAlike(item, right[index]))
+  }
+  if (!isObject(a) && !isObject(b)) return !a && !b
+  return Object.keys({ ...(isObject(a) && a), ...(isObject(b) && b) }).every((field) => {
+    const [left, right] = [fieldOf(a, field), fieldOf(b, field)]
+    return field === 'deletionTimestamp'
+      ? !left === !right
+      : isAlike(left, right) || unpredictable.test(field)
+  })
+}
+
+/** The fields in which two versions differ. */
+export function describeDifference(before: unknown, after: unknown, path: string = ''): string {
+  if (!before || !after || typeof before !== 'object' || typeof after !== 'object')
+    return `${path || 'the object'}: ${JSON.stringify(before) ?? 'absent'} → ${JSON.stringify(after) ?? 'absent'}`
+  const [left, right] = [new Map(Object.entries(before)), new Map(Object.entries(after))]
+  return [...new Set([...left.keys(), ...right.keys()])]
+    .filter((field) => !unpredictable.test(field) && !isAlike(left.get(field), right.get(field)))
+    .map((field) => describeDifference(left.get(field), right.get(field), `${path}.${field}`))
+    .join('; ')
+}

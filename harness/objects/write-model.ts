@@ -1,0 +1,279 @@
+/**
+ * What one write does to one object, as a pure function. It shares the kinds' defaults, validation and patch
+ * algorithms with the apiserver, and nothing of its registry. The model API executes it, and the audit
+ * compares real apiservers with it. Source: Kubernetes' "API Concepts" and "API Conventions".
+ */
+import type { Kind, KubeObject } from '../../api/kind.ts'
+import { asKind } from '../../api/meta/as-kind.ts'
+import { decodeValue } from '../../api/meta/codec.ts'
+import { setCondition } from '../../api/meta/conditions.ts'
+import type { FieldError } from '../../api/meta/field-error.ts'
+import { deepClone, deepEqual, trusted, valueAt, withFields, withValueAt } from '../../api/meta/json.ts'
+import { apiVersionOf } from '../../api/meta/owner.ts'
+import { applyServerSide } from '../../api/meta/patch/apply.ts'
+import { applyJsonPatch } from '../../api/meta/patch/json-patch.ts'
+import { applyMergePatch } from '../../api/meta/patch/merge-patch.ts'
+import { applyStrategicMergePatch } from '../../api/meta/patch/strategic-merge-patch.ts'
+import { definitionOf } from '../../api/meta/schema.ts'
+import { alreadyExists, conflict, invalid, methodNotSupported, notFound } from '../../api/meta/status.ts'
+import { formatTime } from '../../api/meta/time.ts'
+import type { ObjectMeta } from '../../api/types.ts'
+import type { Write } from './api-backend.ts'
+
+export interface WriteContext {
+  readonly nowMs: number
+  /** The identity of the object, if the write creates it. */
+  readonly name: string
+  readonly uid: string
+  /** The admission of a new object, as far as it depends on other objects. */
+  readonly admit?: (object: KubeObject) => KubeObject
+}
+
+export interface Effect {
+  /** The new state, or the last one of an object that is removed. */
+  readonly object: KubeObject
+  readonly isRemoved: boolean
+}
+
+const collectorFinalizers = { Orphan: ['orphan'], Foreground: ['foregroundDeletion'], Background: [] }
+const protections: Readonly<Record<string, string>> = {
+  persistentvolumeclaims: 'kubernetes.io/pvc-protection',
+  persistentvolumes: 'kubernetes.io/pv-protection',
+}
+
+/** @throws ApiError if the write must be refused */
+export function effectOf(write: Write, before: KubeObject | undefined, context: WriteContext): Effect {
+  const { kind, verb, subresource } = write
+  if (verb === 'create' && subresource === '') {
+    const object = created(write, decoded(kind, write.body), context)
+    if (before) throw alreadyExists(kind, context.name)
+    return { object, isRemoved: false }
+  }
+  if (!before) return { object: created(write, implicitlyCreated(write, context), context), isRemoved: false }
+  const object =
+    verb === 'delete'
+      ? deleted(write, before, context)
+      : updated(write, requested(write, before, context), before)
+  const { deletionTimestamp, deletionGracePeriodSeconds, finalizers = [] } = object.metadata
+  const isHeld =
+    finalizers.length > 0 || Boolean(deletionGracePeriodSeconds) || kind.hasOwnFinalizers?.(object)
+  // An update that changes nothing is not written, so it cannot remove the object either.
+  const isWritten = verb === 'delete' || !deepEqual(object, before)
+  return { object, isRemoved: deletionTimestamp !== undefined && !isHeld && isWritten }
+}
+
+/** The single-object writes that a write consists of, for the object `name`. */
+export function stepsOf(write: Write, name: string): readonly Write[] {
+  if (write.verb === 'deletecollection') return [{ ...write, verb: 'delete', name }]
+  if (write.subresource !== 'eviction') return [write]
+  const options = trusted<Write['options']>(valueAt(write.body, ['deleteOptions']) ?? {})
+  return [
+    { ...write, verb: 'patch', body: { metadata: options.preconditions }, options: {} },
+    {
+      ...write,
+      verb: 'delete',
+      subresource: '',
+      options: { ...options, preconditions: { uid: options.preconditions?.uid } },
+    },
+  ]
+}
+
+function withMetadata(object: KubeObject, fields: Partial<ObjectMeta>): KubeObject {
+  return { ...object, metadata: withFields(object.metadata, fields) }
+}
+
+function decoded({ group, version, kind }: Kind, body: unknown): KubeObject {
+  return decodeValue(deepClone(body), { group, version, kind }).object
+}
+
+function refuseInvalid({ kind, name }: Write, problems: readonly FieldError[]): void {
+  // Whether a Service is valid depends on what the allocators fill in.
+  if (problems.length > 0 && kind.kind !== 'Service')
+    throw invalid({ group: kind.group, resource: kind.kind }, name, problems)
+}
+
+/** What an update or patch of a missing object creates. */
+function implicitlyCreated(write: Write, context: WriteContext): KubeObject {
+  const { kind, verb, name, subresource, options } = write
+  const isReplacement = verb === 'update' && subresource === ''
+  const isApply = options.type === 'apply' && subresource === ''
+  const isWhole = isApply || (verb === 'update' && (subresource === '' || subresource === 'status'))
+  if (isWhole && valueAt(write.body, ['metadata', 'uid']) && kind.kind !== 'Node') throw conflict(kind, name)
+  if (isApply) return applied(write, undefined, context)
+  if (isReplacement && kind.createsOnUpdate) return decoded(kind, write.body)
+  throw notFound(kind, name)
+}
+
+function created(write: Write, given: KubeObject, context: WriteContext): KubeObject {
+  const { kind, namespace } = write
+  const { name, uid, nowMs, admit = (object) => object } = context
+  const filled = withMetadata(admit(withInitialFields(kind, kind.setDefaults(given), name)), {
+    name,
+    namespace,
+    uid,
+    creationTimestamp: formatTime(nowMs),
+    generation: kind.hasGeneration ? 1 : undefined,
+    deletionTimestamp: undefined,
+    deletionGracePeriodSeconds: undefined,
+  })
+  const object = kind.setDefaults(kind.prepareForCreate(filled))
+  refuseInvalid(write, [...kind.validate(object), ...(kind.validateCreate?.(object) ?? [])])
+  if (kind.kind !== 'Namespace') return object
+  return { ...object, spec: { finalizers: ['kubernetes'] }, status: { phase: 'Active' } }
+}
+
+function withInitialFields(kind: Kind, object: KubeObject, name: string): KubeObject {
+  const { finalizers = [], labels } = object.metadata
+  const protection = protections[kind.resource]
+  if (protection) return withMetadata(object, { finalizers: [...new Set([...finalizers, protection])] })
+  if (kind.kind === 'Namespace')
+    return withMetadata(object, { labels: { ...labels, 'kubernetes.io/metadata.name': name } })
+  if (kind.kind !== 'Node') return object
+  const notReady = { key: 'node.kubernetes.io/not-ready', effect: 'NoSchedule' }
+  return withValueAt(object, ['spec', 'taints'], [...(asKind('Node', object).spec?.taints ?? []), notReady])
+}
+
+/** The whole object as the request wants it. */
+function requested(write: Write, before: KubeObject, context: WriteContext): KubeObject {
+  const { kind, subresource, body } = write
+  const version = trusted<string | undefined>(valueAt(body, ['metadata', 'resourceVersion']))
+  const resourceVersion = version ?? before.metadata.resourceVersion
+  const replacing = (from: readonly string[], to: readonly string[], absent: unknown): KubeObject =>
+    withValueAt(withMetadata(before, { resourceVersion }), to, valueAt(body, from) ?? absent)
+  switch (subresource) {
+    case '':
+    case 'status':
+      return write.verb === 'update' ? decoded(kind, body) : patched(write, before, context)
+    case 'binding':
+      return bound(write, before, context)
+    case 'eviction':
+      return disrupted(write, before, context)
+    case 'scale':
+      return replacing(['spec', 'replicas'], kind.scale?.specReplicas ?? [], 0)
+    case 'finalize':
+      return replacing(['spec', 'finalizers'], ['spec', 'finalizers'], [])
+    case 'approval':
+      return replacing(['status', 'conditions'], ['status', 'conditions'], [])
+    default:
+      throw methodNotSupported(kind, subresource)
+  }
+}
+
+function patched(write: Write, before: KubeObject, context: WriteContext): KubeObject {
+  const { kind, options } = write
+  const patch = deepClone(write.body)
+  if (options.type === 'apply') return applied(write, before, context)
+  if (options.type === 'json') return decoded(kind, applyJsonPatch(before, patch))
+  if (options.type !== 'strategic') return decoded(kind, applyMergePatch(before, patch))
+  return decoded(kind, applyStrategicMergePatch(before, patch, definitionOf(kind.definition)))
+}
+
+function applied(write: Write, live: KubeObject | undefined, { nowMs }: WriteContext): KubeObject {
+  const { kind, subresource, options } = write
+  return applyServerSide({
+    manager: options.fieldManager ?? '',
+    apiVersion: apiVersionOf(kind),
+    subresource,
+    nowMs,
+    live,
+    applied: deepClone(trusted<KubeObject>(write.body)),
+    definition: kind.definition,
+    force: options.force ?? false,
+    ignoredFields: kind.hasStatus ? [subresource === 'status' ? 'spec' : 'status'] : [],
+  })
+}
+
+function bound({ kind, name, body }: Write, before: KubeObject, { nowMs }: WriteContext): KubeObject {
+  const { metadata, spec, status } = asKind('Pod', before)
+  const uid = valueAt(body, ['metadata', 'uid']) ?? metadata.uid
+  if (uid !== metadata.uid || metadata.deletionTimestamp || spec?.nodeName || spec?.schedulingGates?.length)
+    throw conflict(kind, name)
+  const conditions = setCondition(
+    status?.conditions,
+    { type: 'PodScheduled', status: 'True' },
+    formatTime(nowMs),
+  )
+  const nodeName = valueAt(body, ['target', 'name'])
+  return { ...before, spec: { ...spec, nodeName }, status: { ...status, conditions } }
+}
+
+function disrupted({ body }: Write, before: KubeObject, { nowMs }: WriteContext): KubeObject {
+  const target = {
+    type: 'DisruptionTarget',
+    status: 'True',
+    reason: 'EvictionByEvictionAPI',
+    message: 'Eviction API: evicting',
+  }
+  const conditions = setCondition(asKind('Pod', before).status?.conditions, target, formatTime(nowMs))
+  const metadata = { ...before.metadata, ...trusted<ObjectMeta>(valueAt(body, ['metadata'])) }
+  return withValueAt({ ...before, metadata }, ['status', 'conditions'], conditions)
+}
+
+function updated(write: Write, given: KubeObject, before: KubeObject): KubeObject {
+  const { kind, subresource } = write
+  checkPreconditions(write, given.metadata, before)
+  const { name, namespace, uid, resourceVersion, generation, creationTimestamp } = before.metadata
+  const { deletionTimestamp, deletionGracePeriodSeconds } = before.metadata
+  const system = { name, namespace, uid, resourceVersion, generation, creationTimestamp }
+  const kept = withMetadata(given, { ...system, deletionTimestamp, deletionGracePeriodSeconds })
+  refuseInvalid(write, metadataProblems(write, given.metadata, before.metadata))
+  if (subresource === 'status') {
+    const fixed = Object.fromEntries((kind.statusKeeps ?? []).map((field) => [field, before.metadata[field]]))
+    const object = kind.setDefaults(
+      withMetadata({ ...before, metadata: kept.metadata, status: kept['status'] }, fixed),
+    )
+    refuseInvalid(write, kind.validateStatusUpdate?.(object, before) ?? [])
+    return object
+  }
+  if (subresource !== '' && subresource !== 'scale') return kept
+  const defaulted = kind.setDefaults(kind.hasStatus ? withFields(kept, { status: before['status'] }) : kept)
+  const object = kind.setDefaults(kind.prepareForUpdate(defaulted, before))
+  refuseInvalid(write, [...kind.validate(object), ...kind.validateUpdate(object, before)])
+  const counted = (each: KubeObject): unknown => [
+    { ...each, metadata: {}, status: {} },
+    (kind.generationCounts && each.metadata[kind.generationCounts]) ?? {},
+  ]
+  if (!kind.hasGeneration || deepEqual(counted(object), counted(before))) return object
+  return withMetadata(object, { generation: (generation ?? 0) + 1 })
+}
+
+function metadataProblems({ kind, options }: Write, given: ObjectMeta, before: ObjectMeta): FieldError[] {
+  const isAdded = (finalizer: string): boolean => !before.finalizers?.includes(finalizer)
+  const isChanged = (field: 'creationTimestamp' | 'deletionTimestamp'): boolean =>
+    Boolean(given[field]) && given[field] !== before[field]
+  const refused = {
+    resourceVersion: !given.resourceVersion && !kind.updatesUnconditionally && options.type !== 'apply',
+    finalizers: before.deletionTimestamp !== undefined && given.finalizers?.some(isAdded),
+    creationTimestamp: isChanged('creationTimestamp'),
+    deletionTimestamp: isChanged('deletionTimestamp'),
+  }
+  return Object.entries(refused)
+    .filter(([, isRefused]) => isRefused)
+    .map(([field]) => ({ type: 'FieldValueInvalid', field: `metadata.${field}`, message: 'Invalid value' }))
+}
+
+function checkPreconditions({ kind, name }: Write, wanted: ObjectMeta, { metadata }: KubeObject): void {
+  for (const field of ['uid', 'resourceVersion'] as const)
+    if (wanted[field] && wanted[field] !== metadata[field]) throw conflict(kind, name)
+}
+
+function deleted(write: Write, before: KubeObject, { nowMs }: WriteContext): KubeObject {
+  const { kind, options } = write
+  checkPreconditions(write, options.preconditions ?? {}, before)
+  const { finalizers = [], deletionTimestamp, deletionGracePeriodSeconds, generation } = before.metadata
+  const own = finalizers.filter((name) => name !== 'orphan' && name !== 'foregroundDeletion')
+  const isUndecided = deletionTimestamp === undefined && own.length === finalizers.length
+  const policy = options.propagationPolicy ?? (isUndecided && kind.orphansByDefault ? 'Orphan' : undefined)
+  const wanted = policy ? [...own, ...collectorFinalizers[policy]] : finalizers
+  const usual = kind.gracePeriodSeconds?.(before)
+  const seconds = usual === undefined ? 0 : (options.gracePeriodSeconds ?? usual)
+  const finalized = withMetadata(before, { finalizers: wanted.length > 0 ? wanted : undefined })
+  // A second deletion can only shorten the grace period.
+  if (deletionTimestamp !== undefined && seconds >= (deletionGracePeriodSeconds ?? 0)) return finalized
+  const marked = withMetadata(finalized, {
+    deletionTimestamp: (seconds === 0 && deletionTimestamp) || formatTime(nowMs + seconds * 1000),
+    deletionGracePeriodSeconds: seconds,
+    generation: generation && deletionTimestamp === undefined ? generation + 1 : generation,
+  })
+  return kind.prepareForDeletion?.(marked) ?? marked
+}

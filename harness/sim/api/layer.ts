@@ -1,0 +1,223 @@
+/**
+ * Two apiservers on a model store. Users race each other through both, and the audit checks every response
+ * and every change of the store.
+ */
+import { services } from '../../../api/core/service.ts'
+import type { ApiClient } from '../../../client/index.ts'
+import { messageOf } from '../../../platform/assert.ts'
+import { pick, seededRandom } from '../../../platform/random.ts'
+import { ObjectLog } from '../../objects/object-log.ts'
+import { sampleActions } from '../../workloads/actions.ts'
+import { requestWorkloads } from '../../workloads/catalog.ts'
+import { smallRanges } from '../../workloads/requests.ts'
+import {
+  type ActionScenario,
+  actionLayer,
+  defaultSettings,
+  drawSettings,
+  sampleSchedule,
+} from '../action-scenario.ts'
+import { Nemesis } from '../faults/nemesis.ts'
+import {
+  drawRates,
+  noRequestFaults,
+  type RequestFaultRates,
+  RequestFaults,
+} from '../faults/request-faults.ts'
+import type { Layer, LayerRunOptions, SimResult } from '../layer.ts'
+import { ModelLink } from '../model-link.ts'
+import { namespacePrefix, Playback } from '../playback.ts'
+import { planeNames } from '../scenario.ts'
+import { Simulation } from '../simulation.ts'
+import { Slot } from '../slot.ts'
+import { addApiservers, auditOf, type Gate, userClients } from './apiservers.ts'
+import { apiserverLimits, type Limits, limitChoices, withClientLimits } from './limits.ts'
+import { ModelStore } from './model-store.ts'
+import { modelStoreClient } from './model-store-client.ts'
+
+const choices = {
+  ...limitChoices,
+  hasProgress: [true, true, true, false],
+  /** Otherwise the store begins with the objects that an apiserver creates at its first start. */
+  isStoreEmpty: [false, false, false, false, false, false, false, true],
+} as const
+
+export type ApiScenario = ActionScenario<typeof choices>
+
+const storeName = 'm1'
+/** By then the users have set up their namespaces. */
+const startMs = 500
+/** After this long, an allocation that no Service uses can be reclaimed. */
+const orphanAgeMs = 61_000
+
+export const apiLayer: Layer<ApiScenario> = {
+  ...actionLayer('api', choices),
+  scenarioOf,
+  run,
+  shrinkRunsMax: 200,
+}
+
+function scenarioOf(seed: bigint): ApiScenario {
+  const random = seededRandom(seed).fork('scenario')
+  const faultsEndMs = startMs + pick(random, [1000, 3000])
+  const count = BigInt(requestWorkloads.length)
+  const workloads = requestWorkloads.filter((_, index) => BigInt(index) === ((seed % count) + count) % count)
+  const faults = {
+    kinds: [
+      'kill',
+      'stop',
+      'pause',
+      'isolate',
+      'delay',
+      'reset',
+      'stale-apiserver',
+      'stale-apiserver',
+      'stale-apiserver',
+    ],
+    members: [storeName],
+    apiservers: planeNames.apiservers,
+    startMs,
+    endMs: faultsEndMs,
+    countMax: 5,
+    durationsMs: [5, 30, 150, 700, 2500],
+  } as const
+  return {
+    scope: 'api',
+    seed: String(seed),
+    settings: drawSettings(choices, random),
+    rates: drawRates(random),
+    faultsEndMs,
+    actions: sampleActions(
+      { workloads, startMs, endMs: faultsEndMs, bursts: 40, burstMax: 5 },
+      random.int(2 ** 31),
+    ),
+    schedule: sampleSchedule(faults, random).filter(({ target }) => target.startsWith('a')),
+  }
+}
+
+async function run(scenario: ApiScenario, options: LayerRunOptions): Promise<SimResult<ApiScenario>> {
+  const { settings, rates, faultsEndMs, actions } = scenario
+  const initial = settings.isStoreEmpty ? [] : await bootstrapChanges()
+  const simulation = new Simulation(BigInt(scenario.seed), faultsEndMs)
+  const { store, faults, nemesis } = assemble(simulation, { ...settings, rates, faultsEndMs })
+  const objects = new ObjectLog(() => simulation.world.nowMs)
+  store.listeners.add(({ event }) => objects.recordKey(event.kv, event.type === 'delete'))
+  store.load(initial)
+  const clients = userClients(simulation, auditOf(simulation, objects), (backend) =>
+    withClientLimits(backend, settings),
+  )
+  const playback = new Playback(simulation, {
+    objects,
+    actions,
+    clients,
+    components: [],
+    horizonMs: () => faults.horizonMs(),
+  })
+  const play = async (): Promise<void> => {
+    for (const slot of simulation.slots.values()) slot.start()
+    playback.start(faultsEndMs)
+    await nemesis.run(scenario.schedule, faultsEndMs)
+    await playback.converge()
+    const [client] = clients
+    if (client && actions.some(({ workload }) => workload === 'allocations'))
+      await claimFreeValues(simulation, objects, client)
+  }
+  await simulation.run(play(), options)
+  return simulation.resultOf(scenario, {
+    subject: 'two apiservers on a model store',
+    strikes: nemesis.strikes,
+  })
+}
+
+interface Parts {
+  readonly store: ModelStore
+  readonly faults: RequestFaults
+  readonly nemesis: Nemesis
+}
+
+export function assemble(
+  simulation: Simulation,
+  options: Partial<Limits> & {
+    readonly hasProgress: boolean
+    readonly rates: RequestFaultRates
+    readonly faultsEndMs: number
+  },
+): Parts {
+  const { rates, faultsEndMs: endMs, hasProgress } = options
+  const store = new ModelStore()
+  const faults = new RequestFaults(simulation, {
+    rates,
+    startMs,
+    endMs,
+    usualLagMs: 100,
+    recoveryMs: 1000,
+    strikes: () => nemesis.strikes,
+  })
+  const limits = apiserverLimits({ ...defaultSettings(limitChoices), ...options })
+  const watchGates: ReadonlyMap<string, Gate> = addApiservers(simulation, (process, gate) => ({
+    ...smallRanges,
+    ...limits,
+    store: modelStoreClient(store, new ModelLink(simulation, faults, process, storeName), {
+      gate,
+      hasProgress,
+    }),
+  }))
+  // The model has no process. The slot lets network faults find its links.
+  const start = async () => ({ close: async () => {} })
+  simulation.slots.set(
+    storeName,
+    new Slot(simulation.world, { name: storeName, start, isExpected: () => false }),
+  )
+  const nemesis: Nemesis = new Nemesis({ simulation, watchGates })
+  return { store, faults, nemesis }
+}
+
+let bootstrapped: Promise<ModelStore['changes']> | undefined
+
+/** What one apiserver writes to an empty store. It depends on nothing, so it is computed once. */
+function bootstrapChanges(): Promise<ModelStore['changes']> {
+  const compute = async (): Promise<ModelStore['changes']> => {
+    const simulation = new Simulation(0n)
+    const { store } = assemble(simulation, { hasProgress: true, rates: noRequestFaults, faultsEndMs: 0 })
+    simulation.slots.get(planeNames.apiservers[0])?.start()
+    await simulation.world.run(startMs)
+    return store.changes
+  }
+  bootstrapped ??= compute()
+  return bootstrapped
+}
+
+/** Every address and node port that no Service uses must be available, whatever failed earlier. */
+async function claimFreeValues(simulation: Simulation, objects: ObjectLog, api: ApiClient): Promise<void> {
+  // Requests that were held back, or that are retried inside an apiserver, have ended by then.
+  await simulation.sleep(25_000)
+  for (const { machine } of simulation.slots.values()) machine.clock.wallOffsetMs += orphanAgeMs
+  const client = api.resource(services, `${namespacePrefix}allocations`)
+  const used = objects.list(services).map(({ spec }) => spec)
+  const { min, max } = smallRanges.nodePortRange
+  const ports = Array.from({ length: max - min + 1 }, (_, index) => ({
+    name: `p${index}`,
+    port: 80 + index,
+    nodePort: min + index,
+  }))
+  const free = ports.filter(
+    ({ nodePort }) => !used.some((spec) => spec?.ports?.some((port) => port.nodePort === nodePort)),
+  )
+  const addresses = [2, 3, 4, 5, 6]
+    .map((last) => `10.96.0.${last}`)
+    .filter((ip) => !used.some((spec) => spec?.clusterIP === ip))
+  for (const [index, clusterIP] of addresses.entries()) {
+    const spec =
+      index === 0 && free.length > 0
+        ? { clusterIP, type: 'NodePort', ports: free }
+        : { clusterIP, ports: [{ port: 80 }] }
+    await client
+      .create({ apiVersion: 'v1', kind: 'Service', metadata: { name: `free-${index}` }, spec })
+      .catch((error: unknown) =>
+        simulation.violate(
+          'allocations',
+          `a value that no Service uses is not available: ${messageOf(error)}`,
+        ),
+      )
+  }
+}

@@ -1,0 +1,167 @@
+/**
+ * Controller-managers, schedulers and kubelets, with users and invariants. The same cluster runs on the model
+ * API and on real apiservers.
+ */
+import { leases } from '../../../api/coordination/lease.ts'
+import type { ApiClient } from '../../../client/index.ts'
+import { controllerManagerLeaseName } from '../../../controllers/index.ts'
+import type { Component, Platform } from '../../../platform/platform.ts'
+import { type SimProcess, simTokenKey } from '../../../platform/sim/index.ts'
+import type { Origin } from '../../objects/api-backend.ts'
+import type { ObjectChange, ObjectLog } from '../../objects/object-log.ts'
+import { describeDifference, isAlike } from '../../objects/write-checks.ts'
+import { type Action, workloadsOf } from '../../workloads/actions.ts'
+import { type Placement, startSimControllers, startSimKubelet, startSimScheduler } from '../components.ts'
+import { failingOnErrors, Playback } from '../playback.ts'
+import { planeNames } from '../scenario.ts'
+import type { Simulation } from '../simulation.ts'
+import { Slot } from '../slot.ts'
+import { guardService } from '../zombie-guard.ts'
+import { Containers } from './containers.ts'
+import { LeaseHolders } from './lease-holders.ts'
+
+/** Longer than any `minReadySeconds` of the workloads. */
+const quietMs = 1500
+const candidateNames = [...planeNames.controllerManagers, ...planeNames.schedulers]
+
+export interface ClusterOptions {
+  readonly objects: ObjectLog
+  readonly actions: readonly Action[]
+  readonly userClients: readonly ApiClient[]
+  /** Wraps or replaces a component's client of the real apiservers. */
+  readonly connect: (process: SimProcess, client: ApiClient, originOf: () => Origin) => ApiClient
+  readonly horizonMs: () => number
+  readonly terminateMs: number
+}
+
+export class Cluster {
+  readonly leaseHolders: LeaseHolders
+  readonly #simulation: Simulation
+  readonly #options: ClusterOptions
+  readonly #containers: Containers
+  readonly #playback: Playback
+
+  /** Only the controllers that the actions need are enabled. */
+  constructor(simulation: Simulation, options: ClusterOptions) {
+    const { objects, actions, userClients: clients, horizonMs } = options
+    const needed = workloadsOf(actions).flatMap((workload) => workload.controllers)
+    const controllers = [...new Set(['node-lifecycle-controller', ...needed])]
+    this.#simulation = simulation
+    this.#options = options
+    this.leaseHolders = new LeaseHolders(simulation, objects)
+    this.#containers = new Containers(simulation, objects, options.terminateMs)
+    const components = [...controllers, 'scheduler', 'kubelet']
+    this.#playback = new Playback(simulation, {
+      objects,
+      actions,
+      clients,
+      components,
+      horizonMs,
+      nodes: this.#containers,
+    })
+    const config = {
+      controllers,
+      clusterCidr: '10.245.0.0/16',
+      serviceAccountPrivateKey: simTokenKey('service accounts').privateKey,
+    }
+    for (const name of planeNames.controllerManagers)
+      this.#add(name, 'controller-manager', controllerManagerLeaseName, (placement) =>
+        startSimControllers(placement, config),
+      )
+    for (const name of planeNames.schedulers)
+      this.#add(name, 'scheduler', 'kube-scheduler', startSimScheduler)
+    for (const [name, host] of this.#containers.hosts)
+      this.#add(name, 'kubelet', undefined, (placement, process) =>
+        startSimKubelet(placement, guardService(process, host)),
+      )
+  }
+
+  start(faultsEndMs: number): void {
+    for (const name of [...candidateNames, ...planeNames.nodes]) this.#simulation.slots.get(name)?.start()
+    this.#playback.start(faultsEndMs)
+  }
+
+  /**
+   * Waits for convergence, and then restarts every component. A fresh one examines all objects, so if it
+   * changes any, its predecessor had overlooked something.
+   */
+  async settle(): Promise<void> {
+    const simulation = this.#simulation
+    const { objects } = this.#options
+    await this.#playback.converge(() => {
+      const last = objects.changes.findLast(isSignificant)
+      const isQuiet = !last || simulation.world.nowMs - last.atMs > quietMs
+      return isQuiet ? this.#containers.findMismatch() : `${last.kind.kind} ${last.key} keeps changing`
+    })
+    objects.onChange((change) => {
+      if (!isSignificant(change)) return
+      const author = change.causes[0]?.origin.author
+      simulation.violate(
+        'restart',
+        `after convergence and a restart, ${author} changed ${change.kind.kind} ${change.key}: ${describeDifference(change.before, change.after)}`,
+      )
+    })
+    const slots = [...candidateNames, ...planeNames.nodes].map((name) => simulation.slots.get(name))
+    const restarts = slots.map((slot) => slot?.takeDown('stop'))
+    await simulation.eventually(
+      'the components to stop',
+      60_000,
+      () => slots.find((slot) => slot?.isAlive)?.name,
+    )
+    for (const restart of restarts) restart?.()
+    await simulation.eventually('new leaders', 60_000, () =>
+      this.leaseHolders.leaders().length === 2 ? undefined : 'there are none',
+    )
+    await simulation.sleep(quietMs)
+  }
+
+  /** A component may fail to start, when the API is unavailable for example, but not once it serves. */
+  #add(
+    name: string,
+    role: string,
+    lease: string | undefined,
+    start: (placement: Placement, process: SimProcess) => Promise<Component>,
+  ): void {
+    const placementOf = (process: SimProcess): Placement => {
+      const platform: Platform = lease ? this.leaseHolders.watch(process, lease) : process.platform
+      const wrap: Placement['wrap'] = (client, author = role) =>
+        this.#options.connect(process, client, () => ({
+          author,
+          process: name,
+          term: this.leaseHolders.termOf(process),
+        }))
+      return {
+        platform: failingOnErrors(this.#simulation, platform, process),
+        name,
+        apiservers: planeNames.apiservers,
+        wrap,
+      }
+    }
+    const isExpected = (_error: unknown, phase: string): boolean => phase === 'start'
+    const slot = new Slot(this.#simulation.world, {
+      name,
+      start: (process) => start(placementOf(process), process),
+      isExpected,
+    })
+    this.#simulation.slots.set(name, slot)
+  }
+}
+
+/**
+ * These are not: heartbeats, a node's periodic list of images, a new text for the same condition, and an
+ * account that a controller creates for itself.
+ */
+function isSignificant({ kind, key, before, after }: ObjectChange): boolean {
+  if (
+    kind.storagePath === leases.storagePath ||
+    (kind.kind === 'ServiceAccount' && key.startsWith('kube-system/'))
+  )
+    return false
+  const essenceOf = (object: unknown): unknown =>
+    JSON.parse(
+      JSON.stringify(object, (field, value) =>
+        field === 'message' || field === 'images' ? undefined : value,
+      ),
+    )
+  return !before || !after || !isAlike(essenceOf(before), essenceOf(after))
+}

@@ -1,0 +1,138 @@
+/** Simulated nodes, and the rules that connect their containers to the pods in the log. */
+import { pods } from '../../../api/core/pod.ts'
+import { isPodTerminal } from '../../../api/core/pod-conditions.ts'
+import { asKind } from '../../../api/meta/as-kind.ts'
+import type { Pod } from '../../../api/types.ts'
+import { createFakeNodeHost, type FakeNodeHost } from '../../../kubelet/index.ts'
+import type { ContainerRecord } from '../../../kubelet/runtime/oci-runtime.ts'
+import { unless } from '../../invariants/invariant.ts'
+import type { ObjectChange, ObjectLog, Stored } from '../../objects/object-log.ts'
+import { podCidrOf } from '../components.ts'
+import { planeNames } from '../scenario.ts'
+import type { Problem, Simulation } from '../simulation.ts'
+
+export class Containers {
+  readonly hosts = new Map<string, FakeNodeHost>()
+  readonly #simulation: Simulation
+  readonly #objects: ObjectLog
+  /** Every container that was ever started, in its latest known state. */
+  readonly #started = new Map<string, ContainerRecord>()
+
+  /** A container takes `terminateMs` to exit after SIGTERM. */
+  constructor(simulation: Simulation, objects: ObjectLog, terminateMs: number) {
+    const { world } = simulation
+    this.#simulation = simulation
+    this.#objects = objects
+    for (const name of planeNames.nodes) {
+      // Containers survive a restart of the kubelet.
+      const hardware = world.startProcess({
+        name: `${name}-hardware`,
+        machine: world.machine(`${name}-hardware`),
+      })
+      const host = createFakeNodeHost(hardware.platform, { podCidr: podCidrOf(name), terminateMs })
+      this.hosts.set(name, host)
+      host.runtime.subscribe((podUid) => this.#check(this.#checkStarts(name, host, podUid)))
+    }
+    objects.onChangeOf(pods, (change) => this.#check(this.#checkEnd(change)))
+  }
+
+  async killContainer(pod: Stored<Pod>): Promise<void> {
+    const runtime = this.hosts.get(pod.spec?.nodeName ?? '')?.runtime
+    const running = (await runtime?.list(pod.metadata.uid))?.findLast(({ state }) => state === 'running')
+    if (running) await runtime?.kill(running.id, 'SIGKILL')
+  }
+
+  reboot(name: string): void {
+    const restart = this.#simulation.slots.get(name)?.takeDown('kill')
+    this.hosts.get(name)?.crash()
+    if (restart) this.#simulation.outside.clock.setTimer(300, restart)
+  }
+
+  /** Describes a difference between what runs and what the pods report. */
+  async findMismatch(): Promise<Problem> {
+    for (const [name, host] of this.hosts) {
+      const running = (await host.runtime.list()).filter(({ state }) => state === 'running')
+      const reported = this.#objects.list(pods).flatMap(({ metadata, spec, status }) => {
+        const statuses = [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])]
+        return spec?.nodeName === name
+          ? statuses.filter(({ state }) => state?.running).map((each) => `${metadata.name}/${each.name}`)
+          : []
+      })
+      const [found, expected] = [
+        running.map((each) => `${each.podName}/${each.containerName}`),
+        reported,
+      ].map((names) => names.sort().join(' '))
+      if (found !== expected) return `${name} runs [${found}], but its pods report [${expected}]`
+    }
+    return undefined
+  }
+
+  #check(find: Promise<Problem>): void {
+    const report = (problem: Problem): void => {
+      if (problem !== undefined) this.#simulation.violate('containers', problem)
+    }
+    this.#simulation.background('containers', find.then(report))
+  }
+
+  async #checkStarts(node: string, host: FakeNodeHost, podUid: string | undefined): Promise<Problem> {
+    const records = (await host.runtime.list(podUid)).filter(({ state }) => state !== 'created')
+    const fresh = records.filter(({ id }) => !this.#started.has(id))
+    for (const record of records) this.#started.set(record.id, record)
+    for (const record of fresh) {
+      const { podNamespace, podName, containerName } = record
+      const versions = this.#objects.states(pods, `${podNamespace}/${podName}`, 0)
+      const pod = versions.findLast((each) => each?.metadata.uid === record.podUid)
+      const others = [...this.#started.values()].filter(
+        (each) => each.podUid === record.podUid && each.id !== record.id,
+      )
+      const problem = pod?.spec?.nodeName === node ? startProblem(pod, record, others) : 'on another node'
+      if (problem) return `container ${containerName} of pod ${podName} was started ${problem}`
+    }
+    return undefined
+  }
+
+  /** A kubelet reports the end of a pod only after its containers have exited. */
+  async #checkEnd({ key, before, after, causes }: ObjectChange): Promise<Problem> {
+    const isEnd = before && (!after || isPodTerminal(asKind('Pod', after)))
+    if (!isEnd || causes.length === 0 || causes.some(({ origin }) => origin.author !== 'kubelet'))
+      return undefined
+    const records = await this.hosts
+      .get(asKind('Pod', before).spec?.nodeName ?? '')
+      ?.runtime.list(before.metadata.uid)
+    const running = records?.find(({ state }) => state === 'running')
+    return (
+      running &&
+      `pod ${key} was ${after ? 'reported as finished' : 'removed'} while its container ${running.containerName} runs`
+    )
+  }
+}
+
+/** `others` are the containers that the pod has had before. */
+function startProblem({ spec }: Pod, record: ContainerRecord, others: readonly ContainerRecord[]): Problem {
+  const earlier = others.filter(({ containerName }) => containerName === record.containerName)
+  const inits = spec?.initContainers ?? []
+  const index = inits.findIndex(({ name }) => name === record.containerName)
+  const isDone = (init: (typeof inits)[number]): boolean =>
+    others.some(
+      (each) => each.containerName === init.name && (init.restartPolicy === 'Always' || each.exitCode === 0),
+    )
+  // A changed image restarts a container under any policy, and a new sandbox repeats the init containers.
+  const isFinal = (each: ContainerRecord): boolean =>
+    each.specHash === record.specHash &&
+    (spec?.restartPolicy === 'Never' || (spec?.restartPolicy === 'OnFailure' && each.exitCode === 0))
+  const last = earlier.at(-1)
+  return (
+    unless(
+      earlier.every(({ state }) => state === 'exited'),
+      'while it is running',
+    ) ??
+    unless(
+      inits.slice(0, index === -1 ? undefined : index).every(isDone),
+      'before its init containers had finished',
+    ) ??
+    unless(
+      index !== -1 || !last || !isFinal(last),
+      `again, against the restart policy ${spec?.restartPolicy}`,
+    )
+  )
+}

@@ -1,0 +1,197 @@
+/**
+ * Controller-managers, schedulers and kubelets on a model API. Their caches go stale, their requests are
+ * lost, held back and refused, and they crash and lose their Leases, while users keep changing their minds.
+ */
+import { resourcePath } from '../../../client/resource-client.ts'
+import { pick, type Random, seededRandom } from '../../../platform/random.ts'
+import type { SimProcess } from '../../../platform/sim/index.ts'
+import { type ApiBackend, clientOf } from '../../objects/api-backend.ts'
+import { ObjectLog } from '../../objects/object-log.ts'
+import type { Schedule } from '../../schedule/fault.ts'
+import { sampleActions } from '../../workloads/actions.ts'
+import { clusterWorkloads } from '../../workloads/catalog.ts'
+import { type ActionScenario, actionLayer, drawSettings, sampleSchedule } from '../action-scenario.ts'
+import { limitChoices, withClientLimits } from '../api/limits.ts'
+import { Nemesis } from '../faults/nemesis.ts'
+import { drawRates, noRequestFaults, RequestFaults } from '../faults/request-faults.ts'
+import type { Layer, LayerRunOptions, SimResult } from '../layer.ts'
+import { ModelLink } from '../model-link.ts'
+import { planeNames } from '../scenario.ts'
+import { Simulation } from '../simulation.ts'
+import { Slot } from '../slot.ts'
+import { Cluster } from './cluster.ts'
+import { ModelApi } from './model-api.ts'
+import { emptyClient, modelBackend } from './model-client.ts'
+
+const choices = {
+  clientPage: limitChoices.clientPage,
+  watchSeconds: [300, 300, 300, 7],
+  terminateMs: [50, 50, 900, 5000],
+} as const
+
+export type ControllersScenario = ActionScenario<typeof choices>
+
+const serverName = 'a1'
+/** By then the nodes are ready. */
+const startMs = 500
+
+export const controllersLayer: Layer<ControllersScenario> = {
+  ...actionLayer('controllers', choices),
+  scenarioOf,
+  run,
+  shrinkRunsMax: 150,
+}
+
+function scenarioOf(seed: bigint): ControllersScenario {
+  const random = seededRandom(seed).fork('scenario')
+  const count = BigInt(clusterWorkloads.length)
+  const second = random.int(3) === 0 ? pick(random, clusterWorkloads) : undefined
+  const workloads = clusterWorkloads.filter(
+    (each, index) => BigInt(index) === ((seed % count) + count) % count || each === second,
+  )
+  const actionsEndMs = 12_000
+  // Without faults that delay caches, the invariants are at their strictest.
+  const profile = pick(random, [
+    'restarts',
+    'requests',
+    'requests',
+    'everything',
+    'everything',
+    'takeover',
+  ] as const)
+  const schedule = [
+    ...scheduleOf(profile, random, actionsEndMs),
+    ...outageOf(
+      random,
+      workloads.map(({ name }) => name),
+    ),
+  ]
+  return {
+    scope: 'controllers',
+    seed: String(seed),
+    settings: drawSettings(choices, random),
+    rates: profile === 'restarts' ? noRequestFaults : drawRates(random),
+    faultsEndMs: Math.max(actionsEndMs, ...schedule.map(({ atMs, durationMs }) => atMs + durationMs)),
+    actions: sampleActions(
+      { workloads, startMs, endMs: actionsEndMs, bursts: 14, burstMax: 3 },
+      random.int(2 ** 31),
+    ),
+    schedule: schedule.toSorted((a, b) => a.atMs - b.atMs),
+  }
+}
+
+function scheduleOf(
+  profile: 'restarts' | 'requests' | 'everything' | 'takeover',
+  random: Random,
+  endMs: number,
+): Schedule {
+  const { controllerManagers, schedulers, nodes } = planeNames
+  const others = ['lease-holders', ...controllerManagers, ...schedulers, ...nodes]
+  const common = {
+    members: others,
+    apiservers: [serverName],
+    others,
+    triggers: ['api-write'],
+    startMs,
+    endMs,
+  } as const
+  const profiles = {
+    restarts: { kinds: ['kill', 'stop'], countMax: 4, durationsMs: [5, 400] },
+    requests: { kinds: ['stale-apiserver'], countMax: 2, durationsMs: [150, 700, 2000] },
+    everything: {
+      kinds: ['kill', 'stop', 'pause', 'isolate', 'drop', 'delay', 'stale-apiserver'],
+      countMax: 8,
+      durationsMs: [30, 150, 700, 2000, 4000],
+    },
+    takeover: {
+      kinds: ['isolate', 'pause'],
+      members: ['lease-holders'],
+      others: ['lease-holders'],
+      countMax: 3,
+      durationsMs: [5500],
+    },
+  } as const
+  // The model API has no process to kill or pause.
+  return sampleSchedule({ ...common, ...profiles[profile] }, random).filter(
+    ({ kind, target }) => target !== serverName || !['kill', 'stop', 'pause'].includes(kind),
+  )
+}
+
+/** A node that is unreachable for longer than its grace period. */
+function outageOf(random: Random, workloads: readonly string[]): Schedule {
+  if (random.int(workloads.includes('nodes') ? 2 : 20) > 0) return []
+  return [
+    {
+      kind: 'isolate',
+      direction: 'both',
+      target: pick(random, planeNames.nodes),
+      atMs: 2000 + random.int(5000),
+      durationMs: 68_000,
+    },
+  ]
+}
+
+async function run(
+  scenario: ControllersScenario,
+  options: LayerRunOptions,
+): Promise<SimResult<ControllersScenario>> {
+  const { settings, rates, faultsEndMs, actions } = scenario
+  const simulation = new Simulation(BigInt(scenario.seed), faultsEndMs)
+  const { world, outside } = simulation
+  const objects = new ObjectLog(() => world.nowMs)
+  const api = new ModelApi({ clock: outside.clock, random: world.random.fork('api') }, objects)
+  const gate = { isClosed: false }
+  const nemesis = new Nemesis({ simulation, watchGates: new Map([[serverName, gate]]) })
+  const timing = {
+    startMs,
+    endMs: Math.min(faultsEndMs, 12_000),
+    usualLagMs: 100,
+    recoveryMs: 16_000,
+    strikes: () => nemesis.strikes,
+  }
+  const faults = new RequestFaults(simulation, { ...timing, rates })
+  const backendOf = (process: SimProcess, given: RequestFaults): ApiBackend =>
+    modelBackend(api, new ModelLink(simulation, given, process, serverName), gate)
+  const user = world.startProcess({ name: 'user', machine: world.machine('user') })
+  const reliable = backendOf(user, new RequestFaults(simulation, { ...timing, rates: noRequestFaults }))
+  const cluster: Cluster = new Cluster(simulation, {
+    objects,
+    actions,
+    userClients: [clientOf(reliable, () => ({ author: 'user', process: user.name }), emptyClient)],
+    horizonMs: () => faults.horizonMs(),
+    terminateMs: settings.terminateMs,
+    connect: (process, _client, originOf) => {
+      const backend = withClientLimits(backendOf(process, faults), settings)
+      const write: ApiBackend['write'] = (request) => {
+        const {
+          kind,
+          verb,
+          name,
+          options: { signal },
+        } = request
+        const path = resourcePath(kind, {
+          ...request,
+          name: name && verb !== 'create' ? name : undefined,
+          subresource: undefined,
+        })
+        if (!signal?.aborted)
+          cluster.leaseHolders.noteWrite(process, verb === 'create' ? 'POST' : verb.toUpperCase(), path)
+        return backend.write(request)
+      }
+      return clientOf({ ...backend, write }, originOf, emptyClient)
+    },
+  })
+  // The slot lets faults find the model's links and its gate.
+  const start = async () => ({ close: async () => {} })
+  simulation.slots.set(serverName, new Slot(world, { name: serverName, start, isExpected: () => false }))
+  const play = async (): Promise<void> => {
+    cluster.start(faultsEndMs)
+    await nemesis.run(scenario.schedule, faultsEndMs)
+    await cluster.settle()
+  }
+  await simulation.run(play(), options)
+  return simulation.resultOf(scenario, {
+    subject: 'controllers, schedulers and kubelets on a model API',
+    strikes: nemesis.strikes,
+  })
+}

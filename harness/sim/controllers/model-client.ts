@@ -1,0 +1,127 @@
+/** A client of the model API, with the failures that the real client can report. */
+import type { KubeObject } from '../../../api/kind.ts'
+import { trusted } from '../../../api/meta/json.ts'
+import { expired, pageNotFound, serviceUnavailable } from '../../../api/meta/status.ts'
+import type { ApiClient, CallOptions, WatchEvent, WatchOptions, WatchStream } from '../../../client/index.ts'
+import { assert } from '../../../platform/assert.ts'
+import { sleep } from '../../../platform/clock.ts'
+import { NetworkError } from '../../../platform/network.ts'
+import { pick } from '../../../platform/random.ts'
+import type { ApiBackend, Collection } from '../../objects/api-backend.ts'
+import { Selection } from '../../objects/read-model.ts'
+import { type ModelLink, Notifier } from '../model-link.ts'
+import type { ModelApi } from './model-api.ts'
+
+const timeoutMsDefault = 10_000
+/** The longest backoff of a reflector. */
+const reconnectMs = 6000
+
+const lost = (): NetworkError =>
+  new NetworkError({ code: 'ECONNRESET', message: 'the connection was lost', maybeDelivered: true })
+
+/** Serves what is not a built-in kind: there are no custom resources and no metrics. */
+export const emptyClient: ApiClient = {
+  resource: () => trusted(new Proxy({}, { get: () => () => Promise.reject(pageNotFound()) })),
+  read: (path) => (path === '/apis' ? Promise.resolve({ items: [] }) : Promise.reject(pageNotFound())),
+  raw: () => Promise.reject(pageNotFound()),
+  close: () => {},
+}
+
+/** While `gate` is closed, watches deliver nothing. */
+export function modelBackend(
+  api: ModelApi,
+  link: ModelLink,
+  gate: { readonly isClosed: boolean },
+): ApiBackend {
+  const { faults } = link
+  const call = <T>({ signal, timeoutMs = timeoutMsDefault }: CallOptions, serve: () => T): Promise<T> =>
+    link.call({ serve, timeoutMs, signal, lost })
+  const reflecting = <T>(response: Promise<T>): Promise<T> =>
+    response.catch((error: unknown) => {
+      if (error instanceof NetworkError) faults.noteDelay(reconnectMs)
+      throw error
+    })
+  return {
+    get: (collection, name, options) => call(options, () => api.get(collection, name, options.subresource)),
+    list: (collection, options) => reflecting(call(options, () => api.list(collection, options))),
+    watch: async (collection, options) => {
+      assert(Number(options.resourceVersion) > 0, 'the model API only resumes watches')
+      const isExpired = await reflecting(
+        call(options, () => Number(options.resourceVersion) < api.compactRevision),
+      )
+      if (!isExpired) return openWatch(api, link, { collection, options, gate })
+      faults.noteDelay(reconnectMs)
+      throw expired('too old resource version')
+    },
+    write: (write) =>
+      call(write.options, () => {
+        if (faults.strikes('refuse')) {
+          if (faults.random.int(2) === 0) throw serviceUnavailable('the store has no quorum')
+          api.touch(write)
+        }
+        return api.write(write)
+      }),
+  }
+}
+
+function openWatch(
+  api: ModelApi,
+  link: ModelLink,
+  {
+    collection,
+    options,
+    gate,
+  }: { collection: Collection; options: WatchOptions; gate: { readonly isClosed: boolean } },
+): WatchStream<KubeObject> {
+  const { faults, process } = link
+  const { signal, timeoutSeconds = 30, allowWatchBookmarks } = options
+  const selection = new Selection(api.objects, collection, options)
+  const notifier = new Notifier()
+  let position = Number(options.resourceVersion)
+  let arrived: WatchEvent<KubeObject>[] = []
+  let state: 'open' | 'timed out' | 'ended' = 'open'
+  const end = (next: typeof state): void => {
+    state = next
+    notifier.notify()
+  }
+  const unsubscribe = api.objects.onChangeOf(collection.kind, () =>
+    process.isAlive ? notifier.notify() : unsubscribe(),
+  )
+  const timer = process.platform.clock.setTimer(timeoutSeconds * 1000, () => end('timed out'))
+  const cancel = (): void => {
+    unsubscribe()
+    timer.cancel()
+    signal?.removeEventListener('abort', cancel)
+    arrived = []
+    end('ended')
+  }
+  signal?.addEventListener('abort', cancel, { once: true })
+  const receive = async (): Promise<void> => {
+    const events: WatchEvent<KubeObject>[] = [...selection.eventsAfter(position)]
+    if (events.length === 0 && state === 'open') return await notifier.wait()
+    const isLast = state === 'timed out'
+    position = Math.max(position, api.objects.revision)
+    if (isLast && allowWatchBookmarks)
+      events.push({ type: 'BOOKMARK', resourceVersion: String(position), isInitialEventsEnd: false })
+    if (faults.strikes('expire')) {
+      await sleep(
+        process.platform.clock,
+        faults.noteDelay(pick(faults.random, [1, 50, 1000]) + reconnectMs) - reconnectMs,
+      )
+      if (faults.random.int(2) === 0) api.compactRevision = api.objects.revision
+      throw lost()
+    }
+    await link.deliver(() => gate.isClosed)
+    if (state === 'ended') return
+    if (isLast) cancel()
+    arrived = events
+  }
+  return {
+    read: async () => {
+      while (arrived.length === 0 && state !== 'ended') await receive()
+      signal?.throwIfAborted()
+      return arrived.shift()
+    },
+    cancel,
+  }
+}

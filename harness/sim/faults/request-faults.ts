@@ -1,0 +1,99 @@
+/**
+ * Faults of single requests and watch events, between a process and a model of its server. They complement
+ * the schedule, whose faults affect whole processes and links.
+ */
+import { pick, type Random } from '../../../platform/random.ts'
+import type { Strike } from '../../history/run.ts'
+import { between, type Rule, record } from '../scenario-rules.ts'
+import type { Simulation } from '../simulation.ts'
+
+/** The percentage of requests or events that each fault affects. */
+export interface RequestFaultRates {
+  /** The request or its response is lost. */
+  readonly lose: number
+  /** The request or its response is held back, sometimes beyond its timeout. */
+  readonly hold: number
+  /** A watch falls behind. */
+  readonly lag: number
+  /** A watch breaks, or its history expires. */
+  readonly expire: number
+  /** The server refuses the request, or another writer gets there first. */
+  readonly refuse: number
+}
+
+type Name = keyof RequestFaultRates
+
+const names: readonly Name[] = ['lose', 'hold', 'lag', 'expire', 'refuse']
+
+export const noRequestFaults: RequestFaultRates = { lose: 0, hold: 0, lag: 0, expire: 0, refuse: 0 }
+
+export const ratesRule: Rule = record(Object.fromEntries(names.map((name) => [name, between(0, 100)])))
+
+export function drawRates(random: Random): RequestFaultRates {
+  const draw = (): number => pick(random, [0, 0, 3, 15])
+  return { lose: draw(), hold: draw(), lag: draw() * 2, expire: draw(), refuse: draw() }
+}
+
+export function* simplerRates(rates: RequestFaultRates): Generator<RequestFaultRates> {
+  for (const name of names) if (rates[name] > 0) yield { ...rates, [name]: 0 }
+}
+
+export function describeRates(rates: RequestFaultRates): string {
+  const active = names.filter((name) => rates[name] > 0).map((name) => `${name} ${rates[name]} %`)
+  return `faults of single requests: ${active.join(', ') || 'none'}`
+}
+
+export interface RequestFaultOptions {
+  readonly rates: RequestFaultRates
+  readonly startMs: number
+  readonly endMs: number
+  /** How far a cache can be behind without any fault. */
+  readonly usualLagMs: number
+  /** How long a cache can take to catch up after a fault of the schedule. */
+  readonly recoveryMs: number
+  readonly strikes: () => readonly Strike[]
+}
+
+export class RequestFaults {
+  readonly random: Random
+  readonly #simulation: Simulation
+  readonly #options: RequestFaultOptions
+  readonly #delays: { readonly startMs: number; readonly endMs: number }[] = []
+
+  constructor(simulation: Simulation, options: RequestFaultOptions) {
+    this.random = simulation.world.random.fork('request faults')
+    this.#simulation = simulation
+    this.#options = options
+  }
+
+  /** Decides whether the fault affects the next request. */
+  strikes(name: Name): boolean {
+    const { rates, startMs, endMs } = this.#options
+    const { nowMs } = this.#simulation.world
+    return rates[name] > 0 && nowMs >= startMs && nowMs < endMs && this.random.int(100) < rates[name]
+  }
+
+  /**
+   * Records that some process may act on the present state for `durationMs` longer. Returns that duration.
+   */
+  noteDelay(durationMs: number): number {
+    const { nowMs } = this.#simulation.world
+    this.#delays.push({ startMs: nowMs, endMs: nowMs + durationMs })
+    return durationMs
+  }
+
+  /** The time before which every change has reached every cache. Overlapping delays add up. */
+  horizonMs(): number {
+    const { usualLagMs, recoveryMs, strikes } = this.#options
+    // A process that restarts begins with fresh caches.
+    const isRestart = ({ fault, targets }: Strike): boolean =>
+      (fault.kind === 'kill' || fault.kind === 'stop') && targets.every((name) => /^[csn]/.test(name))
+    const scheduled = strikes().flatMap((strike) =>
+      isRestart(strike) ? [] : { ...strike, endMs: strike.endMs + recoveryMs },
+    )
+    let horizonMs = this.#simulation.world.nowMs - usualLagMs
+    for (const { startMs, endMs } of [...this.#delays, ...scheduled].sort((a, b) => b.endMs - a.endMs))
+      if (endMs >= horizonMs) horizonMs = Math.min(horizonMs, startMs - usualLagMs)
+    return horizonMs
+  }
+}

@@ -1,0 +1,111 @@
+/** User actions as plain data, which fast-check generates and shrinks. */
+import fc from 'fast-check'
+import { defined } from '../../platform/assert.ts'
+import { shorterLists } from '../schedule/arbitraries.ts'
+import { between, listOf, oneOf, type Rule, record, time } from '../sim/scenario-rules.ts'
+import { workloads } from './catalog.ts'
+import type { Parameter, Verb, Workload } from './workload.ts'
+
+export interface Action {
+  /** From the start of the run. An action does not wait for earlier ones. */
+  readonly atMs: number
+  /** Selects the client, and with it the apiserver. */
+  readonly user: number
+  readonly workload: string
+  readonly verb: string
+  readonly values: Readonly<Record<string, Parameter>>
+}
+
+export interface ActionOptions {
+  readonly workloads: readonly Workload[]
+  readonly startMs: number
+  readonly endMs: number
+  /** Per workload. */
+  readonly bursts: number
+  /** The actions of a burst begin within a few milliseconds, so they race. */
+  readonly burstMax: number
+}
+
+/** Each workload uses a subset of its verbs, so that no verb dominates (swarm testing). */
+export function sampleActions(options: ActionOptions, seed: number): readonly Action[] {
+  const { startMs, endMs, bursts, burstMax } = options
+  const lists = options.workloads.map((workload) => {
+    const [first = '', ...others] = Object.keys(workload.verbs)
+    const burstsOf = (verbs: readonly string[], atMs: fc.Arbitrary<number>): fc.Arbitrary<Action[]> =>
+      fc
+        .tuple(
+          atMs,
+          fc.array(fc.oneof(...verbs.map((name) => actionsOf(workload, name))), {
+            minLength: 1,
+            maxLength: burstMax,
+            size: 'max',
+          }),
+        )
+        .map(([burstMs, actions]) => actions.map((action) => ({ ...action, atMs: burstMs + action.atMs })))
+    return fc.subarray(others, { minLength: Math.ceil(others.length / 2) }).chain((verbs) => {
+      const later = burstsOf([first, ...verbs], fc.integer({ min: startMs, max: endMs - 10 }))
+      return fc.tuple(burstsOf([first], fc.constant(startMs)), ...Array.from({ length: bursts }, () => later))
+    })
+  })
+  const sampled = fc.sample(fc.tuple(...lists), { seed, numRuns: 1, unbiased: true })
+  return sampled.flat(3).toSorted((a, b) => a.atMs - b.atMs)
+}
+
+function actionsOf(workload: Workload, verb: string): fc.Arbitrary<Action> {
+  return fc
+    .tuple(fc.nat(3), fc.nat(2), valuesOf(defined(workload.verbs[verb], verb)))
+    .map(([atMs, user, values]) => ({ atMs, user, workload: workload.name, verb, values }))
+}
+
+function valuesOf({ parameters }: Verb): fc.Arbitrary<Action['values']> {
+  const fields = Object.entries(parameters).map(
+    ([name, values]) => [name, fc.constantFrom(...values)] as const,
+  )
+  return fc.record(Object.fromEntries(fields), { noNullPrototype: true })
+}
+
+/** Fewer actions first, then simpler values. */
+export function* simplerActions(actions: readonly Action[]): Generator<readonly Action[]> {
+  yield* shorterLists(actions)
+  for (const [index, action] of actions.entries())
+    for (const { value } of valuesOf(verbOf(action)).shrink(action.values, undefined))
+      yield actions.with(index, { ...action, values: value })
+}
+
+/** The same action, but without reading other namespaces. */
+export function inOwnNamespace(action: Action): Action {
+  const { values } = action
+  return values['isClusterWide'] ? { ...action, values: { ...values, isClusterWide: false } } : action
+}
+
+export function workloadsOf(actions: readonly Action[]): readonly Workload[] {
+  return workloads.filter(({ name }) => actions.some(({ workload }) => workload === name))
+}
+
+export function verbOf({ workload, verb }: Action): Verb {
+  return defined(
+    workloads.find(({ name }) => name === workload)?.verbs[verb],
+    `the verb ${verb} of ${workload}`,
+  )
+}
+
+/** For example `at 1.250 s: deployments scale (name a, replicas 3)`. */
+export function describeAction({ atMs, workload, verb, values }: Action): string {
+  const details = Object.entries(values).map(([name, value]) => `${name} ${value === '' ? "''" : value}`)
+  return `at ${(atMs / 1000).toFixed(3)} s: ${workload} ${verb} (${details.join(', ')})`
+}
+
+export const actionsRule: Rule = listOf((value, path) => {
+  const given = new Map(Object.entries(value ?? {}))
+  const verbs = workloads.find(({ name }) => name === given.get('workload'))?.verbs ?? {}
+  const parameters = Object.entries(verbs).find(([name]) => name === given.get('verb'))?.[1].parameters ?? {}
+  record({
+    atMs: time,
+    user: between(0, 2),
+    workload: oneOf(workloads.map(({ name }) => name)),
+    verb: oneOf(Object.keys(verbs)),
+    values: record(
+      Object.fromEntries(Object.entries(parameters).map(([name, values]) => [name, oneOf(values)])),
+    ),
+  })(value, path)
+})

@@ -1,0 +1,263 @@
+/** Workloads for the controllers that own pods. */
+import { daemonSets } from '../../api/apps/daemon-set.ts'
+import { deployments } from '../../api/apps/deployment.ts'
+import { replicaSets } from '../../api/apps/replica-set.ts'
+import { statefulSets } from '../../api/apps/stateful-set.ts'
+import { horizontalPodAutoscalers } from '../../api/autoscaling/horizontal-pod-autoscaler.ts'
+import { cronJobs } from '../../api/batch/cron-job.ts'
+import { jobs } from '../../api/batch/job.ts'
+import { nodes } from '../../api/core/node.ts'
+import { pods } from '../../api/core/pod.ts'
+import { replicationControllers } from '../../api/core/replication-controller.ts'
+import type { Kind } from '../../api/kind.ts'
+import type { ApiObject } from '../../client/index.ts'
+import { imageOf, replicated, templateOf, versions } from './manifests.ts'
+import { flag, rarely, type Verb, verb, type Workload } from './workload.ts'
+
+export const collector = 'garbage-collector-controller'
+export const indexes: readonly number[] = [0, 1, 2, 3]
+const names = ['a', 'a', 'a', 'b']
+const counts = [2, 0, 1, 3, 4] as const
+const policies = ['Background', 'Foreground', 'Orphan'] as const
+
+export const deletePod: Verb = verb({ index: indexes }, (user, { index }) =>
+  user.withOne(pods, index, ({ metadata }) => user.delete(pods, metadata.name)),
+)
+
+export const killContainer: Verb = verb({ index: indexes }, (user, { index }) =>
+  user.withOne(pods, index, async (pod) => user.context.nodes?.killContainer(pod)),
+)
+
+export function scale<T extends ApiObject>(kind: Kind<T>): Verb {
+  return verb({ name: names, replicas: counts }, (user, { name, replicas }) =>
+    user.patch(kind, name, { spec: { replicas } }),
+  )
+}
+
+function setImage<T extends ApiObject>(kind: Kind<T>): Verb {
+  return verb({ name: names, version: versions }, (user, { name, version }) =>
+    user.patch(kind, name, {
+      spec: { template: { spec: { containers: [{ name: 'c', image: imageOf(version) }] } } },
+    }),
+  )
+}
+
+function remove<T extends ApiObject>(kind: Kind<T>): Verb {
+  return verb({ name: ['b', 'a'], propagationPolicy: policies }, (user, { name, propagationPolicy }) =>
+    user.delete(kind, name, { propagationPolicy }),
+  )
+}
+
+/** Moves a pod out of its owner's selector, or into another's. */
+export const relabel: Verb = verb({ index: indexes, app: ['none', 'a', 'b'] }, (user, { index, app }) =>
+  user.withOne(pods, index, ({ metadata }) =>
+    user.patch(pods, metadata.name, { metadata: { labels: { app } } }),
+  ),
+)
+
+export const replicaSetsWorkload: Workload = {
+  name: 'replicasets',
+  controllers: ['replicaset-controller', collector],
+  verbs: {
+    create: verb(
+      { name: names, replicas: counts, minReadySeconds: [0, 1] },
+      (user, { name, replicas, minReadySeconds }) =>
+        user.create(replicaSets, name, { spec: { ...replicated(name, replicas), minReadySeconds } }),
+    ),
+    scale: scale(replicaSets),
+    'scale-again': scale(replicaSets),
+    delete: remove(replicaSets),
+    'delete-pod': deletePod,
+    'kill-container': killContainer,
+    'create-pod': verb({ app: names }, (user, { app }) => user.create(pods, '', { ...templateOf(app) })),
+    relabel,
+  },
+}
+
+export const replicationWorkload: Workload = {
+  name: 'replication',
+  controllers: ['replicationcontroller-controller', 'horizontal-pod-autoscaler-controller'],
+  verbs: {
+    create: verb({ name: names, replicas: counts }, (user, { name, replicas }) =>
+      user.create(replicationControllers, name, {
+        spec: { replicas, selector: { app: name }, template: templateOf(name) },
+      }),
+    ),
+    scale: scale(replicationControllers),
+    autoscale: verb(
+      { name: names, minReplicas: [1, 2], maxReplicas: [2, 3] },
+      (user, { name, ...limits }) => {
+        const scaleTargetRef = { apiVersion: 'v1', kind: 'ReplicationController', name }
+        return user.create(horizontalPodAutoscalers, name, { spec: { scaleTargetRef, ...limits } })
+      },
+    ),
+    'delete-pod': deletePod,
+  },
+  // An autoscaler acts on a timer, so the cluster would never be at rest.
+  finish: (user) => user.of(horizontalPodAutoscalers).deleteCollection(),
+}
+
+const strategies = {
+  surge: { rollingUpdate: { maxSurge: 1, maxUnavailable: 0 } },
+  shrink: { rollingUpdate: { maxSurge: 0, maxUnavailable: 1 } },
+  recreate: { type: 'Recreate' },
+}
+
+export const deploymentsWorkload: Workload = {
+  name: 'deployments',
+  controllers: ['deployment-controller', 'replicaset-controller', collector],
+  verbs: {
+    create: verb(
+      {
+        name: names,
+        replicas: counts,
+        strategy: ['surge', 'shrink', 'recreate'],
+        minReadySeconds: [0, 1],
+        revisionHistoryLimit: [10, 0],
+      },
+      (user, { name, replicas, strategy, ...rest }) =>
+        user.create(deployments, name, {
+          spec: { ...replicated(name, replicas), strategy: strategies[strategy], ...rest },
+        }),
+    ),
+    scale: scale(deployments),
+    'set-image': setImage(deployments),
+    'set-image-again': setImage(deployments),
+    pause: verb({ name: names, paused: rarely }, (user, { name, paused }) =>
+      user.patch(deployments, name, { spec: { paused } }),
+    ),
+    delete: remove(deployments),
+    'delete-pod': deletePod,
+    'delete-replicaset': verb({ index: indexes }, (user, { index }) =>
+      user.withOne(replicaSets, index, ({ metadata }) => user.delete(replicaSets, metadata.name)),
+    ),
+  },
+}
+
+export const statefulSetsWorkload: Workload = {
+  name: 'statefulsets',
+  controllers: ['statefulset-controller', collector],
+  verbs: {
+    create: verb(
+      {
+        name: names,
+        replicas: counts,
+        podManagementPolicy: ['OrderedReady', 'Parallel'],
+        minReadySeconds: [0, 1],
+      },
+      (user, { name, replicas, ...rest }) =>
+        user.create(statefulSets, name, {
+          spec: { ...replicated(name, replicas), serviceName: name, ...rest },
+        }),
+    ),
+    scale: scale(statefulSets),
+    'set-image': setImage(statefulSets),
+    'set-strategy': verb(
+      { name: names, partition: [0, 1, 2], isManual: rarely },
+      (user, { name, partition, isManual }) => {
+        const updateStrategy = isManual
+          ? { type: 'OnDelete', rollingUpdate: null }
+          : { type: 'RollingUpdate', rollingUpdate: { partition } }
+        return user.patch(statefulSets, name, { spec: { updateStrategy } })
+      },
+    ),
+    delete: remove(statefulSets),
+    'delete-pod': deletePod,
+    'kill-container': killContainer,
+  },
+}
+
+export const daemonSetsWorkload: Workload = {
+  name: 'daemonsets',
+  controllers: ['daemonset-controller', collector],
+  verbs: {
+    create: verb(
+      { name: names, strategy: ['shrink', 'surge'], isSelective: flag, minReadySeconds: [0, 1] },
+      (user, { name, strategy, isSelective, minReadySeconds }) => {
+        const shared = replicated(name, undefined, isSelective ? { nodeSelector: { daemon: 'yes' } } : {})
+        return user.create(daemonSets, name, {
+          spec: { ...shared, updateStrategy: strategies[strategy], minReadySeconds },
+        })
+      },
+    ),
+    'set-image': setImage(daemonSets),
+    'label-node': verb({ node: ['n1', 'n2'], daemon: ['yes', 'no'] }, (user, { node, daemon }) =>
+      user.patch(nodes, node, { metadata: { labels: { daemon } } }),
+    ),
+    delete: remove(daemonSets),
+    'delete-pod': deletePod,
+  },
+}
+
+function taskOf(script: string, restartPolicy: string = 'Never'): object {
+  const containers = [{ name: 'c', image: imageOf(1), command: ['sh', '-c', script] }]
+  return { spec: { containers, restartPolicy, terminationGracePeriodSeconds: 2 } }
+}
+
+export const jobsWorkload: Workload = {
+  name: 'jobs',
+  controllers: [
+    'job-controller',
+    'ttl-after-finished-controller',
+    'pod-garbage-collector-controller',
+    collector,
+  ],
+  verbs: {
+    create: verb(
+      {
+        name: ['a', 'b', 'c'],
+        script: ['sleep 1', 'true', 'sleep 3', 'false'],
+        completions: [2, 1, 4],
+        parallelism: [1, 2, 3],
+        completionMode: ['NonIndexed', 'Indexed'],
+        backoffLimit: [1, 0],
+        podReplacementPolicy: ['TerminatingOrFailed', 'Failed'],
+        limit: ['none', 'none', 'ttlSecondsAfterFinished', 'activeDeadlineSeconds'],
+      },
+      (user, { name, script, limit, ...rest }) =>
+        user.create(jobs, name, {
+          spec: { ...rest, ...(limit !== 'none' && { [limit]: 2 }), template: taskOf(script) },
+        }),
+    ),
+    suspend: verb({ index: indexes, suspend: flag }, (user, { index, suspend }) =>
+      user.withOne(jobs, index, ({ metadata }) => user.patch(jobs, metadata.name, { spec: { suspend } })),
+    ),
+    resize: verb({ index: indexes, parallelism: [1, 2, 3] }, (user, { index, parallelism }) =>
+      user.withOne(jobs, index, ({ metadata }) => user.patch(jobs, metadata.name, { spec: { parallelism } })),
+    ),
+    'set-ttl': verb({ index: indexes, ttlSecondsAfterFinished: [0, 2, 3600] }, (user, { index, ...spec }) =>
+      user.withOne(jobs, index, ({ metadata }) => user.patch(jobs, metadata.name, { spec })),
+    ),
+    delete: remove(jobs),
+    'delete-pod': deletePod,
+  },
+}
+
+/** A simulation begins at 00:00:52, so both schedules are first due during its faults. */
+export const cronJobsWorkload: Workload = {
+  name: 'cronjobs',
+  controllers: ['cronjob-controller', 'job-controller', collector],
+  verbs: {
+    create: verb(
+      {
+        name: ['a', 'b', 'c'],
+        schedule: ['1 0 * * *', '1 0 * * *', '1,2 0 * * *'],
+        concurrencyPolicy: ['Allow', 'Forbid', 'Replace'],
+        successfulJobsHistoryLimit: [3, 0],
+        seconds: [0, 2, 2, 62],
+      },
+      (user, { name, seconds, ...rest }) =>
+        user.create(cronJobs, name, {
+          spec: { ...rest, jobTemplate: { spec: { template: taskOf(`sleep ${seconds}`) } } },
+        }),
+    ),
+    suspend: verb({ name: names, suspend: rarely }, (user, { name, suspend }) =>
+      user.patch(cronJobs, name, { spec: { suspend } }),
+    ),
+    'delete-job': verb({ index: indexes }, (user, { index }) =>
+      user.withOne(jobs, index, ({ metadata }) =>
+        user.delete(jobs, metadata.name, { propagationPolicy: 'Background' }),
+      ),
+    ),
+  },
+}

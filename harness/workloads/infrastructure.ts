@@ -1,0 +1,280 @@
+/** Workloads for the scheduler, the kubelet, and the controllers of nodes, volumes and Services. */
+import { replicaSets } from '../../api/apps/replica-set.ts'
+import { endpoints } from '../../api/core/endpoints.ts'
+import { nodes } from '../../api/core/node.ts'
+import { persistentVolumes } from '../../api/core/persistent-volume.ts'
+import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.ts'
+import { pods } from '../../api/core/pod.ts'
+import { services } from '../../api/core/service.ts'
+import { isNotFound } from '../../api/meta/status.ts'
+import { serviceCIDRs } from '../../api/networking/service-cidr.ts'
+import { priorityClasses } from '../../api/scheduling/priority-class.ts'
+import { storageClasses } from '../../api/storage/storage-class.ts'
+import { collector, deletePod, indexes, killContainer, relabel, scale } from './applications.ts'
+import { claimSpec, imageOf, replicated, templateOf, versions } from './manifests.ts'
+import { flag, rarely, verb, type Workload } from './workload.ts'
+
+const names = ['a', 'b', 'c']
+/** The first node is left alone, so that ordinary pods always fit somewhere. */
+const laterNodes = ['n2', 'n3'] as const
+const antiAffinity = {
+  podAntiAffinity: {
+    requiredDuringSchedulingIgnoredDuringExecution: [
+      { labelSelector: { matchLabels: { app: 'apart' } }, topologyKey: 'kubernetes.io/hostname' },
+    ],
+  },
+}
+
+const cordon = verb({ node: laterNodes, unschedulable: flag }, (user, { node, unschedulable }) =>
+  user.patch(nodes, node, { spec: { unschedulable } }),
+)
+
+export const schedulingWorkload: Workload = {
+  name: 'scheduling',
+  controllers: ['pod-garbage-collector-controller'],
+  setUp: (user) => user.ensure(priorityClasses, 'high', { value: 100 }),
+  verbs: {
+    create: verb(
+      {
+        name: ['', '', ...names],
+        count: [1, 3],
+        cpu: ['3', '2', '1'],
+        isHigh: rarely,
+        needs: ['', '', 'port', 'apart', 'n2', 'gate'],
+      },
+      (user, { name, count, cpu, isHigh, needs }) => {
+        const ports = needs === 'port' ? [{ containerPort: 80, hostPort: 8080 }] : undefined
+        const pod = templateOf(needs === 'apart' ? needs : 'any', 1, {
+          containers: [{ name: 'c', image: imageOf(1), resources: { requests: { cpu } }, ports }],
+          priorityClassName: isHigh ? 'high' : undefined,
+          affinity: needs === 'apart' ? antiAffinity : undefined,
+          nodeSelector: needs === 'n2' ? { 'kubernetes.io/hostname': needs } : undefined,
+          schedulingGates: needs === 'gate' ? [{ name: 'example.com/gate' }] : undefined,
+        })
+        return Promise.all(
+          Array.from({ length: name === '' ? count : 1 }, () => user.create(pods, name, { ...pod })),
+        )
+      },
+    ),
+    ungate: verb({ index: indexes }, (user, { index }) =>
+      user.withOne(pods, index, ({ metadata }) =>
+        user.patch(pods, metadata.name, { spec: { schedulingGates: null } }),
+      ),
+    ),
+    'delete-pod': deletePod,
+    cordon,
+  },
+}
+
+export const containersWorkload: Workload = {
+  name: 'containers',
+  controllers: [],
+  verbs: {
+    create: verb(
+      {
+        name: names,
+        program: ['Always:serve', 'Never:sleep 1', 'Never:false', 'OnFailure:sleep 2', 'Never:serve'],
+        extra: ['', 'init', 'sidecar', 'second', 'deadline'],
+      },
+      (user, { name, program, extra }) => {
+        const [restartPolicy, script = ''] = program.split(':')
+        const running = (container: string, text: string) => ({
+          name: container,
+          image: imageOf(1),
+          command: ['sh', '-c', text],
+        })
+        const inits = {
+          init: [running('i', 'sleep 1'), running('j', 'true')],
+          sidecar: [{ ...running('i', 'serve'), restartPolicy: 'Always' }],
+        }
+        const pod = templateOf(name, 1, {
+          restartPolicy,
+          containers: [running('c', script), ...(extra === 'second' ? [running('d', script)] : [])],
+          initContainers: extra === 'init' || extra === 'sidecar' ? inits[extra] : undefined,
+          activeDeadlineSeconds: extra === 'deadline' ? 3 : undefined,
+        })
+        return user.create(pods, name, { ...pod })
+      },
+    ),
+    'delete-pod': deletePod,
+    'force-delete': verb({ name: names }, (user, { name }) =>
+      user.delete(pods, name, { gracePeriodSeconds: 0 }),
+    ),
+    'set-image': verb({ name: names, version: versions }, (user, { name, version }) =>
+      user
+        .of(pods)
+        .patch(
+          name,
+          { spec: { containers: [{ name: 'c', image: imageOf(version) }] } },
+          { type: 'strategic' },
+        ),
+    ),
+    'kill-container': killContainer,
+    reboot: verb({ node: ['n1', ...laterNodes] }, async (user, { node }) => user.context.nodes?.reboot(node)),
+  },
+}
+
+const taintKey = 'example.com/repair'
+/** Nodes without a kubelet. */
+const bareNodes = ['bare-1', 'bare-2', 'bare-3']
+
+export const nodesWorkload: Workload = {
+  name: 'nodes',
+  controllers: [
+    'replicaset-controller',
+    'taint-eviction-controller',
+    'pod-garbage-collector-controller',
+    'node-ipam-controller',
+    'ttl-controller',
+  ],
+  verbs: {
+    create: verb(
+      { name: ['a', 'b'], tolerates: ['never', 'briefly', 'always'] },
+      (user, { name, tolerates }) => {
+        const toleration = {
+          operator: 'Exists',
+          effect: 'NoExecute',
+          tolerationSeconds: tolerates === 'briefly' ? 3 : undefined,
+        }
+        const tolerations = tolerates === 'never' ? undefined : [toleration]
+        return user.create(replicaSets, name, { spec: replicated(name, 3, { tolerations }) })
+      },
+    ),
+    taint: verb(
+      { node: laterNodes, effect: ['NoExecute', 'NoSchedule', ''] },
+      async (user, { node, effect }) => {
+        const { metadata, spec } = await user.api.resource(nodes).get(node)
+        const others = (spec?.taints ?? []).filter(({ key }) => key !== taintKey)
+        const taints = effect === '' ? others : [...others, { key: taintKey, effect }]
+        await user.patch(nodes, node, {
+          metadata: { resourceVersion: metadata.resourceVersion },
+          spec: { taints },
+        })
+      },
+    ),
+    cordon,
+    scale: scale(replicaSets),
+    register: verb({ node: bareNodes }, (user, { node }) =>
+      user.create(nodes, node, { spec: { taints: [{ key: taintKey, effect: 'NoSchedule' }] } }),
+    ),
+    unregister: verb({ node: [...bareNodes, 'n3'] }, async (user, { node }) => {
+      try {
+        await user.delete(nodes, node)
+      } finally {
+        // A running kubelet takes minutes to notice.
+        await user.sleep(1000)
+        user.context.nodes?.reboot(node)
+      }
+    }),
+    'strand-pod': verb({ nodeName: ['n1', 'n2', 'n3', 'bare-1'] }, (user, { nodeName }) =>
+      user.create(pods, '', { ...templateOf('stranded', 1, { nodeName }) }),
+    ),
+  },
+  finish: async (user) => {
+    for (const name of bareNodes)
+      await user.delete(nodes, name).catch((error: unknown) => {
+        if (!isNotFound(error)) throw error
+      })
+  },
+}
+
+const classes = ['immediate', 'delayed'] as const
+
+export const volumesWorkload: Workload = {
+  name: 'volumes',
+  controllers: [
+    'persistentvolume-binder-controller',
+    'persistentvolume-protection-controller',
+    'persistentvolumeclaim-protection-controller',
+    'persistentvolume-expander-controller',
+    'persistentvolume-attach-detach-controller',
+    'ephemeral-volume-controller',
+    collector,
+  ],
+  setUp: async (user) => {
+    const provisioner = 'kubernetes.io/no-provisioner'
+    await user.ensure(storageClasses, 'immediate', { provisioner })
+    await user.ensure(storageClasses, 'delayed', { provisioner, volumeBindingMode: 'WaitForFirstConsumer' })
+  },
+  verbs: {
+    'create-volumes': verb(
+      { storageClassName: classes, storage: ['1Gi', '2Gi'], count: [2, 1] },
+      (user, { storageClassName, storage, count }) => {
+        const spec = {
+          storageClassName,
+          accessModes: ['ReadWriteOnce'],
+          capacity: { storage },
+          hostPath: { path: '/data' },
+        }
+        return Promise.all(Array.from({ length: count }, () => user.create(persistentVolumes, '', { spec })))
+      },
+    ),
+    'create-claims': verb(
+      { storageClass: classes, storage: ['1Gi', '2Gi'], count: [1, 3] },
+      (user, { storageClass, storage, count }) =>
+        Promise.all(
+          names
+            .slice(0, count)
+            .map((name) =>
+              user.ensure(persistentVolumeClaims, name, { spec: claimSpec(storageClass, storage) }),
+            ),
+        ),
+    ),
+    'create-pod': verb(
+      { claimName: [...names, ''], storageClass: classes },
+      (user, { claimName, storageClass }) => {
+        const source =
+          claimName === ''
+            ? { ephemeral: { volumeClaimTemplate: { spec: claimSpec(storageClass) } } }
+            : { persistentVolumeClaim: { claimName } }
+        return user.create(pods, '', { ...templateOf('user', 1, { volumes: [{ name: 'data', ...source }] }) })
+      },
+    ),
+    'delete-claim': verb({ name: names }, (user, { name }) => user.delete(persistentVolumeClaims, name)),
+    'delete-volume': verb({ index: indexes }, (user, { index }) =>
+      user.withOne(persistentVolumes, index, ({ metadata }) => user.delete(persistentVolumes, metadata.name)),
+    ),
+    'delete-pod': deletePod,
+  },
+}
+
+export const endpointsWorkload: Workload = {
+  name: 'endpoints',
+  controllers: [
+    'replicaset-controller',
+    'endpoints-controller',
+    'endpointslice-controller',
+    'endpointslice-mirroring-controller',
+    'service-cidr-controller',
+    collector,
+  ],
+  setUp: (user) => user.ensure(replicaSets, 'a', { spec: replicated('a', 2) }),
+  verbs: {
+    create: verb({ name: ['a', 'b'], app: ['a', 'a', 'b', ''] }, (user, { name, app }) =>
+      user.create(services, name, {
+        spec: { selector: app === '' ? undefined : { app }, ports: [{ port: 80 }] },
+      }),
+    ),
+    select: verb({ name: ['a', 'b'], app: ['a', 'b'] }, (user, { name, app }) =>
+      user.patch(services, name, { spec: { selector: { app } } }),
+    ),
+    delete: verb({ name: ['a', 'b'] }, (user, { name }) => user.delete(services, name)),
+    'set-endpoints': verb({ ip: ['10.9.0.1', '10.9.0.2'] }, async (user, { ip }) => {
+      await user.ensure(services, 'manual', { spec: { ports: [{ port: 80 }] } })
+      await user
+        .of(endpoints)
+        .update(
+          user.object(endpoints, 'manual', { subsets: [{ addresses: [{ ip }], ports: [{ port: 80 }] }] }),
+        )
+    }),
+    'extend-range': verb({ step: ['add', 'use', 'delete'] }, (user, { step }) => {
+      if (step === 'add') return user.create(serviceCIDRs, 'extra', { spec: { cidrs: ['10.97.0.0/24'] } })
+      if (step === 'delete') return user.delete(serviceCIDRs, 'extra')
+      return user.create(services, 'extra', { spec: { clusterIP: '10.97.0.9', ports: [{ port: 80 }] } })
+    }),
+    scale: scale(replicaSets),
+    'delete-pod': deletePod,
+    'kill-container': killContainer,
+    relabel,
+  },
+}

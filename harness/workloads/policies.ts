@@ -1,0 +1,210 @@
+/** Workloads for ownership, namespaces, quotas, disruption budgets and credentials. */
+import { validatingAdmissionPolicies } from '../../api/admissionregistration/validating-admission-policy.ts'
+import { replicaSets } from '../../api/apps/replica-set.ts'
+import { configMaps } from '../../api/core/config-map.ts'
+import { namespaces } from '../../api/core/namespace.ts'
+import { pods } from '../../api/core/pod.ts'
+import { resourceQuotas } from '../../api/core/resource-quota.ts'
+import { secrets } from '../../api/core/secret.ts'
+import { serviceAccounts } from '../../api/core/service-account.ts'
+import { formatTime } from '../../api/meta/time.ts'
+import { podDisruptionBudgets } from '../../api/policy/pod-disruption-budget.ts'
+import { clusterRoles } from '../../api/rbac/cluster-role.ts'
+import type { OwnerReference } from '../../api/types.ts'
+import { collector, deletePod, indexes, killContainer, scale } from './applications.ts'
+import { hold, replicated, templateOf } from './manifests.ts'
+import { evict } from './requests.ts'
+import type { User } from './user.ts'
+import { flag, rarely, verb, type Workload } from './workload.ts'
+
+const names = ['a', 'b', 'c', 'd']
+const ownerLists = ['a', 'a', 'b', 'a b', 'c', ''] as const
+
+/** An owner that never existed gets a made-up uid, as after a restore from a backup. */
+function ownersOf(user: User, list: string, self: string, blockOwnerDeletion: boolean): OwnerReference[] {
+  // Owners sort before their dependents, which rules out cycles.
+  const owners = list.split(' ').filter((name) => name !== '' && name < self)
+  return owners.map((name) => {
+    const uid = user.recall(configMaps, name)?.metadata.uid ?? `never-${name}`
+    return { apiVersion: 'v1', kind: 'ConfigMap', name, uid, blockOwnerDeletion }
+  })
+}
+
+export const ownershipWorkload: Workload = {
+  name: 'ownership',
+  controllers: [collector],
+  verbs: {
+    create: verb(
+      { from: [0, 1, 2], owners: ownerLists, blocks: flag, isHeld: rarely },
+      async (user, { from, owners, blocks, isHeld }) => {
+        for (const name of names.slice(from)) {
+          const metadata = {
+            ownerReferences: ownersOf(user, owners, name, blocks),
+            finalizers: isHeld ? [hold] : undefined,
+          }
+          await user.ensure(configMaps, name, { metadata })
+        }
+      },
+    ),
+    'set-owners': verb({ name: names, owners: ownerLists, blocks: flag }, (user, { name, owners, blocks }) =>
+      user.patch(configMaps, name, { metadata: { ownerReferences: ownersOf(user, owners, name, blocks) } }),
+    ),
+    delete: verb(
+      { name: ['a', ...names], propagationPolicy: ['Background', 'Foreground', 'Orphan'], isReplaced: flag },
+      async (user, { name, propagationPolicy, isReplaced }) => {
+        await user.delete(configMaps, name, { propagationPolicy })
+        if (isReplaced) await user.create(configMaps, name)
+      },
+    ),
+  },
+}
+
+const suffixes = ['x', 'y'] as const
+
+export const namespacesWorkload: Workload = {
+  name: 'namespaces',
+  controllers: [
+    'namespace-controller',
+    'serviceaccount-controller',
+    'root-ca-certificate-publisher-controller',
+    'replicaset-controller',
+  ],
+  verbs: {
+    create: verb({ suffix: suffixes }, (user, { suffix }) =>
+      user.create(namespaces, `${user.namespace}-${suffix}`),
+    ),
+    fill: verb({ suffix: suffixes, content: ['map', 'held map', 'pods'] }, (user, { suffix, content }) => {
+      const inside = user.in(`${user.namespace}-${suffix}`)
+      if (content === 'pods') return inside.create(replicaSets, 'a', { spec: replicated('a', 2) })
+      return inside.create(configMaps, '', {
+        metadata: { finalizers: content === 'map' ? undefined : [hold] },
+      })
+    }),
+    damage: verb(
+      { suffix: suffixes, what: ['account', 'certificate', 'content'] },
+      (user, { suffix, what }) => {
+        const inside = user.in(`${user.namespace}-${suffix}`)
+        if (what === 'account') return inside.delete(serviceAccounts, 'default')
+        if (what === 'certificate') return inside.delete(configMaps, 'kube-root-ca.crt')
+        return inside.patch(configMaps, 'kube-root-ca.crt', { data: { 'ca.crt': 'wrong' } })
+      },
+    ),
+    delete: verb({ suffix: suffixes }, (user, { suffix }) =>
+      user.delete(namespaces, `${user.namespace}-${suffix}`),
+    ),
+  },
+}
+
+export const quotaWorkload: Workload = {
+  name: 'quota',
+  controllers: ['resourcequota-controller', 'replicaset-controller'],
+  setUp: (user) => user.ensure(resourceQuotas, 'q', { spec: { hard: { pods: '3' } } }),
+  verbs: {
+    create: verb({ name: ['', ...names], count: [1, 3] }, (user, { name, count }) =>
+      Promise.all(Array.from({ length: count }, () => user.create(pods, name, { ...templateOf('single') }))),
+    ),
+    replicate: verb({ replicas: [2, 4] }, (user, { replicas }) =>
+      user.create(replicaSets, 'a', { spec: replicated('a', replicas) }),
+    ),
+    scale: scale(replicaSets),
+    'delete-pod': deletePod,
+    'set-limit': verb({ pods: ['3', '2', '5'] }, (user, hard) =>
+      user.patch(resourceQuotas, 'q', { spec: { hard } }),
+    ),
+  },
+}
+
+const budgets = {
+  two: { minAvailable: 2 },
+  most: { minAvailable: '60%' },
+  'all but one': { maxUnavailable: 1 },
+}
+
+export const disruptionWorkload: Workload = {
+  name: 'disruption',
+  controllers: ['disruption-controller', 'replicaset-controller'],
+  setUp: (user) => user.ensure(replicaSets, 'a', { spec: replicated('a', 3) }),
+  verbs: {
+    create: verb({ keep: ['two', 'most', 'all but one'] }, (user, { keep }) =>
+      user.create(podDisruptionBudgets, 'budget', {
+        spec: { ...budgets[keep], selector: { matchLabels: { app: 'a' } } },
+      }),
+    ),
+    drain: verb({ index: indexes, count: [1, 3] }, (user, { index, count }) =>
+      Promise.all(
+        indexes
+          .slice(0, count)
+          .map((offset) =>
+            user.withOne(pods, index + offset, ({ metadata }) => evict(user, metadata.name, {})),
+          ),
+      ),
+    ),
+    scale: scale(replicaSets),
+    'kill-container': killContainer,
+  },
+}
+
+const tokenIds = ['aaaaaa', 'bbbbbb'] as const
+
+export const credentialsWorkload: Workload = {
+  name: 'credentials',
+  controllers: [
+    'serviceaccount-token-controller',
+    'legacy-serviceaccount-token-cleaner-controller',
+    'token-cleaner-controller',
+    'bootstrap-signer-controller',
+    'clusterrole-aggregation-controller',
+    'validatingadmissionpolicy-status-controller',
+  ],
+  setUp: async (user) => {
+    await user.in('kube-public').ensure(configMaps, 'cluster-info', { data: { kubeconfig: 'clusters: []' } })
+    const aggregationRule = { clusterRoleSelectors: [{ matchLabels: { part: 'yes' } }] }
+    await user.ensure(clusterRoles, 'whole', { aggregationRule })
+  },
+  verbs: {
+    'create-account': verb({ name: ['a', 'b'] }, async (user, { name }) => {
+      await user.ensure(serviceAccounts, name)
+      const annotations = { 'kubernetes.io/service-account.name': name }
+      await user.create(secrets, name, {
+        metadata: { annotations },
+        type: 'kubernetes.io/service-account-token',
+      })
+    }),
+    'delete-account': verb({ name: ['a', 'b'], isReplaced: flag }, async (user, { name, isReplaced }) => {
+      await user.delete(serviceAccounts, name)
+      if (isReplaced) await user.create(serviceAccounts, name)
+    }),
+    'set-bootstrap-token': verb({ id: tokenIds, seconds: [2, 3600] }, async (user, { id, seconds }) => {
+      const [system, name] = [user.in('kube-system'), `bootstrap-token-${id}`]
+      const expiration = formatTime(user.context.platform.clock.wallMs() + seconds * 1000)
+      const texts = {
+        'token-id': id,
+        'token-secret': '0123456789abcdef',
+        'usage-bootstrap-signing': 'true',
+        expiration,
+      }
+      const data = Object.fromEntries(Object.entries(texts).map(([key, text]) => [key, btoa(text)]))
+      await system.ensure(secrets, name, { type: 'bootstrap.kubernetes.io/token', data })
+      await system.patch(secrets, name, { data })
+    }),
+    'set-role': verb(
+      { name: ['part-a', 'part-b'], part: ['yes', 'no'], allows: ['get', 'list'] },
+      async (user, { name, part, allows }) => {
+        const fields = {
+          metadata: { labels: { part } },
+          rules: [{ apiGroups: [''], resources: [name], verbs: [allows] }],
+        }
+        await user.ensure(clusterRoles, name, fields)
+        await user.patch(clusterRoles, name, fields)
+      },
+    ),
+    'set-policy': verb({ expression: ['true', 'object.nothing == 1'] }, async (user, { expression }) => {
+      const resourceRules = [
+        { apiGroups: [''], apiVersions: ['v1'], operations: ['CREATE'], resources: ['limitranges'] },
+      ]
+      const spec = { matchConstraints: { resourceRules }, validations: [{ expression }] }
+      await user.ensure(validatingAdmissionPolicies, 'policy', { spec })
+      await user.patch(validatingAdmissionPolicies, 'policy', { spec })
+    }),
+  },
+}

@@ -1,0 +1,126 @@
+/** What an action has to work with: a client, a namespace, and the log, which lets it aim at boundaries. */
+import type { Kind, KubeObject } from '../../api/kind.ts'
+import { trusted } from '../../api/meta/json.ts'
+import { apiVersionOf } from '../../api/meta/owner.ts'
+import { isAlreadyExists } from '../../api/meta/status.ts'
+import type { ObjectMeta, Pod } from '../../api/types.ts'
+import {
+  type ApiClient,
+  type ApiObject,
+  type DeleteCallOptions,
+  objectKey,
+  type ResourceClient,
+  type WriteOptions,
+} from '../../client/index.ts'
+import { sleep } from '../../platform/clock.ts'
+import type { Platform } from '../../platform/platform.ts'
+import type { ObjectLog, Stored } from '../objects/object-log.ts'
+import type { Problem } from '../objects/read-checks.ts'
+
+/** What all users of a run share. */
+export interface UserContext {
+  readonly platform: Pick<Platform, 'clock' | 'random' | 'log'>
+  readonly objects: ObjectLog
+  /** Aborts at the end of the run. */
+  readonly signal: AbortSignal
+  /** Reports a violation if `find` returns a problem once the log is up to date. */
+  readonly check: (checker: string, subject: string, find: () => Problem) => void
+  /** Adds a condition that must hold at some time after the faults. */
+  readonly expect: (find: () => Problem) => void
+  /** Acts on a simulated node. Absent in a real cluster. */
+  readonly nodes?: {
+    readonly killContainer: (pod: Stored<Pod>) => Promise<void>
+    readonly reboot: (name: string) => void
+  }
+}
+
+type Fields = Readonly<Record<string, unknown>> & { readonly metadata?: ObjectMeta }
+
+export class User {
+  readonly context: UserContext
+  readonly api: ApiClient
+  readonly namespace: string
+  /** Unique to the action. A write that includes it can be told from all others. */
+  readonly serial: string
+
+  constructor(context: UserContext, api: ApiClient, namespace: string, serial: string) {
+    this.context = context
+    this.api = api
+    this.namespace = namespace
+    this.serial = serial
+  }
+
+  in(namespace: string): User {
+    return new User(this.context, this.api, namespace, this.serial)
+  }
+
+  of<T extends ApiObject>(kind: Kind<T>): ResourceClient<KubeObject> {
+    return this.api.resource(trusted<Kind>(kind), this.#scope(kind))
+  }
+
+  create<T extends ApiObject>(
+    kind: Kind<T>,
+    name: string,
+    fields: Fields = {},
+    options: WriteOptions = {},
+  ): Promise<KubeObject> {
+    return this.of(kind).create(this.object(kind, name, fields), options)
+  }
+
+  async ensure<T extends ApiObject>(kind: Kind<T>, name: string, fields: Fields = {}): Promise<void> {
+    await this.create(kind, name, fields).catch((error: unknown) => {
+      if (!isAlreadyExists(error)) throw error
+    })
+  }
+
+  /** An empty name leaves the choice to the server. */
+  object<T extends ApiObject>(kind: Kind<T>, name: string, fields: Fields): KubeObject {
+    const naming = name === '' ? { generateName: `generated-${this.serial}-` } : { name }
+    const annotations = { serial: this.serial, ...fields.metadata?.annotations }
+    const metadata = { ...naming, ...fields.metadata, annotations }
+    return { apiVersion: apiVersionOf(kind), kind: kind.kind, ...fields, metadata }
+  }
+
+  patch<T extends ApiObject>(
+    kind: Kind<T>,
+    name: string,
+    patch: object,
+    subresource?: string,
+  ): Promise<KubeObject> {
+    return this.of(kind).patch(name, patch, { type: 'merge', subresource })
+  }
+
+  delete<T extends ApiObject>(kind: Kind<T>, name: string, options: DeleteCallOptions = {}): Promise<void> {
+    return this.of(kind).delete(name, options)
+  }
+
+  /** The object as it was `age` changes ago, or when it was deleted. */
+  recall<T extends ApiObject>(kind: Kind<T>, name: string, age: number = 0): Stored<T> | undefined {
+    const history = this.context.objects.history(kind, objectKey(this.#scope(kind), name))
+    const change = history[Math.max(0, history.length - 1 - age)]
+    return change?.after ?? change?.before
+  }
+
+  all<T extends ApiObject>(kind: Kind<T>): readonly Stored<T>[] {
+    return this.context.objects.list(kind, this.#scope(kind))
+  }
+
+  /** Calls `act` with one of the objects, if there is any. */
+  async withOne<T extends ApiObject>(
+    kind: Kind<T>,
+    index: number,
+    act: (object: Stored<T>) => Promise<unknown>,
+  ): Promise<void> {
+    const all = this.all(kind)
+    const object = all[index % all.length]
+    if (object) await act(object)
+  }
+
+  sleep(delayMs: number): Promise<void> {
+    return sleep(this.context.platform.clock, delayMs)
+  }
+
+  #scope({ namespaced }: { readonly namespaced: boolean }): string | undefined {
+    return namespaced && this.namespace !== '' ? this.namespace : undefined
+  }
+}

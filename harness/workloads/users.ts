@@ -1,0 +1,135 @@
+/** Performs a list of actions through real or simulated clients. */
+import { namespaces } from '../../api/core/namespace.ts'
+import { resourceQuotas } from '../../api/core/resource-quota.ts'
+import { serviceAccounts } from '../../api/core/service-account.ts'
+import { ApiError, isNotFound } from '../../api/meta/status.ts'
+import type { ApiClient } from '../../client/index.ts'
+import { defined } from '../../platform/assert.ts'
+import { DeadlineExceeded, sleep } from '../../platform/clock.ts'
+import { NetworkError } from '../../platform/network.ts'
+import type { Problem } from '../objects/read-checks.ts'
+import { type Action, describeAction, verbOf, workloadsOf } from './actions.ts'
+import { hold } from './manifests.ts'
+import { Abandoned } from './requests.ts'
+import { User, type UserContext } from './user.ts'
+import type { Workload } from './workload.ts'
+
+const retryMs = 250
+
+export interface UsersOptions extends Omit<UserContext, 'expect'> {
+  readonly clients: readonly ApiClient[]
+  readonly actions: readonly Action[]
+  /** Followed by a workload's name, it names that workload's namespace. */
+  readonly prefix: string
+}
+
+export class Users {
+  /** The number of actions that completed without an error. */
+  successCount = 0
+  readonly #options: UsersOptions
+  readonly #context: UserContext
+  readonly #expectations: (() => Problem)[] = []
+
+  constructor(options: UsersOptions) {
+    this.#options = options
+    this.#context = { ...options, expect: (find) => this.#expectations.push(find) }
+  }
+
+  /** Creates the namespaces and whatever else the actions assume. */
+  async setUp(): Promise<void> {
+    await this.#forEachWorkload(async (user, workload) => {
+      await user.ensure(namespaces, user.namespace)
+      await user.ensure(serviceAccounts, 'default')
+      await workload.setUp?.(user)
+    })
+    // An apiserver enforces a quota only once its cache has it.
+    const { objects, clients, prefix } = this.#options
+    for (const { metadata } of objects
+      .list(resourceQuotas)
+      .filter((quota) => quota.metadata.namespace?.startsWith(prefix)))
+      for (const client of clients)
+        await this.#repeat(() =>
+          client.resource(resourceQuotas, metadata.namespace).get(metadata.name, { resourceVersion: '0' }),
+        )
+  }
+
+  /** Starts each action at its time after `startMs`, or at once if that has passed. */
+  async act(startMs: number): Promise<void> {
+    const { actions, platform, signal } = this.#options
+    const { clock, log } = platform
+    const perform = async (action: Action, index: number): Promise<void> => {
+      await sleep(clock, Math.max(0, startMs + action.atMs - clock.monotonicMs()), signal)
+      log.info(describeAction(action))
+      const user = this.#user(action.workload, action.user, String(index + 1))
+      if (await this.#succeeds(verbOf(action).run(user, action.values))) this.successCount += 1
+    }
+    await Promise.all(actions.map(perform))
+  }
+
+  /** Removes what would keep the cluster from converging. */
+  async finish(): Promise<void> {
+    await this.#forEachWorkload(async (user, workload) => workload.finish?.(user))
+    await this.release((act) => this.#repeat(act))
+  }
+
+  /** Removes the users' finalizer from all objects. */
+  async release(run: (act: () => Promise<unknown>) => Promise<unknown> = (act) => act()): Promise<void> {
+    const { objects, prefix } = this.#options
+    const held = objects.changes.filter(
+      ({ key, after }) => key.startsWith(prefix) && after?.metadata.finalizers?.includes(hold),
+    )
+    for (const { kind, after } of new Map(
+      held.map((change) => [`${change.kind.kind} ${change.key}`, change]),
+    ).values()) {
+      const { name = '', namespace = '' } = after?.metadata ?? {}
+      const patch = { metadata: { '$deleteFromPrimitiveList/finalizers': [hold] } }
+      const client = this.#user('', 2, 'finish').in(namespace).of(kind)
+      await run(() =>
+        client.patch(name, patch, { type: 'strategic' }).catch((error: unknown) => {
+          if (!isNotFound(error)) throw error
+        }),
+      )
+    }
+  }
+
+  /** What an action still expects, such as an informer that must catch up. */
+  findProblem(): Problem {
+    return this.#expectations.map((find) => find()).find((problem) => problem !== undefined)
+  }
+
+  #user(workload: string, index: number, serial: string): User {
+    const { clients, prefix } = this.#options
+    return new User(
+      this.#context,
+      defined(clients[index % clients.length], 'a client'),
+      `${prefix}${workload}`,
+      serial,
+    )
+  }
+
+  async #forEachWorkload(act: (user: User, workload: Workload) => Promise<unknown>): Promise<void> {
+    await Promise.all(
+      workloadsOf(this.#options.actions).map((workload) =>
+        this.#repeat((attempt) => act(this.#user(workload.name, attempt, `setup-${attempt}`), workload)),
+      ),
+    )
+  }
+
+  async #repeat(act: (attempt: number) => Promise<unknown>): Promise<void> {
+    const { platform, signal } = this.#options
+    for (let attempt = 0; !(await this.#succeeds(act(attempt))); attempt += 1)
+      await sleep(platform.clock, retryMs, signal)
+  }
+
+  async #succeeds(request: Promise<unknown>): Promise<boolean> {
+    try {
+      await request
+      return true
+    } catch (error) {
+      if (![ApiError, NetworkError, DeadlineExceeded, Abandoned].some((type) => error instanceof type))
+        throw error
+      this.#options.platform.log.debug('a request failed', { error })
+      return false
+    }
+  }
+}

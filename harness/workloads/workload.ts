@@ -1,0 +1,38 @@
+/**
+ * A workload is a set of things that a user can do in one namespace. Each verb declares the values of its
+ * parameters, from which actions are generated, validated and shrunk. The first value is the simplest.
+ */
+import type { User } from './user.ts'
+
+export type Parameter = string | number | boolean
+
+type Domains = Readonly<Record<string, readonly Parameter[]>>
+
+export interface Verb {
+  readonly parameters: Domains
+  /** A request that fails ends the action, and is not an error. */
+  readonly run: (user: User, values: Readonly<Record<string, Parameter>>) => Promise<unknown>
+}
+
+export interface Workload {
+  readonly name: string
+  /** The controllers that it needs. Without any, it tests the API alone. */
+  readonly controllers: readonly string[]
+  /** Runs before the first action, and is repeated until it succeeds. */
+  readonly setUp?: (user: User) => Promise<unknown>
+  /** Every scenario begins with the first verb, which should create something. */
+  readonly verbs: Readonly<Record<string, Verb>>
+  /** Runs after the faults, and is repeated until it succeeds. */
+  readonly finish?: (user: User) => Promise<unknown>
+}
+
+export function verb<const D extends Domains>(
+  parameters: D,
+  run: (user: User, values: { readonly [Name in keyof D]: D[Name][number] }) => Promise<unknown>,
+): Verb {
+  return { parameters, run: run as Verb['run'] } // unsafe: actions take their values from `parameters`
+}
+
+export const flag: readonly [false, true] = [false, true]
+/** For an option that most actions should leave off. */
+export const rarely: readonly [false, false, false, true] = [false, false, false, true]
