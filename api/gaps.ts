@@ -59,11 +59,6 @@ export const gaps: readonly Gap[] = [
     'it is newer than Kubernetes 1.33 and has no effect; use hostname and subdomain',
   ),
   podFieldGap(
-    'hostUsers',
-    'the kubelet does not create user namespaces for pods, so the pod will not start; use runAsNonRoot',
-    false,
-  ),
-  podFieldGap(
     '*.volumeMounts.*.recursiveReadOnly',
     'the kubelet cannot make mounts recursively read-only, so the pod will not start; use IfPossible',
     'Enabled',

@@ -2,6 +2,7 @@
 import t from 'tap'
 import { isPodReady } from '../api/core/pod-conditions.ts'
 import { runtimeClasses } from '../api/node/runtime-class.ts'
+import { skip } from '../platform/testing/skip.ts'
 import { writeLayout } from './images/image-build.ts'
 import {
   askContainersToEnd,
@@ -11,7 +12,7 @@ import {
   machineArchitecture,
   type NodeHost,
 } from './index.ts'
-import type { OciRuntime } from './runtime/oci-runtime.ts'
+import { hasFeature, type OciRuntime } from './runtime/oci-runtime.ts'
 import { testCleanUp, testRuntime } from './runtime/runtime.conformance.ts'
 import { containerOf } from './testing/pod-fixtures.ts'
 import { RealNode, script } from './testing/real-node.ts'
@@ -101,6 +102,43 @@ t.test("a RuntimeClass's handler chooses the runtime", async (t) => {
   await node.create('other', { runtimeClassName: 'other' })
   await node.untilPod('other', 'to run', isPodReady)
   t.same(node.platform.files.list(`${node.dir}/skedia-second`), [await node.idOf('other')])
+})
+
+t.test('with hostUsers: false, root is unprivileged on the host and still owns its files', async (t) => {
+  if (!hasFeature(await node.host.runtime.info(), 'userNamespaces'))
+    return skip(t, 'needs Linux 6.3 and user namespaces')
+  const path = `${node.dir}/mapped`
+  const check = `touch /root-file /data/file /memory/file; touch /readonly/file 2>/dev/null || echo refused
+    stat -c %u /bin/busybox /root-file /data/file /etc/hosts | sort -u; cat /proc/1/comm; touch /done; sleep 1000`
+  await node.create('mapped', {
+    hostUsers: false,
+    shareProcessNamespace: true,
+    volumes: [
+      { name: 'data', hostPath: { path, type: 'DirectoryOrCreate' } },
+      { name: 'memory', emptyDir: { medium: 'Memory' } },
+    ],
+    containers: [
+      containerOf('c', {
+        ...script(check),
+        readinessProbe: { exec: { command: ['cat', '/done'] }, periodSeconds: 1, timeoutSeconds: 30 },
+        volumeMounts: [
+          { name: 'data', mountPath: '/data' },
+          { name: 'memory', mountPath: '/memory' },
+          { name: 'memory', mountPath: '/readonly', readOnly: true },
+        ],
+      }),
+    ],
+  })
+  await node.untilPod('mapped', 'to run', isPodReady)
+  t.same(await node.linesOf('mapped'), ['refused', '0', 'pause'])
+  t.equal(await node.shell(`stat -c %u ${path}/file`), '0', 'a volume stores unshifted IDs')
+  await node.stop()
+  await node.start()
+  const { output } = await node.host.runtime.exec(await node.idOf('mapped'), ['cat', '/proc/self/uid_map'], {
+    timeoutMs: 60_000,
+  })
+  t.match(output, /^ +0 +[1-9]\d{4,} +65536\n$/)
+  await node.deletePod('mapped', 1)
 })
 
 t.test('an image may have many layers and repeat one', async (t) => {

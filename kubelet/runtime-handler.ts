@@ -16,7 +16,9 @@ export async function runtimeHandlerOf(
   signal: AbortSignal,
 ): Promise<string> {
   if (spec?.hostUsers === false && !hasFeature(await host.runtime.info(), 'userNamespaces'))
-    throw new Error('this node does not support hostUsers: false')
+    throw new Error(
+      'this node does not support hostUsers: false, which needs the built-in runtime, root and Linux 6.3',
+    )
   if (!spec?.runtimeClassName) return ''
   const { handler } = await client.resource(runtimeClasses).get(spec.runtimeClassName, { signal })
   const { handlers } = await host.runtime.info()

@@ -21,6 +21,7 @@ export function sandboxRequestOf(
     usesHostNetwork: spec?.hostNetwork === true,
     usesHostIpc: spec?.hostIPC === true,
     usesHostPid: spec?.hostPID === true,
+    hasUserNamespace: spec?.hostUsers === false,
     hostPorts: hostPortsOf(pod),
     hostname: utsHostnameOf(pod, hostnameOf(pod, nodeName), clusterDomain),
     cgroupParent: podGroupPath(pod),

@@ -12,6 +12,7 @@ import type { Files } from '../../platform/files.ts'
 import { mountPointsUnder } from '../../platform/mounts.ts'
 import { type Network, NetworkError } from '../../platform/network.ts'
 import { ProcessError, type Processes } from '../../platform/processes.ts'
+import { allocateHostId, createUserNamespace } from '../runtime/oci/user-namespace.ts'
 import { checkHealth, type HealthRequest } from './grpc-health.ts'
 import { httpGet } from './http-get.ts'
 import type { PodConnection, PodHttpRequest, PodNetwork, Sandbox, SandboxRequest } from './pod-network.ts'
@@ -38,6 +39,8 @@ interface StoredSandbox {
   readonly ip: string
   readonly otherIp?: string | undefined
   readonly createdAtMs: number
+  /** The first host ID of the sandbox's user namespace. */
+  readonly hostId?: number | undefined
 }
 
 /** A plugin's result, which is passed to the next plugin in the chain. */
@@ -77,11 +80,13 @@ class CniNetwork implements PodNetwork {
 
   async setUp(request: SandboxRequest): Promise<Sandbox> {
     const createdAtMs = this.#options.clock.wallMs()
-    this.#store({ version: 1, request, ip: '', createdAtMs })
+    const hostId = request.hasUserNamespace === true ? this.#freeHostId(request.id) : undefined
+    const pending: StoredSandbox = { version: 1, request, ip: '', createdAtMs, hostId }
+    this.#store(pending)
     try {
-      await this.#makeNamespaces(request)
+      await this.#makeNamespaces(pending)
       const [ip = '', otherIp] = request.usesHostNetwork ? [] : await this.#attach(request)
-      const stored: StoredSandbox = { version: 1, request, ip, otherIp, createdAtMs }
+      const stored: StoredSandbox = { ...pending, ip, otherIp }
       this.#store(stored)
       return this.#sandboxOf(stored, true)
     } catch (error) {
@@ -94,8 +99,8 @@ class CniNetwork implements PodNetwork {
     const stored = this.#read(sandboxId)
     if (stored === undefined) return
     if (!stored.request.usesHostNetwork) await this.#detach(stored.request)
-    const paths = [this.#networkPath(sandboxId), this.#ipcPath(sandboxId)].filter((path) =>
-      this.#files.exists(path),
+    const paths = [this.#networkPath(sandboxId), this.#ipcPath(sandboxId), this.#userPath(sandboxId)].filter(
+      (path) => this.#files.exists(path),
     )
     if (paths.length > 0) {
       await this.#options.processes.run({
@@ -111,12 +116,7 @@ class CniNetwork implements PodNetwork {
 
   async list(): Promise<readonly Sandbox[]> {
     const mounts = new Set(mountPointsUnder(this.#files, '/'))
-    return this.#files
-      .list(this.#directory)
-      .filter((name) => name.endsWith('.json'))
-      .map((name) => this.#read(name.slice(0, -'.json'.length)))
-      .filter((stored) => stored !== undefined)
-      .map((stored) => this.#sandboxOf(stored, this.#isIntact(stored, mounts)))
+    return this.#readAll().map((stored) => this.#sandboxOf(stored, this.#isIntact(stored, mounts)))
   }
 
   async get(request: PodHttpRequest): Promise<{ readonly status: number; readonly body: string }> {
@@ -152,6 +152,19 @@ class CniNetwork implements PodNetwork {
     return `${this.#directory}/${id}.ipc`
   }
 
+  #userPath(id: string): string {
+    return `${this.#directory}/${id}.user`
+  }
+
+  #freeHostId(id: string): number {
+    const subuid = this.#files.exists('/etc/subuid') ? this.#files.readText('/etc/subuid') : ''
+    return allocateHostId(
+      subuid,
+      id,
+      this.#readAll().flatMap(({ hostId }) => hostId ?? []),
+    )
+  }
+
   #plugin(name: string): string | undefined {
     return this.#options.pluginDirs
       .map((directory) => `${directory}/${name}`)
@@ -160,6 +173,14 @@ class CniNetwork implements PodNetwork {
 
   #store(stored: StoredSandbox): void {
     this.#files.write(`${this.#directory}/${stored.request.id}.json`, JSON.stringify(stored))
+  }
+
+  #readAll(): readonly StoredSandbox[] {
+    return this.#files
+      .list(this.#directory)
+      .filter((name) => name.endsWith('.json'))
+      .map((name) => this.#read(name.slice(0, -'.json'.length)))
+      .filter((stored) => stored !== undefined)
   }
 
   #read(id: string): StoredSandbox | undefined {
@@ -180,7 +201,7 @@ class CniNetwork implements PodNetwork {
     return request.usesHostNetwork || (ip !== '' && isMounted(this.#networkPath(request.id)))
   }
 
-  #sandboxOf({ request, ip, otherIp, createdAtMs }: StoredSandbox, isReady: boolean): Sandbox {
+  #sandboxOf({ request, ip, otherIp, createdAtMs, hostId }: StoredSandbox, isReady: boolean): Sandbox {
     return {
       id: request.id,
       podUid: request.podUid,
@@ -193,6 +214,7 @@ class CniNetwork implements PodNetwork {
       namespaces: {
         ...(request.usesHostNetwork ? {} : { networkPath: this.#networkPath(request.id) }),
         ...(request.usesHostIpc ? {} : { ipcPath: this.#ipcPath(request.id) }),
+        ...(hostId === undefined ? {} : { user: { path: this.#userPath(request.id), hostId } }),
         usesHostIpc: request.usesHostIpc,
         usesHostPid: request.usesHostPid,
         runtimeHandler: request.runtimeHandler,
@@ -200,7 +222,13 @@ class CniNetwork implements PodNetwork {
     }
   }
 
-  async #makeNamespaces(request: SandboxRequest): Promise<void> {
+  async #makeNamespaces({ request, hostId }: StoredSandbox): Promise<void> {
+    if (hostId !== undefined) {
+      const user = { path: this.#userPath(request.id), hostId }
+      const owned = { networkPath: this.#networkPath(request.id), ipcPath: this.#ipcPath(request.id) }
+      for (const path of [user.path, ...Object.values(owned)]) this.#files.write(path, '')
+      return await createUserNamespace(this.#options.processes, user, owned)
+    }
     const flags: string[] = []
     if (!request.usesHostNetwork) flags.push(`--net=${this.#networkPath(request.id)}`)
     if (!request.usesHostIpc) flags.push(`--ipc=${this.#ipcPath(request.id)}`)
@@ -259,8 +287,8 @@ class CniNetwork implements PodNetwork {
       })
       return stdout.trim() === '' ? undefined : (JSON.parse(stdout) as CniResult) // unsafe: the CNI spec's result
     } catch (error) {
-      const answer = error instanceof ProcessError ? (error.result?.stdout ?? '') : ''
-      const [, message] = /"msg":\s*"((?:[^"\\]|\\.)*)"/.exec(answer) ?? []
+      const response = error instanceof ProcessError ? (error.result?.stdout ?? '') : ''
+      const [, message] = /"msg":\s*"((?:[^"\\]|\\.)*)"/.exec(response) ?? []
       throw new Error(`CNI plugin ${plugin} ${command}: ${message ?? messageOf(error)}`, { cause: error })
     }
   }

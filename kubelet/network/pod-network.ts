@@ -29,6 +29,8 @@ export interface SandboxRequest {
   readonly usesHostNetwork: boolean
   readonly usesHostIpc: boolean
   readonly usesHostPid: boolean
+  /** `hostUsers: false`. Such a pod uses none of the host's namespaces. */
+  readonly hasUserNamespace?: boolean
   readonly runtimeHandler: string
   readonly hostPorts: readonly {
     readonly hostPort: number

@@ -148,10 +148,18 @@ export interface SandboxNamespaces {
   readonly ipcPath?: string
   /** If undefined, each container has its own PID namespace. */
   readonly pidPath?: string
+  /** Set for a pod with `hostUsers: false`. It owns the other namespaces. */
+  readonly user?: PodUserNamespace | undefined
   readonly usesHostIpc: boolean
   readonly usesHostPid: boolean
   /** The RuntimeClass handler. Empty selects the default runtime. */
   readonly runtimeHandler: string
+}
+
+export interface PodUserNamespace {
+  readonly path: string
+  /** The host's user and group ID for the pod's root. */
+  readonly hostId: number
 }
 
 export interface ResolvedUser {

@@ -40,7 +40,7 @@ export function isEnabled(query: URLSearchParams, name: string): boolean {
   return value !== null && value.toLowerCase() !== 'false' && value !== '0'
 }
 
-/** Accepts the names of both the kubelet's API and the apiserver's. With a TTY there is no separate stderr. */
+/** Accepts both the kubelet's names and the apiserver's. With a TTY there is no separate stderr. */
 export function wantedStreams(query: URLSearchParams): WantedStreams {
   const tty = isEnabled(query, 'tty')
   return {

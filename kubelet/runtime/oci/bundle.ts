@@ -15,6 +15,7 @@ import { resolveUser } from './image-user.ts'
 import { type OpenedPath, openInside } from './open-inside.ts'
 import { adaptForRootless } from './rootless.ts'
 import { seccompDirsOf, seccompOf } from './seccomp.ts'
+import { type MountedContainer, writeLauncher } from './user-namespace.ts'
 
 export interface BundlePlatform {
   readonly files: Files
@@ -67,28 +68,47 @@ export async function makeBundle(
   const imageVolumes = await makeImageVolumes(platform, spec, directory)
   const { granted, missing } = capabilitiesOf(spec.security, privileges.capabilities)
   const oomScoreAdj = Math.max(spec.resources.oomScoreAdj, privileges.oomScoreAdjMin)
-  const config = configJson(
-    adaptForRootless(files, { ...spec, mounts: [...spec.mounts, ...imageVolumes], hugePageLimits }),
-    {
-      rootfs,
-      cgroupsPath,
-      cgroupVersion: cgroups.version,
-      missingControllers: cgroups.missing,
-      user,
-      terminationFile,
-      hasSharedMemoryMount: spec.mounts.some((mount) => mount.destination === '/dev/shm'),
-      capabilities: granted,
-      devices: [
-        ...(spec.security.isPrivileged ? hostDevices('/dev') : []),
-        ...spec.devices.flatMap(grantedDevices),
-      ],
-      oomScoreAdj,
-      seccomp: seccompOf(files, seccompDirsOf(rootDir), spec.security, granted, architecture),
-    },
-  )
+  const mounted = await adaptToUserNamespace(platform, directory, {
+    spec: { ...spec, mounts: [...spec.mounts, ...imageVolumes], hugePageLimits },
+    rootfs,
+    terminationFile,
+  })
+  const config = configJson(mounted.spec, {
+    rootfs: mounted.rootfs,
+    cgroupsPath,
+    cgroupVersion: cgroups.version,
+    missingControllers: cgroups.missing,
+    user,
+    terminationFile: mounted.terminationFile,
+    hasSharedMemoryMount: spec.mounts.some((mount) => mount.destination === '/dev/shm'),
+    capabilities: granted,
+    devices: [
+      ...(spec.security.isPrivileged ? hostDevices('/dev') : []),
+      ...spec.devices.flatMap(grantedDevices),
+    ],
+    oomScoreAdj,
+    seccomp: seccompOf(files, seccompDirsOf(rootDir), spec.security, granted, architecture),
+  })
   writeJson(files, `${directory}/config.json`, config)
   const warnings = warningsOf(spec, { missing, oomScoreAdj, hasHugePageLimits: hugePageLimits.length > 0 })
   return { user, warnings }
+}
+
+async function adaptToUserNamespace(
+  platform: BundlePlatform,
+  directory: string,
+  container: MountedContainer,
+): Promise<MountedContainer> {
+  const { id, namespaces } = container.spec
+  if (namespaces.user === undefined)
+    return { ...container, spec: adaptForRootless(platform.files, container.spec) }
+  // The launcher mounts the root again, with the pod's IDs.
+  await platform.processes.run({ command: 'umount', args: [container.rootfs], timeoutMs: mountTimeoutMs })
+  return writeLauncher(platform, container, {
+    directory,
+    rootMountName: rootMountNameOf(id),
+    user: namespaces.user,
+  })
 }
 
 function warningsOf(

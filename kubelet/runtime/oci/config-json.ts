@@ -6,6 +6,7 @@
  */
 import type { ContainerMount, ContainerResources, ContainerSpec, ResolvedUser } from '../oci-runtime.ts'
 import type { OciDevice } from './host-devices.ts'
+import { idsPerPod } from './user-namespace.ts'
 
 /** The inputs that depend on the host. */
 export interface BundleFacts {
@@ -67,6 +68,7 @@ export function configJson(spec: ContainerSpec, facts: BundleFacts): Readonly<Re
     annotations: spec.annotations,
     linux: {
       namespaces: namespacesOf(spec, facts),
+      ...idMappingsOf(spec),
       ...(devices.size === 0 ? {} : { devices: [...devices.values()] }),
       ...(facts.missingControllers.length === limitControllers.length
         ? {}
@@ -103,8 +105,9 @@ function namespacesOf(
   spec: ContainerSpec,
   facts: BundleFacts,
 ): readonly { readonly type: string; readonly path?: string }[] {
-  const { networkPath, ipcPath, pidPath, usesHostIpc, usesHostPid } = spec.namespaces
+  const { networkPath, ipcPath, pidPath, usesHostIpc, usesHostPid, user } = spec.namespaces
   return [
+    ...(user === undefined ? [] : [{ type: 'user', path: user.path }]),
     { type: 'mount' },
     { type: 'uts' },
     ...(facts.cgroupVersion === 2 && !spec.security.isPrivileged ? [{ type: 'cgroup' }] : []),
@@ -112,6 +115,13 @@ function namespacesOf(
     ...(usesHostIpc ? [] : [ipcPath === undefined ? { type: 'ipc' } : { type: 'ipc', path: ipcPath }]),
     ...(networkPath === undefined ? [] : [{ type: 'network', path: networkPath }]),
   ]
+}
+
+/** runc needs the mappings even for a namespace that exists. */
+function idMappingsOf({ namespaces: { user } }: ContainerSpec): Readonly<Record<string, unknown>> {
+  if (user === undefined) return {}
+  const mappings = [{ containerID: 0, hostID: user.hostId, size: idsPerPod }]
+  return { uidMappings: mappings, gidMappings: mappings }
 }
 
 interface OciMount {

@@ -31,6 +31,7 @@ import { createPidNamespaces, type PidNamespaces } from './pid-namespace.ts'
 import { programOf, runc, runcExec } from './runc.ts'
 import { shimProgram } from './shim.ts'
 import { signalShim, startShim } from './shim-process.ts'
+import { canMapUsers } from './user-namespace.ts'
 
 export interface LinuxRuntimeOptions extends ContainerTrackerOptions {
   /** The host's log directory: `/var/log`. */
@@ -53,6 +54,7 @@ class LinuxRuntime implements OciRuntime {
   readonly #privileges: NodePrivileges
   readonly #pidNamespaces: PidNamespaces
   readonly #containers: ContainerTracker
+  readonly #canMapUsers: boolean
   #execCount = 0
 
   constructor(options: LinuxRuntimeOptions) {
@@ -60,6 +62,7 @@ class LinuxRuntime implements OciRuntime {
     this.#logs = new ContainerLogs(options)
     this.#containers = new ContainerTracker(options, this.#logs)
     this.#privileges = nodePrivileges(options.files)
+    this.#canMapUsers = canMapUsers(options.files)
     this.#pidNamespaces = createPidNamespaces(options)
   }
 
@@ -81,7 +84,7 @@ class LinuxRuntime implements OciRuntime {
       version: `${name}://${version}`,
       handlers,
       isReal: true,
-      features: ['supplementalGroupsPolicy'],
+      features: ['supplementalGroupsPolicy', ...(this.#canMapUsers ? (['userNamespaces'] as const) : [])],
     }
   }
 

@@ -19,7 +19,7 @@ export interface PidNamespaces {
    */
   open(
     podUid: string,
-    namespaces: Pick<SandboxNamespaces, 'networkPath' | 'ipcPath'>,
+    namespaces: Pick<SandboxNamespaces, 'networkPath' | 'ipcPath' | 'user'>,
     join: (pid: number) => void,
   ): Promise<string>
   /** Kills every process in the namespace. Idempotent. */
@@ -37,7 +37,7 @@ const systemCalls: Readonly<Record<string, readonly number[]>> = {
 
 /** Creates the namespaces and forks the pause process into them. */
 const program = String.raw`
-my ($next, $root, $network, $ipc, @calls) = @ARGV;
+my ($next, $root, $network, $ipc, $user, @calls) = @ARGV;
 my ($mount, $unshare, $setns) = map { $_ + 0 } @calls[0, 7, 8];
 sub enter {
   my ($path, $kind) = @_;
@@ -47,14 +47,19 @@ sub enter {
 }
 enter($network, 0x40000000);
 enter($ipc, 0x08000000);
+enter($user, 0x10000000);
 syscall($unshare, 0x00020000 | 0x02000000 | 0x04000000 | 0x20000000) == 0 or die "unshare: $!\n";
 my ($none, $top, $perl) = ('none', '/', $^X);
 syscall($mount, $none, $top, 0, 0x44000, 0) == 0 or die "mount --make-rprivate /: $!\n";
-syscall($mount, $perl, $perl, 0, 0x1000, 0) == 0 or die "mount --bind $perl: $!\n";
-syscall($mount, $none, $perl, 0, 0x1021, 0) == 0 or die "mount -o remount,bind,ro $perl: $!\n";
+if ($user eq '') {
+  syscall($mount, $perl, $perl, 0, 0x1000, 0) == 0 or die "mount --bind $perl: $!\n";
+  syscall($mount, $none, $perl, 0, 0x1021, 0) == 0 or die "mount -o remount,bind,ro $perl: $!\n";
+}
 my $pid = fork();
 die "fork: $!\n" unless defined $pid;
 if ($pid) { print "pid $pid\n"; exit 0; }
+# In a user namespace, exec would drop the capabilities, and the pod cannot write the host's files anyway.
+if ($user ne '') { @ARGV = ($root, @calls); eval $next; die $@; }
 exec($perl, '-e', $next, $root, @calls);
 `
 
@@ -102,11 +107,20 @@ export function createPidNamespaces(options: {
     return processes.find(pid)?.startTicks === ticks ? pid : undefined
   }
   return {
-    open: async (podUid, { networkPath = '', ipcPath = '' }, join) => {
+    open: async (podUid, { networkPath = '', ipcPath = '', user }, join) => {
       const known = find(podUid)
       if (known !== undefined) return `/proc/${known}/ns/pid`
       const calls = (systemCalls[architecture] ?? []).map(String)
-      const args = ['-e', program, pause, `${directory}/root`, networkPath, ipcPath, ...calls]
+      const args = [
+        '-e',
+        program,
+        pause,
+        `${directory}/root`,
+        networkPath,
+        ipcPath,
+        user?.path ?? '',
+        ...calls,
+      ]
       const { stdout, stderr } = await processes.run({ command: 'perl', args, timeoutMs: startTimeoutMs })
       const pid = Number(/^pid (\d+)$/m.exec(stdout)?.[1] ?? 0)
       if (pid === 0 || !stdout.includes('ready'))

@@ -1,4 +1,4 @@
-/** Adjusts a container to what the kernel allows a kubelet that runs in a user namespace. */
+/** Adjusts a container to what the kernel allows in a user namespace: the kubelet's, or the pod's. */
 import type { Files } from '../../../platform/files.ts'
 import { mountOptionsOf } from '../../../platform/mounts.ts'
 import { isInUserNamespace } from '../../../platform/user-namespace.ts'
@@ -9,7 +9,10 @@ const lockedFlags = ['nosuid', 'nodev', 'noexec']
 
 /** Returns `spec` itself outside a user namespace. */
 export function adaptForRootless(files: Files, spec: ContainerSpec): ContainerSpec {
-  if (!isInUserNamespace(files)) return spec
+  return isInUserNamespace(files) ? withLimitsOfUserNamespace(files, spec) : spec
+}
+
+export function withLimitsOfUserNamespace(files: Files, spec: ContainerSpec): ContainerSpec {
   const sysctls = { ...spec.security.sysctls }
   // The range must not extend beyond the ids of the namespace.
   if (sysctls[pingRange] === '0 2147483647') sysctls[pingRange] = '0 65535'

@@ -69,9 +69,9 @@ die "fork: $!" unless defined $shim;
 if ($shim) {
   close $tell;
   local $/;
-  my $answer = <$ready>;
-  if (defined $answer && $answer =~ /^ok /) { print $answer; exit 0; }
-  print STDERR $answer;
+  my $report = <$ready>;
+  if (defined $report && $report =~ /^ok /) { print $report; exit 0; }
+  print STDERR $report;
   exit 1;
 }
 close $ready;
@@ -120,7 +120,8 @@ if (!$creator) {
   open(STDIN, '<&', $in_r) if $in_r;
   open(STDOUT, '>&', $out_w);
   open(STDERR, '>&', $err_w);
-  exec($oci, '--root', $root, '--log', "$bundle/oci.log", 'create', '--bundle', $bundle, '--pid-file', "$bundle/pid", @terminal, $id);
+  my @launcher = -e 'launcher.pl' ? ($^X, 'launcher.pl') : ();
+  exec(@launcher, $oci, '--root', $root, '--log', "$bundle/oci.log", 'create', '--bundle', $bundle, '--pid-file', "$bundle/pid", @terminal, $id);
   print STDERR "cannot run $oci: $!\n";
   exit 127;
 }

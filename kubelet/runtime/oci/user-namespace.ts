@@ -1,0 +1,151 @@
+/**
+ * User namespaces for pods with `hostUsers: false` (KEP-127).
+ *
+ * Files keep their owners on disk, and idmapped mounts shift them into the pod's range of host IDs. runc 1.1
+ * cannot make such mounts, and the container's root could not reach the kubelet's directory. So a launcher
+ * makes them, in a mount namespace of its own, and then executes `runc create`. They end with the container.
+ */
+import type { Files } from '../../../platform/files.ts'
+import type { Processes } from '../../../platform/processes.ts'
+import { isInUserNamespace } from '../../../platform/user-namespace.ts'
+import type { ContainerSpec, PodUserNamespace } from '../oci-runtime.ts'
+import { withLimitsOfUserNamespace } from './rootless.ts'
+
+export const idsPerPod = 65_536
+
+/** Above the ranges that useradd hands out, and below 2^31, which some programs treat as negative. */
+const defaultRange = { first: 2 ** 30, count: 2 ** 30 }
+/** Has mounts only in a launcher's mount namespace. */
+const stagingDirectory = '/run/skedia-userns'
+const createTimeoutMs = 60_000
+const unshareCalls: Readonly<Record<string, number>> = { amd64: 272, arm64: 97 }
+const mountCalls: Readonly<Record<string, number>> = { amd64: 165, arm64: 40 }
+
+/** Linux 6.3 added idmapped mounts of tmpfs, which holds Secrets. A rootless node has no IDs to spare. */
+export function canMapUsers(files: Files): boolean {
+  const read = (path: string): string => (files.exists(path) ? files.readText(path) : '')
+  const [major = 0, minor = 0] = read('/proc/sys/kernel/osrelease').split(/\D/).map(Number)
+  const isEnabled = Number(read('/proc/sys/user/max_user_namespaces')) > 0
+  return (major > 6 || (major === 6 && minor >= 3)) && isEnabled && !isInUserNamespace(files)
+}
+
+/**
+ * Returns the first host ID of a free range, from those of the user `kubelet` in `subuid` if it has any.
+ * The search starts at a position derived from the sandbox, because several nodes can share a kernel.
+ * @throws Error if every range is in use
+ */
+export function allocateHostId(subuid: string, sandboxId: string, used: readonly number[]): number {
+  const [, start, length] = /^kubelet:(\d+):(\d+)$/m.exec(subuid) ?? []
+  const { first, count } =
+    start === undefined ? defaultRange : { first: Number(start), count: Number(length) }
+  if (first < idsPerPod)
+    throw new Error(`the kubelet's range in /etc/subuid must start at ${idsPerPod} or above`)
+  const ranges = Math.floor(count / idsPerPod)
+  const offset = Buffer.from(sandboxId).reduce((hash, byte) => (hash * 31 + byte) >>> 0, 0)
+  for (let i = 0; i < ranges; i += 1) {
+    const hostId = first + ((offset + i) % ranges) * idsPerPod
+    if (!used.includes(hostId)) return hostId
+  }
+  throw new Error(
+    `all ${ranges} ID ranges for user namespaces are in use; extend the kubelet's range in /etc/subuid`,
+  )
+}
+
+/** A child holds the new namespaces while they are mapped and pinned. */
+const creator = String.raw`
+my ($map, %pins) = @ARGV;
+my $pid = open(my $child, '-|', 'unshare', '--user', '--net', '--ipc', 'sh', '-c', 'echo; exec sleep 60') or die "unshare: $!\n";
+END { my $status = $?; kill 'KILL', $pid if $pid; close $child; $? = $status; }
+defined <$child> or die "unshare failed\n";
+for my $name (qw(uid_map gid_map)) {
+  open(my $file, '>', "/proc/$pid/$name") or die "$name: $!\n";
+  syswrite($file, $map) or die "$name: $!\n";
+}
+system('mount', '--bind', "/proc/$pid/ns/$_", $pins{$_}) == 0 or die "cannot pin the $_ namespace\n" for keys %pins;
+system('nsenter', "--net=$pins{net}", qw(ip link set lo up)) == 0 or die "cannot set up the loopback interface\n";
+`
+
+/** Creates a user namespace, and network and IPC namespaces that it owns, and pins them to existing files. */
+export async function createUserNamespace(
+  processes: Processes,
+  user: PodUserNamespace,
+  { networkPath, ipcPath }: { readonly networkPath: string; readonly ipcPath: string },
+): Promise<void> {
+  const pins = ['user', user.path, 'net', networkPath, 'ipc', ipcPath]
+  const args = ['-e', creator, `0 ${user.hostId} ${idsPerPod}`, ...pins]
+  await processes.run({ command: 'perl', args, timeoutMs: createTimeoutMs })
+}
+
+/** open_tree (428), move_mount (429) and mount_setattr (442) have the same numbers on every architecture. */
+const launcher = String.raw`
+my ($unshare, $mount, $users, $host_id, $staging, $name, $bundle, $layers, @sources) = @plan;
+my ($empty, $none, $top, $tmpfs, $overlay, $mode) = ('', 'none', '/', 'tmpfs', 'overlay', 'mode=755');
+umask 022;
+open(my $namespace, '<', $users) or die "$users: $!\n";
+syscall($unshare + 0, 0x20000) == 0 or die "unshare: $!\n";
+syscall($mount + 0, $none, $top, 0, 0x84000, 0) == 0 or die "mount --make-rslave /: $!\n";
+# "runc exec" changes to the root's path on the host, so that must exist too.
+mkdir $_ for $staging, "$staging/rootfs";
+syscall($mount + 0, $tmpfs, $staging, $tmpfs, 0, $mode) == 0 or die "mount $staging: $!\n";
+for my $index (0 .. $#sources) {
+  my ($source, $target) = ($sources[$index], "$staging/$index");
+  if (-d $source) { mkdir $target; } else { open(my $file, '>', $target); }
+  my $tree = syscall(428, -100, $source, 0x88001);
+  die "cannot open $source: $!\n" if $tree < 0;
+  my $attributes = pack('Q4', 0x100000, 0, 0, fileno($namespace));
+  syscall(442, $tree, $empty, 0x9000, $attributes, 32) == 0
+    or die "hostUsers: false needs idmapped mounts, which the file system of $source does not support: $!\n";
+  syscall(429, $tree, $empty, -100, $target, 4) == 0 or die "mount $target: $!\n";
+}
+chown($host_id, $host_id, "$bundle/upper") or die "chown $bundle/upper: $!\n";
+chdir $staging;
+mkdir 'rootfs';
+symlink $bundle, 'bundle';
+my ($rootfs, $options) = ('rootfs', 'upperdir=bundle/upper,workdir=bundle/work,lowerdir=' . join(':', 0 .. $layers - 1));
+syscall($mount + 0, $name, $rootfs, $overlay, 0, $options) == 0 or die "cannot mount the root file system: $!\n";
+chdir $bundle;
+exec(@ARGV) or die "cannot run $ARGV[0]: $!\n";
+`
+
+/** The paths that `config.json` refers to. */
+export interface MountedContainer {
+  readonly spec: ContainerSpec
+  readonly rootfs: string
+  readonly terminationFile: string
+}
+
+/** Writes the bundle's `launcher.pl`, which the shim runs before the runtime. */
+export function writeLauncher(
+  { files, architecture }: { readonly files: Files; readonly architecture: string },
+  { spec, terminationFile }: Omit<MountedContainer, 'rootfs'>,
+  bundle: { readonly directory: string; readonly rootMountName: string; readonly user: PodUserNamespace },
+): MountedContainer {
+  const layers = [...new Set(spec.layers.toReversed())]
+  const sources = [...layers]
+  const stage = (source: string): string => `${stagingDirectory}/${sources.push(source) - 1}`
+  const limited = withLimitsOfUserNamespace(files, spec)
+  const mounts = limited.mounts.map((mount) =>
+    mount.type === 'bind' ? { ...mount, source: stage(mount.source) } : mount,
+  )
+  const mapped = {
+    spec: { ...limited, mounts },
+    rootfs: `${stagingDirectory}/rootfs`,
+    terminationFile: stage(terminationFile),
+  }
+  const { directory, rootMountName, user } = bundle
+  const calls = [unshareCalls[architecture], mountCalls[architecture]]
+  const plan = [
+    ...calls,
+    user.path,
+    user.hostId,
+    stagingDirectory,
+    rootMountName,
+    directory,
+    layers.length,
+    ...sources,
+  ]
+  // Hexadecimal needs no quoting.
+  const words = plan.map((value) => Buffer.from(String(value)).toString('hex')).join(' ')
+  files.write(`${directory}/launcher.pl`, `my @plan = map { pack('H*', $_) } qw(${words});${launcher}`)
+  return mapped
+}
