@@ -124,6 +124,7 @@ function isMultiple(value: number, factor: number): boolean {
   if (isInteger(value) && isInteger(factor) && factor > 0)
     return BigInt(exactValue(value)) % BigInt(exactValue(factor)) === 0n
   const times = factor < 1 ? (1 / factor) * value : value / factor
+  if (Math.abs(times) > Number.MAX_SAFE_INTEGER) return false
   return Math.abs(times - Math.round(times)) < 1e-9 * Math.max(1, Math.abs(times))
 }
 

@@ -104,6 +104,7 @@ export const eventsV1Events = defineKind<EventsV1Event>({
   namespaced: true,
   definition: 'io.k8s.api.events.v1.Event',
   shortNames: ['ev'],
+  createsOnUpdate: true,
   ttlSeconds: eventTtlSeconds,
   validate,
   validateCreate: (event) =>

@@ -1,13 +1,14 @@
 /** VolumeAttachment (storage.k8s.io/v1): a request to attach a volume to a node. */
 import { immutableProblems } from '../apps/workload-validation.ts'
+import { persistentVolumes } from '../core/persistent-volume.ts'
 import { driverNameProblems } from '../core/storage-source-validation.ts'
 import { allMetadata, type Column } from '../kind.ts'
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
 import { checkText, collect, type Problems, requireText } from '../meta/field-checks.ts'
-import { required } from '../meta/field-error.ts'
+import { forbiddenField, required } from '../meta/field-error.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import { dns1123SubdomainProblems } from '../meta/names.ts'
-import type { VolumeAttachment } from '../types.ts'
+import type { PersistentVolumeSpec, VolumeAttachment } from '../types.ts'
 
 function validate({ spec }: VolumeAttachment): Problems {
   const { persistentVolumeName, inlineVolumeSpec } = spec?.source ?? {}
@@ -17,6 +18,38 @@ function validate({ spec }: VolumeAttachment): Problems {
     !persistentVolumeName === !inlineVolumeSpec &&
       required('spec.source', 'must specify exactly one of inlineVolumeSpec and persistentVolumeName'),
     checkText('spec.source.persistentVolumeName', persistentVolumeName, dns1123SubdomainProblems),
+    inlineVolumeSpec && inlineVolumeProblems(inlineVolumeSpec),
+  )
+}
+
+/** An inline volume is a CSI PersistentVolume without the fields that binding needs. */
+function inlineVolumeProblems(spec: PersistentVolumeSpec): Problems {
+  const at = 'spec.source.inlineVolumeSpec'
+  const { claimRef, capacity = {}, nodeAffinity, storageClassName } = spec
+  const volume = persistentVolumes.setDefaults({
+    apiVersion: 'v1',
+    kind: 'PersistentVolume',
+    metadata: {},
+    spec: { ...spec, capacity: { storage: '1' } },
+  })
+  const isForbidden = {
+    claimRef,
+    nodeAffinity,
+    storageClassName,
+    capacity: Object.keys(capacity).length > 0,
+    persistentVolumeReclaimPolicy: volume.spec?.persistentVolumeReclaimPolicy !== 'Retain',
+    volumeMode: volume.spec?.volumeMode !== 'Filesystem',
+  }
+  return collect(
+    !spec.csi && required(`${at}.csi`, 'has to be specified in the context of inline volumes'),
+    Object.entries(isForbidden)
+      .filter(([, isSet]) => isSet)
+      .map(([field]) =>
+        forbiddenField(`${at}.${field}`, 'may not be specified in the context of inline volumes'),
+      ),
+    persistentVolumes
+      .validate(volume)
+      .map((problem) => ({ ...problem, field: problem.field.replace(/^spec/, at) })),
   )
 }
 

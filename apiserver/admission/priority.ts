@@ -48,13 +48,20 @@ async function withPriority(lookup: Lookup, attributes: Attributes, object: Kube
       attributes.name,
       `the integer value of priority (${given}) must not be provided in pod spec; priority admission controller computed ${chosen.value} from the given PriorityClass name`,
     )
+  const policy = pod.spec?.preemptionPolicy
+  if (policy !== undefined && policy !== chosen.preemptionPolicy)
+    throw forbidden(
+      attributes.kind,
+      attributes.name,
+      `the string value of PreemptionPolicy (${policy}) must not be provided in pod spec; priority admission controller computed ${chosen.preemptionPolicy} from the given PriorityClass name`,
+    )
   return {
     ...pod,
     spec: {
       ...pod.spec,
       ...(chosen.name === '' ? {} : { priorityClassName: chosen.name }),
       priority: chosen.value,
-      preemptionPolicy: pod.spec?.preemptionPolicy ?? chosen.preemptionPolicy,
+      preemptionPolicy: chosen.preemptionPolicy,
     },
   }
 }

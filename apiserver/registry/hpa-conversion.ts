@@ -33,7 +33,7 @@ export function hpaV1ToV2(hpa: KubeObject): KubeObject {
   return asObject({
     ...hpa,
     apiVersion: 'autoscaling/v2',
-    metadata: { ...hpa.metadata, annotations },
+    metadata: withAnnotations(hpa, annotations),
     spec: {
       ...spec,
       metrics: [...wanted, ...listIn(metrics).map(specToV2)],
@@ -63,7 +63,7 @@ export function hpaV2ToV1(hpa: KubeObject): KubeObject {
   return asObject({
     ...hpa,
     apiVersion: 'autoscaling/v1',
-    metadata: { ...hpa.metadata, annotations },
+    metadata: withAnnotations(hpa, annotations),
     spec: { ...spec, ...(target === undefined ? {} : { targetCPUUtilizationPercentage: target }) },
     status: {
       currentReplicas: 0,
@@ -223,4 +223,10 @@ function parseOr(text: string, fallback: unknown): unknown {
   } catch {
     return fallback
   }
+}
+
+/** An empty map would hide from the field managers who adds the first annotation. */
+function withAnnotations({ metadata }: KubeObject, annotations: JsonObject): JsonObject {
+  const { annotations: _previous, ...rest } = metadata
+  return Object.keys(annotations).length === 0 ? rest : { ...rest, annotations }
 }

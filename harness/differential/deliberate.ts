@@ -10,6 +10,8 @@ export interface Mismatch {
   readonly upstream: string
   readonly skedia: string
   readonly upstreamHasManagers: boolean
+  /** The step changed no value upstream, and did not change `path` on Skedia. */
+  readonly isNoOp: boolean
 }
 
 /** By what Skedia does. */
@@ -28,11 +30,13 @@ export const deliberate: Readonly<Record<string, (mismatch: Mismatch) => boolean
     kind === 'Event' && /managedFields|Apply failed/.test(path + upstream + skedia),
   "validates a StatefulSet's pod template": ({ kind, skedia }) =>
     kind === 'StatefulSet' && /^422.*spec\.template\.spec/.test(skedia),
-  'answers 404 to an update of a deleted Node': ({ kind, upstream, skedia }) =>
+  'returns 404 for an update of a deleted Node': ({ kind, upstream, skedia }) =>
     kind === 'Node' && upstream.startsWith('409') && skedia.startsWith('404'),
   'accepts an integer as a multiple of a fraction': ({ upstream }) => upstream.includes('factor MultipleOf'),
   'refuses a list in a string field that has a format': ({ skedia }) =>
     skedia.includes('must be of type string: "array"'),
+  'keeps the generation and the owners when a write changes no value': ({ isNoOp, path, step }) =>
+    isNoOp && (path.endsWith('.generation') || (step.verb !== 'apply' && path.includes('managedFields'))),
   "does not count an empty list as a NetworkPolicy's next generation": ({ kind, path }) =>
     kind === 'NetworkPolicy' && path.endsWith('.generation'),
   "does not repeat an autoscaling/v1 HPA's CPU utilization in an annotation": ({ kind, path, step }) =>

@@ -17,6 +17,7 @@ export interface Difference extends Sequence {
 }
 
 const pathsShownMax = 4
+const bookkeeping = /^\.metadata\.(generation|managedFields)/
 /** A definition is expensive to install, so sequences share them. */
 const sequencesPerSchema = 40
 
@@ -76,9 +77,15 @@ function compare(
     const all = differingPaths(wanted.observation, found.observation)
     const upstreamHasManagers = Object.keys(wanted.observation).some((path) => path.includes('managedFields'))
     const facts = { kind, step, upstream: summaryOf(wanted), skedia: summaryOf(found), upstreamHasManagers }
+    const [wantedBefore, foundBefore] = [objectBefore(upstream, index), objectBefore(skedia, index)]
+    const hasSameValues = differingPaths(wantedBefore, wanted.observation).every((path) =>
+      bookkeeping.test(path),
+    )
     const paths = all
       .filter((path) => {
-        const [name] = Object.entries(deliberate).find(([, applies]) => applies({ ...facts, path })) ?? []
+        const isNoOp = hasSameValues && foundBefore[path] === found.observation[path]
+        const [name] =
+          Object.entries(deliberate).find(([, applies]) => applies({ ...facts, path, isNoOp })) ?? []
         if (name) excuses.add(name)
         return !name
       })
@@ -96,6 +103,12 @@ function compare(
     if (all.length > 0 && [facts.upstream, facts.skedia].some((text) => text.startsWith('2'))) break
   }
   return undefined
+}
+
+/** The last object that a step before `index` returned, as if a successful update had returned it. */
+function objectBefore(outcomes: readonly Outcome[], index: number): Observation {
+  const last = outcomes.slice(0, index).findLast(({ observation }) => '.metadata.name' in observation)
+  return { ...last?.observation, code: '200' }
 }
 
 function differingPaths(a: Observation, b: Observation): readonly string[] {
