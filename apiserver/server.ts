@@ -63,7 +63,8 @@ const flowLimitsDefault: FlowLimits = { readsMax: 400, writesMax: 200 }
 /** Smaller responses are not worth compressing. The threshold matches upstream. */
 const gzipAboveBytes = 128 * 1024
 const compactionIntervalMsDefault = 5 * 60_000
-const kubeletConnectTimeoutMs = 5_000
+/** As upstream. A busy kubelet can take many seconds to complete a TLS handshake. */
+const kubeletConnectTimeoutMs = 30_000
 /** Retry quickly at first, since replicas that start together can conflict briefly. */
 const bootstrapRetryMsMin = 30
 const bootstrapRetryMsMax = 1_000
