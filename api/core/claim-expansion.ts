@@ -12,7 +12,7 @@ import { isClaimBound, requestedStorage, storageOf } from './volume-binding.ts'
 
 /** The stage that an expansion has reached. */
 export type ExpansionStage =
-  | { readonly state: 'asked' }
+  | { readonly state: 'requested' }
   | { readonly state: 'failed'; readonly message: string }
   | { readonly state: 'waits-for-node'; readonly storage: string }
   | { readonly state: 'done'; readonly storage: string }
@@ -42,7 +42,7 @@ export function expansionStatus(
     ),
   })
   switch (growth.state) {
-    case 'asked':
+    case 'requested':
       return note('Resizing', 'ControllerResizeInProgress')
     case 'failed':
       return note('Resizing', 'ControllerResizeInfeasible', growth.message)

@@ -78,8 +78,8 @@ void t.test('claim constraints apply to the request only', async (t) => {
   const claim = async (storage: string) => {
     const spec = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage } } }
     const object = { apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata: { name: 'c' }, spec }
-    const answer = await world.call('POST', `${core}/persistentvolumeclaims`, object)
-    return answer.json['message']
+    const response = await world.call('POST', `${core}/persistentvolumeclaims`, object)
+    return response.json['message']
   }
   t.match(await claim('1Mi'), /minimum storage usage per PersistentVolumeClaim is 1Gi, but request is 1Mi$/)
   t.match(await claim('3Gi'), /maximum storage usage per PersistentVolumeClaim is 2Gi, but request is 3Gi$/)

@@ -256,8 +256,8 @@ void t.test('no user can create a mirror pod that references a ServiceAccount or
     { volumes: [{ name: 'v', projected: { sources: [{ serviceAccountToken: { path: 't' } }] } }] },
   ]) {
     const pod = { ...mirror({ containers: [{ name: 'c', image: 'x' }], ...spec }), kind: 'Pod' }
-    const answer = await world.call('POST', pods, pod)
-    t.match([answer.status, answer.json['message']], [403, /a mirror pod may not/])
+    const response = await world.call('POST', pods, pod)
+    t.match([response.status, response.json['message']], [403, /a mirror pod may not/])
   }
   const merge = { headers: { 'content-type': 'application/merge-patch+json' } }
   const plain = { kind: 'Pod', spec: { containers: [{ name: 'c', image: 'x' }] } }

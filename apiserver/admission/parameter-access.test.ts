@@ -38,8 +38,8 @@ void t.test('the author of a policy or binding must be able to read its paramete
     const body = { apiVersion: `${group}/v1`, kind: `ValidatingAdmission${kind}`, metadata: { name }, spec }
     const resource = kind === 'Policy' ? 'validatingadmissionpolicies' : 'validatingadmissionpolicybindings'
     const groups = user === 'root' ? ['system:masters'] : []
-    const answer = await world.call('POST', `/apis/${group}/v1/${resource}`, body, { user, groups })
-    return answer.status === 201 ? 201 : `${answer.status} ${String(answer.json['message'])}`
+    const response = await world.call('POST', `/apis/${group}/v1/${resource}`, body, { user, groups })
+    return response.status === 201 ? 201 : `${response.status} ${String(response.json['message'])}`
   }
   const rule = { apiGroups: [''], apiVersions: ['v1'], operations: ['CREATE'], resources: ['pods'] }
   const policy = (user: string, name: string, kind: string) =>

@@ -18,14 +18,14 @@ async function limited(hard: object, used: object): Promise<ServerWorld> {
 
 void t.test('concurrent writes through two API servers never exceed the quota', async (t) => {
   const world = await limited({ 'count/configmaps': '5' }, { 'count/configmaps': '0' })
-  const answers = await Promise.all(
+  const responses = await Promise.all(
     Array.from({ length: 16 }, (_, index) => {
       const object = { apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: `c${index}` } }
       return world.call('POST', `${core}/configmaps`, object, { server: `a${1 + (index % 2)}` })
     }),
   )
-  t.equal(answers.filter(({ status }) => status === 201).length, 5)
-  const refused = answers.find(({ status }) => status === 403)
+  t.equal(responses.filter(({ status }) => status === 201).length, 5)
+  const refused = responses.find(({ status }) => status === 403)
   t.match(
     refused?.json['message'],
     /^configmaps "c\d+" is forbidden: exceeded quota: few, requested: count\/configmaps=1, used: count\/configmaps=5, limited: count\/configmaps=5$/,

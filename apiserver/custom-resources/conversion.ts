@@ -27,8 +27,8 @@ export function webhookConverter(
       const uid = uuid(platform.random)
       const request = { uid, desiredAPIVersion: apiVersion, objects }
       const review = { kind: 'ConversionReview', apiVersion: 'apiextensions.k8s.io/v1', request }
-      const answer = await platform.webhooks.call(client, { body: review, timeoutMs })
-      return convertedObjects(answer, { uid, apiVersion, objects })
+      const reply = await platform.webhooks.call(client, { body: review, timeoutMs })
+      return convertedObjects(reply, { uid, apiVersion, objects })
     } catch (error) {
       const [first] = objects
       const version = first === undefined ? apiVersion : first.apiVersion
@@ -45,8 +45,8 @@ interface ConversionRequest {
 }
 
 /** Validates a ConversionReview and returns its objects. @throws Error if it is invalid */
-export function convertedObjects(answer: unknown, sent: ConversionRequest): readonly KubeObject[] {
-  const response = fieldOf(answer, 'response')
+export function convertedObjects(reply: unknown, sent: ConversionRequest): readonly KubeObject[] {
+  const response = fieldOf(reply, 'response')
   if (!isObject(response)) throw new Error('the ConversionReview has no response')
   if (response['uid'] !== sent.uid)
     throw new Error(

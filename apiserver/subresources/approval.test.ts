@@ -101,14 +101,14 @@ void t.test('/approval keeps other conditions and metadata, and changes nothing 
   const approve = patcher(world, 'approver')
   await world.call('POST', path, csr('a'))
   const own = { type: 'ApprovalUpdate', status: 'True', reason: 'E2E' }
-  const answer = await approve(
+  const response = await approve(
     'a/approval',
     { conditions: [approved, own], certificate },
     { annotations: { patched: 'yes' } },
   )
-  t.match(answer.json['metadata']?.['annotations'], { patched: 'yes' })
-  t.match(answer.json['status']?.['conditions'], { 0: approved, 1: own })
-  t.equal(answer.json['status']?.['certificate'], undefined)
+  t.match(response.json['metadata']?.['annotations'], { patched: 'yes' })
+  t.match(response.json['status']?.['conditions'], { 0: approved, 1: own })
+  t.equal(response.json['status']?.['certificate'], undefined)
   await world.close()
 })
 

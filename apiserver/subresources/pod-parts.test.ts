@@ -43,8 +43,8 @@ void t.test('a resize validates CPU and memory like a create', async (t) => {
     ['memory limit decreased', { limits: { memory: '100Mi' } }, /cannot be decreased/],
   ]
   for (const [name, resources, message] of rows) {
-    const answer = await resize(resources)
-    t.match([answer.status, answer.json['message']], [422, message], name)
+    const response = await resize(resources)
+    t.match([response.status, response.json['message']], [422, message], name)
   }
   t.equal((await resize({}, 'new')).status, 422, 'a resize cannot add a container')
   const limits = { limits: [{ type: 'Container', max: { cpu: '160m' } }] }

@@ -33,7 +33,7 @@ async function started(): Promise<ServerWorld> {
     world.platformOn('10.1.0.5').network.listenHttp({
       address: { host: '10.1.0.5', port: 8080 },
       tls: undefined,
-      handler: { request: async ({ url }) => ({ status: 200, headers: {}, body: `asked for ${url}` }) },
+      handler: { request: async ({ url }) => ({ status: 200, headers: {}, body: `requested ${url}` }) },
     }),
   )
   return world
@@ -50,14 +50,14 @@ void t.test('parses name, name:port and scheme:name:port', (t) => {
 
 void t.test('proxies to a pod IP unless it is local to the API server', async (t) => {
   const world = await started()
-  t.equal((await world.call('GET', `${core}/pods/web/proxy/a/b?c=d`)).text, 'asked for /a/b?c=d')
-  t.equal((await world.call('GET', `${core}/pods/http:web:8080/proxy/`)).text, 'asked for /')
+  t.equal((await world.call('GET', `${core}/pods/web/proxy/a/b?c=d`)).text, 'requested /a/b?c=d')
+  t.equal((await world.call('GET', `${core}/pods/http:web:8080/proxy/`)).text, 'requested /')
   for (const method of ['GET', 'HEAD'])
     t.has(await world.call(method, `${core}/pods/web/proxy?c=d`), {
       status: 301,
       headers: { location: `${core}/pods/web/proxy/?c=d` },
     })
-  t.equal((await world.call('POST', `${core}/pods/web/proxy?c=d`)).text, 'asked for /?c=d')
+  t.equal((await world.call('POST', `${core}/pods/web/proxy?c=d`)).text, 'requested /?c=d')
   const odd = await world.call('GET', `${core}/pods/odd/proxy/`)
   t.same([odd.status, odd.json['message']], [400, 'address not allowed'])
   for (const port of ['80@h', '0', '70000', 'web'])
@@ -85,21 +85,21 @@ void t.test('proxies only to Service endpoints that match a pod IP', async (t) =
   await world.call('POST', slices, slice('other', '10.1.0.6', 'web'))
   t.equal((await world.call('GET', path)).status, 503)
   await world.call('POST', slices, slice('own', '10.1.0.5', 'web'))
-  t.equal((await world.call('GET', path)).text, 'asked for /x')
+  t.equal((await world.call('GET', path)).text, 'requested /x')
   t.equal((await world.call('GET', `${core}/services/web:81/proxy/x`)).status, 503)
   await world.close()
 })
 
 void t.test('proxies over HTTPS, strips credentials and rewrites links', async (t) => {
   const world = await started()
-  const asked: Readonly<Record<string, string>>[] = []
+  const received: Readonly<Record<string, string>>[] = []
   await world.settle(
     world.platformOn('10.1.0.5').network.listenHttp({
       address: { host: '10.1.0.5', port: 443 },
       tls: simIdentity('untrusted CA', 'web'),
       handler: {
         request: async ({ headers }) => {
-          asked.push(headers)
+          received.push(headers)
           return {
             status: 302,
             headers: { 'content-type': 'text/html', location: 'https://10.1.0.5/login', 'x-b': 'b' },
@@ -117,8 +117,8 @@ void t.test('proxies over HTTPS, strips credentials and rewrites links', async (
     headers: { location: `${prefix}/login`, 'x-b': 'b' },
     text: `<a href="${prefix}/a">`,
   })
-  t.match(asked, [{ cookie: 'a=1; b=2', 'x-a': 'a' }])
-  t.notMatch(JSON.stringify(asked), 'secret')
+  t.match(received, [{ cookie: 'a=1; b=2', 'x-a': 'a' }])
+  t.notMatch(JSON.stringify(received), 'secret')
   t.match(await world.upgrade(`${prefix}/socket?a=b`), { status: 101, headers: { 'x-url': '/socket?a=b' } })
   await world.close()
 })
@@ -133,7 +133,7 @@ void t.test('node ports other than the kubelet port follow the rules for pods', 
       metadata: { name },
       status: { addresses: [{ type: 'InternalIP', address }] },
     })
-  t.equal((await world.call('GET', '/api/v1/nodes/n1:8080/proxy/a%2Fb')).text, 'asked for /a%2Fb')
+  t.equal((await world.call('GET', '/api/v1/nodes/n1:8080/proxy/a%2Fb')).text, 'requested /a%2Fb')
   t.equal((await world.call('GET', '/api/v1/nodes/n2:8080/proxy/')).json['message'], 'address not allowed')
   await world.close()
 })

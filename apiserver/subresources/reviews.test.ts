@@ -11,8 +11,8 @@ void t.test('an access review takes the field selector into account', async (t) 
     const resourceAttributes = { verb: 'list', version: 'v1', resource: 'pods', fieldSelector }
     const spec = { user: 'system:node:n1', groups: ['system:nodes'], resourceAttributes }
     const review = { apiVersion: `${group}/v1`, kind: 'SubjectAccessReview', spec }
-    const answer = await world.call('POST', `/apis/${group}/v1/subjectaccessreviews`, review)
-    return answer.status === 201 ? answer.json['status']?.['allowed'] : answer.status
+    const response = await world.call('POST', `/apis/${group}/v1/subjectaccessreviews`, review)
+    return response.status === 201 ? response.json['status']?.['allowed'] : response.status
   }
   const own = { key: 'spec.nodeName', operator: 'In', values: ['n1'] }
   t.equal(await mayList(), false)

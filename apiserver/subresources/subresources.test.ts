@@ -98,8 +98,8 @@ void t.test('logs and exec are proxied to the kubelet', async (t) => {
         headers: { connection: 'Upgrade', upgrade: 'websocket', 'sec-websocket-protocol': protocols },
       }),
     )
-  const answer = await upgrade('exec?command=sh&stdin=true&tty=false&output=1')
-  t.equal(answer.status, 101)
+  const response = await upgrade('exec?command=sh&stdin=true&tty=false&output=1')
+  t.equal(response.status, 101)
   const passed = 'websocket /exec/default/p/c?command=sh&stdin=1&input=1 v5.channel.k8s.io'
   t.equal(
     seen[2],
@@ -108,11 +108,11 @@ void t.test('logs and exec are proxied to the kubelet', async (t) => {
   )
   await upgrade('portforward?ports=80&ports=81')
   t.match(seen[3], 'websocket /portForward/default/p?port=80%2C81 ')
-  if ('connection' in answer) {
-    await world.settle(answer.connection.write(encoder.encode('hello')))
-    t.equal(decoder.decode(await world.settle(answer.connection.read())), 'HELLO')
-    answer.connection.end()
-    t.equal(await world.settle(answer.connection.read()), undefined)
+  if ('connection' in response) {
+    await world.settle(response.connection.write(encoder.encode('hello')))
+    t.equal(decoder.decode(await world.settle(response.connection.read())), 'HELLO')
+    response.connection.end()
+    t.equal(await world.settle(response.connection.read()), undefined)
   }
   await world.close()
 })
@@ -121,9 +121,9 @@ void t.test('an unreachable kubelet causes a 503 with its address', async (t) =>
   const world = await started()
   await addNode(world)
   await world.call('POST', pods, pod('p'))
-  const answer = await world.call('GET', `${pods}/p/log`)
-  t.equal(answer.status, 503)
-  t.match(answer.json['message'], /https:\/\/n1:10250/)
+  const response = await world.call('GET', `${pods}/p/log`)
+  t.equal(response.status, 503)
+  t.match(response.json['message'], /https:\/\/n1:10250/)
   await world.close()
 })
 
@@ -320,7 +320,7 @@ void t.test('two API servers never allocate the same IP or node port', async (t)
   t.same([first.status, second.status].sort(), [201, 422])
   const same = await Promise.all([create('a1', 'z', '10.96.0.78'), create('a2', 'z', '10.96.0.78')])
   t.same(
-    same.map((answer) => answer.status).filter((status) => status === 201).length,
+    same.map((response) => response.status).filter((status) => status === 201).length,
     0,
     'the port is taken',
   )

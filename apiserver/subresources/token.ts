@@ -41,7 +41,7 @@ export async function serveToken(parts: Parts, request: ResourceExchange): Promi
   const seconds = expirationOf(wanted?.expirationSeconds)
   const spec = await tokenSpec(parts, request, account, wanted, seconds)
   const { token, expiresMs } = parts.tokens.issue(spec)
-  const answer = {
+  const response = {
     kind: 'TokenRequest',
     apiVersion: 'authentication.k8s.io/v1',
     metadata: {
@@ -56,7 +56,7 @@ export async function serveToken(parts: Parts, request: ResourceExchange): Promi
     },
     status: { token, expirationTimestamp: formatTime(expiresMs) },
   }
-  return encodedResponse({ ...context.representation, as: 'none' }, 201, answer)
+  return encodedResponse({ ...context.representation, as: 'none' }, 201, response)
 }
 
 async function readTokenRequest(request: ResourceExchange): Promise<KubeObject> {

@@ -14,7 +14,7 @@ t.test("the PVC's status reports the progress of an expansion", (t) => {
     ...claimOf('c', { storage: '5Gi' }),
     status: { phase: 'Bound', capacity: { storage: '1Gi' } },
   }
-  const asked = expansionStatus(claim, { state: 'asked' }, now)
+  const asked = expansionStatus(claim, { state: 'requested' }, now)
   t.match(asked, {
     capacity: { storage: '1Gi' },
     allocatedResources: { storage: '5Gi' },

@@ -60,7 +60,7 @@ async function reconcile(context: ControllerContext, key: string, signal: AbortS
   if (waitsForNode(claim)) return
   const write = (of: PersistentVolumeClaim, growth: ExpansionStage) =>
     setClaimStatus(context, of, expansionStatus(of, growth, context.now()), signal)
-  const noted = await write(claim, { state: 'asked' })
+  const noted = await write(claim, { state: 'requested' })
   try {
     await write(noted, await grow(context, { claim, volume, driver }, signal))
   } catch (error) {

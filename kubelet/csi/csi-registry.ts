@@ -184,14 +184,14 @@ interface NodeInfo {
 /** Queries a driver's node info and capabilities. */
 async function describe(name: string, driver: CsiDriver, signal: AbortSignal): Promise<Registration> {
   const info = await driver.call<NodeInfo>('NodeGetInfo', {}, signal)
-  const answer = await driver.call<CapabilityList>('NodeGetCapabilities', {}, signal)
+  const response = await driver.call<CapabilityList>('NodeGetCapabilities', {}, signal)
   const segments = info.accessibleTopology?.segments ?? {}
   const topologyKeys = Object.keys(segments).sort()
   const count = info.maxVolumesPerNode ?? 0
   return {
     name,
     driver,
-    capabilities: capabilityNames(answer),
+    capabilities: capabilityNames(response),
     segments,
     info: {
       name,

@@ -111,8 +111,8 @@ export class CsiVolumes {
         secrets: await this.#secret(csi.nodeExpandSecretRef, signal),
         volumeCapability: volumeCapabilityOf({ ...mount.spec, fsType: csi.fsType }),
       }
-      const answer = await driver.call<{ capacityBytes?: number }>('NodeExpandVolume', request, signal)
-      return answer.capacityBytes ?? 0
+      const response = await driver.call<{ capacityBytes?: number }>('NodeExpandVolume', request, signal)
+      return response.capacityBytes ?? 0
     })
   }
 

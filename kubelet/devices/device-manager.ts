@@ -131,8 +131,8 @@ export class DeviceManager {
       : {}
     const preferred = (preference.containers?.[0]?.ids ?? []).filter((id) => available.includes(id))
     const ids = [...new Set([...mustInclude, ...preferred, ...available])].slice(0, count)
-    const answer = await client.call(deviceMethods.allocate, { containers: [{ ids }] }, { signal })
-    const [grant] = answer.containers ?? []
+    const response = await client.call(deviceMethods.allocate, { containers: [{ ids }] }, { signal })
+    const [grant] = response.containers ?? []
     if (grant === undefined) throw new Error('its device plugin returned an empty Allocate response')
     const assignment = {
       podUid,

@@ -43,7 +43,7 @@ async function cleaned(usedAtFirst: number): Promise<readonly string[]> {
     images: {
       list: async () => images,
       find: async () => undefined,
-      pull: () => Promise.reject(new Error('not asked for')),
+      pull: () => Promise.reject(new Error('unexpected pull')),
       remove: async (id: string) => {
         removed.push(id)
         used -= images.find((image) => image.id === id)?.sizeBytes ?? 0

@@ -38,10 +38,10 @@ const index = bytes(
   }),
 )
 
-type Answer = (path: string, request: HttpRequest) => HttpResponse | undefined
+type Responder = (path: string, request: HttpRequest) => HttpResponse | undefined
 
 /** A registry at 127.0.0.1:5000 and a client for it, in a simulated network. */
-async function registryWith(answer: Answer, mirrors: Readonly<Record<string, readonly string[]>> = {}) {
+async function registryWith(respond: Responder, mirrors: Readonly<Record<string, readonly string[]>> = {}) {
   const world = new SimWorld(1n)
   const { platform } = world.startProcess({ name: 'one', machine: world.machine('127.0.0.1') })
   const requests: string[] = []
@@ -59,7 +59,7 @@ async function registryWith(answer: Answer, mirrors: Readonly<Record<string, rea
         requests.push(request.url)
         const found = content[request.url]
         return (
-          answer(request.url, request) ??
+          respond(request.url, request) ??
           (found
             ? { status: 200, headers: {}, body: found }
             : { status: 404, headers: {}, body: '{"errors":[{"message":"manifest unknown"}]}' })
@@ -97,7 +97,7 @@ async function registryWith(answer: Answer, mirrors: Readonly<Record<string, rea
   return { fetch, requests, now, saved: () => platform.files.readBytes('/tmp/layer') }
 }
 
-const asUsual: Answer = () => undefined
+const asUsual: Responder = () => undefined
 
 t.test("a multi-platform image resolves to the node's platform", async (t) => {
   const { fetch, saved } = await registryWith(asUsual)
@@ -135,7 +135,7 @@ t.test('a challenge is answered with a token, once', async (t) => {
 })
 
 /** Requires a token that expires after `uses` requests. */
-function shortLived(uses: number): Answer {
+function shortLived(uses: number): Responder {
   const left = new Map<string, number>()
   const challenge = 'Bearer realm="http://127.0.0.1:5000/token",service="reg"'
   return (path, { headers }): HttpResponse | undefined => {

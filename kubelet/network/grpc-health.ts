@@ -29,12 +29,12 @@ export async function checkHealth(network: Network, request: HealthRequest): Pro
     keepAliveMs: connectionSilenceMs,
   })
   try {
-    const answer = await channel.unary('/grpc.health.v1.Health/Check', healthRequest(service), {
+    const response = await channel.unary('/grpc.health.v1.Health/Check', healthRequest(service), {
       metadata: { 'user-agent': 'kube-probe/1.33' },
       timeoutMs,
       signal,
     })
-    const status = statusIn(answer)
+    const status = statusIn(response)
     if (status !== 'SERVING') throw new Error(`service unhealthy (responded with "${status}")`)
   } catch (error) {
     if (error instanceof GrpcError) throw new Error(failureText(error, timeoutMs), { cause: error })

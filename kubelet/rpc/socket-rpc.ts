@@ -58,11 +58,11 @@ export class RpcClient {
     }: { readonly timeoutMs?: number; readonly signal?: AbortSignal } = {},
   ): Promise<MessageOf<Response>> {
     try {
-      const answer = await this.#channel.unary(method.path, encodeMessage(method.request, request), {
+      const response = await this.#channel.unary(method.path, encodeMessage(method.request, request), {
         timeoutMs,
         signal,
       })
-      return decodeMessage(method.response, answer)
+      return decodeMessage(method.response, response)
     } catch (error) {
       throw error instanceof GrpcError ? new RpcError(method.name, error) : error
     }

@@ -163,7 +163,7 @@ function sharing(node: RealNode): void {
       await node.untilPod('two', 'to be ready', isPodReady)
       const find = async () =>
         (await node.host.runtime.list()).find((one) => one.podName === 'two' && one.containerName === 'c')
-      const logText = await node.until('the answer', async () => {
+      const logText = await node.until('the response', async () => {
         const log = new TextDecoder().decode(node.host.runtime.readLog((await find())?.id ?? '', 0, 10_000))
         return log.includes('first') ? log : undefined
       })

@@ -55,9 +55,9 @@ function session(code: number): ExecSession {
   }
 }
 
-function taken(answer: HttpUpgrade | Refusal): HttpUpgrade {
-  if ('message' in answer) throw new Error(answer.message)
-  return answer
+function taken(response: HttpUpgrade | Refusal): HttpUpgrade {
+  if ('message' in response) throw new Error(response.message)
+  return response
 }
 
 function exec(headers: Readonly<Record<string, string>>, query: string, code = 0): HttpUpgrade | Refusal {
@@ -158,25 +158,25 @@ void t.test(
 )
 
 void t.test('an unknown subprotocol is rejected with the list of supported ones', async (t) => {
-  const answer = exec({ 'sec-websocket-key': 'x', 'sec-websocket-protocol': 'v9' }, 'stdout=true')
-  t.match(answer, { status: 400, message: /offered v9, served v5.channel.k8s.io/ })
+  const response = exec({ 'sec-websocket-key': 'x', 'sec-websocket-protocol': 'v9' }, 'stdout=true')
+  t.match(response, { status: 400, message: /offered v9, served v5.channel.k8s.io/ })
 })
 
 /** A connection that echoes its input in upper case until the client closes it. */
 function shoutingPort(): PodConnection {
-  const answers: Uint8Array[] = []
+  const responses: Uint8Array[] = []
   let wake = () => {}
   let isOver = false
   return {
     read: async () => {
-      while (answers.length === 0 && !isOver)
+      while (responses.length === 0 && !isOver)
         await new Promise<void>((resolve) => {
           wake = resolve
         })
-      return answers.shift()
+      return responses.shift()
     },
     write: async (given) => {
-      answers.push(bytes(textOf(given).toUpperCase()))
+      responses.push(bytes(textOf(given).toUpperCase()))
       wake()
     },
     end: () => {

@@ -100,7 +100,7 @@ export class CsiTestDriver {
       const request = decodeMessage(methods[method].request, bytes)
       this.calls.push({ method, request })
       this.#handle(method, request).then(
-        (answer) => call.reply(encodeMessage(methods[method].response, answer)),
+        (response) => call.reply(encodeMessage(methods[method].response, response)),
         (error: unknown) => {
           const code = error instanceof Refusal ? error.code : grpcCodes.internal
           call.finish({ code, message: error instanceof Error ? error.message : String(error) })

@@ -56,11 +56,11 @@ export class TestDevicePlugin {
   #serve(call: GrpcServerCall): void {
     const on = <In extends MessageTable, Out extends MessageTable>(
       method: Method<In, Out>,
-      answer: (request: MessageOf<In>) => NoInfer<MessageOf<Out>>,
+      handle: (request: MessageOf<In>) => NoInfer<MessageOf<Out>>,
     ) => {
       if (call.path === method.path)
         call.onMessage = (bytes) =>
-          call.reply(encodeMessage(method.response, answer(decodeMessage(method.request, bytes))))
+          call.reply(encodeMessage(method.response, handle(decodeMessage(method.request, bytes))))
     }
     on(deviceMethods.options, () => ({ preStartRequired: true, hasPreferences: true }))
     on(deviceMethods.prefer, ({ containers = [] }) => ({

@@ -28,10 +28,10 @@ export async function requestPodToken(
     },
   }
   const accounts = client.resource(serviceAccounts, metadata.namespace)
-  const answer = await accounts.createSubresource(spec?.serviceAccountName || 'default', 'token', body, {
+  const response = await accounts.createSubresource(spec?.serviceAccountName || 'default', 'token', body, {
     signal,
   })
-  const { token, expirationTimestamp = '' } = trusted<{ status?: Partial<PodToken> }>(answer).status ?? {}
+  const { token, expirationTimestamp = '' } = trusted<{ status?: Partial<PodToken> }>(response).status ?? {}
   if (token === undefined) throw new VolumeError('the TokenRequest response has no token')
   return { token, expirationTimestamp }
 }

@@ -18,7 +18,7 @@ import type { CelValue } from '../values.ts'
 import { contentOf, textOf } from './arguments.ts'
 
 /** The attributes of a check: a non-resource request if `path` is set, otherwise a resource request. */
-export interface AccessQuestion {
+export interface AccessCheck {
   /** Checks this service account instead of the requesting user. */
   readonly serviceAccount?: { readonly namespace: string; readonly name: string }
   readonly path?: string
@@ -30,27 +30,27 @@ export interface AccessQuestion {
   readonly verb: string
 }
 
-export interface AccessAnswer {
+export interface AccessDecision {
   readonly allowed: boolean
   readonly reason: string
   readonly error?: string
 }
 
-export type AskAccess = (question: AccessQuestion) => AccessAnswer
+export type CheckAccess = (attributes: AccessCheck) => AccessDecision
 
 class Check {
-  readonly ask: AskAccess
-  readonly question: AccessQuestion
-  constructor(ask: AskAccess, question: AccessQuestion) {
-    this.ask = ask
-    this.question = question
+  readonly authorize: CheckAccess
+  readonly attributes: AccessCheck
+  constructor(authorize: CheckAccess, attributes: AccessCheck) {
+    this.authorize = authorize
+    this.attributes = attributes
   }
 }
 
-class Answer {
-  readonly answer: AccessAnswer
-  constructor(answer: AccessAnswer) {
-    this.answer = answer
+class Decision {
+  readonly result: AccessDecision
+  constructor(result: AccessDecision) {
+    this.result = result
   }
 }
 
@@ -63,7 +63,7 @@ const decision = 'kubernetes.authorization.Decision'
 /** High enough to limit an expression to two checks. */
 const checkCost = 350_000
 
-const anything: AccessQuestion = {
+const anything: AccessCheck = {
   group: '',
   resource: '',
   subresource: '',
@@ -79,15 +79,20 @@ export const authorizerVariable: CelType = opaque(
 )
 
 /** The value of `authorizer`. `request` supplies the attributes for `requestResource`. */
-export function authorizerValue(ask: AskAccess, request: Partial<AccessQuestion> = {}): CelValue {
-  const requested = new Opaque(resourceCheckType, '', new Check(ask, { ...anything, ...request }))
-  return new Opaque(authorizerType, '', new Check(ask, anything), new Map([['requestResource', requested]]))
+export function authorizerValue(authorize: CheckAccess, request: Partial<AccessCheck> = {}): CelValue {
+  const requested = new Opaque(resourceCheckType, '', new Check(authorize, { ...anything, ...request }))
+  return new Opaque(
+    authorizerType,
+    '',
+    new Check(authorize, anything),
+    new Map([['requestResource', requested]]),
+  )
 }
 
 interface Step {
   readonly on: string
   readonly resultType: string
-  readonly change: (text: string) => Partial<AccessQuestion>
+  readonly change: (text: string) => Partial<AccessCheck>
 }
 
 function notEmpty(name: string, text: string): string {
@@ -123,10 +128,10 @@ const steps: readonly (readonly [string, Step])[] = [
   ['labelSelector', { on: resourceCheckType, resultType: resourceCheckType, change: () => ({}) }],
 ]
 
-function next(value: CelValue | undefined, type: string, change: Partial<AccessQuestion>): Opaque {
-  const { ask, question } = contentOf(value, Check)
-  const changed = { ...question, ...change }
-  return new Opaque(type, JSON.stringify(changed), new Check(ask, changed))
+function next(value: CelValue | undefined, type: string, change: Partial<AccessCheck>): Opaque {
+  const { authorize, attributes } = contentOf(value, Check)
+  const changed = { ...attributes, ...change }
+  return new Opaque(type, JSON.stringify(changed), new Check(authorize, changed))
 }
 
 function serviceAccount(value: CelValue | undefined, namespace: string, name: string): Opaque {
@@ -137,26 +142,26 @@ function serviceAccount(value: CelValue | undefined, namespace: string, name: st
   return next(value, authorizerType, { serviceAccount: { namespace, name } })
 }
 
-const answers: readonly Overload[] = [
+const decisionFunctions: readonly Overload[] = [
   memberFunction('allowed', {
     parameters: decision,
     result: 'bool',
-    run: (value) => contentOf(value, Answer).answer.allowed,
+    run: (value) => contentOf(value, Decision).result.allowed,
   }),
   memberFunction('reason', {
     parameters: decision,
     result: 'string',
-    run: (value) => contentOf(value, Answer).answer.reason,
+    run: (value) => contentOf(value, Decision).result.reason,
   }),
   memberFunction('errored', {
     parameters: decision,
     result: 'bool',
-    run: (value) => contentOf(value, Answer).answer.error !== undefined,
+    run: (value) => contentOf(value, Decision).result.error !== undefined,
   }),
   memberFunction('error', {
     parameters: decision,
     result: 'string',
-    run: (value) => contentOf(value, Answer).answer.error ?? '',
+    run: (value) => contentOf(value, Decision).result.error ?? '',
   }),
 ]
 
@@ -178,11 +183,11 @@ export const authorizerLibrary: readonly Overload[] = [
       parameters: `${type}, string`,
       result: decision,
       run: (value, verb) => {
-        const { ask, question } = contentOf(value, Check)
-        return new Opaque(decision, '', new Answer(ask({ ...question, verb: textOf(verb) })))
+        const { authorize, attributes } = contentOf(value, Check)
+        return new Opaque(decision, '', new Decision(authorize({ ...attributes, verb: textOf(verb) })))
       },
       cost: () => checkCost,
     }),
   ),
-  ...answers,
+  ...decisionFunctions,
 ]

@@ -3,20 +3,20 @@
  * uncached check aborts the evaluation, which restarts once the decision is cached. This terminates because
  * expressions are deterministic and the cost limit allows two checks per expression.
  */
-import type { AccessAnswer, AccessQuestion, AskAccess } from '../../../api/cel/library/authorizer.ts'
+import type { AccessDecision, AccessCheck, CheckAccess } from '../../../api/cel/library/authorizer.ts'
 import { messageOf } from '../../../platform/assert.ts'
 import { serviceAccountUserName, type User } from '../../authn/user.ts'
 import type { Authorizer } from '../../authz/authorizer.ts'
 
 class PendingCheck extends Error {
-  readonly check: AccessQuestion
-  constructor(check: AccessQuestion) {
+  readonly check: AccessCheck
+  constructor(check: AccessCheck) {
     super('the authorization decision is not available yet')
     this.check = check
   }
 }
 
-function subjectOf(check: AccessQuestion, user: User): User {
+function subjectOf(check: AccessCheck, user: User): User {
   if (check.serviceAccount === undefined) return user
   const { namespace, name } = check.serviceAccount
   const groups = ['system:serviceaccounts', `system:serviceaccounts:${namespace}`, 'system:authenticated']
@@ -27,14 +27,14 @@ function subjectOf(check: AccessQuestion, user: User): User {
 export class AuthorizationCache {
   readonly #authorizer: Authorizer
   readonly #user: User
-  readonly #decisions = new Map<string, AccessAnswer>()
+  readonly #decisions = new Map<string, AccessDecision>()
 
   constructor(authorizer: Authorizer, user: User) {
     this.#authorizer = authorizer
     this.#user = user
   }
 
-  readonly ask: AskAccess = (check) => {
+  readonly ask: CheckAccess = (check) => {
     const decision = this.#decisions.get(JSON.stringify(check))
     if (decision === undefined) throw new PendingCheck(check)
     return decision
@@ -52,7 +52,7 @@ export class AuthorizationCache {
     }
   }
 
-  async #authorize(check: AccessQuestion): Promise<AccessAnswer> {
+  async #authorize(check: AccessCheck): Promise<AccessDecision> {
     const { path, serviceAccount: _, ...resource } = check
     try {
       return await this.#authorizer.authorize({

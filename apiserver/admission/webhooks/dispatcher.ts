@@ -87,33 +87,33 @@ export async function callWebhook(
     throw badRequest(`admission webhook ${JSON.stringify(name)} does not support dry run`)
   }
   const startMs = parts.clock.monotonicMs()
-  const answer = await attempt(parts, invocation, attributes, isMutating)
+  const reply = await attempt(parts, invocation, attributes, isMutating)
   countCall(parts.metrics, {
     name,
     type: isMutating ? 'admit' : 'validating',
     operation: attributes.operation,
     seconds: (parts.clock.monotonicMs() - startMs) / 1000,
-    outcome: outcomeOf(answer, invocation.hook),
+    outcome: outcomeOf(reply, invocation.hook),
   })
-  if (answer instanceof Error) {
-    const message = `failed calling webhook ${JSON.stringify(name)}: ${answer.message}`
+  if (reply instanceof Error) {
+    const message = `failed calling webhook ${JSON.stringify(name)}: ${reply.message}`
     if (webhook.failurePolicy !== 'Ignore') throw internalError(message)
     parts.log.warn('failed calling webhook, failing open', {
       webhook: name,
-      error: answer.message,
+      error: reply.message,
     })
     return undefined
   }
   const audits = attributes.annotations ?? {}
-  for (const [key, value] of Object.entries(answer.annotations)) audits[`${name}/${key}`] = String(value)
-  for (const warning of answer.warnings) attributes.warnings?.push(warning)
-  if (!answer.allowed) throw refusal(name, answer.status)
-  return answer
+  for (const [key, value] of Object.entries(reply.annotations)) audits[`${name}/${key}`] = String(value)
+  for (const warning of reply.warnings) attributes.warnings?.push(warning)
+  if (!reply.allowed) throw refusal(name, reply.status)
+  return reply
 }
 
-function outcomeOf(answer: ReviewResponse | Error, { webhook }: Hook): WebhookCall['outcome'] {
-  if (answer instanceof Error) return webhook.failurePolicy === 'Ignore' ? 'ignored' : 'failed'
-  return answer.allowed ? 'allowed' : 'denied'
+function outcomeOf(reply: ReviewResponse | Error, { webhook }: Hook): WebhookCall['outcome'] {
+  if (reply instanceof Error) return webhook.failurePolicy === 'Ignore' ? 'ignored' : 'failed'
+  return reply.allowed ? 'allowed' : 'denied'
 }
 
 async function attempt(

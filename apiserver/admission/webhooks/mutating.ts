@@ -36,8 +36,8 @@ export function mutatingWebhooks(parts: WebhookParts): AdmissionPlugin {
 
 async function refuseDeletion(parts: WebhookParts, hook: Hook, attributes: Attributes): Promise<void> {
   const invocation = await invocationOf(parts, hook, attributes)
-  const answer = invocation && (await callWebhook(parts, invocation, attributes, true))
-  if (answer === undefined || answer.patch.length === 0) return
+  const response = invocation && (await callWebhook(parts, invocation, attributes, true))
+  if (response === undefined || response.patch.length === 0) return
   const name = JSON.stringify(hook.webhook.name)
   throw internalError(
     `admission webhook ${name} attempted to modify the object, which is not supported for this operation`,
@@ -62,11 +62,11 @@ async function mutateByOne(
   attributes: Attributes,
   object: KubeObject,
 ): Promise<KubeObject> {
-  const answer = await callWebhook(parts, invocation, attributes, true)
-  if (answer === undefined || answer.patch.length === 0 || invocation.object === undefined) return object
+  const response = await callWebhook(parts, invocation, attributes, true)
+  if (response === undefined || response.patch.length === 0 || invocation.object === undefined) return object
   const { name } = invocation.hook.webhook
   try {
-    const patched = normalized(applyJsonPatch(invocation.object, answer.patch), invocation)
+    const patched = normalized(applyJsonPatch(invocation.object, response.patch), invocation)
     if (deepEqual(patched, invocation.object)) return object
     const back = await parts.equivalents.convert(patched, invocation.kind, attributes.kind)
     return isWhole(attributes) ? attributes.kind.setDefaults(back) : back

@@ -64,9 +64,9 @@ async function configure(
 ): Promise<Answer> {
   const kind = `${sort}WebhookConfiguration`
   const object = { apiVersion: 'admissionregistration.k8s.io/v1', kind, metadata: { name: 'c' }, webhooks }
-  const answer = await world.call('POST', `${configurations}/${kind.toLowerCase()}s`, object)
+  const reply = await world.call('POST', `${configurations}/${kind.toLowerCase()}s`, object)
   await world.world.run(100)
-  return answer
+  return reply
 }
 
 function configMap(name: string, more: object = {}): object {

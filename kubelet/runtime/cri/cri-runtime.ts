@@ -241,8 +241,8 @@ export class CriRuntime implements RemoteRuntime {
     const entry = this.#entries.get(id)
     if (entry?.record.state !== 'running') return undefined
     // For a container that has just exited, runtimes fail with varying error codes.
-    const answer = await this.#client.call(cri.stats, { id: entry.criId }).catch(() => undefined)
-    const { cpu, memory } = answer?.stats ?? {}
+    const response = await this.#client.call(cri.stats, { id: entry.criId }).catch(() => undefined)
+    const { cpu, memory } = response?.stats ?? {}
     return (
       memory && {
         memoryBytes: memory.usageBytes?.value ?? 0,
@@ -340,8 +340,8 @@ export class CriRuntime implements RemoteRuntime {
 
   /** Responses can arrive out of order, so the state only moves forward. */
   async #refresh(entry: Entry): Promise<void> {
-    const answer = await this.#client.call(cri.containerStatus, { id: entry.criId }).catch(unlessNotFound)
-    const record = this.#recordOf(entry, answer?.status)
+    const response = await this.#client.call(cri.containerStatus, { id: entry.criId }).catch(unlessNotFound)
+    const record = this.#recordOf(entry, response?.status)
     if (stateOrder.indexOf(record.state) <= stateOrder.indexOf(entry.record.state)) return
     entry.record = record
     this.#notify(record.podUid)
