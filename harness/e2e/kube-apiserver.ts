@@ -166,7 +166,7 @@ export class KubeApiserver {
     body?: unknown,
     more: Readonly<Record<string, string>> = {},
   ): Promise<Answer> {
-    const payload = stringifyJson(body) ?? ''
+    const payload = typeof body === 'string' ? body : (stringifyJson(body) ?? '')
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
       const headers = {
         'content-type': 'application/json',

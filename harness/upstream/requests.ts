@@ -9,6 +9,7 @@ import type { Reply, Send } from './trials.ts'
 interface Step {
   /** A method or a type of patch, and a path in which `~` is the namespace: `merge /api/v1/~/pods/a`. */
   readonly send: string
+  /** A string is sent as it is. */
   readonly body?: unknown
   readonly headers?: Readonly<Record<string, string>>
   /** Dotted paths of the response fields to compare. `*` matches every item. */

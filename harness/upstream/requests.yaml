@@ -474,3 +474,57 @@ ratcheting:
   unchanged lists are excused: {send: merge /apis/farm.test/v1/~/silos/a, body: {count: 1}}
   a changed list meets the schema: {send: merge /apis/farm.test/v1/~/silos/a, body: {bounded: [9, 1]}}
   a changed list meets the rules: {send: merge /apis/farm.test/v1/~/silos/a, body: {ruled: [9, 1]}}
+
+literals:
+  a definition:
+    send: POST /apis/apiextensions.k8s.io/v1/customresourcedefinitions
+    body:
+      metadata: {name: sheds.farm.test}
+      spec:
+        group: farm.test
+        scope: Namespaced
+        names: {plural: sheds, kind: Shed}
+        versions:
+        - name: v1
+          served: true
+          storage: true
+          schema:
+            openAPIV3Schema:
+              type: object
+              properties:
+                odd: {type: integer, x-kubernetes-validations: [{rule: self % 2 == 1}]}
+                count: {type: integer}
+                free: {type: object, x-kubernetes-preserve-unknown-fields: true}
+  a shed: {send: POST /apis/farm.test/v1/~/sheds, body: {apiVersion: farm.test/v1, kind: Shed, metadata: {name: a}}}
+  a large integer: {send: &shed merge /apis/farm.test/v1/~/sheds/a, body: '{"odd":9007199254740993,"free":{"a":9007199254740993}}', show: &literals [odd, free]}
+  fails a rule: {send: *shed, body: '{"odd":9007199254740994}'}
+  differs from its neighbor: {send: json /apis/farm.test/v1/~/sheds/a, body: '[{"op":"test","path":"/odd","value":9007199254740992}]'}
+  survives another write: {send: *shed, body: {count: 1}, show: *literals}
+  beyond int64: {send: *shed, body: '{"count":9223372036854775808}'}
+  beyond float64: {send: POST /apis/farm.test/v1/~/sheds, body: '{"apiVersion":"farm.test/v1","kind":"Shed","metadata":{"name":"b"},"free":{"a":1e999}}'}
+  a float as an integer: {send: POST /api/v1/~/replicationcontrollers, body: '{"metadata":{"name":"a"},"spec":{"replicas":1.0}}'}
+  an impossible date: {send: POST /api/v1/~/events, body: {metadata: {name: a}, involvedObject: {namespace: literals}, firstTimestamp: "2025-02-30T00:00:00Z"}}
+  YAML scalars:
+    send: POST /apis/farm.test/v1/~/sheds
+    headers: &yaml {content-type: application/yaml}
+    body: "{apiVersion: farm.test/v1, kind: Shed, metadata: {name: c}, free: {a: [., e5, 123e456, 22:30, 0o644, !!binary aGk=, 9007199254740993]}}\n---\n"
+    show: *literals
+  YAML infinity: {send: POST /apis/farm.test/v1/~/sheds, headers: *yaml, body: "{apiVersion: farm.test/v1, kind: Shed, metadata: {name: d}, free: {a: .inf}}"}
+  a schemaless object: {send: apply /apis/farm.test/v1/~/sheds/e?fieldManager=a, body: &free {apiVersion: farm.test/v1, kind: Shed, metadata: {name: e}, free: {x: {z: 1}}}}
+  conflicts with a scalar: {send: apply /apis/farm.test/v1/~/sheds/e?fieldManager=b, body: {<<: *free, free: {x: s}}}
+
+ordering:
+  two items:
+    send: apply /api/v1/~/podtemplates/a?fieldManager=a
+    body: &template {apiVersion: v1, kind: PodTemplate, metadata: {name: a}, template: {spec: {containers: [{name: c, image: x, env: [{name: A}, {name: B}]}]}}}
+  a third by another manager:
+    send: apply /api/v1/~/podtemplates/a?fieldManager=b
+    body: {<<: *template, template: {spec: {containers: [{name: c, env: [{name: X}]}]}}}
+  the first two swapped:
+    send: apply /api/v1/~/podtemplates/a?fieldManager=a
+    body: {<<: *template, template: {spec: {containers: [{name: c, image: x, env: [{name: B}, {name: A}]}]}}}
+    show: [template.spec.containers.0.env]
+  empty labels:
+    send: apply /api/v1/~/configmaps/a?fieldManager=a
+    body: {apiVersion: v1, kind: ConfigMap, metadata: {name: a, labels: {}}, data: {a: b}}
+    show: [metadata.managedFields.*.fieldsV1]

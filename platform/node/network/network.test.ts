@@ -68,6 +68,17 @@ t.test('an HTTP server uses a renewed certificate and a new client CA for new co
   await listener.close()
 })
 
+t.test('a URL of 100 KB, such as a long label selector, is accepted over HTTP/1.1', async (t) => {
+  const listener = await createNodeNetwork((error) => t.fail(String(error))).listenHttp({
+    address: { host: '127.0.0.1', port: 0 },
+    tls: undefined,
+    handler: { request: ({ url }) => Promise.resolve({ status: 200, headers: {}, body: `${url.length}` }) },
+  })
+  const response = await fetch(`http://127.0.0.1:${listener.address.port}/?${'a'.repeat(100_000)}`)
+  t.equal(await response.text(), '100002')
+  await listener.close()
+})
+
 t.test('an expired client certificate is reported in peerError', async (t) => {
   const network = createNodeNetwork((error) => t.fail(String(error)))
   const listener = await network.listenHttp({
