@@ -1,10 +1,11 @@
-/** Renders `docs/compatibility.md` from the API catalog, the controller catalog and `features.ts`. */
+/** Renders `docs/compatibility.md` from the API catalog, the controller catalog and test results. */
 import { readFileSync } from 'node:fs'
 import { catalog } from '../api/catalog.ts'
 import { gaps } from '../api/gaps.ts'
 import type { Kind } from '../api/kind.ts'
 import { subresourcesOf } from '../api/meta/kind-definition.ts'
 import { controllerCatalog } from '../controllers/index.ts'
+import { committedResultsPath, parseResults, verdicts } from '../harness/conformance/results.ts'
 import { access, admissionPlugins, controllerTests, type Feature } from './features.ts'
 
 /** The part of the page that is not derived from the code. */
@@ -15,16 +16,30 @@ const notes = `## Missing features
 | resource.k8s.io (dynamic resource allocation), VolumeAttributesClass | not served |
 | MutatingAdmissionPolicy (admissionregistration.k8s.io/v1alpha1) | off, as upstream; works with \`skedia up --feature-gates=MutatingAdmissionPolicy=true\`, the only feature gate |
 | componentstatuses | deprecated, and always empty; use \`skedia status\` |
-| an Ingress controller | none comes with the cluster, as upstream |
+| an Ingress controller | none comes with the cluster, as upstream |`
 
-## Conformance
-
-Release 0.2.0 passed 416 of the 419 conformance tests of Kubernetes 1.33 on two runc nodes. The failures concerned deleting
-a collection through a conversion webhook, a proxy redirect, and the order of strict decoding errors.
-
-This is a single measurement, not a certification, and the test suite of this repository does not repeat it. The tests were
-those of 1.33.13 as OpenShift carries them. agnhost, pause and the sample API server were built from that source, and the
-other images were substitutes.`
+function conformanceSection(): string {
+  const { commit, suite, images, selected, results } = parseResults(
+    readFileSync(committedResultsPath, 'utf8'),
+  )
+  if (results.length !== selected || !/^[0-9a-f]+$/.test(commit))
+    throw new Error(`${committedResultsPath} must be a complete run at a commit without local changes`)
+  const row = (name: string, isConformance: boolean): readonly string[] => {
+    const own = results.filter(({ test }) => test.includes('[Conformance]') === isConformance)
+    const counts = verdicts.map((wanted) => own.filter(({ verdict }) => verdict === wanted).length)
+    return [name, ...[own.length, ...counts].map(String)]
+  }
+  const rows = [row('conformance', true), row('selected others', false)].filter(([, count]) => count !== '0')
+  const paragraphs = [
+    '## Conformance',
+    `The end-to-end tests of Kubernetes ${suite}, on two runc nodes at commit \`${commit}\`:`,
+    table(['tests', 'run', ...verdicts], rows),
+    `\`passed-alone\` tests failed at first, and passed when run again with no other test on the cluster.
+${images === 'stand-ins' ? "The container images were stand-ins for upstream's. " : ''}This is one run, not a certification. See the
+[result list](../${committedResultsPath}) and [how it was made](../harness/conformance/README.md).`,
+  ]
+  return paragraphs.join('\n\n')
+}
 
 function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
   const line = (cells: readonly string[]) => `| ${cells.join(' | ')} |`
@@ -99,5 +114,7 @@ ${table(['', 'state', 'test'], access.map(featureRow))}
 ${table(['controller', 'state', 'test'], Object.entries(controllerTests).map(controllerRow))}
 
 ${more.length === 0 ? '' : `Also included: ${more.join(', ')}.\n\n`}${notes}
+
+${conformanceSection()}
 `
 }

@@ -1,0 +1,48 @@
+/**
+ * Keeps the suite's traffic on this machine. The run has a network namespace whose only way out would be
+ * loopback, and a mount namespace in which the DNS server is a stub that knows no name.
+ */
+import { createSocket } from 'node:dgram'
+import { once } from 'node:events'
+import type { Files } from '../../platform/files.ts'
+
+const resolverAddress = '127.0.0.53'
+
+/** `$0` is the directory with the replacement files. */
+const setup = `set -e
+ip link set lo up
+mkdir -p /run/netns
+mount -t tmpfs tmpfs /run/netns
+for file in resolv.conf nsswitch.conf; do mount --bind "$0/$file" "/etc/$file"; done
+mount --make-rshared /
+exec "$@"`
+
+/** The arguments of `unshare` that run `command` in new namespaces. Writes two files to `directory`. */
+export function isolatedArguments(
+  files: Files,
+  directory: string,
+  command: readonly string[],
+): readonly string[] {
+  files.write(`${directory}/resolv.conf`, `nameserver ${resolverAddress}\n`)
+  // Other sources, such as systemd-resolved, are reached through Unix sockets, which cross the namespace.
+  const sources = files.readText('/etc/nsswitch.conf').replace(/^hosts:.*$/m, 'hosts: files dns')
+  files.write(`${directory}/nsswitch.conf`, sources)
+  return ['--net', '--mount', '--propagation', 'private', 'sh', '-c', setup, directory, ...command]
+}
+
+const headerBytes = 12
+
+/** Responds to every query with NXDOMAIN (RFC 1035, section 4.1.1). */
+export async function startStubResolver(): Promise<{ close(): void }> {
+  const socket = createSocket('udp4')
+  socket.on('message', (query, { port, address }) => {
+    if (query.length < headerBytes) return
+    const response = Buffer.from(query)
+    // Keep the opcode and RD; set QR, RA and the response code.
+    response.writeUInt16BE((query.readUInt16BE(2) & 0x7900) | 0x8083, 2)
+    socket.send(response, port, address)
+  })
+  socket.bind(53, resolverAddress)
+  await once(socket, 'listening')
+  return { close: () => void socket.close() }
+}

@@ -1,0 +1,110 @@
+/** One run: selects the tests, creates the clusters, and records each result as it arrives. */
+import { tmpdir } from 'node:os'
+import { execPath } from 'node:process'
+import type { Platform } from '../../platform/platform.ts'
+import { type E2eBinary, listTests, logOf, runTests, suiteVersion } from './e2e-test.ts'
+import { committedResultsPath, formatResults, parseResults, type Result, tally } from './results.ts'
+import { type Batch, planSchedule, runSchedule } from './schedule.ts'
+
+/** Paths are absolute. */
+export interface RunOptions {
+  readonly e2eTest: string
+  readonly images: readonly string[]
+  readonly hasStandIns: boolean
+  readonly kubectl: string
+  readonly focus: readonly string[]
+  readonly skip: readonly string[]
+  readonly processes: number
+  readonly clusters: number
+  readonly rerunsFailures: boolean
+  readonly directory: string
+  readonly commit: string
+}
+
+export interface RunContext {
+  readonly platform: Platform
+  readonly signal: AbortSignal
+  readonly print: (line: string) => void
+}
+
+const commandTimeoutMs = 15 * 60_000
+
+/** @throws Error if no test matches, a cluster does not start, or the run is interrupted */
+export async function runConformance(options: RunOptions, context: RunContext): Promise<readonly Result[]> {
+  const { platform, signal, print } = context
+  const { files } = platform
+  const directory = `${options.directory}/logs`
+  files.makeDirectory(directory)
+  const binary: E2eBinary = { platform, path: options.e2eTest, kubectl: options.kubectl, directory, signal }
+  const tests = await listTests(binary, options)
+  if (tests.length === 0) throw new Error('no test matches --focus and --skip')
+  const head = {
+    commit: options.commit,
+    suite: await suiteVersion(binary),
+    images: options.hasStandIns ? 'stand-ins' : 'upstream',
+    selected: tests.length,
+  } as const
+  const path = `${options.directory}/results.tsv`
+  print(`running ${tests.length} tests of ${head.suite} at ${head.commit}; results are in ${path}`)
+
+  const results = new Map<string, Result>()
+  let batchCount = 0
+  const runBatch = async (cluster: string, names: Batch): Promise<void> => {
+    batchCount += 1
+    const id = `batch-${batchCount}`
+    for (const result of await runTests(binary, { id, kubeconfig: `${cluster}/kubeconfig`, names })) {
+      const { test, seconds } = result
+      // A test that has failed stays failed unless it passes.
+      const rerunVerdict = result.verdict === 'passed' ? 'passed-alone' : 'failed'
+      const verdict = results.has(test) ? rerunVerdict : result.verdict
+      results.set(test, { test, verdict, seconds })
+      const log = verdict === 'failed' ? `\n    see ${logOf(binary, id)}` : ''
+      print(`${results.size}/${tests.length} ${verdict} (${seconds} s) ${test}${log}`)
+    }
+    files.write(path, formatResults({ ...head, results: [...results.values()] }))
+  }
+  const earlier = files.exists(committedResultsPath)
+    ? parseResults(files.readText(committedResultsPath)).results
+    : []
+  await withClusters(options, context, async (clusters) => {
+    const capacity = { clusters, processes: options.processes }
+    await runSchedule(planSchedule(tests, earlier), capacity, runBatch)
+    if (!options.rerunsFailures) return
+    const failed = [...results.values()].filter(({ verdict }) => verdict === 'failed')
+    await runSchedule({ parallel: [], serial: failed.map(({ test }) => [test]) }, capacity, runBatch)
+  })
+  print(tally([...results.values()]))
+  return [...results.values()]
+}
+
+/** Calls `use` with the directories of new clusters. Afterwards it saves their logs and deletes them. */
+async function withClusters(
+  options: RunOptions,
+  { platform: { files, processes }, signal, print }: RunContext,
+  use: (clusters: readonly string[]) => Promise<void>,
+): Promise<void> {
+  const run = (command: string, ...args: readonly string[]) =>
+    processes.run({ command, args, timeoutMs: commandTimeoutMs })
+  const skedia = (...args: readonly string[]) => run(execPath, 'bin/skedia.js', ...args)
+  const clusters: string[] = []
+  const remove = async (cluster: string, index: number): Promise<void> => {
+    if (files.exists(`${cluster}/logs`))
+      await run('cp', '-r', `${cluster}/logs`, `${options.directory}/logs/cluster-${index + 1}`)
+    if (files.exists(`${cluster}/cluster.json`)) await skedia('down', '--purge', '--dir', cluster)
+  }
+  try {
+    while (clusters.length < options.clusters) {
+      signal.throwIfAborted()
+      const name = `conformance-${processes.pid}-${clusters.length + 1}`
+      const cluster = `${tmpdir()}/skedia-${name}`
+      clusters.push(cluster)
+      const settings = ['--nodes', '2', '--runtime', 'runc', '--timeout', '300']
+      await skedia('up', '--detach', '--name', name, '--dir', cluster, ...settings)
+      for (const path of options.images) await skedia('image', 'load', path, '--dir', cluster)
+      print(`cluster ${clusters.length} is ready: ${cluster}/kubeconfig`)
+    }
+    await use(clusters)
+  } finally {
+    await Promise.all(clusters.map(remove))
+  }
+}
