@@ -42,6 +42,8 @@ export const benchFormats = ['json', 'protobuf'] as const
 const mediaTypes = { json: jsonMediaType, protobuf: protobufMediaType } as const
 /** The burst of new connections, and the concurrent creates that it competes with. */
 const burst = { connections: 90, clients: 100 } as const
+/** Each verb first runs unmeasured, so that V8 has compiled its path. */
+const warmUpClients = 20
 /** Samples per sequential measurement. */
 const samples = 10
 /** kube-apiserver's limit per connection. */
@@ -72,12 +74,14 @@ export async function benchApiserver(options: ApiserverBenchOptions): Promise<vo
     for (const format of options.formats) {
       const mediaType = mediaTypes[format]
       await row(`list of all ${pods}, ${format}`, (one) => wholeList(clientOf(one, mediaType)))
-      await row(`a patch reaches ${watches} watches, ${format}`, (one) => fanOut(one, mediaType, watches))
-      for (const [verb, work] of Object.entries(works))
+      for (const [verb, work] of Object.entries(works)) {
+        const measure = (one: Contender, clients: number): Promise<string> =>
+          underLoad(one, work, { mediaType, clients, seconds: options.seconds })
+        for (const one of all) await measure(one, warmUpClients)
         for (const clients of options.clients)
-          await row(`${verb}, ${format}, ${clients} clients`, (one) =>
-            underLoad(one, work, { mediaType, clients, seconds: options.seconds }),
-          )
+          await row(`${verb}, ${format}, ${clients} clients`, (one) => measure(one, clients))
+      }
+      await row(`a patch reaches ${watches} watches, ${format}`, (one) => fanOut(one, mediaType, watches))
     }
     await row(`${burst.connections} new connections under load`, connectionBurst)
     await row('memory at the end', memory)
