@@ -1,4 +1,4 @@
-/** Every controller, one line each, sorted by upstream's name. */
+/** Every controller, one line each, sorted by name. */
 import { admissionPolicyStatusController } from './admission-policy-status.ts'
 import { horizontalPodAutoscalerController } from './autoscaler/controller.ts'
 import { tokenCleanerController } from './bootstrap-tokens/cleaner.ts'

@@ -89,7 +89,7 @@ export interface ControllerContext {
 
 /** An entry in `catalog.ts`. */
 export interface Controller {
-  /** The upstream name, as used in `--controllers`. */
+  /** The name in `--controllers`: upstream's, if it has this controller. */
   readonly name: string
   readonly start: (context: ControllerContext) => void
 }
