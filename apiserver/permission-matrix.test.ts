@@ -55,14 +55,10 @@ function pathOf(subpath: string): string {
 
 async function started() {
   const platform = createNodePlatform({ component: 'matrix', logLevel: 'error' })
-  const authority = await createCa({ commonName: 'ca' })
+  const ca = await createCa({ commonName: 'ca' })
   const proxies = await createCa({ commonName: 'front-proxy-ca' })
-  const identityOf = async (
-    commonName: string,
-    organizations: readonly string[] = [],
-    issuer = authority,
-  ) => ({
-    certificateAuthority: authority.certificate,
+  const identityOf = async (commonName: string, organizations: readonly string[] = [], issuer = ca) => ({
+    certificateAuthority: ca.certificate,
     ...(await issueCertificate(issuer, {
       commonName,
       organizations,
@@ -77,7 +73,7 @@ async function started() {
     bindAddresses: [{ host: '127.0.0.1', port: 0 }],
     advertiseAddress: { host: '10.0.0.1', port: 6443 },
     tls,
-    clientCa: authority.certificate,
+    clientCa: ca.certificate,
     store: new MemoryStore(),
     serviceAccountKey: { privateKey: key.privateKey, publicKeys: [key.publicKey] },
     serviceAccountIssuer: 'https://kubernetes.default.svc',
@@ -114,7 +110,7 @@ async function started() {
     }
   }
   const connectTimeoutMs = 5_000
-  const bare = { certificateAuthority: authority.certificate }
+  const bare = { certificateAuthority: ca.certificate }
   return {
     server,
     withCertificate: async (name: string, groups: readonly string[] = []) =>
@@ -126,7 +122,7 @@ async function started() {
       ),
     /** Sends front proxy headers, with a certificate from either the front proxy CA or the cluster CA. */
     speakingFor: async (user: string, groups: string, isProxy: boolean) => {
-      const tls = await identityOf('somebody', [], isProxy ? proxies : authority)
+      const tls = await identityOf('somebody', [], isProxy ? proxies : ca)
       const headers = { 'x-remote-user': user, 'x-remote-group': groups }
       return caller(platform.network.httpClient({ tls, connectTimeoutMs }), headers)
     },

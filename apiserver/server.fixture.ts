@@ -7,9 +7,9 @@ import { MemoryStore } from './memory-store.fixture.ts'
 import { type Apiserver, type ApiserverConfig, startApiserver } from './index.ts'
 
 const decoder = new TextDecoder()
-const authority = 'cluster-ca'
+const ca = 'cluster-ca'
 
-export interface Answer {
+export interface Reply {
   readonly status: number
   readonly headers: Readonly<Record<string, string>>
   readonly text: string
@@ -29,7 +29,7 @@ export interface CallOptions {
   readonly groups?: readonly string[]
   readonly headers?: Readonly<Record<string, string | readonly string[]>>
   /** The issuer of the client certificate. Default: the cluster CA. */
-  readonly authority?: string
+  readonly ca?: string
 }
 
 /** Declared structurally, because only test files may import the simulation. */
@@ -42,7 +42,7 @@ export interface Simulation {
     readonly nowMs: number
     readonly violations: readonly { readonly message: string }[]
   }
-  identity(authority: string, commonName: string, organizations?: readonly string[]): TlsIdentity
+  identity(ca: string, commonName: string, organizations?: readonly string[]): TlsIdentity
   tokenKey(seed: string): { readonly privateKey: string; readonly publicKey: string }
 }
 
@@ -86,14 +86,12 @@ export class ServerWorld {
       name,
       bindAddresses: [{ host: name, port: 6443 }],
       advertiseAddress: { host: `10.0.0.${name.slice(1)}`, port: 6443 },
-      tls: this.#simulation.identity(authority, `apiserver ${name}`),
-      clientCa: authority,
+      tls: this.#simulation.identity(ca, `apiserver ${name}`),
+      clientCa: ca,
       store: this.store,
       serviceAccountKey: { privateKey: key.privateKey, publicKeys: [key.publicKey] },
       serviceAccountIssuer: 'https://kubernetes.default.svc',
-      kubeletClientTls: this.#simulation.identity(authority, 'kube-apiserver-kubelet-client', [
-        'system:masters',
-      ]),
+      kubeletClientTls: this.#simulation.identity(ca, 'kube-apiserver-kubelet-client', ['system:masters']),
       serviceCidr: this.serviceCidr,
       clusterDomain: 'cluster.local',
     }
@@ -106,7 +104,7 @@ export class ServerWorld {
 
   /** Issues a certificate from the cluster CA. */
   identity(commonName: string, organizations: readonly string[] = []): TlsIdentity {
-    return this.#simulation.identity(authority, commonName, organizations)
+    return this.#simulation.identity(ca, commonName, organizations)
   }
 
   /** Runs the simulation until the promise settles. */
@@ -146,9 +144,9 @@ export class ServerWorld {
   }
 
   /** Sends a request and reads the whole response. Objects are sent as JSON. */
-  async call(method: string, path: string, body?: unknown, options: CallOptions = {}): Promise<Answer> {
+  async call(method: string, path: string, body?: unknown, options: CallOptions = {}): Promise<Reply> {
     const text = typeof body === 'string' ? body : stringifyJson(body)
-    const answer = async (): Promise<Answer> => {
+    const reply = async (): Promise<Reply> => {
       const response = await this.#client(options).request({
         method,
         url: `https://${options.server ?? 'a1'}:6443${path}`,
@@ -158,13 +156,13 @@ export class ServerWorld {
       const received = await readAll(response.body)
       return { status: response.status, headers: response.headers, text: received, json: parse(received) }
     }
-    return await this.settle(answer())
+    return await this.settle(reply())
   }
 
   #client(options: CallOptions): HttpClient {
     const user = options.user ?? 'kubernetes-admin'
     const groups = options.groups ?? (options.user === undefined ? ['system:masters'] : [])
-    const issuer = options.authority ?? authority
+    const issuer = options.ca ?? ca
     const key = `${issuer} ${user} ${groups.join(' ')}`
     const known = this.#clients.get(key)
     if (known) return known
@@ -173,7 +171,7 @@ export class ServerWorld {
       machine: this.world.machine('client'),
     })
     const identity = user === '' ? {} : this.#simulation.identity(issuer, user, groups)
-    const tls = { ...identity, certificateAuthority: authority }
+    const tls = { ...identity, certificateAuthority: ca }
     const client = platform.network.httpClient({ tls, connectTimeoutMs: 1000 })
     this.#clients.set(key, client)
     return client

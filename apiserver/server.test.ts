@@ -133,10 +133,10 @@ void t.test('invalid credentials get 401, missing permissions get 403, and healt
   const world = await started()
   const bad = await world.call('GET', pods, undefined, { user: '', headers: { authorization: 'Bearer x' } })
   t.same([bad.status, bad.json['reason']], [401, 'Unauthorized'])
-  const nobody = await world.call('GET', pods, undefined, { user: '' })
-  t.same([nobody.status, nobody.json['reason']], [403, 'Forbidden'])
+  const anonymous = await world.call('GET', pods, undefined, { user: '' })
+  t.same([anonymous.status, anonymous.json['reason']], [403, 'Forbidden'])
   t.match(
-    nobody.json['message'],
+    anonymous.json['message'],
     /^pods is forbidden: User "system:anonymous" cannot list resource "pods" in API group "" in the namespace "default"/,
   )
   t.equal((await world.call('GET', '/livez', undefined, { user: '' })).status, 200)

@@ -18,7 +18,7 @@ import { buildParts, routeOf } from './server.ts'
 import { isInstalled } from './resource-route.ts'
 
 const encoder = new TextEncoder()
-const nowhere = { host: '', port: 0 }
+const noAddress = { host: '', port: 0 }
 
 /** Starts a side server. It needs no addresses and writes no system objects. */
 export function startSideServer(platform: Platform, config: ApiserverConfig): SideServer {
@@ -57,7 +57,7 @@ async function serve(
     headers,
     body: sourceOf(request.body),
     peer: undefined,
-    remote: nowhere,
+    remote: noAddress,
     signal,
   }
   try {

@@ -39,8 +39,8 @@ export class TokenBucket {
 
   #fill(): void {
     const nowMs = this.#clock.monotonicMs()
-    const gained = ((nowMs - this.#filledMs) / 1000) * this.#limit.perSecond
-    this.#tokens = Math.min(this.#limit.burst, this.#tokens + gained)
+    const refilled = ((nowMs - this.#filledMs) / 1000) * this.#limit.perSecond
+    this.#tokens = Math.min(this.#limit.burst, this.#tokens + refilled)
     this.#filledMs = nowMs
   }
 }

@@ -75,10 +75,10 @@ t.test('each failure doubles the back-off until it is forgotten', async (t) => {
 
 t.test('after close, workers get undefined and adds are ignored', async (t) => {
   const { world, queue } = newQueue()
-  const taker = queue.next()
+  const waiter = queue.next()
   queue.addAfter('late', 10)
   queue.close()
-  t.equal(await taker, undefined)
+  t.equal(await waiter, undefined)
   queue.add('a')
   await world.run(100)
   t.equal(await queue.next(), undefined)

@@ -82,7 +82,7 @@ export class WorkQueue<K extends string = string> {
   readonly #again = new Set<K>()
   readonly #delayed = new Map<K, { readonly atMs: number; readonly timer: Timer }>()
   readonly #failures = new Map<K, number>()
-  #takers: ((key: K | undefined) => void)[] = []
+  #waiters: ((key: K | undefined) => void)[] = []
   readonly #stopMeasuring: () => void
   #isClosed = false
 
@@ -117,7 +117,7 @@ export class WorkQueue<K extends string = string> {
     this.#instruments.adds.add(1, this.#labels)
     this.#waiting.set(key, this.#clock.monotonicMs())
     this.#measureDepth()
-    this.#takers.shift()?.(this.#take())
+    this.#waiters.shift()?.(this.#take())
   }
 
   /** Adds `key` after `delayMs`, unless it is already due sooner. */
@@ -161,7 +161,7 @@ export class WorkQueue<K extends string = string> {
     if (this.#isClosed) return Promise.resolve(undefined)
     if (this.#waiting.size > 0) return Promise.resolve(this.#take())
     return new Promise((resolve) => {
-      this.#takers.push(resolve)
+      this.#waiters.push(resolve)
     })
   }
 
@@ -182,9 +182,9 @@ export class WorkQueue<K extends string = string> {
     this.#delayed.clear()
     this.#waiting.clear()
     this.#again.clear()
-    const takers = this.#takers
-    this.#takers = []
-    for (const taker of takers) taker(undefined)
+    const waiters = this.#waiters
+    this.#waiters = []
+    for (const waiter of waiters) waiter(undefined)
   }
 
   #take(): K | undefined {

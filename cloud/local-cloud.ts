@@ -156,8 +156,8 @@ class LocalBalancers implements LoadBalancers {
   /** With no healthy node, an unreachable route makes clients fail immediately. */
   async #route({ address, nodes, healthPort }: Balancer): Promise<void> {
     if (this.#bridge === undefined) return
-    const answers = await Promise.all(nodes.map((node) => this.#isHealthy(node, healthPort)))
-    const hops = nodes.filter((_, index) => answers[index])
+    const responses = await Promise.all(nodes.map((node) => this.#isHealthy(node, healthPort)))
+    const hops = nodes.filter((_, index) => responses[index])
     const steps = hops.flatMap((hop) => ['nexthop', 'via', hop, 'dev', this.#bridge ?? ''])
     const route = hops.length === 0 ? ['unreachable', `${address}/32`] : [`${address}/32`, ...steps]
     const text = route.join(' ')

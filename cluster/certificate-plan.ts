@@ -22,6 +22,7 @@ export const rootCredentialFiles: readonly string[] = [
 /** A leaf certificate: `<name>.crt` and `<name>.key` in the cluster's `pki/`. */
 export interface CertificateSpec {
   readonly name: string
+  /** The signing CA. Specs are stored in `issued.json`, so a renamed field reissues every certificate. */
   readonly authority: CaName
   readonly commonName: string
   readonly organizations: readonly string[]

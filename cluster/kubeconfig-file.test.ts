@@ -25,7 +25,7 @@ void t.test('YAML and JSON kubeconfigs yield the same identity', async (t) => {
 void t.test('paths with spaces and colons are preserved', async (t) => {
   const path = '/home/ada lovelace/a: b/ca.crt'
   const credentials = { type: 'files' as const, ca: path, certificate: path, key: path }
-  const readFile = (asked: string) => `content of ${asked}`
+  const readFile = (requested: string) => `content of ${requested}`
   for (const form of ['yaml', 'json'] as const) {
     const context = await parseKubeconfig(kubeconfigText({ ...options, credentials }, form), { readFile })
     t.equal(context.tls.certificateAuthority, `content of ${path}`, form)

@@ -17,7 +17,7 @@ function start(revocations: string | Buffer) {
   const paths = {
     certificate: file('crt', 'c'),
     key: file('key', 'k'),
-    authority: undefined,
+    ca: undefined,
     revocations: file('crl', revocations),
   }
   const clock = new FakeClock()

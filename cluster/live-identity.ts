@@ -13,7 +13,7 @@ export interface IdentityFiles {
   readonly certificate: string
   readonly key: string
   /** Defaults to the system's CAs. */
-  readonly authority: string | undefined
+  readonly ca: string | undefined
   /** A file of PEM CRLs, or one DER CRL. Without it, revocation is not checked. */
   readonly revocations?: string | undefined
 }
@@ -30,7 +30,7 @@ export function liveIdentity(
 ): TlsIdentity {
   const { files, clock, log } = platform
   const read = () => ({
-    certificateAuthority: paths.authority === undefined ? '' : files.readText(paths.authority),
+    certificateAuthority: paths.ca === undefined ? '' : files.readText(paths.ca),
     certificate: files.readText(paths.certificate),
     privateKey: files.readText(paths.key),
     revocations: paths.revocations === undefined ? undefined : readRevocations(files, paths.revocations),

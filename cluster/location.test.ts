@@ -45,11 +45,11 @@ void t.test(
       'paths are canonical',
     )
     t.equal(dirForUp(shell, files, { dir: `${home}/link/new` }), `${home}/somewhere/new`)
-    const namesake = { dir: `${home}/somewhere`, cluster: { ...cluster, id: '123456' } }
-    writeClusterFile(files, namesake.dir, namesake.cluster)
-    rememberCluster(shell, files, namesake)
+    const sameName = { dir: `${home}/somewhere`, cluster: { ...cluster, id: '123456' } }
+    writeClusterFile(files, sameName.dir, sameName.cluster)
+    rememberCluster(shell, files, sameName)
     t.throws(() => findCluster(shell, files, { name: 'blue' }), /name is ambiguous/)
-    forgetCluster(shell, files, namesake)
+    forgetCluster(shell, files, sameName)
     forgetCluster(shell, files, { dir, cluster })
     t.same(allClusters(shell, files), [])
   },

@@ -14,8 +14,8 @@ function settle(args: readonly string[], before?: NodeSettings): NodeSettings {
   const command = addNodeSettingsFlags(new Command())
     .exitOverride()
     .configureOutput({ writeErr: () => {} })
-  const asked = command.parse(args, { from: 'user' }).opts<NodeSettings>()
-  return resolveNodeSettings(createNodeFiles(), { asked, before, cwd })
+  const requested = command.parse(args, { from: 'user' }).opts<NodeSettings>()
+  return resolveNodeSettings(createNodeFiles(), { requested, before, cwd })
 }
 
 void t.test(

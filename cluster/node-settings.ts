@@ -65,24 +65,24 @@ function collectPairs(pattern: RegExp, example: string): (text: string, before: 
 export function resolveNodeSettings(
   files: Files,
   {
-    asked,
+    requested,
     before,
     cwd,
-  }: { readonly asked: NodeSettings; readonly before: NodeSettings | undefined; readonly cwd: string },
+  }: { readonly requested: NodeSettings; readonly before: NodeSettings | undefined; readonly cwd: string },
 ): NodeSettings {
-  const path = asked.registryCaFile ?? before?.registryCaFile ?? ''
+  const path = requested.registryCaFile ?? before?.registryCaFile ?? ''
   const settings = {
-    registryMirror: asked.registryMirror ?? before?.registryMirror ?? [],
+    registryMirror: requested.registryMirror ?? before?.registryMirror ?? [],
     registryCaFile: path === '' || path.startsWith('/') ? path : `${cwd}/${path}`,
-    runtimeHandler: asked.runtimeHandler ?? before?.runtimeHandler ?? [],
-    allowedUnsafeSysctls: asked.allowedUnsafeSysctls ?? before?.allowedUnsafeSysctls ?? [],
+    runtimeHandler: requested.runtimeHandler ?? before?.runtimeHandler ?? [],
+    allowedUnsafeSysctls: requested.allowedUnsafeSysctls ?? before?.allowedUnsafeSysctls ?? [],
   }
-  readRegistryAuthorities(files, settings)
+  readRegistryCas(files, settings)
   return settings
 }
 
 /** Returns the registry CAs as PEM, or undefined if no file is set. @throws CliError */
-export function readRegistryAuthorities(files: Files, { registryCaFile }: NodeSettings): string | undefined {
+export function readRegistryCas(files: Files, { registryCaFile }: NodeSettings): string | undefined {
   if (!registryCaFile) return undefined
   try {
     const text = files.readText(registryCaFile)

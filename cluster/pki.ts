@@ -18,15 +18,10 @@ export function readIdentity(
 }
 
 /** The identity of that name in a cluster's `pki/`. */
-export function clusterIdentity(
-  files: Files,
-  dir: string,
-  name: string,
-  authority: CaName = 'ca',
-): TlsIdentity {
+export function clusterIdentity(files: Files, dir: string, name: string, ca: CaName = 'ca'): TlsIdentity {
   const pki = clusterPaths(dir).pki
   return readIdentity(files, {
-    ca: `${pki}/${authority}.crt`,
+    ca: `${pki}/${ca}.crt`,
     certificate: `${pki}/${name}.crt`,
     key: `${pki}/${name}.key`,
   })
@@ -37,11 +32,11 @@ export function renewingIdentity(
   platform: Pick<Platform, 'files' | 'clock' | 'log'>,
   dir: string,
   name: string,
-  authority: CaName = 'ca',
+  ca: CaName = 'ca',
 ): TlsIdentity {
   const { pki } = clusterPaths(dir)
   return liveIdentity(platform, {
-    authority: `${pki}/${authority}.crt`,
+    ca: `${pki}/${ca}.crt`,
     certificate: `${pki}/${name}.crt`,
     key: `${pki}/${name}.key`,
   })

@@ -69,7 +69,7 @@ export async function resolveCluster(
     requested.schedulerConfig ?? existing?.schedulerConfig,
   )
   const nodeSettings = resolveNodeSettings(platform.files, {
-    asked: requested,
+    requested,
     before: existing?.nodeSettings,
     cwd: shell.cwd,
   })

@@ -40,10 +40,10 @@ export async function upgradeNotice(
   const client = platform.network.httpClient({ tls: adminTls, connectTimeoutMs: 1_000 })
   const request = (path: string) => ({ method: 'GET', url: `${endpointOf(cluster)}${path}`, timeoutMs })
   try {
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       kinds.map(async (path) => described(path, (await fetchText(platform, client, request(path))).text)),
     )
-    const found = answers.filter((answer) => answer !== undefined)
+    const found = responses.filter((response) => response !== undefined)
     if (found.length === 0) return undefined
     return `release ${ignoringRelease} ignored these objects; they take effect now: ${found.join(', ')}`
   } catch (error) {

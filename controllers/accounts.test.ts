@@ -18,7 +18,7 @@ void t.test('every controller has an account, and every account a role', (t) => 
   t.end()
 })
 
-const authority = 'cluster-ca'
+const ca = 'cluster-ca'
 const labels = { app: 'web' }
 const template = { metadata: { labels }, spec: { containers: [{ name: 'c', image: 'x' }] } }
 const workload = { replicas: 1, selector: { matchLabels: labels }, template }
@@ -62,21 +62,21 @@ void t.test('controllers work with only the permissions of their own ServiceAcco
   const servers = ['https://a1:6443']
   const root = createApiClient(platform, {
     servers,
-    tls: simIdentity(authority, 'system:kube-controller-manager'),
+    tls: simIdentity(ca, 'system:kube-controller-manager'),
     userAgent: 'manager',
   })
   const accounts = createAccountClients(platform, {
     root,
     namespace: 'kube-system',
     servers,
-    certificateAuthority: authority,
+    certificateAuthority: ca,
     userAgent: 'manager',
   })
   const manager = await startControllerManager(platform, {
     identity: 'c1',
     client: root,
     clientOf: (account) => accounts.for(account),
-    rootCa: authority,
+    rootCa: ca,
     clusterCidr: '10.244.0.0/16',
   })
   await sim.runUntil(() => manager.status().running, 30_000)

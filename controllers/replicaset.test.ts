@@ -54,8 +54,8 @@ t.test('the plan creates or deletes exactly the difference, up to the burst limi
 
 t.test('a ReplicaSet that is being deleted creates and deletes no pods', (t) => {
   const set = setOf(3)
-  const going = { ...set, metadata: { ...set.metadata, deletionTimestamp: now } }
-  t.same(planReplicaSet(observe(going)), { type: 'none' })
+  const terminating = { ...set, metadata: { ...set.metadata, deletionTimestamp: now } }
+  t.same(planReplicaSet(observe(terminating)), { type: 'none' })
   t.end()
 })
 
@@ -92,17 +92,17 @@ t.test(
   async (t) => {
     const world = await ClusterWorld.start(1n, { controllers: ['replicaset-controller'] })
     let isClosed = true
-    let asked = 0
+    let attempts = 0
     world.cluster.intercept = ({ method, target }) => {
       if (!isClosed || method !== 'POST' || target.kind.resource !== 'pods') return undefined
-      asked += 1
+      attempts += 1
       return { type: 'refuse', error: forbidden(target.kind, '', 'exceeded quota') }
     }
     world.cluster.set(replicaSets, setOf(20))
     const condition = () => world.cluster.get(replicaSets, 'default', 'web')?.status?.conditions?.[0]?.reason
     await world.until(() => condition() === 'FailedCreate', 'the condition')
     await world.base.world.run(2000)
-    t.ok(asked < 15, `${asked} requests`)
+    t.ok(attempts < 15, `${attempts} requests`)
     isClosed = false
     await world.until(() => world.activePods().length === 20, 'all pods', 120_000)
     await world.until(() => condition() === undefined, 'the condition to go')
@@ -111,14 +111,14 @@ t.test(
 
 t.test('creates are not retried in a terminating namespace', async (t) => {
   const world = await ClusterWorld.start(2n, { controllers: ['replicaset-controller'] })
-  let asked = 0
+  let attempts = 0
   world.cluster.intercept = ({ method, target }) => {
     if (method !== 'POST' || target.kind.resource !== 'pods') return undefined
-    asked += 1
+    attempts += 1
     return { type: 'refuse', error: namespaceTerminating(target.kind, '', 'default') }
   }
   world.cluster.set(replicaSets, setOf(3))
   await world.base.world.run(20_000)
-  t.ok(asked <= 3, `${asked} requests`)
+  t.ok(attempts <= 3, `${attempts} requests`)
   t.equal(world.cluster.all(pods).length, 0)
 })

@@ -27,7 +27,8 @@ t.test('a Job is deleted when its TTL expires, and not before', async (t) => {
   await world.base.world.run(59_000 - world.nowMs)
   t.ok(world.cluster.get(jobs, 'default', 'j'))
   // The deletion is in the foreground, and no garbage collector runs here to remove the finalizer.
-  const isGoing = () => world.cluster.get(jobs, 'default', 'j')?.metadata.deletionTimestamp !== undefined
-  await world.until(isGoing, 'the deletion', 10_000)
+  const isTerminating = () =>
+    world.cluster.get(jobs, 'default', 'j')?.metadata.deletionTimestamp !== undefined
+  await world.until(isTerminating, 'the deletion', 10_000)
   t.ok(world.nowMs >= 60_000)
 })

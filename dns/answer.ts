@@ -160,16 +160,16 @@ function ofService(zoneQuery: ZoneQuery, service: ServiceNames): Reply {
   const ports = isHeadless ? service.endpoints.flatMap((endpoint) => endpoint.ports) : service.ports
   const isOfProtocol = ({ protocol, name }: PortName) => name !== '' && `_${protocol}` === own.at(-1)
   if (own.length === 1) return ports.some(isOfProtocol) ? empty : unknown
-  const isAsked = (port: PortName) => isOfProtocol(port) && `_${port.name}` === first
-  if (own.length > 2 || second === '' || !ports.some(isAsked)) return unknown
-  return question.type === 'SRV' ? ofPorts(zone, question, service, isAsked) : empty
+  const isQueried = (port: PortName) => isOfProtocol(port) && `_${port.name}` === first
+  if (own.length > 2 || second === '' || !ports.some(isQueried)) return unknown
+  return question.type === 'SRV' ? ofPorts(zone, question, service, isQueried) : empty
 }
 
 function ofPorts(
   zone: Zone,
   question: Question,
   service: ServiceNames,
-  isAsked: (port: PortName) => boolean,
+  isQueried: (port: PortName) => boolean,
 ): Reply {
   const own = `${service.name}.${service.namespace}.svc.${zone.domain}`
   const record = (target: string, { port }: PortName): Answer => ({
@@ -180,7 +180,7 @@ function ofPorts(
   })
   if (service.addresses.length > 0) {
     return {
-      ...found(service.ports.filter(isAsked).map((port) => record(own, port))),
+      ...found(service.ports.filter(isQueried).map((port) => record(own, port))),
       additionals: addressRecords(own, service.addresses),
     }
   }
@@ -188,7 +188,7 @@ function ofPorts(
   return {
     ...found(
       service.endpoints.flatMap((endpoint) =>
-        endpoint.ports.filter(isAsked).map((port) => record(nameOf(endpoint), port)),
+        endpoint.ports.filter(isQueried).map((port) => record(nameOf(endpoint), port)),
       ),
     ),
     additionals: service.endpoints.flatMap((endpoint) =>

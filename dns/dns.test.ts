@@ -120,14 +120,14 @@ void t.test('external names are forwarded once, including negative answers', asy
   const outside = await startUpstream(process.platform.network, outsideAddress, outsideRecords)
   t.same((await ask('example.org')).records, ['A 192.0.2.1'])
   t.same((await ask('EXAMPLE.org')).records, ['A 192.0.2.1'])
-  t.same(outside.asked, ['example.org'], 'the answer is cached')
+  t.same(outside.queries, ['example.org'], 'the answer is cached')
   await world.world.run(21_000)
   t.same((await ask('example.org')).records, ['A 192.0.2.1'])
-  t.equal(outside.asked.length, 2, 'the cache entry expires')
+  t.equal(outside.queries.length, 2, 'the cache entry expires')
   t.equal((await ask('nobody.example.org')).code, 'NXDOMAIN')
   t.equal((await ask('nobody.default.svc.cluster.local')).code, 'NXDOMAIN')
   t.notOk(
-    outside.asked.some((name) => name.endsWith('cluster.local')),
+    outside.queries.some((name) => name.endsWith('cluster.local')),
     'cluster names are never forwarded',
   )
   const big = await ask('big.example.org')

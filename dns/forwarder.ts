@@ -60,13 +60,13 @@ export class Forwarder {
     const key = questionKey(query)
     const known = this.#lookUp(key)
     if (known !== undefined) return readdressed(known, query)
-    let asking = this.#inFlight.get(key)
-    if (asking === undefined) {
+    let pending = this.#inFlight.get(key)
+    if (pending === undefined) {
       if (this.#inFlight.size >= inFlightMax) return undefined
-      asking = this.#queryAll(query).finally(() => this.#inFlight.delete(key))
-      this.#inFlight.set(key, asking)
+      pending = this.#queryAll(query).finally(() => this.#inFlight.delete(key))
+      this.#inFlight.set(key, pending)
     }
-    const reply = await asking
+    const reply = await pending
     if (reply === undefined) return undefined
     this.#store(key, reply)
     return readdressed(reply, query)

@@ -3,7 +3,7 @@ import type { Node, PodSpec } from '../api/types.ts'
 import { type AdmissionInput, admitPod } from './admission.ts'
 import { containerOf, podOf } from './testing/pod-fixtures.ts'
 
-const asking = (cpu: string, name = 'web') =>
+const requesting = (cpu: string, name = 'web') =>
   podOf({ containers: [containerOf('c', { resources: { requests: { cpu, memory: '1Mi' } } })] }, name)
 
 function admit(spec: Partial<PodSpec>, more: Partial<AdmissionInput> = {}) {
@@ -20,11 +20,14 @@ function admit(spec: Partial<PodSpec>, more: Partial<AdmissionInput> = {}) {
 }
 
 t.test('a pod that fits is admitted', async (t) => {
-  t.equal(admit({}, { pod: asking('2') }), undefined)
+  t.equal(admit({}, { pod: requesting('2') }), undefined)
 })
 
 t.test('requests of the other pods count', async (t) => {
-  const rejection = admit({}, { pod: asking('500m'), others: [asking('1', 'a'), asking('600m', 'b')] })
+  const rejection = admit(
+    {},
+    { pod: requesting('500m'), others: [requesting('1', 'a'), requesting('600m', 'b')] },
+  )
   t.same(rejection, {
     reason: 'OutOfcpu',
     message:

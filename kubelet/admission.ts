@@ -76,9 +76,9 @@ export function admitPod(input: AdmissionInput): Rejection | undefined {
 function pressureProblem({ pod, pressures }: AdmissionInput): Rejection | undefined {
   const { tolerations = [] } = pod.spec ?? {}
   if (pressures.size === 0 || isCriticalPod(pod)) return undefined
-  const isMemoryAlone = pressures.size === 1 && pressures.has('Memory')
+  const isMemoryOnly = pressures.size === 1 && pressures.has('Memory')
   const taint = { key: 'node.kubernetes.io/memory-pressure', effect: 'NoSchedule' }
-  if (isMemoryAlone && (qosClass(pod) !== 'BestEffort' || isTaintTolerated(tolerations, taint)))
+  if (isMemoryOnly && (qosClass(pod) !== 'BestEffort' || isTaintTolerated(tolerations, taint)))
     return undefined
   const conditions = [...pressures].map((pressure) => `${pressure}Pressure`).join(' ')
   return { reason: 'Evicted', message: `The node had condition: [${conditions}]. ` }

@@ -5,7 +5,7 @@ import { containerOf, podOf } from './testing/pod-fixtures.ts'
 
 const podWith = (...all: ResourceRequirements[]) =>
   podOf({ containers: all.map((resources, index) => containerOf(`c${index}`, { resources })) })
-const asking = (cpu: string) => podWith({ requests: { cpu } })
+const requesting = (cpu: string) => podWith({ requests: { cpu } })
 
 t.test("a pod's cgroup is under its QoS class and weighted by its requests", async (t) => {
   const burstable = podWith({ requests: { cpu: '500m' } }, { requests: { cpu: '500m' } })
@@ -29,7 +29,7 @@ t.test('a pod is limited when each of its containers is', async (t) => {
 })
 
 t.test('the Burstable cgroup is weighted by total requests, and BestEffort has the minimum', async (t) => {
-  const groups = qosCgroups([asking('1'), asking('500m'), podOf()], 4000)
+  const groups = qosCgroups([requesting('1'), requesting('500m'), podOf()], 4000)
   t.same(
     groups.map(({ path, resources }) => [path, resources.cpuShares]),
     [

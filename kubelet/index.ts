@@ -20,5 +20,5 @@ export {
 } from './runtime/fake/fake-node-host.ts'
 export { machineArchitecture } from './runtime/oci/machine.ts'
 export { killShim, runningShimOf } from './runtime/oci/shim-process.ts'
-export { askContainersToEnd } from './runtime/oci/shutdown.ts'
+export { stopContainersGracefully } from './runtime/oci/shutdown.ts'
 export type { HostProcess } from './static/host-processes.ts'

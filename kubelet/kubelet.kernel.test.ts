@@ -5,7 +5,7 @@ import { runtimeClasses } from '../api/node/runtime-class.ts'
 import { skip } from '../platform/testing/skip.ts'
 import { writeLayout } from './images/image-build.ts'
 import {
-  askContainersToEnd,
+  stopContainersGracefully,
   buildWebImages,
   createLinuxNodeHost,
   loadImages,
@@ -204,7 +204,7 @@ t.test('node shutdown runs preStop, sends the stop signal, and stops sidecars la
   await node.untilPod('last', 'to run', isPodReady)
   await node.until('both traps', async () => node.platform.files.readText(path) === 'up\nup\n')
   await node.stop()
-  await askContainersToEnd(node.platform, node.machine.rootDir)
+  await stopContainersGracefully(node.platform, node.machine.rootDir)
   t.equal(node.platform.files.readText(path), 'up\nup\nhook\nUSR1\nTERM\n')
   await node.start()
 })

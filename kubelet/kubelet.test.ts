@@ -178,13 +178,15 @@ t.test('node affinity is checked against fresh node labels', async (t) => {
 
 t.test('a resize is applied if it fits, and otherwise reported as pending', async (t) => {
   const node = await nodeWith()
-  const asking = (cpu: string) => ({ containers: [containerOf('c', { resources: { requests: { cpu } } })] })
-  await node.create('web', asking('500m'))
-  await node.create('other', asking('1'))
+  const requesting = (cpu: string) => ({
+    containers: [containerOf('c', { resources: { requests: { cpu } } })],
+  })
+  await node.create('web', requesting('500m'))
+  await node.create('other', requesting('1'))
   await node.run(1000)
   const client = node.api.resource(pods, 'default')
   const ask = async (cpu: string) => {
-    await client.update({ ...(await client.get('web')), spec: { nodeName: 'n1', ...asking(cpu) } })
+    await client.update({ ...(await client.get('web')), spec: { nodeName: 'n1', ...requesting(cpu) } })
     await node.run(1000)
     const status = (await node.pod('web'))?.status
     const pending = status?.conditions?.find(({ type }) => type === 'PodResizePending')

@@ -42,7 +42,7 @@ export interface LinuxNodeHostOptions extends Pick<RegistryOptions, 'environment
   /** The DNS server for `dnsPolicy: Default` when the host's resolvers listen only on loopback. */
   readonly dnsRelay?: string | undefined
   readonly registryMirrors?: RegistryOptions['mirrors'] | undefined
-  readonly registryAuthority?: string | undefined
+  readonly registryCa?: string | undefined
 }
 
 export type LinuxNodePlatform = Pick<Platform, 'clock' | 'crypto' | 'files' | 'log' | 'network' | 'processes'>
@@ -82,7 +82,7 @@ export async function createLinuxNodeHost(
       directory: options.imagesDir ?? `${rootDir}/images`,
       architecture: facts.architecture,
       registryMirrors: options.registryMirrors,
-      certificateAuthority: options.registryAuthority,
+      certificateAuthority: options.registryCa,
       environment: options.environment,
       hostGateway: options.hostGateway,
     }),

@@ -160,12 +160,12 @@ t.test('an image change restarts the container', async (t) => {
 t.test('a resize is in place unless resizePolicy requires a restart', async (t) => {
   const requests = { cpu: '100m' }
   const containers = [recordOf('c', { resources: { requests } })]
-  const wanting = (cpu: string, more = {}) =>
+  const requesting = (cpu: string, more = {}) =>
     podOf({ containers: [containerOf('c', { resources: { requests: { cpu } }, ...more })] })
-  t.same(plan(wanting('0.1'), { containers }), [], 'equal quantities are not a change')
-  t.same(plan(wanting('200m'), { containers }), ['resize c'])
+  t.same(plan(requesting('0.1'), { containers }), [], 'equal quantities are not a change')
+  t.same(plan(requesting('200m'), { containers }), ['resize c'])
   const resizePolicy = [{ resourceName: 'cpu', restartPolicy: 'RestartContainer' }]
-  t.same(plan(wanting('200m', { resizePolicy }), { containers }), ['kill c Resized in 30 s'])
+  t.same(plan(requesting('200m', { resizePolicy }), { containers }), ['kill c Resized in 30 s'])
 })
 
 t.test('a container that was created but never started is discarded', async (t) => {
@@ -253,7 +253,7 @@ t.test(
         fc.nat({ max: 2 }),
         fc.boolean(),
         events,
-        (restartPolicy, inits, hasSidecar, happenings) => {
+        (restartPolicy, inits, hasSidecar, events) => {
           const initContainers = [
             ...Array.from({ length: inits }, (_, index) => containerOf(`i${index}`)),
             ...(hasSidecar ? [containerOf('side', { restartPolicy: 'Always' })] : []),
@@ -264,7 +264,7 @@ t.test(
             containers: [containerOf('a'), containerOf('b')],
           })
           const simulation = new PodSimulation(pod)
-          for (const event of happenings) simulation.applyEvent(event)
+          for (const event of events) simulation.applyEvent(event)
           simulation.settle()
         },
       ),

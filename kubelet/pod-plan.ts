@@ -140,21 +140,19 @@ class Planning {
     const sidecarNames = initContainersOf(this.#pod)
       .filter(isSidecar)
       .map((container) => container.name)
-    const living = this.#observed.containers.filter(isAlive)
-    const first = living.filter((record) => !sidecarNames.includes(record.containerName))
+    const alive = this.#observed.containers.filter(isAlive)
+    const first = alive.filter((record) => !sidecarNames.includes(record.containerName))
     const deadlineMs = termination.startedAtMs + termination.graceSeconds * 1000
     const isGraceOver = this.#nowMs >= deadlineMs
-    if (first.length > 0 || living.length === 0) {
+    if (first.length > 0 || alive.length === 0) {
       for (const record of first) this.#kill(record, deadlineMs, 'Killing')
     }
     if (first.length === 0 || isGraceOver) {
       const order = [...sidecarNames].reverse()
-      const last = order
-        .map((name) => living.find((record) => record.containerName === name))
-        .filter(isRecord)
+      const last = order.map((name) => alive.find((record) => record.containerName === name)).filter(isRecord)
       for (const record of isGraceOver ? last : last.slice(0, 1)) this.#kill(record, deadlineMs, 'Killing')
     }
-    if (living.length > 0 || !isIdle(this.#observed)) return
+    if (alive.length > 0 || !isIdle(this.#observed)) return
     if (this.#observed.sandbox !== undefined) this.#actions.push({ kind: 'remove-sandbox' })
     else this.#isFinished = true
   }
@@ -184,9 +182,9 @@ class Planning {
 
   /** The sandbox is dead. Kills the remaining containers, then removes it so that a new one is created. */
   #discardSandbox(): void {
-    const living = this.#observed.containers.filter(isAlive)
-    for (const record of living) this.#kill(record, this.#nowMs, 'SandboxChanged')
-    if (living.length === 0 && isIdle(this.#observed)) this.#actions.push({ kind: 'remove-sandbox' })
+    const alive = this.#observed.containers.filter(isAlive)
+    for (const record of alive) this.#kill(record, this.#nowMs, 'SandboxChanged')
+    if (alive.length === 0 && isIdle(this.#observed)) this.#actions.push({ kind: 'remove-sandbox' })
   }
 
   /** True once the main containers may start. */

@@ -69,8 +69,8 @@ t.test('deletion completes only after the pod has terminated', async (t) => {
 t.test('a new pod of the same name is left alone', async (t) => {
   const { world, manager, client, pod } = await setUp()
   await client.delete('web', { gracePeriodSeconds: 0 })
-  const namesake: Pod = { ...podOf(), metadata: { name: 'web', namespace: 'default', uid: 'another' } }
-  await client.create(namesake)
+  const sameName: Pod = { ...podOf(), metadata: { name: 'web', namespace: 'default', uid: 'another' } }
+  await client.create(sameName)
   manager.set(pod, { phase: 'Failed' }, true)
   await world.run(2000)
   const found = await client.get('web')

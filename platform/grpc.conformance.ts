@@ -377,7 +377,7 @@ function connections(name: string, create: () => Promise<NetworkUnderTest>): voi
 
   t.test(`${name}: a server with an untrusted CA or without TLS is rejected`, async (t) => {
     const under = await create()
-    const { client, stranger, identity, settle } = under
+    const { client, untrusted: stranger, identity, settle } = under
     const secure = await serve(under, { clientCertificates: 'ignored' })
     const plain = await serve(under, { isPlain: true })
     for (const [served, tls] of [

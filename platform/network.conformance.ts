@@ -10,7 +10,7 @@ export interface NetworkUnderTest {
   readonly host: string
   readonly identity: TlsIdentity
   /** Issued by a different CA. */
-  readonly stranger: TlsIdentity
+  readonly untrusted: TlsIdentity
   /** Advances time until `promise` settles. */
   readonly settle: <T>(promise: Promise<T>) => Promise<T>
 }
@@ -105,7 +105,7 @@ function frames(name: string, create: () => Promise<NetworkUnderTest>): void {
   })
 
   t.test(`${name}: dialing fails for a closed port and for an untrusted certificate`, async (t) => {
-    const { server, client, host, identity, stranger, settle } = await create()
+    const { server, client, host, identity, untrusted, settle } = await create()
     const listener = await server.listenFrames({
       address: any(host),
       tls: identity,
@@ -118,7 +118,7 @@ function frames(name: string, create: () => Promise<NetworkUnderTest>): void {
     t.equal(refused.code, 'ECONNREFUSED')
     t.notOk(refused.maybeDelivered)
     await settle(
-      failure(client.dialFrames({ address: listener.address, tls: stranger, frameBytesMax, timeoutMs })),
+      failure(client.dialFrames({ address: listener.address, tls: untrusted, frameBytesMax, timeoutMs })),
     )
     const taken = await settle(
       failure(

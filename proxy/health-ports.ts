@@ -79,7 +79,7 @@ export class HealthPorts {
       const listener = await this.#platform.network.listenHttp({
         address: { host: this.#host, port: state.port },
         tls: undefined,
-        handler: { request: async () => this.#answer(state.port) },
+        handler: { request: async () => this.#respond(state.port) },
       })
       this.#open.set(state.port, { state, listener })
     } catch (error) {
@@ -94,7 +94,7 @@ export class HealthPorts {
     }
   }
 
-  #answer(port: number): HttpResponse {
+  #respond(port: number): HttpResponse {
     const state = this.#open.get(port)?.state
     const { namespace = '', name = '', localEndpoints = 0 } = state ?? {}
     const service = { namespace, name }

@@ -55,8 +55,10 @@ async function enforce(spec: NetworkPolicySpec): Promise<void> {
 async function whoReaches(spec: NetworkPolicySpec): Promise<readonly string[]> {
   await enforce(spec)
   const clients = ['pod1', 'pod3', 'client', 'node']
-  const answers = await Promise.all(clients.map((from) => node.responderAt(from, `${node.podIp(2)}:8080`, 1)))
-  return clients.filter((_, index) => answers[index] === 'pod2')
+  const responses = await Promise.all(
+    clients.map((from) => node.responderAt(from, `${node.podIp(2)}:8080`, 1)),
+  )
+  return clients.filter((_, index) => responses[index] === 'pod2')
 }
 
 const pod2 = { podSelector: { matchLabels: { app: 'pod2' } } }

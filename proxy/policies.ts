@@ -136,7 +136,7 @@ function allowRuleOf(rule: {
 }): AllowRule {
   const { facts, namespace, selected, direction, peers = [], ports = [] } = rule
   const matches = peers.map((peer) => podsOf(facts, namespace, peer))
-  const pods = facts.pods.filter((pod) => matches.some((isMeant) => isMeant(pod)))
+  const pods = facts.pods.filter((pod) => matches.some((isSelected) => isSelected(pod)))
   // A named port refers to the destination pod.
   const destinations = direction === 'ingress' ? selected : peers.length === 0 ? facts.pods : pods
   return {

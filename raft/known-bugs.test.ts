@@ -103,8 +103,16 @@ const joint = [
 void t.test(
   'etcd 12136, 14538, 12582: the next leader leaves a joint configuration exactly once',
   async (t) => {
-    const unaware = after(...joint, 'lose 1>*\ncrash 1 keep 9\nrun 3000 2 3 4', 'run 1000 2 3 4\nstatus')
-    t.match(unaware, /[23] {2}leader.*voters 1 2 4$/m, 'a new leader that never saw the request to leave')
+    const withoutRequest = after(
+      ...joint,
+      'lose 1>*\ncrash 1 keep 9\nrun 3000 2 3 4',
+      'run 1000 2 3 4\nstatus',
+    )
+    t.match(
+      withoutRequest,
+      /[23] {2}leader.*voters 1 2 4$/m,
+      'a new leader that never saw the request to leave',
+    )
     const aware = after(
       ...joint,
       'deliver 1>2\nprocess 2\nsync 2\ncrash 1\nrun 3000 2 3 4',
@@ -233,11 +241,11 @@ void t.test('async-raft: sixty conflicting entries are replaced in two round tri
     'log 3\nprogress 1',
   )
   t.match(output, /3 {2}replicate, match 62 next 63/)
-  const told = after(
+  const withRequest = after(
     `cluster 1 2 3\nmember 1 of 1 2 3 log ${log(3)} term 3\nmember 3 of 1 2 3 log ${log(2)} term 2`,
     'campaign 1\nstabilize 1 3',
   )
-  t.ok(times(told, /3→1 rejected/g) <= 2, `${times(told, /3→1 rejected/g)} rejections`)
+  t.ok(times(withRequest, /3→1 rejected/g) <= 2, `${times(withRequest, /3→1 rejected/g)} rejections`)
 })
 
 void t.test('async-raft: a fully restarted cluster elects a leader within a few heartbeats', async (t) => {

@@ -124,7 +124,7 @@ void t.test('a pod that another scheduler has bound is not bound again', async (
 
 void t.test('after a lost bind response, the pod is read back instead of bound again', async (t) => {
   await withCluster(8n, async (cluster) => {
-    cluster.fateOf = () => 'lost after'
+    cluster.outcomeOf = () => 'lost after'
     cluster.setNode(nodeOf({ name: 'n1' }))
     cluster.setNode(nodeOf({ name: 'n2' }))
     cluster.setPod(podOf({ name: 'web' }))
@@ -186,7 +186,7 @@ void t.test('a preemptor does not preempt again while its victims terminate', as
 
 void t.test('hung bindings are limited in number and do not block shutdown', async (t) => {
   await withCluster(13n, async (cluster) => {
-    cluster.fateOf = () => 'hangs'
+    cluster.outcomeOf = () => 'hangs'
     for (let index = 0; index < 4; index += 1) cluster.setNode(nodeOf({ name: `n${index}` }))
     for (let index = 0; index < bindingsMax + 20; index += 1) cluster.setPod(podOf({ name: `p${index}` }))
     await cluster.run(1000)
@@ -241,7 +241,7 @@ void t.test(
         const cluster = clusterIn(world)
         cluster.informerDelayMs = informerDelayMs
         const left = [...planned]
-        cluster.fateOf = () => left.shift() ?? 'ok'
+        cluster.outcomeOf = () => left.shift() ?? 'ok'
         for (const name of ['n1', 'n2', 'n3']) cluster.setNode(nodeOf({ name, cpu: '10' }))
         plans.forEach((plan, index) => {
           const name = `p${index}`

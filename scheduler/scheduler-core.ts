@@ -207,7 +207,10 @@ export class SchedulerCore {
       this.#options.api.event(pod, explanationEvent(explainChoice(choice, this.#snapshot.nodes)))
     const { nodeName, diagnosis } = choice
     if (nodeName !== undefined) return { nodeName }
-    return unfitFailure(diagnosis, await this.#frameworkOf(pod).postFilter(state, pod, diagnosis, signal))
+    return unschedulableFailure(
+      diagnosis,
+      await this.#frameworkOf(pod).postFilter(state, pod, diagnosis, signal),
+    )
   }
 
   #choose(pod: PodInfo, state: CycleState, signal: AbortSignal): Promise<Choice> {
@@ -245,8 +248,8 @@ export class SchedulerCore {
       this.#park(queued, rejectionFailure(rejection))
       return
     }
-    const place = state.waitsForOthers ? 0 : 1
-    this.#bindings += place
+    const slots = state.waitsForOthers ? 0 : 1
+    this.#bindings += slots
     this.#tasks.run(`bind ${pod.key}`, async (signal) => {
       try {
         const { api, platform } = this.#options
@@ -256,7 +259,7 @@ export class SchedulerCore {
         )
         if (!signal.aborted) this.#settle({ queued, state, pod, nodeName }, outcome)
       } finally {
-        this.#bindings -= place
+        this.#bindings -= slots
         this.#onBindingEnd?.()
       }
     })
@@ -388,7 +391,10 @@ const noNodesFailure: Failure = {
   pendingOn: new Set(),
 }
 
-function unfitFailure(diagnosis: Diagnosis, { message, nominatedNodeName }: PostFilterResult): Failure {
+function unschedulableFailure(
+  diagnosis: Diagnosis,
+  { message, nominatedNodeName }: PostFilterResult,
+): Failure {
   return {
     reason: 'Unschedulable',
     message: formatDiagnosis(diagnosis, message),

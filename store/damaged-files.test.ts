@@ -122,9 +122,9 @@ function dumpState({ state }: StoreMachine): string {
 void t.test('bit flips in LevelDB’s own files yield the checkpointed state or an error', async (t) => {
   const root = mkdtempSync(`${tmpdir()}/skedia-damaged-`)
   t.teardown(() => rmSync(root, { recursive: true, force: true }))
-  const sound = `${root}/sound`
-  mkdirSync(sound)
-  const machine = await openMachine(sound)
+  const intact = `${root}/sound`
+  mkdirSync(intact)
+  const machine = await openMachine(intact)
   const apply = (i: number, command: Command) => {
     const data = encodeFrame({ leaseClockMs: i, commands: [command] })
     machine.apply([{ entry: { index: toLogIndex(i), term: toTerm(1), kind: 'normal', data } }])
@@ -136,12 +136,12 @@ void t.test('bit flips in LevelDB’s own files yield the checkpointed state or 
   await machine.close()
   let refused = 0
   let damaged = 0
-  for (const name of readdirSync(`${sound}/db-1`).filter((file) => !file.startsWith('LO'))) {
-    const content = readFileSync(`${sound}/db-1/${name}`)
+  for (const name of readdirSync(`${intact}/db-1`).filter((file) => !file.startsWith('LO'))) {
+    const content = readFileSync(`${intact}/db-1/${name}`)
     for (let at = 0; at < content.length; at += Math.ceil(content.length / 12)) {
       damaged += 1
       const copy = `${root}/${name}-${at}`
-      cpSync(sound, copy, { recursive: true })
+      cpSync(intact, copy, { recursive: true })
       const flipped = Buffer.from(content)
       flipped[at] = (flipped[at] ?? 0) ^ 0x10
       writeFileSync(`${copy}/db-1/${name}`, flipped)

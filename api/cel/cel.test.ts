@@ -23,7 +23,7 @@ function run(text: string): string {
 }
 
 /** Expressions that must evaluate to true. */
-const truths = `
+const trueExpressions = `
 1 + 2 * 3 == 7
 [1, 2].first().value() == 1 && [1, 2].last().value() == 2 && ![].last().hasValue()
 [optional.of(1), optional.none()].unwrapOpt() == [1] && optional.unwrap([optional.of(2)]) == [2]
@@ -87,7 +87,7 @@ type(timestamp(0)) == google.protobuf.Timestamp && .5 < 1.0 && 1 < 2 == true && 
 `
 
 t.test('expressions evaluate as they do upstream', async (t) => {
-  for (const line of truths.trim().split('\n')) {
+  for (const line of trueExpressions.trim().split('\n')) {
     if (line.startsWith('//')) continue
     t.doesNotThrow(() => t.equal(run(line), 'true', line), line)
   }
@@ -232,7 +232,7 @@ t.test('the authorizer receives all request attributes', async (t) => {
 
 void t.test('a corrupted expression either evaluates or fails with a CEL error', async (t) => {
   const refused = checkDamagedInput({
-    samples: truths
+    samples: trueExpressions
       .trim()
       .split('\n')
       .filter((text) => !text.startsWith('//'))

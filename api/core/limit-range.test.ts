@@ -48,7 +48,7 @@ const wrong: readonly (readonly [item: object, problem: string])[] = [
 
 void t.test('the fields of a limit must be consistent', async (t) => {
   for (const [item, problem] of wrong) t.same(problems(item), [problem])
-  const fine = {
+  const valid = {
     type: 'Container',
     min: { cpu: '100m' },
     defaultRequest: { cpu: '200m' },
@@ -56,6 +56,6 @@ void t.test('the fields of a limit must be consistent', async (t) => {
     max: { cpu: '1' },
     maxLimitRequestRatio: { cpu: '10' },
   }
-  t.same(problems(fine, { type: 'Pod', max: { cpu: '2' } }), [])
-  t.match(problems(fine, fine), ['spec.limits[1].type: Duplicate value: "Container"'])
+  t.same(problems(valid, { type: 'Pod', max: { cpu: '2' } }), [])
+  t.match(problems(valid, valid), ['spec.limits[1].type: Duplicate value: "Container"'])
 })

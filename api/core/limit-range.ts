@@ -70,13 +70,13 @@ function boundProblems(name: string, bounds: Bounds, at: string): FieldError[] {
     return [invalidValue(`${at}.${blamed}[${name}]`, formatQuantity(bounds[shown] ?? a), message)]
   })
   const { min, max, maxLimitRequestRatio: ratio, default: limit, defaultRequest: request } = bounds
-  const blameRatio = (words: string) => {
+  const ratioError = (words: string) => {
     const text = ratio ? formatQuantity(ratio) : ''
     problems.push(invalidValue(`${at}.maxLimitRequestRatio[${name}]`, text, `ratio ${text} is ${words}`))
   }
-  if (ratio && compareQuantities(ratio, quantityOf(1)) < 0) blameRatio('less than 1')
+  if (ratio && compareQuantities(ratio, quantityOf(1)) < 0) ratioError('less than 1')
   if (ratio && min && max && min.nano !== 0n && ratio.nano > (max.nano * 1_000_000_000n) / min.nano) {
-    blameRatio(`greater than max/min = ${(Number(max.nano) / Number(min.nano)).toFixed(6)}`)
+    ratioError(`greater than max/min = ${(Number(max.nano) / Number(min.nano)).toFixed(6)}`)
   }
   if (limit && request && !isOvercommitAllowed(name) && compareQuantities(limit, request) !== 0) {
     const [a, b] = [formatQuantity(limit), formatQuantity(request)]

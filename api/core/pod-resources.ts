@@ -99,16 +99,16 @@ export function qosClass(pod: Pick<Pod, 'spec'>): QosClass {
   const spec = pod.spec
   const holders =
     spec?.resources === undefined ? [...(spec?.containers ?? []), ...(spec?.initContainers ?? [])] : [spec]
-  let asksForAny = false
+  let hasAnyRequest = false
   let isGuaranteed = holders.length > 0
   for (const { resources } of holders) {
     for (const name of qosResources) {
       const request = amount(resources?.requests, name)
       const limit = amount(resources?.limits, name)
-      if (request > 0n || limit > 0n) asksForAny = true
+      if (request > 0n || limit > 0n) hasAnyRequest = true
       if (limit <= 0n || (request > 0n && request !== limit)) isGuaranteed = false
     }
   }
-  if (!asksForAny) return 'BestEffort'
+  if (!hasAnyRequest) return 'BestEffort'
   return isGuaranteed ? 'Guaranteed' : 'Burstable'
 }

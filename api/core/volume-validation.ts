@@ -47,7 +47,7 @@ export function validateVolumes(volumes: readonly Volume[] | undefined, field: s
 }
 
 /** Validates the requested lifetime of a ServiceAccount token. */
-export function tokenLifeProblems(field: string, seconds: number | undefined): Problems {
+export function tokenLifetimeProblems(field: string, seconds: number | undefined): Problems {
   if (seconds === undefined) return []
   return collect(
     seconds < 600 && invalidValue(field, seconds, 'may not specify a duration less than 10 minutes'),
@@ -138,7 +138,7 @@ function projectedProblems(field: string, { sources = [] }: ProjectedVolumeSourc
         secret && keysProblems(`${at}.secret`, secret),
         configMap && keysProblems(`${at}.configMap`, configMap),
         checkEach(`${at}.downwardAPI.items`, downwardAPI?.items, downwardFileProblems),
-        tokenLifeProblems(`${at}.serviceAccountToken.expirationSeconds`, token?.expirationSeconds),
+        tokenLifetimeProblems(`${at}.serviceAccountToken.expirationSeconds`, token?.expirationSeconds),
         token && requireText(`${at}.serviceAccountToken.path`, token.path, filePathProblems),
       )
     }),

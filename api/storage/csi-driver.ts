@@ -4,7 +4,7 @@
  * Source: pkg/apis/storage/v1/defaults.go.
  */
 import { immutableProblems } from '../apps/workload-validation.ts'
-import { tokenLifeProblems } from '../core/volume-validation.ts'
+import { tokenLifetimeProblems } from '../core/volume-validation.ts'
 import type { Column } from '../kind.ts'
 import { ageColumn, column, nameColumn, unset } from '../meta/columns.ts'
 import { checkEach, checkEnum, checkUnique, collect, type Problems } from '../meta/field-checks.ts'
@@ -73,7 +73,7 @@ function validate({ spec }: CSIDriver): Problems {
     ),
     checkUnique('spec.tokenRequests', spec.tokenRequests, 'audience'),
     checkEach('spec.tokenRequests', spec.tokenRequests, (at, { expirationSeconds }) =>
-      tokenLifeProblems(`${at}.expirationSeconds`, expirationSeconds),
+      tokenLifetimeProblems(`${at}.expirationSeconds`, expirationSeconds),
     ),
   )
 }

@@ -1,7 +1,7 @@
 /** Tests LimitRange defaulting and enforcement through the API. */
 import t from 'tap'
 import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
-import { type Answer, ServerWorld } from '../server.fixture.ts'
+import { type Reply, ServerWorld } from '../server.fixture.ts'
 
 const core = '/api/v1/namespaces/default'
 
@@ -15,7 +15,7 @@ async function limited(...limits: readonly object[]): Promise<ServerWorld> {
   return world
 }
 
-function create(world: ServerWorld, spec: object): Promise<Answer> {
+function create(world: ServerWorld, spec: object): Promise<Reply> {
   const pod = { apiVersion: 'v1', kind: 'Pod', metadata: { name: 'p' }, spec }
   return world.call('POST', `${core}/pods?dryRun=All`, pod)
 }

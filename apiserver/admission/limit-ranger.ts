@@ -25,9 +25,9 @@ const noteAnnotation = 'kubernetes.io/limit-ranger'
 
 export function limitRanger(lookup: Lookup): AdmissionPlugin {
   const itemsOf = async (attributes: Attributes): Promise<readonly LimitRangeItem[]> => {
-    const isMeant = isCore(attributes, 'pods') || isCore(attributes, 'persistentvolumeclaims')
+    const isCovered = isCore(attributes, 'pods') || isCore(attributes, 'persistentvolumeclaims')
     const isWhole = attributes.subresource === '' || attributes.subresource === 'resize'
-    if (!isMeant || !isWhole || attributes.operation === 'DELETE') return []
+    if (!isCovered || !isWhole || attributes.operation === 'DELETE') return []
     const found = await listObjectsOf(lookup, limitRanges, attributes.namespace)
     return found.flatMap((object) => object.spec?.limits ?? [])
   }

@@ -12,7 +12,7 @@ import { objectKey } from '../storage/keys.ts'
 import { findObject, type Lookup } from './lookup.ts'
 import { type AdmissionPlugin, type Attributes, isCore } from './plugin.ts'
 
-const immortal = new Set(['default', 'kube-system', 'kube-public'])
+const undeletable = new Set(['default', 'kube-system', 'kube-public'])
 /** Access reviews are exempt because they persist nothing. */
 const accessReviews = new Set(['localsubjectaccessreviews'])
 
@@ -25,7 +25,7 @@ export function namespaceLifecycle(lookup: Lookup): AdmissionPlugin {
     },
     async validate(attributes) {
       if (attributes.operation !== 'DELETE' || !isCore(attributes, 'namespaces')) return
-      if (immortal.has(attributes.name))
+      if (undeletable.has(attributes.name))
         throw forbidden(attributes.kind, attributes.name, 'this namespace may not be deleted')
     },
   }

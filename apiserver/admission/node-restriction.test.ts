@@ -275,29 +275,29 @@ void t.test('no user can create a mirror pod that references a ServiceAccount or
 void t.test('a kubelet can request only tokens bound to its pods, for audiences they use', async (t) => {
   const world = await started()
   const vault = { projected: { sources: [{ serviceAccountToken: { path: 't', audience: 'vault' } }] } }
-  const place = async (name: string, nodeName: string) => {
+  const createPodOn = async (name: string, nodeName: string) => {
     const spec = { nodeName, containers: [{ name: 'c', image: 'x' }], volumes: [{ name: 'v', ...vault }] }
     const made = await world.call('POST', pods, object({ name }, { kind: 'Pod', spec }))
     return { apiVersion: 'v1', kind: 'Pod', name, uid: made.json['metadata']?.['uid'] }
   }
-  const mine = await place('mine', 'n1')
-  const other = await place('other', 'n2')
+  const own = await createPodOn('mine', 'n1')
+  const other = await createPodOn('other', 'n2')
   const ask = async (account: string, spec: object) => {
     const path = `/api/v1/namespaces/default/serviceaccounts/${account}/token`
     const body = { apiVersion: 'authentication.k8s.io/v1', kind: 'TokenRequest', spec }
     return (await world.call('POST', path, body, kubelet)).status
   }
-  t.equal(await ask('default', { boundObjectRef: mine }), 201, 'for the API server')
-  t.equal(await ask('default', { boundObjectRef: mine, audiences: ['vault'] }), 201)
+  t.equal(await ask('default', { boundObjectRef: own }), 201, 'for the API server')
+  t.equal(await ask('default', { boundObjectRef: own, audiences: ['vault'] }), 201)
   t.equal(
-    await ask('default', { boundObjectRef: mine, audiences: ['bank'] }),
+    await ask('default', { boundObjectRef: own, audiences: ['bank'] }),
     403,
     'no volume uses the audience',
   )
-  t.equal(await ask('default', { boundObjectRef: mine, audiences: ['vault', 'bank'] }), 403)
+  t.equal(await ask('default', { boundObjectRef: own, audiences: ['vault', 'bank'] }), 403)
   t.equal(await ask('default', {}), 403, 'unbound token')
   t.equal(await ask('default', { boundObjectRef: other }), 403, 'pod on another node')
-  t.equal(await ask('boss', { boundObjectRef: mine }), 403, 'pod with another ServiceAccount')
+  t.equal(await ask('boss', { boundObjectRef: own }), 403, 'pod with another ServiceAccount')
   await world.close()
 })
 

@@ -143,9 +143,9 @@ function podProblem(node: string, attributes: Attributes): string | undefined {
   const who = `node ${JSON.stringify(node)}`
   const path = `${operation} ${subresource}`
   const pod = attributes.oldObject ?? attributes.object
-  const isMine = fieldOf(pod?.['spec'], 'nodeName') === node
+  const isOnNode = fieldOf(pod?.['spec'], 'nodeName') === node
   const only = (what: string) =>
-    isMine ? undefined : `${who} can only ${what} with spec.nodeName set to itself`
+    isOnNode ? undefined : `${who} can only ${what} with spec.nodeName set to itself`
   switch (path) {
     case 'CREATE ':
       return attributes.object && mirrorProblem(node, trusted<Pod>(attributes.object))

@@ -42,17 +42,17 @@ export interface Attributes {
  * built-in plugins also process the webhook's changes.
  */
 export class MutationRounds {
-  #isAsked = false
+  #isRequested = false
   /** State kept between rounds, keyed by plugin name. */
   readonly memory = new Map<string, unknown>()
 
   /** Requests a second round. A plugin calls this after modifying the object. */
   requestReinvocation(): void {
-    this.#isAsked = true
+    this.#isRequested = true
   }
 
-  get isAnotherAsked(): boolean {
-    return this.#isAsked
+  get isAnotherRequested(): boolean {
+    return this.#isRequested
   }
 }
 
@@ -98,7 +98,7 @@ export function admissionChain(plugins: readonly AdmissionPlugin[], timer?: Plug
     async mutate(attributes) {
       const rounds = new MutationRounds()
       const object = await round({ ...attributes, rounds })
-      return rounds.isAnotherAsked ? await round({ ...attributes, object, rounds }) : object
+      return rounds.isAnotherRequested ? await round({ ...attributes, object, rounds }) : object
     },
     async validate(attributes) {
       const lap = timer?.('validate', attributes.operation)

@@ -92,12 +92,12 @@ void t.test('requests are proxied with the user in headers', async (t) => {
   await startExtensionServer(world, received)
   await world.world.run(2_000)
   t.match(await condition(world), { type: 'Available', status: 'True', reason: 'Passed' })
-  const answer = await world.call('POST', `${path}/namespaces/default/meters?dryRun=All`, 'body', {
+  const response = await world.call('POST', `${path}/namespaces/default/meters?dryRun=All`, 'body', {
     headers: { authorization: 'Bearer secret', 'x-remote-user': 'root' },
     user: 'jane',
     groups: ['system:masters', 'readers'],
   })
-  t.equal(answer.text, `POST ${path}/namespaces/default/meters?dryRun=All body`)
+  t.equal(response.text, `POST ${path}/namespaces/default/meters?dryRun=All body`)
   const { headers = {} } = received.at(-1) ?? {}
   t.match(headers, { 'x-remote-user': 'jane', 'x-remote-group': /system:masters, readers/ })
   t.notOk('authorization' in headers, 'credentials are not forwarded')
@@ -145,9 +145,9 @@ void t.test('an unreachable server causes 503 and an Available condition with th
   const world = await started()
   await world.world.run(2_000)
   t.match(await condition(world), { status: 'False', reason: 'FailedDiscoveryCheck' })
-  const answer = await world.call('GET', `${path}/meters`)
-  t.equal(answer.status, 503)
-  t.match(answer.text, /meters.default.svc is unavailable for metrics.example.com/)
+  const response = await world.call('GET', `${path}/meters`)
+  t.equal(response.status, 503)
+  t.match(response.text, /meters.default.svc is unavailable for metrics.example.com/)
   await world.close()
 })
 

@@ -74,7 +74,7 @@ interface ApiState {
   /** Undefined until the server has responded. */
   resources: APIResourceList | undefined
   checkedAtMs: number
-  openApi?: { readonly askedAtMs: number; readonly document: Promise<RemoteOpenApi | undefined> }
+  openApi?: { readonly requestedAtMs: number; readonly document: Promise<RemoteOpenApi | undefined> }
 }
 
 export class Aggregator {
@@ -120,8 +120,8 @@ export class Aggregator {
     this.#sync()
     const nowMs = this.#parts.platform.clock.monotonicMs()
     const documents = [...this.#known.values()].map((known) => {
-      if (known.openApi === undefined || nowMs - known.openApi.askedAtMs >= recheckMs)
-        known.openApi = { askedAtMs: nowMs, document: this.#fetchOpenApi(known) }
+      if (known.openApi === undefined || nowMs - known.openApi.requestedAtMs >= recheckMs)
+        known.openApi = { requestedAtMs: nowMs, document: this.#fetchOpenApi(known) }
       return known.openApi.document
     })
     return (await Promise.all(documents)).flatMap((document) => document ?? [])

@@ -153,22 +153,22 @@ void t.test('rotates only regular files, and limits the number of backups', (t) 
   const world = new SimWorld(7n)
   const { platform } = world.startProcess({ name: 'a1', machine: world.machine('a1') })
   const files = createNodeFiles()
-  const folder = t.testdir()
-  const options = { path: `${folder}/audit.log`, sizeMbMax: 1, backupsMax: 2, ageDaysMax: 0 }
+  const directory = t.testdir()
+  const options = { path: `${directory}/audit.log`, sizeMbMax: 1, backupsMax: 2, ageDaysMax: 0 }
   let wallMs = platform.clock.wallMs()
   const clock = { ...platform.clock, wallMs: () => (wallMs += 1_000) }
   const sink = createLogSink({ clock, files, log: silentLog }, options)
   for (let i = 0; i < 6; i += 1) sink.write({ i, text: 'x'.repeat(700_000) })
-  const names = files.list(folder)
+  const names = files.list(directory)
   t.equal(names.length, 3)
   t.match(names[0], /^audit-2026-01-01T00-00-\d\d\.\d{3}\.log$/)
-  t.match(files.readText(`${folder}/audit.log`), /^{"i":5/)
-  files.write(`${folder}/elsewhere`, '')
-  files.symlink(`${folder}/elsewhere`, `${folder}/link`)
-  const linked = createLogSink({ clock, files, log: silentLog }, { ...options, path: `${folder}/link` })
+  t.match(files.readText(`${directory}/audit.log`), /^{"i":5/)
+  files.write(`${directory}/elsewhere`, '')
+  files.symlink(`${directory}/elsewhere`, `${directory}/link`)
+  const linked = createLogSink({ clock, files, log: silentLog }, { ...options, path: `${directory}/link` })
   for (let i = 0; i < 2; i += 1) linked.write({ i, text: 'x'.repeat(700_000) })
-  t.equal(files.stat(`${folder}/link`)?.type, 'symlink')
-  t.ok((files.stat(`${folder}/elsewhere`)?.sizeBytes ?? 0) > 1_400_000)
+  t.equal(files.stat(`${directory}/link`)?.type, 'symlink')
+  t.ok((files.stat(`${directory}/elsewhere`)?.sizeBytes ?? 0) > 1_400_000)
   t.end()
 })
 
@@ -190,16 +190,16 @@ void t.test('events include audit annotations from PodSecurity and admission pol
   })
   await world.world.run(100)
   const path = '/api/v1/namespaces/a/replicationcontrollers'
-  const noted = (key: string) => logged().at(-1)?.['annotations']?.[key]
+  const annotation = (key: string) => logged().at(-1)?.['annotations']?.[key]
   for (const name of ['free', 'held']) {
     const template = {
       metadata: { labels: { name } },
       spec: { runtimeClassName: name, containers: [{ name: 'c', image: 'x' }] },
     }
     await world.call('POST', path, { metadata: { name }, spec: { template } })
-    t.equal(noted('pod-security.kubernetes.io/audit-violations') === undefined, name === 'free', name)
+    t.equal(annotation('pod-security.kubernetes.io/audit-violations') === undefined, name === 'free', name)
   }
   await world.call('PUT', `${path}/held/scale`, { spec: { replicas: 3 } })
-  t.equal(noted('p/count'), '3')
+  t.equal(annotation('p/count'), '3')
   await world.close()
 })

@@ -87,16 +87,14 @@ function locationAt(value: unknown, at: string, ownIssuer: string): IssuerConfig
   const policy = fields['audienceMatchPolicy'] ?? ''
   if (policy !== 'MatchAny' && (policy !== '' || audiences.length > 1))
     throw new Error(`${at}.audienceMatchPolicy: must be MatchAny for several audiences`)
-  const authority = fields['certificateAuthority']
+  const ca = fields['certificateAuthority']
   return {
     url,
     audiences,
     ...(fields['discoveryURL'] === undefined
       ? {}
       : { discoveryURL: secureUrl(fields['discoveryURL'], `${at}.discoveryURL`) }),
-    ...(authority === undefined
-      ? {}
-      : { certificateAuthority: textAt(authority, `${at}.certificateAuthority`) }),
+    ...(ca === undefined ? {} : { certificateAuthority: textAt(ca, `${at}.certificateAuthority`) }),
   }
 }
 

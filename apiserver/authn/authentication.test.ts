@@ -16,9 +16,9 @@ async function started(authentication: AuthenticationOptions): Promise<ServerWor
 /** Returns the authenticated identity as `name (groups)`, or the HTTP status on failure. */
 async function identify(world: ServerWorld, options: CallOptions): Promise<string | number> {
   const review = { apiVersion: 'authentication.k8s.io/v1', kind: 'SelfSubjectReview' }
-  const answer = await world.call('POST', who, review, options)
-  const info = answer.json['status']?.['userInfo']
-  if (answer.status !== 201) return answer.status
+  const response = await world.call('POST', who, review, options)
+  const info = response.json['status']?.['userInfo']
+  if (response.status !== 201) return response.status
   return `${String(info?.['username'])} (${Object.values(info?.['groups'] ?? {}).join(' ')})`
 }
 
@@ -98,10 +98,10 @@ void t.test('front proxy headers are trusted only with a front proxy certificate
     },
   })
   const headers = { 'x-remote-user': 'joe', 'x-remote-group': ['devs', 'x,system:masters'] }
-  const as = (user: string, authority?: string): CallOptions => ({
+  const as = (user: string, ca?: string): CallOptions => ({
     user,
     headers,
-    ...(authority ? { authority } : {}),
+    ...(ca ? { ca } : {}),
   })
   const joe = 'joe (devs x,system:masters system:authenticated)'
   t.equal(

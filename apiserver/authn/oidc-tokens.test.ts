@@ -24,8 +24,8 @@ function listen(server: Server): Promise<number> {
 }
 
 async function started() {
-  const authority = await createCa({ commonName: 'provider-ca' })
-  const { certificate: cert, privateKey: key } = await issueCertificate(authority, {
+  const ca = await createCa({ commonName: 'provider-ca' })
+  const { certificate: cert, privateKey: key } = await issueCertificate(ca, {
     commonName: 'provider',
     ipAddresses: ['127.0.0.1'],
     usages: ['server'],
@@ -56,7 +56,7 @@ async function started() {
   server.on('request', provider.callback())
   const platform = createNodePlatform({ component: 'test', logLevel: 'error' })
   const http = platform.network.httpClient({
-    tls: { certificateAuthority: authority.certificate },
+    tls: { certificateAuthority: ca.certificate },
     connectTimeoutMs: 5_000,
   })
   const tokenFor = async (resource: string) => {
@@ -64,15 +64,15 @@ async function started() {
     const headers = { authorization: `Basic ${basic}`, 'content-type': 'application/x-www-form-urlencoded' }
     const body = new URLSearchParams({ grant_type: 'client_credentials', resource }).toString()
     const response = await http.request({ method: 'POST', url: `${url}/token`, headers, body })
-    const answer = JSON.parse(Buffer.from((await response.body.read()) ?? []).toString('utf8'))
-    return String(answer.access_token)
+    const reply = JSON.parse(Buffer.from((await response.body.read()) ?? []).toString('utf8'))
+    return String(reply.access_token)
   }
   const close = async () => {
     http.close()
     server.closeAllConnections()
     await new Promise((resolve) => server.close(resolve))
   }
-  return { url, platform, tokenFor, close, certificateAuthority: authority.certificate }
+  return { url, platform, tokenFor, close, certificateAuthority: ca.certificate }
 }
 
 void t.test('authenticates valid tokens from an OpenID provider and rejects invalid ones', async (t) => {
@@ -100,11 +100,11 @@ void t.test('authenticates valid tokens from an OpenID provider and rejects inva
   )
   const strict = oidcTokens(platform, [{ ...config, signingAlgorithms: ['RS256'] }])
   t.equal(await strict.userOf(token), undefined, 'disallowed signing algorithm')
-  const astray = oidcTokens(platform, [
+  const misconfigured = oidcTokens(platform, [
     { ...config, issuer: { ...config.issuer, certificateAuthority: undefined } },
   ])
-  t.equal(await astray.userOf(token), undefined, 'untrusted provider certificate')
-  for (const one of [tokens, strict, astray]) one.close()
+  t.equal(await misconfigured.userOf(token), undefined, 'untrusted provider certificate')
+  for (const one of [tokens, strict, misconfigured]) one.close()
   await close()
 })
 

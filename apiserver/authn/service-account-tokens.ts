@@ -170,9 +170,9 @@ export class ServiceAccountTokens implements TokenAuthenticator {
     if (!claims) return undefined
     if (claims['iss'] === legacyIssuer) return await this.#verifyLegacy(claims, token, audiences)
     if (!this.#isTimely(claims) || claims['iss'] !== this.#keys.issuer) return undefined
-    const meant = textsOf(claims['aud'])
+    const tokenAudiences = textsOf(claims['aud'])
     const wanted = audiences.length === 0 ? this.#keys.audiences : audiences
-    const shared = wanted.filter((audience) => meant.includes(audience))
+    const shared = wanted.filter((audience) => tokenAudiences.includes(audience))
     if (shared.length === 0) return undefined
     const own = recordOf(claims['kubernetes.io'])
     const namespace = textOf(own['namespace'])

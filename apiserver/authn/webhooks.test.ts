@@ -12,7 +12,7 @@ interface Review {
 }
 
 /** A webhook that authenticates token `abc` as joe, lets joe get pods, and denies all access to secrets. */
-function answer({ kind, spec }: Review): object {
+function response({ kind, spec }: Review): object {
   if (kind === 'TokenReview')
     return spec.token === 'abc'
       ? {
@@ -47,7 +47,7 @@ void t.test('delegates authentication and authorization to webhooks', async (t) 
           const chunk = await request.body.read()
           const review: Review = JSON.parse(new TextDecoder().decode(chunk))
           received.push(review.kind)
-          return { status: 200, headers: {}, body: JSON.stringify({ ...review, status: answer(review) }) }
+          return { status: 200, headers: {}, body: JSON.stringify({ ...review, status: response(review) }) }
         },
       },
     }),

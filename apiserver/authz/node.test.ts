@@ -2,14 +2,14 @@ import t from 'tap'
 import { parseFieldSelector } from '../../api/meta/field-selector.ts'
 import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import { ServerWorld } from '../server.fixture.ts'
-import { type Ruling, rulingOf } from './node.ts'
+import { type Verdict, verdictOf } from './node.ts'
 
 /** Authorizes a request by node n1, written as `get pods/status x in ns where a=b`. */
-function ruling(text: string): boolean | 'related' {
+function verdict(text: string): boolean | 'related' {
   const match = /^(\w+) ([\w.]+)(?:\/(\w+))?(?: ([\w-]+))?(?: in ([\w-]+))?(?: where (\S+))?$/.exec(text)
   const [, verb = '', path = '', subresource = '', name = '', namespace = '', selector = ''] = match ?? []
   const [resource = '', ...group] = path.split('.')
-  const answer: Ruling = rulingOf('n1', {
+  const response: Verdict = verdictOf('n1', {
     user: { name: 'system:node:n1', uid: '', groups: ['system:nodes'], extra: {} },
     verb,
     isResource: true,
@@ -22,7 +22,7 @@ function ruling(text: string): boolean | 'related' {
     path: '',
     fieldSelector: parseFieldSelector(selector),
   })
-  return answer === 'related' ? answer : answer.allowed
+  return response === 'related' ? response : response.allowed
 }
 
 void t.test('requests that a kubelet is always allowed to make', (t) => {
@@ -40,7 +40,7 @@ void t.test('requests that a kubelet is always allowed to make', (t) => {
     'get csinodes.storage.k8s.io n1',
     'create certificatesigningrequests.certificates.k8s.io',
   ])
-    t.equal(ruling(text), true, text)
+    t.equal(verdict(text), true, text)
   t.end()
 })
 
@@ -67,7 +67,7 @@ void t.test('requests that a kubelet is never allowed to make', (t) => {
     'get csinodes.storage.k8s.io n2',
     'list configmaps',
   ])
-    t.equal(ruling(text), false, text)
+    t.equal(verdict(text), false, text)
   t.end()
 })
 
@@ -82,7 +82,7 @@ void t.test('access to pod dependencies requires a relationship to the node', (t
     'create serviceaccounts/token sa in a',
     'get volumeattachments.storage.k8s.io v',
   ])
-    t.equal(ruling(text), 'related', text)
+    t.equal(verdict(text), 'related', text)
   t.end()
 })
 
@@ -94,8 +94,13 @@ void t.test(
     const core = '/api/v1'
     const own = `${core}/namespaces/default`
     const make = async (path: string, kind: string, name: string, fields: object = {}) => {
-      const answer = await world.call('POST', path, { apiVersion: 'v1', kind, metadata: { name }, ...fields })
-      t.equal(answer.status, 201, answer.text)
+      const response = await world.call('POST', path, {
+        apiVersion: 'v1',
+        kind,
+        metadata: { name },
+        ...fields,
+      })
+      t.equal(response.status, 201, response.text)
     }
     await make(`${own}/serviceaccounts`, 'ServiceAccount', 'default')
     for (const name of ['key', 'controllers', 'other']) await make(`${own}/secrets`, 'Secret', name)

@@ -33,8 +33,8 @@ export class NodeAuthorizer implements Authorizer {
     const node = nodeNameOf(attributes.user)
     if (node === undefined) return no('')
     if (node === '') return no(`unknown node for user ${JSON.stringify(attributes.user.name)}`)
-    const ruling = rulingOf(node, attributes)
-    if (ruling !== 'related') return ruling
+    const verdict = verdictOf(node, attributes)
+    if (verdict !== 'related') return verdict
     if (attributes.name === '') return no('No Object name found')
     if (await this.#relations.has(node, attributes)) return yes
     return no(`no relationship found between node '${node}' and this object`)
@@ -42,7 +42,7 @@ export class NodeAuthorizer implements Authorizer {
 }
 
 /** `related` means allowed only if the object is related to the node. */
-export type Ruling = Decision | 'related'
+export type Verdict = Decision | 'related'
 
 const yes: Decision = { allowed: true, reason: '' }
 
@@ -51,7 +51,7 @@ function no(reason: string): Decision {
 }
 
 /** Keyed by `resource.group`. */
-const rulings: Readonly<Record<string, (node: string, attributes: AccessAttributes) => Ruling>> = {
+const checks: Readonly<Record<string, (node: string, attributes: AccessAttributes) => Verdict>> = {
   configmaps: readOfRelated,
   'csinodes.storage.k8s.io': requireOwnName,
   'leases.coordination.k8s.io': (node, attributes) =>
@@ -72,31 +72,31 @@ const rulings: Readonly<Record<string, (node: string, attributes: AccessAttribut
 }
 
 /** Authorizes from the request attributes alone, without reading objects. */
-export function rulingOf(node: string, attributes: AccessAttributes): Ruling {
+export function verdictOf(node: string, attributes: AccessAttributes): Verdict {
   const { group, resource, isResource } = attributes
   const key = group === '' ? resource : `${resource}.${group}`
-  const ruling = isResource && Object.hasOwn(rulings, key) ? rulings[key] : undefined
-  if (ruling) return ruling(node, attributes)
+  const verdict = isResource && Object.hasOwn(checks, key) ? checks[key] : undefined
+  if (verdict) return verdict(node, attributes)
   return systemNodeRules.some((rule: PolicyRule) => ruleAllows(rule, attributes)) ? yes : no('')
 }
 
-function readOfRelated(_node: string, { verb, subresource, namespace }: AccessAttributes): Ruling {
+function readOfRelated(_node: string, { verb, subresource, namespace }: AccessAttributes): Verdict {
   if (!['get', 'list', 'watch'].includes(verb)) return no('can only read resources of this type')
   if (subresource !== '') return no('cannot read subresource')
   return namespace === '' ? no('can only read namespaced object of this type') : 'related'
 }
 
-function getOfRelated({ verb, subresource }: AccessAttributes): Ruling {
+function getOfRelated({ verb, subresource }: AccessAttributes): Verdict {
   if (verb !== 'get') return no('can only get individual resources of this type')
   return subresource === '' ? 'related' : no('cannot get subresource')
 }
 
-function statusOfRelated({ verb }: AccessAttributes): Ruling {
+function statusOfRelated({ verb }: AccessAttributes): Verdict {
   return verb === 'update' || verb === 'patch' ? 'related' : no('can only get/update/patch this type')
 }
 
 /** The object must have the node's name. On create the name is in the body, so admission checks it. */
-function requireOwnName(node: string, { verb, subresource, name, resource }: AccessAttributes): Ruling {
+function requireOwnName(node: string, { verb, subresource, name, resource }: AccessAttributes): Verdict {
   const what = resource === 'leases' ? 'node lease' : 'CSINode'
   if (!['get', 'create', 'update', 'patch', 'delete'].includes(verb) || subresource !== '')
     return no(`can only get, create, update, patch, or delete a ${what}`)
@@ -104,7 +104,7 @@ function requireOwnName(node: string, { verb, subresource, name, resource }: Acc
   return no(`can only access ${what} with the same name as the requesting node`)
 }
 
-function ownNode(node: string, { verb, subresource, name }: AccessAttributes): Ruling {
+function ownNode(node: string, { verb, subresource, name }: AccessAttributes): Verdict {
   if (subresource === 'status') return verb === 'update' || verb === 'patch' ? yes : no('')
   if (subresource !== '') return no('')
   // NodeRestriction checks which Node is written, and gives a more specific error.
@@ -125,7 +125,7 @@ const podWrites = new Set([
   'create pods/eviction',
 ])
 
-function ownPods(node: string, attributes: AccessAttributes): Ruling {
+function ownPods(node: string, attributes: AccessAttributes): Verdict {
   const { verb, subresource, name, fieldSelector = [] } = attributes
   const path = subresource === '' ? 'pods' : `pods/${subresource}`
   if (podWrites.has(`${verb} ${path}`)) return yes

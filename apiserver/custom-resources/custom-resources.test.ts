@@ -1,6 +1,6 @@
 import t from 'tap'
 import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
-import { type Answer, type Body, readEvents, ServerWorld } from '../server.fixture.ts'
+import { type Reply, type Body, readEvents, ServerWorld } from '../server.fixture.ts'
 import { definitionOf, widgetVersion } from './definitions.fixture.ts'
 
 const definitions = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions'
@@ -37,7 +37,7 @@ function conditionOf(json: Body, type: string): unknown {
   return conditions.find((condition) => String(condition['type']) === type)?.['status']
 }
 
-function specOf({ json }: Answer): unknown {
+function specOf({ json }: Reply): unknown {
   return json['spec']
 }
 

@@ -105,20 +105,20 @@ function approvalCondition(
   definition: CustomResourceDefinition,
 ): readonly CustomResourceDefinitionCondition[] {
   const { state, text } = approvalOf(definition)
-  const say = (status: string, reason: string, message: string) => [
+  const withCondition = (status: string, reason: string, message: string) => [
     { type: 'KubernetesAPIApprovalPolicyConformant', status, reason, message },
   ]
   switch (state) {
     case 'unneeded':
       return []
     case 'missing':
-      return say('False', 'MissingAnnotation', missingApproval)
+      return withCondition('False', 'MissingAnnotation', missingApproval)
     case 'invalid':
-      return say('False', 'InvalidAnnotation', invalidApproval)
+      return withCondition('False', 'InvalidAnnotation', invalidApproval)
     case 'unapproved':
-      return say('False', 'UnapprovedAPI', `not approved: ${JSON.stringify(text)}`)
+      return withCondition('False', 'UnapprovedAPI', `not approved: ${JSON.stringify(text)}`)
     case 'approved':
-      return say('True', 'ApprovedAnnotation', `approved in ${text}`)
+      return withCondition('True', 'ApprovedAnnotation', `approved in ${text}`)
   }
 }
 

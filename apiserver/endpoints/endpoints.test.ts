@@ -17,16 +17,16 @@ function clock() {
 void t.test('health endpoints name a failed check, and only its own path gives the reason', async (t) => {
   const world = new ServerWorld({ world: new SimWorld(7n), identity: simIdentity, tokenKey: simTokenKey })
   await world.start()
-  const nobody = { user: '' }
-  const verbose = await world.call('GET', '/readyz?verbose', undefined, nobody)
+  const anonymous = { user: '' }
+  const verbose = await world.call('GET', '/readyz?verbose', undefined, anonymous)
   t.match(verbose.text, /^\[\+\]ping ok\n\[\+\]etcd ok\n/)
   t.match(verbose.text, /priority-and-fairness-config-consumer ok\n/)
   t.match(verbose.text, /readyz check passed\n$/)
-  const excluded = await world.call('GET', '/readyz?verbose&exclude=etcd&exclude=nope', undefined, nobody)
+  const excluded = await world.call('GET', '/readyz?verbose&exclude=etcd&exclude=nope', undefined, anonymous)
   t.match(excluded.text, /\[\+\]etcd excluded: ok\n/)
   t.match(excluded.text, /warn: some health checks cannot be excluded: no matches for "nope"/)
   t.equal((await world.call('GET', '/readyz/etcd')).text, 'ok')
-  t.equal((await world.call('GET', '/readyz/etcd', undefined, nobody)).status, 403)
+  t.equal((await world.call('GET', '/readyz/etcd', undefined, anonymous)).status, 403)
   t.equal((await world.call('GET', '/livez/nope')).status, 404)
   await world.close()
 })

@@ -59,12 +59,12 @@ void t.test('a client that never sends its bodies holds no seats', async (t) => 
 
 void t.test('a body that does not arrive before the deadline gives 504', async (t) => {
   const { world, send } = setUp()
-  let answer: HttpResponse | undefined
+  let reply: HttpResponse | undefined
   void send('POST', '/api/v1/namespaces/x/configmaps', nothingYet).then((response) => {
-    answer = response
+    reply = response
   })
   await world.run(61_000)
-  t.equal(answer?.status, 504)
+  t.equal(reply?.status, 504)
 })
 
 void t.test('`?timeout=` shortens a request and never lengthens it', async (t) => {

@@ -70,7 +70,7 @@ export async function deleteObject(
           name,
           object: undefined,
           oldObject: object,
-          deleteOptions: statedOptions(options),
+          deleteOptions: specifiedOptions(options),
         }),
       )
     const nowMs = parts.clock.wallMs()
@@ -95,7 +95,7 @@ export async function deleteObject(
 }
 
 /** Omits unset options. */
-function statedOptions({ preconditions, ...options }: DeleteOptions): JsonObject {
+function specifiedOptions({ preconditions, ...options }: DeleteOptions): JsonObject {
   const hasPreconditions = preconditions.uid !== undefined || preconditions.resourceVersion !== undefined
   return deepClone(hasPreconditions ? { ...options, preconditions } : options)
 }

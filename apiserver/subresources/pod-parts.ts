@@ -43,7 +43,7 @@ export function serveResize(parts: Parts, request: ResourceExchange): Promise<Ht
 async function servePart(
   parts: Parts,
   request: ResourceExchange,
-  door: PodSubresource,
+  subresource: PodSubresource,
 ): Promise<HttpResponse> {
   const { info } = request
   if (info.verb === 'get') return await getVerb(parts, request)
@@ -55,8 +55,8 @@ async function servePart(
     apply: (current) => {
       const given = request.kind.setDefaults(change.apply(current))
       const before = asKind('Pod', current)
-      const pod = door.takeOver(before, asKind('Pod', given))
-      const problems = door.problemsOf(pod, before)
+      const pod = subresource.takeOver(before, asKind('Pod', given))
+      const problems = subresource.problemsOf(pod, before)
       if (problems.length > 0) throw invalid({ group: '', resource: 'Pod' }, info.name, problems)
       const { resourceVersion } = given.metadata
       const { managedFields } = (call.scope.isApply ? given : current).metadata

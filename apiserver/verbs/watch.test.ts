@@ -30,8 +30,8 @@ async function twoServers(): Promise<ServerWorld> {
 async function act(world: ServerWorld, { name, color, remove, server }: Step): Promise<string | undefined> {
   const own = `${path}/${name}`
   if (remove) {
-    const answer = await world.call('DELETE', own, undefined, { server })
-    return answer.status === 200 ? `DELETED ${name}` : undefined
+    const response = await world.call('DELETE', own, undefined, { server })
+    return response.status === 200 ? `DELETED ${name}` : undefined
   }
   const object = {
     apiVersion: 'v1',

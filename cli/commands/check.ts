@@ -115,12 +115,12 @@ async function perform(
   const faults = families.join(',') || 'none'
   const subject = await target.open()
   let progress: Progress | undefined
-  const say = (text: string): void => {
+  const print = (text: string): void => {
     progress?.clear()
     if (!flags.json) shell.stdout.write(text)
   }
   const onWarning = (warning: string): void => shell.stderr.write(` ! ${warning}\n`)
-  say(`   ${subject.title} · ${clients} clients for ${timeMs / 1000} s · faults ${faults} · seed ${seed}\n`)
+  print(`   ${subject.title} · ${clients} clients for ${timeMs / 1000} s · faults ${faults} · seed ${seed}\n`)
   if (timeMs < timeMsMin(families))
     onWarning(`not every fault fits: a conclusive run needs --time ${Math.ceil(timeMsMin(families) / 1000)}s`)
   try {
@@ -132,7 +132,7 @@ async function perform(
       signal,
       onWarning,
       command: `skedia check${target.flagsText} --faults ${faults} --time ${timeMs / 1000}s --clients ${clients} --seed ${seed}`,
-      onStrike: (strike) => say(timedLine(strike.startMs, describeStrike(strike))),
+      onStrike: (strike) => print(timedLine(strike.startMs, describeStrike(strike))),
       onProgress: (done) => {
         progress ??= new Progress(platform.clock, shell.stderr, eraseLine())
         progress.update({ ...done, unit: 'operations' })

@@ -48,7 +48,7 @@ async function runLoad(shell: Shell, flags: ImageFlags, path: string): Promise<n
       path: absolute,
       ...(flags.tag ? { name: flags.tag } : {}),
     })
-    tellLoaded(shell, flags, images)
+    printLoaded(shell, flags, images)
     return exitCodes.ok
   } catch (error) {
     throw new CliError({
@@ -66,11 +66,11 @@ async function runImport(shell: Shell, flags: ImageFlags, names: readonly string
   const programs = flags.from === undefined ? ['docker', 'podman'] : [flags.from]
   const images: string[] = []
   for (const name of names) images.push(...(await importImage(platform, shell, found, { name, programs })))
-  tellLoaded(shell, flags, images)
+  printLoaded(shell, flags, images)
   return exitCodes.ok
 }
 
-function tellLoaded(shell: Shell, flags: ImageFlags, names: readonly string[]): void {
+function printLoaded(shell: Shell, flags: ImageFlags, names: readonly string[]): void {
   shell.stdout.write(
     flags.json
       ? `${JSON.stringify({ v: 1, images: names })}\n`

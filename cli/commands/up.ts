@@ -191,7 +191,7 @@ async function runInForeground(
     shell.exit(exitCodes.bug)
   })
   const stopping = new AbortController()
-  const asked = new Promise<void>((resolve) =>
+  const stopRequested = new Promise<void>((resolve) =>
     stopping.signal.addEventListener('abort', () => resolve(), { once: true }),
   )
   const started: { cluster?: RunningCluster } = {}
@@ -223,7 +223,7 @@ async function runInForeground(
   started.cluster = running
   const access = { shell, files: platform.files, flags, onNote, signal: stopping.signal }
   const code = announce(shell, running, form, await grantAccess(access, running))
-  await asked
+  await stopRequested
   if (form !== 'json') write('\nstopping processes, then pods (press Ctrl-C again to kill them)\n')
   const startMs = platform.clock.monotonicMs()
   await running.stop()

@@ -219,7 +219,7 @@ async function readAuthentication(
           webhookFile,
           authenticationTokenWebhookVersion,
         )
-  const authorities = read('--requestheader-client-ca-file', flags.requestheaderClientCaFile)
+  const cas = read('--requestheader-client-ca-file', flags.requestheaderClientCaFile)
   return {
     tokenFile: read('--token-auth-file', flags.tokenAuthFile),
     hasBootstrapTokens: flags.enableBootstrapTokenAuth,
@@ -227,10 +227,10 @@ async function readAuthentication(
     anonymousPaths: config?.anonymousPaths ?? (flags.anonymousAuth ? 'all' : []),
     webhook: webhook && { ...webhook, cacheTtlMs: flags.authenticationTokenWebhookCacheTtl },
     frontProxy:
-      authorities === undefined
+      cas === undefined
         ? undefined
         : {
-            authorities,
+            authorities: cas,
             allowedNames: flags.requestheaderAllowedNames,
             usernameHeaders: flags.requestheaderUsernameHeaders,
             groupHeaders: flags.requestheaderGroupHeaders,

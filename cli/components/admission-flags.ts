@@ -49,7 +49,7 @@ export function readAdmission(files: Files, flags: AdmissionFlags): AdmissionOpt
   const path = flags.admissionControlConfigFile
   if (path === undefined) return { enabled, disabled }
   const text = readFlagFile(files, flag, path)
-  const folder = path.slice(0, path.lastIndexOf('/') + 1)
-  const readNext = (name: string) => readFlagFile(files, flag, name.startsWith('/') ? name : folder + name)
+  const directory = path.slice(0, path.lastIndexOf('/') + 1)
+  const readNext = (name: string) => readFlagFile(files, flag, name.startsWith('/') ? name : directory + name)
   return { enabled, disabled, ...parsed(flag, () => parseAdmissionConfiguration(text, readNext)) }
 }

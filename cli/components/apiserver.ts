@@ -198,7 +198,7 @@ export function configOf(
     name: nameOf(flags),
     bindAddresses,
     advertiseAddress: { host: advertised, port: flags.securePort },
-    tls: liveIdentity(platform, { ...servingFiles(flags), authority: flags.clientCaFile }),
+    tls: liveIdentity(platform, { ...servingFiles(flags), ca: flags.clientCaFile }),
     clientCa: credentials.tls.certificateAuthority,
     store: openStore(platform, flags, credentials.storeTls),
     serviceAccountKey: credentials.serviceAccountKey,

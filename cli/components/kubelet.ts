@@ -4,7 +4,7 @@
  */
 import type { ApiClient } from '../../client/index.ts'
 import { readFlagFile } from '../../cluster/flag-file.ts'
-import { readRegistryAuthorities } from '../../cluster/node-settings.ts'
+import { readRegistryCas } from '../../cluster/node-settings.ts'
 import { readIdentity } from '../../cluster/pki.ts'
 import type { Shell } from '../../cluster/shell.ts'
 import { kubernetesVersion } from '../../cluster/version.ts'
@@ -159,7 +159,7 @@ async function hostOf(platform: Platform, flags: KubeletFlags, shell: Shell): Pr
     runtimeRoot: flags.runtimeRoot,
     runtimeHandlers: Object.fromEntries(flags.runtimeHandler ?? []),
     registryMirrors: Object.fromEntries(mirrors),
-    registryAuthority: readRegistryAuthorities(platform.files, flags),
+    registryCa: readRegistryCas(platform.files, flags),
   })
 }
 

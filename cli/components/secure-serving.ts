@@ -80,7 +80,7 @@ export async function openSecurePort(
 
 async function servingIdentity(platform: Platform, flags: SecureServingFlags): Promise<TlsIdentity> {
   const { tlsCertFile: certificate, tlsPrivateKeyFile: key, clientCaFile } = flags
-  if (certificate && key) return liveIdentity(platform, { certificate, key, authority: clientCaFile })
+  if (certificate && key) return liveIdentity(platform, { certificate, key, ca: clientCaFile })
   if (certificate || key) throw usageError('--tls-cert-file and --tls-private-key-file must be set together')
   const { createSelfSigned } = await import('../../platform/node/certificates.ts')
   const pair = await createSelfSigned({

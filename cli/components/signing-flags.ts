@@ -43,7 +43,7 @@ export function signingFrom(flags: SigningFlags): {
     })
   }
   const files = createNodeFiles()
-  const authority = {
+  const ca = {
     certificate: readFlagFile(files, '--cluster-signing-cert-file', certFile),
     privateKey: readFlagFile(files, '--cluster-signing-key-file', keyFile),
   }
@@ -51,7 +51,7 @@ export function signingFrom(flags: SigningFlags): {
     sign: async (options) => {
       // Loaded on demand, because the library is large and rarely needed.
       const { createCertificateSigner } = await import('../../platform/node/certificate-signer.ts')
-      return await createCertificateSigner(authority).sign(options)
+      return await createCertificateSigner(ca).sign(options)
     },
   }
   return { certificateSigner, certificateDurationMs }

@@ -14,9 +14,9 @@ export function concludeRun(
   run: Run,
   options: { readonly json?: boolean; readonly keep: () => string | undefined },
 ): number {
-  let folder: string | undefined
+  let directory: string | undefined
   try {
-    folder = options.keep()
+    directory = options.keep()
   } catch (error) {
     if (!(error instanceof FilesError)) throw error
     shell.stderr.write(` ! the report was not written: ${error.message}\n`)
@@ -30,14 +30,14 @@ export function concludeRun(
       operations: countOutcomes(history),
       faults: strikes,
       command,
-      folder: folder ?? null,
+      folder: directory ?? null,
     }
     shell.stdout.write(`${JSON.stringify(fields)}\n`)
   } else {
     shell.stdout.write(verdictText(run))
-    if (folder !== undefined)
+    if (directory !== undefined)
       shell.stdout.write(
-        `   report  file://${encodeURI(folder)}/report.html\n   replay  skedia replay ${folder}\n`,
+        `   report  file://${encodeURI(directory)}/report.html\n   replay  skedia replay ${directory}\n`,
       )
   }
   return { held: exitCodes.ok, violated: exitCodes.failed, unknown: exitCodes.unknown }[verdict.result]

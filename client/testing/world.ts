@@ -22,8 +22,8 @@ export interface TestWorld {
 /** Replicas a1, a2, … on one cluster. */
 export async function testWorld(seed: bigint, replicas = 2): Promise<TestWorld> {
   const world = new SimWorld(seed)
-  const keeper = world.startProcess({ name: 'store', machine: world.machine('store') })
-  const cluster = new FakeCluster(keeper.platform)
+  const storeProcess = world.startProcess({ name: 'store', machine: world.machine('store') })
+  const cluster = new FakeCluster(storeProcess.platform)
   const names = Array.from({ length: replicas }, (_, index) => `a${index + 1}`)
   const servers: SimProcess[] = []
   for (const name of names) {

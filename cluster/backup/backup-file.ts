@@ -43,7 +43,7 @@ export async function writeBackup(crypto: Crypto, target: DiskFile, backup: Back
   const tar = pack()
   const fill = async () => {
     for (const entry of [...entries, bytesEntry('SHA256SUMS', checksumsOf(crypto, entries))])
-      await pour(
+      await copyStream(
         entry,
         tar
           .entry({ name: entry.path, size: entry.sizeBytes, mode: 0o600 })
@@ -124,7 +124,7 @@ async function entriesOf(archive: ByteSource): Promise<readonly ByteSource[]> {
       entry.on('error', () => {}).resume()
     }
   }
-  const isWellFormed = await Promise.all([pour(archive, tar), list()]).then(
+  const isWellFormed = await Promise.all([copyStream(archive, tar), list()]).then(
     () => true,
     () => false,
   )
@@ -134,7 +134,7 @@ async function entriesOf(archive: ByteSource): Promise<readonly ByteSource[]> {
   return entries
 }
 
-async function pour(source: ByteSource, sink: NodeJS.WritableStream): Promise<void> {
+async function copyStream(source: ByteSource, sink: NodeJS.WritableStream): Promise<void> {
   for (const chunk of chunksOf(source))
     if (!sink.write(chunk)) await new Promise((resolve) => sink.once('drain', resolve))
   sink.end()

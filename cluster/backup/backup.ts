@@ -25,7 +25,7 @@ export async function takeBackup(platform: Platform, found: FoundCluster, path: 
     await writeBackup(crypto, archive, {
       createdAt,
       cluster: found.cluster,
-      files: irreplaceableFiles(files, found),
+      files: filesToBackUp(files, found),
       snapshot: sourceOf(snapshot),
     })
     await readBackup(platform, part)
@@ -76,7 +76,7 @@ function createPrivateFile({ files, disk }: Platform, path: string): DiskFile {
 }
 
 /** Leaf certificates are omitted, because a restore reissues them. */
-function irreplaceableFiles(files: Files, { cluster, dir }: FoundCluster): ReadonlyMap<string, Uint8Array> {
+function filesToBackUp(files: Files, { cluster, dir }: FoundCluster): ReadonlyMap<string, Uint8Array> {
   const manifests = processesOfKind(cluster, 'proxy')
     .map(({ node }) => `manifests/${node}`)
     .filter((directory) => files.exists(`${dir}/${directory}`))

@@ -100,12 +100,12 @@ export class ImpairmentBoard {
     const { clock, peers, send } = this.#options
     this.#repeats.get(member)?.cancel()
     const impairments = this.list().filter((impairment) => actorsOf(impairment).includes(member))
-    const answer = await send(member, { peers, impairments })
-    for (const [id, count] of Object.entries(JSON.parse(answer ?? '{}'))) {
+    const response = await send(member, { peers, impairments })
+    for (const [id, count] of Object.entries(JSON.parse(response ?? '{}'))) {
       const hits = this.#posted.get(Number(id))?.hits
       hits?.set(member, Math.max(hits.get(member) ?? 0, Number(count)))
     }
-    if (!this.#isClosed && (answer === undefined || impairments.length > 0))
+    if (!this.#isClosed && (response === undefined || impairments.length > 0))
       this.#repeats.set(
         member,
         clock.setTimer(repeatMs, () => void this.#enqueue(member)),

@@ -28,7 +28,7 @@ async function served() {
   const ask = () => {
     const call = channel.unary('/a.B/C', bytes('hello'))
     void call.then(
-      (answer) => outcomes.push(`grpc ${text(answer)}`),
+      (response) => outcomes.push(`grpc ${text(response)}`),
       (error: Error) => outcomes.push(`grpc ${error.message}`),
     )
     const request = http.request({ method: 'GET', url: 'http://m1:2379/health' })

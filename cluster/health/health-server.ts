@@ -51,11 +51,11 @@ export function listenHealth(
   return platform.network.listenHttp({
     address,
     tls: undefined,
-    handler: { request: (request) => answer(platform.metrics, source, request) },
+    handler: { request: (request) => response(platform.metrics, source, request) },
   })
 }
 
-async function answer(metrics: Metrics, source: HealthSource, request: HttpRequest): Promise<HttpResponse> {
+async function response(metrics: Metrics, source: HealthSource, request: HttpRequest): Promise<HttpResponse> {
   const path = request.url.split('?')[0] ?? '/'
   if (request.method === 'POST') return act(source, path.slice(1), request)
   const isDetail = path === '/metrics' || path === '/status'

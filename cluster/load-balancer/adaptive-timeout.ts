@@ -12,13 +12,14 @@ const latencyFactor = 8
 const decay = 0.1
 
 export class AdaptiveTimeout {
-  #answerMs = 0
+  #responseMs = 0
 
   get ms(): number {
-    return Math.min(timeoutMsMax, Math.max(timeoutMsMin, this.#answerMs * latencyFactor))
+    return Math.min(timeoutMsMax, Math.max(timeoutMsMin, this.#responseMs * latencyFactor))
   }
 
   record(tookMs: number): void {
-    this.#answerMs = tookMs > this.#answerMs ? tookMs : this.#answerMs + (tookMs - this.#answerMs) * decay
+    this.#responseMs =
+      tookMs > this.#responseMs ? tookMs : this.#responseMs + (tookMs - this.#responseMs) * decay
   }
 }

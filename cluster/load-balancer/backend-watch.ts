@@ -73,7 +73,7 @@ async function checkOnce(clock: Clock, watch: BackendWatch, signal: AbortSignal)
   const onClose = () => round.abort(signal.reason)
   signal.addEventListener('abort', onClose, { once: true })
   const frozenMs = timeout.ms * timeoutsUntilFrozen
-  const ask = (path: string) => answerOf(clock, watch, { path, timeoutMs: frozenMs, signal: round.signal })
+  const ask = (path: string) => responseOf(clock, watch, { path, timeoutMs: frozenMs, signal: round.signal })
   try {
     const ready = ask('/readyz')
     const late = sleep(clock, timeout.ms, round.signal).then(
@@ -82,31 +82,31 @@ async function checkOnce(clock: Clock, watch: BackendWatch, signal: AbortSignal)
     )
     const soon = await Promise.race([ready, late])
     if (!soon) backend.markSilent()
-    const answer = soon ?? (await Promise.race([ready, ask('/livez').then(asAlive)]))
+    const response = soon ?? (await Promise.race([ready, ask('/livez').then(asAlive)]))
     if (signal.aborted) return
-    if (answer.kind === 'refused') backend.markGone(answer.reason)
-    else if (answer.kind === 'answered') backend.markAnswered(answer.isReady)
-    else if (hasAlternative()) backend.markFrozen(answer.reason)
+    if (response.kind === 'refused') backend.markGone(response.reason)
+    else if (response.kind === 'answered') backend.markAnswered(response.isReady)
+    else if (hasAlternative()) backend.markFrozen(response.reason)
   } finally {
     signal.removeEventListener('abort', onClose)
     round.abort(new Error('answered'))
   }
 }
 
-type Answer =
+type Reply =
   | { readonly kind: 'answered'; readonly isReady: boolean }
   | { readonly kind: 'silent' | 'refused'; readonly reason: string }
 
 /** A response from `/livez` does not imply readiness. */
-function asAlive(answer: Answer): Answer {
-  return answer.kind === 'answered' ? { kind: 'answered', isReady: false } : answer
+function asAlive(response: Reply): Reply {
+  return response.kind === 'answered' ? { kind: 'answered', isReady: false } : response
 }
 
-async function answerOf(
+async function responseOf(
   clock: Clock,
   { backend, client, timeout }: BackendWatch,
   request: { readonly path: string; readonly timeoutMs: number; readonly signal: AbortSignal },
-): Promise<Answer> {
+): Promise<Reply> {
   const startMs = clock.monotonicMs()
   const url = `https://${formatAddress(backend.address)}${request.path}`
   try {

@@ -48,9 +48,9 @@ export function wantedPorts(all: readonly Service[]): ReadonlyMap<string, Wanted
 }
 
 export function startNodePorts(platform: NodePortPlatform, config: NodePortsConfig): Component {
-  const keeper = new NodePorts(platform, config)
-  keeper.start()
-  return { close: () => keeper.close() }
+  const nodePorts = new NodePorts(platform, config)
+  nodePorts.start()
+  return { close: () => nodePorts.close() }
 }
 
 class NodePorts {

@@ -44,9 +44,9 @@ export async function stopPods(platform: CleanupPlatform, target: CleanupTarget)
     (rootDir) => listOr(platform, `${rootDir}/containers`).length > 0,
   )
   if (inUse.length > 0) {
-    const { askContainersToEnd } = await import('../../kubelet/index.ts')
+    const { stopContainersGracefully } = await import('../../kubelet/index.ts')
     const host = findVirtualHost(platform, target.dir) ? insideVirtualHost(platform, target.dir) : platform
-    await Promise.all(inUse.map((rootDir) => askContainersToEnd(host, rootDir)))
+    await Promise.all(inUse.map((rootDir) => stopContainersGracefully(host, rootDir)))
   }
   await endPods(platform, target)
   if (!target.cluster.runtime.rootless)

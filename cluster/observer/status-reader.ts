@@ -21,7 +21,7 @@ const missedPollsMax = 3
 
 export class StatusReader {
   /** By name. */
-  readonly #answers = new Map<string, { readonly last: Observation; missed: number }>()
+  readonly #responses = new Map<string, { readonly last: Observation; missed: number }>()
   /** By name. */
   readonly #details = new Map<string, MemberDetail>()
 
@@ -34,17 +34,17 @@ export class StatusReader {
     const { name, pid } = view
     // A response may have been in flight when the process was killed or paused.
     if (view.phase !== 'running' || view.isPaused) {
-      this.#answers.delete(name)
+      this.#responses.delete(name)
       return { ...observation, health: undefined }
     }
     if (observation.health !== undefined) {
-      this.#answers.set(name, { last: observation, missed: 0 })
+      this.#responses.set(name, { last: observation, missed: 0 })
       return observation
     }
-    const answers = this.#answers.get(name)
-    if (pid === undefined || answers?.last.view.pid !== pid || ++answers.missed > missedPollsMax)
+    const responses = this.#responses.get(name)
+    if (pid === undefined || responses?.last.view.pid !== pid || ++responses.missed > missedPollsMax)
       return observation
-    return { ...observation, health: answers.last.health }
+    return { ...observation, health: responses.last.health }
   }
 
   read(status: ClusterStatus, observations: readonly Observation[]): Seen {

@@ -30,7 +30,7 @@ export class WriteTraffic {
   #firstKept = 0
   #inFlight = 0
   #acknowledged = 0
-  #unansweredSinceMs: number | undefined
+  #awaitingResponseSinceMs: number | undefined
   #auditedMs = 0
 
   constructor(clock: Clock, store: StoreClient) {
@@ -58,7 +58,7 @@ export class WriteTraffic {
     const [atMs, sentMs] = [this.#clock.wallMs(), this.#clock.monotonicMs()]
     const record = { sequence, sentMs, ackedMs: undefined, error: undefined }
     this.#records.set(sequence, record).delete(sequence - recordsMax)
-    this.#unansweredSinceMs ??= sentMs
+    this.#awaitingResponseSinceMs ??= sentMs
     this.#inFlight += 1
     const put = {
       type: 'put' as const,
@@ -79,7 +79,7 @@ export class WriteTraffic {
     this.#ended.push({ atMs, latencyMs: Math.round((endedMs - sentMs) * 10) / 10, ok })
     if (!ok) return
     this.#acknowledged += 1
-    this.#unansweredSinceMs = undefined
+    this.#awaitingResponseSinceMs = undefined
   }
 
   /** Must not be called concurrently. */
@@ -93,10 +93,12 @@ export class WriteTraffic {
       encodeKey(this.#keys.keyOf(this.#firstKept)),
       encodeKey(this.#keys.keyOf(nextSequence)),
     ]
-    const answer = await unlessUnavailable(this.#store.range({ key, rangeEnd }, { timeoutMs: 2_000, signal }))
-    if (answer === undefined) return
+    const response = await unlessUnavailable(
+      this.#store.range({ key, rangeEnd }, { timeoutMs: 2_000, signal }),
+    )
+    if (response === undefined) return
     const decoder = new TextDecoder()
-    const stored = answer.kvs.map(({ value, version }) => ({
+    const stored = response.kvs.map(({ value, version }) => ({
       sequence: Number(decoder.decode(value)),
       version,
     }))
@@ -112,14 +114,14 @@ export class WriteTraffic {
 
   /** The totals, and the writes that have ended since the last call. */
   takeReport(isOn: boolean): TrafficReport {
-    if (!isOn) this.#unansweredSinceMs = undefined
+    if (!isOn) this.#awaitingResponseSinceMs = undefined
     const nowMs = this.#clock.monotonicMs()
     return {
       isOn,
       acknowledged: this.#acknowledged,
       lost: this.#lost.size,
       duplicated: this.#duplicated.size,
-      stalledMs: Math.round(nowMs - (this.#unansweredSinceMs ?? nowMs)),
+      stalledMs: Math.round(nowMs - (this.#awaitingResponseSinceMs ?? nowMs)),
       writes: this.#ended.splice(0),
     }
   }

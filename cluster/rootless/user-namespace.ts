@@ -23,8 +23,8 @@ const pollMs = 5
 
 /** Undefined if the user has too few subordinate ids. */
 export async function readIdMaps(platform: NetworkPlatform): Promise<IdMaps | undefined> {
-  const answers = await Promise.all(['-un', '-u', '-g'].map((flag) => tryTool(platform, ['id', flag])))
-  const [name, ownUid = '', ownGid = ''] = answers.map((answer) => answer?.trim())
+  const responses = await Promise.all(['-un', '-u', '-g'].map((flag) => tryTool(platform, ['id', flag])))
+  const [name, ownUid = '', ownGid = ''] = responses.map((response) => response?.trim())
   const mapOf = (path: string, ownId: string): readonly string[] | undefined => {
     const range = (platform.files.exists(path) ? platform.files.readText(path) : '')
       .split('\n')

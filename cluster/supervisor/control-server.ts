@@ -85,8 +85,12 @@ async function route(options: ControlOptions, request: HttpRequest): Promise<Htt
       return json(200, {})
     default: {
       const { method, url } = request
-      const answer = await (await options.dashboard()).handle({ method, url, json: () => readJson(request) })
-      return answer ?? json(404, { message: `unknown route ${path}` })
+      const response = await (await options.dashboard()).handle({
+        method,
+        url,
+        json: () => readJson(request),
+      })
+      return response ?? json(404, { message: `unknown route ${path}` })
     }
   }
 }

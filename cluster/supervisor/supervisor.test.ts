@@ -27,9 +27,9 @@ function bodyOf(text: string): ByteSource {
 }
 
 /** Health responses by process name. An unlisted process refuses connections. */
-type Answers = Record<string, { readonly leader: string; readonly term: number } | 'ready'>
+type Replies = Record<string, { readonly leader: string; readonly term: number } | 'ready'>
 
-function networkOf(answers: Answers, posts: string[]): Network {
+function networkOf(responses: Replies, posts: string[]): Network {
   const refuse = () =>
     Promise.reject(new NetworkError({ code: 'ECONNREFUSED', message: 'refused', maybeDelivered: false }))
   return {
@@ -49,17 +49,17 @@ function networkOf(answers: Answers, posts: string[]): Network {
       request: ({ method, url, headers }) => {
         const port = Number(new URL(url).port)
         const name = cluster.processes.find((spec) => spec.ports['health'] === port)?.name ?? ''
-        const answer = answers[name]
-        if (answer === undefined) return refuse()
+        const response = responses[name]
+        if (response === undefined) return refuse()
         if (method === 'POST') posts.push(`${name}${new URL(url).pathname} ${headers?.['authorization']}`)
         const detail =
-          answer === 'ready'
+          response === 'ready'
             ? undefined
             : {
                 id: name,
-                role: answer.leader === name ? 'leader' : 'follower',
-                leaderId: answer.leader,
-                term: answer.term,
+                role: response.leader === name ? 'leader' : 'follower',
+                leaderId: response.leader,
+                term: response.term,
                 commitIndex: 5,
                 appliedIndex: 5,
                 fsyncP99Ms: 1,
@@ -75,7 +75,7 @@ function networkOf(answers: Answers, posts: string[]): Network {
   }
 }
 
-async function running(answers: Answers) {
+async function running(responses: Replies) {
   const clock = new FakeClock()
   const processes = new FakeProcesses()
   const posts: string[] = []
@@ -87,7 +87,7 @@ async function running(answers: Answers) {
     processes,
     files: new FakeFiles(),
     random: seededRandom(1n),
-    network: networkOf(answers, posts),
+    network: networkOf(responses, posts),
     log: silentLog,
     metrics: silentMetrics,
     fatal: refused,
@@ -121,7 +121,7 @@ async function running(answers: Answers) {
   return { supervisor, processes, posts, clock }
 }
 
-const healthy: Answers = {
+const healthy: Replies = {
   m1: { leader: 'm2', term: 4 },
   m2: { leader: 'm2', term: 4 },
   m3: { leader: 'm2', term: 4 },

@@ -197,8 +197,10 @@ export class Supervisor {
 
   /** Polls all processes, or those of the given kinds. Takes at most `healthTimeoutMs`. */
   async observe(kinds?: readonly ProcessKind[]): Promise<readonly Observation[]> {
-    const asked = this.#cluster.processes.filter((spec) => kinds === undefined || kinds.includes(spec.kind))
-    return Promise.all(asked.map((spec) => this.#observe(spec)))
+    const selected = this.#cluster.processes.filter(
+      (spec) => kinds === undefined || kinds.includes(spec.kind),
+    )
+    return Promise.all(selected.map((spec) => this.#observe(spec)))
   }
 
   /** The status of an external etcd's members. Undefined with the built-in store. */

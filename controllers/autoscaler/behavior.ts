@@ -17,12 +17,12 @@ export interface Moment {
 
 /** An HPA's recent recommendations and scale events. */
 export interface ScaleHistory {
-  readonly asked: readonly Moment[]
+  readonly recommendations: readonly Moment[]
   readonly up: readonly Moment[]
   readonly down: readonly Moment[]
 }
 
-export const emptyHistory: ScaleHistory = { asked: [], up: [], down: [] }
+export const emptyHistory: ScaleHistory = { recommendations: [], up: [], down: [] }
 
 export interface Request {
   readonly behavior: HorizontalPodAutoscalerBehavior | undefined
@@ -53,12 +53,12 @@ export function decide(request: Request, history: ScaleHistory): Decision {
   const { proposedReplicas, nowMs } = request
   const { replicas: steady, stabilized, windowSeconds } = stabilize(request, history)
   const allowed = request.behavior ? limitByRules(request, steady, history) : limitByDefault(request, steady)
-  const asked = [...history.asked, { atMs: nowMs, replicas: proposedReplicas }]
+  const recommendations = [...history.recommendations, { atMs: nowMs, replicas: proposedReplicas }]
   return {
     replicas: allowed.replicas,
     stabilized,
     limit: { ...allowed.reason, isLimited: allowed.replicas !== steady },
-    history: { ...history, asked: recent(asked, windowSeconds, nowMs) },
+    history: { ...history, recommendations: recent(recommendations, windowSeconds, nowMs) },
   }
 }
 
@@ -72,8 +72,8 @@ export function withChange(
   const moment = { atMs: nowMs, replicas: Math.abs(to - from) }
   const rules = [behavior?.scaleUp, behavior?.scaleDown].flatMap((rule) => rule?.policies ?? [])
   const longest = Math.max(0, ...rules.map(({ periodSeconds }) => periodSeconds))
-  const list = (moments: readonly Moment[], isMine: boolean) =>
-    recent(isMine ? [...moments, moment] : moments, longest, nowMs)
+  const list = (moments: readonly Moment[], isSelected: boolean) =>
+    recent(isSelected ? [...moments, moment] : moments, longest, nowMs)
   return { ...history, up: list(history.up, to > from), down: list(history.down, to < from) }
 }
 
@@ -94,12 +94,12 @@ const heldDown: Reason = {
 /** The most conservative recommendation within the stabilization window. */
 function stabilize(
   { behavior, proposedReplicas, currentReplicas, nowMs }: Request,
-  { asked }: ScaleHistory,
+  { recommendations }: ScaleHistory,
 ): { readonly replicas: number; readonly stabilized: Reason; readonly windowSeconds: number } {
   const upSeconds = behavior?.scaleUp?.stabilizationWindowSeconds ?? 0
   const downSeconds = behavior?.scaleDown?.stabilizationWindowSeconds ?? downscaleWindowSeconds
   const isUp = behavior !== undefined && proposedReplicas >= currentReplicas
-  const past = recent(asked, isUp ? upSeconds : downSeconds, nowMs).map(({ replicas }) => replicas)
+  const past = recent(recommendations, isUp ? upSeconds : downSeconds, nowMs).map(({ replicas }) => replicas)
   const replicas = isUp ? Math.min(proposedReplicas, ...past) : Math.max(proposedReplicas, ...past)
   const held = isUp ? heldUp : heldDown
   const windowSeconds = Math.max(upSeconds, downSeconds)
@@ -189,6 +189,6 @@ function limitOf(
     return direction === 1 ? Math.ceil(limit) : Math.trunc(limit)
   })
   if (limits.length === 0) return currentReplicas
-  const isFarthest = rules?.selectPolicy !== 'Min'
-  return isFarthest === (direction === 1) ? Math.max(...limits) : Math.min(...limits)
+  const selectsMax = rules?.selectPolicy !== 'Min'
+  return selectsMax === (direction === 1) ? Math.max(...limits) : Math.min(...limits)
 }

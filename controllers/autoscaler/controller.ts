@@ -92,7 +92,7 @@ async function follow(syncContext: SyncContext): Promise<HorizontalPodAutoscaler
   const { scale } = target
   const size = { specReplicas: scale.spec?.replicas ?? 0, statusReplicas: scale.status?.replicas ?? 0 }
   const selector = scale.status?.selector ?? ''
-  const first = { ...emptyHistory, asked: [{ atMs: context.nowMs(), replicas: size.specReplicas }] }
+  const first = { ...emptyHistory, recommendations: [{ atMs: context.nowMs(), replicas: size.specReplicas }] }
   const history = memories.get(key)?.history ?? first
   memories.set(key, { history, selector })
   let pods: readonly Pod[] = []

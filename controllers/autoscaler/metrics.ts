@@ -30,8 +30,8 @@ function query(parameters: Readonly<Record<string, string>>): string {
   return texts.length === 0 ? '' : `?${texts.join('&')}`
 }
 
-function itemsOf(answer: unknown): readonly unknown[] {
-  const items = valueAt(answer, ['items'])
+function itemsOf(response: unknown): readonly unknown[] {
+  const items = valueAt(response, ['items'])
   return isArray(items) ? items : []
 }
 

@@ -172,7 +172,7 @@ const request = (proposedReplicas: number, currentReplicas: number, more = {}) =
 })
 
 t.test('scale-down waits for the five-minute stabilization window', (t) => {
-  const history = { ...emptyHistory, asked: [{ atMs: nowMs - 299_000, replicas: 8 }] }
+  const history = { ...emptyHistory, recommendations: [{ atMs: nowMs - 299_000, replicas: 8 }] }
   const held = decide(request(2, 10), history)
   t.same([held.replicas, held.stabilized.reason], [8, 'ScaleDownStabilized'])
   t.equal(decide(request(2, 10, { nowMs: nowMs + 2000 }), history).replicas, 2)
@@ -211,17 +211,21 @@ t.test('the scale stays within bounds and never moves away from the recommendati
   })
   const behaviors = fc.option(fc.record({ scaleUp: rules, scaleDown: rules }), { nil: undefined })
   fc.assert(
-    fc.property(fc.array(size, { minLength: 1, maxLength: 30 }), behaviors, (asked, behavior) => {
+    fc.property(fc.array(size, { minLength: 1, maxLength: 30 }), behaviors, (recommendations, behavior) => {
       let current = 10
       let history = emptyHistory
-      for (const [index, proposedReplicas] of asked.entries()) {
+      for (const [index, proposedReplicas] of recommendations.entries()) {
         const at = nowMs + index * 15_000
         const bounds = { behavior, nowMs: at, minReplicas: 2, maxReplicas: 40 }
         const found = decide(request(proposedReplicas, current, bounds), history)
         if (found.replicas < 2 || found.replicas > 40) throw new Error(`out of bounds: ${found.replicas}`)
         const isUp = found.replicas > current
-        if (isUp && proposedReplicas <= current && !history.asked.some(({ replicas }) => replicas > current))
-          throw new Error('up, though nobody asked')
+        if (
+          isUp &&
+          proposedReplicas <= current &&
+          !history.recommendations.some(({ replicas }) => replicas > current)
+        )
+          throw new Error('scaled up without a recommendation')
         history = withChange(found.history, { from: current, to: found.replicas, nowMs: at }, behavior)
         current = found.replicas
       }

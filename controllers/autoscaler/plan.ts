@@ -170,7 +170,7 @@ function planByMetrics(
 /** Applies the scaling behavior to the highest recommendation. */
 function resize(
   { spec }: HorizontalPodAutoscaler,
-  asked: {
+  input: {
     readonly scale: TargetScale
     readonly highest: Proposal
     readonly history: ScaleHistory
@@ -178,7 +178,7 @@ function resize(
     readonly status: HorizontalPodAutoscalerStatus
   },
 ): Omit<AutoscalerPlan, 'events'> {
-  const { scale, highest, history, nowMs } = asked
+  const { scale, highest, history, nowMs } = input
   const current = scale.specReplicas
   const decision = decide(
     {
@@ -194,7 +194,7 @@ function resize(
   const able = { ...decision.stabilized, isTrue: true }
   const limited = { ...decision.limit, isTrue: decision.limit.isLimited }
   const status = withStatusCondition(
-    withStatusCondition(asked.status, 'AbleToScale', able, nowMs),
+    withStatusCondition(input.status, 'AbleToScale', able, nowMs),
     'ScalingLimited',
     limited,
     nowMs,

@@ -45,25 +45,25 @@ interface Evaluated {
 }
 
 /** @throws MetricError */
-export function propose(judged: Evaluated): Proposal {
-  const { resource, containerResource, pods, object, external } = judged.metric
-  if (resource) return byResource(judged, resource)
-  if (containerResource) return byResource(judged, containerResource)
-  if (pods) return byPods(judged, pods)
+export function propose(evaluated: Evaluated): Proposal {
+  const { resource, containerResource, pods, object, external } = evaluated.metric
+  if (resource) return byResource(evaluated, resource)
+  if (containerResource) return byResource(evaluated, containerResource)
+  if (pods) return byPods(evaluated, pods)
   if (object) {
     const { describedObject, metric, target } = object
-    const { replicas, current } = byValue(judged, metric, target)
+    const { replicas, current } = byValue(evaluated, metric, target)
     const status = { type: 'Object', object: { describedObject, metric, current } }
     return { replicas, name: `${describedObject.kind} metric ${metric.name}`, status }
   }
   if (external) {
     const { metric, target } = external
-    const { replicas, current } = byValue(judged, metric, target)
+    const { replicas, current } = byValue(evaluated, metric, target)
     const selector = metric.selector === undefined ? 'nil' : formatLabelSelector(metric.selector)
     const status = { type: 'External', external: { metric, current } }
     return { replicas, name: `external metric ${metric.name}(${selector})`, status }
   }
-  throw new MetricError(`unknown metric source type "${judged.metric.type}"`)
+  throw new MetricError(`unknown metric source type "${evaluated.metric.type}"`)
 }
 
 function milliTarget(value: string | number | undefined): bigint | undefined {

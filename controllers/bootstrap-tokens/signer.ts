@@ -10,7 +10,7 @@ import type { Crypto } from '../../platform/crypto.ts'
 import type { Controller, ControllerContext } from '../framework/controller.ts'
 import { type SigningToken, signingToken, tokenInformer } from './token.ts'
 
-const place = { namespace: 'kube-public', name: 'cluster-info' }
+const clusterInfoKey = { namespace: 'kube-public', name: 'cluster-info' }
 const signaturePrefix = 'jws-kubeconfig-'
 
 /** Returns the data with exactly one signature per token, or the same object if nothing changes. */
@@ -45,19 +45,19 @@ export const bootstrapSignerController: Controller = {
     const queue = context.reconciler('bootstrap-signer', {
       reconcile: (_, signal) => reconcile(context, signal),
     })
-    const syncContext = () => queue.add(place.name)
+    const syncContext = () => queue.add(clusterInfoKey.name)
     tokenInformer(context).onChange({ add: syncContext, update: syncContext, delete: syncContext })
     clusterInfo(context).onChange({ add: syncContext, update: syncContext })
   },
 }
 
 function clusterInfo(context: ControllerContext) {
-  const { namespace, name } = place
+  const { namespace, name } = clusterInfoKey
   return context.informer(configMaps, { namespace, fieldSelector: `metadata.name=${name}` })
 }
 
 async function reconcile(context: ControllerContext, signal: AbortSignal): Promise<void> {
-  const { namespace, name } = place
+  const { namespace, name } = clusterInfoKey
   const map = clusterInfo(context).get(namespace, name)
   if (!map) return
   const tokens = tokenInformer(context)

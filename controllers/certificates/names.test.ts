@@ -21,8 +21,8 @@ async function requestFor(name: string): Promise<string> {
   return `${request.toString('pem')}\n`
 }
 
-const authority = await createCa({ commonName: 'cluster' })
-const signer = createCertificateSigner(authority)
+const ca = await createCa({ commonName: 'cluster' })
+const signer = createCertificateSigner(ca)
 
 async function certificateOf(request: string): Promise<string> {
   const plan = planSigning(
@@ -41,14 +41,14 @@ async function certificateOf(request: string): Promise<string> {
 
 void t.test('a certificate has the subject that was approved', async (t) => {
   const network = createNodeNetwork((error) => t.fail(String(error)))
-  const server = await issueCertificate(authority, {
+  const server = await issueCertificate(ca, {
     commonName: 'server',
     ipAddresses: ['127.0.0.1'],
     usages: ['server'],
   })
   const listener = await network.listenHttp({
     address: { host: '127.0.0.1', port: 0 },
-    tls: { certificateAuthority: authority.certificate, ...server },
+    tls: { certificateAuthority: ca.certificate, ...server },
     handler: {
       request: ({ peer }) => Promise.resolve({ status: 200, headers: {}, body: JSON.stringify(peer) }),
     },
@@ -66,7 +66,7 @@ void t.test('a certificate has the subject that was approved', async (t) => {
     const request = Buffer.from(pem).toString('base64')
     const { commonName, organizations } = parseCertificateRequest(request)
     const tls = {
-      certificateAuthority: authority.certificate,
+      certificateAuthority: ca.certificate,
       certificate: await certificateOf(request),
       privateKey,
     }

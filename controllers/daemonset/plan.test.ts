@@ -35,14 +35,14 @@ t.test('node name, labels and taints decide placement, and NoSchedule keeps an e
     t.ok(fitOf(set, tainted('n1', `node.kubernetes.io/${key}`, 'NoSchedule')).shouldRun)
   }
   t.ok(fitOf(set, tainted('n1', 'node.kubernetes.io/unreachable', 'NoExecute')).shouldRun)
-  const picky: DaemonSet = {
+  const selective: DaemonSet = {
     ...set,
     spec: {
       ...(set.spec ?? { selector: {}, template: {} }),
       template: { spec: { containers: [], nodeSelector: { disk: 'ssd' } } },
     },
   }
-  t.notOk(fitOf(picky, nodeOf('n1')).shouldRun)
+  t.notOk(fitOf(selective, nodeOf('n1')).shouldRun)
   t.end()
 })
 
@@ -59,7 +59,7 @@ class Model {
   pods: Pod[] = []
   nodes: readonly Node[]
   hash = 'h1'
-  #born = 0
+  #created = 0
   readonly set: DaemonSet
   constructor(set: DaemonSet, nodes: readonly Node[]) {
     this.set = set
@@ -82,10 +82,10 @@ class Model {
         : pod,
     )
     for (const nodeName of plan.create) {
-      this.#born += 1
+      this.#created += 1
       this.pods.push(
         podOf({
-          name: `agent-${this.#born}`,
+          name: `agent-${this.#created}`,
           phase: 'Pending',
           nodeName,
           labels: { 'controller-revision-hash': this.hash },

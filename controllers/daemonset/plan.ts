@@ -43,7 +43,7 @@ interface NodeView {
   readonly fit: NodeFit
   /** Non-terminating pods, oldest first. */
   readonly pods: readonly Pod[]
-  readonly hasGoing: boolean
+  readonly hasTerminating: boolean
 }
 
 export function planDaemonSet(observed: ObservedDaemonSet): DaemonSetPlan {
@@ -86,8 +86,8 @@ function viewsOf({ set, nodes, pods }: ObservedDaemonSet): readonly NodeView[] {
   return [...nodes].sort(byName).map((node) => {
     const nodeName = node.metadata.name
     const here = byNode.get(nodeName) ?? []
-    const staying = here.filter((pod) => !isPodTerminating(pod)).sort(byAge)
-    return { nodeName, fit: fitOf(set, node), pods: staying, hasGoing: staying.length < here.length }
+    const active = here.filter((pod) => !isPodTerminating(pod)).sort(byAge)
+    return { nodeName, fit: fitOf(set, node), pods: active, hasTerminating: active.length < here.length }
   })
 }
 
@@ -99,7 +99,7 @@ function byAge(a: Pod, b: Pod): number {
 
 /** Creates a missing pod, replaces a terminated one and deletes duplicates. */
 function manageNode(observed: ObservedDaemonSet, view: NodeView): NodePlan {
-  const { nodeName, fit, pods, hasGoing } = view
+  const { nodeName, fit, pods, hasTerminating: hasTerminating } = view
   if (!fit.mayStay) return { ...none, delete: pods }
   const ended = pods.filter(isPodTerminal)
   const running = pods.filter((pod) => !isPodTerminal(pod))
@@ -109,7 +109,7 @@ function manageNode(observed: ObservedDaemonSet, view: NodeView): NodePlan {
   const failed = replaceable.filter((pod) => pod.status?.phase === 'Failed').map((pod) => ({ pod, nodeName }))
   const surplus = surplusOf(observed, running)
   // A terminating pod still holds its host ports, so its replacement waits until it is gone.
-  const create = fit.shouldRun && pods.length === 0 && !hasGoing ? [nodeName] : []
+  const create = fit.shouldRun && pods.length === 0 && !hasTerminating ? [nodeName] : []
   return { create, delete: [...replaceable, ...surplus], failed }
 }
 
@@ -168,11 +168,11 @@ function surge(observed: ObservedDaemonSet, views: readonly NodeView[], maxSurge
   const candidates: string[] = []
   const urgent: string[] = []
   let surging = 0
-  for (const { nodeName, pods, hasGoing } of views) {
+  for (const { nodeName, pods, hasTerminating: hasTerminating } of views) {
     const updated = pods.some((pod) => isUpdated(pod, observed.hash))
     const old = pods.some((pod) => !isUpdated(pod, observed.hash))
     if (updated && old) surging += 1
-    if (!old || updated || hasGoing) continue
+    if (!old || updated || hasTerminating) continue
     if (pods.some((pod) => isAvailable(observed, pod))) candidates.push(nodeName)
     else urgent.push(nodeName)
   }
@@ -182,15 +182,15 @@ function surge(observed: ObservedDaemonSet, views: readonly NodeView[], maxSurge
 function statusOf(observed: ObservedDaemonSet, views: readonly NodeView[]): DaemonSetStatus {
   const { set, hash } = observed
   const wanted = views.filter(({ fit }) => fit.shouldRun)
-  const carriers = (list: readonly NodeView[]) =>
-    list.filter(({ pods, hasGoing }) => pods.length > 0 || hasGoing)
+  const nodesWithPod = (list: readonly NodeView[]) =>
+    list.filter(({ pods, hasTerminating: hasTerminating }) => pods.length > 0 || hasTerminating)
   const has = (test: (pod: Pod) => boolean) => wanted.filter(({ pods }) => pods.some(test)).length
   const available = has((pod) => isAvailable(observed, pod))
   return {
     ...set.status,
     desiredNumberScheduled: wanted.length,
-    currentNumberScheduled: carriers(wanted).length,
-    numberMisscheduled: carriers(views.filter(({ fit }) => !fit.shouldRun)).length,
+    currentNumberScheduled: nodesWithPod(wanted).length,
+    numberMisscheduled: nodesWithPod(views.filter(({ fit }) => !fit.shouldRun)).length,
     numberReady: has(isPodReady),
     numberAvailable: available,
     numberUnavailable: wanted.length - available,

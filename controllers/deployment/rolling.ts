@@ -26,8 +26,8 @@ export function newSetSize(draft: Draft): number {
   if (!isRollingUpdate(deployment)) return replicas
   const size = sizeOf(current)
   const total = sum(allSets(draft), sizeOf)
-  const room = replicas + fenceposts(deployment).maxSurge - total
-  return room <= 0 ? size : size + Math.min(room, replicas - size)
+  const surgeLeft = replicas + fenceposts(deployment).maxSurge - total
+  return surgeLeft <= 0 ? size : size + Math.min(surgeLeft, replicas - size)
 }
 
 /** Scales the new ReplicaSet. Returns true if its count changes. */

@@ -84,13 +84,13 @@ function allowedCondition(budget: PodDisruptionBudget, isCounted: boolean, allow
 
 /** Pods that the eviction API has recorded but whose deletion has not been observed yet. */
 function stillDisrupted({ budget, pods, nowMs }: ObservedBudget) {
-  const noted = budget.status?.disruptedPods ?? {}
+  const disrupted = budget.status?.disruptedPods ?? {}
   const kept: Record<string, string> = {}
   const overdue: string[] = []
   let untilMs: number | undefined
   for (const pod of pods) {
     const { name } = pod.metadata
-    const at = noted[name]
+    const at = disrupted[name]
     if (at === undefined || isPodTerminating(pod)) continue
     const endMs = (parseTime(at) ?? 0) + disruptedTimeoutMs
     if (endMs < nowMs) {

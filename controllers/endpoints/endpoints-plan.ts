@@ -52,15 +52,15 @@ function subsetsOf(
   service: Service,
   pods: readonly Pod[],
 ): { subsets: readonly EndpointSubset[]; isTruncated: boolean } {
-  let room = addressesMax
+  let remaining = addressesMax
   let isTruncated = false
   const subsets: EndpointSubset[] = []
   for (const { ports, backends } of backendGroups(service, pods, addressTypes(service)[0] ?? 'IPv4')) {
     // Terminating pods are omitted, because Endpoints cannot express "serving but terminating".
     const usable = backends.filter(({ ready, terminating }) => ready || !terminating)
-    const taken = usable.slice(0, room)
+    const taken = usable.slice(0, remaining)
     isTruncated ||= taken.length < usable.length
-    room -= taken.length
+    remaining -= taken.length
     if (taken.length === 0) continue
     const ready = taken.filter((backend) => backend.ready).map(addressOf)
     const notReady = taken.filter((backend) => !backend.ready).map(addressOf)

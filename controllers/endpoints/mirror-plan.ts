@@ -9,7 +9,7 @@ import { ownerReferenceFor } from '../../api/meta/owner.ts'
 import type { Endpoints, EndpointSlice, Service } from '../../api/persisted.ts'
 import type { Endpoint, EndpointAddress, EndpointSubset } from '../../api/types.ts'
 import type { AddressType } from './backends.ts'
-import { type EndpointGroup, isGoing, managedByLabel, planFamily, type SlicePlan } from './slices.ts'
+import { type EndpointGroup, isTerminating, managedByLabel, planFamily, type SlicePlan } from './slices.ts'
 
 export const mirrorManager = 'endpointslicemirroring-controller.k8s.io'
 const skipLabel = 'endpointslice.kubernetes.io/skip-mirror'
@@ -40,7 +40,7 @@ function isMirrored(endpoints: Endpoints, service: Service): boolean {
  * Plans the writes that make the slices match the Endpoints. Deletes them all if there is nothing to mirror.
  */
 export function planMirror({ endpoints, service, slices }: ObservedEndpoints): SlicePlan {
-  const present = slices.filter((slice) => !isGoing(slice))
+  const present = slices.filter((slice) => !isTerminating(slice))
   if (!endpoints || !service || !isMirrored(endpoints, service))
     return { create: [], update: [], delete: present }
   const { name, namespace, uid, labels, annotations } = endpoints.metadata

@@ -9,7 +9,7 @@ import type { Endpoint } from '../../api/types.ts'
 import { addressTypes, type Backend, backendGroups, isHeadless } from './backends.ts'
 import {
   type EndpointGroup,
-  isGoing,
+  isTerminating,
   managedByLabel,
   planFamily,
   type SliceOwner,
@@ -40,14 +40,14 @@ export function planSlices(observed: ObservedService): SlicePlan {
     return planFamily(ownerOf(service), type, {
       // A Service without endpoints gets an empty placeholder slice.
       groups: groups.length > 0 ? withHints(groups, observed) : [{ ports: [], endpoints: [] }],
-      slices: slices.filter((slice) => slice.addressType === type && !isGoing(slice)),
+      slices: slices.filter((slice) => slice.addressType === type && !isTerminating(slice)),
     })
   })
   const foreign = slices.filter(({ addressType }) => !types.some((type) => type === addressType))
   return {
     create: plans.flatMap((plan) => plan.create),
     update: plans.flatMap((plan) => plan.update),
-    delete: [...plans.flatMap((plan) => plan.delete), ...foreign.filter((slice) => !isGoing(slice))],
+    delete: [...plans.flatMap((plan) => plan.delete), ...foreign.filter((slice) => !isTerminating(slice))],
   }
 }
 

@@ -38,7 +38,7 @@ export interface SlicePlan {
   readonly delete: readonly EndpointSlice[]
 }
 
-export function isGoing(slice: EndpointSlice): boolean {
+export function isTerminating(slice: EndpointSlice): boolean {
   return slice.metadata.deletionTimestamp !== undefined
 }
 

@@ -60,12 +60,12 @@ export function planAdoption<T extends ApiObject>(
   for (const object of candidates) {
     const controller = controllerOf(object)
     const isMatch = matchesLabels(selector, object.metadata.labels)
-    const isGoing = object.metadata.deletionTimestamp !== undefined
+    const isTerminating = object.metadata.deletionTimestamp !== undefined
     if (controller !== undefined) {
       if (controller.uid !== owner.metadata.uid) continue
       if (isMatch) owned.push(object)
       else if (!isLeaving) release.push(object)
-    } else if (isMatch && !isLeaving && !isGoing) {
+    } else if (isMatch && !isLeaving && !isTerminating) {
       adopt.push(object)
     }
   }

@@ -16,7 +16,7 @@ import type {
 const workersDefault = 5
 /** The maximum retry delay for a failing key. */
 const retryDelayMsMax = 60_000
-const reminderMs = 10_000
+const syncWarningMs = 10_000
 
 export interface RunningContext {
   contextOf(controller: string): ControllerContext
@@ -77,11 +77,11 @@ export function createContext(
     },
     start: async () => {
       informers.start()
-      const reminder = remind(platform, () => informers.missing())
+      const syncWarning = warnUnsynced(platform, () => informers.missing())
       try {
         await informers.waitForSync(tasks.signal)
       } finally {
-        reminder.cancel()
+        syncWarning.cancel()
       }
       for (const start of starters) start()
     },
@@ -92,10 +92,10 @@ export function createContext(
 }
 
 /** Logs the unsynced caches every ten seconds. */
-function remind(platform: ControllerPlatform, missing: () => readonly string[]): Timer {
+function warnUnsynced(platform: ControllerPlatform, missing: () => readonly string[]): Timer {
   let timer: Timer
   const arm = () => {
-    timer = platform.clock.setTimer(reminderMs, () => {
+    timer = platform.clock.setTimer(syncWarningMs, () => {
       platform.log.warn('waiting for caches', { missing: missing() })
       arm()
     })

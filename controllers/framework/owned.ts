@@ -40,10 +40,10 @@ export function handleOwned<O extends ApiObject, T extends Persisted<ApiObject>>
     add: (object) => {
       const key = ownerKey(object)
       if (key === undefined) {
-        if (!isGoing(object)) enqueueOrphan(object)
+        if (!isTerminating(object)) enqueueOrphan(object)
         return
       }
-      if (isGoing(object)) markDeleted(object, key)
+      if (isTerminating(object)) markDeleted(object, key)
       else expectations?.creationObserved(key)
       queue.add(key)
     },
@@ -55,7 +55,7 @@ export function handleOwned<O extends ApiObject, T extends Persisted<ApiObject>>
         enqueueOrphan(next)
         return
       }
-      if (isGoing(next)) markDeleted(next, key)
+      if (isTerminating(next)) markDeleted(next, key)
       queue.add(key)
     },
     delete: (object) => {
@@ -67,7 +67,7 @@ export function handleOwned<O extends ApiObject, T extends Persisted<ApiObject>>
   })
 }
 
-function isGoing(object: ApiObject): boolean {
+function isTerminating(object: ApiObject): boolean {
   return object.metadata.deletionTimestamp !== undefined
 }
 

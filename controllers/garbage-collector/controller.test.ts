@@ -165,11 +165,12 @@ for (const seed of [41n, 42n, 43n, 44n, 45n]) {
     world.cluster.intercept = ({ method, target }) => {
       if (method !== 'DELETE' || target.kind.resource !== 'configmaps') return undefined
       const owners = find(world, target.name ?? '')?.metadata.ownerReferences ?? []
-      const living = owners.filter(({ name, uid }) => {
+      const existing = owners.filter(({ name, uid }) => {
         const owner = find(world, name)
         return owner?.metadata.uid === uid && owner.metadata.deletionTimestamp === undefined
       })
-      if (living.length > 0) violations.push(`${target.name} has ${living.map(({ name }) => name).join()}`)
+      if (existing.length > 0)
+        violations.push(`${target.name} has ${existing.map(({ name }) => name).join()}`)
       return undefined
     }
     for (let step = 0; step < 60; step += 1) {

@@ -185,8 +185,8 @@ async function enqueueOwner(collector: Collector, { reference, live, signal }: E
     if (collector.graph.get(reference.uid)?.isVirtual === false) reportInvalid(collector, reference, live)
     return 'dangling'
   }
-  const isGoing = owner.metadata.deletionTimestamp !== undefined
-  return isGoing && owner.metadata.finalizers?.includes(foregroundFinalizer) ? 'waiting' : 'solid'
+  const isTerminating = owner.metadata.deletionTimestamp !== undefined
+  return isTerminating && owner.metadata.finalizers?.includes(foregroundFinalizer) ? 'waiting' : 'solid'
 }
 
 /** Records an event if a reference points to an object in another namespace. */

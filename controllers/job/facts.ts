@@ -47,7 +47,7 @@ export interface JobFacts {
 export const uidOf = (pod: Pod) => pod.metadata.uid
 
 /** Whether the pod has a valid completion index. Always true for a NonIndexed Job. */
-export function hasPlace(job: Job, pod: Pod): boolean {
+export function hasValidIndex(job: Job, pod: Pod): boolean {
   return !isIndexed(job) || (indexOf(pod) ?? Number.POSITIVE_INFINITY) < (job.spec?.completions ?? 0)
 }
 
@@ -60,7 +60,7 @@ export function factsOf({ job, pods, isReleased }: ObservedJob): JobFacts {
     ...(status?.uncountedTerminatedPods?.succeeded ?? []),
     ...(status?.uncountedTerminatedPods?.failed ?? []),
   ])
-  const fresh = tracked.filter((pod) => !recorded.has(uidOf(pod)) && hasPlace(job, pod))
+  const fresh = tracked.filter((pod) => !recorded.has(uidOf(pod)) && hasValidIndex(job, pod))
   const freshFailed = fresh.filter((pod) => !isSucceeded(pod) && isFailed(pod, job))
   const succeededIndexes = succeededOf(job, tracked)
   const succeeded = isIndexed(job)

@@ -224,10 +224,10 @@ t.test('with backoffLimitPerIndex, indexes fail independently and replacements i
 })
 
 t.test('with podReplacementPolicy Failed, a terminating pod is not replaced yet', (t) => {
-  const going = [podAt('a', 'Running', { deleted: true })]
-  t.equal(plan(jobOf({ parallelism: 1, podReplacementPolicy: 'Failed' }), going).create.length, 0)
+  const terminating = [podAt('a', 'Running', { deleted: true })]
+  t.equal(plan(jobOf({ parallelism: 1, podReplacementPolicy: 'Failed' }), terminating).create.length, 0)
   const soon = epochMs + 60_000
-  t.equal(plan(jobOf({ parallelism: 1 }), going, soon).create.length, 1)
+  t.equal(plan(jobOf({ parallelism: 1 }), terminating, soon).create.length, 1)
   t.end()
 })
 
@@ -249,7 +249,7 @@ function runModel(options: { job: Job; outcomes: readonly boolean[]; stale: read
   let pods: Pod[] = []
   const counted = { succeeded: 0, failed: 0 }
   let nowMs = epochMs
-  let born = 0
+  let created = 0
   let most = 0
   for (let step = 0; step < 400 && !isFinished(job); step += 1) {
     nowMs += 700_000
@@ -270,10 +270,10 @@ function runModel(options: { job: Job; outcomes: readonly boolean[]; stale: read
       ]
     })
     for (const { index, annotations: own } of decision.create) {
-      born += 1
+      created += 1
       const annotations: Record<string, string> =
         index === undefined ? {} : { 'batch.kubernetes.io/job-completion-index': String(index), ...own }
-      pods.push(podAt(`p${born}`, 'Running', { annotations }))
+      pods.push(podAt(`p${created}`, 'Running', { annotations }))
     }
     most = Math.max(
       most,
@@ -282,7 +282,7 @@ function runModel(options: { job: Job; outcomes: readonly boolean[]; stale: read
     )
     const running = pods.find(({ status }) => status?.phase === 'Running')
     if (running) {
-      const isGood = options.outcomes[born % options.outcomes.length] ?? true
+      const isGood = options.outcomes[created % options.outcomes.length] ?? true
       counted[isGood ? 'succeeded' : 'failed'] += 1
       pods = pods.map((pod) =>
         pod === running ? { ...pod, status: { ...pod.status, phase: isGood ? 'Succeeded' : 'Failed' } } : pod,

@@ -19,7 +19,7 @@ import type { Job, Pod } from '../../api/persisted.ts'
 import type { JobCondition, JobStatus } from '../../api/types.ts'
 import { rankForDeletion } from '../framework/pod-ranking.ts'
 import { podBurstMax } from '../framework/pod-control.ts'
-import { factsOf, hasPlace, type JobFacts, type ObservedJob, uidOf } from './facts.ts'
+import { factsOf, hasValidIndex, type JobFacts, type ObservedJob, uidOf } from './facts.ts'
 import { failureActionOf } from './failure-policy.ts'
 import { failureAnnotations, failuresBefore, hasLimitPerIndex } from './index-failures.ts'
 import { formatIndexes } from './indexes.ts'
@@ -102,7 +102,7 @@ function countPods(observed: ObservedJob, facts: JobFacts, outcome: Outcome | un
     (pod) =>
       !isSucceeded(pod) &&
       (isFailure || isFailed(pod, job)) &&
-      hasPlace(job, pod) &&
+      hasValidIndex(job, pod) &&
       failureActionOf(job, pod).isCounted,
   )
   const succeededNow = isIndexed(job) ? [] : taken.filter(isSucceeded)
@@ -278,7 +278,7 @@ function surplusPods({ job, nowMs }: ObservedJob, { active }: JobFacts, wanted: 
   const seen = new Set<number | undefined>()
   // The pod to keep for each index is ranked last.
   for (const pod of isIndexed(job) ? [...ranked].reverse() : []) {
-    if (!hasPlace(job, pod) || seen.has(indexOf(pod))) doubled.push(pod)
+    if (!hasValidIndex(job, pod) || seen.has(indexOf(pod))) doubled.push(pod)
     else kept.unshift(pod)
     seen.add(indexOf(pod))
   }

@@ -24,13 +24,14 @@ const deletionGraceMs = 10_000
 function isNeeded(range: ServiceCIDR, ranges: readonly ServiceCIDR[], all: readonly Service[]): boolean {
   const blocksOf = ({ spec }: ServiceCIDR) => (spec?.cidrs ?? []).flatMap((cidr) => parseIpBlock(cidr) ?? [])
   const own = blocksOf(range)
-  const staying = ranges.filter(({ metadata }) => !metadata.deletionTimestamp).flatMap(blocksOf)
+  const remaining = ranges.filter(({ metadata }) => !metadata.deletionTimestamp).flatMap(blocksOf)
   return all
     .flatMap(({ spec }) => spec?.clusterIPs ?? [])
     .flatMap((text) => parseIpAddress(text) ?? [])
     .some(
       (address) =>
-        own.some((block) => isInBlock(block, address)) && !staying.some((block) => isInBlock(block, address)),
+        own.some((block) => isInBlock(block, address)) &&
+        !remaining.some((block) => isInBlock(block, address)),
     )
 }
 

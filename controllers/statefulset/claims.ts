@@ -94,8 +94,8 @@ export async function ensureClaims(
       await createOnce(claims.create(wanted, { signal }))
       continue
     }
-    const isDoomed = known.metadata.ownerReferences?.some(({ kind }) => kind === pods.kind) === true
-    if (isDoomed || known.metadata.deletionTimestamp !== undefined)
+    const isOwnedByPod = known.metadata.ownerReferences?.some(({ kind }) => kind === pods.kind) === true
+    if (isOwnedByPod || known.metadata.deletionTimestamp !== undefined)
       throw conflict(
         persistentVolumeClaims,
         name,

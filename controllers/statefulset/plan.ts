@@ -135,22 +135,22 @@ function planCondemned({ observed, condemned, isOrdered }: View): {
 function planUpdate({ observed, wanted, byOrdinal }: View): Step {
   const { set, update } = observed
   const { partition = 0, maxUnavailable = 1 } = set.spec?.updateStrategy?.rollingUpdate ?? {}
-  let room = Math.max(resolveIntOrPercent(maxUnavailable, wanted.length, true), 1)
+  let budget = Math.max(resolveIntOrPercent(maxUnavailable, wanted.length, true), 1)
   const outdated: Pod[] = []
   const first = firstOrdinal(set)
   for (const ordinal of [...wanted].reverse()) {
     const pod = byOrdinal.get(ordinal)
-    if (room <= 0) break
+    if (budget <= 0) break
     if (!pod) {
-      room -= 1
+      budget -= 1
       continue
     }
     const isOutdated = pod.metadata.labels?.[revisionHashLabel] !== update.name
     if (isOutdated && ordinal - first >= partition && !isPodTerminating(pod)) {
       outdated.push(pod)
-      room -= 1
+      budget -= 1
     } else if (!isHealthy(observed, pod)) {
-      room -= 1
+      budget -= 1
     }
   }
   return { create: [], delete: outdated }

@@ -27,7 +27,7 @@ import { planVolume } from './volume-plan.ts'
 
 const component = 'persistentvolume-controller'
 /** A pending PVC is resynced this often to repeat its event, because events expire. */
-const remindMs = 60_000
+const resyncMs = 60_000
 const provisionWorkers = 10
 
 const classIndex = 'storage-class'
@@ -154,11 +154,11 @@ async function execute(
     case 'provision':
       await setClaimStatus(context, claim, statusWithoutVolume(claim, 'Pending'), signal)
       queues.provisioning.add(keyOf(claim))
-      return { requeueAfterMs: remindMs }
+      return { requeueAfterMs: resyncMs }
     case 'pend':
       if (plan.event) recorder.event(claim, plan.event.type, plan.event.reason, plan.event.message)
       await setClaimStatus(context, claim, statusWithoutVolume(claim, 'Pending'), signal)
-      return { requeueAfterMs: remindMs }
+      return { requeueAfterMs: resyncMs }
     case 'lose':
       if (claim.status?.phase !== 'Lost')
         recorder.event(claim, plan.event.type, plan.event.reason, plan.event.message)
@@ -239,8 +239,8 @@ async function reclaim(
   volume: PersistentVolume,
   signal: AbortSignal,
 ): Promise<ReconcileResult | undefined> {
-  const isNoted = volume.status?.phase === 'Released' || volume.status?.phase === 'Failed'
-  const released = isNoted ? volume : await setVolumePhase(context, volume, { phase: 'Released' }, signal)
+  const isReleased = volume.status?.phase === 'Released' || volume.status?.phase === 'Failed'
+  const released = isReleased ? volume : await setVolumePhase(context, volume, { phase: 'Released' }, signal)
   const fail = async (reason: string, message: string) => {
     context.recorder(component).event(volume, 'Warning', reason, message)
     await setVolumePhase(context, released, { phase: 'Failed', message }, signal)

@@ -114,13 +114,13 @@ async function reconcile(
   for (const next of wanted) {
     const known = published.find(({ metadata }) => metadata.name === next.metadata.name)
     if (known === undefined) await createOnce(resource.create(next, { signal }))
-    else if (!deepEqual(roomOf(known), roomOf(next)))
+    else if (!deepEqual(capacityFields(known), capacityFields(next)))
       await ignoreNotFound(resource.update({ ...next, metadata: known.metadata }, { signal }))
   }
   return isWanted ? { requeueAfterMs: pollMs } : undefined
 }
 
-function roomOf({ capacity, maximumVolumeSize }: CSIStorageCapacity) {
+function capacityFields({ capacity, maximumVolumeSize }: CSIStorageCapacity) {
   return { capacity, maximumVolumeSize }
 }
 
@@ -143,8 +143,8 @@ async function measure(
     }
     const call = { driver, method: 'GetCapacity', request } as const
     try {
-      const answer = await callAnywhere(context, call, { preferred: segment.nodeName, signal })
-      measured.push(capacityOf(context, { storageClass, segment, answer }))
+      const response = await callAnywhere(context, call, { preferred: segment.nodeName, signal })
+      measured.push(capacityOf(context, { storageClass, segment, response }))
     } catch (error) {
       // Without a reachable controller service, an external provisioner is responsible.
       if (!(error instanceof NoControllerService)) throw error
@@ -158,14 +158,14 @@ function capacityOf(
   measured: {
     readonly storageClass: StorageClass
     readonly segment: Segment
-    readonly answer: CsiCalls['GetCapacity']['response']
+    readonly response: CsiCalls['GetCapacity']['response']
   },
 ): CSIStorageCapacity {
-  const { storageClass, segment, answer } = measured
+  const { storageClass, segment, response } = measured
   const { provisioner: driver, metadata } = storageClass
   const storageClassName = metadata.name
   const id = toHex(platform.crypto.digest(JSON.stringify([driver, storageClassName, segment.labels])))
-  const largest = answer.maximumVolumeSize?.value
+  const largest = response.maximumVolumeSize?.value
   const bytes = (count: number) => formatQuantity(quantityOf(count, 'BinarySI'))
   return {
     apiVersion: 'storage.k8s.io/v1',
@@ -177,7 +177,7 @@ function capacityOf(
     },
     storageClassName,
     nodeTopology: { matchLabels: segment.labels },
-    capacity: bytes(answer.availableCapacity ?? 0),
+    capacity: bytes(response.availableCapacity ?? 0),
     ...(largest === undefined ? {} : { maximumVolumeSize: bytes(largest) }),
   }
 }

@@ -39,10 +39,10 @@ export function csiStorageDriver(context: ControllerContext, driver: string): St
         volumeCapability: volumeCapabilityOf({ ...spec, fsType: csi?.fsType }),
       }
       const call = { driver, method: 'ControllerExpandVolume', request } as const
-      const answer = await callAnywhere(context, call, { signal })
+      const response = await callAnywhere(context, call, { signal })
       return {
-        sizeBytes: answer.capacityBytes ?? sizeBytes,
-        needsNode: answer.nodeExpansionRequired === true,
+        sizeBytes: response.capacityBytes ?? sizeBytes,
+        needsNode: response.nodeExpansionRequired === true,
       }
     },
     remove: async (volume, signal) => {

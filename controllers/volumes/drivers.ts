@@ -65,8 +65,8 @@ export async function callDriver<M extends CsiMethod>(
   signal: AbortSignal,
 ): Promise<CsiCalls[M]['response']> {
   const options = { signal, timeoutMs: callTimeoutMs }
-  const answer = await client.resource(nodes).createSubresource(nodeName, storagePath, call, options)
-  return trusted<CsiCalls[M]['response']>(answer ?? {})
+  const response = await client.resource(nodes).createSubresource(nodeName, storagePath, call, options)
+  return trusted<CsiCalls[M]['response']>(response ?? {})
 }
 
 /** The nodes that have a driver, `preferred` first. */

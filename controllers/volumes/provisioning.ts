@@ -58,10 +58,11 @@ export async function provision(context: ControllerContext, key: string, signal:
     return fail(
       `no volume matches, and class "${className}" cannot provision one: its provisioner is ${noProvisioner}`,
     )
-  const noted = await noteProvisioner(context, claim, provisioner, signal)
+  const annotated = await noteProvisioner(context, claim, provisioner, signal)
   const driver = driverFor(context, provisioner)
   try {
-    if (driver !== undefined) return await makeVolume(context, { claim: noted, storageClass, driver }, signal)
+    if (driver !== undefined)
+      return await makeVolume(context, { claim: annotated, storageClass, driver }, signal)
   } catch (error) {
     if (!(error instanceof NoControllerService)) throw error
   }
@@ -76,12 +77,12 @@ async function noteProvisioner(
   provisioner: string,
   signal: AbortSignal,
 ): Promise<PersistentVolumeClaim> {
-  let noted = claim
-  for (const key of provisionerAnnotations) noted = withAnnotation(noted, key, provisioner)
-  if (noted === claim) return claim
+  let annotated = claim
+  for (const key of provisionerAnnotations) annotated = withAnnotation(annotated, key, provisioner)
+  if (annotated === claim) return claim
   return await context.client
     .resource(persistentVolumeClaims, claim.metadata.namespace)
-    .update(noted, { signal })
+    .update(annotated, { signal })
 }
 
 interface Work {

@@ -90,12 +90,12 @@ export async function startUpstream(
   network: Network,
   address: Address,
   answers: Readonly<Record<string, readonly Answer[]>>,
-): Promise<{ readonly address: Address; readonly asked: string[]; close(): Promise<void> }> {
-  const asked: string[] = []
+): Promise<{ readonly address: Address; readonly queries: string[]; close(): Promise<void> }> {
+  const queries: string[] = []
   const answerTo = (bytes: Uint8Array): Uint8Array => {
     const query = decode(Buffer.from(bytes))
     const name = query.questions?.[0]?.name ?? ''
-    asked.push(name)
+    queries.push(name)
     const found = answers[name.toLowerCase()]
     const flags = 0x180 | (found ? 0 : 3)
     return encode({
@@ -125,7 +125,7 @@ export async function startUpstream(
   })
   return {
     address: port.address,
-    asked,
+    queries,
     close: async () => {
       await Promise.all([port.close(), listener.close()])
     },

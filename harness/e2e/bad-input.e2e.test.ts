@@ -158,8 +158,8 @@ void t.test("invalid requests get Kubernetes' status code and reason", async (t)
 
 void t.test('an expired client certificate is unauthorized, and the reason is named', async (t) => {
   const read = (name: string) => readFileSync(`${cluster.dir}/pki/${name}`, 'utf8')
-  const authority = { certificate: read('ca.crt'), privateKey: read('ca.key') }
-  const expired = await issueCertificate(authority, {
+  const ca = { certificate: read('ca.crt'), privateKey: read('ca.key') }
+  const expired = await issueCertificate(ca, {
     commonName: 'late',
     organizations: ['system:masters'],
     usages: ['client'],
@@ -167,7 +167,7 @@ void t.test('an expired client certificate is unauthorized, and the reason is na
   })
   const client = createApiClient(cluster.platform, {
     servers: [cluster.endpoint],
-    tls: { certificateAuthority: authority.certificate, ...expired },
+    tls: { certificateAuthority: ca.certificate, ...expired },
     userAgent: 'skedia-e2e',
   })
   t.match(await statusOf(client, { method: 'GET', path: configMaps }), {
@@ -256,7 +256,7 @@ async function refusal(reason: RegExp): Promise<void> {
   const log = () => readFileSync(`${cluster.dir}/logs/m2.log`, 'utf8')
   const seen = log().length
   await cluster.waitFor(`m2 to refuse: ${reason}`, 60_000, async () => {
-    const said = log().slice(seen)
-    return said.includes('E_DATA') && reason.test(said)
+    const logged = log().slice(seen)
+    return logged.includes('E_DATA') && reason.test(logged)
   })
 }

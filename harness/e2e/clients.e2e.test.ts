@@ -25,8 +25,8 @@ t.teardown(() => cluster.purge())
 function kubectls(): readonly string[] {
   try {
     const path = realpathSync(execFileSync('which', ['kubectl'], { encoding: 'utf8' }).trim())
-    const beside = readdirSync(dirname(path)).filter((name) => /^kubectl\.\d+\.\d+$/.test(name))
-    return beside.length > 0 ? beside.map((name) => `${dirname(path)}/${name}`) : [path]
+    const otherVersions = readdirSync(dirname(path)).filter((name) => /^kubectl\.\d+\.\d+$/.test(name))
+    return otherVersions.length > 0 ? otherVersions.map((name) => `${dirname(path)}/${name}`) : [path]
   } catch {
     return []
   }

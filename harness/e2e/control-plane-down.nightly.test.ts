@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs'
 import t from 'tap'
 import { sleep } from '../../platform/clock.ts'
 import { E2eCluster, testTimeoutMs } from './cluster.ts'
-import { askFromNode, runningContainers, User } from './user.ts'
+import { requestFromNode, runningContainers, User } from './user.ts'
 
 const cluster = new E2eCluster('plane-down', 21600)
 const user = new User(cluster)
@@ -25,7 +25,7 @@ void t.test('a minute without a control plane', { timeout: testTimeoutMs }, asyn
   const ready = await user.readyPodsOf('web')
   const url = `http://${await user.clusterIp('web')}:80/`
   if (cluster.hasRealPods)
-    await cluster.waitFor('the Service answers', 20_000, () => askFromNode(cluster, url))
+    await cluster.waitFor('the Service answers', 20_000, () => requestFromNode(cluster, url))
 
   for (const name of ['m1', 'a1', 'c1', 'c2', 's1', 's2', 'f1'])
     await cluster.mustSkedia('kill', name, '--no-measure')
@@ -38,13 +38,13 @@ void t.test('a minute without a control plane', { timeout: testTimeoutMs }, asyn
       return now.length === 2 && !now.includes(victim ?? '')
     })
     t.pass('the kubelet restarted the container that crashed')
-    let answers = 0
+    let responses = 0
     while (clock.monotonicMs() < upAgainMs) {
-      t.match(await askFromNode(cluster, url), /^web version 1 on pod web-/)
-      answers += 1
+      t.match(await requestFromNode(cluster, url), /^web version 1 on pod web-/)
+      responses += 1
       await sleep(clock, 2_000) // paces the requests during the outage
     }
-    t.ok(answers > 5, `${answers} requests succeeded during the outage`)
+    t.ok(responses > 5, `${responses} requests succeeded during the outage`)
   }
 
   for (const name of ['m1', 'a1', 'c1', 'c2', 's1', 's2', 'f1']) await cluster.mustSkedia('start', name)

@@ -48,10 +48,10 @@ function comparable(value: unknown): unknown {
 async function ask(channel: GrpcChannel, [path, request]: Step): Promise<unknown> {
   const method = defined(etcdMethods.get(`/etcdserverpb.${path}`), path)
   try {
-    const answer = await channel.unary(method.path, method.request.bytesFromJson(request), {
+    const response = await channel.unary(method.path, method.request.bytesFromJson(request), {
       timeoutMs: 10_000,
     })
-    return comparable(withoutHeader(path, method.response.jsonFromBytes(answer)))
+    return comparable(withoutHeader(path, method.response.jsonFromBytes(response)))
   } catch (error) {
     if (!(error instanceof GrpcError)) throw error
     return { code: error.code, message: error.message }
@@ -63,15 +63,15 @@ function listen(channel: GrpcChannel) {
   const method = defined(etcdMethods.get('/etcdserverpb.Watch/Watch'), 'Watch')
   const stream = channel.stream(method.path)
   /** Responses without events, in order. */
-  const answers: unknown[] = []
+  const responses: unknown[] = []
   const events: unknown[] = []
   stream.onMessage = (message) => {
     const { events: some, ...answer } = method.response.jsonFromBytes(message)
     if (Array.isArray(some)) events.push(...some.map((event: unknown) => [answer['watch_id'], event]))
-    else answers.push(comparable(answer))
+    else responses.push(comparable(answer))
   }
   return {
-    output: { answers, events },
+    output: { responses, events },
     send: (request: Json) => stream.send(method.request.bytesFromJson(request)),
     cancel: () => stream.cancel(),
   }
@@ -88,7 +88,7 @@ async function watched(
   const { clock } = platform
   const theirs = listen(both.etcd)
   const own = listen(both.ours)
-  const lengthOf = ({ output }: typeof own) => output.answers.length + output.events.length
+  const lengthOf = ({ output }: typeof own) => output.responses.length + output.events.length
   for (const request of requests) {
     theirs.send(request)
     own.send(request)
@@ -399,7 +399,7 @@ if (!hasEtcd()) {
     const channels = { etcd: open(basePort), ours: open(basePort + 10) }
     const areReady = async () => {
       const status = [await ask(channels.etcd, range('x')), await ask(channels.ours, range('x'))]
-      return status.every((answer) => JSON.stringify(answer).includes('revision'))
+      return status.every((response) => JSON.stringify(response).includes('revision'))
     }
     while (!(await areReady())) await sleep(platform.clock, 100)
     const close = async () => {

@@ -134,8 +134,8 @@ async function aClusterOnIt(etcd: StoreCluster, files: TlsFiles): Promise<void> 
 
 /** A CA and one certificate for both servers and clients. */
 async function makeTls(dir: string): Promise<{ readonly files: TlsFiles; readonly identity: TlsIdentity }> {
-  const authority = await createCa({ commonName: 'e2e etcd ca' })
-  const leaf = await issueCertificate(authority, {
+  const ca = await createCa({ commonName: 'e2e etcd ca' })
+  const leaf = await issueCertificate(ca, {
     commonName: 'e2e',
     organizations: [],
     dnsNames: ['localhost'],
@@ -145,11 +145,11 @@ async function makeTls(dir: string): Promise<{ readonly files: TlsFiles; readonl
   })
   const files = { ca: `${dir}/ca.crt`, certificate: `${dir}/leaf.crt`, key: `${dir}/leaf.key` }
   mkdirSync(dir, { recursive: true })
-  writeFileSync(files.ca, authority.certificate)
+  writeFileSync(files.ca, ca.certificate)
   writeFileSync(files.certificate, leaf.certificate)
   writeFileSync(files.key, leaf.privateKey)
   const { certificate, privateKey } = leaf
-  return { files, identity: { certificateAuthority: authority.certificate, certificate, privateKey } }
+  return { files, identity: { certificateAuthority: ca.certificate, certificate, privateKey } }
 }
 
 const processes: StoreCluster[] = []

@@ -3,9 +3,9 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { existsSync } from 'node:fs'
 
 const timeoutMs = 30_000
-const places = ['/usr/bin/etcdctl', '/usr/local/bin/etcdctl']
+const candidates = ['/usr/bin/etcdctl', '/usr/local/bin/etcdctl']
 
-export const etcdctlPath = places.find((path) => existsSync(path))
+export const etcdctlPath = candidates.find((path) => existsSync(path))
 
 export interface CtlResult {
   readonly code: number | null

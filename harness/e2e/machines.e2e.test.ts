@@ -4,7 +4,7 @@ import { readdirSync } from 'node:fs'
 import { skip } from '../../platform/testing/skip.ts'
 import { testTimeoutMs } from './cluster.ts'
 import { Lan, serveFrom } from './machines.ts'
-import { answersOf } from './user.ts'
+import { responsesOf } from './user.ts'
 import { WriteLoad } from './write-load.ts'
 
 const lan = new Lan()
@@ -33,7 +33,7 @@ void t.test(
     await second.join(first, 'control-plane')
     await third.join(second, 'control-plane')
 
-    const edited = (await first.invitation('worker')).map((arg) => arg.replace('worker', 'control-plane'))
+    const edited = (await first.joinArguments('worker')).map((arg) => arg.replace('worker', 'control-plane'))
     t.match(await worker.skedia('join', ...edited, '--detach'), { code: 1, stderr: /did not issue it/ })
     await worker.join(first, 'worker')
     t.same(
@@ -42,7 +42,7 @@ void t.test(
     )
 
     const url = await serveFrom(second, 'n4')
-    await second.waitFor('the Service across machines', 60_000, () => answersOf(second, url, 1, 'n2'))
+    await second.waitFor('the Service across machines', 60_000, () => responsesOf(second, url, 1, 'n2'))
     t.match(await second.status(), { toleratesLosing: 1, machines: { length: 4 } })
     load.start(() => second.user.client)
     await second.waitFor('writes', 30_000, async () => load.acknowledged.length > 5)
@@ -51,7 +51,7 @@ void t.test(
     t.comment(
       `writes resumed after ${await second.waitFor('writes', 30_000, async () => load.resumedAfterMs(faultMs))} ms`,
     )
-    t.equal((await answersOf(second, url, 5, 'n2')).length, 5)
+    t.equal((await responsesOf(second, url, 5, 'n2')).length, 5)
 
     await third.waitFor('the report of the loss', 30_000, async () =>
       (await third.status()).problems.some(({ code }) => code === 'machine-unreachable'),

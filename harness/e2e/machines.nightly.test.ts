@@ -9,7 +9,7 @@ import { sleep } from '../../platform/clock.ts'
 import { skipFile } from '../../platform/testing/skip.ts'
 import { testTimeoutMs } from './cluster.ts'
 import { Lan, Machine, serveFrom } from './machines.ts'
-import { answersOf } from './user.ts'
+import { responsesOf } from './user.ts'
 import { WriteLoad } from './write-load.ts'
 
 if (process.getuid?.() !== 0) skipFile(t, 'needs root')
@@ -63,13 +63,13 @@ void t.test('machines are lost, replaced, partitioned, added, upgraded and resto
   const first = await founder()
   const [second, third, worker] = [await joined(first), await joined(first), await joined(first, 'worker')]
   const url = await serveFrom(second, 'n4')
-  await second.waitFor('the Service', 60_000, () => answersOf(second, url, 1, 'n2'))
+  await second.waitFor('the Service', 60_000, () => responsesOf(second, url, 1, 'n2'))
   load.start(() => second.user.client)
   const traffic = new AbortController()
   t.teardown(() => traffic.abort())
   const trafficFailure = (async () => {
     while (!traffic.signal.aborted)
-      await Promise.all([answersOf(second, url, 5, 'n2'), sleep(second.platform.clock, 500)])
+      await Promise.all([responsesOf(second, url, 5, 'n2'), sleep(second.platform.clock, 500)])
   })().catch(messageOf)
   const survive = async (fault: () => void) => {
     fault()
@@ -111,14 +111,14 @@ void t.test(
   async (t) => {
     const first = await founder()
     const second = await lan.addMachine()
-    const invitation = await first.invitation('control-plane')
-    const interrupted = second.skedia('join', ...invitation, '--detach')
+    const joinArguments = await first.joinArguments('control-plane')
+    const interrupted = second.skedia('join', ...joinArguments, '--detach')
     await second.waitFor('its first processes', 60_000, async () =>
       existsSync(`${second.dir}/run/processes.json`),
     )
     second.killEverything()
     t.not((await interrupted).code, 0)
-    await second.mustSkedia('join', ...invitation, '--detach')
+    await second.mustSkedia('join', ...joinArguments, '--detach')
     const worker = await joined(first, 'worker')
     await writeSome(second)
 

@@ -45,12 +45,12 @@ export class Machine extends E2eCluster {
   }
 
   /** The arguments of `skedia join` for joining through this machine. */
-  async invitation(role: MachineRole, ...flags: readonly string[]): Promise<readonly string[]> {
+  async joinArguments(role: MachineRole, ...flags: readonly string[]): Promise<readonly string[]> {
     return (await this.mustSkedia('token', '--role', role, ...flags)).trim().split(' ').slice(2)
   }
 
   async join(through: Machine, role: MachineRole): Promise<void> {
-    await this.mustSkedia('join', ...(await through.invitation(role)), '--detach')
+    await this.mustSkedia('join', ...(await through.joinArguments(role)), '--detach')
   }
 
   /** While it is disconnected, packets vanish without an error. */

@@ -8,7 +8,7 @@ import { version } from '../../cluster/version.ts'
 import { skip } from '../../platform/testing/skip.ts'
 import { E2eCluster, testTimeoutMs } from './cluster.ts'
 import { buildRelease, release020 } from './earlier-release.ts'
-import { answersOf, askFromNode, runningContainers, User } from './user.ts'
+import { responsesOf, requestFromNode, runningContainers, User } from './user.ts'
 import { WriteLoad } from './write-load.ts'
 
 const cluster = new E2eCluster('operations-long', 23_200)
@@ -47,7 +47,7 @@ void t.test(
     await user.expose('web', 80, 8080)
     await user.rolledOut('web')
     const url = `http://${await user.clusterIp('web')}/`
-    await cluster.waitFor('the Service', 30_000, () => askFromNode(cluster, url))
+    await cluster.waitFor('the Service', 30_000, () => requestFromNode(cluster, url))
     const containers = await runningContainers(cluster)
     load.start(() => user.client)
 
@@ -67,7 +67,7 @@ void t.test(
     const upgrade = cluster.skedia('upgrade').finally(() => {
       isUpgrading = false
     })
-    while (isUpgrading) await answersOf(cluster, url, 20)
+    while (isUpgrading) await responsesOf(cluster, url, 20)
     t.match(await upgrade, { code: 0, stderr: /^$/ })
     t.same(await runningContainers(cluster), containers, 'no container was restarted')
     t.match(cluster.file, { skediaVersion: version })

@@ -27,13 +27,13 @@ t.teardown(async () => {
 const sources = 'harness/e2e/operators'
 const [manifests, webhookFiles] = [`${cluster.dir}/applied`, `${cluster.dir}/webhook`]
 const hostPort = 11_399
-const place = { group: 'operators.test', version: 'v1', namespace: 'default', plural: 'certificates' }
+const resource = { group: 'operators.test', version: 'v1', namespace: 'default', plural: 'certificates' }
 const config = new k8s.KubeConfig()
-const authority = await createCa({ commonName: 'operators' })
+const ca = await createCa({ commonName: 'operators' })
 const kubectl = (line: string): Promise<string> => user.kubectl(...line.split(' '))
 
 async function injectBundle(configuration: string): Promise<void> {
-  const patch = [{ op: 'add', path: '/webhooks/0/clientConfig/caBundle', value: btoa(authority.certificate) }]
+  const patch = [{ op: 'add', path: '/webhooks/0/clientConfig/caBundle', value: btoa(ca.certificate) }]
   await kubectl(`patch ${configuration} --type=json -p ${JSON.stringify(patch)}`)
 }
 
@@ -44,7 +44,7 @@ function requestCertificate(name: string): Promise<unknown> {
     metadata: { name },
     spec: { secretName: name, commonName: name, issuerRef: { name: 'ca' } },
   }
-  return config.makeApiClient(k8s.CustomObjectsApi).createNamespacedCustomObject({ ...place, body })
+  return config.makeApiClient(k8s.CustomObjectsApi).createNamespacedCustomObject({ ...resource, body })
 }
 
 /** Reconciles a certificate: creates its Secret, then updates its status. */
@@ -55,7 +55,9 @@ async function issue({ apiVersion = '', kind = '', metadata }: k8s.KubernetesObj
     body: { metadata: { name, ownerReferences: [{ apiVersion, kind, name, uid }] } },
   })
   const body = [{ op: 'add', path: '/status', value: { conditions: [{ type: 'Ready', status: 'True' }] } }]
-  await config.makeApiClient(k8s.CustomObjectsApi).patchNamespacedCustomObjectStatus({ ...place, name, body })
+  await config
+    .makeApiClient(k8s.CustomObjectsApi)
+    .patchNamespacedCustomObjectStatus({ ...resource, name, body })
 }
 
 void t.test(
@@ -64,8 +66,8 @@ void t.test(
   async (t) => {
     await cluster.create('--members', '1', '--apiservers', '1', '--nodes', '1')
     config.loadFromFile(cluster.kubeconfig)
-    for (const folder of [manifests, webhookFiles]) mkdirSync(folder)
-    const leaf = await issueCertificate(authority, {
+    for (const directory of [manifests, webhookFiles]) mkdirSync(directory)
+    const leaf = await issueCertificate(ca, {
       commonName: 'webhook',
       dnsNames: ['webhook.default.svc'],
       ipAddresses: ['127.0.0.1'],
@@ -127,7 +129,7 @@ void t.test(
   slow,
   async (t) => {
     const informer = k8s.makeInformer(config, '/apis/operators.test/v1/namespaces/default/certificates', () =>
-      config.makeApiClient(k8s.CustomObjectsApi).listNamespacedCustomObject(place),
+      config.makeApiClient(k8s.CustomObjectsApi).listNamespacedCustomObject(resource),
     )
     informer.on('add', (certificate) => void issue(certificate).catch((error: unknown) => t.error(error)))
     await informer.start()

@@ -240,29 +240,29 @@ void t.test('a second member cannot use the same directory', async (t) => {
 void t.test(
   'a member with a full disk rejects writes, serves reads, and recovers when space is freed',
   async (t) => {
-    const place = `${tmpdir()}/skedia-e2e-full`
-    mkdirSync(place, { recursive: true })
-    const mounted = spawnSync('mount', ['-t', 'tmpfs', '-o', 'size=160m', 'tmpfs', place])
+    const mountPoint = `${tmpdir()}/skedia-e2e-full`
+    mkdirSync(mountPoint, { recursive: true })
+    const mounted = spawnSync('mount', ['-t', 'tmpfs', '-o', 'size=160m', 'tmpfs', mountPoint])
     if (mounted.status !== 0) {
       skip(t, 'needs root to mount a tmpfs')
       return
     }
-    const small = new StoreCluster({ dir: `${place}/store`, basePort: 27_720 })
+    const small = new StoreCluster({ dir: `${mountPoint}/store`, basePort: 27_720 })
     const user = createEtcdClient(platform, { endpoints: [small.clientAddress(0)] })
     t.teardown(async () => {
       await user.close()
       await small.close()
-      spawnSync('umount', ['-l', place])
-      rmSync(place, { recursive: true, force: true })
+      spawnSync('umount', ['-l', mountPoint])
+      rmSync(mountPoint, { recursive: true, force: true })
     })
     await small.start(1)
     t.ok(await serves(user))
     await user.txn(putOf('kept', bytes('safe')))
     // Almost all free space.
     const free = Number(
-      spawnSync('df', ['--output=avail', '-B1', place], { encoding: 'utf8' }).stdout.split('\n')[1],
+      spawnSync('df', ['--output=avail', '-B1', mountPoint], { encoding: 'utf8' }).stdout.split('\n')[1],
     )
-    writeFileSync(`${place}/ballast`, Buffer.alloc(free - 20 * 1024 * 1024, 1))
+    writeFileSync(`${mountPoint}/ballast`, Buffer.alloc(free - 20 * 1024 * 1024, 1))
     const value = randomBytes(100_000)
     let refusal: unknown
     await until('writes to be refused', async () => {
@@ -274,7 +274,7 @@ void t.test(
     t.match(refusal, { code: 'no-space' })
     const { kvs } = await user.range({ key: bytes('kept') })
     t.equal(Buffer.from(kvs[0]?.value ?? []).toString(), 'safe')
-    rmSync(`${place}/ballast`)
+    rmSync(`${mountPoint}/ballast`)
     await until('writes to be accepted again', () => serves(user).catch(() => false))
     t.notMatch(small.log(0), /fatal/i)
   },

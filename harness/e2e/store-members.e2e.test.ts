@@ -54,10 +54,10 @@ void t.test('three members are replaced one by one without disrupting a writer',
       id = (await client.status())[old]?.status?.id ?? ''
       return id !== ''
     })
-    const asked = [`--peer-urls=${store.peerUrl(next)}`, `--endpoints=${store.clientUrl(old)}`]
+    const flags = [`--peer-urls=${store.peerUrl(next)}`, `--endpoints=${store.clientUrl(old)}`]
     await until('the replacement is accepted', async () => {
       await put()
-      return (await skedia('member', 'replace', id, `s${next + 1}`, ...asked)).code === 0
+      return (await skedia('member', 'replace', id, `s${next + 1}`, ...flags)).code === 0
     })
     const gone = new Promise<number | null>((resolve) => {
       store.child(old)?.once('exit', (code) => resolve(code))

@@ -21,23 +21,23 @@ const range = new Uint8Array([10, 1, 97])
 
 /** Overwrites the files with a new CA and its certificates. */
 async function writeCertificates(dir: string): Promise<TlsIdentity> {
-  const authority = await createCa({ commonName: 'store' })
+  const ca = await createCa({ commonName: 'store' })
   const issue = (commonName: string) =>
-    issueCertificate(authority, {
+    issueCertificate(ca, {
       commonName,
       ipAddresses: ['127.0.0.1'],
       usages: ['server', 'client'],
     })
   const [member, client] = await Promise.all([issue('member'), issue('client')])
   const files = {
-    'ca.crt': authority.certificate,
+    'ca.crt': ca.certificate,
     'member.crt': member.certificate,
     'member.key': member.privateKey,
     'client.crt': client.certificate,
     'client.key': client.privateKey,
   }
   for (const [name, text] of Object.entries(files)) writeFileSync(`${dir}/${name}`, text)
-  return { certificateAuthority: authority.certificate, ...client }
+  return { certificateAuthority: ca.certificate, ...client }
 }
 
 function flags(dir: string, index: number): readonly string[] {
@@ -102,8 +102,8 @@ void t.test('three members switch to certificates of a new CA without a restart'
     })
   const [m1] = await Promise.all([start(0), start(1), start(2)])
   await call(clientPort(0), first, '/etcdserverpb.KV/Put', put)
-  const nobody = { certificateAuthority: first.certificateAuthority }
-  await t.rejects(call(clientPort(0), nobody, '/etcdserverpb.KV/Range', range, 0), { code: 14 })
+  const anonymous = { certificateAuthority: first.certificateAuthority }
+  await t.rejects(call(clientPort(0), anonymous, '/etcdserverpb.KV/Range', range, 0), { code: 14 })
 
   const second = await writeCertificates(pki)
   await sleep(platform.clock, 1_200) // certificate files are cached for a second
@@ -112,8 +112,8 @@ void t.test('three members switch to certificates of a new CA without a restart'
 
   await m1.stop()
   await start(0)
-  const answer = await call(clientPort(0), second, '/etcdserverpb.KV/Range', range)
-  t.ok(answer.length > 40, 'its peers trust the new CA without a restart')
+  const response = await call(clientPort(0), second, '/etcdserverpb.KV/Range', range)
+  t.ok(response.length > 40, 'its peers trust the new CA without a restart')
   const http = platform.network.httpClient({ tls: second, connectTimeoutMs: 2_000 })
   const health = await http.request({ method: 'GET', url: `https://127.0.0.1:${clientPort(0)}/health` })
   t.equal(health.status, 200)

@@ -32,8 +32,8 @@ async function call(port: number, path: string, body: object, token = ''): Promi
     headers,
     body: JSON.stringify(body),
   })
-  const answer: Record<string, unknown> = JSON.parse(await response.text())
-  return answer
+  const reply: Record<string, unknown> = JSON.parse(await response.text())
+  return reply
 }
 
 /** Polls until the member returns its key count. */

@@ -151,7 +151,7 @@ export class User {
 }
 
 /** A script that requests `url` `count` times, each on a new connection. */
-const asker = `
+const requestScript = `
 const [url, count] = process.argv.slice(1)
 const ask = (left) => left > 0 && require('node:http')
   .get(url, { agent: false, timeout: 2000 }, (answer) => {
@@ -169,23 +169,23 @@ ask(Number(count))
  * Requests `url` `count` times from n1's network namespace, where Services are reachable.
  * @throws on the first error or status other than 200, which may come from a gateway if no rule matched
  */
-export async function answersOf(
+export async function responsesOf(
   cluster: E2eCluster,
   url: string,
   count: number,
   node = 'n1',
 ): Promise<readonly string[]> {
   const namespaceFile = `/run/netns/sk-${cluster.file.id}-${node}`
-  const args = [`--net=${namespaceFile}`, process.execPath, '-e', asker, url, `${count}`]
+  const args = [`--net=${namespaceFile}`, process.execPath, '-e', requestScript, url, `${count}`]
   const result = await cluster.run('nsenter', args)
   if (result.code !== 0) throw new Error(`GET ${url} from ${node}: ${result.stderr.trim()}`)
   return result.stdout.trim().split('\n')
 }
 
 /** Makes a single request. */
-export async function askFromNode(cluster: E2eCluster, url: string): Promise<string> {
-  const [answer] = await answersOf(cluster, url, 1)
-  return answer ?? ''
+export async function requestFromNode(cluster: E2eCluster, url: string): Promise<string> {
+  const [response] = await responsesOf(cluster, url, 1)
+  return response ?? ''
 }
 
 /** The ids of this cluster's running containers, according to `runc list`. */

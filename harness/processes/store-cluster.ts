@@ -68,8 +68,8 @@ export class StoreCluster {
   metrics(name: string, count: number): Promise<readonly number[]> {
     const line = new RegExp(`^${name} (\\S+)$`, 'm')
     const read = async (index: number) => {
-      const answer = await fetch(`${this.clientUrl(index)}/metrics`)
-      return Number(line.exec(await answer.text())?.[1])
+      const response = await fetch(`${this.clientUrl(index)}/metrics`)
+      return Number(line.exec(await response.text())?.[1])
     }
     return Promise.all(Array.from({ length: count }, (_, index) => read(index)))
   }

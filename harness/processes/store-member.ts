@@ -16,8 +16,10 @@ export interface MemberLocation {
 
 /** Whether etcd and etcdctl are on the PATH. */
 export function hasEtcd(): boolean {
-  const folders = (process.env['PATH'] ?? '').split(':')
-  return ['etcd', 'etcdctl'].every((program) => folders.some((folder) => existsSync(`${folder}/${program}`)))
+  const directories = (process.env['PATH'] ?? '').split(':')
+  return ['etcd', 'etcdctl'].every((program) =>
+    directories.some((directory) => existsSync(`${directory}/${program}`)),
+  )
 }
 
 /** The flags for a member's identity and addresses. */

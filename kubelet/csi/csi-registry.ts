@@ -216,9 +216,9 @@ function withDrivers(node: Node, registrations: readonly Registration[]): Node {
   const labels = { ...node.metadata.labels, ...segments }
   const ids = Object.fromEntries(registrations.map(({ name, info }) => [name, info.nodeID]))
   const text = registrations.length === 0 ? undefined : JSON.stringify(ids)
-  const noted = withAnnotation(node, nodeIdAnnotation, text)
-  if (deepEqual(labels, node.metadata.labels ?? {})) return noted
-  return { ...noted, metadata: { ...noted.metadata, labels } }
+  const annotated = withAnnotation(node, nodeIdAnnotation, text)
+  if (deepEqual(labels, node.metadata.labels ?? {})) return annotated
+  return { ...annotated, metadata: { ...annotated.metadata, labels } }
 }
 
 function newCsiNode({ metadata }: Node, drivers: readonly CSINodeDriver[]): CSINode {

@@ -83,12 +83,12 @@ export class EvictionManager {
   async #reclaim(shortage: Shortage): Promise<void> {
     const { host, platform, nodeMemoryBytes } = this.#context
     if (shortage.pressure === 'Disk') {
-      const isRelieved = async () =>
+      const isPressureResolved = async () =>
         !shortagesOf(this.#thresholds, await host.usage(), nodeMemoryBytes).some(
           ({ pressure }) => pressure === 'Disk',
         )
-      await removeUnusedImages(platform.log, host, isRelieved)
-      if (await isRelieved()) return
+      await removeUnusedImages(platform.log, host, isPressureResolved)
+      if (await isPressureResolved()) return
     }
     const workers = this.#running()
     // Wait only for this manager's own evictions. A pod that is being deleted may have hours of grace left,

@@ -10,11 +10,11 @@ const { signal } = new AbortController()
 const address = { host: '127.0.0.1', port: 0 }
 
 t.test('an HTTPS probe accepts any certificate', async (t) => {
-  const authority = await createCa({ commonName: 'made by the container' })
-  const leaf = await issueCertificate(authority, { commonName: 'elsewhere', usages: ['server'] })
+  const ca = await createCa({ commonName: 'made by the container' })
+  const leaf = await issueCertificate(ca, { commonName: 'elsewhere', usages: ['server'] })
   const listener = await network.listenHttp({
     address,
-    tls: { certificateAuthority: authority.certificate, ...leaf },
+    tls: { certificateAuthority: ca.certificate, ...leaf },
     handler: { request: async ({ headers }) => ({ status: 200, headers: {}, body: headers['user-agent'] }) },
   })
   const url = `https://127.0.0.1:${listener.address.port}/readyz`

@@ -102,9 +102,9 @@ function ending(node: RealNode): void {
       await node.until('the trap', async () => (await node.logOf(name)).includes('trapped'))
     }
     await t.resolves(node.deletePod('polite', 3600), 'a container that handles SIGTERM is deleted early')
-    const begunMs = clock.monotonicMs()
+    const startMs = clock.monotonicMs()
     await node.deletePod('deaf', 1)
-    t.ok(clock.monotonicMs() - begunMs >= 1000, 'a container that ignores SIGTERM gets the full grace period')
+    t.ok(clock.monotonicMs() - startMs >= 1000, 'a container that ignores SIGTERM gets the full grace period')
   })
 }
 

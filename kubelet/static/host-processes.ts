@@ -117,9 +117,9 @@ export class HostProcesses implements LogReader {
     const { config, platform } = this.#context
     const now = formatTime(platform.clock.wallMs())
     const before = this.#shown.get(podNameOf(entry))?.status
-    const truths = { PodScheduled: true, Initialized: true, ContainersReady: isReady, Ready: isReady }
+    const statuses = { PodScheduled: true, Initialized: true, ContainersReady: isReady, Ready: isReady }
     let conditions: readonly PodCondition[] = before?.conditions ?? []
-    for (const [type, isTrue] of Object.entries(truths))
+    for (const [type, isTrue] of Object.entries(statuses))
       conditions = setCondition(conditions, { type, status: isTrue ? 'True' : 'False' }, now)
     return {
       phase: 'Running',

@@ -80,8 +80,8 @@ export class PodSimulation {
         return
       }
       case 'exit': {
-        const living = this.#records.filter((record) => record.state === 'running')
-        const record = living[event.pick % Math.max(1, living.length)]
+        const alive = this.#records.filter((record) => record.state === 'running')
+        const record = alive[event.pick % Math.max(1, alive.length)]
         if (record !== undefined) this.#end(record, event.code)
         return
       }
@@ -280,16 +280,16 @@ export class PodSimulation {
 
   /** After convergence, the pod is either fully running or fully terminated. */
   #checkRest(): void {
-    const living = this.#records.filter(isAlive)
+    const alive = this.#records.filter(isAlive)
     if (this.#isFinished) {
-      assert(living.length === 0 && this.#sandbox === undefined, 'a finished pod left something behind')
+      assert(alive.length === 0 && this.#sandbox === undefined, 'a finished pod left something behind')
       const phase = this.#status?.phase
       if (this.#termination !== undefined)
         assert(phase === 'Succeeded' || phase === 'Failed', `a deleted pod is stuck in ${phase}`)
       return
     }
     assert(this.#termination === undefined, 'a deleted pod does not terminate')
-    const waitsForInit = living.some((record) => record.kind === 'init')
+    const waitsForInit = alive.some((record) => record.kind === 'init')
     for (const container of this.#pod.spec?.containers ?? []) {
       const records = this.#records
         .filter((one) => one.containerName === container.name)

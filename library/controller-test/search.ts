@@ -60,7 +60,7 @@ export class Search {
         .flatMap((kind) => this.#planned.filter((one) => one.kind === kind))
         .map(({ kind }) => kind),
     )
-    this.#say(`${plural(this.#planned.length, 'perturbation')} in ${plural(runs.length, 'run')}: ${kinds}`)
+    this.#report(`${plural(this.#planned.length, 'perturbation')} in ${plural(runs.length, 'run')}: ${kinds}`)
     const deadlineMs = clock.monotonicMs() + timeMs
     for (const [index, run] of runs.entries()) {
       if (this.#findings.length > 0 && !keepGoing) break
@@ -82,7 +82,8 @@ export class Search {
     const width = Math.max(...this.#config.steps.map(({ name }) => name.length))
     for (const [index, { name }] of this.#config.steps.entries()) {
       const writes = steps[index]?.writes.map(({ verb, resource }) => `${verb} ${resource}`) ?? []
-      if (index > 0 || writes.length > 0) this.#say(`${name.padEnd(width)}  ${tally(writes) || 'no writes'}`)
+      if (index > 0 || writes.length > 0)
+        this.#report(`${name.padEnd(width)}  ${tally(writes) || 'no writes'}`)
       for (const id of this.#baseline.expectation(index).varyingCounts())
         this.#doubts.add(`after ${name}, the number of ${id} differs between fault-free runs`)
       for (const reason of steps[index]?.exits ?? [])
@@ -104,7 +105,7 @@ export class Search {
   async #investigate(failed: TrialResult): Promise<void> {
     const baseline = this.#baseline
     const title = `${failed.problems.slice(0, 1).map(problemTitle)} in ${baseline.findingOf(failed).step}`
-    this.#say(`with ${labelOf(failed.injected)}: ${title}`)
+    this.#report(`with ${labelOf(failed.injected)}: ${title}`)
     const smallest = await this.#shrink(failed)
     // An invariant is checked on actual states, so its violation does not depend on waiting long enough.
     const confirmed =
@@ -151,7 +152,7 @@ export class Search {
     )
   }
 
-  #say(text: string): void {
+  #report(text: string): void {
     this.#config.onProgress?.({ type: 'result', text })
   }
 }

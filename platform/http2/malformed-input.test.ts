@@ -99,10 +99,10 @@ void t.test('input can be split at any byte', async (t) => {
     await turn()
     if (!cut.bytes().equals(whole.bytes()) || calls.length !== 3) t.fail(`cut at ${at}`)
   }
-  const crumbs = server({})
-  for (let at = 0; at < bytes.length; at += 1) crumbs.connection.receive(bytes.subarray(at, at + 1))
+  const fragmented = server({})
+  for (let at = 0; at < bytes.length; at += 1) fragmented.connection.receive(bytes.subarray(at, at + 1))
   await turn()
-  t.ok(crumbs.bytes().equals(whole.bytes()))
+  t.ok(fragmented.bytes().equals(whole.bytes()))
 })
 
 void t.test('a flipped bit anywhere ends the connection or a call, and never the server', async (t) => {
@@ -247,10 +247,10 @@ const widen = (id: number, bytes: number) => {
 
 void t.test('responses blocked by flow control cause no work while the window is closed', (t) => {
   const streams = 1000
-  let asked = 0
+  let checks = 0
   const { connection, bytes } = server({
     unread: () => {
-      asked += 1
+      checks += 1
       return 0
     },
     onCall: (call) => call.reply(Uint8Array.of(1, 2, 3)),
@@ -259,7 +259,7 @@ void t.test('responses blocked by flow control cause no work while the window is
   for (let id = 1; id < 2 * streams; id += 2) connection.receive(open(id))
   connection.receive(windowSetting(0, 1000))
   for (let count = 0; count < streams; count += 1) connection.receive(widen(0, 1))
-  t.ok(asked < 10 * streams, `${asked} checks of the transport`)
+  t.ok(checks < 10 * streams, `${checks} checks of the transport`)
   connection.receive(windowSetting(8))
   connection.sender.flush()
   const end = frame(frameTypes.data, 0, 1, hex('00 00000003 010203'))

@@ -23,9 +23,9 @@ const options = {
 }
 
 void t.test('the certificate has the requested names, key and usages', async (t) => {
-  const authority = await createCa({ commonName: 'ca' })
-  const certificate = new X509Certificate(await createCertificateSigner(authority).sign(options))
-  t.ok(certificate.verify(new X509Certificate(authority.certificate).publicKey))
+  const ca = await createCa({ commonName: 'ca' })
+  const certificate = new X509Certificate(await createCertificateSigner(ca).sign(options))
+  t.ok(certificate.verify(new X509Certificate(ca.certificate).publicKey))
   t.equal(certificate.subject, 'O=system:nodes\nCN=system:node:n1')
   t.equal(
     certificate.subjectAltName,

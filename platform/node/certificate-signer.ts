@@ -53,9 +53,9 @@ const curves: Readonly<Record<string, string>> = {
 }
 
 /** The CA's certificate and key are PEM. @throws unless the key is RSA, ECDSA or Ed25519 */
-export function createCertificateSigner(authority: CertificateAuthority): CertificateSigner {
-  const issuer = new X509Certificate(authority.certificate)
-  const key = createPrivateKey(authority.privateKey)
+export function createCertificateSigner(ca: CertificateAuthority): CertificateSigner {
+  const issuer = new X509Certificate(ca.certificate)
+  const key = createPrivateKey(ca.privateKey)
   const algorithm = algorithmOf(key)
   return {
     sign: async (options) => {

@@ -15,7 +15,7 @@ function simulated(): Promise<NetworkUnderTest> {
     client: client.platform.network,
     host: 'server',
     identity: tls,
-    stranger: simIdentity('other ca', 'stranger'),
+    untrusted: simIdentity('other ca', 'untrusted'),
     settle: async (promise) => {
       let isSettled = false
       const watched = promise.finally(() => {

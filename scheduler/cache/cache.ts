@@ -83,7 +83,7 @@ export class SchedulerCache {
     this.#drop(info.uid)
     this.#expiring.delete(info.uid)
     this.#pods.set(info.uid, { info, nodeName, isAssumed: false, expiresAtMs: undefined })
-    this.#place(nodeName, info)
+    this.#addToNode(nodeName, info)
   }
 
   /** Removes a pod that was deleted or has terminated. */
@@ -98,7 +98,7 @@ export class SchedulerCache {
     const nodeName = info.pod.spec?.nodeName ?? ''
     if (this.#pods.has(info.uid)) throw new Error(`assume pod ${info.key}: it is already on a node`)
     this.#pods.set(info.uid, { info, nodeName, isAssumed: true, expiresAtMs: undefined })
-    this.#place(nodeName, info)
+    this.#addToNode(nodeName, info)
   }
 
   /**
@@ -175,7 +175,7 @@ export class SchedulerCache {
     if (position !== undefined) this.#list[position] = info
   }
 
-  #place(nodeName: string, info: PodInfo): void {
+  #addToNode(nodeName: string, info: PodInfo): void {
     this.#labels.count(nodeName, info, 1)
     const pods = this.#podsByNode.get(nodeName)
     if (pods) pods.set(info.uid, info)

@@ -14,13 +14,13 @@ type Postings = Map<string, Map<string, number>>
 const anyLabel = '*'
 
 export class LabelIndex {
-  readonly #having: Postings = new Map()
+  readonly #nodesWith: Postings = new Map()
   readonly #selecting: Postings = new Map()
 
   /** Adds (1) or removes (-1) a pod. */
   count(nodeName: string, pod: PodInfo, delta: 1 | -1): void {
     const { required, requiredAnti, preferred } = pod.affinity
-    for (const label of labelsOf(pod)) post(this.#having, { label, nodeName, delta })
+    for (const label of labelsOf(pod)) post(this.#nodesWith, { label, nodeName, delta })
     for (const { selector } of [...required, ...requiredAnti, ...preferred.map(({ term }) => term)]) {
       for (const label of demandsOf(selector).flat()) post(this.#selecting, { label, nodeName, delta })
     }
@@ -32,10 +32,10 @@ export class LabelIndex {
    */
   nodesFor(selectors: readonly Selector[], pod?: PodInfo): ReadonlySet<string> {
     const size = (labels: readonly string[]) =>
-      labels.reduce((sum, label) => sum + (this.#having.get(label)?.size ?? 0), 0)
+      labels.reduce((sum, label) => sum + (this.#nodesWith.get(label)?.size ?? 0), 0)
     const rarest = (selector: Selector) => demandsOf(selector).sort((a, b) => size(a) - size(b))[0] ?? []
     const lists = [
-      ...selectors.flatMap(rarest).map((label) => this.#having.get(label)),
+      ...selectors.flatMap(rarest).map((label) => this.#nodesWith.get(label)),
       ...(pod ? labelsOf(pod) : []).map((label) => this.#selecting.get(label)),
     ]
     const names = new Set<string>()

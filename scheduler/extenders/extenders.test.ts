@@ -9,15 +9,15 @@ import { nodeOf, podOf } from '../testing/objects.ts'
 const responseDelayMs = 200
 
 /** Three nodes, and an extender that returns `answers` by verb, or 500 for other verbs. */
-async function setup(t: Test, fields: string, answers: Record<string, unknown>) {
+async function setup(t: Test, fields: string, responses: Record<string, unknown>) {
   const world = new SimWorld(1n)
   const { network, clock } = world.startProcess({ name: 'x', machine: world.machine('x') }).platform
   const calls: unknown[] = []
   const request = async ({ url, body, signal }: HttpRequest): Promise<HttpResponse> => {
     calls.push(JSON.parse(await readAllText(body, { sizeBytesMax: 1e6, signal })))
     await sleep(clock, responseDelayMs)
-    const answer = answers[url.replace('/api/', '')]
-    return { status: answer === undefined ? 500 : 200, headers: {}, body: JSON.stringify(answer ?? null) }
+    const response = responses[url.replace('/api/', '')]
+    return { status: response === undefined ? 500 : 200, headers: {}, body: JSON.stringify(response ?? null) }
   }
   await network.listenHttp({ address: { host: 'x', port: 8888 }, tls: undefined, handler: { request } })
   const cluster = configuredCluster(t, `extenders: [{urlPrefix: "http://x:8888/api/", ${fields}}]`, world)
@@ -51,13 +51,13 @@ void t.test('an extender filters, scores and binds', async (t) => {
 void t.test(
   'only pods with a managed resource are sent, and a rejected pod is retried when a node changes',
   async (t) => {
-    const answers: Record<string, unknown> = {
+    const responses: Record<string, unknown> = {
       f: { FailedAndUnresolvableNodes: { n1: 'cold', n2: 'cold', n3: 'cold' } },
     }
     const { cluster, calls } = await setup(
       t,
       'filterVerb: f, managedResources: [{name: x.test/gpu, ignoredByScheduler: true}]',
-      answers,
+      responses,
     )
     cluster.setPod(podOf({ name: 'plain' }))
     cluster.setPod(
@@ -70,7 +70,7 @@ void t.test(
     t.match(calls, [{ Pod: { metadata: { name: 'gpu' } }, Nodes: { items: { length: 3 } } }])
     t.match(cluster.messagesOf('gpu'), [/3 cold\. .* 3 Preemption is not helpful/])
     const node = nodeOf({ name: 'n2' })
-    answers['f'] = { Nodes: { items: [node] } }
+    responses['f'] = { Nodes: { items: [node] } }
     cluster.setNode({ ...node, metadata: { ...node.metadata, annotations: { warm: 'yes' } } })
     await cluster.runUntilIdle()
     t.equal(cluster.nodeOf('gpu'), 'n2')

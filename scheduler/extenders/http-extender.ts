@@ -51,16 +51,16 @@ export class HttpExtender {
     nodes: readonly NodeInfo[],
     signal: AbortSignal,
   ): Promise<ReadonlyMap<string, Rejection>> {
-    return this.#call('filterVerb', this.#offer(pod, nodes), signal, (answer) => {
+    return this.#call('filterVerb', this.#offer(pod, nodes), signal, (response) => {
       const kept = new Set([
-        ...listOf(field(answer, 'NodeNames')),
-        ...listOf(field(answer, 'Nodes', 'items')).map((node) => field(node, 'metadata', 'name')),
+        ...listOf(field(response, 'NodeNames')),
+        ...listOf(field(response, 'Nodes', 'items')).map((node) => field(node, 'metadata', 'name')),
       ])
-      const failed = mapOf(field(answer, 'FailedNodes'))
-      const hopeless = mapOf(field(answer, 'FailedAndUnresolvableNodes'))
+      const failed = mapOf(field(response, 'FailedNodes'))
+      const unresolvableNodes = mapOf(field(response, 'FailedAndUnresolvableNodes'))
       const rejectionOf = (name: string): Rejection =>
-        hopeless.has(name)
-          ? unresolvable(extenderName, String(hopeless.get(name)))
+        unresolvableNodes.has(name)
+          ? unresolvable(extenderName, String(unresolvableNodes.get(name)))
           : unschedulable(extenderName, String(failed.get(name) ?? 'node(s) were refused by an extender'))
       return new Map(nodes.filter(({ name }) => !kept.has(name)).map(({ name }) => [name, rejectionOf(name)]))
     })
@@ -68,9 +68,9 @@ export class HttpExtender {
 
   /** Its score for each of `nodes`, nominally from 0 to 10. */
   prioritize(pod: PodInfo, nodes: readonly NodeInfo[], signal: AbortSignal): Promise<readonly number[]> {
-    return this.#call('prioritizeVerb', this.#offer(pod, nodes), signal, (answer) => {
+    return this.#call('prioritizeVerb', this.#offer(pod, nodes), signal, (response) => {
       const scores = new Map(
-        listOf(answer).map((entry) => [field(entry, 'Host'), integerOf(field(entry, 'Score'))]),
+        listOf(response).map((entry) => [field(entry, 'Host'), integerOf(field(entry, 'Score'))]),
       )
       return nodes.map(({ name }) => scores.get(name) ?? 0)
     })
@@ -93,8 +93,8 @@ export class HttpExtender {
           NodeNameToMetaVictims: victimsAs(({ uid }) => ({ UID: uid })),
         }
       : { Pod: pod.pod, NodeNameToVictims: victimsAs((victim) => victim.pod), NodeNameToMetaVictims: null }
-    return this.#call('preemptVerb', body, signal, (answer) => {
-      const kept = mapOf(field(answer, 'NodeNameToMetaVictims'))
+    return this.#call('preemptVerb', body, signal, (response) => {
+      const kept = mapOf(field(response, 'NodeNameToMetaVictims'))
       return candidates
         .filter(({ nodeName }) => kept.has(nodeName))
         .map(({ nodeName }) => candidateOf(kept.get(nodeName), nodeName, snapshot))
@@ -120,16 +120,16 @@ export class HttpExtender {
     verb: ExtenderVerb,
     body: object,
     parent: AbortSignal,
-    read: (answer: unknown) => T,
+    read: (response: unknown) => T,
   ): Promise<T> {
     const { urlPrefix, timeoutMs } = this.settings
     const url = `${urlPrefix}/${this.settings[verb]}`
     try {
       const deadline = { clock: this.#clock, timeoutMs, attempted: 'POST', parent }
-      const answer = await withDeadline(deadline, (signal) => this.#post(url, body, signal))
-      const problem = field(answer, 'Error')
+      const response = await withDeadline(deadline, (signal) => this.#post(url, body, signal))
+      const problem = field(response, 'Error')
       if (problem) throw new Error(String(problem))
-      return read(answer)
+      return read(response)
     } catch (cause) {
       throw new Error(`extender ${url}: ${messageOf(cause)}`, { cause })
     }
@@ -157,8 +157,8 @@ export interface PreemptionOffer {
   readonly snapshot: Snapshot
 }
 
-function candidateOf(answer: unknown, nodeName: string, snapshot: Snapshot): Candidate {
-  const victims = listOf(field(answer, 'Pods')).map((entry) => {
+function candidateOf(response: unknown, nodeName: string, snapshot: Snapshot): Candidate {
+  const victims = listOf(field(response, 'Pods')).map((entry) => {
     const uid = field(entry, 'UID')
     const victim = snapshot.get(nodeName)?.pods.find((pod) => pod.uid === uid)
     if (victim === undefined)
@@ -169,7 +169,7 @@ function candidateOf(answer: unknown, nodeName: string, snapshot: Snapshot): Can
   return {
     nodeName,
     victims: victims.sort(byImportance),
-    budgetViolations: integerOf(field(answer, 'NumPDBViolations')),
+    budgetViolations: integerOf(field(response, 'NumPDBViolations')),
   }
 }
 

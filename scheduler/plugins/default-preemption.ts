@@ -30,9 +30,9 @@ interface Preemption {
 
 export function defaultPreemption(handle: Handle): Plugin {
   const preemptions = new Map<string, Preemption>()
-  const isGoing = (victim: PodInfo) => handle.podNow(victim)?.metadata.deletionTimestamp !== undefined
+  const isTerminating = (victim: PodInfo) => handle.podNow(victim)?.metadata.deletionTimestamp !== undefined
   const isInFlight = ({ isEvicting, victims }: Preemption) =>
-    isEvicting || victims.some((victim) => handle.podNow(victim) !== undefined && !isGoing(victim))
+    isEvicting || victims.some((victim) => handle.podNow(victim) !== undefined && !isTerminating(victim))
   const start = (pod: PodInfo, candidate: Candidate) => {
     for (const [uid, { pod: other }] of preemptions) if (!handle.podNow(other)) preemptions.delete(uid)
     const preemption: Preemption = { pod, victims: candidate.victims, isEvicting: true }
@@ -82,13 +82,13 @@ function whyNotEligible(handle: Handle, pod: PodInfo, diagnosis: Diagnosis): str
   const nominated = handle.nominator.nodeOf(pod.uid)
   if (nominated === undefined) return undefined
   if (diagnosis.rejections.get(nominated)?.code === 'unresolvable') return undefined
-  const isGoing = (other: PodInfo) =>
+  const isTerminating = (other: PodInfo) =>
     other.priority < pod.priority &&
     other.pod.metadata.deletionTimestamp !== undefined &&
     (other.pod.status?.conditions ?? []).some(
       ({ type, reason }) => type === 'DisruptionTarget' && reason === disruptionReason,
     )
-  if (!handle.snapshot().get(nominated)?.pods.some(isGoing)) return undefined
+  if (!handle.snapshot().get(nominated)?.pods.some(isTerminating)) return undefined
   return 'not eligible due to a terminating pod on the nominated node.'
 }
 
@@ -146,7 +146,7 @@ async function evict(
     )
   }
   for (const victim of candidate.victims) {
-    const isAsked = await quietly(handle, 'preempt', victim, async () => {
+    const isRequested = await quietly(handle, 'preempt', victim, async () => {
       await handle.api.patchStatus(victim, { condition: disruptionCondition(handle, pod) }, signal)
       await handle.api.remove(victim, signal)
       handle.api.event(victim, {
@@ -155,7 +155,7 @@ async function evict(
         message: `Preempted by pod ${pod.uid} on node ${candidate.nodeName}`,
       })
     })
-    if (!isAsked) isDone = false
+    if (!isRequested) isDone = false
   }
   return isDone
 }

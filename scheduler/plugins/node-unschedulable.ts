@@ -16,16 +16,16 @@ export function nodeUnschedulable(): Plugin {
         resource: 'node',
         actions: ['add', 'updateTaint'],
         shouldRequeue: (pod, change) =>
-          change.resource !== 'node' || change.next === undefined || isWelcome(pod, change.next),
+          change.resource !== 'node' || change.next === undefined || isAllowed(pod, change.next),
       },
       { resource: 'ownPod', actions: ['updateTolerations'] },
     ],
     filter(_state, pod, { node }) {
-      return isWelcome(pod, node) ? undefined : unresolvable(name, 'node(s) were unschedulable')
+      return isAllowed(pod, node) ? undefined : unresolvable(name, 'node(s) were unschedulable')
     },
   }
 }
 
-function isWelcome(pod: PodInfo, node: Node): boolean {
+function isAllowed(pod: PodInfo, node: Node): boolean {
   return node.spec?.unschedulable !== true || isTaintTolerated(pod.pod.spec?.tolerations, cordonTaint)
 }

@@ -21,7 +21,7 @@ const separator = '__'
 
 type Labelled = Pick<Node | PersistentVolume, 'metadata'>
 
-function placeOf(
+function topologyValueOf(
   { metadata }: Labelled,
   [label, former]: (typeof topologyLabels)[number],
 ): string | undefined {
@@ -35,10 +35,10 @@ function boundVolumes(view: StorageView, pod: PodInfo): readonly PersistentVolum
   })
 }
 
-function isInPlace(volume: PersistentVolume, node: Node): boolean {
+function matchesTopology(volume: PersistentVolume, node: Node): boolean {
   return topologyLabels.every((label) => {
-    const wanted = placeOf(volume, label)
-    return wanted === undefined || wanted.split(separator).includes(placeOf(node, label) ?? '')
+    const wanted = topologyValueOf(volume, label)
+    return wanted === undefined || wanted.split(separator).includes(topologyValueOf(node, label) ?? '')
   })
 }
 
@@ -53,13 +53,13 @@ export function volumeZone(handle: Handle): Plugin {
     ],
     preFilter: (_state, pod) => {
       const isPlaced = boundVolumes(view, pod).some((volume) =>
-        topologyLabels.some((label) => placeOf(volume, label) !== undefined),
+        topologyLabels.some((label) => topologyValueOf(volume, label) !== undefined),
       )
       return isPlaced ? undefined : { kind: 'skip' }
     },
     filter(_state, pod, { node }) {
-      if (topologyLabels.every((label) => placeOf(node, label) === undefined)) return undefined
-      const isReached = boundVolumes(view, pod).every((volume) => isInPlace(volume, node))
+      if (topologyLabels.every((label) => topologyValueOf(node, label) === undefined)) return undefined
+      const isReached = boundVolumes(view, pod).every((volume) => matchesTopology(volume, node))
       return isReached ? undefined : unresolvable(name, 'node(s) had no available volume zone')
     },
   }

@@ -39,7 +39,7 @@ export class FakeCluster {
   graceMs = 0
   /** Whether the scheduling loop has exited. */
   hasEnded = false
-  fateOf: () => FakeBindResult = () => 'ok'
+  outcomeOf: () => FakeBindResult = () => 'ok'
   selectorOf: (pod: PodInfo) => Selector = () => nothing
   readonly #server = new Map<string, Pod>()
   readonly #stop = new AbortController()
@@ -197,7 +197,7 @@ export class FakeCluster {
     const flight = () => new Promise<void>((resolve) => this.#later(1, resolve))
     return {
       bind: async (pod, nodeName, signal) => {
-        const bindResult = this.fateOf()
+        const bindResult = this.outcomeOf()
         if (bindResult === 'hangs') await sleep(this.platform.clock, 3_600_000, signal)
         await flight()
         if (bindResult === 'refused') throw conflict(subject, pod.name, 'no luck')

@@ -106,14 +106,14 @@ function lifecycleConformance(name: string, makeHost: MakeHost): void {
       const host = await makeHost()
       const backend = await host.open('db-1', events)
       backend.write([put('a', '1')])
-      const answered = checkpoint(backend).then(
+      const responded = checkpoint(backend).then(
         () => 'done',
         (error: unknown) => (error instanceof BackendError ? 'refused' : String(error)),
       )
       await backend.close()
       // A snapshot install removes the old database like this.
       if (isRemoved) await host.remove('db-1')
-      t.match(await answered, /^(done|refused)$/)
+      t.match(await responded, /^(done|refused)$/)
     }
   })
 

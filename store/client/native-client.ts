@@ -39,7 +39,7 @@ export interface StoreClientOptions {
 const defaultTimeoutMs = 5_000
 const statusTimeoutMs = 2_000
 /** Maximum number of discovered endpoints, in addition to the configured ones. */
-const learnedMax = 16
+const discoveredMax = 16
 const attachRetryMs = 20
 /** If a live leader is unreachable for this long, writes are forwarded through another member. */
 const forwardAfterMs = 500
@@ -61,7 +61,7 @@ class NativeClient implements StoreClient {
   #endpoints: readonly Endpoint[]
   readonly #newEndpoint: (address: Address) => Endpoint
   /** The member id of each discovered endpoint. */
-  readonly #learned = new Map<Endpoint, string>()
+  readonly #discovered = new Map<Endpoint, string>()
   readonly #calls: Calls
   readonly #streams = new Set<WatchStream>()
   /** Streams by the id under which they are attached now. */
@@ -122,7 +122,8 @@ class NativeClient implements StoreClient {
     if (clusterId !== this.#clusterId) {
       this.#clusterId = clusterId
       this.#leader = noLeader
-      for (const endpoint of this.#learned.keys()) if (endpoint.clusterId !== clusterId) this.#drop(endpoint)
+      for (const endpoint of this.#discovered.keys())
+        if (endpoint.clusterId !== clusterId) this.#drop(endpoint)
     }
     if (this.#leaderEndpoint()) this.#missedSinceMs = undefined
     this.#calls.dispatchWaiting()
@@ -155,7 +156,7 @@ class NativeClient implements StoreClient {
   #updateMembers(term: number, memberEndpoints: readonly MemberEndpoint[]): void {
     // The list is empty if the member runs an older release or the cluster has just started.
     if (memberEndpoints.length === 0 || term < this.#leader.term || this.#isClosed) return
-    for (const [endpoint, id] of this.#learned) {
+    for (const [endpoint, id] of this.#discovered) {
       if (!memberEndpoints.some((member) => member.id === id && formatAddress(member) === endpoint.name))
         this.#drop(endpoint)
     }
@@ -164,16 +165,16 @@ class NativeClient implements StoreClient {
       const isKnown = this.#endpoints.some(
         ({ memberId, name }) => memberId === id || name === formatAddress(address),
       )
-      if (isKnown || this.#learned.size >= learnedMax) continue
+      if (isKnown || this.#discovered.size >= discoveredMax) continue
       const endpoint = this.#newEndpoint(address)
-      this.#learned.set(endpoint, id)
+      this.#discovered.set(endpoint, id)
       this.#endpoints = [...this.#endpoints, endpoint]
       endpoint.start()
     }
   }
 
   #drop(endpoint: Endpoint): void {
-    this.#learned.delete(endpoint)
+    this.#discovered.delete(endpoint)
     this.#endpoints = this.#endpoints.filter((other) => other !== endpoint)
     endpoint.close()
     this.#down(endpoint, 'no longer a member')
@@ -331,7 +332,7 @@ class NativeClient implements StoreClient {
   ): Promise<
     readonly { readonly endpoint: string; readonly status?: MemberStatus; readonly error?: string }[]
   > {
-    const announced = this.#endpoints.filter((endpoint) => !this.#learned.has(endpoint) || endpoint.isUp)
+    const announced = this.#endpoints.filter((endpoint) => !this.#discovered.has(endpoint) || endpoint.isUp)
     return Promise.all(announced.map((endpoint) => this.#statusOf(endpoint, options)))
   }
 

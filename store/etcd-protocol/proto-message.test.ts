@@ -172,19 +172,23 @@ void t.test(
   'JSON follows grpc-gateway: base64, 64-bit integers as strings, enum names, no zero values',
   (t) => {
     const range = etcdMethods.get('/etcdserverpb.KV/Range')
-    const asked = range?.request.bytesFromJson({
+    const request = range?.request.bytesFromJson({
       key: 'Zm9v',
       range_end: 'Zm9w',
       limit: '5',
       sortOrder: 'DESCEND',
     })
-    t.match(kv.RangeRequest.decode(asked ?? bytes('')), { key: bytes('foo'), limit: 5, sortOrder: 'DESCEND' })
-    const answer = kv.RangeResponse.encode({
+    t.match(kv.RangeRequest.decode(request ?? bytes('')), {
+      key: bytes('foo'),
+      limit: 5,
+      sortOrder: 'DESCEND',
+    })
+    const response = kv.RangeResponse.encode({
       header: { clusterId: 'ffffffffffffffff', revision: 3 },
       kvs: [{ key: bytes('foo'), value: bytes(''), lease: 'ffffffffffffffff', version: 1 }],
       count: 1,
     })
-    t.same(range?.response.jsonFromBytes(answer), {
+    t.same(range?.response.jsonFromBytes(response), {
       header: { cluster_id: '18446744073709551615', revision: '3' },
       kvs: [{ key: 'Zm9v', version: '1', lease: '-1' }],
       count: '1',

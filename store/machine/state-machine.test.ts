@@ -85,7 +85,7 @@ async function runSteps(steps: readonly Step[]): Promise<void> {
   const fixture = new Fixture(1n)
   let machine = await fixture.open()
   const reference = await new Fixture(2n).open()
-  let promised = 0
+  let durable = 0
   for (const step of steps) {
     if (step.do === 'apply') {
       const entries = step.batches.map((commands, i) => entryOf(wal.length + 1 + i, commands))
@@ -104,9 +104,9 @@ async function runSteps(steps: readonly Step[]): Promise<void> {
     } else if (step.do === 'wait') {
       await fixture.world.run(10)
     } else {
-      promised = Math.max(promised, machine.durableIndex())
+      durable = Math.max(durable, machine.durableIndex())
       machine = await fixture.crash(step.seed)
-      if (machine.durableIndex() < promised) throw new Error(`durable went back to ${machine.durableIndex()}`)
+      if (machine.durableIndex() < durable) throw new Error(`durable went back to ${machine.durableIndex()}`)
       if (machine.applied().index !== machine.durableIndex()) throw new Error('applied is not the checkpoint')
       apply(machine, wal.slice(machine.applied().index))
     }
@@ -194,13 +194,13 @@ void t.test('a command sees earlier writes from the same log entry, however larg
   const fixture = new Fixture(1n)
   const machine = await fixture.open()
   const many = Array.from({ length: 100 }, (_, i) => i)
-  const lots = many.map((i) => txnOf(many.map((j) => putOf(`foo/${i}/${j}`, 'x'))))
+  const large = many.map((i) => txnOf(many.map((j) => putOf(`foo/${i}/${j}`, 'x'))))
   const commands = [
     txnOf([putOf('k', 'v')]),
     txnOf([{ type: 'delete', key: bytes('foo/'), rangeEnd: bytes('foo0') }]),
     txnOf([putOf('k', 'w')], [{ key: bytes('k'), operator: '=', target: 'value', value: bytes('v') }]),
   ]
-  const entries = [entryOf(1, []), entryOf(2, lots), entryOf(3, commands)]
+  const entries = [entryOf(1, []), entryOf(2, large), entryOf(3, commands)]
   // Apply entries one at a time, as after a commit, and all at once, as during replay.
   for (const entry of entries) apply(machine, [entry])
   t.equal(machine.state.mvcc.head('k').version, 2)

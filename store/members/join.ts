@@ -106,8 +106,8 @@ function findSelf(discovery: DiscoveryResponse, { name, clusterId, self }: JoinO
       `${name} cannot join cluster ${discovery.clusterId}: its --initial-cluster-token belongs to cluster ${clusterId}`,
     )
   }
-  const mine = discovery.members.filter(({ peerUrls }) => peerUrls.some((url) => isAt(url, self)))
-  const [own] = mine
+  const matching = discovery.members.filter(({ peerUrls }) => peerUrls.some((url) => isAt(url, self)))
+  const [own] = matching
   if (!own) return undefined
   if (own.name !== '') {
     throw new JoinError(

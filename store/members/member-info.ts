@@ -17,8 +17,8 @@ export interface MembershipChange {
 }
 
 export function isLearner(confState: ConfState | undefined, id: string): boolean {
-  const isMeant = (other: string) => other === id
-  return (confState?.learners.some(isMeant) || confState?.learnersNext.some(isMeant)) ?? false
+  const isThisMember = (other: string) => other === id
+  return (confState?.learners.some(isThisMember) || confState?.learnersNext.some(isThisMember)) ?? false
 }
 
 export function infoCells(info: MemberInfo): readonly unknown[] {

@@ -68,7 +68,7 @@ export class CorruptionCheck {
     this.#replica = replica
     this.#options = options
     this.#dueMs = options.clock.monotonicMs() + checkEveryMs
-    options.peerRequests.handle('hash-kv', (cells, respond) => this.#asked(cells, respond))
+    options.peerRequests.handle('hash-kv', (cells, respond) => this.#handleRequest(cells, respond))
   }
 
   /** Call a few times a second. */
@@ -149,12 +149,12 @@ export class CorruptionCheck {
     this.#options.peerRequests.requestPeer(request, (cells) => done(cells && parseHash(id, cells)))
   }
 
-  #asked(cells: PeerCells, respond: (cells: PeerCells) => void, polls = 0): void {
+  #handleRequest(cells: PeerCells, respond: (cells: PeerCells) => void, polls = 0): void {
     const revision = typeof cells[0] === 'number' ? cells[0] : 0
     this.#options.hashes.hashKv(revision, (result) => {
       const isBehind = result instanceof StoreError && result.code === 'future-revision'
       if (isBehind && polls < behindPollsMax) {
-        this.#options.clock.setTimer(behindPauseMs, () => this.#asked(cells, respond, polls + 1))
+        this.#options.clock.setTimer(behindPauseMs, () => this.#handleRequest(cells, respond, polls + 1))
       } else {
         respond(result instanceof Error ? [] : [result.hash, result.compactRevision])
       }

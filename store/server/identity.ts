@@ -130,8 +130,8 @@ export function createIdentity(
       message: `it has no identity file but holds ${unknownFiles.slice(0, 5).join(', ')}. Use an empty directory.`,
     })
   }
-  const whom = joined ? { joined: { members: joined.members, voters: joined.voters } } : {}
-  return writeIdentity(platform.disk, directory, { format: 1, name, memberId, clusterId, ...whom })
+  const joinState = joined ? { joined: { members: joined.members, voters: joined.voters } } : {}
+  return writeIdentity(platform.disk, directory, { format: 1, name, memberId, clusterId, ...joinState })
 }
 
 /** Writes the identity file. A restore does this last, so that an incomplete directory is rejected. */

@@ -172,9 +172,9 @@ export class MemberOperations {
     else if (leaderId === undefined || timeoutMs <= 0) this.#later(request, deadlineMs, respond)
     else {
       const cells = [encodeRequest(request)]
-      peerRequests.requestPeer({ to: leaderId, name: peerRequestName, cells, timeoutMs }, (answered) => {
+      peerRequests.requestPeer({ to: leaderId, name: peerRequestName, cells, timeoutMs }, (responded) => {
         done(
-          answered ? parsed(() => decodeResponse(parseBytes(answered[0], 'answer'))) : unanswered(leaderId),
+          responded ? parsed(() => decodeResponse(parseBytes(responded[0], 'answer'))) : unanswered(leaderId),
         )
       })
     }

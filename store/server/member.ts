@@ -25,7 +25,7 @@ import { createEtcdApi, type EtcdApi } from './etcd/index.ts'
 import { createGrpcMetrics } from './http/grpc-metrics.ts'
 import { createHttpApi } from './http/index.ts'
 import { type Identity, lockDirectory } from './identity.ts'
-import { MemberKeeper } from './member-keeper.ts'
+import { MemberMaintenance } from './member-maintenance.ts'
 import {
   initialRecords,
   discoveryResponse,
@@ -143,19 +143,19 @@ async function serve(
   const ports = await openPorts({ platform, config, service, server, etcd, gate })
   const periodicTasks = startPeriodicTasks(platform, service)
   const self = selfOf(config, { identity, client: ports.address })
-  const keeper = new MemberKeeper(platform, {
+  const maintenance = new MemberMaintenance(platform, {
     replica: service.replica,
     operations: service.members,
     initial,
     self,
     onPublished: () => gate.open(),
   })
-  keeper.start()
+  maintenance.start()
 
   // Close Raft before the ports, so that clients are notified of the new leader.
   const closeAll = async (): Promise<void> => {
     periodicTasks.cancel()
-    keeper.close()
+    maintenance.close()
     etcd.close()
     await raft.close()
     service.close()
@@ -191,7 +191,7 @@ function raftHandlers(
 ): RaftHandlers {
   return {
     onLeadershipChange: () => replica.leadershipChanged(),
-    onPeerRequest: (_from, data, answer) => peerRequests.dispatch(data, answer),
+    onPeerRequest: (_from, data, response) => peerRequests.dispatch(data, response),
     // A follower's lease clock only advances with entries, so a lease stamped by it could expire immediately.
     onForwarded: (data) => withLeaseClock(data, replica.leaseClock.nowMs()),
     onRemoved,

@@ -45,12 +45,12 @@ function describePlan(plan: NewClusterPlan, parts: NewClusterParts): readonly st
     const record = state.members.get(id) ?? initial.find((each) => each.id === id)
     return record ? `${record.name || 'unstarted'} (${id})` : id
   }
-  const unsure = plan.lastIndex - plan.commitIndex
+  const uncommitted = plan.lastIndex - plan.commitIndex
   return [
     `force-new-cluster: ${name} becomes the only member. It keeps its cluster id, its member id, and its log up to ` +
       `entry ${plan.lastIndex}: revision ${state.mvcc.revision} with ${state.mvcc.liveKeys} keys as of entry ${state.index}, ` +
       `and the ${plan.lastIndex - state.index} entries after it`,
-    unsure === 0
+    uncommitted === 0
       ? 'force-new-cluster: all of them are known to be committed'
       : `force-new-cluster: entries ${plan.commitIndex + 1} to ${plan.lastIndex} are not known to be committed; they ` +
         'are kept because they may have been acknowledged',

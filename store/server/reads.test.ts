@@ -23,13 +23,13 @@ function fixture() {
     raft: { readIndex: (done) => rounds.push(done), beforeTurn: (work) => beforeTurn.push(work) },
     appliedIndex: () => state.appliedIndex,
   })
-  const answered: number[] = []
+  const responded: number[] = []
   const failed: string[] = []
   const invoke = (name: number, tookMs: number) =>
     reads.linearizable(
       1_000,
       () => {
-        answered.push(name)
+        responded.push(name)
         state.nowMs += tookMs
       },
       ({ code }) => failed.push(code),
@@ -41,58 +41,58 @@ function fixture() {
   const turn = () => {
     for (const timer of timers.splice(0)) timer()
   }
-  return { state, reads, answered, failed, invoke, confirm, turn }
+  return { state, reads, responded, failed, invoke, confirm, turn }
 }
 
 void t.test('small reads in one round are served in one turn', async (t) => {
-  const { invoke, confirm, answered } = fixture()
+  const { invoke, confirm, responded } = fixture()
   for (let name = 1; name <= 100; name += 1) invoke(name, 0.05)
   confirm(5)
-  t.equal(answered.length, 100)
+  t.equal(responded.length, 100)
 })
 
 void t.test('large reads keep their order and yield to the event loop every 5 ms', async (t) => {
-  const { invoke, confirm, turn, answered, failed } = fixture()
+  const { invoke, confirm, turn, responded, failed } = fixture()
   for (let name = 1; name <= 5; name += 1) invoke(name, 3)
   confirm(5)
-  t.same(answered, [1, 2])
+  t.same(responded, [1, 2])
   invoke(6, 3)
   confirm(5)
-  t.same(answered, [1, 2], 'a later read waits its turn')
+  t.same(responded, [1, 2], 'a later read waits its turn')
   turn()
-  t.same(answered, [1, 2, 3, 4])
+  t.same(responded, [1, 2, 3, 4])
   turn()
-  t.same(answered, [1, 2, 3, 4, 5, 6])
+  t.same(responded, [1, 2, 3, 4, 5, 6])
   t.same(failed, [])
 })
 
 void t.test('later pages of large reads are interleaved with other reads', async (t) => {
-  const { invoke, confirm, turn, answered, reads } = fixture()
-  const page = (name: number) => ({ run: () => answered.push(name), fail: () => {} })
+  const { invoke, confirm, turn, responded, reads } = fixture()
+  const page = (name: number) => ({ run: () => responded.push(name), fail: () => {} })
   reads.later(page(1))
   invoke(2, 10)
   confirm(5)
   reads.later(page(3))
-  t.same(answered, [])
+  t.same(responded, [])
   turn()
-  t.same(answered, [1, 2])
+  t.same(responded, [1, 2])
   turn()
-  t.same(answered, [1, 2, 3])
+  t.same(responded, [1, 2, 3])
 })
 
 void t.test('a read waits until the member has applied the read index', async (t) => {
-  const { invoke, confirm, answered, state, reads } = fixture()
+  const { invoke, confirm, responded, state, reads } = fixture()
   invoke(1, 0)
   confirm(7)
   reads.applied()
-  t.same(answered, [])
+  t.same(responded, [])
   state.appliedIndex = 7
   reads.applied()
-  t.same(answered, [1])
+  t.same(responded, [1])
 })
 
 void t.test('pending reads fail on close or timeout', async (t) => {
-  const { invoke, confirm, turn, answered, failed, reads } = fixture()
+  const { invoke, confirm, turn, responded, failed, reads } = fixture()
   invoke(1, 20)
   confirm(7)
   reads.expire(999)
@@ -104,6 +104,6 @@ void t.test('pending reads fail on close or timeout', async (t) => {
   reads.expire(2_000)
   reads.close()
   turn()
-  t.same(answered, [2])
+  t.same(responded, [2])
   t.same(failed, ['timeout', 'closed', 'closed'])
 })

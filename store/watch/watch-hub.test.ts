@@ -200,13 +200,13 @@ void t.test('etcd 15220: a progress notification follows every event that it cov
 
 void t.test('only idle watchers with progressNotify receive periodic progress', (t) => {
   const fixture = new Fixture()
-  const asked = fixture.watch(one('x'), 2, { wantsProgress: true })
+  const withProgress = fixture.watch(one('x'), 2, { wantsProgress: true })
   const silent = fixture.watch(one('x'), 2)
   fixture.hub.pump()
   fixture.change([['k', '1']])
   fixture.hub.sendProgress()
   fixture.hub.sendProgress()
-  t.same(asked.batches, [{ revision: 2, events: [] }])
+  t.same(withProgress.batches, [{ revision: 2, events: [] }])
   t.same(silent.batches, [])
   t.end()
 })

@@ -171,12 +171,12 @@ function seLinux(pod: PodLike, minor: number): Violation | undefined {
   })
   if (by === undefined) return undefined
   const types = valuesOf(pod, ({ seLinuxOptions }) => seLinuxOptions?.type).filter(isBadType)
-  const said = (field: 'user' | 'role'): boolean =>
+  const setsField = (field: 'user' | 'role'): boolean =>
     valuesOf(pod, ({ seLinuxOptions }) => seLinuxOptions?.[field]).some((value) => value !== '')
   const found = [
     ...(types.length === 0 ? [] : [`${plural('type', 'types', types.length)} ${quoted(types)}`]),
-    ...(said('user') ? ['user may not be set'] : []),
-    ...(said('role') ? ['role may not be set'] : []),
+    ...(setsField('user') ? ['user may not be set'] : []),
+    ...(setsField('role') ? ['role may not be set'] : []),
   ]
   const detail = `${by} set forbidden securityContext.seLinuxOptions: ${found.join('; ')}`
   return { reason: 'seLinuxOptions', detail }
@@ -295,12 +295,12 @@ function restrictedVolumes({ spec }: PodLike): Violation | undefined {
 /** Describes the containers for which a required field is set on neither the container nor the pod. */
 function containersMissing(
   pod: PodLike,
-  isSaid: (context: SecurityContext | PodSecurityContext) => boolean,
+  isSet: (context: SecurityContext | PodSecurityContext) => boolean,
 ): string | undefined {
   const { securityContext } = pod.spec
-  if (securityContext !== undefined && isSaid(securityContext)) return undefined
+  if (securityContext !== undefined && isSet(securityContext)) return undefined
   const found = containersOf(pod).filter(
-    (each) => each.securityContext === undefined || !isSaid(each.securityContext),
+    (each) => each.securityContext === undefined || !isSet(each.securityContext),
   )
   return found.length === 0 ? undefined : `pod or ${named(found)}`
 }

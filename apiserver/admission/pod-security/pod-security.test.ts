@@ -3,7 +3,7 @@ import t from 'tap'
 import type { PodSpec } from '../../../api/types.ts'
 import { trusted } from '../../../api/meta/json.ts'
 import { simIdentity, simTokenKey, SimWorld } from '../../../platform/sim/index.ts'
-import { type Answer, ServerWorld } from '../../server.fixture.ts'
+import { type Reply, ServerWorld } from '../../server.fixture.ts'
 import { violationsOf, violationText } from './checks.ts'
 import { type Level, policyOf } from './policy.ts'
 
@@ -97,7 +97,7 @@ void t.test(
   async (t) => {
     const simulation = { world: new SimWorld(9n), identity: simIdentity, tokenKey: simTokenKey }
     const world = await new ServerWorld(simulation).start()
-    const namespace = (name: string, labels: object): Promise<Answer> =>
+    const namespace = (name: string, labels: object): Promise<Reply> =>
       world.call('POST', '/api/v1/namespaces', {
         apiVersion: 'v1',
         kind: 'Namespace',

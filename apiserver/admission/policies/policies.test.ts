@@ -3,7 +3,7 @@ import t from 'tap'
 import { certificateRequest } from '../../../api/testing/certificate-requests.ts'
 import { simIdentity, simTokenKey, SimWorld } from '../../../platform/sim/index.ts'
 import { definitionOf } from '../../custom-resources/definitions.fixture.ts'
-import { type Answer, ServerWorld } from '../../server.fixture.ts'
+import { type Reply, ServerWorld } from '../../server.fixture.ts'
 
 const core = '/api/v1/namespaces/default'
 const group = '/apis/admissionregistration.k8s.io/v1'
@@ -20,7 +20,7 @@ async function started(): Promise<ServerWorld> {
   return await new ServerWorld(simulation).start()
 }
 
-async function policy(world: ServerWorld, name: string, spec: object, binding: object = {}): Promise<Answer> {
+async function policy(world: ServerWorld, name: string, spec: object, binding: object = {}): Promise<Reply> {
   const apiVersion = 'admissionregistration.k8s.io/v1'
   const made = await world.call('POST', `${group}/validatingadmissionpolicies`, {
     apiVersion,
@@ -43,7 +43,7 @@ async function deploy(
   name: string,
   replicas: number,
   labels: object = {},
-): Promise<Answer> {
+): Promise<Reply> {
   const template = { metadata: { labels: { a: 'b' } }, spec: { containers: [{ name: 'c', image: 'x' }] } }
   return await world.call('POST', deployments, {
     apiVersion: 'apps/v1',
@@ -117,7 +117,7 @@ void t.test('custom resources can be validated and used as parameters', async (t
   const world = await started()
   await world.call('POST', '/apis/apiextensions.k8s.io/v1/customresourcedefinitions', definitionOf())
   await world.world.run(3000)
-  const widget = (name: string, size: number): Promise<Answer> =>
+  const widget = (name: string, size: number): Promise<Reply> =>
     world.call('POST', '/apis/example.test/v1/namespaces/default/widgets', {
       apiVersion: 'example.test/v1',
       kind: 'Widget',

@@ -3,12 +3,12 @@ import t from 'tap'
 import { simIdentity, simTokenKey, SimWorld } from '../../../platform/sim/index.ts'
 import { readBody } from '../../pipeline/read-body.ts'
 import { definitionOf } from '../../custom-resources/definitions.fixture.ts'
-import { type Answer, type Body, ServerWorld } from '../../server.fixture.ts'
+import { type Reply, type Body, ServerWorld } from '../../server.fixture.ts'
 
 const core = '/api/v1/namespaces/default'
 const configurations = '/apis/admissionregistration.k8s.io/v1'
 
-interface Reply {
+interface HookResponse {
   readonly allowed?: boolean
   readonly patch?: readonly unknown[]
   readonly status?: object
@@ -16,7 +16,7 @@ interface Reply {
   readonly apiVersion?: string
 }
 
-type Respond = (request: Body, path: string) => Reply | Promise<Reply>
+type Respond = (request: Body, path: string) => HookResponse | Promise<HookResponse>
 
 /** Starts an API server, and a webhook server at `hook:8443` that records its requests. */
 async function started(respond: Respond): Promise<{ world: ServerWorld; received: Body[] }> {
@@ -61,7 +61,7 @@ async function configure(
   world: ServerWorld,
   sort: 'Mutating' | 'Validating',
   webhooks: readonly object[],
-): Promise<Answer> {
+): Promise<Reply> {
   const kind = `${sort}WebhookConfiguration`
   const object = { apiVersion: 'admissionregistration.k8s.io/v1', kind, metadata: { name: 'c' }, webhooks }
   const reply = await world.call('POST', `${configurations}/${kind.toLowerCase()}s`, object)
@@ -167,7 +167,7 @@ void t.test('denials of writes, deletes and connects use the upstream message', 
 void t.test('a failed webhook call follows failurePolicy', async (t) => {
   const { world } = await started(async (_, path) => {
     if (path.startsWith('/old')) return { apiVersion: 'admission.k8s.io/v1beta1' }
-    return await new Promise<Reply>(() => {})
+    return await new Promise<HookResponse>(() => {})
   })
   const service = { clientConfig: { service: { namespace: 'default', name: 'none' } } }
   await configure(world, 'Validating', [

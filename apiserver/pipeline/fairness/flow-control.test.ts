@@ -110,14 +110,14 @@ void t.test('a queued request is rejected on timeout and removed on cancellation
   const controller = new AbortController()
   send(flow, jane, 100)
   const gone = send(flow, user('eve'), 1, controller.signal)
-  const patient = send(flow, user('bob'), 1)
+  const queued = send(flow, user('bob'), 1)
   await world.run(500)
   controller.abort(new Error('gone'))
   await world.run(1)
   t.match(gone.refused, [{ message: 'gone' }])
-  t.same(patient.refused, [])
+  t.same(queued.refused, [])
   await world.run(600)
-  t.match(patient.refused, [{ code: 429 }])
+  t.match(queued.refused, [{ code: 429 }])
 })
 
 void t.test('a level without queues rejects immediately, and an exempt level never rejects', async (t) => {

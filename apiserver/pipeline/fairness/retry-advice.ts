@@ -16,8 +16,10 @@ export class RetryAdvice {
   refused(nowMs: number, seats: number): number {
     const isOver = nowMs - this.#sinceMs >= this.#seconds * 1000
     if (isOver) {
-      const isCrowded = this.#refused > seats
-      this.#seconds = isCrowded ? Math.min(retryAfterMax, this.#seconds * 2) : Math.max(1, this.#seconds - 1)
+      const isOverloaded = this.#refused > seats
+      this.#seconds = isOverloaded
+        ? Math.min(retryAfterMax, this.#seconds * 2)
+        : Math.max(1, this.#seconds - 1)
       this.#sinceMs = nowMs
       this.#refused = 0
     }

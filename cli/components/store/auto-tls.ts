@@ -20,7 +20,7 @@ export async function ensureSelfSigned(
   const paths = {
     certificate: `${directory}/${side}.crt`,
     key: `${directory}/${side}.key`,
-    authority: `${directory}/${side}.crt`,
+    ca: `${directory}/${side}.crt`,
   }
   const certificates = await import('../../../platform/node/certificates.ts')
   const exists = files.exists(paths.certificate) && files.exists(paths.key)

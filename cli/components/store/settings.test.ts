@@ -74,7 +74,7 @@ void t.test("kubeadm's flags for a three-member cluster are accepted", (t) => {
     kind: 'files',
     certificate: '/c.crt',
     key: '/c.key',
-    authority: '/ca.crt',
+    ca: '/ca.crt',
     revocations: undefined,
     rules: {},
   })
@@ -144,7 +144,7 @@ void t.test("invalid combinations are rejected, with etcd's message if it has on
     [['--auto-compaction-retention=soon'], /expected a duration such as 1h30m/],
     [['--quorum=2'], /unknown option/],
   ]
-  for (const [args, said] of cases) t.match(refusal(...args), said, args.join(' '))
+  for (const [args, message] of cases) t.match(refusal(...args), message, args.join(' '))
   t.end()
 })
 
@@ -244,7 +244,7 @@ void t.test('a TLS flag that cannot be enforced is rejected, or causes a warning
       /peers are not authenticated/,
     ],
   ]
-  for (const [args, said] of cases) t.match(refusal(...args), said, args.join(' '))
+  for (const [args, message] of cases) t.match(refusal(...args), message, args.join(' '))
   const { warnings } = settings(
     '--cipher-suites=TLS_AES_128_GCM_SHA256',
     '--client-crl-file=/a',
@@ -335,6 +335,6 @@ void t.test('a flag for an unsupported feature is rejected unless it disables th
     ['--wal-dir=/wal', /the WAL is stored in --data-dir/],
     ['--discovery-srv=example.com', /--initial-cluster/],
   ] as const
-  for (const [flag, said] of cases) t.match(refusal(flag), said, flag)
+  for (const [flag, message] of cases) t.match(refusal(flag), message, flag)
   t.end()
 })

@@ -18,7 +18,7 @@ export type TlsSource =
       readonly certificate: string
       readonly key: string
       /** Defaults to the system's CAs. */
-      readonly authority: string | undefined
+      readonly ca: string | undefined
       /** Path of the CRL. */
       readonly revocations: string | undefined
       readonly rules: TlsRules
@@ -209,7 +209,7 @@ function clientTlsOf(
       kind: 'files' as const,
       certificate: certFile,
       key: keyFile,
-      authority: trustedCaFile,
+      ca: trustedCaFile,
       revocations: checks.revocations,
       rules: { ...protocol, ...checks.names },
     }
@@ -244,7 +244,7 @@ function peerTlsOf(flags: StoreFlags, urls: readonly StoreUrl[], warnings: strin
       kind: 'files',
       certificate: peerCertFile,
       key: peerKeyFile,
-      authority: peerTrustedCaFile,
+      ca: peerTrustedCaFile,
       revocations: checks.revocations,
       rules: { ...protocolRulesOf(flags), ...checks.names },
     }

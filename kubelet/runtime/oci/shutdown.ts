@@ -23,7 +23,7 @@ const pollMs = 10
 const signalNumbers: ReadonlyMap<string, number> = new Map(Object.entries(constants.signals))
 
 /** Resolves when every container has exited, run out of grace, or is known to ignore its stop signal. */
-export async function askContainersToEnd(platform: ShutdownPlatform, rootDir: string): Promise<void> {
+export async function stopContainersGracefully(platform: ShutdownPlatform, rootDir: string): Promise<void> {
   const { clock, files } = platform
   const directory = `${rootDir}/containers`
   const all = files.list(directory).flatMap((id) => readContainer(files, `${directory}/${id}`) ?? [])

@@ -41,19 +41,19 @@ t.test('connections are limited so that the server keeps enough file descriptors
   const late = await open(port)
   await once(late, 'close')
   for (const socket of sockets) socket.write('GET / HTTP/1.1\r\nhost: a\r\n\r\n')
-  const answers = await Promise.all(sockets.map(async (socket) => String(await once(socket, 'data'))))
-  t.ok(answers.every((answer) => answer.startsWith('HTTP/1.1 204')))
+  const responses = await Promise.all(sockets.map(async (socket) => String(await once(socket, 'data'))))
+  t.ok(responses.every((response) => response.startsWith('HTTP/1.1 204')))
   for (const socket of sockets) socket.destroy()
   server.stdin.end()
   await once(server, 'exit')
 })
 
 t.test('an unfinished TLS handshake does not delay shutdown', async (t) => {
-  const authority = await createCa({ commonName: 'CA' })
-  const leaf = await issueCertificate(authority, { commonName: 'server', usages: ['server'] })
+  const ca = await createCa({ commonName: 'CA' })
+  const leaf = await issueCertificate(ca, { commonName: 'server', usages: ['server'] })
   const listener = await network.listenClients({
     ...served,
-    tls: { certificateAuthority: authority.certificate, ...leaf, clientCertificates: 'ignored' },
+    tls: { certificateAuthority: ca.certificate, ...leaf, clientCertificates: 'ignored' },
   })
   const silent = await open(listener.address.port)
   await Promise.all([listener.close(), once(silent, 'close')])
@@ -90,9 +90,9 @@ t.test('an h2c upgrade is ignored, and the connection continues with HTTP/1.1', 
   const requested = 'Connection: Upgrade, HTTP2-Settings\r\nUpgrade: h2c\r\nHTTP2-Settings: AAMAAABk\r\n'
   for (const body of Array.from({ length: 20 }, (_, n) => `body ${n}`)) {
     socket.write(`POST /a?b HTTP/1.1\r\nHost: a\r\n${requested}Content-Length: ${body.length}\r\n\r\n${body}`)
-    const answer = String(await once(socket, 'data'))
-    t.match(answer, /^HTTP\/1\.1 200 /)
-    t.ok(answer.endsWith(`\r\n\r\nPOST /a?b ${body}`))
+    const response = String(await once(socket, 'data'))
+    t.match(response, /^HTTP\/1\.1 200 /)
+    t.ok(response.endsWith(`\r\n\r\nPOST /a?b ${body}`))
   }
   socket.destroy()
   await listener.close()

@@ -55,7 +55,7 @@ export async function listenClients(
     // Do this last, because invalid data may close the connection.
     if (head !== undefined) connection.receive(head)
   }
-  const greet = (socket: Socket) => {
+  const detectProtocol = (socket: Socket) => {
     if (socket.destroyed) return // rejected by the TLS rules
     socket.on('error', () => socket.destroy())
     socket.setKeepAlive(true, keepAliveMs)
@@ -66,8 +66,8 @@ export async function listenClients(
   }
   const server: Server =
     tls === undefined
-      ? createTcpServer({ noDelay: true }, greet)
-      : createTlsServer({ ...serverOptions(tls), ALPNProtocols: ['h2', 'http/1.1'] }, greet)
+      ? createTcpServer({ noDelay: true }, detectProtocol)
+      : createTlsServer({ ...serverOptions(tls), ALPNProtocols: ['h2', 'http/1.1'] }, detectProtocol)
   const sockets = trackSockets(server) // the TCP sockets, including those still in the handshake
   server.maxConnections = allowedConnections() // further connections are closed immediately
   if (tls !== undefined) followIdentity(server, tls, options.onError)

@@ -48,7 +48,7 @@ t.test(
       channel.unary(`/a.B/${i}`, Uint8Array.of(i), { metadata: { token: `t${i}` } }),
     )
     t.same(
-      (await Promise.all(many)).map((answer) => answer[0]),
+      (await Promise.all(many)).map((response) => response[0]),
       many.map((_, i) => i),
     )
     t.equal(heads.at(-1)?.['token'], 't199')
@@ -86,12 +86,12 @@ async function startOurServer(grpc: (call: GrpcServerCall) => void) {
       }
       const stream = session.request({ ...head, ...fields })
       const chunks: Buffer[] = []
-      const answer: { head: IncomingHttpHeaders; trailers: IncomingHttpHeaders } = { head: {}, trailers: {} }
-      stream.on('response', (response) => (answer.head = response))
-      stream.on('trailers', (trailers) => (answer.trailers = trailers))
+      const reply: { head: IncomingHttpHeaders; trailers: IncomingHttpHeaders } = { head: {}, trailers: {} }
+      stream.on('response', (response) => (reply.head = response))
+      stream.on('trailers', (trailers) => (reply.trailers = trailers))
       stream.on('data', (chunk: Buffer) => chunks.push(chunk))
       stream.on('error', reject)
-      stream.on('end', () => resolve({ ...answer, body: Buffer.concat(chunks) }))
+      stream.on('end', () => resolve({ ...reply, body: Buffer.concat(chunks) }))
       if (body.length > 0) stream.write(body)
       stream.end()
     })
@@ -131,9 +131,9 @@ t.test('HEAD returns the headers of GET without a body', async (t) => {
     ['GET', 'nothing here'],
     ['HEAD', ''],
   ] as const) {
-    const answer = await call({ ':method': method, 'content-type': 'text/plain' }, Buffer.alloc(0))
-    t.match(answer.head, { ':status': 404, kind: 'text' })
-    t.equal(answer.body.toString(), body)
+    const response = await call({ ':method': method, 'content-type': 'text/plain' }, Buffer.alloc(0))
+    t.match(response.head, { ':status': 404, kind: 'text' })
+    t.equal(response.body.toString(), body)
   }
   await close()
 })

@@ -5,10 +5,10 @@ import type { HttpHandler } from '../../network.ts'
 import { createCa, issueCertificate } from '../certificates.ts'
 import { createNodeNetwork } from './index.ts'
 
-const authority = await createCa({ commonName: 'ca' })
+const ca = await createCa({ commonName: 'ca' })
 const tls = {
-  certificateAuthority: authority.certificate,
-  ...(await issueCertificate(authority, {
+  certificateAuthority: ca.certificate,
+  ...(await issueCertificate(ca, {
     commonName: 'jane',
     ipAddresses: ['127.0.0.1'],
     usages: ['server', 'client'],
@@ -61,12 +61,12 @@ void t.test('HTTP/2 clients authenticate by certificate, and send and receive la
       body: `${length}${'x'.repeat(2_000_000)}`,
     }
   })
-  const answers = await Promise.all(
+  const responses = await Promise.all(
     [1, 2, 3].map((times) => call('/', {}, new Uint8Array(times * 1_000_000))),
   )
   t.same(
-    answers.map(({ headers, body }) => [headers[':status'], headers['who'], body.length]),
-    answers.map(() => [200, 'jane', 2_000_007]),
+    responses.map(({ headers, body }) => [headers[':status'], headers['who'], body.length]),
+    responses.map(() => [200, 'jane', 2_000_007]),
   )
   await close()
 })

@@ -29,8 +29,8 @@ function textsOf(identity: TlsIdentity): Texts {
 
 /** An empty CA selects the system's trust store. */
 function contextOf({ ca, cert, key }: Texts, { rules }: TlsIdentity): SecureContextOptions {
-  const authority = ca === '' ? {} : { ca }
-  return { ...authority, cert, key, ...contextRules(rules) }
+  const caFile = ca === '' ? {} : { ca }
+  return { ...caFile, cert, key, ...contextRules(rules) }
 }
 
 /** A server's TLS options. A plain `TlsIdentity` requires client certificates from its CA. */

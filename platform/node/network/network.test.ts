@@ -5,18 +5,18 @@ import { createCa, issueCertificate } from '../certificates.ts'
 import { createNodeNetwork } from './index.ts'
 
 async function identityOf(commonName: string) {
-  const authority = await createCa({ commonName: `${commonName} CA` })
-  const leaf = await issueCertificate(authority, {
+  const ca = await createCa({ commonName: `${commonName} CA` })
+  const leaf = await issueCertificate(ca, {
     commonName,
     organizations: ['people'],
     ipAddresses: ['127.0.0.1'],
     usages: ['server', 'client'],
   })
-  return { authority, identity: { certificateAuthority: authority.certificate, ...leaf } }
+  return { ca, identity: { certificateAuthority: ca.certificate, ...leaf } }
 }
 
 const known = await identityOf('someone')
-const unknown = await identityOf('stranger')
+const unknown = await identityOf('untrusted')
 
 function real(): Promise<NetworkUnderTest> {
   const network = createNodeNetwork((error) => t.fail(String(error)))
@@ -25,7 +25,7 @@ function real(): Promise<NetworkUnderTest> {
     client: network,
     host: '127.0.0.1',
     identity: known.identity,
-    stranger: unknown.identity,
+    untrusted: unknown.identity,
     settle: (promise) => promise,
   })
 }
@@ -64,7 +64,7 @@ t.test('an HTTP server uses a renewed certificate and a new client CA for new co
   }
   t.equal(await ask(), 'someone')
   ;({ identity } = unknown)
-  t.equal(await ask(), 'stranger')
+  t.equal(await ask(), 'untrusted')
   await listener.close()
 })
 
@@ -89,7 +89,7 @@ t.test('an expired client certificate is reported in peerError', async (t) => {
         Promise.resolve({ status: 200, headers: {}, body: `${String(request.peer)} ${request.peerError}` }),
     },
   })
-  const expired = await issueCertificate(known.authority, {
+  const expired = await issueCertificate(known.ca, {
     commonName: 'late',
     usages: ['client'],
     days: -0.5,

@@ -8,18 +8,18 @@ import { createCa, issueCertificate } from '../certificates.ts'
 import { createNodeNetwork } from './index.ts'
 import { parseRevocations, type Revocations } from '../../revocation-list.ts'
 
-const authority = await createCa({ commonName: 'members CA' })
+const ca = await createCa({ commonName: 'members CA' })
 
 async function identityOf(commonName: string, rules?: TlsRules): Promise<TlsIdentity> {
   const usages = ['server', 'client'] as const
   const dnsNames = [`${commonName}.example.com`]
-  const leaf = await issueCertificate(authority, {
+  const leaf = await issueCertificate(ca, {
     commonName,
     dnsNames,
     ipAddresses: ['127.0.0.1'],
     usages,
   })
-  return { certificateAuthority: authority.certificate, ...leaf, ...(rules === undefined ? {} : { rules }) }
+  return { certificateAuthority: ca.certificate, ...leaf, ...(rules === undefined ? {} : { rules }) }
 }
 
 const [one, other] = [await identityOf('one'), await identityOf('other')]
@@ -27,9 +27,9 @@ const [one, other] = [await identityOf('one'), await identityOf('other')]
 /** A revocation list for these certificates. The list itself has expired. */
 async function revoke(...identities: readonly { readonly certificate: string }[]): Promise<Revocations> {
   const algorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' }
-  const key = Buffer.from(authority.privateKey.replace(/-----[^-]+-----|\s/g, ''), 'base64')
+  const key = Buffer.from(ca.privateKey.replace(/-----[^-]+-----|\s/g, ''), 'base64')
   const list = await X509CrlGenerator.create({
-    issuer: new X509Certificate(authority.certificate).subject,
+    issuer: new X509Certificate(ca.certificate).subject,
     signingAlgorithm: algorithm,
     signingKey: await webcrypto.subtle.importKey('pkcs8', key, algorithm, false, ['sign']),
     thisUpdate: new Date(0),
@@ -45,7 +45,7 @@ const network = createNodeNetwork((error) => t.comment(String(error)))
 const limits = { frameBytesMax: 1000, timeoutMs: 5000 }
 
 /** Whether a frame comes back over a connection from `client` to `server`. */
-async function canTalk(server: TlsIdentity, client: TlsIdentity): Promise<boolean> {
+async function canConnect(server: TlsIdentity, client: TlsIdentity): Promise<boolean> {
   const listener = await network.listenFrames({
     address: { host: '127.0.0.1', port: 0 },
     tls: server,
@@ -56,12 +56,12 @@ async function canTalk(server: TlsIdentity, client: TlsIdentity): Promise<boolea
   })
   try {
     const connection = await network.dialFrames({ address: listener.address, tls: client, ...limits })
-    const answered = new Promise<boolean>((resolve) => {
+    const responded = new Promise<boolean>((resolve) => {
       connection.onFrame = () => resolve(true)
       connection.onClose = () => resolve(false)
     })
     connection.send(new Uint8Array(1))
-    return await answered
+    return await responded
   } catch {
     return false
   } finally {
@@ -81,22 +81,18 @@ t.test('clients and servers must have an allowed common name or host name', asyn
     [{ hostnames: ['127.0.0.2'] }, false],
   ]
   for (const [rules, expected] of cases) {
-    t.equal(await canTalk({ ...one, rules }, other), expected, `client: ${JSON.stringify(rules)}`)
-    t.equal(await canTalk(other, { ...other, rules }), expected, `server: ${JSON.stringify(rules)}`)
+    t.equal(await canConnect({ ...one, rules }, other), expected, `client: ${JSON.stringify(rules)}`)
+    t.equal(await canConnect(other, { ...other, rules }), expected, `server: ${JSON.stringify(rules)}`)
   }
 })
 
 t.test('a revoked client or server certificate is refused, and others are accepted', async (t) => {
   const rules = { revocations: await revoke(other) }
-  t.equal(await canTalk({ ...one, rules }, other), false)
-  t.equal(await canTalk({ ...one, rules }, one), true)
-  t.equal(await canTalk(other, { ...one, rules }), false)
-  t.equal(await canTalk(one, { ...one, rules: { ...rules, commonNames: ['one'] } }), true)
-  t.equal(
-    await canTalk({ ...one, rules: { revocations: await revoke(authority) } }, one),
-    false,
-    'its authority',
-  )
+  t.equal(await canConnect({ ...one, rules }, other), false)
+  t.equal(await canConnect({ ...one, rules }, one), true)
+  t.equal(await canConnect(other, { ...one, rules }), false)
+  t.equal(await canConnect(one, { ...one, rules: { ...rules, commonNames: ['one'] } }), true)
+  t.equal(await canConnect({ ...one, rules: { revocations: await revoke(ca) } }, one), false, 'its CA')
   t.throws(
     () => parseRevocations(new Uint8Array(new X509Certificate(one.certificate).rawData)),
     'a certificate is not a revocation list',
@@ -122,11 +118,11 @@ t.test('an updated list applies to the next client connection', async (t) => {
   const isServed = async () => {
     const client = network.httpClient({ tls: other, connectTimeoutMs: 5000 })
     const url = `https://127.0.0.1:${listener.address.port}/`
-    const isAnswered = client.request({ method: 'GET', url }).then(
+    const hasResponse = client.request({ method: 'GET', url }).then(
       () => true,
       () => false,
     )
-    return isAnswered.finally(() => client.close())
+    return hasResponse.finally(() => client.close())
   }
   t.equal(await isServed(), true)
   revocations = await revoke(other)

@@ -138,11 +138,11 @@ function hasSpace(
   const driver = csiDrivers.get(undefined, storageClass.provisioner)
   if (driver?.spec?.storageCapacity !== true) return true
   return capacities.list().some((capacity) => {
-    const room = capacity.maximumVolumeSize ?? capacity.capacity
+    const available = capacity.maximumVolumeSize ?? capacity.capacity
     return (
       capacity.storageClassName === storageClass.metadata.name &&
-      room !== undefined &&
-      compareQuantities(storageOf({ storage: room }), requestedStorage(claim)) >= 0 &&
+      available !== undefined &&
+      compareQuantities(storageOf({ storage: available }), requestedStorage(claim)) >= 0 &&
       capacity.nodeTopology !== undefined &&
       matchesLabels(labelSelectorFrom(capacity.nodeTopology), node.metadata.labels)
     )

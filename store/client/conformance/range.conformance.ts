@@ -103,8 +103,8 @@ export function rangeConformance(name: string, create: CreateStore): void {
 
   void test('a revision that does not exist yet is refused', async (t, subject) => {
     const revision = await subject.put('a', '1')
-    const asked = subject.store.client.range({ key: subject.key('a'), revision: revision + 1_000_000 })
-    t.match(await subject.refusal(asked), { code: 'future-revision' })
+    const pending = subject.store.client.range({ key: subject.key('a'), revision: revision + 1_000_000 })
+    t.match(await subject.refusal(pending), { code: 'future-revision' })
   })
 
   void test('a completed write is visible to every client', async (t, subject) => {

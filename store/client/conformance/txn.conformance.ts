@@ -70,10 +70,10 @@ export function txnConformance(name: string, create: CreateStore): void {
     t.equal(read.results.length, 1)
     await settle(client.txn(subject.deleteOf('nothing')))
     const never: Compare = { key, target: 'version', operator: '=', value: 99 }
-    const unlucky = await settle(
+    const failed = await settle(
       client.txn({ compare: [never], success: [{ type: 'delete', key }], failure: [{ type: 'range', key }] }),
     )
-    t.equal(unlucky.succeeded, false)
+    t.equal(failed.succeeded, false)
     t.equal(await subject.put('a', '2'), revision + 1)
   })
 

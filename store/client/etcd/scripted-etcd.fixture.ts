@@ -24,7 +24,7 @@ export class ScriptedEtcd {
   readonly world = new SimWorld(1n)
   readonly streams: ScriptedStream[] = []
   /** The calls received, such as `m1 KV/Txn`. */
-  readonly asked: string[] = []
+  readonly calls: string[] = []
   /** Handles calls other than status and watch. */
   onCall: (call: GrpcServerCall, member: string) => void = (call) =>
     call.finish({ code: grpcCodes.unimplemented, message: 'not scripted' })
@@ -80,7 +80,7 @@ export class ScriptedEtcd {
         )
         return
       }
-      this.asked.push(`${member} ${path}`)
+      this.calls.push(`${member} ${path}`)
       if (path === 'KV/Range' && this.onRange) this.onRange(call, message)
       else this.onCall(call, member)
     }

@@ -48,7 +48,7 @@ void t.test('a write rejected for lack of a leader is retried on other members',
   }
   const client = etcd.client(members)
   t.match(await etcd.settle(client.txn(put('a'))), { revision: 7, succeeded: true })
-  t.same(new Set(etcd.asked.map((line) => line.slice(0, 2))), new Set(members))
+  t.same(new Set(etcd.calls.map((line) => line.slice(0, 2))), new Set(members))
   await client.close()
 })
 
@@ -59,19 +59,19 @@ void t.test('a write is not retried if its member dies before responding', async
   const error = await refusal(etcd, client.txn(put('a')))
   t.equal(error.code, 'unknown-outcome')
   t.match(error.message, /read before writing again/)
-  t.equal(etcd.asked.length, 1)
+  t.equal(etcd.calls.length, 1)
   await client.close()
 })
 
 void t.test('a read is retried on another member if its member dies', async (t) => {
   const etcd = await scripted()
   etcd.onCall = (call, member) => {
-    if (etcd.asked.length === 1) etcd.world.kill(defined(etcd.processes.get(member), member))
+    if (etcd.calls.length === 1) etcd.world.kill(defined(etcd.processes.get(member), member))
     else call.reply(RangeResponse.encode({ header: { revision: 5 }, count: 0 }))
   }
   const client = etcd.client(members)
   t.match(await etcd.settle(client.range({ key: bytes('a') })), { revision: 5, kvs: [] })
-  t.equal(etcd.asked.length, 2)
+  t.equal(etcd.calls.length, 2)
   await client.close()
 })
 
@@ -80,7 +80,7 @@ void t.test(
   async (t) => {
     const etcd = await scripted()
     etcd.onCall = (call, member) => {
-      if (etcd.asked.length === 1) etcd.world.pause(defined(etcd.processes.get(member), member))
+      if (etcd.calls.length === 1) etcd.world.pause(defined(etcd.processes.get(member), member))
       else call.reply(RangeResponse.encode({ header: { revision: 5 }, count: 0 }))
     }
     const client = etcd.client(members)
@@ -121,7 +121,7 @@ void t.test('the first observed term does not count as a leader change', async (
   const writes = Array.from({ length: 20 }, (_, i) => client.txn(put(`${i}`)))
   const done = await etcd.settle(Promise.all(writes))
   t.equal(done.length, 20)
-  t.equal(etcd.asked.length, 20)
+  t.equal(etcd.calls.length, 20)
   await client.close()
 })
 
@@ -145,14 +145,14 @@ void t.test('no request is sent to a member of another cluster', async (t) => {
   etcd.onCall = (call) => call.reply(RangeResponse.encode({ header: { revision: 5 }, count: 0 }))
   const client = etcd.client(['m1', 'm2'])
   for (let i = 0; i < 3; i += 1) await etcd.settle(client.range({ key: bytes('a') }))
-  const first = etcd.asked[0]?.slice(0, 2)
+  const first = etcd.calls[0]?.slice(0, 2)
   etcd.onCall = (call, member) => {
-    if (etcd.asked.length === 4) etcd.world.kill(defined(etcd.processes.get(member), member))
+    if (etcd.calls.length === 4) etcd.world.kill(defined(etcd.processes.get(member), member))
     else call.reply(RangeResponse.encode({ header: { revision: 5 }, count: 0 }))
   }
   const error = await refusal(etcd, client.range({ key: bytes('a') }, { timeoutMs: 1_000 }))
   t.match(error.message, /another cluster|ECONNREFUSED/)
-  t.same([...new Set(etcd.asked.map((line) => line.slice(0, 2)))], [first])
+  t.same([...new Set(etcd.calls.map((line) => line.slice(0, 2)))], [first])
   await client.close()
 })
 
@@ -256,8 +256,8 @@ void t.test(
     t.same(await read(etcd, watch), { revision: 9, events: [9] }, 'no watch requested progress')
     t.equal(watch.requestProgress(), true)
     await etcd.world.run(350)
-    const asked = stream.requests.filter((request) => request.progressRequest !== undefined).length
-    t.ok(asked >= 3, `the request is repeated until there is a response (${asked})`)
+    const requestCount = stream.requests.filter((request) => request.progressRequest !== undefined).length
+    t.ok(requestCount >= 3, `the request is repeated until there is a response (${requestCount})`)
     stream.send({ watchId: wholeStream, header: { revision: 7 }, events: [] })
     stream.send({ watchId: wholeStream, header: { revision: 12 }, events: [] })
     t.same(await read(etcd, watch), { revision: 12, events: [] })

@@ -139,10 +139,10 @@ function accessOf(path: string): MethodAccess {
 /** Builds a handler for a single-request method. It may stream responses with `call.send`. */
 export function unary(context: EtcdContext, run: (message: Uint8Array, reply: Reply) => void): CallHandler {
   return (call) => {
-    let isAsked = false
+    let hasRequest = false
     call.onMessage = (message) => {
-      if (isAsked) return
-      isAsked = true
+      if (hasRequest) return
+      hasRequest = true
       if (requiresLeader(call) && !context.service.replica.hasLeader) {
         call.finish(noLeader)
         return
@@ -159,7 +159,7 @@ export function unary(context: EtcdContext, run: (message: Uint8Array, reply: Re
       })
     }
     call.onEnd = () => {
-      if (!isAsked) call.finish({ code: grpcCodes.internal, message: 'the call ended without a request' })
+      if (!hasRequest) call.finish({ code: grpcCodes.internal, message: 'the call ended without a request' })
     }
   }
 }

@@ -13,7 +13,7 @@ const b = bytes
 const id = '00000000000000aa'
 const denied = { code: 7, message: 'etcdserver: permission denied' }
 const userEmpty = { code: 3, message: 'etcdserver: user name is empty' }
-const fine = { code: 0 }
+const valid = { code: 0 }
 
 /**
  * Starts a cluster with auth enabled and the users root, joe (read-write `a`, read `b`) and cert (no
@@ -38,7 +38,7 @@ async function start(seed: bigint, members = 1) {
     const perm = { key: b(key), permType }
     await auth('RoleGrantPermission', table.RoleGrantPermissionRequest.encode({ name: 'joes', perm }))
   }
-  t.match(await auth('AuthEnable', Empty.encode({})), fine)
+  t.match(await auth('AuthEnable', Empty.encode({})), valid)
   const tokenOf = async (name: string, password: string) => {
     const request = table.AuthenticateRequest.encode({ name, password })
     const { sent } = await world.at().raw('/etcdserverpb.Auth/Authenticate', request)
@@ -54,25 +54,25 @@ void t.test('keys: each RPC requires permission on its keys and rejects anonymou
   const { call, joe, root } = await start(1n)
   const inner = { success: [{ requestPut: { key: b('b'), value: b('v') } }] }
   const cases = [
-    ['Put', put('a'), fine],
+    ['Put', put('a'), valid],
     ['Put', put('b'), denied],
-    ['Put', put('a', { prevKv: true }), fine],
-    ['Range', range('b'), fine],
+    ['Put', put('a', { prevKv: true }), valid],
+    ['Range', range('b'), valid],
     ['Range', range('a', 'c'), denied],
     ['Range', range('a', 'b'), denied],
     ['RangeStream', range('b', '\0'), denied],
-    ['DeleteRange', kv.DeleteRangeRequest.encode({ key: b('a') }), fine],
+    ['DeleteRange', kv.DeleteRangeRequest.encode({ key: b('a') }), valid],
     ['DeleteRange', kv.DeleteRangeRequest.encode({ key: b('a'), rangeEnd: b('\0') }), denied],
     ['Txn', kv.TxnRequest.encode({ success: [{ requestTxn: inner }] }), denied],
     ['Txn', kv.TxnRequest.encode({ success: [{ requestRange: { key: b('c') } }] }), denied],
     ['Txn', kv.TxnRequest.encode({ compare: [{ key: b('c'), target: 'VERSION', version: 0 }] }), denied],
-    ['Compact', kv.CompactionRequest.encode({ revision: 2 }), fine],
+    ['Compact', kv.CompactionRequest.encode({ revision: 2 }), valid],
   ] as const
   for (const [method, message, expected] of cases) {
     t.match(await call(`etcdserverpb.KV/${method}`, message, joe), expected, `${method} as joe`)
     t.match(await call(`etcdserverpb.KV/${method}`, message), userEmpty, `${method} anonymously`)
   }
-  t.match(await call('etcdserverpb.KV/Put', put('b'), root), fine)
+  t.match(await call('etcdserverpb.KV/Put', put('b'), root), valid)
 })
 
 void t.test(
@@ -82,28 +82,28 @@ void t.test(
     const on = (method: string, message: Uint8Array, token?: string) =>
       call(`etcdserverpb.Lease/${method}`, message, token)
     t.match(await on('LeaseGrant', lease.LeaseGrantRequest.encode({ id, ttl: 1000 })), userEmpty)
-    t.match(await on('LeaseGrant', lease.LeaseGrantRequest.encode({ id, ttl: 1000 }), joe), fine)
+    t.match(await on('LeaseGrant', lease.LeaseGrantRequest.encode({ id, ttl: 1000 }), joe), valid)
     const renew = async (token: string) => {
       const stream = world.at().stream('/etcdserverpb.Lease/LeaseKeepAlive', { token })
       stream.onMessage(lease.LeaseIdRequest.encode({ id }))
       await world.cluster.world.runUntil(() => stream.sent.length > 0 || stream.status !== undefined, 5_000)
-      return stream.status ?? fine
+      return stream.status ?? valid
     }
-    t.match(await renew(joe), fine)
-    t.match(await call('etcdserverpb.KV/Put', put('c', { lease: id }), root), fine)
+    t.match(await renew(joe), valid)
+    t.match(await call('etcdserverpb.KV/Put', put('c', { lease: id }), root), valid)
     t.match(await renew(joe), denied)
-    t.match(await renew(root), fine)
-    t.match(await on('LeaseTimeToLive', lease.LeaseTimeToLiveRequest.encode({ id }), joe), fine)
+    t.match(await renew(root), valid)
+    t.match(await on('LeaseTimeToLive', lease.LeaseTimeToLiveRequest.encode({ id }), joe), valid)
     const ttl = lease.LeaseTimeToLiveRequest.encode({ id, keys: true })
     t.match(await on('LeaseTimeToLive', ttl, joe), denied)
     t.match(await on('LeaseRevoke', lease.LeaseIdRequest.encode({ id }), joe), denied)
     t.match(await call('etcdserverpb.KV/Put', put('a', { lease: id }), joe), denied)
     t.match(await on('LeaseLeases', Empty.encode({})), userEmpty)
     t.match(await on('LeaseLeases', Empty.encode({}), joe), denied, 'not even the readable ones are returned')
-    t.match(await on('LeaseLeases', Empty.encode({}), root), fine)
-    t.match(await on('LeaseTimeToLive', ttl, root), fine)
-    t.match(await on('LeaseRevoke', lease.LeaseIdRequest.encode({ id }), root), fine)
-    t.match(await on('LeaseLeases', Empty.encode({}), joe), fine)
+    t.match(await on('LeaseLeases', Empty.encode({}), root), valid)
+    t.match(await on('LeaseTimeToLive', ttl, root), valid)
+    t.match(await on('LeaseRevoke', lease.LeaseIdRequest.encode({ id }), root), valid)
+    t.match(await on('LeaseLeases', Empty.encode({}), joe), valid)
   },
 )
 
@@ -121,14 +121,14 @@ void t.test('maintenance and cluster: root is required, except for methods open 
   }
   t.match(await call('etcdserverpb.Maintenance/Alarm', raise), userEmpty)
   t.match(await call('etcdserverpb.Maintenance/Alarm', raise, joe), denied)
-  t.match(await call('etcdserverpb.Maintenance/HashKV', none, root), fine)
+  t.match(await call('etcdserverpb.Maintenance/HashKV', none, root), valid)
   t.match(await call('etcdserverpb.Cluster/MemberList', none), userEmpty)
-  t.match(await call('etcdserverpb.Cluster/MemberList', none, joe), fine)
-  t.match(await call('etcdserverpb.Maintenance/Alarm', AlarmRequest.encode({ action: 'GET' }), joe), fine)
+  t.match(await call('etcdserverpb.Cluster/MemberList', none, joe), valid)
+  t.match(await call('etcdserverpb.Maintenance/Alarm', AlarmRequest.encode({ action: 'GET' }), joe), valid)
   t.match(await call('etcdserverpb.Maintenance/Alarm', AlarmRequest.encode({ action: 'GET' })), userEmpty)
   t.match(await call('etcdserverpb.Maintenance/Status', none), userEmpty)
-  t.match(await call('etcdserverpb.Maintenance/Status', none, joe), fine)
-  t.match(await call('etcdserverpb.Maintenance/Alarm', raise, root), fine)
+  t.match(await call('etcdserverpb.Maintenance/Status', none, joe), valid)
+  t.match(await call('etcdserverpb.Maintenance/Alarm', raise, root), valid)
 })
 
 void t.test('locks and elections: normal key permissions apply', async (t) => {
@@ -145,7 +145,7 @@ void t.test('a lock waiter still acquires the lock after users change', async (t
   const perm = { key: b('m/'), rangeEnd: b('m0'), permType: 'READWRITE' as const }
   t.match(
     await change('RoleGrantPermission', table.RoleGrantPermissionRequest.encode({ name: 'joes', perm })),
-    fine,
+    valid,
   )
   const lock = async (isHeld: boolean) => {
     const waiting = world.at().stream('/v3lockpb.Lock/Lock', { token: joe })
@@ -156,11 +156,11 @@ void t.test('a lock waiter still acquires the lock after users change', async (t
   const first = await lock(false)
   const second = await lock(true)
   t.equal(second.status, undefined, 'it waits')
-  t.match(await change('RoleAdd', table.NameRequest.encode({ name: 'another' })), fine)
+  t.match(await change('RoleAdd', table.NameRequest.encode({ name: 'another' })), valid)
   const { key } = LockResponse.decode(first.sent[0] ?? b(''))
-  t.match(await call('v3lockpb.Lock/Unlock', UnlockRequest.encode({ key }), joe), fine)
+  t.match(await call('v3lockpb.Lock/Unlock', UnlockRequest.encode({ key }), joe), valid)
   await world.cluster.world.runUntil(() => second.status !== undefined, 5_000)
-  t.match(second.status, fine)
+  t.match(second.status, valid)
 })
 
 void t.test(
@@ -191,7 +191,7 @@ void t.test('a token works on every member, even one that has not yet applied it
   const { world, joe } = await start(6n, 3)
   for (const member of world.cluster.members) {
     const found = await world.at(member).raw('/etcdserverpb.KV/Range', range('a'), { token: joe })
-    t.match(found.status, fine, member.name)
+    t.match(found.status, valid, member.name)
   }
 })
 

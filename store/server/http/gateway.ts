@@ -54,7 +54,7 @@ const statusTexts: Readonly<Record<number, string>> = {
 }
 
 const json = { 'content-type': 'application/json' }
-const answered = { ...json, 'grpc-metadata-content-type': 'application/grpc' }
+const responded = { ...json, 'grpc-metadata-content-type': 'application/grpc' }
 const text = { 'content-type': 'text/plain; charset=utf-8', 'x-content-type-options': 'nosniff' }
 
 const methods: ReadonlyMap<string, EtcdMethod> = new Map(
@@ -202,15 +202,15 @@ async function bidirectional({ method, call, body, grpc }: Exchange): Promise<Ht
 async function unaryResponse(method: EtcdMethod, call: GatewayCall): Promise<HttpResponse> {
   let message: Uint8Array | undefined
   for (;;) {
-    const answer = await call.next()
-    if (answer === undefined) return refused(grpcCodes.cancelled, 'context canceled')
-    if (answer.kind === 'message') message ??= answer.message
-    else if (answer.status.code !== grpcCodes.ok || message === undefined)
-      return refused(answer.status.code, answer.status.message)
+    const response = await call.next()
+    if (response === undefined) return refused(grpcCodes.cancelled, 'context canceled')
+    if (response.kind === 'message') message ??= response.message
+    else if (response.status.code !== grpcCodes.ok || message === undefined)
+      return refused(response.status.code, response.status.message)
     else if (method.path === '/etcdserverpb.KV/Range' && message.length > rangeBytesMax)
       return rangeTooLarge(message.length)
     else
-      return { status: 200, headers: answered, body: JSON.stringify(method.response.jsonFromBytes(message)) }
+      return { status: 200, headers: responded, body: JSON.stringify(method.response.jsonFromBytes(message)) }
   }
 }
 
@@ -225,7 +225,7 @@ async function streamResponse(method: EtcdMethod, call: GatewayCall): Promise<Ht
   if (first === undefined) return refused(grpcCodes.cancelled, 'context canceled')
   if (first.kind === 'end' && first.status.code !== grpcCodes.ok)
     return refused(first.status.code, first.status.message)
-  return { status: 200, headers: answered, body: linesOf(method, call, first) }
+  return { status: 200, headers: responded, body: linesOf(method, call, first) }
 }
 
 function linesOf(method: EtcdMethod, call: GatewayCall, first: GatewayResponse): ByteSource {
@@ -235,15 +235,15 @@ function linesOf(method: EtcdMethod, call: GatewayCall, first: GatewayResponse):
   return {
     read: async () => {
       if (hasEnded) return undefined
-      const answer = pending ?? (await call.next())
+      const response = pending ?? (await call.next())
       pending = undefined
-      hasEnded = answer === undefined || answer.kind === 'end'
-      if (answer === undefined) return undefined
-      if (answer.kind === 'message')
+      hasEnded = response === undefined || response.kind === 'end'
+      if (response === undefined) return undefined
+      if (response.kind === 'message')
         return encoder.encode(
-          `${JSON.stringify({ result: method.response.jsonFromBytes(answer.message) })}\n`,
+          `${JSON.stringify({ result: method.response.jsonFromBytes(response.message) })}\n`,
         )
-      return answer.status.code === grpcCodes.ok ? undefined : encoder.encode(errorLine(answer.status))
+      return response.status.code === grpcCodes.ok ? undefined : encoder.encode(errorLine(response.status))
     },
     cancel: () => call.cancel(),
   }

@@ -58,7 +58,7 @@ export class Session {
   readonly #starting = new Map<number, { wantsProgress: boolean }>()
   #outgoing: Message[] = []
   #outgoingBytes = 0
-  #hasGreeted = false
+  #hasHello = false
   #isEnded = false
 
   constructor(connection: FrameConnection, options: SessionOptions) {
@@ -87,7 +87,7 @@ export class Session {
   /** Sends the current leader and member endpoints to the client. */
   sendLeader(): void {
     const { replica } = this.#options.service
-    if (this.#hasGreeted) this.#send(leaderMessage(replica.leaderHint(), replica.endpoints()), 64)
+    if (this.#hasHello) this.#send(leaderMessage(replica.leaderHint(), replica.endpoints()), 64)
   }
 
   #flush(): void {
@@ -119,9 +119,9 @@ export class Session {
   }
 
   #readMessage(message: Message): void {
-    if (!this.#hasGreeted) {
+    if (!this.#hasHello) {
       checkVersion(message)
-      this.#hasGreeted = true
+      this.#hasHello = true
       this.#send(helloMessage(this.#options.hello), 64)
       this.sendLeader()
       return

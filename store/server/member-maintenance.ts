@@ -14,7 +14,7 @@ import type { Replica } from './replica.ts'
 
 const tickMs = 250
 
-export interface MemberKeeperOptions {
+export interface MemberMaintenanceOptions {
   readonly operations: MemberOperations
   readonly replica: Replica
   /** The members from the startup configuration. */
@@ -24,16 +24,16 @@ export interface MemberKeeperOptions {
   readonly onPublished: () => void
 }
 
-export class MemberKeeper {
+export class MemberMaintenance {
   readonly #clock: Clock
   readonly #log: Log
-  readonly #options: MemberKeeperOptions
+  readonly #options: MemberMaintenanceOptions
   #timer: Timer | undefined
   /** True while a proposal is in flight. */
   #isBusy = false
   #isClosed = false
 
-  constructor(platform: { readonly clock: Clock; readonly log: Log }, options: MemberKeeperOptions) {
+  constructor(platform: { readonly clock: Clock; readonly log: Log }, options: MemberMaintenanceOptions) {
     this.#clock = platform.clock
     this.#log = platform.log
     this.#options = options
