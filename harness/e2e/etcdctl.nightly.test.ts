@@ -4,27 +4,15 @@
  */
 import { tmpdir } from 'node:os'
 import t from 'tap'
-import { sleep } from '../../platform/clock.ts'
-import { createNodePlatform } from '../../platform/node/platform.ts'
+import { until } from '../processes/children.ts'
 import { StoreCluster } from '../processes/store-cluster.ts'
 import { Etcdctl, etcdctlPath, type RunningCtl } from './etcdctl.ts'
 
 t.setTimeout(600_000)
 
-const platform = createNodePlatform({ component: 'e2e', logLevel: 'silent' })
 const store = new StoreCluster({ dir: `${tmpdir()}/skedia-e2e-etcdctl`, basePort: 27_600 })
 const urls = [0, 1, 2].map((index) => store.clientUrl(index))
 const ctl = new Etcdctl(urls)
-
-/** Polls until `probe` holds. */
-async function until(what: string, probe: () => Promise<boolean> | boolean): Promise<void> {
-  const { clock } = platform
-  const deadlineMs = clock.monotonicMs() + 60_000
-  while (!(await probe())) {
-    if (clock.monotonicMs() > deadlineMs) throw new Error(`${what}: not within a minute`)
-    await sleep(clock, 50)
-  }
-}
 
 /** Waits for `count` keys under `prefix`. Each lock or election contender has one. */
 function untilKeys(prefix: string, count: number): Promise<void> {

@@ -10,10 +10,10 @@ import { type ClientHttp2Session, connect as connectHttp2 } from 'node:http2'
 import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import t from 'tap'
-import { sleep } from '../../platform/clock.ts'
 import type { Address } from '../../platform/network.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import { createEtcdClient, type StoreClient } from '../../store/client/index.ts'
+import { until } from '../processes/children.ts'
 import { StoreCluster } from '../processes/store-cluster.ts'
 import { skip } from '../../platform/testing/skip.ts'
 
@@ -35,15 +35,6 @@ t.teardown(async () => {
   await client.close()
   await store.close()
 })
-
-async function until(what: string, probe: () => Promise<boolean> | boolean): Promise<void> {
-  const { clock } = platform
-  const deadlineMs = clock.monotonicMs() + 60_000
-  while (!(await probe())) {
-    if (clock.monotonicMs() > deadlineMs) throw new Error(`${what}: not within a minute`)
-    await sleep(clock, 50)
-  }
-}
 
 /** Writes and reads once. */
 async function serves(on: StoreClient = client): Promise<boolean> {

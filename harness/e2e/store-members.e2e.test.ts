@@ -5,9 +5,9 @@
 import { execFile } from 'node:child_process'
 import { tmpdir } from 'node:os'
 import t from 'tap'
-import { sleep } from '../../platform/clock.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import { createStoreClient } from '../../store/client/index.ts'
+import { until } from '../processes/children.ts'
 import { StoreCluster } from '../processes/store-cluster.ts'
 
 t.setTimeout(240_000)
@@ -21,14 +21,6 @@ function skedia(...args: readonly string[]): Promise<{ readonly code: number; re
       resolve({ code: typeof error?.code === 'number' ? error.code : 0, stdout })
     })
   })
-}
-
-async function until(what: string, probe: () => Promise<boolean>): Promise<void> {
-  const deadlineMs = platform.clock.monotonicMs() + 60_000
-  while (!(await probe())) {
-    if (platform.clock.monotonicMs() > deadlineMs) throw new Error(`${what}: not within a minute`)
-    await sleep(platform.clock, 100)
-  }
 }
 
 void t.test('three members are replaced one by one without disrupting a writer', async (t) => {

@@ -82,7 +82,7 @@ export async function end(child: ChildProcess, signal: NodeJS.Signals = 'SIGKILL
  */
 export async function until(
   what: string,
-  condition: () => Promise<boolean>,
+  condition: () => Promise<boolean> | boolean,
   { timeoutMs = 60_000, everyMs = 20 } = {},
 ): Promise<void> {
   const endMs = performance.now() + timeoutMs

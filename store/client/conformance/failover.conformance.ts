@@ -1,23 +1,14 @@
 /** `StoreClient` conformance under member failures: no loss, no duplicates and no misreported outcomes. */
-import t, { type Test } from 'tap'
 import { sleep } from '../../../platform/clock.ts'
 import { StoreError } from '../store-client.ts'
-import { type CreateStore, Subject, text } from './store-under-test.fixture.ts'
+import { conformanceTest, type CreateStore, type Subject, text } from './store-under-test.fixture.ts'
 
 /** Error codes that guarantee that the write did not happen. */
 const notWritten = new Set(['no-leader', 'leader-changed', 'timeout', 'too-many-requests', 'unavailable'])
 
 /** Needs three members. */
 export function failoverConformance(name: string, create: CreateStore): void {
-  const test = (claim: string, run: (t: Test, subject: Subject) => Promise<void>) =>
-    t.test(`${name}: ${claim}`, async (t) => {
-      const subject = new Subject(await create(claim))
-      try {
-        await run(t, subject)
-      } finally {
-        await subject.store.close()
-      }
-    })
+  const test = conformanceTest(name, create)
 
   void test('a watch resumes on another member and delivers every change once, in order', async (t, subject) => {
     const { client, settle, members } = subject.store

@@ -1,17 +1,8 @@
 /** `StoreClient` conformance for leases, compaction, status and close. */
-import t, { type Test } from 'tap'
-import { bytes, type CreateStore, Subject } from './store-under-test.fixture.ts'
+import { bytes, conformanceTest, type CreateStore } from './store-under-test.fixture.ts'
 
 export function maintenanceConformance(name: string, create: CreateStore): void {
-  const test = (claim: string, run: (t: Test, subject: Subject) => Promise<void>) =>
-    t.test(`${name}: ${claim}`, async (t) => {
-      const subject = new Subject(await create(claim))
-      try {
-        await run(t, subject)
-      } finally {
-        await subject.store.close()
-      }
-    })
+  const test = conformanceTest(name, create)
 
   void test('revoking a lease deletes its keys at one revision', async (t, subject) => {
     const { client, settle } = subject.store

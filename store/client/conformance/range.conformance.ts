@@ -1,19 +1,10 @@
 /** `StoreClient` conformance for ranges. */
-import t, { type Test } from 'tap'
 import { defined } from '../../../platform/assert.ts'
 import type { RangeRequest, RangeSort } from '../store-client.ts'
-import { bytes, type CreateStore, Subject, text } from './store-under-test.fixture.ts'
+import { bytes, conformanceTest, type CreateStore, text } from './store-under-test.fixture.ts'
 
 export function rangeConformance(name: string, create: CreateStore): void {
-  const test = (claim: string, run: (t: Test, subject: Subject) => Promise<void>) =>
-    t.test(`${name}: ${claim}`, async (t) => {
-      const subject = new Subject(await create(claim))
-      try {
-        await run(t, subject)
-      } finally {
-        await subject.store.close()
-      }
-    })
+  const test = conformanceTest(name, create)
 
   void test('a key is read back with its value, revisions and version', async (t, subject) => {
     const created = await subject.put('a', '1')

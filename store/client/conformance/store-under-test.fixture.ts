@@ -2,6 +2,7 @@
  * The store that the conformance tests run against. It may be shared and contain other keys, so each test
  * uses only its own prefix and the revisions that it has observed.
  */
+import t, { type Test } from 'tap'
 import { defined } from '../../../platform/assert.ts'
 import { type Clock, sleep } from '../../../platform/clock.ts'
 import {
@@ -128,4 +129,17 @@ export class Subject {
     }
     return { lines, batches }
   }
+}
+
+/** Returns a function that declares a test with its own store, which is closed afterwards. */
+export function conformanceTest(name: string, create: CreateStore) {
+  return (claim: string, run: (t: Test, subject: Subject) => Promise<void>) =>
+    t.test(`${name}: ${claim}`, async (t) => {
+      const subject = new Subject(await create(claim))
+      try {
+        await run(t, subject)
+      } finally {
+        await subject.store.close()
+      }
+    })
 }

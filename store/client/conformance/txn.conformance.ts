@@ -1,19 +1,10 @@
 /** `StoreClient` conformance for transactions. */
-import t, { type Test } from 'tap'
 import { defined } from '../../../platform/assert.ts'
 import type { Compare, Operation, OperationResult } from '../store-client.ts'
-import { bytes, type CreateStore, Subject, text } from './store-under-test.fixture.ts'
+import { bytes, conformanceTest, type CreateStore, text } from './store-under-test.fixture.ts'
 
 export function txnConformance(name: string, create: CreateStore): void {
-  const test = (claim: string, run: (t: Test, subject: Subject) => Promise<void>) =>
-    t.test(`${name}: ${claim}`, async (t) => {
-      const subject = new Subject(await create(claim))
-      try {
-        await run(t, subject)
-      } finally {
-        await subject.store.close()
-      }
-    })
+  const test = conformanceTest(name, create)
 
   void test('only one write guarded by a revision succeeds, and the loser sees the current value', async (t, subject) => {
     const { client, settle } = subject.store

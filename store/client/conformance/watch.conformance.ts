@@ -1,19 +1,10 @@
 /** `StoreClient` conformance for watches: each change once, in order, with revisions never split. */
-import t, { type Test } from 'tap'
 import { defined } from '../../../platform/assert.ts'
 import type { Operation } from '../store-client.ts'
-import { bytes, type CreateStore, Subject, text } from './store-under-test.fixture.ts'
+import { bytes, conformanceTest, type CreateStore, text } from './store-under-test.fixture.ts'
 
 export function watchConformance(name: string, create: CreateStore): void {
-  const test = (claim: string, run: (t: Test, subject: Subject) => Promise<void>) =>
-    t.test(`${name}: ${claim}`, async (t) => {
-      const subject = new Subject(await create(claim))
-      try {
-        await run(t, subject)
-      } finally {
-        await subject.store.close()
-      }
-    })
+  const test = conformanceTest(name, create)
 
   void test('a watch from an old revision receives history and then new events, with previous values', async (t, subject) => {
     const { client, settle } = subject.store
