@@ -262,7 +262,7 @@ export class Mvcc {
     this.#change(key, slot, fields, value)
   }
 
-  /** Deletes a key at the next revision; nothing happens when it does not exist. */
+  /** Deletes a key at the next revision. Does nothing if it does not exist. */
   delete(key: string): void {
     const slot = this.#index.find(key)
     if (!this.#isLive(slot)) return

@@ -36,7 +36,7 @@ export interface KeyValueLimits {
   readonly pageKeysMax: number
   /** An unpaginated range larger than this is rejected. */
   readonly wholeBytesMax: number
-  /** What one transaction may read. It is read in one iteration of the event loop. */
+  /** The most that one transaction may read, because it does so in one event loop iteration. */
   readonly txnReadBytesMax: number
   /** etcd's `--max-txn-ops` and `--max-request-bytes`. */
   readonly txnOperationsMax: number
@@ -150,7 +150,7 @@ export class KeyValueOperations {
     )
   }
 
-  /** Every write of a key comes through here: a put is a transaction of one operation. */
+  /** Handles every key write. A put is a transaction with one operation. */
   txn(request: TxnRequest, respond: Responder<TxnOutcome>, options?: TxnOptions): void {
     if (!this.#replica.mayServe(respond)) return
     const bytes = this.#replica.guard(() => this.#admit(request))

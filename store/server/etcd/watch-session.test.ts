@@ -163,7 +163,7 @@ void t.test('a progress request gets one response per stream, after all the even
   t.equal(stream.seen.filter(({ watchId }) => watchId === all).length, 2)
 })
 
-void t.test('a progress request without a watch is not answered, as in etcd', async (t) => {
+void t.test('a progress request without a watch gets no response, as in etcd', async (t) => {
   const stream = new Stream(await start(13n))
   stream.invoke({ progressRequest: {} })
   stream.invoke({ createRequest: { key: b('a') } })

@@ -58,7 +58,7 @@ async function started(): Promise<{ readonly cluster: ClusterFixture; readonly r
   return { cluster, raw: await RawClient.dial(cluster) }
 }
 
-void t.test('a member greets a client with its cluster, its name and the leader', async (t) => {
+void t.test('a member announces its cluster, its name and the leader', async (t) => {
   const { cluster, raw } = await started()
   await raw.send(hello)
   const id = cluster.members[0]?.member?.id
@@ -138,7 +138,7 @@ void t.test('a watch can be canceled while starting, and duplicate ids are rejec
   t.same(cluster.world.violations, [])
 })
 
-void t.test('many requests in one frame are answered together', async (t) => {
+void t.test('responses to the requests of one frame share a frame', async (t) => {
   const { raw } = await started()
   await raw.send(hello)
   const puts = Array.from({ length: 50 }, (_, i): Message => ['txn', i + 1, encodeTxn(putOf(`k${i}`, 'v'))])
