@@ -26,28 +26,32 @@ export function needsExpansion(claim: PersistentVolumeClaim): boolean {
 /** Returns the claim's status for a stage of the expansion. */
 export function expansionStatus(
   claim: PersistentVolumeClaim,
-  growth: ExpansionStage,
+  stage: ExpansionStage,
   now: string,
 ): PersistentVolumeClaimStatus {
   const { status = {} } = claim
   const storage = formatQuantity(requestedStorage(claim))
-  const note = (type: string, resource: string, message?: string): PersistentVolumeClaimStatus => ({
+  const withCondition = (
+    type: string,
+    resizeStatus: string,
+    message?: string,
+  ): PersistentVolumeClaimStatus => ({
     ...status,
     allocatedResources: { storage },
-    allocatedResourceStatuses: { storage: resource },
+    allocatedResourceStatuses: { storage: resizeStatus },
     conditions: setCondition(
       removeCondition(status.conditions, type === 'Resizing' ? 'FileSystemResizePending' : 'Resizing'),
       { type, status: 'True', message },
       now,
     ),
   })
-  switch (growth.state) {
+  switch (stage.state) {
     case 'requested':
-      return note('Resizing', 'ControllerResizeInProgress')
+      return withCondition('Resizing', 'ControllerResizeInProgress')
     case 'failed':
-      return note('Resizing', 'ControllerResizeInfeasible', growth.message)
+      return withCondition('Resizing', 'ControllerResizeInfeasible', stage.message)
     case 'waits-for-node':
-      return note(
+      return withCondition(
         'FileSystemResizePending',
         'NodeResizePending',
         'Waiting for user to (re-)start a pod to finish file system resize of volume on node.',
@@ -55,8 +59,8 @@ export function expansionStatus(
     case 'done': {
       const left = removeCondition(removeCondition(status.conditions, 'Resizing'), 'FileSystemResizePending')
       return withFields(status, {
-        capacity: { ...status.capacity, storage: growth.storage },
-        allocatedResources: { storage: growth.storage },
+        capacity: { ...status.capacity, storage: stage.storage },
+        allocatedResources: { storage: stage.storage },
         allocatedResourceStatuses: undefined,
         conditions: left.length === 0 ? undefined : left,
       })

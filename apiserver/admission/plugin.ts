@@ -79,7 +79,7 @@ export type PluginTimer = (
 /** Runs plugins in order. */
 export function admissionChain(plugins: readonly AdmissionPlugin[], timer?: PluginTimer): Admission {
   const round = async (first: Attributes): Promise<KubeObject | undefined> => {
-    const lap = timer?.('admit', first.operation)
+    const recordDuration = timer?.('admit', first.operation)
     let attributes = first
     for (const { name, mutate } of plugins) {
       if (!attributes.object || !mutate) continue
@@ -87,10 +87,10 @@ export function admissionChain(plugins: readonly AdmissionPlugin[], timer?: Plug
         const object = await mutate(attributes, attributes.object)
         if (object !== attributes.object) attributes = { ...attributes, object }
       } catch (error) {
-        lap?.(name, true)
+        recordDuration?.(name, true)
         throw error
       }
-      lap?.(name, false)
+      recordDuration?.(name, false)
     }
     return attributes.object
   }
@@ -101,22 +101,22 @@ export function admissionChain(plugins: readonly AdmissionPlugin[], timer?: Plug
       return rounds.isAnotherRequested ? await round({ ...attributes, object, rounds }) : object
     },
     async validate(attributes) {
-      const lap = timer?.('validate', attributes.operation)
+      const recordDuration = timer?.('validate', attributes.operation)
       for (const { name, validate } of plugins) {
         if (!validate) continue
         try {
           await validate(attributes)
         } catch (error) {
-          lap?.(name, true)
+          recordDuration?.(name, true)
           throw error
         }
-        lap?.(name, false)
+        recordDuration?.(name, false)
       }
     },
   }
 }
 
-/** Whether the request targets this core-group resource rather than one of its subresources. */
+/** Whether the request targets this core-group resource or one of its subresources. */
 export function isCore(attributes: Attributes, resource: string): boolean {
   const { kind } = attributes
   return kind.group === '' && kind.resource === resource

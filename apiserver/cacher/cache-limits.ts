@@ -1,5 +1,5 @@
 /** The sizes and intervals of the watch caches. The simulation shrinks them to reach the fallback paths. */
-import { storePageMax } from '../storage/present-objects.ts'
+import { storePageMax } from '../storage/current-objects.ts'
 import { defaultRingLimits, type RingLimits } from './event-ring.ts'
 import { queuedEventsMax } from './watcher.ts'
 

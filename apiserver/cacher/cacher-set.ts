@@ -8,7 +8,7 @@ import { withAnySignal } from '../../platform/signals.ts'
 import type { TaskGroup } from '../../platform/tasks.ts'
 import type { StoreClient } from '../../store/client/store-client.ts'
 import { kindPrefix } from '../storage/keys.ts'
-import { readPresent } from '../storage/present-objects.ts'
+import { readCurrentObjects } from '../storage/current-objects.ts'
 import type { RevisionReader } from '../storage/revision-reader.ts'
 import type { StoredObject } from '../storage/stored-object.ts'
 import type { ValueTransformer } from '../storage/value-transformer.ts'
@@ -26,7 +26,7 @@ export class CacherSet {
   readonly #revisions: RevisionReader
   readonly #transformer: ValueTransformer | undefined
   readonly #cachers = new Map<string, Cacher>()
-  readonly #dropped = new Map<string, AbortController>()
+  readonly #abortControllers = new Map<string, AbortController>()
 
   constructor(
     platform: { clock: Clock; log: Log },
@@ -62,7 +62,7 @@ export class CacherSet {
     if (resumeFrom !== undefined) cacher.hintStart(resumeFrom)
     this.#cachers.set(prefix, cacher)
     const drop = new AbortController()
-    this.#dropped.set(prefix, drop)
+    this.#abortControllers.set(prefix, drop)
     this.#tasks.run(`watch cache ${prefix}`, (signal) =>
       withAnySignal([signal, drop.signal], (either) => cacher.run(either)),
     )
@@ -72,8 +72,8 @@ export class CacherSet {
   /** Stops the cache of a kind that is no longer served, and ends its watches. */
   drop(kind: { readonly storagePath: string }): void {
     const prefix = kindPrefix(kind)
-    this.#dropped.get(prefix)?.abort()
-    this.#dropped.delete(prefix)
+    this.#abortControllers.get(prefix)?.abort()
+    this.#abortControllers.delete(prefix)
     this.#cachers.delete(prefix)
   }
 
@@ -92,7 +92,7 @@ export class CacherSet {
       return cacher.list(prefix, nodeName)
     } catch (error) {
       if (!(error instanceof CannotCatchUp)) throw error
-      return (await readPresent(this.#store, prefix, { transformer: this.#transformer })).objects
+      return (await readCurrentObjects(this.#store, prefix, { transformer: this.#transformer })).objects
     }
   }
 

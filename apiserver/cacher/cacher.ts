@@ -23,7 +23,7 @@ import {
   type WatchBatch,
 } from '../../store/client/store-client.ts'
 import { keyBytes, keyText } from '../storage/keys.ts'
-import { type PresentObjects, readPresent } from '../storage/present-objects.ts'
+import { type CurrentObjects, readCurrentObjects } from '../storage/current-objects.ts'
 import { fromStore, type StoredObject } from '../storage/stored-object.ts'
 import type { ValueTransformer } from '../storage/value-transformer.ts'
 import { CacheEvent } from './cache-event.ts'
@@ -58,7 +58,7 @@ export interface WatchStart {
   /** Start with the current objects as ADDED events. */
   readonly withInitial: boolean
   /** The current objects, if they were read from the store because the cache cannot catch up. */
-  readonly present?: PresentObjects | undefined
+  readonly present?: CurrentObjects | undefined
   /** Send a bookmark that marks the end of the initial events. */
   readonly withInitialEnd: boolean
   /** Resume after this revision. If undefined, start at the current one. */
@@ -309,7 +309,7 @@ export class Cacher {
 
   async #loadAt(at: number | undefined, signal: AbortSignal): Promise<number> {
     const { store, prefix, transformer, limits } = this.#options
-    const { objects: loaded, revision } = await readPresent(store, prefix, {
+    const { objects: loaded, revision } = await readCurrentObjects(store, prefix, {
       at,
       signal,
       transformer,

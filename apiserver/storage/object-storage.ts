@@ -22,7 +22,7 @@ import {
 } from '../../store/client/store-client.ts'
 import { CreateFences, type Fence } from './create-fences.ts'
 import { keyBytes } from './keys.ts'
-import { type PresentObjects, readPresent } from './present-objects.ts'
+import { type CurrentObjects, readCurrentObjects } from './current-objects.ts'
 import { fromStore, StoredObject } from './stored-object.ts'
 import type { ValueTransformer } from './value-transformer.ts'
 
@@ -115,8 +115,8 @@ export class ObjectStorage {
   }
 
   /** Reads all objects under a prefix at the current revision. @throws StoreError */
-  present(prefix: string): Promise<PresentObjects> {
-    return readPresent(this.#store, prefix, { transformer: this.#transformer })
+  present(prefix: string): Promise<CurrentObjects> {
+    return readCurrentObjects(this.#store, prefix, { transformer: this.#transformer })
   }
 
   /**

@@ -25,7 +25,7 @@ import { Slicer } from '../pipeline/slicer.ts'
 import { fromStorage, prepare } from '../registry/conversion.ts'
 import { apiVersionOf } from '../storage/keys.ts'
 import { asObject } from '../storage/parse.ts'
-import type { PresentObjects } from '../storage/present-objects.ts'
+import type { CurrentObjects } from '../storage/current-objects.ts'
 import { type EncodeContext, transformed } from './encode.ts'
 import { type ListOptions, parseRevision, type Selection } from './list-options.ts'
 import { framingOf } from './watch-frames.ts'
@@ -79,7 +79,7 @@ async function waitUntilFresh(
   cacher: Cacher,
   request: WatchRequest,
   revision: number | undefined,
-): Promise<PresentObjects | undefined> {
+): Promise<CurrentObjects | undefined> {
   const { kind, signal, selection, options } = request
   await waitUntilLoaded(cacher, signal)
   if (revision !== undefined && !options.sendInitialEvents) return undefined
@@ -102,7 +102,7 @@ function startWatcher(
   cacher: Cacher,
   request: WatchRequest,
   revision: number | undefined,
-  present: PresentObjects | undefined,
+  present: CurrentObjects | undefined,
 ): Watcher {
   const { options, selection, kind } = request
   const withInitial =

@@ -11,7 +11,7 @@ import type { FoundCluster } from '../location.ts'
 import type { Acted } from '../supervisor/supervisor.ts'
 import { apiTarget, type ProbeTarget, storeTarget } from './probe-targets.ts'
 import { type ProbeLimits, WriteProbe } from './write-probe.ts'
-import { compareWithStored, type FaultFigures, figuresOf, isFlowing } from './write-record.ts'
+import { compareWithStored, type FaultFigures, failoverStatsOf, hasResumed } from './write-record.ts'
 
 /** The measurements in `kill leader --json`. */
 export interface FaultReport {
@@ -91,7 +91,7 @@ async function untilFlowing(
   const deadlineMs = platform.clock.monotonicMs() + timeoutMs
   for (;;) {
     const nowMs = platform.clock.monotonicMs()
-    if (tracks.every((one) => isFlowing(one.probe.records(), { faultMs: sinceMs, count: flowingCount })))
+    if (tracks.every((one) => hasResumed(one.probe.records(), { faultMs: sinceMs, count: flowingCount })))
       return true
     if (nowMs > deadlineMs) return false
     await sleep(platform.clock, pollMs)
@@ -106,8 +106,8 @@ async function report(input: {
   readonly hasRecovered: boolean
 }): Promise<FaultReport> {
   const { acted, store, api, faultMs, hasRecovered } = input
-  const figures = figuresOf(store.probe.records(), faultMs)
-  const apiFigures = figuresOf(api.probe.records(), faultMs)
+  const figures = failoverStatsOf(store.probe.records(), faultMs)
+  const apiFigures = failoverStatsOf(api.probe.records(), faultMs)
   const verdicts = hasRecovered
     ? await Promise.all(
         [store, api].map(async (one) => compareWithStored(one.probe.records(), await one.target.readBack())),

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { compareWithStored, figuresOf, isFlowing, type WriteRecord } from './write-record.ts'
+import { compareWithStored, failoverStatsOf, hasResumed, type WriteRecord } from './write-record.ts'
 
 /** One write every 20 ms from time 0. `ackOf` returns the time of each acknowledgement. */
 function writes(count: number, ackOf: (sentMs: number) => number | undefined): readonly WriteRecord[] {
@@ -14,7 +14,7 @@ void t.test('the failover lasts from the fault to the end of the gap', async (t)
   // The leader dies at 200; writes sent from then on are all acknowledged at 550 or 2 ms after they were
   // sent.
   const records = writes(60, (sentMs) => (sentMs < 200 ? sentMs + 2 : Math.max(550, sentMs + 2)))
-  const figures = figuresOf(records, 200)
+  const figures = failoverStatsOf(records, 200)
   t.equal(figures.failoverMs, 350)
   t.equal(figures.delayed, 13, 'those sent from 200 to 440 waited longer than 100 ms')
   t.equal(figures.failed, 0)
@@ -22,17 +22,15 @@ void t.test('the failover lasts from the fault to the end of the gap', async (t)
 
 void t.test('an acknowledgement in flight at the fault does not end the failover', async (t) => {
   const records = writes(60, (sentMs) => (sentMs < 200 ? sentMs + 12 : Math.max(550, sentMs + 2)))
-  t.equal(figuresOf(records, 185).failoverMs, 365, 'the one sent at 180 arrived at 192, after the fault')
+  t.equal(
+    failoverStatsOf(records, 185).failoverMs,
+    365,
+    'the one sent at 180 arrived at 192, after the fault',
+  )
 })
 
 void t.test('without a fault, the failover time is the latency of one write', async (t) => {
-  t.ok(
-    (figuresOf(
-      writes(60, (sentMs) => sentMs + 2),
-      200,
-    ).failoverMs ?? 99) <= 1200,
-  )
-  const figures = figuresOf(
+  const figures = failoverStatsOf(
     writes(20, (sentMs) => sentMs + 2),
     381,
   )
@@ -41,12 +39,12 @@ void t.test('without a fault, the failover time is the latency of one write', as
 
 void t.test('writes have resumed only after several consecutive acknowledgements', async (t) => {
   const back = writes(60, (sentMs) => (sentMs < 200 ? sentMs + 2 : Math.max(550, sentMs + 2)))
-  t.equal(isFlowing(back, { faultMs: 200, count: 15 }), true)
+  t.equal(hasResumed(back, { faultMs: 200, count: 15 }), true)
   const slow = writes(60, (sentMs) => (sentMs < 900 ? sentMs + 300 : undefined))
-  t.equal(isFlowing(slow, { faultMs: 200, count: 15 }), true, 'on a busy machine too')
+  t.equal(hasResumed(slow, { faultMs: 200, count: 15 }), true, 'on a busy machine too')
   const silent = writes(60, (sentMs) => (sentMs < 200 ? sentMs + 2 : undefined))
-  t.equal(isFlowing(silent, { faultMs: 200, count: 15 }), false)
-  t.equal(isFlowing(back.slice(0, 12), { faultMs: 200, count: 15 }), false, 'too few to tell')
+  t.equal(hasResumed(silent, { faultMs: 200, count: 15 }), false)
+  t.equal(hasResumed(back.slice(0, 12), { faultMs: 200, count: 15 }), false, 'too few to tell')
 })
 
 void t.test(

@@ -33,7 +33,7 @@ export interface FaultFigures {
 /** A write slower than this is counted as delayed. */
 export const slowMs = 100
 
-export function figuresOf(records: readonly WriteRecord[], faultMs: number): FaultFigures {
+export function failoverStatsOf(records: readonly WriteRecord[], faultMs: number): FaultFigures {
   return {
     failoverMs: failoverMs(records, faultMs),
     delayed: records.filter((one) => one.ackedMs === undefined || one.ackedMs - one.sentMs > slowMs).length,
@@ -64,7 +64,7 @@ function failoverMs(records: readonly WriteRecord[], faultMs: number): number | 
 }
 
 /** Whether `count` consecutive writes sent after the fault were acknowledged, however slowly. */
-export function isFlowing(
+export function hasResumed(
   records: readonly WriteRecord[],
   options: { faultMs: number; count: number },
 ): boolean {

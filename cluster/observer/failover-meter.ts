@@ -8,7 +8,7 @@
  */
 import type { Failover } from '../../dashboard/index.ts'
 import type { Clock } from '../../platform/clock.ts'
-import { figuresOf, slowMs, type WriteRecord } from '../faults/write-record.ts'
+import { failoverStatsOf, slowMs, type WriteRecord } from '../faults/write-record.ts'
 import type { WriteTraffic } from './write-traffic.ts'
 
 interface Leadership {
@@ -71,7 +71,7 @@ export class FailoverMeter {
     if (proof < 0 || records.some(({ ackedMs, error }) => ackedMs === undefined && error === undefined))
       return
     const faultMs = change.faultMs ?? startOfLongestSilence(records, sinceMs)
-    const { failoverMs = 0, delayed } = figuresOf(records, faultMs)
+    const { failoverMs = 0, delayed } = failoverStatsOf(records, faultMs)
     this.#change = undefined
     this.#last = {
       atMs: Math.round(this.#clock.wallMs() - (this.#clock.monotonicMs() - faultMs)),
@@ -91,7 +91,7 @@ function servedUntil(records: readonly WriteRecord[], lastSeenMs: number): numbe
 }
 
 function startOfLongestSilence(records: readonly WriteRecord[], sinceMs: number): number {
-  const silenceEndsMs = figuresOf(records, sinceMs).failoverMs ?? 0
+  const silenceEndsMs = failoverStatsOf(records, sinceMs).failoverMs ?? 0
   const acks = records.flatMap(({ ackedMs }) => ackedMs ?? [])
   return Math.max(sinceMs, ...acks.filter((ackedMs) => ackedMs - sinceMs < silenceEndsMs))
 }

@@ -59,11 +59,11 @@ export function planDaemonSet(observed: ObservedDaemonSet): DaemonSetPlan {
   const update =
     observed.set.spec?.updateStrategy?.type === 'OnDelete' ? none : rollingUpdate(observed, views)
   const failed = managed.flatMap(({ failed: list }) => list)
-  const gone = new Set([...managed.flatMap((each) => each.delete), ...stray, ...update.delete])
+  const toDelete = new Set([...managed.flatMap((each) => each.delete), ...stray, ...update.delete])
   const create = new Set([...managed.flatMap((each) => each.create), ...update.create])
   return {
     create: [...create].slice(0, podBurstMax),
-    delete: [...gone].slice(0, podBurstMax),
+    delete: [...toDelete].slice(0, podBurstMax),
     failed,
     status,
   }

@@ -54,7 +54,7 @@ export function claimOwners(
 }
 
 /** Applies the retention policy to the pods' PVCs. Must run before pods are deleted. */
-export async function keepClaimOwners(
+export async function reconcileClaimOwners(
   context: ControllerContext,
   { set, pods: owned }: { readonly set: StatefulSet; readonly pods: readonly Pod[] },
   signal: AbortSignal,

@@ -27,7 +27,7 @@ import {
   syncHistory,
 } from '../framework/revisions.ts'
 import { templateOf } from '../framework/template-patch.ts'
-import { ensureClaims, keepClaimOwners } from './claims.ts'
+import { ensureClaims, reconcileClaimOwners } from './claims.ts'
 import { ordinalOf, type Revision, statefulPod } from './identity.ts'
 import { planStatefulSet, type StatefulSetPlan } from './plan.ts'
 
@@ -77,7 +77,7 @@ async function reconcile(
     signal,
   })
   const plan = planStatefulSet({ set, pods, ...revisions, nowMs: context.nowMs() })
-  await keepClaimOwners(context, { set, pods }, signal)
+  await reconcileClaimOwners(context, { set, pods }, signal)
   await execute(context, { set, plan, signal })
   if (!deepEqual(plan.status, set.status)) {
     await context.client
@@ -121,9 +121,9 @@ async function syncRevisions(
     ...pods.map(({ metadata }) => metadata.labels?.[revisionHashLabel]),
   ])
   // Pods of a StatefulSet are labelled with the revision's name, not its hash.
-  const idle = known.filter(({ metadata }) => !live.has(metadata.name))
+  const unused = known.filter(({ metadata }) => !live.has(metadata.name))
   const limit = set.spec?.revisionHistoryLimit ?? 10
-  await cleanHistory(context.client, { revisions: idle, limit, isLive: () => false, signal })
+  await cleanHistory(context.client, { revisions: unused, limit, isLive: () => false, signal })
   return { current, update }
 }
 

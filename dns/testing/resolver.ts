@@ -112,7 +112,7 @@ export async function startUpstream(
       const reply = answerTo(bytes)
       const isShort = reply.length <= 512
       if (!isShort) reply[2] = (reply[2] ?? 0) | 2
-      port.send(isShort ? reply : emptied(reply, bytes.length), from)
+      port.send(isShort ? reply : truncated(reply, bytes.length), from)
     },
   })
   const listener = await network.listenBytes({
@@ -133,7 +133,7 @@ export async function startUpstream(
 }
 
 /** Keeps only the header and the question. */
-function emptied(reply: Uint8Array, questionEnd: number): Uint8Array {
+function truncated(reply: Uint8Array, questionEnd: number): Uint8Array {
   const short = reply.slice(0, questionEnd)
   short.fill(0, 6, 12)
   return short

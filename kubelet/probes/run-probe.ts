@@ -28,8 +28,8 @@ export async function runProbe(target: ProbeTarget, probe: Probe): Promise<Probe
   try {
     return await attempt(target, probe)
   } catch (error) {
-    const isLate = error instanceof DeadlineExceeded
-    const message = isLate ? `${error.message}: context deadline exceeded` : messageOf(error)
+    const isTimeout = error instanceof DeadlineExceeded
+    const message = isTimeout ? `${error.message}: context deadline exceeded` : messageOf(error)
     return { isSuccess: false, message }
   }
 }
@@ -44,10 +44,12 @@ async function attempt(target: ProbeTarget, probe: Probe): Promise<ProbeResult> 
     return { isSuccess: exitCode === 0, message: output.trim() }
   }
   if (httpGet !== undefined) {
-    const { path, port, scheme, host: named, httpHeaders } = httpGet
-    const url = `${(scheme ?? 'HTTP').toLowerCase()}://${named || podIP}:${resolvePort(port, container)}/${(path ?? '').replace(/^\//, '')}`
-    const own = Object.fromEntries((httpHeaders ?? []).map(({ name, value }) => [name.toLowerCase(), value]))
-    const headers = { 'user-agent': 'kube-probe/1.33', accept: '*/*', connection: 'close', ...own }
+    const { path, port, scheme, host: customHost, httpHeaders } = httpGet
+    const url = `${(scheme ?? 'HTTP').toLowerCase()}://${customHost || podIP}:${resolvePort(port, container)}/${(path ?? '').replace(/^\//, '')}`
+    const customHeaders = Object.fromEntries(
+      (httpHeaders ?? []).map(({ name, value }) => [name.toLowerCase(), value]),
+    )
+    const headers = { 'user-agent': 'kube-probe/1.33', accept: '*/*', connection: 'close', ...customHeaders }
     const { status } = await network.get({ url, headers, timeoutMs, signal })
     return {
       isSuccess: status >= 200 && status < 400,

@@ -120,7 +120,7 @@ interface Found {
 
 function print(options: ProfileOptions, found: Found): void {
   const { directory, top, tool } = options
-  const figures = figuresOf(options, found)
+  const figures = failoverStatsOf(options, found)
   process.stdout.write(`${figures}\n`)
   if (tool === 'cpu-prof') {
     const members = found.members.flatMap(({ name }) => {
@@ -140,7 +140,7 @@ function print(options: ProfileOptions, found: Found): void {
   }
 }
 
-function figuresOf(options: ProfileOptions, found: Found): string {
+function failoverStatsOf(options: ProfileOptions, found: Found): string {
   const lines: string[] = []
   const say = (line: string) => lines.push(line)
   const { result, client, fsyncCount, leader, members } = found

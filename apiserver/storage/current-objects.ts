@@ -6,13 +6,13 @@ import type { ValueTransformer } from './value-transformer.ts'
 
 export const storePageMax = 500
 
-export interface PresentObjects {
+export interface CurrentObjects {
   readonly objects: readonly StoredObject[]
   readonly revision: number
 }
 
 /** Reads at revision `at`, or at the current revision. @throws StoreError, or the abort reason */
-export async function readPresent(
+export async function readCurrentObjects(
   store: StoreClient,
   prefix: string,
   options: {
@@ -21,7 +21,7 @@ export async function readPresent(
     readonly pageMax?: number
     readonly transformer: ValueTransformer | undefined
   },
-): Promise<PresentObjects> {
+): Promise<CurrentObjects> {
   const rangeEnd = prefixEnd(keyBytes(prefix))
   const objects: StoredObject[] = []
   let key = keyBytes(prefix)
