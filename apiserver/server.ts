@@ -205,35 +205,18 @@ export function buildParts(platform: Platform, config: ApiserverConfig, tasks: T
   const admission = createAdmission({ ...looks, kinds, webhooks, log: platform.log, metrics })
   const dial = (tls: Partial<TlsIdentity>): HttpClient =>
     platform.network.httpClient({ tls, connectTimeoutMs: kubeletConnectTimeoutMs })
-  const registry = {
-    clock,
-    random,
-    storage,
-    cachers,
-    leases: new EventLeases(clock, store),
-    admission,
-    hooks,
-  }
+  const leases = new EventLeases(clock, store)
+  const registry = { clock, random, storage, cachers, leases, admission, hooks }
+  const sources = { storage, revisions, cachers }
   return {
     platform,
     config,
     tasks,
     kmsPlugins: startPlugins(transformer, tasks),
     kinds,
-    customResources: new CustomResources({
-      platform,
-      tasks,
-      kinds,
-      storage,
-      revisions,
-      cachers,
-      registry,
-      webhooks,
-    }),
+    customResources: new CustomResources({ ...sources, platform, tasks, kinds, registry, webhooks }),
     store,
-    storage,
-    revisions,
-    cachers,
+    ...sources,
     registry,
     kubelets: dial(config.kubeletClientTls),
     plain: dial({ isUnverified: true }),

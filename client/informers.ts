@@ -10,7 +10,7 @@ import { messageOf } from '../platform/assert.ts'
 import type { TaskGroup } from '../platform/tasks.ts'
 import type { ApiClient, ApiObject, ClientPlatform, SelectorOptions } from './api-client.ts'
 import { Cache, type Informer } from './informer.ts'
-import { runReflector } from './reflector.ts'
+import { type ReflectorTarget, runReflector } from './reflector.ts'
 import { trusted } from '../api/meta/json.ts'
 
 export interface InformerScope extends SelectorOptions {
@@ -67,15 +67,7 @@ export function createInformers(
             name,
             client: client.resource(resource, namespace),
             selectors: { labelSelector, fieldSelector },
-            target: {
-              replace: (items, version) => cache.replace(items.map(withoutManagedFields), version),
-              apply: (event) =>
-                cache.apply(
-                  event.type === 'BOOKMARK'
-                    ? event
-                    : { type: event.type, object: withoutManagedFields(event.object) },
-                ),
-            },
+            target: trimming(cache),
             resourceVersionOf: (object) => object.metadata.resourceVersion,
           },
           signal,
@@ -103,6 +95,16 @@ export function createInformers(
     missing: () => started.filter(({ cache }) => !cache.hasSynced()).map(({ name }) => name),
     waitForSync: (signal) =>
       waitUntil(() => started.every(({ cache }) => cache.hasSynced()), waiters, signal),
+  }
+}
+
+function trimming<T extends ApiObject>(cache: ReflectorTarget<T>): ReflectorTarget<T> {
+  return {
+    replace: (items, version) => cache.replace(items.map(withoutManagedFields), version),
+    apply: (event) =>
+      cache.apply(
+        event.type === 'BOOKMARK' ? event : { ...event, object: withoutManagedFields(event.object) },
+      ),
   }
 }
 
