@@ -69,7 +69,7 @@ export class Workload {
   readonly #options: WorkloadOptions
   readonly #recorder: Recorder
   readonly #sessions: StoreSession[] = []
-  readonly #witnesses = new Map<string, Witness>()
+  readonly #witnesses = new Map<string | undefined, Witness>()
   readonly #stalls: string[] = []
   readonly #errors: Error[] = []
   readonly #clients = new TaskGroup((error) => this.#errors.push(error))
@@ -105,8 +105,8 @@ export class Workload {
     })
   }
 
-  /** Adds a witness for a member that joined later. */
-  addMember(member: string): void {
+  /** Adds a witness for a member that joined later. Without a member, its watch moves between them. */
+  addMember(member: string | undefined): void {
     const witness: Witness = { session: this.#connect('witness', member), revision: 0 }
     this.#witnesses.set(member, witness)
     this.#watchers.run('witness', (signal) => this.#witness(witness, signal))
@@ -145,7 +145,7 @@ export class Workload {
     if (error) throw error
   }
 
-  async #settle(members: readonly string[], timeoutMs: number): Promise<void> {
+  async #settle(members: readonly (string | undefined)[], timeoutMs: number): Promise<void> {
     const { clock } = this.#options
     const deadlineMs = clock.monotonicMs() + timeoutMs
     const session = this.#connect('final', undefined)
@@ -166,8 +166,9 @@ export class Workload {
     if (!(await expect('the last write did not succeed', write))) return
     const { revision } = this.#recorder
     const everything: Request = { type: 'local-read', get: { type: 'get', ...allKeys }, revision }
-    for (const [member, witness] of this.#witnesses) {
-      if (!members.includes(member)) continue
+    for (const [name, witness] of this.#witnesses) {
+      if (name !== undefined && !members.includes(name)) continue
+      const member = name ?? 'any member'
       await expect(`${member} did not reach revision ${revision}`, () =>
         this.#ask(witness.session, everything),
       )

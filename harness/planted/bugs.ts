@@ -11,8 +11,9 @@ export const bugs: readonly Bug[] = [...raftBugs, ...storeBugs, ...planeBugs].ma
 }))
 
 function layersOf({ file }: Patch): readonly string[] {
-  if (/^(raft\/(driver|wal)|store\/(client|server))\//.test(file)) return ['store']
+  if (file.startsWith('raft/wal/')) return ['wal', 'store']
+  if (/^(raft\/driver|store\/(client|server))\//.test(file)) return ['store']
   if (file.startsWith('raft/')) return ['raft']
   if (file.startsWith('store/')) return ['machine', 'store']
-  return layers.map(({ name }) => name).filter((name) => !['raft', 'machine', 'store'].includes(name))
+  return layers.map(({ name }) => name).filter((name) => !['raft', 'wal', 'machine', 'store'].includes(name))
 }

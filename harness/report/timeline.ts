@@ -77,7 +77,9 @@ function chart(run: Run, view: Span, ownLanes: readonly Lane[]): Markup {
   return html`<svg viewBox="0 0 ${width + 30} ${bottom}" role="group" aria-label="${label}">${ticks}${bands}${lanes}${first && rule('error', first.atMs)}</svg>`
 }
 
-/** A label that does not fit into its bar is drawn next to it. Faults that would overlap get separate lanes. */
+/**
+ * A label that does not fit into its bar is drawn next to it. Faults that would overlap get separate lanes.
+ */
 function faultLanes(strikes: readonly Strike[], view: Span): readonly Lane[] {
   const rows: { readonly from: number; readonly to: number; readonly shape: Markup }[][] = []
   for (const strike of strikes) {

@@ -92,6 +92,7 @@ const elections: Profile = {
       'pause',
       'clog',
       'reorder',
+      'clock-jump',
     ],
     triggers: ['became-leader', 'became-leader', 'appending', 'appending', 'appending', 'committed'],
     startMs: 0,
@@ -117,6 +118,7 @@ const recovery: Profile = {
       'isolate',
       'slow-disk',
       'late-timers',
+      'clock-jump',
       ...diskKinds,
     ],
     triggers: [

@@ -90,6 +90,7 @@ async function play(scenario: Scenario, parts: Parts, { task }: RunOptions): Pro
   store.start()
   plane?.start(faultsEndMs)
   workload.start()
+  workload.addMember(undefined)
   simulation.background('leases', keepLease(simulation, store, clockRateMaxOf(scenario)))
   await Promise.all([
     ...startExtraClients(scenario.settings, parts),

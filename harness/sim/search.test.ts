@@ -32,7 +32,7 @@ t.test('the scenarios of every layer round-trip through JSON, and an unknown fie
     t.same((await loadScenario(saved)).scenario, { ...saved, scope: name })
     await t.rejects(loadScenario({ ...saved, surplus: 1 }), /found "surplus"/)
   }
-  await t.rejects(loadScenario({ scope: 'other' }), /the layer must be one of raft, /)
+  await t.rejects(loadScenario({ scope: 'other' }), /scenario.scope must be one of raft, /)
 })
 
 t.test('a search gives every layer to a worker, and no seed to two', (t) => {

@@ -148,7 +148,7 @@ export class Simulation {
 
   /** Waits until `find` neither throws nor returns a problem. Exceeding `withinMs` is a violation. */
   async eventually(what: string, withinMs: number, find: () => Problem | Promise<Problem>): Promise<void> {
-    let problem: Problem = 'no answer'
+    let problem: Problem = 'no response'
     const deadline = this.outside.clock.setTimer(withinMs, () =>
       this.violate('liveness', `waited ${withinMs / 1000} s for ${what}: ${problem}`),
     )

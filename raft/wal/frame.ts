@@ -21,7 +21,7 @@ import { crc32c } from '../../platform/crc32c.ts'
 const segmentVersion = 2
 export const segmentHeaderBytes = 32
 /** The unit of the size field in the segment header. */
-const sizeUnitBytes = 4096
+export const sizeUnitBytes = 4096
 export const frameHeaderBytes = 16
 /** The size of the smallest frame, including padding. */
 const frameBytesMin = 24

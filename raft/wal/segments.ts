@@ -14,7 +14,7 @@ import type { Disk, DiskError, DiskFile } from '../../platform/disk.ts'
 import type { Random } from '../../platform/random.ts'
 import { tunable } from '../../platform/tunable.ts'
 import type { SegmentHeader } from './frame.ts'
-import { encodeSegmentHeader, segmentHeaderBytes } from './frame.ts'
+import { encodeSegmentHeader, segmentHeaderBytes, sizeUnitBytes } from './frame.ts'
 import { segmentPath } from './recovery.ts'
 
 /** The unit of preallocation. Each piece is written and synced separately. */
@@ -82,7 +82,10 @@ export class SegmentAllocator {
     if (this.#next || this.#isClosed) return
     this.#guard(() => {
       const { disk, random, owner } = this.#options
-      const sizeBytes = Math.max(this.#options.sizeBytes, sizeBytesMin)
+      // The header stores whole units, and recovery detects a truncation only below the stored size.
+      const units = sizeBytesMin / sizeUnitBytes
+      const neededBytes = units > 1 ? Math.ceil(units) * sizeUnitBytes : sizeBytesMin
+      const sizeBytes = Math.max(this.#options.sizeBytes, neededBytes)
       const header = { salt: random.int(0x1_0000_0000), sequence, owner, sizeBytes }
       const used = sizeBytes === this.#options.sizeBytes ? this.#spares.shift() : undefined
       const spare = disk.open(used ?? this.#newSparePath(), { create: used === undefined })

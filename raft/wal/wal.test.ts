@@ -381,3 +381,12 @@ void t.test('an unreadable entry is reported with file and offset', async (t) =>
   })
   t.throws(() => fixture.wal.read(toLogIndex(3), toLogIndex(3), 100), { code: 'E_WAL_CORRUPT' })
 })
+
+void t.test('a truncation near the end of an oversized segment is rejected', async (t) => {
+  const fixture = new Fixture(1n)
+  fixture.append([entry(1, 1, 'x'.repeat(5000))])
+  await fixture.settle()
+  const [path = ''] = fixture.wal.segmentPaths()
+  fixture.disk.open(path).truncate(4600)
+  t.throws(() => fixture.restart(), { code: 'E_WAL_CORRUPT', message: /it is truncated at byte 4600/ })
+})

@@ -146,7 +146,6 @@ export class WatchHub {
   /** The newest revision published. */
   #revision: number
   #isPublishing = false
-  #lastEvents: { readonly change: Change; readonly previous: Uint8Array | undefined } | undefined
 
   /** `onBehind` is called when a watcher needs `pump`, which must not run within that call. */
   constructor({ source, onBehind }: { readonly source: () => WatchSource; readonly onBehind: () => void }) {
@@ -211,7 +210,6 @@ export class WatchHub {
       for (const change of changes) this.#gather(gathered, change, revision)
     }
     this.#isPublishing = false
-    this.#lastEvents = undefined
     for (const [watcher, { events }] of gathered) {
       if (watcher.sink.isReady()) this.#deliver(watcher, { revision: last.revision, events })
       else this.#fallBehind(watcher, revisions[0]?.revision ?? last.revision)
@@ -233,17 +231,11 @@ export class WatchHub {
     for (const watcher of this.#byRange) if (isInRange(watcher.options.range, change.key)) take(watcher)
   }
 
-  /** Reads a change's previous record, caching it for consecutive watchers. */
-  #previousOf(change: Change, revision: number): Uint8Array | undefined {
-    const { previous } = change
-    if (previous === undefined) return undefined
-    if (this.#lastEvents?.change === change) return this.#lastEvents.previous
+  #previousOf({ previous }: Change, revision: number): Uint8Array | undefined {
     const source = this.#source()
     // While publishing, a compaction applied in the same turn has not removed any records yet.
     const isThere = revision > source.compactRevision || this.#isPublishing
-    const shown = { change, previous: isThere ? source.recordAt(previous) : undefined }
-    this.#lastEvents = shown
-    return shown.previous
+    return previous && isThere ? source.recordAt(previous) : undefined
   }
 
   #deliver(watcher: Watcher, batch: OutgoingBatch): void {
@@ -294,7 +286,6 @@ export class WatchHub {
       }
       watcher.next += 1
     }
-    this.#lastEvents = undefined
     if (gathered.events.length > 0) {
       this.#deliver(watcher, { revision: watcher.next - 1, events: gathered.events })
     }

@@ -1,4 +1,6 @@
-/** Runs inside a worker: activates one mutant, records which way each guard went, and detects endless loops. */
+/**
+ * Runs inside a worker: activates one mutant, records which way each guard went, and detects endless loops.
+ */
 import { writeFileSync } from 'node:fs'
 
 export interface Switch {
@@ -9,7 +11,9 @@ export interface Switch {
 }
 
 export const hangExitCode = 70
-/** The simulation yields to the real event loop every few hundred events, after far fewer guards than this. */
+/**
+ * The simulation yields to the real event loop every few hundred events, after far fewer guards than this.
+ */
 const guardsPerTurnMax = 30_000_000
 
 export function installSwitch({ guardCount, mutant, surveyPath }: Switch): void {

@@ -13,11 +13,12 @@ import { equivalents } from './equivalents.ts'
 import { drawSample, type Mutant, mutantsOf, sampleCount } from './guards.ts'
 import { type Build, continueTrial, type LayerSurvey, layersFor, surveyLayer, type Trial } from './trial.ts'
 
-const usage = `usage: npm run mutants -- [--sample K] [--size N] [--seconds S] [--jobs J] [--state FILE] [PATTERN…]
+const usage = `usage: npm run mutants -- [--sample K] [--size N] [--under DIR,…] [--seconds S] [--jobs J] [--state FILE] [PATTERN…]
 
   PATTERN    all mutants whose id contains it, instead of a random sample
   --sample   which of ${sampleCount} disjoint random samples to use, from 0 (default 0)
   --size     the number of mutants in the sample (default 50)
+  --under    draw the sample only from these directories, such as raft,store
   --seconds  CPU time for each mutant (default 60)
   --jobs     mutants to test in parallel (default 2)
   --state    where progress is saved (default runs/mutants.json). The command resumes from
@@ -26,6 +27,7 @@ const usage = `usage: npm run mutants -- [--sample K] [--size N] [--seconds S] [
 
 interface Options extends Readonly<Record<'sample' | 'size' | 'seconds' | 'jobs', number>> {
   readonly patterns: readonly string[]
+  readonly directories: readonly string[]
   readonly statePath: string
 }
 
@@ -34,7 +36,8 @@ interface State {
   readonly trials: Record<string, Trial | undefined>
 }
 
-const surveyCpuMs = 12_000
+/** For each unit of a layer's share. */
+const surveyCpuMs = 4000
 
 /** @throws a usage message */
 function parseOptions(): Options {
@@ -44,6 +47,7 @@ function parseOptions(): Options {
     options: {
       sample: text('0'),
       size: text('50'),
+      under: text(''),
       seconds: text('60'),
       jobs: text('2'),
       state: text('runs/mutants.json'),
@@ -61,6 +65,7 @@ function parseOptions(): Options {
     seconds: number('seconds', 1, 99_999),
     jobs: number('jobs', 1, 999),
     patterns: positionals,
+    directories: values.under.split(','),
     statePath: values.state,
   }
 }
@@ -89,8 +94,8 @@ async function measure(build: Build, sample: readonly Mutant[], options: Options
     writeFileSync(`${statePath}.new`, JSON.stringify(state, undefined, 1))
     renameSync(`${statePath}.new`, statePath)
   }
-  await inParallel(layers, jobs, async ({ name }) => {
-    state.surveys[name] ??= await surveyLayer(build, name, surveyCpuMs)
+  await inParallel(layers, jobs, async ({ name, share }) => {
+    state.surveys[name] ??= await surveyLayer(build, name, share * surveyCpuMs)
     save()
   })
   const cpuMsMax = options.seconds * 1000
@@ -127,12 +132,14 @@ async function main(): Promise<number> {
     return 64
   }
   const guards = readGuards()
-  const all = guards.flatMap(mutantsOf)
+  const all = guards
+    .filter(({ path }) => options.directories.some((each) => path.startsWith(each)))
+    .flatMap(mutantsOf)
   const { patterns } = options
   const matching = all.filter(({ id }) => patterns.some((pattern) => id.includes(pattern)))
   const sample = patterns.length > 0 ? matching : drawSample(all, options.sample, options.size)
   if (sample.length === 0) {
-    console.error(`no mutant matches ${patterns.join(' or ')}; an id is like "${all[0]?.id}"`)
+    console.error(`no mutant matches; an id is like "remove ${guards[0]?.id}"`)
     return 64
   }
   console.log(`${sample.length} of ${all.length} mutants, with up to ${options.seconds} CPU seconds each`)

@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs'
 import type { Processes } from '../../../platform/processes.ts'
 import { type Batch, type Outcome, runBatch, WorkerError } from '../../sim/batch.ts'
+import { layers } from '../../sim/layers/catalog.ts'
 import { writeEntry } from './build.ts'
 import { hangExitCode, type Switch } from './guard-switch.ts'
 import type { Guard, Mutant } from './guards.ts'
@@ -44,7 +45,7 @@ export function layersFor(
 ): readonly string[] {
   const differing = Number(values[0]) + 2 * Number(!values[1])
   const having = (bits: number): readonly string[] =>
-    Object.keys(surveys).filter((name) => ((surveys[name]?.[guard.id] ?? 0) & bits) !== 0)
+    layers.map(({ name }) => name).filter((name) => ((surveys[name]?.[guard.id] ?? 0) & bits) !== 0)
   const names = having(differing).length > 0 ? having(differing) : having(3)
   return names.length > 1 ? names.filter((name) => name !== slowLayer) : names
 }
@@ -58,7 +59,7 @@ export async function continueTrial(
 ): Promise<Trial> {
   const number = build.guards.indexOf(mutant.guard)
   const name = `${number}-${mutant.values.join('-')}`
-  const layers = Object.entries(before.seeds).map(([layer, count]) => ({
+  const next = Object.entries(before.seeds).map(([layer, count]) => ({
     name: layer,
     base: String(count + 1),
     stride: 1,
@@ -71,7 +72,7 @@ export async function continueTrial(
       build,
       name,
       { mutant: { number, values: mutant.values } },
-      { layers, cpuMs: cpuMsMax - before.cpuMs },
+      { layers: next, cpuMs: cpuMsMax - before.cpuMs },
       (outcome) => {
         seeds[outcome.layer] = Number(outcome.seed)
         last = outcome

@@ -8,23 +8,23 @@ import { injectorOf, type FaultTargets } from './injectors.ts'
 import { Overrides } from './overrides.ts'
 
 export class Nemesis {
-  readonly #victims: FaultTargets
+  readonly #targets: FaultTargets
   readonly #overrides = new Overrides()
   readonly #strikes: Strike[] = []
 
-  constructor(victims: FaultTargets) {
-    this.#victims = victims
+  constructor(targets: FaultTargets) {
+    this.#targets = targets
   }
 
   /** The faults that had a target. */
   get strikes(): readonly Strike[] {
-    const { nowMs } = this.#victims.simulation.world
+    const { nowMs } = this.#targets.simulation.world
     return this.#strikes.map((strike) => ({ ...strike, endMs: Math.min(strike.endMs, nowMs) }))
   }
 
   /** Call this at time 0. Resolves at `endMs`, after which no fault is active. */
   async run(schedule: Schedule, endMs: number): Promise<void> {
-    const { simulation } = this.#victims
+    const { simulation } = this.#targets
     const { clock } = simulation.outside
     const strike = (fault: Fault, cause?: string): void => {
       const leftMs = endMs - clock.monotonicMs()
@@ -41,27 +41,27 @@ export class Nemesis {
 
   /** Injects a fault and returns an idempotent function that removes it. `cause` fired its trigger. */
   begin(fault: Fault, cause?: string): () => void {
-    const { world, roles, slots } = this.#victims.simulation
+    const { world, roles, slots } = this.#targets.simulation
     const resolve = (target: Target): readonly string[] =>
       roles.get(target)?.() ?? [target === 'trigger' && cause ? cause : target]
     const to = 'to' in fault ? resolve(fault.to)[0] : undefined
     const hits = resolve(fault.target).flatMap((name) => {
       const slot = slots.get(name)
       const undo =
-        slot && injectorOf(fault, { ...this.#victims, overrides: this.#overrides, slot, to }).begin()
+        slot && injectorOf(fault, { ...this.#targets, overrides: this.#overrides, slot, to }).begin()
       return undo ? [{ name, undo }] : []
     })
-    const targets = hits.map(({ name }) => name)
-    const evidence = `injected into ${targets.join(', ')}`
-    const strike = { fault, targets, startMs: world.nowMs, endMs: Number.POSITIVE_INFINITY, evidence }
+    const names = hits.map(({ name }) => name)
+    const evidence = `injected into ${names.join(', ')}`
+    const strike = { fault, targets: names, startMs: world.nowMs, endMs: Number.POSITIVE_INFINITY, evidence }
     if (hits.length > 0) {
       this.#strikes.push(strike)
-      world.log('world', 'fault', `${fault.kind} begins`, { targets, to })
+      world.log('world', 'fault', `${fault.kind} begins`, { targets: names, to })
     }
     return () => {
       if (hits.length === 0) return
       strike.endMs = world.nowMs
-      world.log('world', 'fault', `${fault.kind} ends`, { targets, to })
+      world.log('world', 'fault', `${fault.kind} ends`, { targets: names, to })
       for (const { undo } of hits.splice(0)) undo()
     }
   }

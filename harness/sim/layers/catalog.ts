@@ -21,6 +21,13 @@ export const layers: readonly LayerEntry[] = [
     load: async () => (await import('./raft.ts')).raftLayer,
   },
   {
+    name: 'wal',
+    summary: 'the write-ahead log on a simulated disk',
+    share: 0.5,
+    testSeeds: 60,
+    load: async () => (await import('./wal.ts')).walLayer,
+  },
+  {
     name: 'machine',
     summary: "the store's state machine against a model, without Raft",
     share: 2,
@@ -58,16 +65,16 @@ export const layers: readonly LayerEntry[] = [
 ]
 
 /** @throws RangeError */
-export function layerNamed(name: unknown): LayerEntry {
+export function layerNamed(name: unknown, what: string = 'the layer'): LayerEntry {
   const found = layers.find((layer) => layer.name === name)
   if (found) return found
   const names = layers.map((layer) => layer.name).join(', ')
-  throw new RangeError(`the layer must be one of ${names}, found ${JSON.stringify(name) ?? 'nothing'}`)
+  throw new RangeError(`${what} must be one of ${names}, found ${JSON.stringify(name) ?? 'nothing'}`)
 }
 
 /** Validates a saved scenario of any layer. @throws RangeError */
 export async function loadScenario(value: unknown): Promise<{ layer: Layer; scenario: BaseScenario }> {
   if (typeof value !== 'object' || value === null) throw new RangeError('scenario must be an object')
-  const layer = await layerNamed('scope' in value ? value.scope : undefined).load()
+  const layer = await layerNamed('scope' in value ? value.scope : undefined, 'scenario.scope').load()
   return { layer, scenario: layer.parse(value) }
 }

@@ -1,10 +1,12 @@
-/** The store's state machine with its collector and watch hub, fed from the log and compared with the model. */
+/**
+ * The store's state machine with its collector and watch hub, fed from the log and compared with the model.
+ */
 import { defined } from '../../../platform/assert.ts'
 import { crc32c } from '../../../platform/crc32c.ts'
 import { pick, type Random } from '../../../platform/random.ts'
 import type { SimProcess } from '../../../platform/sim/index.ts'
 import { type CollectorState, GarbageCollector } from '../../../store/compaction/collector.ts'
-import { Refusal } from '../../../store/errors.ts'
+import { BackendError, Refusal } from '../../../store/errors.ts'
 import { MemoryBackendHost } from '../../../store/index.ts'
 import type { CommandOutcome, EntryOutcome } from '../../../store/machine/apply.ts'
 import { openStoreMachine } from '../../../store/machine/boot.ts'
@@ -38,6 +40,8 @@ interface Running {
 }
 
 const directory = '/data'
+/** A read above this budget may be refused, but never truncated. */
+const smallReadBytes = 150
 
 export class Replica {
   readonly name: string
@@ -105,10 +109,11 @@ export class Replica {
     this.checkState()
   }
 
-  async restart(how: 'kill' | 'power-cut', random: Random): Promise<void> {
+  async restart(how: 'close' | 'kill' | 'power-cut', random: Random): Promise<void> {
     const { world } = this.#parts.simulation
     const { process, machine } = this.#current
-    if (how === 'kill') {
+    if (how === 'close') await machine.close()
+    if (how !== 'power-cut') {
       world.kill(process)
       this.host.kill()
     } else {
@@ -122,11 +127,29 @@ export class Replica {
         'durability',
         `was durable up to entry ${machine.durableIndex()}, and restarted at ${state.index}`,
       )
-    if (how === 'kill' && appliedBeforeRestart < machine.state.index)
+    if (how !== 'power-cut' && appliedBeforeRestart < machine.state.index)
       this.#violate(
         'durability',
         `had applied entry ${machine.state.index}, and remembers only ${appliedBeforeRestart}`,
       )
+  }
+
+  /** Restarts on a damaged backend, which must be refused unless the damage does not matter. */
+  async restartDamaged(random: Random): Promise<void> {
+    const { process, machine } = this.#current
+    await machine.close()
+    this.#parts.simulation.world.kill(process)
+    if (random.int(4) === 0) this.host.wipe()
+    else this.host.corrupt('', random)
+    try {
+      await this.start()
+    } catch (error) {
+      if (error instanceof BackendError) return
+      throw error
+    }
+    if (this.machine.state.index < machine.durableIndex())
+      this.#violate('durability', `was durable up to entry ${machine.durableIndex()} before the damage`)
+    for (let count = 0; count < 3; count += 1) this.read(random)
   }
 
   /** Applies up to `countMax` entries as one batch. */
@@ -156,13 +179,15 @@ export class Replica {
     const request = drawTxn(log.contextOf(random, this.#expected), true)
     const space = log.model.spaceOf(this.#expected)
     const refusals = refusalsOf(space, request)
+    const bytesMax = random.int(6) === 0 ? smallReadBytes : 1 << 30
     let outcome: CommandOutcome
     try {
       checkTxn(request)
-      const txn = readTxn(this.machine.state.mvcc, request, 1 << 30)
+      const txn = readTxn(this.machine.state.mvcc, request, bytesMax)
       outcome = { ok: true, revision: txn.revision, txn }
     } catch (error) {
       if (!(error instanceof Refusal)) throw error
+      if (bytesMax === smallReadBytes && error.message.includes('reads more than')) return
       outcome = { ok: false, refusal: error }
     }
     const mismatch = findMismatch(

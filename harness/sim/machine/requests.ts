@@ -1,4 +1,6 @@
-/** Generates key-value requests with every option. Values are aimed at the boundaries of the current state. */
+/**
+ * Generates key-value requests with every option. Values are aimed at the boundaries of the current state.
+ */
 import { pick, type Random } from '../../../platform/random.ts'
 import type { Compare, KeyValue, Operation, RangeRequest, TxnRequest } from '../../../store/client/index.ts'
 import { bytesOf, type Keys, type Span, textOf } from './key-space.ts'

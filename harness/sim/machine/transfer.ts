@@ -66,7 +66,8 @@ export class SnapshotTransfer {
     const { machine, isInstalling } = this.#to
     if (!isInstalling) return 'reported the end of an install twice'
     if (!error && this.#isDamaged) return `installed a snapshot with a ${this.#damage}`
-    if (error && !this.#isDamaged && !hasDiskFailed) return `refused an intact snapshot: ${error.message}`
+    if (error && !this.#isDamaged && !hasDiskFailed && !machine.isClosed)
+      return `refused an intact snapshot: ${error.message}`
     const expected = error ? indexBefore : this.#reader.meta.index
     if (machine.state.index !== expected)
       return `is at entry ${machine.state.index} instead of ${expected} after an install`

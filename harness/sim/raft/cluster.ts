@@ -131,7 +131,7 @@ export class CoreCluster implements Administration {
     const others = this.confState.voters.filter((id) => id !== leader?.id)
     if (!leader || others.length === 0) return false
     const to = name === leader.id ? pick(this.#random, others) : toMemberId(name)
-    leader.running?.after(0, (core, nowMs) => core.transferLeadership(to, nowMs))
+    leader.running?.after(0, (core, nowMs) => this.#parts.contract.transfer(core, to, nowMs))
     return true
   }
 
@@ -192,11 +192,7 @@ export class CoreCluster implements Administration {
     for (const member of leaders) {
       const transition = pick(this.#random, ['auto', 'auto', 'auto', 'implicit', 'explicit'] as const)
       const change: ConfChange = { transition, changes: draw() }
-      member.running?.after(0, (core) => {
-        const result = core.proposeConfChange(change)
-        if (result.accepted)
-          this.#simulation.world.log(core.id, 'info', 'proposed a change', { ...change, ...result })
-      })
+      member.running?.after(0, (core) => this.#parts.contract.change(core, change))
     }
     return leaders.length > 0
   }

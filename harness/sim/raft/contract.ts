@@ -3,6 +3,7 @@
  * would see a broken rule only after further, unlikely faults.
  */
 import { crc32c } from '../../../platform/crc32c.ts'
+import { type ConfChange, decodeConfChange, type SingleChange } from '../../../raft/conf-change.ts'
 import type { RaftLog } from '../../../raft/log.ts'
 import type { Message } from '../../../raft/message.ts'
 import type { RawNode, Ready } from '../../../raft/raw-node.ts'
@@ -28,18 +29,30 @@ export class CoreContract {
   /** By index: a digest of the entry and of the resulting configuration. */
   readonly #applied: number[] = []
   /** By index: the configuration from that entry on. */
-  readonly #configurations = new Map<number, string>()
+  readonly #configurations = new Map<number, ConfState>()
+  /** For each member, the leadership that it last reported, and when it last heard from its leader. */
+  readonly #reported = new Map<MemberId, string>()
+  readonly #contactsMs = new Map<MemberId, number>()
+  /** The index and term of each accepted membership change. */
+  readonly #requested = new Set<string>()
+  /** When each member last accepted a leadership transfer. */
+  readonly #transfersMs = new Map<MemberId, number>()
+  readonly #installing = new Set<MemberId>()
   #lastContext = 0
 
   constructor(simulation: Simulation, safety: RaftSafety, options: CoreOptions, initial: ConfState) {
     this.#simulation = simulation
     this.#safety = safety
     this.#options = options
-    this.#configurations.set(0, JSON.stringify(initial))
+    this.#configurations.set(0, initial)
   }
 
   /** A restart forgets the member's reads. */
-  started(id: MemberId): void {
+  started(core: RawNode): void {
+    const { id } = core
+    this.#reported.set(id, leadershipOf(core))
+    this.#contactsMs.delete(id)
+    this.#installing.delete(id)
     for (const [context, read] of this.#reads) if (read.id === id) this.#reads.delete(context)
   }
 
@@ -80,12 +93,73 @@ export class CoreContract {
       )
   }
 
+  /** Delivers a message. A member with a recent leader must ignore a campaign (dissertation 4.2.3). */
+  step(core: RawNode, message: Message, nowMs: number): void {
+    const { term, role, leaderId } = core.status()
+    const silentMs = role.kind === 'leader' ? 0 : nowMs - (this.#contactsMs.get(core.id) ?? -Infinity)
+    core.step(message, nowMs)
+    const after = core.status()
+    if (message.type === 'heartbeat' && message.term === after.term) this.#contactsMs.set(core.id, nowMs)
+    if (message.type !== 'vote' || message.isTransfer || leaderId === undefined) return
+    if (silentMs < this.#options.electionTimeoutMs && after.term > term)
+      this.#simulation.violate(
+        'stable leader',
+        `${core.id} left term ${term} for a candidate ${silentMs} ms after a heartbeat`,
+      )
+  }
+
+  /** A leader accepts any other voter as its successor. */
+  transfer(core: RawNode, to: MemberId, nowMs: number): void {
+    const { role, confState } = core.status()
+    const isExpected = role.kind === 'leader' && to !== core.id && isVoter(confState, to)
+    if (isExpected) this.#transfersMs.set(core.id, nowMs)
+    if (core.transferLeadership(to, nowMs) !== isExpected)
+      this.#simulation.violate(
+        'transfers',
+        `${core.id} ${isExpected ? 'refused' : 'accepted'} a transfer to ${to}`,
+      )
+  }
+
+  /** A transfer lasts for the longest election timeout, so that the leader resumes if it fails. */
+  tick(core: RawNode, nowMs: number): void {
+    const { role } = core.status()
+    const wasTransferring = role.kind === 'leader' && role.transfer !== undefined
+    core.tick(nowMs)
+    if (!wasTransferring) return
+    const isDue = nowMs >= (this.#transfersMs.get(core.id) ?? 0) + 1.5 * this.#options.electionTimeoutMs
+    if (isDue !== (role.transfer === undefined))
+      this.#simulation.violate(
+        'transfers',
+        `${core.id} ${isDue ? 'continues a late' : 'has abandoned a recent'} transfer`,
+      )
+  }
+
+  installEnded(id: MemberId): void {
+    this.#installing.delete(id)
+  }
+
+  /** An invalid change is refused, and a refusal is final only if the change is invalid. */
+  change(core: RawNode, change: ConfChange): void {
+    const isValid = changed(core.status().confState, change) !== undefined
+    const result = core.proposeConfChange(change)
+    if (result.accepted) this.#requested.add(`${result.index}/${result.term}`)
+    if (result.accepted)
+      this.#simulation.world.log(core.id, 'info', 'proposed a change', { ...change, ...result })
+    if (result.accepted ? !isValid : isValid && result.isFinal)
+      this.#simulation.violate(
+        'membership',
+        `${core.id} responded to ${JSON.stringify(change)} with ${JSON.stringify(result)}`,
+      )
+  }
+
   /** Call after an input and before `ready`, which applies membership changes. */
   beforeTurn(core: RawNode, before: MemberState | undefined): void {
     const { role, confState, log } = core.status()
     if (before?.role !== 'follower' || role.kind === 'follower') return
     if (!isVoter(confState, core.id))
       this.#simulation.violate('membership', `${core.id} campaigns but is no voter`)
+    if (this.#installing.has(core.id))
+      this.#simulation.violate('snapshots', `${core.id} campaigns during an install`)
     const change = entriesAfter(log, log.appliedIndex).find(isChange)
     if (change && change.index <= log.commitIndex)
       this.#simulation.violate(
@@ -99,9 +173,10 @@ export class CoreContract {
     for (const [at, applied] of ready.committed.entries())
       this.#checkApplied(core, applied, appliedIndex + 1 + at)
     for (const message of ready.messages) this.#checkAppend(core, message)
+    this.#checkReports(core, ready)
     const change = ready.write?.entries.findLast(isChange)
     if (change) this.#checkChange(core, change)
-    if (ready.install) this.#checkConfiguration(core.id, ready.install)
+    this.#checkInstall(core.id, ready)
     for (const { contexts, index } of ready.readStates) {
       for (const context of contexts) {
         const read = this.#reads.get(context)
@@ -130,12 +205,14 @@ export class CoreContract {
         `${id} applied entry ${index} with the configuration ${JSON.stringify(confState)}`,
       )
     if (!confState) return
-    if (!this.#configurations.has(index)) this.#configurations.set(index, JSON.stringify(confState))
+    const before = [...this.#configurations.values()].at(-1)
+    if (before && isChange(entry) && !this.#configurations.has(index))
+      this.#configurations.set(index, changed(before, decodeConfChange(entry.data)) ?? before)
     this.#checkConfiguration(id, { index, confState })
   }
 
   #checkConfiguration(id: MemberId, { index, confState }: { index: number; confState: ConfState }): void {
-    const expected = [...this.#configurations].findLast(([since]) => since <= index)?.[1]
+    const expected = JSON.stringify([...this.#configurations].findLast(([since]) => since <= index)?.[1])
     if (JSON.stringify(confState) !== expected)
       this.#simulation.violate(
         'members agree',
@@ -145,8 +222,14 @@ export class CoreContract {
 
   /** A leader appends a change only after it has committed in its term and applied the previous change. */
   #checkChange(core: RawNode, change: Entry): void {
-    const { role, term, log } = core.status()
+    const { role, term, log, confState } = core.status()
     if (role.kind !== 'leader' || change.term !== term) return
+    const isAutomatic = confState.autoLeave && decodeConfChange(change.data).changes.length === 0
+    if (!isAutomatic && !this.#requested.has(`${change.index}/${term}`))
+      this.#simulation.violate(
+        'membership',
+        `${core.id} proposed a change at ${change.index} that nobody requested`,
+      )
     const pending = entriesAfter(log, log.appliedIndex).find(isChange)
     if (pending && pending.index < change.index)
       this.#simulation.violate(
@@ -160,6 +243,27 @@ export class CoreContract {
       )
   }
 
+  /** While the state machine is being replaced, it gets no entries and no second snapshot. */
+  #checkInstall(id: MemberId, { install, committed }: Ready): void {
+    if (this.#installing.has(id) && (install || committed.length > 0))
+      this.#simulation.violate('snapshots', `${id} changes its state machine during an install`)
+    if (!install) return
+    this.#installing.add(id)
+    this.#checkConfiguration(id, install)
+  }
+
+  /** Each change of role, term or leader is reported, once. */
+  #checkReports(core: RawNode, { changes }: Ready): void {
+    for (const { role, term, leaderId } of changes) {
+      const leadership = `${role} in term ${term} with leader ${leaderId}`
+      if (this.#reported.get(core.id) === leadership)
+        this.#simulation.violate('reports', `${core.id} reported twice that it is ${leadership}`)
+      this.#reported.set(core.id, leadership)
+    }
+    if (this.#reported.get(core.id) !== leadershipOf(core))
+      this.#simulation.violate('reports', `${core.id} did not report that it is ${leadershipOf(core)}`)
+  }
+
   #checkAppend(core: RawNode, message: Message): void {
     if (message.type !== 'append' || message.entries.length < 2) return
     const bytes = message.entries.reduce((sum, { data }) => sum + data.length, 0)
@@ -168,8 +272,36 @@ export class CoreContract {
   }
 }
 
-export function isVoter({ voters, votersOutgoing }: ConfState, id: MemberId): boolean {
+function isVoter({ voters, votersOutgoing }: ConfState, id: MemberId): boolean {
   return voters.includes(id) || votersOutgoing.includes(id)
+}
+
+/** A model of membership changes. Undefined if the change is invalid. */
+function changed(before: ConfState, { transition, changes }: ConfChange): ConfState | undefined {
+  const wasJoint = before.votersOutgoing.length > 0
+  if (wasJoint !== (changes.length === 0)) return undefined
+  const types = new Map<MemberId, SingleChange['type']>([
+    ...before.voters.map((id) => [id, 'add-voter'] as const),
+    ...[...before.learners, ...before.learnersNext].map((id) => [id, 'add-learner'] as const),
+    ...changes.map(({ id, type }) => [id, type] as const),
+  ])
+  const having = (type: SingleChange['type']): MemberId[] =>
+    [...types.keys()].filter((id) => types.get(id) === type).sort()
+  const isJoint = !wasJoint && (transition !== 'auto' || changes.length > 1)
+  const votersOutgoing = isJoint ? before.voters : []
+  const after = {
+    voters: having('add-voter'),
+    votersOutgoing,
+    learners: having('add-learner').filter((id) => !votersOutgoing.includes(id)),
+    learnersNext: having('add-learner').filter((id) => votersOutgoing.includes(id)),
+    autoLeave: isJoint && transition !== 'explicit',
+  }
+  return after.voters.length > 0 ? after : undefined
+}
+
+function leadershipOf(core: RawNode): string {
+  const { role, term, leaderId } = core.status()
+  return `${role.kind} in term ${term} with leader ${leaderId}`
 }
 
 function isChange({ kind }: Entry): boolean {

@@ -102,7 +102,7 @@ export class CoreProcess {
       restored: disk.recover(random),
       storage: { heldBytesMax: parts.settings.heldLogBytes, read: (...range) => disk.read(...range) },
     })
-    parts.contract.started(id)
+    parts.contract.started(this.core)
     parts.network.listen(process, (message) => this.#receive(message))
     this.#observe()
     this.#armTimer()
@@ -124,7 +124,7 @@ export class CoreProcess {
     const { core } = this
     const isOffered = message.type === 'snapshot' && this.#random.int(2) === 0
     if (isOffered && !core.wantsSnapshot({ ...message.meta, senderTerm: message.term })) return
-    core.step(message, this.#nowMs())
+    this.#parts.contract.step(core, message, this.#nowMs())
     // The oracles need to see each change of role or term, so only other steps are batched.
     const { role, term } = core.status()
     const isSame = role.kind === this.status?.role && term === this.status.term
@@ -230,8 +230,9 @@ export class CoreProcess {
   #install(meta: SnapshotMeta): void {
     this.#parts.simulation.fire('installing-snapshot', this.core.id)
     this.after(this.#drawTransferMs(), (core) => {
-      if (this.#disk.pending.length > 0) this.#install(meta)
-      else if (this.#random.int(8) === 0) core.snapshotRefused()
+      if (this.#disk.pending.length > 0) return this.#install(meta)
+      this.#parts.contract.installEnded(core.id)
+      if (this.#random.int(8) === 0) core.snapshotRefused()
       else {
         this.#disk.install(meta)
         this.#applied = meta
@@ -253,7 +254,7 @@ export class CoreProcess {
     this.#process.platform.clock.setTimer(tickMs - nowMs, () => {
       if (this.#tickMs !== tickMs) return
       this.#tickMs = Number.POSITIVE_INFINITY
-      this.core.tick(this.#nowMs())
+      this.#parts.contract.tick(this.core, this.#nowMs())
       this.#turn()
     })
   }

@@ -53,6 +53,10 @@ export class StoreCluster {
     return this.#membership ? [...this.#membership.ids.keys()].sort() : memberNames(this.#settings.members)
   }
 
+  get tuning(): Settings['tuning'] {
+    return this.#settings.tuning
+  }
+
   get commitIndex(): number {
     return this.observer.safety.commitIndex
   }

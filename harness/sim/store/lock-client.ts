@@ -1,4 +1,6 @@
-/** Contends for one lock through etcd's Lock service. A holder's key must be the oldest under the lock's name. */
+/**
+ * Contends for one lock through etcd's Lock service. A holder's key must be the oldest under the lock's name.
+ */
 import { sometimes } from '../../../platform/coverage.ts'
 import { GrpcError } from '../../../platform/grpc.ts'
 import { pick, type Random } from '../../../platform/random.ts'
