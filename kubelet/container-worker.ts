@@ -192,6 +192,8 @@ export class ContainerWorker implements ContainerWork {
     const sandbox = this.#parent.sandbox()
     if (sandbox === undefined) return
     this.#hook = new AbortController()
+    // A resize can take effect through this restart. Shrinking fails until the other containers have shrunk.
+    if (attempt > 0) await this.#updatePodGroup().catch(() => undefined)
     const result = await withAnySignal([signal, this.#hook.signal], (hookSignal) =>
       startContainer(context, {
         pod,
@@ -220,20 +222,24 @@ export class ContainerWorker implements ContainerWork {
 
   async #resize(container: Container, record: ContainerRecord): Promise<void> {
     const { runtime } = this.#parent.context.host
-    const { config, nodeMemoryBytes } = this.#parent.context
+    const { nodeMemoryBytes } = this.#parent.context
     const pod = this.#parent.pod()
-    const group = podGroup(pod, config.podPidsLimit)
-    const setGroup = () => runtime.setGroup(group.path, group.resources)
     try {
       // The pod's cgroup must grow before its containers do, and shrink after them.
-      await setGroup().catch(() => undefined)
+      await this.#updatePodGroup().catch(() => undefined)
       const resources = containerResources(pod, container, nodeMemoryBytes)
       await runtime.update(record.id, resources, resourceTextsOf(container))
-      await setGroup()
+      await this.#updatePodGroup()
       this.#failure = undefined
     } catch (error) {
       this.#fail({ reason: 'ResizeError', message: messageOf(error) }, slowBackoff)
     }
+  }
+
+  async #updatePodGroup(): Promise<void> {
+    const { host, config } = this.#parent.context
+    const group = podGroup(this.#parent.pod(), config.podPidsLimit)
+    await host.runtime.setGroup(group.path, group.resources)
   }
 
   async #kill(action: Extract<PodAction, { kind: 'kill-container' }>, signal: AbortSignal): Promise<void> {

@@ -1,6 +1,7 @@
 /** Tests the kubelet with runc, overlayfs, cgroups and CNI. Needs root. */
 import t from 'tap'
 import { isPodReady } from '../api/core/pod-conditions.ts'
+import { isConflict } from '../api/meta/status.ts'
 import { runtimeClasses } from '../api/node/runtime-class.ts'
 import { skip } from '../platform/testing/skip.ts'
 import { writeLayout } from './images/image-build.ts'
@@ -102,6 +103,27 @@ t.test("a RuntimeClass's handler chooses the runtime", async (t) => {
   await node.create('other', { runtimeClassName: 'other' })
   await node.untilPod('other', 'to run', isPodReady)
   t.same(node.platform.files.list(`${node.dir}/skedia-second`), [await node.idOf('other')])
+})
+
+t.test("a resize that restarts the container raises the pod's limits too", async (t) => {
+  const sized = (cpu: string, memory: string) => [
+    containerOf('c', {
+      ...script('dd if=/dev/zero of=/dev/null bs=48M count=1 && echo fits || echo killed; sleep 1000'),
+      resources: { limits: { cpu, memory }, requests: { cpu, memory } },
+      resizePolicy: [{ resourceName: 'memory', restartPolicy: 'RestartContainer' }],
+    }),
+  ]
+  await node.create('resized', { restartPolicy: 'Always', containers: sized('200m', '24Mi') })
+  await node.until('the first attempt', () => node.idOf('resized').then((id) => id !== ''))
+  await node.until('the resize to be accepted', async () => {
+    const pod = await node.pods.get('resized')
+    const spec = { ...pod.spec, containers: sized('400m', '96Mi') }
+    return await node.pods
+      .update({ ...pod, spec })
+      .catch((error: unknown) => (isConflict(error) ? false : Promise.reject(error)))
+  })
+  await t.resolves(node.until('the larger limit', async () => (await node.logOf('resized')).includes('fits')))
+  await node.deletePod('resized', 1)
 })
 
 t.test('with hostUsers: false, root is unprivileged on the host and still owns its files', async (t) => {

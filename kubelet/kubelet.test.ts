@@ -204,6 +204,18 @@ t.test('a resize is applied if it fits, and otherwise reported as pending', asyn
   await node.stop()
 })
 
+t.test('no status is written for a pod that was force-deleted', async (t) => {
+  const node = await nodeWith()
+  await node.create('web')
+  await node.run(1000)
+  await node.api.resource(pods, 'default').delete('web', { gracePeriodSeconds: 0 })
+  const calls = t.capture(node.api, 'resource', node.api.resource.bind(node.api))
+  await node.run(60_000)
+  t.same(await node.running(), [])
+  t.equal(calls().filter(({ args }) => args[0] === pods).length, 0)
+  await node.stop()
+})
+
 t.test('memory pressure evicts pods one at a time and rejects BestEffort pods', async (t) => {
   const node = await nodeWith()
   const important = { priority: 1000 }

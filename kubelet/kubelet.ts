@@ -283,8 +283,10 @@ class RunningKubelet implements Kubelet {
         nodeName: config.nodeName,
         allocatable,
       }),
-      report: (pod, next, isFinished) =>
-        isStaticPod(pod) ? this.#mirrors.report(pod, next) : this.#status.set(pod, next, isFinished),
+      report: (pod, next, isFinished) => {
+        if (isStaticPod(pod)) this.#mirrors.report(pod, next)
+        else if (!this.#manager.isGone(pod.metadata.uid ?? '')) this.#status.set(pod, next, isFinished)
+      },
     }
   }
 }

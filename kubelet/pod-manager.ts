@@ -154,6 +154,11 @@ export class PodManager {
     context.platform.log.debug('pod admitted', { pod: pod.metadata.name, namespace: pod.metadata.namespace })
   }
 
+  /** True for a pod that no longer exists, but whose worker has not ended yet. It has no status to write. */
+  isGone(uid: string): boolean {
+    return this.#entries.get(uid)?.isGone === true || this.#disposing.has(uid)
+  }
+
   /** Handles the removal of a pod from the apiserver or the manifest directory. */
   delete(pod: Pod): void {
     const uid = pod.metadata.uid ?? ''
