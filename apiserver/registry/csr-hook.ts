@@ -20,7 +20,7 @@ export function certificateSigningRequestHook(parts: { readonly clock: Clock }):
       const spec = {
         ...Object.fromEntries(Object.entries(object['spec'] ?? {})),
         username: user.name,
-        uid: user.uid,
+        uid: user.uid || undefined,
         groups: user.groups,
         extra: user.extra,
       }

@@ -43,6 +43,8 @@ export const deliberate: Readonly<Record<string, (mismatch: Mismatch) => boolean
     kind === 'HorizontalPodAutoscaler' &&
     path.includes('.annotations') &&
     step.suffix?.startsWith('/status') === true,
+  "refuses a claim's unknown dataSource, which upstream drops": ({ kind, upstream, skedia }) =>
+    kind === 'PersistentVolumeClaim' && upstream.startsWith('2') && /^422.*spec\.dataSource:/.test(skedia),
   'sets no legacy AppArmor annotations': ({ path, upstream }) =>
     (path + upstream).includes('container.apparmor.'),
   "rounds a RuntimeClass's overhead like a pod's": ({ path }) => /^\S*\.podFixed\./.test(path),

@@ -7,7 +7,7 @@ import { findDifferences } from './search.ts'
 
 const sequences = 1_000
 /** Rare differences remain, so this bounds their rate. Lower it as they are fixed. */
-const differencesMax = 20
+const differencesMax = 15
 const timeout = 900_000
 
 t.setTimeout(timeout)
