@@ -243,7 +243,7 @@ class Channel implements GrpcChannel {
               signal?.removeEventListener('abort', onAbort)
               const maybeDelivered = !this.#waiting.has(call)
               call.cancel()
-              const text = `${path}: timed out after ${timeoutMs} ms`
+              const text = `${path}: timed out after ${Math.round(timeoutMs)} ms`
               reject(new GrpcError({ code: grpcCodes.deadlineExceeded, message: text, maybeDelivered }))
             })
       signal?.addEventListener('abort', onAbort, { once: true })
