@@ -39,8 +39,7 @@ StartLimitIntervalSec=0
 Type=forking
 PIDFile=${escapeSpecifiers(clusterPaths(dir).pidFile)}
 ${variables.map(([name, value]) => `Environment=${word(`${name}=${value}`)}`).join('\n')}
-# A degraded start is not a failure: other machines may still be booting.
-ExecStart=-${skedia('up', '--detach', '--quiet', '--timeout=20')}
+ExecStart=${skedia('up', '--detach', '--quiet', '--timeout=20')}
 ExecReload=${skedia('upgrade')}
 # The output contains the dashboard's token. The full log is in skedia logs.
 StandardOutput=null

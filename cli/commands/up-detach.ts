@@ -131,6 +131,9 @@ function pass(shell: Shell, options: DetachOptions, line: string): number | unde
     case 'ready':
     case 'degraded':
       shell.stdout.write(renderBanner(options.form, event))
+      // systemd would stop a degraded cluster, although its other machines may still be booting. The unit
+      // cannot ignore the exit code, because systemd would then ignore a crash of the supervisor too.
+      if (shell.env['SKEDIA_SERVICE']) return exitCodes.ok
       return event.type === 'ready' ? exitCodes.ok : event.timedOut ? exitCodes.timedOut : exitCodes.failed
     case 'error':
       throw new CliError({ code: event.code, message: event.message, found: event.found, fixes: event.fix })
