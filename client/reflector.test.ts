@@ -47,7 +47,7 @@ t.test('a compaction causes a relist, and no deletion is missed', async (t) => {
   const { informer } = start(world, 'k')
   await world.until(() => informer.list().length === 2, 'the first list')
   const deleted: string[] = []
-  informer.onChange({ delete: ({ metadata }) => deleted.push(metadata.name ?? '') })
+  informer.onChange({ delete: ({ metadata }) => deleted.push(metadata.name) })
   world.world.network.links.cut('k', 'a1')
   world.world.network.links.cut('a1', 'k')
   await world.world.run(20_000)
@@ -69,8 +69,8 @@ for (const seed of [11n, 12n, 13n, 14n, 15n, 16n]) {
     informer.onChange({
       update: (_, { metadata }) => {
         const version = Number(metadata.resourceVersion)
-        if (version < (versions.get(metadata.name ?? '') ?? 0)) back.push(metadata.name ?? '')
-        versions.set(metadata.name ?? '', version)
+        if (version < (versions.get(metadata.name) ?? 0)) back.push(metadata.name)
+        versions.set(metadata.name, version)
       },
     })
     for (let step = 0; step < 60; step += 1) {

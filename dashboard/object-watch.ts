@@ -124,7 +124,7 @@ export class ObjectWatch {
       update: (previous, next) => {
         if (!deepEqual(healthOf(previous), healthOf(next))) put(next)
       },
-      delete: ({ metadata }) => this.#changed.set(metadata.uid ?? '', undefined),
+      delete: ({ metadata }) => this.#changed.set(metadata.uid, undefined),
     })
   }
 }

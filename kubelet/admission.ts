@@ -15,10 +15,11 @@ import {
   addQuantities,
 } from '../api/meta/quantity.ts'
 import { isTaintTolerated } from '../api/core/taints.ts'
-import type { Node, Pod } from '../api/types.ts'
+import type { Node } from '../api/types.ts'
 import type { Pressure } from './eviction/thresholds.ts'
 import { isExtendedResource } from './node/node-object.ts'
 import { isCriticalPod } from './pod-model.ts'
+import type { Pod } from './pod.ts'
 import { forbiddenSysctl } from './sysctls.ts'
 
 export interface Rejection {

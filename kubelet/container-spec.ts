@@ -4,12 +4,13 @@
  */
 import { qosClass } from '../api/core/pod-resources.ts'
 import { parseQuantity, toMilli, toWhole } from '../api/meta/quantity.ts'
-import type { Container, Pod } from '../api/types.ts'
+import type { Container } from '../api/types.ts'
 import { cpuPeriodUs, cpuQuotaOf, cpuSharesOf, podGroupPath } from './control-groups.ts'
 import { ContainerConfigError, type EnvVariable, expand } from './environment.ts'
 import type { Image } from './images/image-service.ts'
 import { parseReference } from './images/reference.ts'
 import type { Sandbox } from './network/pod-network.ts'
+import type { Pod } from './pod.ts'
 import type {
   ContainerDevice,
   ContainerKind,
@@ -59,9 +60,9 @@ export function containerSpecOf(input: ContainerSpecInput): ContainerSpec {
   return {
     id: input.id,
     owner: {
-      podUid: metadata.uid ?? '',
+      podUid: metadata.uid,
       podNamespace: metadata.namespace ?? '',
-      podName: metadata.name ?? '',
+      podName: metadata.name,
       containerName: container.name,
       kind: input.kind,
       attempt: input.attempt,

@@ -1,6 +1,6 @@
 /** Creates and starts a container whose image has been pulled, and records the events. */
 import { toHex } from '../platform/hex.ts'
-import type { Container, ObjectReference, Pod } from '../api/types.ts'
+import type { Container, ObjectReference } from '../api/types.ts'
 import { messageOf } from '../platform/assert.ts'
 import { NetworkError } from '../platform/network.ts'
 import { containerSpecOf } from './container-spec.ts'
@@ -8,6 +8,7 @@ import { ContainerConfigError, containerEnvironment } from './environment.ts'
 import { runHook } from './lifecycle-hooks.ts'
 import type { Sandbox } from './network/pod-network.ts'
 import { ephemeralContainersOf, type Waiting } from './pod-model.ts'
+import type { Pod } from './pod.ts'
 import type { ContainerKind, ContainerMount, ContainerSpec } from './runtime/oci-runtime.ts'
 import { hostnameOf, hostsFile, utsHostnameOf, resolvConf } from './volumes/pod-files.ts'
 import type { PodVolumes } from './volumes/pod-volumes.ts'
@@ -53,7 +54,7 @@ export async function startContainer(context: WorkerContext, request: StartReque
     events.eventFor(podReference(reference), 'Warning', 'FailedMount', `MountVolume.SetUp failed: ${message}`)
     return { waiting: { reason: 'ContainerCreating', message: '' }, isQuick: true }
   }
-  const id = containerIdOf(context, request.pod.metadata.uid ?? '', container.name, request.attempt)
+  const id = containerIdOf(context, request.pod.metadata.uid, container.name, request.attempt)
   try {
     const spec = await specFor(context, request, id)
     for (const note of await context.metrics.runtime('create_container', () => host.runtime.create(spec)))
@@ -150,7 +151,7 @@ async function pidSharingOf(
 ): Promise<ContainerSpec['sharesPidsWith']> {
   const { pod, container } = request
   const { runtime } = context.host
-  const podUid = pod.metadata.uid ?? ''
+  const podUid = pod.metadata.uid
   if (pod.spec?.shareProcessNamespace === true) return 'pod'
   const target = ephemeralContainersOf(pod).find(({ name }) => name === container.name)?.targetContainerName
   if (!target) return undefined
@@ -175,7 +176,7 @@ async function systemMounts(
   own: readonly ContainerMount[],
 ): Promise<readonly ContainerMount[]> {
   const { config, host } = context
-  const podUid = pod.metadata.uid ?? ''
+  const podUid = pod.metadata.uid
   const hostname = hostnameOf(pod, config.nodeName)
   const clusterDomain = config.clusterDomain ?? 'cluster.local'
   const taken = new Set(own.map((mount) => mount.destination))

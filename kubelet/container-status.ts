@@ -2,7 +2,7 @@
  * Computes a ContainerStatus, with Kubernetes' states and reasons. Pure.
  * Source: kubelet `kubelet_pods.go` convertToAPIContainerStatuses, `kuberuntime_container.go`.
  */
-import type { Container, ContainerState, ContainerStatus, Pod } from '../api/types.ts'
+import type { Container, ContainerState, ContainerStatus } from '../api/types.ts'
 import { formatTime } from '../platform/clock.ts'
 import { retryAtMs } from './backoff.ts'
 import {
@@ -15,6 +15,7 @@ import {
   shouldRestart,
   reportedRecord,
 } from './pod-model.ts'
+import type { Pod } from './pod.ts'
 import type { ContainerKind, ContainerRecord, ResolvedUser } from './runtime/oci-runtime.ts'
 
 /** How long a failed pull is shown as ErrImagePull before it is shown as a back-off. */

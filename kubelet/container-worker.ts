@@ -3,7 +3,7 @@
  * the backoffs. `pod-plan.ts` reads this state to decide the next action.
  */
 import { deepEqual } from '../api/meta/json.ts'
-import type { Container, Pod, PodStatus } from '../api/types.ts'
+import type { Container, PodStatus } from '../api/types.ts'
 import { messageOf } from '../platform/assert.ts'
 import { sleep } from '../platform/clock.ts'
 import { withAnySignal } from '../platform/signals.ts'
@@ -19,6 +19,7 @@ import type { Sandbox } from './network/pod-network.ts'
 import { referenceTo } from './pod-events.ts'
 import type { ContainerOperation, ContainerWork, Failure, ProbeState, Waiting } from './pod-model.ts'
 import type { PodAction } from './pod-plan.ts'
+import type { Pod } from './pod.ts'
 import { ContainerProbes } from './probes/container-probes.ts'
 import type { ContainerRecord } from './runtime/oci-runtime.ts'
 import type { PodVolumes } from './volumes/pod-volumes.ts'

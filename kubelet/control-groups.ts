@@ -12,7 +12,7 @@
  */
 import { podLimits, podRequests, qosClass } from '../api/core/pod-resources.ts'
 import { toMilli, toWhole } from '../api/meta/quantity.ts'
-import type { Pod } from '../api/types.ts'
+import type { Pod } from './pod.ts'
 import type { GroupResources } from './runtime/oci-runtime.ts'
 
 export interface ControlGroup {
@@ -43,7 +43,7 @@ const classPaths = {
 
 /** `kubepods[/burstable|/besteffort]/pod<uid>` */
 export function podGroupPath(pod: Pod): string {
-  return `${classPaths[qosClass(pod)]}/pod${pod.metadata.uid ?? ''}`
+  return `${classPaths[qosClass(pod)]}/pod${pod.metadata.uid}`
 }
 
 /** The candidate cgroup paths of a pod whose QoS class is unknown. */

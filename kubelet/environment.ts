@@ -10,12 +10,12 @@ import type {
   ConfigMap,
   Container,
   EnvVarSource,
-  Pod,
   ResourceFieldSelector,
   Secret,
   Service,
 } from '../api/types.ts'
 import { messageOf } from '../platform/assert.ts'
+import type { Pod } from './pod.ts'
 
 export interface EnvVariable {
   readonly name: string
@@ -159,11 +159,11 @@ export function fieldValue(path: string, pod: Pod, facts: PodFacts): string {
   }
   switch (path) {
     case 'metadata.name':
-      return metadata.name ?? ''
+      return metadata.name
     case 'metadata.namespace':
       return metadata.namespace ?? ''
     case 'metadata.uid':
-      return metadata.uid ?? ''
+      return metadata.uid
     case 'metadata.labels':
       return formatMap(metadata.labels)
     case 'metadata.annotations':

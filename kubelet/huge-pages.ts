@@ -4,7 +4,8 @@
  */
 import { podLimits } from '../api/core/pod-resources.ts'
 import { formatQuantity, parseQuantity, quantityOf, toWhole } from '../api/meta/quantity.ts'
-import type { Container, Pod } from '../api/types.ts'
+import type { Container } from '../api/types.ts'
+import type { Pod } from './pod.ts'
 import type { HugePageLimit } from './runtime/oci-runtime.ts'
 import { VolumeError } from './volumes/volume-content.ts'
 

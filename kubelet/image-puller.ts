@@ -1,13 +1,14 @@
 /** Ensures that a container's image is present, according to its pull policy, and records the events. */
 import { secrets } from '../api/core/secret.ts'
 import { isNotFound } from '../api/meta/status.ts'
-import type { Container, ObjectReference, Pod, Secret } from '../api/types.ts'
+import type { Container, ObjectReference, Secret } from '../api/types.ts'
 import { messageOf } from '../platform/assert.ts'
 import { type Image, ImageError, type RegistryCredentials } from './images/image-service.ts'
 import { matchingCredentials } from './images/credentials.ts'
 import { parseReference } from './images/reference.ts'
 import { localRegistry } from './images/registry.ts'
 import type { Waiting } from './pod-model.ts'
+import type { Pod } from './pod.ts'
 import type { WorkerContext } from './worker-context.ts'
 
 export type PullPolicy = 'Always' | 'IfNotPresent' | 'Never'

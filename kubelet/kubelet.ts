@@ -8,7 +8,7 @@ import { nodes } from '../api/core/node.ts'
 import { pods } from '../api/core/pod.ts'
 import { isMirrorPod } from '../api/core/pod-conditions.ts'
 import { services } from '../api/core/service.ts'
-import type { Pod, Service } from '../api/types.ts'
+import type { Service } from '../api/types.ts'
 import {
   createEventRecorder,
   createInformers,
@@ -31,6 +31,7 @@ import { NodeAgent } from './node/node-agent.ts'
 import { allocatableOf, capacityOf } from './node/node-object.ts'
 import type { MachineFacts, NodeHost } from './node-host.ts'
 import { PodManager } from './pod-manager.ts'
+import type { Pod } from './pod.ts'
 import { KubeletMetrics } from './stats/kubelet-metrics.ts'
 import { StatusManager } from './status-manager.ts'
 import type { RuntimeInfo } from './runtime/oci-runtime.ts'
@@ -192,7 +193,7 @@ class RunningKubelet implements Kubelet {
     this.#tasks.run('first list', async (signal) => {
       await this.#informers.waitForSync(signal)
       this.#mayStart = true
-      this.#manager.synced(new Set(this.#pods.list().map((pod) => pod.metadata.uid ?? '')))
+      this.#manager.synced(new Set(this.#pods.list().map((pod) => pod.metadata.uid)))
     })
   }
 

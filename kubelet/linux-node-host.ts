@@ -1,6 +1,5 @@
 /** A node host that uses the built-in runtime: runc, overlayfs, CNI plugins and volumes on disk. */
 import { parseJsonText, stringifyJson } from '../api/meta/json-text.ts'
-import type { Pod } from '../api/types.ts'
 import type { Files } from '../platform/files.ts'
 import type { Platform } from '../platform/platform.ts'
 import { resolverText } from '../platform/resolver-file.ts'
@@ -9,6 +8,7 @@ import { openImageStore } from './images/index.ts'
 import type { RegistryOptions } from './images/registry.ts'
 import { createCniNetwork } from './network/cni-network.ts'
 import type { MachineFacts, NodeHost, PodCheckpoints } from './node-host.ts'
+import type { Pod } from './pod.ts'
 import { openCgroups } from './runtime/oci/cgroups.ts'
 import { logViews } from './runtime/oci/container-logs.ts'
 import { connectInside } from './runtime/oci/inside-connection.ts'
@@ -181,7 +181,7 @@ export function createFileCheckpoints(files: Files, directory: string): PodCheck
       return pods
     },
     save: async (pod) => {
-      const uid = pod.metadata.uid ?? ''
+      const uid = pod.metadata.uid
       const text = stringifyJson(pod)
       if (saved.get(uid) === text) return
       saved.set(uid, text)

@@ -3,9 +3,9 @@
  * finds the same containers. Implemented by `createLinuxNodeHost`, `createCriNodeHost` and
  * `createFakeNodeHost`.
  */
-import type { Pod } from '../api/types.ts'
 import type { ImageService } from './images/image-service.ts'
 import type { PodNetwork } from './network/pod-network.ts'
+import type { Pod } from './pod.ts'
 import type { OciRuntime, RemoteRuntime } from './runtime/oci-runtime.ts'
 import type { StorageHost } from './volumes/storage-host.ts'
 import type { CsiHost } from './csi/csi-host.ts'

@@ -1,6 +1,7 @@
 /** Object references for pod events, and the events derived from status changes. Pure. */
-import type { Container, ObjectReference, Pod, PodStatus } from '../api/types.ts'
+import type { Container, ObjectReference, PodStatus } from '../api/types.ts'
 import { allContainersOf, ephemeralContainersOf, initContainersOf } from './pod-model.ts'
+import type { Pod } from './pod.ts'
 
 /** The pod, or one of its containers. */
 export function referenceTo(pod: Pod, container?: Container): ObjectReference {

@@ -8,7 +8,7 @@
 import { isPodTerminal } from '../api/core/pod-conditions.ts'
 import { qosClass } from '../api/core/pod-resources.ts'
 import { parseQuantity, toMilli } from '../api/meta/quantity.ts'
-import type { Node, Pod, PodStatus } from '../api/types.ts'
+import type { Node, PodStatus } from '../api/types.ts'
 import { messageOf } from '../platform/assert.ts'
 import { formatTime } from '../platform/clock.ts'
 import { sometimes } from '../platform/coverage.ts'
@@ -18,6 +18,7 @@ import { qosCgroups } from './control-groups.ts'
 import type { Pressure } from './eviction/thresholds.ts'
 import type { Sandbox } from './network/pod-network.ts'
 import { graceSecondsOf } from './pod-plan.ts'
+import type { Pod } from './pod.ts'
 import { admitResize } from './resize.ts'
 import { PodWorker } from './pod-worker.ts'
 import type { StatusManager } from './status-manager.ts'
@@ -86,7 +87,7 @@ export class PodManager {
       host.network.list(),
       host.checkpoints.load(),
     ])
-    const known = new Set(checkpoints.map((pod) => pod.metadata.uid ?? ''))
+    const known = new Set(checkpoints.map((pod) => pod.metadata.uid))
     for (const record of records) if (!known.has(record.podUid)) await host.runtime.remove(record.id)
     for (const sandbox of sandboxes) {
       if (known.has(sandbox.podUid)) continue
@@ -110,7 +111,7 @@ export class PodManager {
 
   /** Adds or updates a pod from the apiserver or a static manifest. */
   set(pod: Pod): void {
-    const uid = pod.metadata.uid ?? ''
+    const uid = pod.metadata.uid
     const entry = this.#entries.get(uid)
     if (entry !== undefined) {
       this.#update(entry, pod)
@@ -161,7 +162,7 @@ export class PodManager {
 
   /** Handles the removal of a pod from the apiserver or the manifest directory. */
   delete(pod: Pod): void {
-    const uid = pod.metadata.uid ?? ''
+    const uid = pod.metadata.uid
     this.#options.status.forget(uid)
     this.#rejected.delete(uid)
     this.#awaitingNode.delete(uid)
@@ -195,7 +196,7 @@ export class PodManager {
   }
 
   #start(pod: Pod, sandbox: Sandbox | undefined): void {
-    const uid = pod.metadata.uid ?? ''
+    const uid = pod.metadata.uid
     const worker = new PodWorker({
       context: this.#options.context,
       pod,
@@ -268,7 +269,7 @@ export class PodManager {
 
   #admitByFreshNode(pod: Pod): void {
     const { tasks, fetchNode } = this.#options
-    const uid = pod.metadata.uid ?? ''
+    const uid = pod.metadata.uid
     if (this.#awaitingNode.has(uid)) return
     this.#awaitingNode.add(uid)
     tasks.run('refresh the node for admission', async (signal) => {
@@ -287,7 +288,7 @@ export class PodManager {
     const { context } = this.#options
     const startTime = formatTime(context.platform.clock.wallMs())
     const refusal = { phase: 'Failed', reason, message, startTime, qosClass: qosClass(pod) }
-    this.#rejected.set(pod.metadata.uid ?? '', refusal)
+    this.#rejected.set(pod.metadata.uid, refusal)
     context.events.event(pod, 'Warning', reason, message)
     context.report(pod, refusal, true)
   }

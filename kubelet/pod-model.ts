@@ -2,9 +2,10 @@
  * A pod worker's observed state as plain data: the input of `pod-plan.ts` and `pod-status.ts`. Each container
  * name has at most one live record, and keeps the previous, exited one.
  */
-import type { Container, EphemeralContainer, Pod } from '../api/types.ts'
+import type { Container, EphemeralContainer } from '../api/types.ts'
 import type { Backoff } from './backoff.ts'
 import type { Sandbox } from './network/pod-network.ts'
+import type { Pod } from './pod.ts'
 import type { ContainerKind, ContainerRecord } from './runtime/oci-runtime.ts'
 import { isStaticPod } from './static/local-pod.ts'
 

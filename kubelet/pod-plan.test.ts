@@ -1,9 +1,9 @@
 import t from 'tap'
 import fc from 'fast-check'
-import type { Pod } from '../api/types.ts'
 import { runs } from '../platform/testing/runs.ts'
 import { type PodAction, planPod } from './pod-plan.ts'
 import type { ContainerWork, PodObservation } from './pod-model.ts'
+import type { Pod } from './pod.ts'
 import { PodSimulation } from './testing/pod-simulation.ts'
 import {
   containerOf,

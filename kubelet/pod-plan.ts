@@ -12,7 +12,7 @@
  * Source: kubelet `kuberuntime_manager.go` computePodActions; KEP-753 (sidecars), KEP-277 (ephemeral
  * containers).
  */
-import type { Container, Pod } from '../api/types.ts'
+import type { Container } from '../api/types.ts'
 import { sometimes } from '../platform/coverage.ts'
 import { retryAtMs } from './backoff.ts'
 import {
@@ -32,6 +32,7 @@ import {
   shouldRestart,
   type Termination,
 } from './pod-model.ts'
+import type { Pod } from './pod.ts'
 import type { ContainerKind, ContainerRecord } from './runtime/oci-runtime.ts'
 import { resizeOf } from './resize.ts'
 import { containerSpecHash } from './spec-hash.ts'

@@ -1,8 +1,9 @@
 import t from 'tap'
-import type { Pod, PodStatus } from '../api/types.ts'
+import type { PodStatus } from '../api/types.ts'
 import { formatTime } from '../platform/clock.ts'
 import type { PodObservation } from './pod-model.ts'
 import { podStatusOf } from './pod-status.ts'
+import type { Pod } from './pod.ts'
 import { containerOf, endedOf, nowMs, observationOf, podOf, recordOf } from './testing/pod-fixtures.ts'
 
 function statusOf(

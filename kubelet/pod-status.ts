@@ -7,7 +7,7 @@
  * Source: kubelet `kubelet_pods.go` (getPhase, generateAPIPodStatus), `status/generate.go`.
  */
 import { findCondition, setCondition } from '../api/meta/conditions.ts'
-import type { Pod, PodCondition, PodStatus } from '../api/types.ts'
+import type { PodCondition, PodStatus } from '../api/types.ts'
 import { formatTime } from '../platform/clock.ts'
 import { containerStatusOf } from './container-status.ts'
 import {
@@ -22,6 +22,7 @@ import {
   reportedRecord,
 } from './pod-model.ts'
 import { isPodDone } from './pod-plan.ts'
+import type { Pod } from './pod.ts'
 import { type ResizePending, resizeOf } from './resize.ts'
 
 export interface PodStatusInput {

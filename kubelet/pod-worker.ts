@@ -11,7 +11,7 @@ import { toHex } from '../platform/hex.ts'
 import { isPodTerminal } from '../api/core/pod-conditions.ts'
 import { qosClass } from '../api/core/pod-resources.ts'
 import { deepEqual } from '../api/meta/json.ts'
-import type { Pod, PodStatus } from '../api/types.ts'
+import type { PodStatus } from '../api/types.ts'
 import { messageOf, unreachable } from '../platform/assert.ts'
 import { parseTime, sleep, type Timer } from '../platform/clock.ts'
 import { TaskGroup } from '../platform/tasks.ts'
@@ -31,6 +31,7 @@ import {
 } from './pod-model.ts'
 import { graceSecondsOf, type PodAction, type PodPlan, planPod } from './pod-plan.ts'
 import { podStatusOf } from './pod-status.ts'
+import type { Pod } from './pod.ts'
 import type { ResizePending } from './resize.ts'
 import { runtimeHandlerOf } from './runtime-handler.ts'
 import type { ContainerRecord } from './runtime/oci-runtime.ts'
@@ -201,7 +202,7 @@ export class PodWorker {
 
   async #pass(): Promise<void> {
     const { clock } = this.#context.platform
-    const uid = this.#pod.metadata.uid ?? ''
+    const uid = this.#pod.metadata.uid
     this.#context.host.runtime.observePod?.(this.#pod)
     const containers = await this.#context.host.runtime.list(uid)
     if (this.#sandbox?.isReady && this.#context.host.network.hasEnded?.(this.#sandbox.id))
@@ -338,7 +339,7 @@ export class PodWorker {
 
   async #removeSandbox(): Promise<void> {
     const { network, runtime } = this.#context.host
-    await runtime.closePidNamespace(this.#pod.metadata.uid ?? '')
+    await runtime.closePidNamespace(this.#pod.metadata.uid)
     if (this.#sandbox !== undefined) await network.tearDown(this.#sandbox.id)
     this.#sandbox = undefined
   }
@@ -374,7 +375,7 @@ export class PodWorker {
   async #finish(): Promise<void> {
     if (this.#isFinished) return
     await this.#context.metrics.storage('volume_unmount', () =>
-      this.#context.storage.removePod(this.#pod.metadata.uid ?? ''),
+      this.#context.storage.removePod(this.#pod.metadata.uid),
     )
     this.#isFinished = true
     this.#onFinished()

@@ -10,8 +10,9 @@
  */
 import { deepEqual } from '../api/meta/json.ts'
 import { compareQuantities, parseQuantity, zeroQuantity } from '../api/meta/quantity.ts'
-import type { Container, Pod } from '../api/types.ts'
+import type { Container } from '../api/types.ts'
 import { type AdmissionInput, type Rejection, checkResources } from './admission.ts'
+import type { Pod } from './pod.ts'
 import type { ResourceTexts } from './runtime/oci-runtime.ts'
 
 export interface ResizePending {

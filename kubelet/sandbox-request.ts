@@ -1,9 +1,9 @@
 /** Derives the sandbox configuration from a pod spec. Pure. */
-import type { Pod } from '../api/types.ts'
 import { podGroupPath } from './control-groups.ts'
 import type { KubeletConfig } from './kubelet-config.ts'
 import type { SandboxRequest } from './network/pod-network.ts'
 import { allContainersOf } from './pod-model.ts'
+import type { Pod } from './pod.ts'
 import { hostnameOf, utsHostnameOf } from './volumes/pod-files.ts'
 
 /** @throws Error if the pod's FQDN is too long for a hostname */
@@ -15,9 +15,9 @@ export function sandboxRequestOf(
   const { metadata, spec } = pod
   return {
     ...chosen,
-    podUid: metadata.uid ?? '',
+    podUid: metadata.uid,
     podNamespace: metadata.namespace ?? '',
-    podName: metadata.name ?? '',
+    podName: metadata.name,
     usesHostNetwork: spec?.hostNetwork === true,
     usesHostIpc: spec?.hostIPC === true,
     usesHostPid: spec?.hostPID === true,

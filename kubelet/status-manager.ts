@@ -9,7 +9,7 @@ import { pods } from '../api/core/pod.ts'
 import { isPodReady } from '../api/core/pod-conditions.ts'
 import { deepEqual } from '../api/meta/json.ts'
 import { ApiError, isConflict, isNotFound } from '../api/meta/status.ts'
-import type { Pod, PodStatus } from '../api/types.ts'
+import type { PodStatus } from '../api/types.ts'
 import type { ApiClient } from '../client/index.ts'
 import { messageOf } from '../platform/assert.ts'
 import { type Clock, sleep, type Timer } from '../platform/clock.ts'
@@ -17,6 +17,7 @@ import { sometimes } from '../platform/coverage.ts'
 import type { Log } from '../platform/log.ts'
 import { TaskGroup } from '../platform/tasks.ts'
 import { ownConditions } from './pod-status.ts'
+import type { Pod } from './pod.ts'
 
 interface Entry {
   /** The newest known version, from the informer or from a write's response. */
@@ -59,7 +60,7 @@ export class StatusManager {
 
   /** Queues a status. With `isFinished`, a pod that is marked for deletion is then deleted. */
   set(pod: Pod, status: PodStatus, isFinished: boolean): void {
-    const uid = pod.metadata.uid ?? ''
+    const uid = pod.metadata.uid
     const entry = this.#entries.get(uid)
     if (entry === undefined) {
       this.#entries.set(uid, {
@@ -155,7 +156,7 @@ export class StatusManager {
         if (!isConflict(error)) throw error
         sometimes('kubelet: a status update conflicts')
         const uid = entry.pod.metadata.uid
-        const current = await client.get(entry.pod.metadata.name ?? '', { signal })
+        const current = await client.get(entry.pod.metadata.name, { signal })
         // The pod was deleted and recreated under the same name, so this status is obsolete.
         if (current.metadata.uid !== uid) {
           sometimes('kubelet: a status belongs to a pod that was replaced')
@@ -172,7 +173,7 @@ export class StatusManager {
   }
 
   async #delete(entry: Entry, signal: AbortSignal): Promise<void> {
-    const { name = '', namespace, uid } = entry.pod.metadata
+    const { name, namespace, uid } = entry.pod.metadata
     await this.#client
       .resource(pods, namespace)
       .delete(name, { gracePeriodSeconds: 0, preconditions: { uid }, signal })

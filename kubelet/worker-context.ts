@@ -1,9 +1,10 @@
 /** The dependencies that all pod workers share. */
-import type { Pod, PodStatus, Service } from '../api/types.ts'
+import type { PodStatus, Service } from '../api/types.ts'
 import type { ApiClient, EventRecorder } from '../client/index.ts'
 import type { PodFacts } from './environment.ts'
 import type { KubeletConfig } from './kubelet-config.ts'
 import type { NodeHost } from './node-host.ts'
+import type { Pod } from './pod.ts'
 import type { KubeletMetrics } from './stats/kubelet-metrics.ts'
 import type { ConfigMapReader } from './volumes/config-map-reader.ts'
 import type { NodeStorage } from './volumes/node-storage.ts'

@@ -109,7 +109,7 @@ export function customKind(
 
 function withoutStatus(object: KubeObject): KubeObject {
   const { status: _status, ...rest } = object
-  return trusted<KubeObject>(rest)
+  return rest
 }
 
 function pathSteps(path: string): readonly string[] {

@@ -119,7 +119,7 @@ function nameProblems(
 
 function versionProblems(spec: CustomResourceDefinitionSpec): readonly FieldError[] {
   const versions = spec.versions ?? []
-  const names = versions.map(({ name }) => name ?? '')
+  const names = versions.map(({ name }) => name)
   const problems = versions.flatMap((version, index) => oneVersionProblems(spec, version, index))
   if (new Set(names).size < names.length)
     problems.push(invalidValue('spec.versions', names, 'must contain unique version names'))

@@ -1,5 +1,6 @@
 /** Narrows a decoded object to the type of its kind. */
 import type { KubeObject } from '../kind.ts'
+import type { Persisted } from '../persisted.ts'
 import type * as api from '../types.ts'
 import { trusted } from './json.ts'
 
@@ -25,6 +26,11 @@ interface KindTypes {
  * Decoding has checked the object against its kind's schema, so only the kind remains to be checked.
  * @throws TypeError for an object of another kind, which is a bug in the caller
  */
+export function asKind<K extends keyof KindTypes>(
+  kind: K,
+  object: Persisted<KubeObject>,
+): Persisted<KindTypes[K]>
+export function asKind<K extends keyof KindTypes>(kind: K, object: Pick<KubeObject, 'kind'>): KindTypes[K]
 export function asKind<K extends keyof KindTypes>(kind: K, object: Pick<KubeObject, 'kind'>): KindTypes[K] {
   if (object.kind !== kind) throw new TypeError(`expected a ${kind}, found a ${object.kind}`)
   return trusted(object)

@@ -207,7 +207,7 @@ function decodeUntyped(body: Record<string, unknown>): readonly string[] {
       'json: cannot unmarshal string into Go struct field .metadata of type v1.ObjectMeta',
     )
   const name = body['items'] === undefined ? objectMetaName : listMetaName
-  return decodePart(trusted<Record<string, unknown>>(metadata), definitionOf(name), 'metadata')
+  return decodePart(metadata, definitionOf(name), 'metadata')
 }
 
 /** The expected type of a body, including the schema for a custom resource. */

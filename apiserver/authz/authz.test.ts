@@ -1,5 +1,6 @@
 import t from 'tap'
 import type { KubeObject } from '../../api/kind.ts'
+import { trusted } from '../../api/meta/json.ts'
 import type { PolicyRule } from '../../api/types.ts'
 import type { User } from '../authn/user.ts'
 import {
@@ -56,7 +57,7 @@ function authorizerOf(more: readonly KubeObject[] = []) {
     authorizer: new RbacAuthorizer({
       ready: () => Promise.resolve(),
       changes: () => changes,
-      list: (resource) => objects[resource],
+      list: (resource) => trusted(objects[resource]),
     }),
   }
 }

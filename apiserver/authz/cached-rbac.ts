@@ -1,4 +1,5 @@
 /** Reads Roles, ClusterRoles and their bindings from the watch caches. */
+import { trusted } from '../../api/meta/json.ts'
 import { anyKind } from '../../api/meta/kind-definition.ts'
 import { clusterRoleBindings } from '../../api/rbac/cluster-role-binding.ts'
 import { clusterRoles } from '../../api/rbac/cluster-role.ts'
@@ -31,7 +32,7 @@ export function cachedRbacObjects(cachers: CacherSet): RbacObjects {
       return cachers
         .for(kind)
         .list(kindPrefix(kind))
-        .map((stored) => stored.object())
+        .map((stored) => trusted(stored.object()))
     },
   }
 }

@@ -4,18 +4,24 @@
  * Bindings are indexed by subject, and the index is rebuilt after any role or binding changes.
  * Source: k8s.io/kubernetes plugin/pkg/auth/authorizer/rbac, pkg/registry/rbac/validation.
  */
-import type { KubeObject } from '../../api/kind.ts'
-import { trusted } from '../../api/meta/json.ts'
+import type { Persisted } from '../../api/persisted.ts'
 import type { ClusterRole, ClusterRoleBinding, PolicyRule, Role, RoleBinding } from '../../api/types.ts'
 import { mastersGroup, parseServiceAccountUserName, type User } from '../authn/user.ts'
 import type { AccessAttributes, Authorizer, Decision } from './authorizer.ts'
+
+interface RbacTypes {
+  readonly roles: Persisted<Role>
+  readonly rolebindings: Persisted<RoleBinding>
+  readonly clusterroles: Persisted<ClusterRole>
+  readonly clusterrolebindings: Persisted<ClusterRoleBinding>
+}
 
 /** A source of RBAC objects. `changes` increases whenever one of them changes. */
 export interface RbacObjects {
   /** Resolves when the objects are loaded. */
   ready(): Promise<void>
   changes(): number
-  list(resource: 'roles' | 'rolebindings' | 'clusterroles' | 'clusterrolebindings'): readonly KubeObject[]
+  list<R extends keyof RbacTypes>(resource: R): readonly RbacTypes[R][]
 }
 
 /** A rule granted to a user, with its namespace ('' if cluster-wide) and the binding that grants it. */
@@ -95,32 +101,25 @@ function subjectsOf(user: User): readonly string[] {
 
 function buildIndex(objects: RbacObjects, changes: number): RbacIndex {
   const roles = new Map<string, readonly PolicyRule[]>()
-  for (const object of objects.list('clusterroles')) {
-    const role = trusted<ClusterRole>(object)
-    roles.set(`ClusterRole//${role.metadata?.name ?? ''}`, role.rules ?? [])
-  }
-  for (const object of objects.list('roles')) {
-    const role = trusted<Role>(object)
-    roles.set(`Role/${role.metadata?.namespace ?? ''}/${role.metadata?.name ?? ''}`, role.rules ?? [])
-  }
+  for (const { metadata, rules = [] } of objects.list('clusterroles'))
+    roles.set(`ClusterRole//${metadata.name}`, rules)
+  for (const { metadata, rules = [] } of objects.list('roles'))
+    roles.set(`Role/${metadata.namespace}/${metadata.name}`, rules)
   const bySubject = new Map<string, IndexedBinding[]>()
-  for (const object of objects.list('clusterrolebindings'))
-    indexBinding(bySubject, trusted<ClusterRoleBinding>(object), '')
-  for (const object of objects.list('rolebindings')) {
-    const binding = trusted<RoleBinding>(object)
-    indexBinding(bySubject, binding, binding.metadata?.namespace ?? '')
-  }
+  for (const binding of objects.list('clusterrolebindings')) indexBinding(bySubject, binding, '')
+  for (const binding of objects.list('rolebindings'))
+    indexBinding(bySubject, binding, binding.metadata.namespace ?? '')
   return { changes, roles, bySubject }
 }
 
 function indexBinding(
   bySubject: Map<string, IndexedBinding[]>,
-  binding: ClusterRoleBinding | RoleBinding,
+  binding: Persisted<ClusterRoleBinding | RoleBinding>,
   namespace: string,
 ): void {
   const { roleRef } = binding
   const roleNamespace = roleRef.kind === 'Role' ? namespace : ''
-  const name = binding.metadata?.name ?? ''
+  const { name } = binding.metadata
   const bindingKind = namespace === '' ? 'ClusterRoleBinding' : 'RoleBinding'
   const bindingName = namespace === '' ? name : `${name}/${namespace}`
   for (const subject of binding.subjects ?? []) {

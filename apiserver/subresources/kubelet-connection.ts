@@ -4,6 +4,7 @@ import { asKind } from '../../api/meta/as-kind.ts'
 import { fieldOf } from '../../api/meta/json.ts'
 import { badRequest, internalError, notFound, serviceUnavailable } from '../../api/meta/status.ts'
 import type { KubeObject } from '../../api/kind.ts'
+import type { Persisted } from '../../api/persisted.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { type Address, formatAddress, NetworkError } from '../../platform/network.ts'
 import type { Parts } from '../parts.ts'
@@ -18,7 +19,7 @@ const dialable = ['InternalIP', 'ExternalIP', 'Hostname', 'InternalDNS', 'Extern
 export async function findSubject(
   parts: Pick<Parts, 'storage'>,
   request: ResourceExchange,
-): Promise<KubeObject> {
+): Promise<Persisted<KubeObject>> {
   const { kind, info } = request
   const stored = await parts.storage.get(objectKey(kind, info.namespace, info.name))
   if (!stored) throw notFound(kind, info.name)
@@ -26,14 +27,14 @@ export async function findSubject(
 }
 
 /** Returns the requested container, or else the pod's only or default container. @throws ApiError 400 */
-export function containerOf(pod: KubeObject, requested: string | null): string {
+export function containerOf(pod: Persisted<KubeObject>, requested: string | null): string {
   const { spec, metadata } = asKind('Pod', pod)
   const all = [
     ...(spec?.containers ?? []),
     ...(spec?.initContainers ?? []),
     ...(spec?.ephemeralContainers ?? []),
   ].map((container) => container.name)
-  const podName = metadata?.name ?? ''
+  const podName = metadata.name
   if (requested) {
     if (all.includes(requested)) return requested
     throw badRequest(`container ${requested} is not valid for pod ${podName}`)
@@ -46,10 +47,13 @@ export function containerOf(pod: KubeObject, requested: string | null): string {
 }
 
 /** Returns the base URL of a pod's kubelet. @throws ApiError 400, 500 */
-export async function kubeletUrl(parts: Pick<Parts, 'storage' | 'config'>, pod: KubeObject): Promise<string> {
+export async function kubeletUrl(
+  parts: Pick<Parts, 'storage' | 'config'>,
+  pod: Persisted<KubeObject>,
+): Promise<string> {
   const name = fieldOf(pod['spec'], 'nodeName')
   if (typeof name !== 'string' || name === '')
-    throw badRequest(`pod ${pod.metadata.name ?? ''} does not have a host assigned`)
+    throw badRequest(`pod ${pod.metadata.name} does not have a host assigned`)
   return await nodeUrl(parts, name)
 }
 

@@ -18,13 +18,13 @@ import type {
   CSIDriverSpec,
   CSIPersistentVolumeSource,
   PersistentVolumeSpec,
-  Pod,
   SecretReference,
 } from '../../api/types.ts'
 import type { ApiClient } from '../../client/index.ts'
 import type { Crypto } from '../../platform/crypto.ts'
 import { grpcCodes } from '../../platform/grpc.ts'
 import { toHex } from '../../platform/hex.ts'
+import type { Pod } from '../pod.ts'
 import { requestPodToken } from '../volumes/pod-token.ts'
 import { VolumeError } from '../volumes/volume-content.ts'
 import { RpcError } from '../rpc/socket-rpc.ts'
@@ -155,7 +155,7 @@ export class CsiVolumes {
     const { host } = this.#options
     const { csi, pod, volume, specName } = mount
     const { driver, capabilities } = this.#driver(csi.driver)
-    const podUid = pod.metadata.uid ?? ''
+    const podUid = pod.metadata.uid
     const known = host.publications().find((one) => one.podUid === podUid && one.volume === volume)
     if (known !== undefined && this.#mounted.has(known.target)) return known.target
     const features = await this.#featuresOf(csi.driver, signal)
@@ -272,7 +272,7 @@ export class CsiVolumes {
 /** The volume context for `podInfoOnMount`. */
 function podContext({ pod, isEphemeral }: CsiMount, features: CSIDriverSpec): TextMap {
   if (features.podInfoOnMount !== true) return {}
-  const { name = '', namespace = '', uid = '' } = pod.metadata
+  const { name, namespace = '', uid } = pod.metadata
   return {
     'csi.storage.k8s.io/pod.name': name,
     'csi.storage.k8s.io/pod.namespace': namespace,

@@ -4,13 +4,14 @@
  */
 import { trusted } from '../../api/meta/json.ts'
 import { parseQuantity, toWhole } from '../../api/meta/quantity.ts'
-import type { Container, Pod } from '../../api/types.ts'
+import type { Container } from '../../api/types.ts'
 import { messageOf } from '../../platform/assert.ts'
 import type { TaskGroup } from '../../platform/tasks.ts'
 import { ContainerConfigError } from '../environment.ts'
 import type { DeviceCounts } from '../node/node-object.ts'
 import { initContainersOf, isSidecar } from '../pod-model.ts'
 import type { KubeletPlatform } from '../platform.ts'
+import type { Pod } from '../pod.ts'
 import { type DevicePlugin, DevicePlugins } from './device-plugins.ts'
 import { type DeviceGrant, deviceMethods } from './messages.ts'
 
@@ -113,7 +114,7 @@ export class DeviceManager {
   }
 
   async #assign({ pod, container, resource, count, signal }: DeviceRequest): Promise<Assignment> {
-    const podUid = pod.metadata.uid ?? ''
+    const podUid = pod.metadata.uid
     const held = (this.#assignments.get(resource) ?? []).filter((one) => this.#options.isActive(one.podUid))
     const known = held.find((one) => one.podUid === podUid && one.container === container.name)
     if (known !== undefined) return known

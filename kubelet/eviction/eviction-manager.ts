@@ -101,7 +101,7 @@ export class EvictionManager {
     for (const worker of workers.filter((candidate) => !this.#evictedAtMs.has(candidate)))
       used.push({ pod: worker.pod, used: await this.#useOf(worker, shortage.pressure) })
     const [first] = evictionOrder(used, shortage)
-    const worker = first && this.#manager.worker(first.pod.metadata.uid ?? '')
+    const worker = first && this.#manager.worker(first.pod.metadata.uid)
     if (first === undefined || worker === undefined) return
     this.#context.metrics.evictions.add(1, { eviction_signal: shortage.signal })
     this.#evict(worker, evictionMessage(first, shortage))
@@ -109,7 +109,7 @@ export class EvictionManager {
 
   #running(): readonly PodWorker[] {
     return this.#manager.pods
-      .map((pod) => this.#manager.worker(pod.metadata.uid ?? ''))
+      .map((pod) => this.#manager.worker(pod.metadata.uid))
       .filter((worker) => worker !== undefined)
       .filter((worker) => !worker.isFinished)
   }
@@ -120,7 +120,7 @@ export class EvictionManager {
       return [...volumes.values(), ...containers.values()].reduce((sum, bytes) => sum + bytes, 0)
     }
     const { runtime } = this.#context.host
-    const records = await runtime.list(worker.pod.metadata.uid ?? '')
+    const records = await runtime.list(worker.pod.metadata.uid)
     const usages = await Promise.all(records.map(({ id }) => runtime.usage(id)))
     return usages.reduce((sum, usage) => {
       return sum + (pressure === 'Memory' ? (usage?.workingSetBytes ?? 0) : (usage?.processes ?? 0))
@@ -129,7 +129,7 @@ export class EvictionManager {
 
   async #storageUse({ pod }: PodWorker): Promise<StorageUse> {
     const { runtime, volumes } = this.#context.host
-    const uid = pod.metadata.uid ?? ''
+    const uid = pod.metadata.uid
     const paths = new Map<string, string>()
     for (const { name, emptyDir } of pod.spec?.volumes ?? []) {
       const path = emptyDir === undefined ? undefined : await volumes.find(uid, name)

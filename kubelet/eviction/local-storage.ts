@@ -10,8 +10,8 @@ import {
   type Quantity,
   toWhole,
 } from '../../api/meta/quantity.ts'
-import type { Pod } from '../../api/types.ts'
 import { mainContainersOf } from '../pod-model.ts'
+import type { Pod } from '../pod.ts'
 
 /** Bytes on the disk. */
 export interface StorageUse {

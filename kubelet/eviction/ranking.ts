@@ -5,7 +5,7 @@
  */
 import { podRequests } from '../../api/core/pod-resources.ts'
 import { toWhole } from '../../api/meta/quantity.ts'
-import type { Pod } from '../../api/types.ts'
+import type { Pod } from '../pod.ts'
 import type { Shortage } from './thresholds.ts'
 import { isCriticalPod } from '../pod-model.ts'
 

@@ -9,8 +9,8 @@
  *
  * Source: OCI runtime-spec "Runtime and Lifecycle"; CRI's container states.
  */
-import type { Pod } from '../../api/types.ts'
 import type { EnvVariable } from '../environment.ts'
+import type { Pod } from '../pod.ts'
 import type { WantedStreams } from '../streaming/command-streams.ts'
 
 /** Ephemeral containers are added to a running pod (`kubectl debug`) and never restart. */

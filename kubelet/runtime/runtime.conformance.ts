@@ -240,7 +240,7 @@ export function testCleanUp(node: RealNode, directories: readonly string[]): voi
   const { files } = node.platform
   const { rootDir, cgroupRoot, bridge } = node.machine
   void t.test('deleting all pods leaves nothing behind', async (t) => {
-    await Promise.all((await node.pods.list()).items.map((pod) => node.deletePod(pod.metadata.name ?? '', 1)))
+    await Promise.all((await node.pods.list()).items.map((pod) => node.deletePod(pod.metadata.name, 1)))
     await node.until(
       'the last checkpoint to go',
       async () => files.list(`${rootDir}/checkpoints`).length === 0,

@@ -4,8 +4,9 @@
  */
 import { setCondition } from '../../api/meta/conditions.ts'
 import { trusted } from '../../api/meta/json.ts'
-import type { ContainerState, Pod, PodCondition, PodStatus } from '../../api/types.ts'
+import type { ContainerState, PodCondition, PodStatus } from '../../api/types.ts'
 import { formatTime } from '../../platform/clock.ts'
+import type { Pod } from '../pod.ts'
 import type { LogReader } from '../streaming/logs.ts'
 import type { WorkerContext } from '../worker-context.ts'
 import { localPodOf } from './local-pod.ts'

@@ -3,9 +3,10 @@
  * Source: kubelet `config/common.go` (applyDefaults), `pod/mirror_client.go`.
  */
 import { mirrorAnnotation } from '../../api/core/pod-conditions.ts'
-import type { Node, Pod, PodSpec } from '../../api/types.ts'
+import type * as api from '../../api/types.ts'
 import type { Crypto } from '../../platform/crypto.ts'
 import { toHex } from '../../platform/hex.ts'
+import type { Pod } from '../pod.ts'
 
 const fileAnnotation = 'skedia.dev/config.file'
 
@@ -18,7 +19,10 @@ export interface PodOrigin {
 /** Binds the pod to this node. The uid is a hash of its content, so any change yields a new pod. */
 export function localPodOf(
   crypto: Pick<Crypto, 'digest'>,
-  { metadata, spec }: { readonly metadata: Pod['metadata']; readonly spec: PodSpec },
+  {
+    metadata,
+    spec,
+  }: { readonly metadata: api.ObjectMeta & { readonly name: string }; readonly spec: api.PodSpec },
   { nodeName, path }: PodOrigin,
 ): Pod {
   const { name, namespace, labels = {} } = metadata
@@ -42,17 +46,17 @@ export function localPodOf(
  * The manifest path of a static pod. A pod from the apiserver has a resourceVersion, so annotations cannot
  * make it pass as static.
  */
-export function manifestPathOf({ metadata }: Pod): string | undefined {
+export function manifestPathOf({ metadata }: api.Pod): string | undefined {
   return metadata.resourceVersion === undefined ? metadata.annotations?.[fileAnnotation] : undefined
 }
 
-export function isStaticPod(pod: Pod): boolean {
+export function isStaticPod(pod: api.Pod): boolean {
   return manifestPathOf(pod) !== undefined
 }
 
 /** Builds the mirror pod, which is owned by the Node. */
-export function mirrorOf(pod: Pod, node: Node): Pod {
-  const { uid = '', annotations, ...metadata } = pod.metadata
+export function mirrorOf(pod: Pod, node: api.Node): api.Pod {
+  const { uid, annotations, ...metadata } = pod.metadata
   const owner = {
     apiVersion: 'v1',
     kind: 'Node',

@@ -1,12 +1,12 @@
 /** Parses a static pod manifest, applying the API's defaults and validation. Pure. */
 import { pods } from '../../api/core/pod.ts'
+import { asKind } from '../../api/meta/as-kind.ts'
 import { decode, yamlMediaType } from '../../api/meta/codec.ts'
 import { invalidValue, required } from '../../api/meta/field-error.ts'
-import { trusted } from '../../api/meta/json.ts'
 import { nameProblems } from '../../api/meta/names.ts'
 import { invalid } from '../../api/meta/status.ts'
-import type { Pod } from '../../api/types.ts'
 import type { Crypto } from '../../platform/crypto.ts'
+import type { Pod } from '../pod.ts'
 import { localPodOf, type PodOrigin } from './local-pod.ts'
 
 /**
@@ -18,7 +18,7 @@ export function parseManifest(
   origin: PodOrigin,
 ): { readonly pod: Pod; readonly warnings: readonly string[] } {
   const { object, warnings } = decode(new TextEncoder().encode(text), yamlMediaType, pods, 'Warn')
-  const { metadata, spec } = pods.setDefaults(trusted<Pod>(object))
+  const { metadata, spec } = pods.setDefaults(asKind('Pod', object))
   const name = `${metadata.name ?? ''}-${origin.nodeName}`
   const namespace = metadata.namespace || 'default'
   if (spec === undefined) throw invalid(pods, name, [required('spec')])

@@ -4,9 +4,10 @@
  */
 import { pods } from '../../api/core/pod.ts'
 import { isMirrorPod, mirrorAnnotation } from '../../api/core/pod-conditions.ts'
-import type { Node, Pod, PodStatus } from '../../api/types.ts'
+import type { Node, PodStatus } from '../../api/types.ts'
 import { type ApiClient, type Informer, keyOf } from '../../client/index.ts'
 import { messageOf } from '../../platform/assert.ts'
+import type { Pod } from '../pod.ts'
 import type { StatusManager } from '../status-manager.ts'
 import type { KubeletPlatform } from '../platform.ts'
 import { mirrorOf } from './local-pod.ts'
@@ -36,15 +37,15 @@ export class MirrorPods {
 
   /** Replaces the set of local pods. */
   set(local: readonly Pod[]): void {
-    const next = new Map(local.map((pod) => [pod.metadata.uid ?? '', pod]))
+    const next = new Map(local.map((pod) => [pod.metadata.uid, pod]))
     for (const uid of this.#local.keys()) if (!next.has(uid)) this.#statuses.delete(uid)
     this.#local = next
   }
 
   /** Records a local pod's status. */
   report({ metadata }: Pod, status: PodStatus): void {
-    this.#statuses.set(metadata.uid ?? '', status)
-    const mirror = this.#options.informer.get(metadata.namespace, metadata.name ?? '')
+    this.#statuses.set(metadata.uid, status)
+    const mirror = this.#options.informer.get(metadata.namespace, metadata.name)
     if (mirror !== undefined) this.onMirror(mirror)
   }
 
@@ -61,7 +62,7 @@ export class MirrorPods {
       if (atMs <= platform.clock.monotonicMs()) this.#retryAtMs.delete(uid)
     const missing = new Map(this.#local)
     for (const mirror of informer.list().filter(isMirrorPod)) {
-      const { name = '', namespace, uid, deletionTimestamp } = mirror.metadata
+      const { name, namespace, uid, deletionTimestamp } = mirror.metadata
       const shown = this.#local.get(mirroredUid(mirror))
       if (shown !== undefined && keyOf(shown) === keyOf(mirror) && deletionTimestamp === undefined) {
         missing.delete(mirroredUid(mirror))
@@ -78,7 +79,7 @@ export class MirrorPods {
 
   async #write(pod: Pod, signal: AbortSignal, write: () => Promise<unknown>): Promise<void> {
     const { clock, log } = this.#options.platform
-    const uid = pod.metadata.uid ?? ''
+    const uid = pod.metadata.uid
     if (this.#retryAtMs.has(uid)) return
     try {
       await write()

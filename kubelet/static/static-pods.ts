@@ -5,10 +5,10 @@
  * same host port. A file that becomes unreadable or invalid keeps its last valid pod.
  * Source: kubelet `config/file.go`.
  */
-import type { Pod } from '../../api/types.ts'
 import { keyOf } from '../../client/index.ts'
 import { messageOf } from '../../platform/assert.ts'
 import type { PodManager } from '../pod-manager.ts'
+import type { Pod } from '../pod.ts'
 import type { WorkerContext } from '../worker-context.ts'
 import { manifestPathOf } from './local-pod.ts'
 
@@ -54,7 +54,7 @@ export class StaticPods {
     for (const [key, { pod, isEnding }] of this.#active) {
       if (!isEnding && wanted.get(key)?.metadata.uid === pod.metadata.uid) continue
       this.#manager.delete(pod)
-      if (this.#manager.has(pod.metadata.uid ?? '')) this.#active.set(key, { pod, isEnding: true })
+      if (this.#manager.has(pod.metadata.uid)) this.#active.set(key, { pod, isEnding: true })
       else this.#active.delete(key)
     }
     for (const [key, pod] of wanted) {

@@ -3,9 +3,9 @@
  * runtime does not report is omitted. Pure.
  * Source: kubelet `metrics/collectors`; cAdvisor `metrics/prometheus.go`.
  */
-import type { Pod } from '../../api/types.ts'
 import type { Labels } from '../../platform/metrics.ts'
 import { podGroupPath } from '../control-groups.ts'
+import type { Pod } from '../pod.ts'
 import type { FilesystemStats } from '../volumes/volume-host.ts'
 import {
   type ContainerUsage,
@@ -157,5 +157,5 @@ function usagesOf(containers: readonly Row<ContainerUsage>[], extra: Labels = {}
 }
 
 export function podLabels({ metadata }: Pod): Labels {
-  return { namespace: metadata.namespace ?? '', pod: metadata.name ?? '' }
+  return { namespace: metadata.namespace ?? '', pod: metadata.name }
 }

@@ -1,10 +1,10 @@
 /** Samples resource usage every ten seconds, so that rates are available, and serves stats and metrics. */
 import { claimNameOf } from '../../api/core/volume-claims.ts'
-import type { Pod } from '../../api/types.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { formatTime, sleep } from '../../platform/clock.ts'
 import type { HttpResponse } from '../../platform/network.ts'
 import type { PodManager } from '../pod-manager.ts'
+import type { Pod } from '../pod.ts'
 import type { WorkerContext } from '../worker-context.ts'
 import { cadvisorMetrics, family, podLabels, resourceMetrics, volumeMetrics } from './exposition.ts'
 import {
@@ -103,7 +103,7 @@ export class Stats {
     const { config, host, metrics, platform } = this.#context
     const { pods } = this.#manager
     const records = await host.runtime.list()
-    const running = pods.filter((pod) => this.#manager.worker(pod.metadata.uid ?? '')?.sandbox?.isReady)
+    const running = pods.filter((pod) => this.#manager.worker(pod.metadata.uid)?.sandbox?.isReady)
     const byState = ['created', 'running', 'exited'].map(
       (state) =>
         [{ container_state: state }, records.filter((record) => record.state === state).length] as const,
@@ -120,7 +120,7 @@ export class Stats {
 
   #probeMetrics(): string {
     const samples = this.#manager.pods.flatMap((pod) => {
-      const uid = pod.metadata.uid ?? ''
+      const uid = pod.metadata.uid
       return (this.#manager.worker(uid)?.probeCounts ?? []).map(
         ({ count, ...labels }) => [{ ...podLabels(pod), pod_uid: uid, ...labels }, count] as const,
       )
@@ -152,7 +152,7 @@ export class Stats {
     for (const volume of pod.spec?.volumes ?? []) {
       const name = claimNameOf(pod, volume)
       if (name === undefined) continue
-      const stats = await host.volumes.filesystemStats?.(pod.metadata.uid ?? '', volume.name)
+      const stats = await host.volumes.filesystemStats?.(pod.metadata.uid, volume.name)
       if (stats !== undefined)
         volumes.push({ ...stats, time, name: volume.name, pvcRef: { name, namespace } })
     }
@@ -179,7 +179,7 @@ export class Stats {
     const seen = new Set([''])
     const pods: PodUsage[] = []
     for (const pod of this.#manager.pods) {
-      const records = await this.#context.host.runtime.list(pod.metadata.uid ?? '')
+      const records = await this.#context.host.runtime.list(pod.metadata.uid)
       const running = records.filter(({ state }) => state === 'running')
       const usages = await Promise.all(running.map(({ id }) => this.#usageOf(id)))
       const containers = running.flatMap((record, index): readonly ContainerUsage[] => {

@@ -1,6 +1,6 @@
 /** Usage samples, and the Summary API built from them. Pure. Source: k8s.io/kubelet, apis/stats/v1alpha1. */
 import { formatTime } from '../../api/meta/time.ts'
-import type { Pod } from '../../api/types.ts'
+import type { Pod } from '../pod.ts'
 import type { ContainerStats } from '../runtime/oci-runtime.ts'
 import type { FilesystemStats } from '../volumes/volume-host.ts'
 
@@ -104,7 +104,7 @@ export function summaryOf(node: NodeUsage, pods: readonly PodUsage[]): object {
       fs: { time: formatTime(usage.atMs), ...disk, usedBytes: disk.capacityBytes - disk.availableBytes },
     },
     pods: pods.map(({ pod, containers, volumes = [] }) => {
-      const { name = '', namespace = '', uid = '' } = pod.metadata
+      const { name, namespace = '', uid } = pod.metadata
       const total = totalOf(containers)
       return {
         podRef: { name, namespace, uid },

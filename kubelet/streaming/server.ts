@@ -310,7 +310,7 @@ class KubeletServer {
   async #container(namespace: string, name: string, container: string, isPrevious: boolean): Promise<Found> {
     const worker = this.#manager.find(namespace, name)
     if (worker === undefined) return { refusal: this.#noContainers({ namespace, name }) }
-    const records = await this.#context.host.runtime.list(worker.pod.metadata.uid ?? '')
+    const records = await this.#context.host.runtime.list(worker.pod.metadata.uid)
     const own = records
       .filter((record) => record.containerName === container)
       .sort((a, b) => b.attempt - a.attempt)

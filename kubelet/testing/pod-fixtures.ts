@@ -1,7 +1,8 @@
 /** Small pods, records and observations for the kubelet's tests. */
-import type { Container, Pod, PodSpec } from '../../api/types.ts'
+import type { Container, PodSpec } from '../../api/types.ts'
 import type { Sandbox } from '../network/pod-network.ts'
 import type { PodObservation } from '../pod-model.ts'
+import type { Pod } from '../pod.ts'
 import type { ContainerRecord } from '../runtime/oci-runtime.ts'
 import { containerSpecHash } from '../spec-hash.ts'
 

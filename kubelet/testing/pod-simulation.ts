@@ -2,7 +2,6 @@
  * A model of a pod for the property tests of `pod-plan.ts`. It applies actions and external events, and
  * asserts the lifecycle invariants.
  */
-import type { Pod } from '../../api/types.ts'
 import { assert } from '../../platform/assert.ts'
 import { nextBackoff } from '../backoff.ts'
 import type { Sandbox } from '../network/pod-network.ts'
@@ -20,6 +19,7 @@ import {
 import { type PodAction, planPod } from '../pod-plan.ts'
 import { podStatusOf } from '../pod-status.ts'
 import type { PodStatus } from '../../api/types.ts'
+import type { Pod } from '../pod.ts'
 import type { ContainerRecord } from '../runtime/oci-runtime.ts'
 import { nowMs as startMs, recordOf, sandboxOf } from './pod-fixtures.ts'
 

@@ -11,13 +11,8 @@ import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.t
 import { persistentVolumes, sourcesOf } from '../../api/core/persistent-volume.ts'
 import { isClaimBound, isVolumeReachable, requestedStorage } from '../../api/core/volume-binding.ts'
 import { claimNameOf, foreignClaimProblem } from '../../api/core/volume-claims.ts'
-import type {
-  CSIVolumeSource,
-  PersistentVolume,
-  PersistentVolumeClaim,
-  Pod,
-  Volume,
-} from '../../api/types.ts'
+import type { PersistentVolume } from '../../api/persisted.ts'
+import type { CSIVolumeSource, PersistentVolumeClaim, Volume } from '../../api/types.ts'
 import { formatQuantity, quantityOf, toWhole } from '../../api/meta/quantity.ts'
 import { type CsiCall, localPathDriver } from '../../api/storage/csi-calls.ts'
 import type { ApiClient } from '../../client/index.ts'
@@ -27,6 +22,7 @@ import type { Crypto } from '../../platform/crypto.ts'
 import { toHex } from '../../platform/hex.ts'
 import { defaultKubeletRoot } from '../csi/csi-driver.ts'
 import type { CsiMount, CsiVolumes } from '../csi/csi-volumes.ts'
+import type { Pod } from '../pod.ts'
 import { type DriverCall, localPathCall, unknownDriver } from './driver-calls.ts'
 import type { StorageHost } from './storage-host.ts'
 import { VolumeError } from './volume-content.ts'
@@ -91,7 +87,7 @@ export class NodeStorage {
    * @throws VolumeError, RpcError, ApiError, NetworkError
    */
   async mount(pod: Pod, volume: Volume, signal: AbortSignal): Promise<string> {
-    const podUid = pod.metadata.uid ?? ''
+    const podUid = pod.metadata.uid
     const isMounted = (await this.#options.volumes.find(podUid, volume.name)) !== undefined
     if (volume.csi !== undefined) {
       const inline = this.#inlineMount(pod, volume.name, volume.csi)
@@ -107,7 +103,7 @@ export class NodeStorage {
     checkUse(pod, volume.name, isBlock)
     if (csi !== undefined) {
       const isReadOnly = volume.persistentVolumeClaim?.readOnly === true || csi.readOnly === true
-      const specName = bound.metadata.name ?? ''
+      const specName = bound.metadata.name
       const mount = { pod, volume: volume.name, specName, spec, csi, isEphemeral: false, isReadOnly }
       const path = await this.#mountCsi(mount, isMounted, signal)
       if (waitsForNode(claim)) await this.#expand(mount, claim, signal)
@@ -122,7 +118,7 @@ export class NodeStorage {
   }
 
   #inlineMount(pod: Pod, volume: string, source: CSIVolumeSource): CsiMount {
-    const { namespace, uid = '' } = pod.metadata
+    const { namespace, uid } = pod.metadata
     const { nodePublishSecretRef, ...rest } = source
     const id = toHex(this.#options.crypto.digest(`${uid}${volume}`))
     return {
@@ -147,7 +143,7 @@ export class NodeStorage {
     const path = await csi.mount(mount, signal)
     if (isMounted) return path
     if (await csi.supportsFsGroup(mount, signal)) await this.#applyFsGroup(mount.pod, path)
-    host.remember(mount.pod.metadata.uid ?? '', mount.volume, path)
+    host.remember(mount.pod.metadata.uid, mount.volume, path)
     return path
   }
 

@@ -1,8 +1,8 @@
 /** Requests pod-bound ServiceAccount tokens for projected volumes and CSI drivers. */
 import { serviceAccounts } from '../../api/core/service-account.ts'
 import { trusted } from '../../api/meta/json.ts'
-import type { Pod } from '../../api/types.ts'
 import type { ApiClient } from '../../client/index.ts'
+import type { Pod } from '../pod.ts'
 import { VolumeError } from './volume-content.ts'
 
 interface PodToken {

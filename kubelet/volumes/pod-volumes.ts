@@ -5,13 +5,14 @@
 import { secrets } from '../../api/core/secret.ts'
 import { parseQuantity, toWhole } from '../../api/meta/quantity.ts'
 import { isNotFound } from '../../api/meta/status.ts'
-import type { ConfigMap, Container, Pod, Secret, Volume, VolumeMount } from '../../api/types.ts'
+import type { ConfigMap, Container, Secret, Volume, VolumeMount } from '../../api/types.ts'
 import type { ApiClient } from '../../client/index.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { type Clock, parseTime } from '../../platform/clock.ts'
 import { NetworkError } from '../../platform/network.ts'
 import { ContainerConfigError, expand, type EnvVariable, type PodFacts } from '../environment.ts'
 import { allContainersOf } from '../pod-model.ts'
+import type { Pod } from '../pod.ts'
 import type { ContainerDevice, ContainerMount } from '../runtime/oci-runtime.ts'
 import type { ConfigMapReader } from './config-map-reader.ts'
 import type { NodeStorage } from './node-storage.ts'
@@ -133,7 +134,7 @@ export class PodVolumes {
     const paths = new Map<string, string>()
     for (const volume of volumes) {
       const hostPath = volume.hostPath && this.#storage.hostPath(volume.hostPath.path)
-      const path = hostPath ?? (await this.#host.find(this.#pod.metadata.uid ?? '', volume.name))
+      const path = hostPath ?? (await this.#host.find(this.#pod.metadata.uid, volume.name))
       if (path === undefined) return undefined
       paths.set(volume.name, path)
     }
@@ -209,7 +210,7 @@ export class PodVolumes {
     volumePath: string,
     subPath: string,
   ): Promise<string> {
-    const podUid = this.#pod.metadata.uid ?? ''
+    const podUid = this.#pod.metadata.uid
     try {
       return await this.#host.mountSubPath({ podUid, container: container.name, index, volumePath, subPath })
     } catch (error) {
@@ -232,7 +233,7 @@ export class PodVolumes {
   }
 
   async #make(volume: Volume, facts: PodFacts, objects: PodObjects): Promise<string> {
-    const podUid = this.#pod.metadata.uid ?? ''
+    const podUid = this.#pod.metadata.uid
     const fsGroup = this.#pod.spec?.securityContext?.fsGroup
     if (volume.emptyDir !== undefined) {
       const { medium = '', sizeLimit } = volume.emptyDir

@@ -7,7 +7,6 @@ import type {
   ConfigMapProjection,
   DownwardAPIVolumeFile,
   KeyToPath,
-  Pod,
   Secret,
   SecretProjection,
   Volume,
@@ -15,6 +14,7 @@ import type {
 } from '../../api/types.ts'
 import { type PodFacts, fieldValue, resourceValue } from '../environment.ts'
 import { initContainersOf, mainContainersOf } from '../pod-model.ts'
+import type { Pod } from '../pod.ts'
 import type { VolumeFile } from './volume-host.ts'
 
 /** A volume cannot be set up. The message goes into the FailedMount event. */

@@ -2,13 +2,13 @@
  * An in-memory `NodeHost`, for `--fake-nodes`, for machines that cannot run containers, and for the
  * simulation. It runs no processes, and it outlives the kubelets that use it.
  */
-import type { Pod } from '../../../api/types.ts'
 import type { Clock } from '../../../platform/clock.ts'
 import { NetworkError } from '../../../platform/network.ts'
 import { type Image, ImageError, type ImageService } from '../../images/image-service.ts'
 import { formatReference, parseReference } from '../../images/reference.ts'
 import type { PodConnection, PodNetwork, Sandbox, SandboxRequest } from '../../network/pod-network.ts'
 import type { MachineFacts, MachineUsage, NodeHost, PodCheckpoints } from '../../node-host.ts'
+import type { Pod } from '../../pod.ts'
 import type { StorageHost } from '../../volumes/storage-host.ts'
 import type { VolumeHost } from '../../volumes/volume-host.ts'
 import { FakeRuntime } from './fake-runtime.ts'
@@ -247,7 +247,7 @@ function createMemoryCheckpoints(): PodCheckpoints {
   const pods = new Map<string, Pod>()
   return {
     load: async () => [...pods.values()],
-    save: async (pod) => void pods.set(pod.metadata.uid ?? '', pod),
+    save: async (pod) => void pods.set(pod.metadata.uid, pod),
     remove: async (podUid) => void pods.delete(podUid),
   }
 }

@@ -3,9 +3,9 @@
  * exit codes) and outlives kubelets, so adoption, backoff and cleanup run unchanged on top of it.
  */
 import { deepEqual } from '../../../api/meta/json.ts'
-import type { Pod } from '../../../api/types.ts'
 import { messageOf } from '../../../platform/assert.ts'
 import { type Clock, formatMicroTime, sleep, type Timer } from '../../../platform/clock.ts'
+import type { Pod } from '../../pod.ts'
 import {
   type ContainerRecord,
   type ContainerResources,
@@ -58,7 +58,7 @@ export class FakeRuntime implements OciRuntime {
 
   /** Changed annotations also apply to containers that are already running. */
   observePod(pod: Pod): void {
-    const { uid = '', annotations } = pod.metadata
+    const { uid, annotations } = pod.metadata
     const previous = this.#pods.get(uid)
     this.#pods.set(uid, pod)
     if (previous === undefined || deepEqual(previous.metadata.annotations, annotations)) return

@@ -3,8 +3,8 @@
  * annotations. See docs/simulated-pods.md.
  */
 import { parseDuration } from '../../../api/meta/time.ts'
-import type { Pod } from '../../../api/types.ts'
 import { allContainersOf } from '../../pod-model.ts'
+import type { Pod } from '../../pod.ts'
 import { type ContainerOwner, type ContainerSpec, RuntimeError } from '../oci-runtime.ts'
 import { type FakeProgram, fakeProgram } from './fake-program.ts'
 

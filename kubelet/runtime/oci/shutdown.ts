@@ -4,7 +4,6 @@
  * whatever remains.
  */
 import { constants } from 'node:os'
-import type { Pod } from '../../../api/types.ts'
 import { messageOf } from '../../../platform/assert.ts'
 import { sleep } from '../../../platform/clock.ts'
 import type { Files } from '../../../platform/files.ts'
@@ -12,6 +11,7 @@ import type { Platform } from '../../../platform/platform.ts'
 import { signalText } from '../../container-kill.ts'
 import { allContainersOf, initContainersOf } from '../../pod-model.ts'
 import { graceSecondsOf } from '../../pod-plan.ts'
+import type { Pod } from '../../pod.ts'
 import { readContainer, readJson, type StoredContainer } from './container-directory.ts'
 
 type ShutdownPlatform = Pick<Platform, 'clock' | 'files' | 'log' | 'processes'>
