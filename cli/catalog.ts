@@ -180,7 +180,7 @@ export const catalog: readonly SubcommandEntry[] = [
   {
     name: 'check',
     group: 'Fault injection',
-    summary: 'run clients under faults, then check that the store was linearizable',
+    summary: 'run clients under faults, then check what the store or the API returned',
     load: async () => (await import('./commands/check.ts')).check,
   },
   {

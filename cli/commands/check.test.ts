@@ -26,6 +26,7 @@ t.test('an unsupported check is refused before anything starts', async (t) => {
     '--time 0s': /1s to 1h/,
     '--clients 0': /from 1 to 200/,
     '--members 5': /--target skedia/,
+    '--target api --members 5': /--target skedia/,
     '--target etcd': /no etcd on the PATH/,
     '--target skedia --name other': /starts new members/,
     '--target skedia --faults full-disk': /needs root/,

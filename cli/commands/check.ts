@@ -5,7 +5,7 @@ import { InvalidArgumentError, Option } from 'commander'
 import { CliError, exitCodes } from '../../cluster/cli-error.ts'
 import { absolute } from '../../cluster/location.ts'
 import type { Shell } from '../../cluster/shell.ts'
-import { type FaultFamily, faultFamilies, runCheck, timeMsMin } from '../../harness/jepsen/index.ts'
+import { type FaultFamily, faultFamilies, timeMsMin } from '../../harness/jepsen/index.ts'
 import { describeStrike, Progress, type Run, timedLine, writeRun } from '../../harness/report/index.ts'
 import { formatTime } from '../../platform/clock.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
@@ -41,16 +41,14 @@ export const check: Subcommand = {
           .argParser(parseTime)
           .default(30_000, '30s'),
       )
-      .option(
-        '--clients <count>',
-        'number of clients; half of them are pinned to one member each',
-        wholeNumber(1, 200),
-        10,
-      )
+      .option('--clients <count>', 'number of concurrent clients', wholeNumber(1, 200), 10)
       .option('--seed <number>', 'the same seed gives the same faults', wholeNumber(0, 2 ** 31 - 1))
       .addOption(
-        new Option('--target <store>', 'the running cluster, or temporary Skedia or etcd members')
-          .choices(['cluster', 'skedia', 'etcd'])
+        new Option(
+          '--target <name>',
+          "the running cluster's store or API, or temporary Skedia or etcd members",
+        )
+          .choices(['cluster', 'api', 'skedia', 'etcd'])
           .default('cluster'),
       )
       .option('--members <count>', 'number of temporary members (default: 3)', wholeNumber(1, 7))
@@ -124,7 +122,7 @@ async function perform(
   if (timeMs < timeMsMin(families))
     onWarning(`not every fault fits: a conclusive run needs --time ${Math.ceil(timeMsMin(families) / 1000)}s`)
   try {
-    return await runCheck(platform, subject, {
+    return await subject.run({
       families,
       timeMs,
       clients,

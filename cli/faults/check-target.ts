@@ -3,24 +3,28 @@
 import { CliError, type Fix } from '../../cluster/cli-error.ts'
 import { processesOfKind } from '../../cluster/cluster-file.ts'
 import { nameFlag } from '../../cluster/hints.ts'
-import { findCluster } from '../../cluster/location.ts'
+import { type FoundCluster, findCluster } from '../../cluster/location.ts'
 import { hasProgram } from '../../cluster/machine.ts'
 import { busyPorts } from '../../cluster/ports.ts'
 import type { Shell } from '../../cluster/shell.ts'
 import {
+  apiFamilies,
+  type CheckPlan,
   type FaultFamily,
   faultFamilies,
   openRunningCluster,
   portsPerMember,
+  runCheck,
   type Subject,
   startOwnMembers,
 } from '../../harness/jepsen/index.ts'
+import type { Run } from '../../harness/report/index.ts'
 import { messageOf } from '../../platform/assert.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { type ClusterFlags } from '../commands/cluster-flags.ts'
 
 export interface TargetFlags extends ClusterFlags {
-  readonly target: 'cluster' | 'skedia' | 'etcd'
+  readonly target: 'cluster' | 'api' | 'skedia' | 'etcd'
   readonly faults?: readonly FaultFamily[]
   readonly members?: number
   readonly basePort?: number
@@ -32,7 +36,13 @@ interface CheckTarget {
   /** The flags that select this target, each with a leading space. */
   readonly flagsText: string
   /** @throws CliError */
-  open(): Promise<Subject>
+  open(): Promise<OpenTarget>
+}
+
+interface OpenTarget {
+  readonly title: string
+  run(plan: CheckPlan): Promise<Run>
+  close(): Promise<void>
 }
 
 /** The reason why each unsupported fault is unavailable. */
@@ -42,7 +52,7 @@ export const defaultCheckPort = 23_790
 
 /** Starts nothing yet. @throws CliError */
 export function chooseTarget(shell: Shell, platform: Platform, flags: TargetFlags): CheckTarget {
-  return flags.target === 'cluster'
+  return flags.target === 'cluster' || flags.target === 'api'
     ? runningCluster(shell, platform, flags)
     : ownMembers(shell, platform, flags, flags.target)
 }
@@ -55,6 +65,7 @@ function runningCluster(shell: Shell, platform: Platform, flags: TargetFlags): C
   const found = findCluster(shell, platform.files, flags)
   if (found.cluster.machine)
     refuse('this cluster spans several machines', { command: 'skedia check --target skedia' })
+  if (flags.target === 'api') return runningApi(platform, found, flags)
   if (found.cluster.etcd)
     refuse('this cluster uses an external etcd, into which Skedia injects no faults', {
       command: 'skedia check --target etcd',
@@ -64,7 +75,35 @@ function runningCluster(shell: Shell, platform: Platform, flags: TargetFlags): C
   return {
     families: chooseFamilies(flags, processesOfKind(found.cluster, 'store').length, obstacles),
     flagsText: nameFlag(found),
-    open: () => openRunningCluster(platform, found),
+    open: async () => storeTarget(platform, await openRunningCluster(platform, found)),
+  }
+}
+
+function runningApi(platform: Platform, found: FoundCluster, flags: TargetFlags): CheckTarget {
+  const storeOnly = faultFamilies.filter((family) => !apiFamilies.some((each) => each === family))
+  const obstacles = Object.fromEntries(storeOnly.map((family) => [family, 'it affects only store members']))
+  return {
+    families: chooseFamilies(flags, Infinity, obstacles),
+    flagsText: `${nameFlag(found)} --target api`,
+    open: async () => {
+      // Loaded on demand, because they need all kinds of the API.
+      const { openRunningApi } = await import('../../harness/jepsen/running-api.ts')
+      const { runApiCheck } = await import('../../harness/jepsen/api-check.ts')
+      const subject = await openRunningApi(platform, found)
+      return {
+        title: subject.title,
+        run: (plan) => runApiCheck(platform, subject, plan),
+        close: () => subject.close(),
+      }
+    },
+  }
+}
+
+function storeTarget(platform: Platform, subject: Subject): OpenTarget {
+  return {
+    title: subject.title,
+    run: (plan) => runCheck(platform, subject, plan),
+    close: () => subject.close(),
   }
 }
 
@@ -92,7 +131,7 @@ function ownMembers(
     'slow-disk': noFaultPort,
     'full-disk': !(shell.uid === 0 && has('mkfs.ext4')) && 'it needs root and mkfs.ext4',
   })
-  const open = async (): Promise<Subject> => {
+  const open = async (): Promise<OpenTarget> => {
     const ports = Array.from({ length: count * portsPerMember }, (_, index) => ({
       name: 'check',
       port: basePort + index,
@@ -108,7 +147,10 @@ function ownMembers(
         fixes: [{ command: `${again} --base-port ${basePort + 100}` }],
       })
     try {
-      return await startOwnMembers(platform, { shell, program, count, basePort, hasNamespaces, families })
+      return storeTarget(
+        platform,
+        await startOwnMembers(platform, { shell, program, count, basePort, hasNamespaces, families }),
+      )
     } catch (cause) {
       const fixes = [{ command: `${again} --no-namespaces`, why: 'without namespaces and mounts' }]
       throw new CliError({ code: 'E_NETWORK_SETUP', message, found: messageOf(cause), fixes, cause })

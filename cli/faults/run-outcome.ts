@@ -27,7 +27,7 @@ export function concludeRun(
       v: 1,
       type: 'check',
       ...verdict,
-      operations: countOutcomes(history),
+      operations: run.requests ?? countOutcomes(history),
       faults: strikes,
       command,
       folder: directory ?? null,

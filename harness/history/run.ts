@@ -26,6 +26,9 @@ export interface Strike {
   readonly evidence?: string | undefined
 }
 
+/** The outcomes of a run's requests, and the number of its watches. */
+export type RequestCounts = Readonly<Record<'ok' | 'failed' | 'unknown' | 'watches', number>>
+
 /** All times are on the history's clock. */
 export interface Run {
   /** What was tested, such as `3 simulated members, seed 42`. */
@@ -36,6 +39,8 @@ export interface Run {
   readonly scenario?: unknown
   readonly history: History
   readonly checkOptions: CheckOptions
+  /** Set for a check of the Kubernetes API, whose requests are not in `history`. */
+  readonly requests?: RequestCounts
   readonly strikes: readonly Strike[]
   /** In order of time. */
   readonly samples: readonly MemberSample[]

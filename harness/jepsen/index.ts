@@ -1,6 +1,7 @@
 /** The entry point for `skedia check`. */
+export { apiFamilies } from './api-faults.ts'
 export { portsPerMember, startOwnMembers } from './own-members.ts'
 export { type FaultFamily, faultFamilies, timeMsMin } from './plan.ts'
-export { runCheck } from './run-check.ts'
+export { type CheckPlan, runCheck } from './run-check.ts'
 export { openRunningCluster } from './running-cluster.ts'
 export type { Subject } from './subject.ts'

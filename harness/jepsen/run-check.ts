@@ -20,7 +20,7 @@ import { type FaultFamily, kindsOf, planFaults } from './plan.ts'
 import { Sampler } from './sampler.ts'
 import type { Subject } from './subject.ts'
 
-interface CheckPlan {
+export interface CheckPlan {
   readonly families: readonly FaultFamily[]
   readonly timeMs: number
   readonly clients: number

@@ -29,6 +29,8 @@ export async function replayRun(kept: Run, options: Pick<LayerRunOptions, 'onSta
 }
 
 function recheck(kept: Run): Replay {
+  if (kept.requests)
+    return { run: kept, note: `a check of the API saves only its verdict; to repeat it:  ${kept.command}` }
   const { violations, doubts } = checkHistory(kept.history, kept.checkOptions)
   const observed = kept.verdict.violations.filter(({ checker }) => !historyCheckers.includes(checker))
   const verdict = verdictOf([...violations, ...observed], [...new Set([...doubts, ...kept.verdict.doubts])])

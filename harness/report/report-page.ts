@@ -9,7 +9,7 @@ import { describeChanges, describeOperation } from '../history/describe.ts'
 import type { Operation } from '../history/history.ts'
 import type { Run } from '../history/run.ts'
 import { type Content, html, type Markup } from './markup.ts'
-import { describeStrike, headlines, seconds, summaryOf } from './run-text.ts'
+import { describeStrike, headlineOf, seconds, summaryOf } from './run-text.ts'
 import { operationsChart, overviewChart } from './timeline.ts'
 
 /** Shown on each side of the point of interest. The run directory has all operations. */
@@ -39,7 +39,7 @@ export function reportPage(run: Run, replayCommand: string): string {
   return html`<!doctype html>
 <html lang="en"><meta charset="utf-8"><meta name="viewport" content="width=device-width">
 <title>${verdict.result} · ${title}</title><style>${style}</style>
-<h1 data-result="${verdict.result}">${headlines[verdict.result]}</h1>
+<h1 data-result="${verdict.result}">${headlineOf(run)}</h1>
 <p>${title}<br>${summaryOf(run)}</p>
 <pre id="commands">${replayCommand}\n${command}</pre>
 <ul id="findings">${verdict.violations.map((violation) => finding(run, violation))}${verdict.doubts.map((doubt) => html`<li>${doubt}</li>`)}</ul>

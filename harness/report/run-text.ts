@@ -4,10 +4,15 @@ import { describeOperation } from '../history/describe.ts'
 import type { History, Outcome } from '../history/history.ts'
 import type { MemberSample, Run, Strike } from '../history/run.ts'
 
-export const headlines: Readonly<Record<Verdict['result'], string>> = {
+const headlines: Readonly<Record<Verdict['result'], string>> = {
   held: '✓ held: linearizable, and all watch and lease guarantees were met',
   violated: '✗ violated',
   unknown: '? inconclusive: no violation was found, but the run tested too little',
+}
+
+export function headlineOf({ verdict: { result }, requests }: Run): string {
+  const isApi = requests !== undefined && result === 'held'
+  return isApi ? '✓ held: every response matched the store, and the controllers converged' : headlines[result]
 }
 
 export function seconds(ms: number): string {
@@ -20,10 +25,10 @@ export function countOutcomes({ operations }: History): Readonly<Record<Outcome[
   return counts
 }
 
-export function summaryOf({ history, strikes }: Run): string {
-  const { ok, failed, unknown } = countOutcomes(history)
+export function summaryOf({ history, strikes, requests }: Run): string {
+  const { ok, failed, unknown } = requests ?? countOutcomes(history)
   const effective = strikes.filter(({ evidence }) => evidence !== undefined).length
-  return `${ok} operations answered, ${failed} failed, ${unknown} unknown · ${history.watches.length} watches · ${effective} of ${strikes.length} faults took effect`
+  return `${ok} operations answered, ${failed} failed, ${unknown} unknown · ${requests?.watches ?? history.watches.length} watches · ${effective} of ${strikes.length} faults took effect`
 }
 
 /** `isolate m2 (leader, direction both) for 1200 ms: 41 frames lost` */
@@ -73,7 +78,7 @@ export function findingsText(
 }
 
 export function verdictText(run: Run): string {
-  return ` ${headlines[run.verdict.result]}\n${findingsText(run.verdict, run.history)}   ${summaryOf(run)}\n`
+  return ` ${headlineOf(run)}\n${findingsText(run.verdict, run.history)}   ${summaryOf(run)}\n`
 }
 
 /** Faults, role changes and violations in time order, with all operations or only the violating ones. */

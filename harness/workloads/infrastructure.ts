@@ -12,7 +12,7 @@ import { priorityClasses } from '../../api/scheduling/priority-class.ts'
 import { storageClasses } from '../../api/storage/storage-class.ts'
 import { collector, deletePod, indexes, killContainer, relabel, scale } from './applications.ts'
 import { claimSpec, imageOf, replicated, templateOf, versions } from './manifests.ts'
-import { flag, rarely, verb, type Workload } from './workload.ts'
+import { flag, verb, type Workload } from './workload.ts'
 
 const names = ['a', 'b', 'c']
 /** The first node is left alone, so that ordinary pods always fit somewhere. */
@@ -39,8 +39,8 @@ export const schedulingWorkload: Workload = {
         name: ['', '', ...names],
         count: [1, 3],
         cpu: ['3', '2', '1'],
-        isHigh: rarely,
-        needs: ['', '', 'port', 'apart', 'n2', 'gate'],
+        isHigh: flag,
+        needs: ['', '', 'port', 'apart', 'n2', 'gate', 'pinned'],
       },
       (user, { name, count, cpu, isHigh, needs }) => {
         const ports = needs === 'port' ? [{ containerPort: 80, hostPort: 8080 }] : undefined
@@ -49,6 +49,7 @@ export const schedulingWorkload: Workload = {
           priorityClassName: isHigh ? 'high' : undefined,
           affinity: needs === 'apart' ? antiAffinity : undefined,
           nodeSelector: needs === 'n2' ? { 'kubernetes.io/hostname': needs } : undefined,
+          nodeName: needs === 'pinned' ? 'n3' : undefined,
           schedulingGates: needs === 'gate' ? [{ name: 'example.com/gate' }] : undefined,
         })
         return Promise.all(

@@ -216,7 +216,17 @@ export const admissionWorkload: Workload = {
   },
   verbs: {
     create: createConfigMap,
-    'create-more': createConfigMap,
+    // Keeps the quota close to its limit.
+    fill: verb({ room: [1, 2], count: [2, 3] }, async (user, { room, count }) => {
+      const used = Number(user.recall(resourceQuotas, 'q')?.status?.used?.['configmaps'])
+      await user.patch(
+        resourceQuotas,
+        'q',
+        { status: { hard: { configmaps: String(used + room) } } },
+        'status',
+      )
+      await Promise.all(Array.from({ length: count }, () => user.create(configMaps, '')))
+    }),
     delete: verb({ name: names }, (user, { name }) => user.delete(configMaps, name)),
     neighbour: verb({ step: ['delete', 'finalize', 'create'] }, async (user, { step }) => {
       const name = `${user.namespace}-2`
@@ -240,13 +250,14 @@ export const podRequestsWorkload: Workload = {
     }),
   verbs: {
     create: verb(
-      { name: names, nodeName: ['', ...nodeNames], tier: tiers },
-      (user, { name, nodeName, tier }) => {
+      { name: names, nodeName: ['', ...nodeNames], tier: tiers, isReady: flag },
+      async (user, { name, nodeName, tier, isReady }) => {
         const { spec } = templateOf('web')
-        return user.create(pods, name, {
+        await user.ensure(pods, name, {
           metadata: { labels: { app: 'web', tier } },
           spec: { ...spec, nodeName },
         })
+        if (isReady) await setRunning(user, name, 'True')
       },
     ),
     ...metadataVerbs(pods),
@@ -261,14 +272,21 @@ export const podRequestsWorkload: Workload = {
       const binding = { apiVersion: 'v1', kind: 'Binding', metadata, target: { kind: 'Node', name: node } }
       return user.of(pods).createSubresource(name, 'binding', binding)
     }),
-    run: verb({ name: names, ready: ['True', 'True', 'False'] }, (user, { name, ready }) => {
-      const status = {
-        phase: 'Running',
-        conditions: [{ type: 'Ready', status: ready }],
-        message: user.serial,
-      }
-      return user.of(pods).patch(name, { status }, { type: 'strategic', subresource: 'status' })
-    }),
+    run: verb({ name: names, ready: ['True', 'True', 'False'] }, (user, { name, ready }) =>
+      setRunning(user, name, ready),
+    ),
+    // The pods become ready while, or shortly before, they are evicted.
+    drain: verb({ count: [1, 2], pauseMs: [0, 1, 20] }, (user, { count, pauseMs }) =>
+      Promise.all(
+        Array.from({ length: count }, async () => {
+          const { name = '' } = (await user.create(pods, '', { ...templateOf('web') })).metadata
+          await Promise.all([
+            setRunning(user, name, 'True'),
+            user.sleep(pauseMs).then(() => evict(user, name, {})),
+          ])
+        }),
+      ),
+    ),
     allow: verb({ disruptionsAllowed: [1, 0, 2], observedGeneration: [1, 1, 0] }, (user, counts) => {
       const status = { ...counts, currentHealthy: 0, desiredHealthy: 1, expectedPods: 0 }
       return user.patch(podDisruptionBudgets, 'budget', { status }, 'status')
@@ -279,6 +297,11 @@ export const podRequestsWorkload: Workload = {
         evict(user, name, preconditionOf(user.recall(pods, name, age), precondition)),
     ),
   },
+}
+
+function setRunning(user: User, name: string, ready: string): Promise<unknown> {
+  const status = { phase: 'Running', conditions: [{ type: 'Ready', status: ready }], message: user.serial }
+  return user.of(pods).patch(name, { status }, { type: 'strategic', subresource: 'status' })
 }
 
 export function evict(

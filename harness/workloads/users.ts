@@ -28,6 +28,7 @@ export class Users {
   successCount = 0
   readonly #options: UsersOptions
   readonly #context: UserContext
+  #actionCount = 0
   readonly #expectations: (() => Problem)[] = []
 
   constructor(options: UsersOptions) {
@@ -54,13 +55,14 @@ export class Users {
   }
 
   /** Starts each action at its time after `startMs`, or at once if that has passed. */
-  async act(startMs: number): Promise<void> {
-    const { actions, platform, signal } = this.#options
+  async act(startMs: number, actions: readonly Action[] = this.#options.actions): Promise<void> {
+    const { platform, signal } = this.#options
     const { clock, log } = platform
-    const perform = async (action: Action, index: number): Promise<void> => {
+    const perform = async (action: Action): Promise<void> => {
       await sleep(clock, Math.max(0, startMs + action.atMs - clock.monotonicMs()), signal)
       log.info(describeAction(action))
-      const user = this.#user(action.workload, action.user, String(index + 1))
+      this.#actionCount += 1
+      const user = this.#user(action.workload, action.user, String(this.#actionCount))
       if (await this.#succeeds(verbOf(action).run(user, action.values))) this.successCount += 1
     }
     await Promise.all(actions.map(perform))

@@ -3,6 +3,7 @@
  * API and on real apiservers.
  */
 import { leases } from '../../../api/coordination/lease.ts'
+import { fieldOf, isArray } from '../../../api/meta/json.ts'
 import type { ApiClient } from '../../../client/index.ts'
 import { controllerManagerLeaseName } from '../../../controllers/index.ts'
 import type { Component, Platform } from '../../../platform/platform.ts'
@@ -157,11 +158,13 @@ function isSignificant({ kind, key, before, after }: ObjectChange): boolean {
     (kind.kind === 'ServiceAccount' && key.startsWith('kube-system/'))
   )
     return false
-  const essenceOf = (object: unknown): unknown =>
-    JSON.parse(
-      JSON.stringify(object, (field, value) =>
-        field === 'message' || field === 'images' ? undefined : value,
-      ),
-    )
+  const essenceOf = (object: unknown): unknown => JSON.parse(JSON.stringify(object, essentialField))
   return !before || !after || !isAlike(essenceOf(before), essenceOf(after))
+}
+
+/** Conditions are a map by type, so their order means nothing. */
+function essentialField(field: string, value: unknown): unknown {
+  if (field === 'message' || field === 'images') return undefined
+  if (field !== 'conditions' || !isArray(value)) return value
+  return Object.fromEntries(value.map((condition) => [String(fieldOf(condition, 'type')), condition]))
 }

@@ -1,4 +1,5 @@
 /** Simulated nodes, and the rules that connect their containers to the pods in the log. */
+import { nodes } from '../../../api/core/node.ts'
 import { pods } from '../../../api/core/pod.ts'
 import { isPodTerminal } from '../../../api/core/pod-conditions.ts'
 import { asKind } from '../../../api/meta/as-kind.ts'
@@ -51,6 +52,7 @@ export class Containers {
   /** Describes a difference between what runs and what the pods report. */
   async findMismatch(): Promise<Problem> {
     for (const [name, host] of this.hosts) {
+      if (!this.#objects.get(nodes, name)) return `${name} has not registered`
       const running = (await host.runtime.list()).filter(({ state }) => state === 'running')
       const reported = this.#objects.list(pods).flatMap(({ metadata, spec, status }) => {
         const statuses = [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])]

@@ -28,12 +28,17 @@ t.setTimeout(300_000)
 /** Requests that the model does not serve, or whose outcome depends on what a server generates. */
 function isComparable({ verb, values }: Action): boolean {
   const isGenerated =
-    values['name'] === '' || ['create-pod', 'create-volumes', 'strand-pod', 'fill'].includes(verb)
+    values['name'] === '' || ['create-pod', 'create-volumes', 'strand-pod', 'fill', 'drain'].includes(verb)
   return !isGenerated && !['get', 'list', 'watch', 'apply', 'extend-range'].includes(verb)
 }
 
 const compared = workloads.filter(({ name }) => name !== 'allocations')
+const beyondQuota = ['a', 'ab', 'b', 'c', 'a'].map((name): Action => {
+  const values = { name, tier: 'front', isHeld: false, dryRun: false, isNeighbour: false }
+  return { atMs: 0, user: 0, workload: 'admission', verb: 'create', values }
+})
 const actions = sampleActions({ workloads: compared, startMs: 0, endMs: 1000, bursts: 12, burstMax: 3 }, 1)
+  .concat(beyondQuota)
   .filter(isComparable)
   .map((action, index) => ({
     ...inOwnNamespace(action),

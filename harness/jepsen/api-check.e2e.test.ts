@@ -1,0 +1,47 @@
+/** `skedia check --target api` against real processes. */
+import t from 'tap'
+import { E2eCluster, parsed, testTimeoutMs } from '../e2e/cluster.ts'
+
+const cluster = new E2eCluster('api-check', 24_300)
+
+t.setTimeout(testTimeoutMs)
+t.teardown(() => cluster.purge())
+
+interface Result {
+  readonly operations: { readonly ok: number }
+  readonly faults: readonly {
+    readonly fault: { readonly kind: string }
+    readonly targets: readonly string[]
+  }[]
+}
+
+void t.test(
+  'the API holds while each kind of process is killed and paused',
+  { timeout: testTimeoutMs },
+  async (t) => {
+    await cluster.create('--members', '1', '--nodes', '1', '--runtime', 'fake')
+    const { code, stdout, stderr } = await cluster.skedia(
+      'check',
+      '--target',
+      'api',
+      '--time',
+      '6s',
+      '--clients',
+      '3',
+      '--seed',
+      '1',
+      '--json',
+      '--runs',
+      `${cluster.dir}/runs`,
+    )
+    t.equal(code, 0, `${stdout}${stderr}`)
+    const { operations, faults } = parsed<Result>(stdout)
+    t.ok(operations.ok > 20, `${operations.ok} requests were answered`)
+    const hits = faults.slice(0, 6).map(({ fault, targets }) => `${fault.kind} ${targets[0]?.[0]}`)
+    t.same(hits, ['kill a', 'kill c', 'kill s', 'pause a', 'pause c', 'pause s'])
+    await cluster.waitFor('the namespaces of the check to be deleted', 120_000, async () => {
+      const { stdout: listed } = await cluster.run('kubectl', ['get', 'namespaces', '-o', 'name'])
+      return listed.includes('default') && !listed.includes('skedia-check-')
+    })
+  },
+)

@@ -1,0 +1,75 @@
+/** The control plane of a cluster that `skedia up` runs. Its supervisor injects the faults. */
+import { type ApiClient, createApiClient } from '../../client/index.ts'
+import { CliError } from '../../cluster/cli-error.ts'
+import { clusterPaths, portOf, processesOfKind } from '../../cluster/cluster-file.ts'
+import { openStoreOf } from '../../cluster/faults/probe-targets.ts'
+import { nameFlag } from '../../cluster/hints.ts'
+import type { FoundCluster } from '../../cluster/location.ts'
+import { clusterIdentity } from '../../cluster/pki.ts'
+import type { ProcessRow } from '../../cluster/supervisor/cluster-status.ts'
+import { type ControlClient, requireControl } from '../../cluster/supervisor/control-client.ts'
+import { lastLines } from '../../cluster/supervisor/log-files.ts'
+import type { Platform } from '../../platform/platform.ts'
+import type { StoreClient } from '../../store/client/index.ts'
+import { faultedKinds } from './api-faults.ts'
+
+export interface ApiSubject {
+  readonly title: string
+  /** One for the first apiserver, one for the last, and one that fails over between all. */
+  readonly clients: readonly ApiClient[]
+  readonly store: StoreClient
+  readonly control: Pick<ControlClient, 'act' | 'status'>
+  /** A message for each process that exited unexpectedly. */
+  crashes(): Promise<readonly string[]>
+  logLines(): readonly string[]
+  close(): Promise<void>
+}
+
+const logLinesMax = 20
+
+/** @throws CliError if the cluster is not running, or a process of its control plane is not ready */
+export async function openRunningApi(platform: Platform, found: FoundCluster): Promise<ApiSubject> {
+  const { cluster, dir } = found
+  const control = requireControl(platform, found)
+  const rowsOf = async (): Promise<readonly ProcessRow[]> =>
+    (await control.status()).processes.filter(({ kind }) => faultedKinds.includes(kind))
+  const before = await rowsOf()
+  const broken = before.filter(({ ready }) => !ready)
+  if (broken.length > 0) {
+    control.close()
+    throw new CliError({
+      code: 'E_NOT_READY',
+      message: 'a check of the API needs the whole control plane',
+      found: broken.map(({ name, state }) => `${name} is ${state}, and not ready`).join(', '),
+      fixes: broken.map(({ name }) => ({ command: `skedia start ${name}${nameFlag(found)}` })),
+    })
+  }
+  const tls = clusterIdentity(platform.files, dir, 'admin')
+  const urls = processesOfKind(cluster, 'apiserver').map(
+    (spec) => `https://${spec.host}:${portOf(spec, 'secure')}`,
+  )
+  const clients = [urls.slice(0, 1), urls.slice(-1), urls].map((servers) =>
+    createApiClient(platform, { servers, tls, userAgent: 'skedia-check' }),
+  )
+  const store = openStoreOf(platform, found)
+  return {
+    title: `the API of cluster ${cluster.name}, processes ${before.map(({ name }) => name).join(' ')}`,
+    clients,
+    store,
+    control,
+    crashes: async () =>
+      (control.isAlive() ? await rowsOf() : [])
+        .filter(({ restarts }, index) => restarts !== before[index]?.restarts)
+        .map(({ name }) => `${name} exited unexpectedly`),
+    logLines: () =>
+      before.flatMap(({ name }) =>
+        lastLines(platform.files, `${clusterPaths(dir).logs}/${name}.log`, logLinesMax).map(
+          (line) => `${name} ${line}`,
+        ),
+      ),
+    close: async () => {
+      for (const client of [...clients, control]) client.close()
+      await store.close()
+    },
+  }
+}
