@@ -17,6 +17,14 @@ await cluster.create('--nodes=0', '--runtime=fake', `--fake-nodes=${nodes}`, '--
 const workload = new Workload(cluster)
 const readySinceMs = clock.wallMs()
 
+/** A shell times the command, because the flood delays each iteration of this process's event loop. */
+async function kubectlMs(): Promise<number> {
+  const script = 'TIMEFORMAT=%R; time kubectl get --raw /api/v1/namespaces/default'
+  const { code, stderr } = await cluster.run('env', ['LC_ALL=C', 'bash', '-c', script])
+  if (code !== 0) throw new Error(`kubectl exited with ${code}: ${stderr}`)
+  return 1000 * Number(stderr.trim().split('\n').at(-1))
+}
+
 async function staysAvailable(
   t: Test,
   isDone: (elapsedMs: number) => Promise<boolean> | boolean,
@@ -24,7 +32,7 @@ async function staysAvailable(
   const startMs = clock.monotonicMs()
   let slowestMs = 0
   do {
-    slowestMs = Math.max(slowestMs, await workload.responseMs())
+    slowestMs = Math.max(slowestMs, await kubectlMs())
     await sleep(clock, 1_000)
   } while (!(await isDone(clock.monotonicMs() - startMs)))
   t.ok(slowestMs < 2_000, `the slowest new connection took ${Math.round(slowestMs)} ms`)
