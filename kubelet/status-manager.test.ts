@@ -109,3 +109,9 @@ t.test('pendingDelayMs delays only a Pending status', async (t) => {
     t.ok(await isWritten())
   }
 })
+
+t.test('a finished pod keeps an address that a restarted kubelet no longer knows', async (t) => {
+  const addresses = { podIP: '10.244.0.2', podIPs: [{ ip: '10.244.0.2' }] }
+  const pod = { ...podOf(), status: { phase: 'Succeeded', ...addresses } }
+  t.match(withStatus(pod, { phase: 'Succeeded' }).status, addresses)
+})

@@ -194,5 +194,10 @@ function versionOf(pod: Pod): number {
 export function withStatus(pod: Pod, status: PodStatus): Pod {
   const own = new Set<string>([...ownConditions, ...(status.conditions ?? []).map(({ type }) => type)])
   const others = (pod.status?.conditions ?? []).filter((condition) => !own.has(condition.type))
-  return { ...pod, status: { ...status, conditions: [...(status.conditions ?? []), ...others] } }
+  // After a restart, the checkpoint of a finished pod can predate its address, and its sandbox is gone.
+  const { podIP, podIPs } = pod.status ?? {}
+  const isFinished = status.phase === 'Succeeded' || status.phase === 'Failed'
+  const addresses = isFinished && podIP !== undefined ? { podIP, podIPs } : {}
+  const conditions = [...(status.conditions ?? []), ...others]
+  return { ...pod, status: { ...addresses, ...status, conditions } }
 }
