@@ -99,7 +99,7 @@ function byAge(a: Pod, b: Pod): number {
 
 /** Creates a missing pod, replaces a terminated one and deletes duplicates. */
 function manageNode(observed: ObservedDaemonSet, view: NodeView): NodePlan {
-  const { nodeName, fit, pods, hasTerminating: hasTerminating } = view
+  const { nodeName, fit, pods, hasTerminating } = view
   if (!fit.mayStay) return { ...none, delete: pods }
   const ended = pods.filter(isPodTerminal)
   const running = pods.filter((pod) => !isPodTerminal(pod))
@@ -168,7 +168,7 @@ function surge(observed: ObservedDaemonSet, views: readonly NodeView[], maxSurge
   const candidates: string[] = []
   const urgent: string[] = []
   let surging = 0
-  for (const { nodeName, pods, hasTerminating: hasTerminating } of views) {
+  for (const { nodeName, pods, hasTerminating } of views) {
     const updated = pods.some((pod) => isUpdated(pod, observed.hash))
     const old = pods.some((pod) => !isUpdated(pod, observed.hash))
     if (updated && old) surging += 1
@@ -183,7 +183,7 @@ function statusOf(observed: ObservedDaemonSet, views: readonly NodeView[]): Daem
   const { set, hash } = observed
   const wanted = views.filter(({ fit }) => fit.shouldRun)
   const nodesWithPod = (list: readonly NodeView[]) =>
-    list.filter(({ pods, hasTerminating: hasTerminating }) => pods.length > 0 || hasTerminating)
+    list.filter(({ pods, hasTerminating }) => pods.length > 0 || hasTerminating)
   const has = (test: (pod: Pod) => boolean) => wanted.filter(({ pods }) => pods.some(test)).length
   const available = has((pod) => isAvailable(observed, pod))
   return {
