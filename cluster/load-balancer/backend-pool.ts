@@ -34,7 +34,7 @@ export class Backend {
   }
 
   /** Records the result of a health check. */
-  markAnswered(isReady: boolean): void {
+  markResponded(isReady: boolean): void {
     this.#state = isReady ? 'ready' : 'unready'
     this.#reason = ''
   }

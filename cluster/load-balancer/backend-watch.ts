@@ -73,33 +73,34 @@ async function checkOnce(clock: Clock, watch: BackendWatch, signal: AbortSignal)
   const onClose = () => round.abort(signal.reason)
   signal.addEventListener('abort', onClose, { once: true })
   const frozenMs = timeout.ms * timeoutsUntilFrozen
-  const ask = (path: string) => responseOf(clock, watch, { path, timeoutMs: frozenMs, signal: round.signal })
+  const probe = (path: string) =>
+    responseOf(clock, watch, { path, timeoutMs: frozenMs, signal: round.signal })
   try {
-    const ready = ask('/readyz')
+    const ready = probe('/readyz')
     const late = sleep(clock, timeout.ms, round.signal).then(
       () => undefined,
       () => undefined,
     )
     const soon = await Promise.race([ready, late])
     if (!soon) backend.markSilent()
-    const response = soon ?? (await Promise.race([ready, ask('/livez').then(asAlive)]))
+    const response = soon ?? (await Promise.race([ready, probe('/livez').then(asAlive)]))
     if (signal.aborted) return
     if (response.kind === 'refused') backend.markGone(response.reason)
-    else if (response.kind === 'answered') backend.markAnswered(response.isReady)
+    else if (response.kind === 'responded') backend.markResponded(response.isReady)
     else if (hasAlternative()) backend.markFrozen(response.reason)
   } finally {
     signal.removeEventListener('abort', onClose)
-    round.abort(new Error('answered'))
+    round.abort(new Error('responded'))
   }
 }
 
 type Reply =
-  | { readonly kind: 'answered'; readonly isReady: boolean }
+  | { readonly kind: 'responded'; readonly isReady: boolean }
   | { readonly kind: 'silent' | 'refused'; readonly reason: string }
 
 /** A response from `/livez` does not imply readiness. */
 function asAlive(response: Reply): Reply {
-  return response.kind === 'answered' ? { kind: 'answered', isReady: false } : response
+  return response.kind === 'responded' ? { kind: 'responded', isReady: false } : response
 }
 
 async function responseOf(
@@ -114,7 +115,7 @@ async function responseOf(
     const isReady = status === 200
     // An unready apiserver is slow because it waits for its store, not because of load.
     if (isReady) timeout.record(clock.monotonicMs() - startMs)
-    return { kind: 'answered', isReady }
+    return { kind: 'responded', isReady }
   } catch (error) {
     const reason = messageOf(error)
     return { kind: error instanceof DeadlineExceeded ? 'silent' : 'refused', reason }
