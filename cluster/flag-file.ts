@@ -17,3 +17,8 @@ export function readFlagFile(files: Files, flag: string, path: string): string {
     })
   }
 }
+
+/** Resolves a path that a configuration file names, relative to that file's directory. */
+export function pathRelativeTo(file: string, path: string): string {
+  return path.startsWith('/') ? path : file.slice(0, file.lastIndexOf('/') + 1) + path
+}

@@ -5,7 +5,7 @@ import {
   admissionPluginNames,
   parseAdmissionConfiguration,
 } from '../../apiserver/index.ts'
-import { readFlagFile } from '../../cluster/flag-file.ts'
+import { pathRelativeTo, readFlagFile } from '../../cluster/flag-file.ts'
 import type { Files } from '../../platform/files.ts'
 import { parsed } from './access-flags.ts'
 import { invalidFlag } from './component-flags.ts'
@@ -49,7 +49,6 @@ export function readAdmission(files: Files, flags: AdmissionFlags): AdmissionOpt
   const path = flags.admissionControlConfigFile
   if (path === undefined) return { enabled, disabled }
   const text = readFlagFile(files, flag, path)
-  const directory = path.slice(0, path.lastIndexOf('/') + 1)
-  const readNext = (name: string) => readFlagFile(files, flag, name.startsWith('/') ? name : directory + name)
+  const readNext = (name: string) => readFlagFile(files, flag, pathRelativeTo(path, name))
   return { enabled, disabled, ...parsed(flag, () => parseAdmissionConfiguration(text, readNext)) }
 }

@@ -13,7 +13,7 @@ import {
   type RateLimit,
 } from '../../client/index.ts'
 import { CliError } from '../../cluster/cli-error.ts'
-import { readFlagFile } from '../../cluster/flag-file.ts'
+import { pathRelativeTo, readFlagFile } from '../../cluster/flag-file.ts'
 import type { Files } from '../../platform/files.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
 import type { Platform } from '../../platform/platform.ts'
@@ -107,7 +107,6 @@ function parseServers(text: string): readonly string[] {
 
 /** Paths in a kubeconfig are relative to its own directory. @throws CliError, KubeconfigError */
 export function readKubeconfig(files: Files, flag: string, path: string): Promise<KubeconfigContext> {
-  const directory = path.slice(0, path.lastIndexOf('/') + 1)
-  const readFile = (name: string) => readFlagFile(files, flag, name.startsWith('/') ? name : directory + name)
+  const readFile = (name: string) => readFlagFile(files, flag, pathRelativeTo(path, name))
   return parseKubeconfig(readFlagFile(files, flag, path), { readFile })
 }
