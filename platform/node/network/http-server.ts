@@ -5,7 +5,7 @@ import {
   type Server,
   type ServerResponse,
 } from 'node:http'
-import type { Server as TcpServer, Socket } from 'node:net'
+import { createServer as createTcpServer, type Server as TcpServer, type Socket } from 'node:net'
 import type { Readable } from 'node:stream'
 import { createServer as createTlsServer } from 'node:tls'
 import { grpcCodes } from '../../grpc.ts'
@@ -21,6 +21,7 @@ import {
 } from '../../network.ts'
 import { closeServer, codeOf, listen, remoteOf, trackSockets, wrapSocket } from './bytes.ts'
 import { compressing } from './compress.ts'
+import { HandshakeQueue } from './handshake-queue.ts'
 import { peerOf } from './identity.ts'
 import { followIdentity } from './live-identity.ts'
 import { serveHttp2Socket } from './serve-http2.ts'
@@ -283,7 +284,6 @@ function createSecureServer(
     key: tls.privateKey,
     requestCert: true,
     rejectUnauthorized: false,
-    noDelay: true,
     ALPNProtocols: ['h2', 'http/1.1'],
   }
   const server = createTlsServer(tlsOptions, (socket) => {
@@ -300,7 +300,9 @@ function createSecureServer(
         onClose: () => {},
       })
   })
-  server.on('close', () => http1.close())
   followIdentity(server, tls, onError)
-  return server
+  const handshakes = new HandshakeQueue((socket) => server.emit('connection', socket))
+  return createTcpServer({ noDelay: true }, (socket) => handshakes.add(socket)).on('close', () =>
+    http1.close(),
+  )
 }

@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { createServer } from 'node:https'
-import type { AddressInfo } from 'node:net'
+import { type AddressInfo, createServer as createTcpServer, type Socket } from 'node:net'
 import t, { type Test } from 'tap'
 import { deferred } from '../../deferred.ts'
 import type { ByteSource, HttpHandler } from '../../network.ts'
@@ -113,4 +113,30 @@ t.test('a 100 KB query is accepted over both versions of HTTP', async (t) => {
       await textOf((await one.request({ method: 'GET', url: `${url}?${'x'.repeat(100_000)}` })).body),
       '100002',
     )
+})
+
+t.test('the clients of one process have at most eight handshakes in progress with a server', async (t) => {
+  const sockets: Socket[] = []
+  let onSocket = () => {}
+  const silent = createTcpServer((socket) => {
+    sockets.push(socket)
+    onSocket()
+  })
+  const accepted = (count: number) =>
+    new Promise<void>((resolve) => {
+      onSocket = () => sockets.length === count && resolve()
+    })
+  await once(silent.listen(0, '127.0.0.1'), 'listening')
+  t.teardown(() => silent.close())
+  const url = `https://127.0.0.1:${(silent.address() as AddressInfo).port}/`
+  const clients = Array.from({ length: 10 }, () => clientOf(t))
+  const requests = clients.map((client) => client.request({ method: 'PUT', url }))
+  const failures = requests.map((request) => t.rejects(request, { name: 'NetworkError' }))
+  await accepted(8)
+  clients[8]?.close()
+  sockets[0]?.destroy()
+  await accepted(9)
+  for (const socket of sockets) socket.destroy()
+  await Promise.all(failures)
+  t.equal(sockets.length, 9, 'a client that is closed while it waits never dials')
 })

@@ -11,6 +11,7 @@ import { messageOf } from '../../assert.ts'
 import { Http2Connection } from '../../http2/connection.ts'
 import { type HttpCall, sendHttpCall } from '../../http2/http-call.ts'
 import { type HttpClientResponse, NetworkError } from '../../network.ts'
+import { Semaphore } from '../../semaphore.ts'
 import { untilAborted } from '../../signals.ts'
 import { codeOf } from './bytes.ts'
 import { forwardEvents, transportOver } from './transport.ts'
@@ -28,6 +29,15 @@ const pingTimeoutMs = 15_000
  */
 const connectTimeoutFactorMax = 4
 
+/**
+ * A process may hold hundreds of clients, such as fake nodes. If all of them reconnected at once, their
+ * handshakes would block its event loop and time out together.
+ */
+const handshakesPerOriginMax = 8
+
+/** The handshakes in progress of all clients in this process. An origin without any has no entry. */
+const handshakes = new Map<string, { readonly permits: Semaphore; users: number }>()
+
 interface Connection {
   readonly origin: string
   readonly socket: TLSSocket
@@ -44,6 +54,7 @@ export class Http2Pool {
   readonly #connections = new Set<Connection>()
   readonly #http1Origins = new Set<string>()
   #connectTimeoutFactor = 1
+  #closings = 0
 
   constructor(tls: ConnectionOptions, connectTimeoutMs: number) {
     this.#tls = tls
@@ -57,7 +68,7 @@ export class Http2Pool {
     const url = new URL(call.url)
     if (url.protocol !== 'https:' || this.#http1Origins.has(url.origin)) return undefined
     call.signal?.throwIfAborted()
-    const connection = this.#take(url)
+    const connection = this.#take(url) ?? (await this.#connect(url, call.signal))
     const session = connection.session ?? (await established(connection, call))
     if (session === undefined) return undefined
     try {
@@ -70,16 +81,46 @@ export class Http2Pool {
   }
 
   close(): void {
+    this.#closings += 1
     for (const { socket } of this.#connections) socket.destroy(new Error('the client was closed'))
   }
 
-  #take(url: URL): Connection {
+  /** Reserves a stream on an existing connection. */
+  #take(url: URL): Connection | undefined {
     const hasRoom = ({ origin, streamCount, session, socket }: Connection): boolean =>
       origin === url.origin && streamCount < streamsMax && session?.hasRoom !== false && socket.writable
-    const connection = [...this.#connections].find(hasRoom) ?? this.#dial(url)
-    if (connection.streamCount === 0) connection.socket.ref()
-    connection.streamCount += 1
-    return connection
+    const connection = [...this.#connections].find(hasRoom)
+    return connection && reserve(connection)
+  }
+
+  /** Waits for a turn to dial, and reserves a stream. The turn lasts until the handshake ends. */
+  #connect(url: URL, signal: AbortSignal | undefined): Promise<Connection> {
+    const closings = this.#closings
+    const limit = handshakes.get(url.origin) ?? { permits: new Semaphore(handshakesPerOriginMax), users: 0 }
+    handshakes.set(url.origin, limit)
+    limit.users += 1
+    return new Promise((resolve, reject) => {
+      const dial = async (): Promise<void> => {
+        if (closings !== this.#closings)
+          throw new NetworkError({
+            code: 'ECANCELED',
+            message: 'the client was closed',
+            maybeDelivered: false,
+          })
+        const existing = this.#take(url)
+        const connection = existing ?? reserve(this.#dial(url))
+        resolve(connection)
+        if (!existing) await connection.handshake
+      }
+      // A failed handshake is reported by `established`.
+      void limit.permits
+        .run(dial, signal)
+        .catch(reject)
+        .finally(() => {
+          limit.users -= 1
+          if (limit.users === 0) handshakes.delete(url.origin)
+        })
+    })
   }
 
   #dial({ origin, hostname, port }: URL): Connection {
@@ -142,6 +183,12 @@ async function established(
     const message = `${method} ${connection.origin}: ${messageOf(error)}`
     throw new NetworkError({ code: codeOf(error), message, maybeDelivered: false, cause: error })
   }
+}
+
+function reserve(connection: Connection): Connection {
+  if (connection.streamCount === 0) connection.socket.ref()
+  connection.streamCount += 1
+  return connection
 }
 
 /** An idle connection does not keep the process alive. */
