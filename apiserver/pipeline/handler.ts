@@ -40,7 +40,7 @@ export interface HandlerParts {
   readonly authorizer: Authorizer
   readonly auditor?: Auditor | undefined
   readonly flow: Pick<FlowControl, 'classify'>
-  readonly pacer?: Pick<Pacer, 'hasBacklog' | 'isOverloaded'>
+  readonly pacer?: Pick<Pacer, 'nextRejectionDelayMs'>
   readonly bodies: BodyBudget
   readonly requestTimeoutMs: number
   /** Whether the path names a served resource. Only those appear in metric labels. */
@@ -48,9 +48,6 @@ export interface HandlerParts {
   readonly route: (exchange: Exchange) => Promise<HttpResponse>
   readonly routeUpgrade: (exchange: Exchange) => Promise<HttpResponse | HttpUpgrade>
 }
-
-/** A busy server delays each 429, or clients that retry at once would keep it occupied with rejections. */
-const rejectionDelayMs = 1_000
 
 type Route<R> = (exchange: Exchange) => Promise<R>
 
@@ -64,6 +61,8 @@ interface RequestState {
   readonly measured: MeasuredRequest
   /** Set after authentication if the audit policy matches. */
   audit: AuditRecord | undefined
+  /** The limit for each wait. As upstream, it is a quarter of the request's timeout. */
+  waitMsMax: number
 }
 
 /** The handler that the listeners call. */
@@ -91,7 +90,16 @@ async function respond<R extends HttpResponse | HttpUpgrade>(
     )
     return measured.finish({ ...refusal, headers: { ...general, ...headers } })
   }
-  const state: RequestState = { http, info, auditId, warnings: [], headers: {}, measured, audit: undefined }
+  const state: RequestState = {
+    http,
+    info,
+    auditId,
+    warnings: [],
+    headers: {},
+    measured,
+    audit: undefined,
+    waitMsMax: parts.requestTimeoutMs / 4,
+  }
   let response: R | HttpResponse
   try {
     response = await admit(parts, state, route)
@@ -103,8 +111,8 @@ async function respond<R extends HttpResponse | HttpUpgrade>(
     // Failed authentication is audited too.
     state.audit ??= parts.auditor?.begin({ http, info, auditId, user: undefined })
   }
-  if (response.status === 429 && (parts.pacer?.hasBacklog || parts.pacer?.isOverloaded))
-    await sleep(parts.clock, rejectionDelayMs)
+  const delayMs = response.status === 429 ? (parts.pacer?.nextRejectionDelayMs() ?? 0) : 0
+  if (delayMs > 0) await sleep(parts.clock, Math.min(delayMs, state.waitMsMax))
   const extra = { ...general, ...state.headers, ...warningHeaders(state.warnings) }
   const whole = measured.finish({ ...response, headers: { ...extra, ...response.headers } })
   return state.audit ? state.audit.responded(whole) : whole
@@ -133,13 +141,13 @@ async function admit<R>(parts: HandlerParts, state: RequestState, route: Route<R
   const flow = parts.flow.classify(info, user)
   Object.assign(headers, flow.headers)
   const timeoutMs = isWatch ? parts.requestTimeoutMs : requestTimeoutMs(info.query, parts.requestTimeoutMs)
+  state.waitMsMax = timeoutMs / 4
   const userAgent = http.headers['user-agent']
   const execute = async (signal: AbortSignal, body?: Uint8Array): Promise<R> => {
-    // As upstream, a request waits in a queue for at most a quarter of its timeout.
     const seats = await flow.enter(signal, {
       userAgent,
       bodyBytes: body?.length ?? 0,
-      waitMsMax: timeoutMs / 4,
+      waitMsMax: state.waitMsMax,
     })
     try {
       const whole = body ? { ...http, body: sourceOf(body) } : http

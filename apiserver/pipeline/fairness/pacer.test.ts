@@ -93,3 +93,12 @@ t.test('requests that wait for a webhook do not block their lane', async (t) => 
   await world.run(5_000)
   t.equal(stuck.served, 500)
 })
+
+t.test('only a busy server delays rejections, and it spaces them out up to a limit', async (t) => {
+  const { world, pacer, client } = modelServer()
+  t.equal(pacer.nextRejectionDelayMs(), 0)
+  client('system:masters', create).send(100)
+  await world.run(1)
+  const delaysMs = Array.from({ length: 5_000 }, () => Math.round(pacer.nextRejectionDelayMs()))
+  t.same([delaysMs[0], delaysMs[250], delaysMs.at(-1)], [1_000, 2_000, 10_000])
+})

@@ -30,6 +30,12 @@ const clientsPerLaneMax = 4_000
  */
 const overload = { backlogMs: 2_000, delayMs: 100, holdMs: 3_000 } as const
 
+/**
+ * Each 429 is delayed, and they are spaced out. Otherwise thousands of clients that retry at once would keep
+ * the server occupied with rejections.
+ */
+const rejection = { delayMsMin: 1_000, delayMsMax: 10_000, intervalMs: 4 } as const
+
 export interface PacedRequest {
   readonly lane: string
   /** How many requests the lane starts in its turn. */
@@ -73,6 +79,7 @@ export class Pacer {
   #isAccepting = false
   #backlogSinceMs = 0
   #overloadedUntilMs = Number.NEGATIVE_INFINITY
+  #lastRejectionAtMs = Number.NEGATIVE_INFINITY
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -84,6 +91,16 @@ export class Pacer {
 
   get isOverloaded(): boolean {
     return this.#clock.monotonicMs() < this.#overloadedUntilMs
+  }
+
+  /** How long to hold a 429 before it is sent. */
+  nextRejectionDelayMs(): number {
+    if (!this.hasBacklog && !this.isOverloaded) return 0
+    const nowMs = this.#clock.monotonicMs()
+    const spacedMs = this.#lastRejectionAtMs + rejection.intervalMs - nowMs
+    const delayMs = Math.min(rejection.delayMsMax, Math.max(rejection.delayMsMin, spacedMs))
+    this.#lastRejectionAtMs = nowMs + delayMs
+    return delayMs
   }
 
   /** A connection was accepted, so more may be waiting in the kernel's backlog. */
