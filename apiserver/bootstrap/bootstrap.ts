@@ -17,7 +17,7 @@ import { priorityClasses } from '../../api/scheduling/priority-class.ts'
 import type { Kind, KubeObject } from '../../api/kind.ts'
 import type { Parts } from '../parts.ts'
 import { firstAddress, parseIpRanges } from '../registry/ip-range.ts'
-import { kindPrefix, objectKey } from '../storage/keys.ts'
+import { objectKey } from '../storage/keys.ts'
 import { asObject } from '../storage/parse.ts'
 import { ensureDefaultStorageClass } from './default-storage-class.ts'
 import {
@@ -59,17 +59,24 @@ async function ensureAll(
   objects: readonly KubeObject[],
   mergedField?: MergedField,
 ): Promise<void> {
-  const { objects: stored } = await parts.storage.list({ prefix: kindPrefix(kind) })
+  const keyOf = ({ metadata }: KubeObject): string => objectKey(kind, metadata.namespace, metadata.name ?? '')
+  // Listing the whole kind would make startup depend on how many ConfigMaps or Services users have stored.
+  const { objects: stored } = await parts.storage.list({ prefix: objects.map(keyOf).reduce(commonPrefix) })
   const present = new Map(stored.map((found) => [found.key, found.object()]))
   const pending = objects.filter((object) => {
-    const key = objectKey(kind, object.metadata.namespace, object.metadata.name ?? '')
-    const found = present.get(key)
+    const found = present.get(keyOf(object))
     return !found || (mergedField !== undefined && withDefaults(found, object, mergedField) !== found)
   })
   for (let at = 0; at < pending.length; at += parallelMax)
     await Promise.all(
       pending.slice(at, at + parallelMax).map((object) => ensureOne(parts, kind, object, mergedField)),
     )
+}
+
+function commonPrefix(one: string, other: string): string {
+  let length = 0
+  while (length < one.length && one[length] === other[length]) length += 1
+  return one.slice(0, length)
 }
 
 async function ensureOne(

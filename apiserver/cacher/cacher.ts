@@ -11,6 +11,7 @@
  *
  * The cache may be stale. For a fresh read, pass the store's current revision to `waitFor`.
  */
+import { tooManyRequests } from '../../api/meta/status.ts'
 import { type Clock, DeadlineExceeded, sleep } from '../../platform/clock.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { sometimes } from '../../platform/coverage.ts'
@@ -38,6 +39,8 @@ const reloadPauseMs = 100
 const progressIntervalMs = 20
 /** How long to wait for events in flight if the store does not support progress requests. */
 const eventsInFlightMs = 50
+/** More scans would compete with the cache for the store, and keep it from catching up. */
+const scansMax = 2
 
 export interface CacherOptions {
   readonly clock: Clock
@@ -104,6 +107,7 @@ export class Cacher {
   #requestedAtMs = Number.NEGATIVE_INFINITY
   #requestedFor = 0
   #hasProgress = true
+  #scans = 0
 
   constructor(options: CacherOptions) {
     this.#options = options
@@ -191,6 +195,23 @@ export class Cacher {
       if (!hasProgress && this.isReady && clock.monotonicMs() - startMs >= eventsInFlightMs)
         throw new CannotCatchUp(this.#options.prefix, revision, this.#revision)
       await this.#nextChange(Math.min(leftMs, progressIntervalMs), signal)
+    }
+  }
+
+  /**
+   * Runs a scan of the store, for a request that the cache could not serve in time. Upstream rejects all such
+   * requests while the cache loads (KEP-4568).
+   * @throws ApiError 429
+   */
+  async bypass<R>(scan: () => Promise<R>): Promise<R> {
+    // Without progress notifications, scans are the only way to read fresh objects.
+    if (this.#scans >= scansMax && this.#hasProgress)
+      throw tooManyRequests(1, `the watch cache of ${this.#options.prefix} is loading or behind`)
+    this.#scans += 1
+    try {
+      return await scan()
+    } finally {
+      this.#scans -= 1
     }
   }
 

@@ -32,7 +32,7 @@ export interface ListRequest {
   readonly signal: AbortSignal
 }
 
-/** @throws ApiError 400, 410, 504; StoreError */
+/** @throws ApiError 400, 410, 429, 504; StoreError */
 export async function listObjects(sources: ReadSources, request: ListRequest): Promise<ListPayload> {
   const list = await readList(sources, request)
   await prepare(request.kind, list.objects)
@@ -48,7 +48,9 @@ async function readList(sources: ReadSources, request: ListRequest): Promise<Lis
   if (isExact) return await listFromStore(sources, request, { revision, start: '' })
   const cacher = await freshObjects(sources, request.kind, revision, request.signal)
   if (cacher) return await listFromCache(cacher, request)
-  return await listFromStore(sources, request, { revision: undefined, start: '' })
+  const scan = (): Promise<ListPayload> => listFromStore(sources, request, { revision: undefined, start: '' })
+  const isOnePage = options.limit > 0 && request.selection.isEverything
+  return await (isOnePage ? scan() : sources.cachers.for(request.kind).bypass(scan))
 }
 
 async function listFromCache(cacher: Cacher, request: ListRequest): Promise<ListPayload> {
@@ -103,6 +105,7 @@ async function listFromStore(
   let start = from.start
   let revision = from.revision
   for (;;) {
+    request.signal.throwIfAborted()
     const left = options.limit > 0 ? options.limit - picked.length : 0
     const pageMax = options.limit > 0 && selection.isEverything ? left : sources.cachers.limits.storePageMax
     const page = await listPage(sources, {

@@ -45,7 +45,7 @@ export interface WatchRequest {
   readonly signal: AbortSignal
 }
 
-/** Returns a streaming response. @throws ApiError 400, 504 */
+/** Returns a streaming response. @throws ApiError 400, 429, 504 */
 export async function watchObjects(
   platform: { readonly clock: Clock; readonly random: Random },
   sources: ReadSources,
@@ -85,7 +85,7 @@ async function waitUntilFresh(
   if (revision !== undefined && !options.sendInitialEvents) return undefined
   const isFresh = await freshObjects(sources, kind, revision, signal)
   sometimes('watch: the initial events come from the store', !isFresh)
-  return isFresh ? undefined : await sources.storage.present(selection.prefix)
+  return isFresh ? undefined : await cacher.bypass(() => sources.storage.present(selection.prefix))
 }
 
 /** @throws ApiError 504 */
