@@ -40,7 +40,7 @@ void t.test('with an external etcd there are no members, and the apiservers use 
 
 void t.test('host ports are unique and within the block', async (t) => {
   for (const runtime of [{ kind: 'runc' as const }, { kind: 'fake' as const }]) {
-    const largest = { members: 5, apiservers: 9, nodes: 20, fakeNodes: 500 }
+    const largest = { members: 5, apiservers: 9, nodes: 20, fakeNodes: 1000 }
     const cluster = planCluster({
       ...options,
       runtime,

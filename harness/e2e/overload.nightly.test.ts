@@ -10,7 +10,7 @@ const [nodes, pods] = [500, 10_000]
 const options = { timeout: 900_000 }
 t.setTimeout(3 * options.timeout)
 
-const cluster = new E2eCluster('overload-large', 22_600)
+const cluster = new E2eCluster('overload-large', 22_600, 330_000)
 const { clock } = cluster.platform
 t.teardown(() => cluster.purge())
 await cluster.create('--nodes=0', '--runtime=fake', `--fake-nodes=${nodes}`, '--timeout=110')
@@ -64,9 +64,19 @@ t.test('a flood and the loss of an apiserver stop neither heartbeats nor work', 
   t.ok(overloaded > 0.6 * peak, `${overloaded} creates per second under overload, ${peak} at the peak`)
 
   await cluster.mustSkedia('kill', 'a1', '--no-measure')
-  t.ok((await rateOver(55_000)) > 0, 'all clients reconnect within the grace period of nodes')
+  // Longer than the grace period of nodes. The peak was that of two apiservers.
+  const alone = await rateOver(55_000)
+  t.ok(alone > 0.6 * (peak / 2), `${alone} creates per second on the remaining apiserver`)
   t.ok(flood.rejected > 0, 'the excess gets 429 with Retry-After')
   await flood.stop()
   await cluster.waitFor('the overload to end', 60_000, async () => !(await reportsOverload(cluster)))
   t.equal(await workload.readyPods(), pods)
+})
+
+t.test('the full cluster restarts, although all nodes list their pods at once', options, async (t) => {
+  await cluster.mustSkedia('down')
+  const downMs = clock.wallMs()
+  await cluster.up('--timeout=300')
+  t.ok((await workload.leaderLeases()).renewedMs > downMs, 'both leaders hold their Lease')
+  t.equal(await workload.nodesReadySince(Infinity), nodes)
 })
