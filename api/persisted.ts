@@ -12,6 +12,14 @@ export interface PersistedMeta extends api.ObjectMeta {
 
 export type Persisted<T> = T & { readonly metadata: PersistedMeta }
 
+/** An object whose name is known, whether or not it has been stored. */
+export type Named<T> = T & { readonly metadata: api.ObjectMeta & { readonly name: string } }
+
+/** An object with a name and a uid but possibly no resourceVersion, such as one about to be stored. */
+export type Identified<T> = T & {
+  readonly metadata: api.ObjectMeta & { readonly name: string; readonly uid: string }
+}
+
 export type Unsaved<T> = Omit<T, 'metadata'> & { readonly metadata: api.ObjectMeta }
 
 export type CSIDriver = Persisted<api.CSIDriver>

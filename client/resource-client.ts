@@ -86,6 +86,11 @@ function withType<T extends ApiObject>(resource: Resource<unknown>, object: T): 
   return { ...object, apiVersion, kind: resource.kind }
 }
 
+/** The server validates what it stores, so its responses are not checked again. */
+function request<Response>(transport: Transport, call: Parameters<Transport['json']>[0]): Promise<Response> {
+  return trusted(transport.json(call))
+}
+
 async function listPage<T extends ApiObject>(
   transport: Transport,
   resource: Resource<T>,
@@ -99,17 +104,15 @@ async function listPage<T extends ApiObject>(
     limit: options.limit,
     continue: options.continue,
   })
-  const response = trusted<{
+  const response = await request<{
     metadata?: { resourceVersion?: string; continue?: string }
     items?: readonly Persisted<T>[] | null
-  }>(
-    await transport.json({
-      method: 'GET',
-      path: `${resourcePath(resource, { namespace })}${query}`,
-      signal: options.signal,
-      timeoutMs: options.timeoutMs,
-    }),
-  )
+  }>(transport, {
+    method: 'GET',
+    path: `${resourcePath(resource, { namespace })}${query}`,
+    signal: options.signal,
+    timeoutMs: options.timeoutMs,
+  })
   return {
     resourceVersion: response.metadata?.resourceVersion ?? '',
     continue: response.metadata?.continue || undefined,
@@ -171,15 +174,13 @@ export function resourceClient<T extends ApiObject>(
     resourcePath(resource, { namespace, name, subresource })
   const scopeOf = (object: T) => object.metadata.namespace ?? namespace
   const send = async (method: string, target: string, body: unknown, options?: WriteOptions) =>
-    trusted<Persisted<T>>(
-      await transport.json({
-        method,
-        path: `${target}${formatQuery(writeQuery(options))}`,
-        body,
-        signal: options?.signal,
-        timeoutMs: options?.timeoutMs,
-      }),
-    )
+    await request<Persisted<T>>(transport, {
+      method,
+      path: `${target}${formatQuery(writeQuery(options))}`,
+      body,
+      signal: options?.signal,
+      timeoutMs: options?.timeoutMs,
+    })
   const put = (object: T, subresource: string | undefined, options?: WriteOptions) =>
     send(
       'PUT',
@@ -189,14 +190,12 @@ export function resourceClient<T extends ApiObject>(
     )
   return {
     get: async (name, options) =>
-      trusted<Persisted<T>>(
-        await transport.json({
-          method: 'GET',
-          path: `${path(name)}${formatQuery({ resourceVersion: options?.resourceVersion })}`,
-          signal: options?.signal,
-          timeoutMs: options?.timeoutMs,
-        }),
-      ),
+      await request<Persisted<T>>(transport, {
+        method: 'GET',
+        path: `${path(name)}${formatQuery({ resourceVersion: options?.resourceVersion })}`,
+        signal: options?.signal,
+        timeoutMs: options?.timeoutMs,
+      }),
     list: (options = {}) => listPage(transport, resource, namespace, options),
     watch: (options) => openWatch(transport, resource, namespace, options),
     create: (object, options) =>
@@ -238,16 +237,14 @@ async function sendPatch<T>(
   options: PatchOptions,
 ): Promise<T> {
   const query = formatQuery({ ...writeQuery(options), force: options.force })
-  return trusted<T>(
-    await transport.json({
-      method: 'PATCH',
-      path: `${target}${query}`,
-      body: patch,
-      contentType: patchTypes[options.type],
-      signal: options.signal,
-      timeoutMs: options.timeoutMs,
-    }),
-  )
+  return await request<T>(transport, {
+    method: 'PATCH',
+    path: `${target}${query}`,
+    body: patch,
+    contentType: patchTypes[options.type],
+    signal: options.signal,
+    timeoutMs: options.timeoutMs,
+  })
 }
 
 function nameOf(object: ApiObject): string {

@@ -211,7 +211,7 @@ async function observe<O extends ApiObject>(
 
 async function act<O extends ApiObject>(
   { context, kind, expectations, key, signal }: SyncContext<O>,
-  owner: O,
+  owner: Persisted<O>,
   observed: ObservedReplicaSet,
 ): Promise<unknown> {
   const action = planReplicaSet(observed)

@@ -9,6 +9,7 @@ import { nodes } from '../api/core/node.ts'
 import { pods } from '../api/core/pod.ts'
 import type { Resource } from '../api/kind.ts'
 import { deepEqual, fieldOf } from '../api/meta/json.ts'
+import type { Persisted } from '../api/persisted.ts'
 import type { Event, Lease } from '../api/types.ts'
 import type { ApiClient, ApiObject, Informer, Informers } from '../client/index.ts'
 import { messageOf } from '../platform/assert.ts'
@@ -115,8 +116,8 @@ export class ObjectWatch {
   }
 
   #follow<T extends ApiObject>(resource: Resource<T>, healthOf: (object: T) => Health): void {
-    const put = (object: T) => {
-      const { uid = '', namespace = '', name = '' } = object.metadata
+    const put = (object: Persisted<T>) => {
+      const { uid, namespace = '', name } = object.metadata
       this.#changed.set(uid, { uid, kind: resource.kind, namespace, name, ...healthOf(object) })
     }
     this.#informers.for(resource).onChange({

@@ -5,6 +5,7 @@
 import { services } from '../api/core/service.ts'
 import { endpointSlices } from '../api/discovery/endpoint-slice.ts'
 import { isArray, trusted } from '../api/meta/json.ts'
+import type { Service } from '../api/persisted.ts'
 import type { EndpointSlice } from '../api/types.ts'
 import { type Informers, objectKey, splitKey } from '../client/index.ts'
 import type { Files } from '../platform/files.ts'
@@ -35,8 +36,7 @@ export function watchNames(informers: Informers): WatchedNames {
   const serviceOf = ({ metadata }: EndpointSlice) =>
     objectKey(metadata.namespace, metadata.labels?.[serviceNameLabel] ?? '')
   ofSlices.addIndex(byService, (slice) => [serviceOf(slice)])
-  const touchService = ({ metadata }: { metadata: { namespace?: string; name?: string } }) =>
-    touch(objectKey(metadata.namespace, metadata.name ?? ''))
+  const touchService = ({ metadata }: Service) => touch(objectKey(metadata.namespace, metadata.name))
   ofServices.onChange({ add: touchService, update: touchService, delete: touchService })
   ofSlices.onChange({
     add: (slice) => touch(serviceOf(slice)),

@@ -4,14 +4,15 @@
  * Only ready endpoints count. With `publishNotReadyAddresses`, the endpoints controller marks all of them
  * ready. Source: kubernetes/dns docs/specification.md 2.3 to 2.5.
  */
+import type { Named } from '../api/persisted.ts'
 import type { EndpointSlice, Service } from '../api/types.ts'
 import { dashed, type EndpointNames, type PortName, type ServiceNames } from './names.ts'
 
 export const serviceNameLabel = 'kubernetes.io/service-name'
 
-export function serviceNames(service: Service, slices: readonly EndpointSlice[]): ServiceNames {
+export function serviceNames(service: Named<Service>, slices: readonly EndpointSlice[]): ServiceNames {
   const { metadata, spec } = service
-  const base = { namespace: metadata.namespace ?? '', name: metadata.name ?? '' }
+  const base = { namespace: metadata.namespace ?? '', name: metadata.name }
   if (spec?.type === 'ExternalName')
     return { ...base, addresses: [], externalName: spec.externalName ?? '', ports: [], endpoints: [] }
   const addresses = spec?.clusterIPs ?? [spec?.clusterIP ?? '']

@@ -1,5 +1,6 @@
 import t from 'tap'
-import type { Container, Service } from '../api/types.ts'
+import type { Service } from '../api/persisted.ts'
+import type { Container } from '../api/types.ts'
 import { containerEnvironment, ContainerConfigError, type EnvironmentSources, expand } from './environment.ts'
 import { containerOf, podOf } from './testing/pod-fixtures.ts'
 
@@ -87,7 +88,7 @@ t.test('services of the namespace and the API server itself become variables', a
   const service = (name: string, namespace: string): Service => ({
     apiVersion: 'v1',
     kind: 'Service',
-    metadata: { name, namespace },
+    metadata: { name, namespace, uid: `uid-${name}`, resourceVersion: '1' },
     spec: { clusterIP: '10.96.0.7', ports: [{ name: 'http', port: 80 }] },
   })
   const services = [

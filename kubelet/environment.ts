@@ -6,14 +6,8 @@
  * Source: kubelet `kubelet_pods.go` makeEnvironmentVariables; `third_party/forked/golang/expansion`.
  */
 import { parseQuantity } from '../api/meta/quantity.ts'
-import type {
-  ConfigMap,
-  Container,
-  EnvVarSource,
-  ResourceFieldSelector,
-  Secret,
-  Service,
-} from '../api/types.ts'
+import type { Service } from '../api/persisted.ts'
+import type { ConfigMap, Container, EnvVarSource, ResourceFieldSelector, Secret } from '../api/types.ts'
 import { messageOf } from '../platform/assert.ts'
 import type { Pod } from './pod.ts'
 
@@ -230,12 +224,12 @@ function serviceVariables({ pod, services }: EnvironmentSources): readonly (read
       if (metadata.namespace === 'default' && metadata.name === 'kubernetes') return true
       return isLinked && metadata.namespace === pod.metadata.namespace
     })
-    .sort((a, b) => ((a.metadata.name ?? '') < (b.metadata.name ?? '') ? -1 : 1))
+    .sort((a, b) => (a.metadata.name < b.metadata.name ? -1 : 1))
     .flatMap(variablesOf)
 }
 
 function variablesOf({ metadata, spec }: Service): readonly (readonly [string, string])[] {
-  const name = (metadata.name ?? '').toUpperCase().replaceAll('-', '_')
+  const name = metadata.name.toUpperCase().replaceAll('-', '_')
   const host = spec?.clusterIP ?? ''
   const [first] = spec?.ports ?? []
   if (first === undefined) return []

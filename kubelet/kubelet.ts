@@ -8,7 +8,7 @@ import { nodes } from '../api/core/node.ts'
 import { pods } from '../api/core/pod.ts'
 import { isMirrorPod } from '../api/core/pod-conditions.ts'
 import { services } from '../api/core/service.ts'
-import type { Service } from '../api/types.ts'
+import type { Service } from '../api/persisted.ts'
 import {
   createEventRecorder,
   createInformers,
@@ -286,7 +286,7 @@ class RunningKubelet implements Kubelet {
       }),
       report: (pod, next, isFinished) => {
         if (isStaticPod(pod)) this.#mirrors.report(pod, next)
-        else if (!this.#manager.isGone(pod.metadata.uid ?? '')) this.#status.set(pod, next, isFinished)
+        else if (!this.#manager.isGone(pod.metadata.uid)) this.#status.set(pod, next, isFinished)
       },
     }
   }

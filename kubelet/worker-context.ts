@@ -1,5 +1,6 @@
 /** The dependencies that all pod workers share. */
-import type { PodStatus, Service } from '../api/types.ts'
+import type { Service } from '../api/persisted.ts'
+import type { PodStatus } from '../api/types.ts'
 import type { ApiClient, EventRecorder } from '../client/index.ts'
 import type { PodFacts } from './environment.ts'
 import type { KubeletConfig } from './kubelet-config.ts'

@@ -2,6 +2,7 @@
  * Serves the `healthCheckNodePort` of each Service with `externalTrafficPolicy: Local`: 200 if this node has
  * endpoints, otherwise 503. Source: `pkg/proxy/healthcheck/service_health.go`.
  */
+import type { Named } from '../api/persisted.ts'
 import type { EndpointSlice, Service } from '../api/types.ts'
 import { messageOf } from '../platform/assert.ts'
 import type { HttpResponse, Listener } from '../platform/network.ts'
@@ -18,7 +19,7 @@ export interface HealthPort {
 
 /** The ports to serve and their responses. Pure. */
 export function healthPorts(
-  services: readonly Service[],
+  services: readonly Named<Service>[],
   slices: readonly EndpointSlice[],
   nodeName: string,
 ): readonly HealthPort[] {
@@ -29,7 +30,7 @@ export function healthPorts(
   if (wanted.length === 0) return []
   const groups = (['IPv4', 'IPv6'] as const).map((family) => groupSlices(slices, family))
   return wanted.map(({ metadata, spec }) => {
-    const { namespace = '', name = '' } = metadata
+    const { namespace = '', name } = metadata
     const local = groups
       .flatMap((slicesOf) => slicesOf.get(`${namespace}/${name}`) ?? [])
       .flatMap(({ endpoints }) => endpoints)

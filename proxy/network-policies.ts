@@ -6,7 +6,8 @@ import { nodes } from '../api/core/node.ts'
 import { pods } from '../api/core/pod.ts'
 import type { IpFamily } from '../api/meta/ip-address.ts'
 import { networkPolicies } from '../api/networking/network-policy.ts'
-import type { Namespace, NetworkPolicy, Node, Pod } from '../api/types.ts'
+import type { Namespace } from '../api/persisted.ts'
+import type { NetworkPolicy, Node, Pod } from '../api/types.ts'
 import type { Informer, Informers } from '../client/index.ts'
 import { messageOf } from '../platform/assert.ts'
 import { sleep } from '../platform/clock.ts'
@@ -175,7 +176,7 @@ class PolicyWorker {
       pods: [...found, ...this.#nameServer()],
       namespaces: new Map(
         (this.#watches?.namespaces.list() ?? []).map(({ metadata }) => [
-          metadata.name ?? '',
+          metadata.name,
           metadata.labels ?? {},
         ]),
       ),

@@ -1,6 +1,6 @@
 /** Explains a pod's placement for `skedia why`, from the recorded decision or a dry run. Read-only. */
 import { events } from '../api/core/event.ts'
-import type { Pod } from '../api/persisted.ts'
+import type { Persisted, Pod } from '../api/persisted.ts'
 import type { Event } from '../api/types.ts'
 import type { ApiClient } from '../client/index.ts'
 import { TaskGroup } from '../platform/tasks.ts'
@@ -22,7 +22,7 @@ export async function findRecordedDecision(
   const fieldSelector = `involvedObject.uid=${pod.metadata.uid},reason=${explanationReason}`
   const { items } = await client.resource(events, pod.metadata.namespace).list({ fieldSelector })
   // Timestamps have one-second resolution, which is too coarse to order attempts.
-  const version = ({ metadata }: Event): bigint => BigInt(metadata.resourceVersion ?? 0)
+  const version = ({ metadata }: Persisted<Event>): bigint => BigInt(metadata.resourceVersion)
   const [newest] = items.toSorted((a, b) => (version(a) > version(b) ? -1 : 1))
   const explanation = newest && recordedExplanation(newest)
   const nodeName = pod.spec?.nodeName

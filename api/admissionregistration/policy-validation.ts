@@ -14,7 +14,7 @@ import {
   requireText,
 } from '../meta/field-checks.ts'
 import { forbiddenField, required } from '../meta/field-error.ts'
-import { trusted, withDefaults, withFields } from '../meta/json.ts'
+import { withDefaults, withFields } from '../meta/json.ts'
 import { validateLabelSelector } from '../meta/label-selector-validation.ts'
 import { dns1035LabelProblems, dns1123SubdomainProblems, pathSegmentProblems } from '../meta/names.ts'
 import { parseApiVersion } from '../meta/owner.ts'
@@ -44,17 +44,15 @@ export interface PolicyBinding<Spec extends BindingSpec = BindingSpec> {
 export function setPolicyDefaults<P extends AdmissionPolicy>(policy: P): P {
   const spec = withDefaults<PolicySpec>(policy.spec ?? {}, { failurePolicy: 'Fail' })
   const matchConstraints = spec.matchConstraints && setMatchDefaults(spec.matchConstraints)
-  return trusted<P>(withFields<AdmissionPolicy>(policy, { spec: withFields(spec, { matchConstraints }) }))
+  return withFields<P, AdmissionPolicy>(policy, { spec: withFields(spec, { matchConstraints }) })
 }
 
 export function setPolicyBindingDefaults<B extends PolicyBinding>(binding: B): B {
   const { spec } = binding
   if (!spec?.matchResources) return binding
-  return trusted<B>(
-    withFields<PolicyBinding>(binding, {
-      spec: withFields(spec, { matchResources: setMatchDefaults(spec.matchResources) }),
-    }),
-  )
+  return withFields<B, PolicyBinding>(binding, {
+    spec: withFields(spec, { matchResources: setMatchDefaults(spec.matchResources) }),
+  })
 }
 
 /** `checkOwn` validates the policy's remaining expressions. It runs only if the variables compile. */

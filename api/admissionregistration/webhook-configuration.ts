@@ -15,7 +15,7 @@ import {
   requireEnum,
   requireText,
 } from '../meta/field-checks.ts'
-import { mapList, trusted, withDefaults, withFields } from '../meta/json.ts'
+import { mapList, withDefaults, withFields } from '../meta/json.ts'
 import { validateLabelSelector } from '../meta/label-selector-validation.ts'
 import { dns1123SubdomainProblems } from '../meta/names.ts'
 import type {
@@ -35,7 +35,7 @@ const timeoutSecondsMax = 30
 const sideEffects = ['None', 'NoneOnDryRun']
 
 function setRuleDefaults<R extends RuleWithOperations>(rule: R): R {
-  return trusted<R>(withDefaults<RuleWithOperations>(rule, { scope: '*' }))
+  return withDefaults<R, RuleWithOperations>(rule, { scope: '*' })
 }
 
 export function setMatchDefaults(match: MatchResources): MatchResources {
@@ -52,19 +52,18 @@ export function setClientDefaults(client: WebhookClientConfig): WebhookClientCon
     : withFields(client, { service: withDefaults(client.service, { port: 443 }) })
 }
 
-export function setWebhookDefaults<W extends ValidatingWebhook | MutatingWebhook>(webhook: W): W {
-  const base = withDefaults<ValidatingWebhook>(webhook, {
+export function setWebhookDefaults<W extends ValidatingWebhook>(webhook: W): W {
+  const base = withDefaults<W, ValidatingWebhook>(webhook, {
     failurePolicy: 'Fail',
     matchPolicy: 'Equivalent',
     namespaceSelector: {},
     objectSelector: {},
     timeoutSeconds: 10,
   })
-  const next = withFields(base, {
+  return withFields<W, ValidatingWebhook>(base, {
     clientConfig: setClientDefaults(base.clientConfig ?? {}),
     rules: mapList(base.rules, setRuleDefaults),
   })
-  return trusted<W>(next)
 }
 
 function validateWebhook(at: string, webhook: MutatingWebhook): Problems {

@@ -7,7 +7,6 @@
  * pkg/apiserver/customresource_handler.go.
  */
 import { allMetadata, type Kind, type KubeObject, type ScalePaths, type StoredForm } from '../kind.ts'
-import { trusted } from '../meta/json.ts'
 import { parseJsonPath } from '../meta/json-path.ts'
 import { anyKind, defineKind, fullVerbs } from '../meta/kind-definition.ts'
 import type {
@@ -18,7 +17,7 @@ import type {
 import { resourceProblems, updateProblems } from './custom-validation.ts'
 import { asSchema, type Schema } from './json-schema.ts'
 import { printerColumns } from './printer-columns.ts'
-import { pruneAndDefault } from './prune-and-default.ts'
+import { normalizeResource } from './prune-and-default.ts'
 import { compareVersions } from './versions.ts'
 
 /** Converts custom resources to another version by calling the conversion webhook. */
@@ -83,6 +82,7 @@ export function customKind(
       verbs: options.isTerminating ? fullVerbs.filter((verb) => verb !== 'create') : fullVerbs,
       definition: '',
       schema,
+      // The definitions of metrics.k8s.io are built in and have no uid.
       schemaRevision: `${definition.metadata.uid ?? ''}/${definition.metadata.generation ?? 0}`,
       storagePath: `${group}/${names.plural}`,
       storedForm: storedFormOf(definition, version, options.convert),
@@ -93,8 +93,7 @@ export function customKind(
       ...(scale === undefined ? {} : { scale: scalePaths(scale) }),
       ...deprecationOf(definition, version),
       hasStrictFinalizers: false,
-      setDefaults: (object) =>
-        trusted<KubeObject>(pruneAndDefault(object, schema, true, { keepsNulls: true })),
+      setDefaults: (object) => normalizeResource(object, schema, { keepsNulls: true }),
       prepareForCreate: hasStatus ? withoutStatus : (object) => object,
       validate: (object, onCost) => resourceProblems(object, { ...problems, onCost }),
       judgesChanges: true,
@@ -178,9 +177,8 @@ function storedFormOf(
     ]),
   )
   const filled = (object: KubeObject) =>
-    trusted<KubeObject>(pruneAndDefault(object, schemas.get(object.apiVersion) ?? everything, true))
-  const pruned = (object: KubeObject, to: Schema) =>
-    trusted<KubeObject>(pruneAndDefault(object, to, true, { withoutDefaults: true }))
+    normalizeResource(object, schemas.get(object.apiVersion) ?? everything)
+  const pruned = (object: KubeObject, to: Schema) => normalizeResource(object, to, { withoutDefaults: true })
   const read = (object: KubeObject) => {
     const defaulted = filled(object)
     return object.apiVersion === own ? defaulted : pruned({ ...defaulted, apiVersion: own }, schema)

@@ -10,6 +10,7 @@ import type { JsonObject } from '../meta/json.ts'
 import { annotationProblems, labelProblems } from '../meta/labels.ts'
 import { dns1035LabelProblems, pathSegmentProblems } from '../meta/names.ts'
 import { trusted } from '../meta/json.ts'
+import type { ObjectMeta } from '../types.ts'
 import { fieldSchema, ownProperty, reaching, type Schema } from './json-schema.ts'
 
 const reachesResources = reaching((schema) => schema['x-kubernetes-embedded-resource'] === true)
@@ -94,14 +95,11 @@ function metadataProblems(value: unknown, path: string): readonly FieldError[] {
     return wrong.map(([name, field]) =>
       invalidValue(`${path}.${name}`, field, `must be of type ${forms.get(name) ?? ''}`),
     )
-  const { name, labels, annotations } = value
+  const { name, labels, annotations } = trusted<ObjectMeta>(value)
   const names = typeof name === 'string' && name !== '' ? pathSegmentProblems(name) : []
   return [
     ...names.map((problem) => invalidValue(`${path}.name`, name, problem)),
-    ...labelProblems(trusted<Readonly<Record<string, string>> | undefined>(labels), `${path}.labels`),
-    ...annotationProblems(
-      trusted<Readonly<Record<string, string>> | undefined>(annotations),
-      `${path}.annotations`,
-    ),
+    ...labelProblems(labels, `${path}.labels`),
+    ...annotationProblems(annotations, `${path}.annotations`),
   ]
 }

@@ -17,7 +17,7 @@ type Simple = Omit<
   'items' | 'properties' | 'additionalProperties' | 'allOf' | 'anyOf' | 'oneOf' | 'not'
 >
 
-export interface Schema extends Simple {
+export type Schema = Simple & {
   readonly items?: Schema | undefined
   readonly properties?: Readonly<Record<string, Schema>> | undefined
   readonly additionalProperties?: Schema | boolean | undefined
@@ -64,7 +64,7 @@ export function ownProperty(schema: Schema | undefined, name: string): Schema | 
 
 export function valueSchema(schema: Schema | undefined): Schema | undefined {
   const additional = schema?.additionalProperties
-  return isObject(additional) ? trusted<Schema>(additional) : undefined
+  return isObject(additional) ? additional : undefined
 }
 
 /** Returns a field's schema from `properties`, falling back to `additionalProperties`. */

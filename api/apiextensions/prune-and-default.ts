@@ -7,7 +7,8 @@
  *
  * Source: apiextensions-apiserver pkg/apiserver/schema/{pruning,defaulting}.
  */
-import { deepClone, isArray, isObject, setField } from '../meta/json.ts'
+import type { KubeObject } from '../kind.ts'
+import { deepClone, isArray, isObject, setField, trusted } from '../meta/json.ts'
 import type { JsonObject } from '../meta/json.ts'
 import { fieldSchema, metaFields, ownProperty, preserves, type Schema } from './json-schema.ts'
 
@@ -37,6 +38,11 @@ export function pruneAndDefault(
   options: PruneOptions = {},
 ): unknown {
   return normalizeValue(value, schema, { keepsUnknown: false, isResource, path: '' }, options)
+}
+
+/** `pruneAndDefault` for a whole custom resource, which keeps its apiVersion, kind and metadata. */
+export function normalizeResource(object: KubeObject, schema: Schema, options?: PruneOptions): KubeObject {
+  return trusted<KubeObject>(pruneAndDefault(object, schema, true, options))
 }
 
 function normalizeValue(

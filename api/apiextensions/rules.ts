@@ -17,7 +17,7 @@ import { type CelValue, fromJson, Optional } from '../cel/values.ts'
 import type { CostListener } from '../kind.ts'
 import type { FieldError } from '../meta/field-error.ts'
 import { duplicate, forbiddenField, invalidValue, required } from '../meta/field-error.ts'
-import { deepEqual, isArray, isObject, trusted } from '../meta/json.ts'
+import { deepEqual, isArray, isObject } from '../meta/json.ts'
 import type { JsonObject } from '../meta/json.ts'
 import { ownProperty, reaching, type Schema, type ValidationRule, valueSchema } from './json-schema.ts'
 import { oldField, oldItems } from './value-validation.ts'
@@ -81,7 +81,7 @@ export function compiledRules(schema: Schema, isRoot: boolean): readonly Compile
   const found = known.get(schema)
   if (found !== undefined) return found
   const isResource = isRoot || schema['x-kubernetes-embedded-resource'] === true
-  const self = schemaType(trusted<JsonObject>(schema), { isResource })
+  const self = schemaType(schema, { isResource })
   const parts = [schema, ...(schema.allOf ?? [])]
   const rules = parts.flatMap((part) => part['x-kubernetes-validations'] ?? [])
   const compiled = self === undefined ? rules.map(withoutType) : rules.map((rule) => compileRule(rule, self))
@@ -169,7 +169,7 @@ class Run {
     const rules = compiledRules(schema, location.isRoot)
     if (rules.length === 0) return
     const isResource = location.isRoot || schema['x-kubernetes-embedded-resource'] === true
-    const type = schemaType(trusted<JsonObject>(schema), { isResource })
+    const type = schemaType(schema, { isResource })
     const self = fromJson(value, type)
     const oldSelf =
       location.old && location.old.value !== null ? fromJson(location.old.value, type) : undefined

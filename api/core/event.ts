@@ -4,7 +4,7 @@
  * Source: kubernetes pkg/apis/core/validation/events.go, printers.go (printEvent).
  */
 import type { Column } from '../kind.ts'
-import { column } from '../meta/columns.ts'
+import { column, nameColumn } from '../meta/columns.ts'
 import { checkLength, collect, type Problems, requireText } from '../meta/field-checks.ts'
 import { type FieldError, invalidValue } from '../meta/field-error.ts'
 import { defineKind } from '../meta/kind-definition.ts'
@@ -75,10 +75,7 @@ const columns: readonly Column<Event>[] = [
     wide: true,
     type: 'string',
   }),
-  column('Name', 'Name of the event.', ({ metadata }) => metadata?.name ?? '', {
-    wide: true,
-    format: 'name',
-  }),
+  nameColumn({ description: 'Name of the event.', wide: true }),
 ]
 
 /**

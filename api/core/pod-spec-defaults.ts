@@ -6,7 +6,7 @@
  *
  * Source: kubernetes pkg/apis/core/v1/defaults.go.
  */
-import { mapList, trusted, withDefaults, withFields } from '../meta/json.ts'
+import { mapList, withDefaults, withFields } from '../meta/json.ts'
 import type {
   Container,
   ContainerPort,
@@ -82,13 +82,13 @@ function setContainerDefaults<C extends Container | EphemeralContainer>(
   const { image = '' } = container
   const isReference = /^\w[\w.:/@[\]-]{0,254}$/.test(image)
   const imagePullPolicy = isReference && imageTag(image) === 'latest' ? 'Always' : 'IfNotPresent'
-  const base = withDefaults<Container | EphemeralContainer>(container, {
+  const base = withDefaults<C, Container | EphemeralContainer>(container, {
     resources: {},
     terminationMessagePath: '/dev/termination-log',
     terminationMessagePolicy: 'File',
     imagePullPolicy,
   })
-  const next = withFields<Container | EphemeralContainer>(base, {
+  return withFields<C, Container | EphemeralContainer>(base, {
     ports: mapList(base.ports, (port) => setPortDefaults(port, isHostNetwork)),
     env: mapList(base.env, setEnvDefaults),
     livenessProbe: setProbeDefaults(base.livenessProbe),
@@ -96,7 +96,6 @@ function setContainerDefaults<C extends Container | EphemeralContainer>(
     startupProbe: setProbeDefaults(base.startupProbe),
     lifecycle: setLifecycleDefaults(base.lifecycle),
   })
-  return trusted<C>(next)
 }
 
 export function setPodSpecDefaults(spec: PodSpec): PodSpec {

@@ -5,9 +5,10 @@
  * Source: kubernetes pkg/api/pod/warnings.go.
  */
 import type { KubeObject } from '../kind.ts'
-import { fieldOf, trusted, valueAt } from '../meta/json.ts'
+import { asKind } from '../meta/as-kind.ts'
+import { trusted, valueAt } from '../meta/json.ts'
 import { dns1123LabelProblems, labelValueProblems } from '../meta/names.ts'
-import type { Affinity, Container, NodeSelectorTerm, ObjectMeta, PodSpec } from '../types.ts'
+import type { Affinity, Container, NodeSelectorTerm, ObjectMeta, PodSpec, PodTemplateSpec } from '../types.ts'
 import { appArmorPrefix, seccompContainer, seccompPod } from './pod-annotations.ts'
 import { containersByField } from './pod-containers.ts'
 import { fractionWarnings } from './resource-validation.ts'
@@ -30,13 +31,11 @@ const templatePaths = [
 /** Returns the pod or pod template in an object, if any. */
 export function podIn(object: KubeObject): PodInObject | undefined {
   if (object.kind === 'Pod')
-    return { path: '', metadata: object.metadata, spec: trusted<PodSpec>(object['spec'] ?? {}) }
+    return { path: '', metadata: object.metadata, spec: asKind('Pod', object).spec ?? { containers: [] } }
   for (const path of templatePaths) {
-    const template = valueAt(object, path)
-    const spec = fieldOf(template, 'spec')
-    if (fieldOf(spec, 'containers') === undefined) continue
-    const metadata = trusted<ObjectMeta>(fieldOf(template, 'metadata') ?? {})
-    return { path: `${path.join('.')}.`, metadata, spec: trusted<PodSpec>(spec) }
+    const template = trusted<PodTemplateSpec | undefined>(valueAt(object, path))
+    if (template?.spec?.containers === undefined) continue
+    return { path: `${path.join('.')}.`, metadata: template.metadata ?? {}, spec: template.spec }
   }
   return undefined
 }

@@ -1,4 +1,5 @@
 import t from 'tap'
+import type { Named } from '../persisted.ts'
 import type { Node, PersistentVolume, PersistentVolumeClaim, PersistentVolumeSpec } from '../types.ts'
 import {
   claimBoundTo,
@@ -16,7 +17,7 @@ const claim: PersistentVolumeClaim = {
   metadata: { name: 'data', namespace: 'shop', uid: 'u1' },
   spec: { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '5Gi' } } },
 }
-const volume = (name: string, storage: string, spec: PersistentVolumeSpec = {}): PersistentVolume => ({
+const volume = (name: string, storage: string, spec: PersistentVolumeSpec = {}): Named<PersistentVolume> => ({
   apiVersion: 'v1',
   kind: 'PersistentVolume',
   metadata: { name, labels: { disk: name } },
@@ -37,7 +38,7 @@ const onlyOn = (name: string): PersistentVolumeSpec => ({
     },
   },
 })
-const found = (volumes: readonly PersistentVolume[], wanted = claim, on?: Node) =>
+const found = (volumes: readonly Named<PersistentVolume>[], wanted = claim, on?: Node) =>
   findVolumeFor(wanted, volumes, { isDelayed: on !== undefined, node: on })?.metadata.name
 
 t.test('a claim gets the smallest volume that fits', (t) => {

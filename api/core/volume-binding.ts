@@ -12,6 +12,7 @@
 import { withFields } from '../meta/json.ts'
 import { compareQuantities, tryParseQuantity, zeroQuantity, type Quantity } from '../meta/quantity.ts'
 import { labelSelectorFrom, matchesLabels } from '../meta/selector.ts'
+import type { Named } from '../persisted.ts'
 import type {
   Node,
   ObjectMeta,
@@ -132,14 +133,14 @@ export interface MatchOptions {
  * Finds the best volume for a claim: a pre-bound volume if there is one, otherwise the smallest match. Ties
  * are broken by fewest access modes, then by name. `volumes` need not be filtered.
  */
-export function findVolumeFor<V extends PersistentVolume>(
+export function findVolumeFor<V extends Named<PersistentVolume>>(
   claim: PersistentVolumeClaim,
   volumes: readonly V[],
   { node, isDelayed, taken }: MatchOptions,
 ): V | undefined {
   const isReachable = (volume: PersistentVolume) => node === undefined || isVolumeReachable(volume, node)
   const usable = volumes.filter(
-    (volume) => taken?.has(volume.metadata.name ?? '') !== true && isUsable(volume, claim),
+    (volume) => taken?.has(volume.metadata.name) !== true && isUsable(volume, claim),
   )
   const reserved = usable.find((volume) => isReservedFor(volume, claim))
   if (reserved !== undefined) return isReachable(reserved) ? reserved : undefined
@@ -167,11 +168,11 @@ function isUsable(volume: PersistentVolume, claim: PersistentVolumeClaim): boole
   )
 }
 
-function bySize(a: PersistentVolume, b: PersistentVolume): number {
+function bySize(a: Named<PersistentVolume>, b: Named<PersistentVolume>): number {
   return (
     (a.spec?.accessModes?.length ?? 0) - (b.spec?.accessModes?.length ?? 0) ||
     compareQuantities(storageOf(a.spec?.capacity), storageOf(b.spec?.capacity)) ||
-    ((a.metadata.name ?? '') < (b.metadata.name ?? '') ? -1 : 1)
+    (a.metadata.name < b.metadata.name ? -1 : 1)
   )
 }
 
@@ -186,8 +187,8 @@ export function volumeBoundTo<V extends PersistentVolume>(volume: V, claim: Pers
 }
 
 /** Sets the claim's side of the binding. Returns the same object if it is already set. */
-export function claimBoundTo<C extends PersistentVolumeClaim>(claim: C, volume: PersistentVolume): C {
-  const volumeName = volume.metadata.name ?? ''
+export function claimBoundTo<C extends PersistentVolumeClaim>(claim: C, volume: Named<PersistentVolume>): C {
+  const volumeName = volume.metadata.name
   const named =
     claim.spec?.volumeName === volumeName
       ? claim

@@ -3,7 +3,7 @@
  *
  * Source: kubernetes pkg/apis/core/v1/defaults.go, zz_generated.defaults.go.
  */
-import { mapList, trusted, withDefaults, withFields } from '../meta/json.ts'
+import { mapList, withDefaults, withFields } from '../meta/json.ts'
 import type { DownwardAPIVolumeFile, ProjectedVolumeSource, Volume, VolumeProjection } from '../types.ts'
 
 const readableByAll = 0o644
@@ -69,20 +69,18 @@ type StorageSources = Pick<Volume, 'hostPath' | 'iscsi' | 'rbd' | 'azureDisk' | 
 /** Defaults the volume sources shared by pod volumes and PersistentVolumes. */
 export function setStorageSourceDefaults<S extends StorageSources>(sources: S): S {
   const { hostPath, iscsi, rbd, azureDisk, scaleIO } = sources
-  return trusted<S>(
-    withFields<StorageSources>(sources, {
-      hostPath: hostPath && withDefaults(hostPath, { type: '' }),
-      iscsi: iscsi && withDefaults(iscsi, { iscsiInterface: 'default' }),
-      rbd: rbd && withDefaults(rbd, { pool: 'rbd', user: 'admin', keyring: '/etc/ceph/keyring' }),
-      azureDisk:
-        azureDisk &&
-        withDefaults(azureDisk, {
-          cachingMode: 'ReadWrite',
-          fsType: 'ext4',
-          readOnly: false,
-          kind: 'Shared',
-        }),
-      scaleIO: scaleIO && withDefaults(scaleIO, { storageMode: 'ThinProvisioned', fsType: 'xfs' }),
-    }),
-  )
+  return withFields<S, StorageSources>(sources, {
+    hostPath: hostPath && withDefaults(hostPath, { type: '' }),
+    iscsi: iscsi && withDefaults(iscsi, { iscsiInterface: 'default' }),
+    rbd: rbd && withDefaults(rbd, { pool: 'rbd', user: 'admin', keyring: '/etc/ceph/keyring' }),
+    azureDisk:
+      azureDisk &&
+      withDefaults(azureDisk, {
+        cachingMode: 'ReadWrite',
+        fsType: 'ext4',
+        readOnly: false,
+        kind: 'Shared',
+      }),
+    scaleIO: scaleIO && withDefaults(scaleIO, { storageMode: 'ThinProvisioned', fsType: 'xfs' }),
+  })
 }

@@ -1,7 +1,8 @@
 /** Volume and claim features that are accepted with a warning. See `api/gaps.ts`. */
 import type { Gap } from '../gap.ts'
 import type { KubeObject } from '../kind.ts'
-import { isArray, isObject, trusted, valueAt } from '../meta/json.ts'
+import { asKind } from '../meta/as-kind.ts'
+import { isArray, isObject, valueAt } from '../meta/json.ts'
 import type { PersistentVolumeSpec } from '../types.ts'
 import { sourcesOf } from './persistent-volume.ts'
 import { podIn } from './pod-warnings.ts'
@@ -19,8 +20,8 @@ const podVolumeTypes: ReadonlySet<string> = new Set([
 ])
 const persistentTypes: ReadonlySet<string> = new Set(['csi', 'hostPath', 'local'])
 
-function volumeSpec({ kind, spec }: KubeObject): PersistentVolumeSpec | undefined {
-  return kind === 'PersistentVolume' ? trusted<PersistentVolumeSpec>(spec ?? {}) : undefined
+function volumeSpec(object: KubeObject): PersistentVolumeSpec | undefined {
+  return object.kind === 'PersistentVolume' ? (asKind('PersistentVolume', object).spec ?? {}) : undefined
 }
 
 function unmountablePodVolume(object: KubeObject): string | undefined {

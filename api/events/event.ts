@@ -6,7 +6,7 @@
 import { immutableProblems } from '../apps/workload-validation.ts'
 import { eventTtlSeconds, noteBytesMax, referenceText, reportProblems, sourceText } from '../core/event.ts'
 import type { Column } from '../kind.ts'
-import { column } from '../meta/columns.ts'
+import { column, nameColumn } from '../meta/columns.ts'
 import {
   checkLength,
   checkRange,
@@ -89,10 +89,7 @@ const columns: readonly Column<EventsV1Event>[] = [
     (event) => event.series?.count ?? event.deprecatedCount ?? 1,
     wide,
   ),
-  column('Name', 'Name of the event.', ({ metadata }) => metadata?.name ?? '', {
-    wide: true,
-    format: 'name',
-  }),
+  nameColumn({ description: 'Name of the event.', wide: true }),
 ]
 
 /** The resource `events` of events.k8s.io. */

@@ -4,7 +4,7 @@
  *
  * Source: k8s.io/apiserver/pkg/apis/flowcontrol/bootstrap/default.go of Kubernetes 1.33.
  */
-import { trusted } from '../meta/json.ts'
+import type { Named } from '../persisted.ts'
 import type {
   FlowSchema,
   PolicyRulesWithSubjects,
@@ -22,12 +22,12 @@ const everyone = ['system:unauthenticated', 'system:authenticated']
 /** The apiserver always keeps these objects at their default spec. */
 export const mandatoryNames: ReadonlySet<string> = new Set(['exempt', 'catch-all'])
 
-function level(name: string, spec: PriorityLevelConfigurationSpec): PriorityLevelConfiguration {
+function level(name: string, spec: PriorityLevelConfigurationSpec): Named<PriorityLevelConfiguration> {
   return { apiVersion, kind: 'PriorityLevelConfiguration', metadata: metadataOf(name), spec }
 }
 
-function metadataOf(name: string): PriorityLevelConfiguration['metadata'] {
-  return trusted({ name, annotations: { [autoUpdateAnnotation]: 'true' } })
+function metadataOf(name: string): Named<FlowSchema>['metadata'] {
+  return { name, annotations: { [autoUpdateAnnotation]: 'true' } }
 }
 
 interface Queued {
@@ -40,7 +40,7 @@ interface Queued {
 function queued(
   name: string,
   { shares, lendablePercent, queues, handSize }: Queued,
-): PriorityLevelConfiguration {
+): Named<PriorityLevelConfiguration> {
   const queuing = { queues, handSize, queueLengthLimit: 50 }
   return level(name, {
     type: 'Limited',
@@ -75,7 +75,7 @@ interface Flow {
   readonly rules: PolicyRulesWithSubjects
 }
 
-function schema({ name, level: levelName, precedence, distinguisher, rules }: Flow): FlowSchema {
+function schema({ name, level: levelName, precedence, distinguisher, rules }: Flow): Named<FlowSchema> {
   return {
     apiVersion,
     kind: 'FlowSchema',
@@ -226,4 +226,4 @@ const flows: readonly Flow[] = [
 ]
 
 /** All flow schemas, the mandatory ones first. */
-export const flowSchemaObjects: readonly FlowSchema[] = flows.map(schema)
+export const flowSchemaObjects: readonly Named<FlowSchema>[] = flows.map(schema)

@@ -10,6 +10,7 @@ interface KindTypes {
   CustomResourceDefinition: api.CustomResourceDefinition
   EndpointSlice: api.EndpointSlice
   Ingress: api.Ingress
+  LocalSubjectAccessReview: api.LocalSubjectAccessReview
   Node: api.Node
   PersistentVolume: api.PersistentVolume
   PersistentVolumeClaim: api.PersistentVolumeClaim
@@ -17,8 +18,12 @@ interface KindTypes {
   PodDisruptionBudget: api.PodDisruptionBudget
   PriorityClass: api.PriorityClass
   ResourceQuota: api.ResourceQuota
+  SelfSubjectAccessReview: api.SelfSubjectAccessReview
   Service: api.Service
   ServiceCIDR: api.ServiceCIDR
+  SubjectAccessReview: api.SubjectAccessReview
+  /** The decoder does not require a spec. */
+  TokenRequest: Partial<api.TokenRequest>
   VolumeAttachment: api.VolumeAttachment
 }
 

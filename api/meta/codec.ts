@@ -8,12 +8,12 @@
  */
 import { decodeText } from '../../platform/text-encoding.ts'
 import type { Schema } from '../apiextensions/json-schema.ts'
-import { pruneAndDefault } from '../apiextensions/prune-and-default.ts'
+import { normalizeResource } from '../apiextensions/prune-and-default.ts'
 import type { KubeObject } from '../kind.ts'
 import { findDuplicateFields, isNestedDeeper, hasDuplicateFields } from './duplicate-fields.ts'
 import { decodeFields, decodePart, FieldTypeError, FloatLiteral } from './field-decoding.ts'
 import { mayContainFloat, parseJsonText, parseWith, readNumber, stringifyJson } from './json-text.ts'
-import { deepClone, fieldOf, isObject, trusted } from './json.ts'
+import { deepClone, isObject, trusted } from './json.ts'
 import { parseApiVersion } from './owner.ts'
 import {
   ProtobufError,
@@ -223,13 +223,9 @@ interface FieldsResult {
 }
 
 /** Prunes and defaults a custom resource. */
-function normalizeCustomResource(
-  body: Record<string, unknown>,
-  schema: Schema,
-  unknownOfMetadata: readonly string[],
-) {
+function normalizeCustomResource(body: KubeObject, schema: Schema, unknownOfMetadata: readonly string[]) {
   const unknownFields: string[] = []
-  const object = trusted<KubeObject>(pruneAndDefault(body, schema, true, { unknownFields }))
+  const object = normalizeResource(body, schema, { unknownFields })
   return { object, unknownFields: [...unknownOfMetadata, ...unknownFields.sort()] }
 }
 
@@ -239,7 +235,7 @@ function decodeObject(value: unknown, expected: ExpectedKind): FieldsResult {
   }
   const actual = gvkOf(value, expected)
   checkGvk(actual, expected)
-  const body = trusted<Record<string, unknown>>(value)
+  const body: Record<string, unknown> = value
   const definition = definitionByGvk(actual)
   try {
     const unknownFields =
@@ -249,8 +245,9 @@ function decodeObject(value: unknown, expected: ExpectedKind): FieldsResult {
     if (definition !== undefined) withMetadata(body, definition)
     body['apiVersion'] = apiVersionText(actual)
     body['kind'] = actual.kind
-    if (expected.schema !== undefined) return normalizeCustomResource(body, expected.schema, unknownFields)
-    return { object: trusted<KubeObject>(body), unknownFields }
+    const object = trusted<KubeObject>(body)
+    if (expected.schema !== undefined) return normalizeCustomResource(object, expected.schema, unknownFields)
+    return { object, unknownFields }
   } catch (error) {
     if (error instanceof FieldTypeError)
       throw Object.assign(cannotBeHandled(actual, expected, error.message), { cause: error })
@@ -329,17 +326,17 @@ export function decodeIntent(
   fieldValidation: FieldValidation,
 ): Decoded {
   const { value, duplicates } = parseText(bytes, yamlMediaType, expected, fieldValidation !== 'Ignore')
-  if (!fieldOf(value, 'apiVersion') || !fieldOf(value, 'kind'))
+  if (!isObject(value) || !value['apiVersion'] || !value['kind'])
     throw badRequest(
       `an apply patch must name its type: add apiVersion: ${apiVersionText(expected)} and kind: ${expected.kind}`,
     )
   const { object, unknownFields: found } = decodeObject(deepClone(value), expected)
   const unknownFields = [...found]
   if (schema)
-    pruneAndDefault(object, schema, true, { unknownFields, withoutDefaults: true, skipsPreserved: true })
+    normalizeResource(object, schema, { unknownFields, withoutDefaults: true, skipsPreserved: true })
   if (unknownFields.length === 0)
     return applyFieldValidation(
-      trusted({ ...trusted<object>(value), metadata: fieldOf(value, 'metadata') ?? {} }),
+      trusted({ ...value, metadata: value['metadata'] ?? {} }),
       expected,
       duplicates,
       fieldValidation,

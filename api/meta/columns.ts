@@ -38,10 +38,14 @@ export function column<T>(
   }
 }
 
-/** `Name`, the first column of every table. */
-export function nameColumn<T extends HasMetadata>(): Column<T> {
-  const description = 'Name must be unique within a namespace.'
-  return column('Name', description, (object) => object.metadata?.name ?? '', { format: 'name' })
+/** `Name`, the first column of most tables. */
+export function nameColumn<T extends HasMetadata>({
+  description = 'Name must be unique within a namespace.',
+  wide = false,
+  suffix = (_object: T): string => '',
+} = {}): Column<T> {
+  const cell = (object: T) => (object.metadata.name ?? '') + suffix(object)
+  return column('Name', description, cell, { format: 'name', wide })
 }
 
 export function ageColumn<T extends HasMetadata>(): Column<T> {

@@ -10,7 +10,7 @@
 import { fieldProblemsMax } from './duplicate-fields.ts'
 import { isInteger, isNumber } from './int64.ts'
 import { readNumber } from './json-text.ts'
-import { isArray, isObject, trusted } from './json.ts'
+import { isArray, isObject } from './json.ts'
 import { canonicalAmount, formatQuantity, parseQuantity, QuantityError } from './quantity.ts'
 import type { Definition, FieldSchema, ScalarKind, TypeSchema } from './schema.ts'
 import { definitionOf } from './schema.ts'
@@ -264,16 +264,16 @@ function decodeValue(value: unknown, type: TypeSchema, location: Location, conte
   switch (type.kind) {
     case 'struct': {
       if (!isObject(value)) return mismatch(value, type, location)
-      decodeStruct(trusted<MutableObject>(value), definitionOf(type.name), location, context)
+      decodeStruct(value, definitionOf(type.name), location, context)
       return value
     }
     case 'list':
-      if (!isArray(value)) return mismatch(value, type, location)
-      decodeList(trusted<unknown[]>(value), type.item, location, context)
+      if (!Array.isArray(value)) return mismatch(value, type, location)
+      decodeList(value, type.item, location, context)
       return value
     case 'map':
       if (!isObject(value)) return mismatch(value, type, location)
-      decodeMap(trusted<MutableObject>(value), type.value, location, context)
+      decodeMap(value, type.value, location, context)
       return value
     default:
       return isLegacyValue(value, type, context) ? value : decodeScalar(value, type, location)

@@ -5,6 +5,7 @@
  * Source: k8s.io/apimachinery pkg/fields; for the errors, pkg/runtime and each group's conversion.go.
  */
 import type { Kind, KubeObject } from '../kind.ts'
+import type { Named } from '../persisted.ts'
 import { SelectorError } from './selector.ts'
 
 export interface FieldRequirement {
@@ -71,12 +72,10 @@ export function matchesFields(selector: FieldSelector, fieldText: (field: string
 /** The string value of a selectable field, or an empty string if the kind does not support it. */
 export function fieldText<T = KubeObject>(
   kind: Pick<Kind<T>, 'selectableFields'>,
-  object: T & {
-    readonly metadata: { readonly name?: string | undefined; readonly namespace?: string | undefined }
-  },
+  object: Named<T>,
   field: string,
 ): string {
-  if (field === 'metadata.name') return object.metadata.name ?? ''
+  if (field === 'metadata.name') return object.metadata.name
   if (field === 'metadata.namespace') return object.metadata.namespace ?? ''
   return kind.selectableFields[field]?.(object) ?? ''
 }

@@ -3,7 +3,7 @@
  * and do extra work only if a large integer is present.
  */
 import { Int64, jsonInteger } from './int64.ts'
-import { isArray, isObject, trusted } from './json.ts'
+import { isArray, isObject } from './json.ts'
 
 /** 2^53 has 16 digits. Repeating `\d` instead of using `{16}` lets the regex engine skip most characters. */
 const sixteenDigits = new RegExp('\\d'.repeat(16))
@@ -36,11 +36,11 @@ export function parseWith(text: string, read: (literal: string) => unknown): unk
   // Node 20 gives a reviver no source text, so a second parse, with all numbers quoted, supplies it.
   const merge = (value: unknown, literals: unknown): unknown => {
     if (typeof value === 'number') return read(String(literals))
-    if (typeof value !== 'object' || value === null) return value
-    const fields = trusted<Record<string, unknown>>(value)
-    for (const key of Object.keys(fields))
-      fields[key] = merge(fields[key], trusted<typeof fields>(literals)[key])
-    return value
+    if (isArray(value) && isArray(literals)) return value.map((item, index) => merge(item, literals[index]))
+    if (!isObject(value) || !isObject(literals)) return value
+    const fields: Record<string, unknown> = value
+    for (const key of Object.keys(fields)) fields[key] = merge(fields[key], literals[key])
+    return fields
   }
   const quote = (token: string, number?: string) => (number === undefined ? token : `"${number}"`)
   return merge(JSON.parse(text), JSON.parse(text.replace(stringOrNumber, quote)))

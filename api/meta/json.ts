@@ -111,32 +111,43 @@ export function withValueAt<T>(object: T, path: readonly string[], value: unknow
   return trusted<T>(base)
 }
 
-/** Fills in missing top-level fields. Returns the same object if none is missing. */
-export function withDefaults<T extends object>(object: T, defaults: Partial<T>): T {
-  let result: Record<string, unknown> | undefined
+/**
+ * Fills in missing top-level fields. Returns the same object if none is missing. Generic callers pass `Base`,
+ * the supertype of `T` that declares the fields.
+ */
+export function withDefaults<T extends Base, Base extends object = T>(
+  object: T,
+  defaults: NoInfer<Partial<Base>>,
+): T {
+  let result: T | undefined
   for (const field in defaults) {
     const value = defaults[field]
     if (value === undefined || fieldOf(object, field) !== undefined) continue
-    result ??= { ...trusted<Record<string, unknown>>(object) }
-    result[field] = value
+    result ??= { ...object }
+    const target: Partial<Base> = result
+    target[field] = value
   }
-  return result === undefined ? object : trusted<T>(result)
+  return result ?? object
 }
 
 /**
  * Returns a copy with the given fields set, or the same object if nothing changes. `undefined` removes a
- * field.
+ * field. For `Base`, see `withDefaults`.
  */
-export function withFields<T extends object>(object: T, fields: Partial<T>): T {
-  let result: Record<string, unknown> | undefined
+export function withFields<T extends Base, Base extends object = T>(
+  object: T,
+  fields: NoInfer<Partial<Base>>,
+): T {
+  let result: T | undefined
   for (const field in fields) {
     const value = fields[field]
     if (fieldOf(object, field) === value) continue
-    result ??= { ...trusted<Record<string, unknown>>(object) }
+    result ??= { ...object }
+    const target: Partial<Base> = result
     if (value === undefined) result = withoutKey(result, field)
-    else result[field] = value
+    else target[field] = value
   }
-  return result === undefined ? object : trusted<T>(result)
+  return result ?? object
 }
 
 /** Like `list?.map(change)`, but returns the same list if no item changes. */
@@ -175,8 +186,8 @@ export function escapeJson(text: string): string {
 }
 
 /** Copies instead of using `delete`, after which V8 treats an object as a slow dictionary. */
-function withoutKey(object: Record<string, unknown>, omitted: string): Record<string, unknown> {
+function withoutKey<T extends object>(object: T, omitted: string): T {
   const copy: Record<string, unknown> = {}
-  for (const key of Object.keys(object)) if (key !== omitted) setField(copy, key, object[key])
-  return copy
+  for (const key in object) if (key !== omitted) setField(copy, key, object[key])
+  return trusted<T>(copy)
 }

@@ -4,7 +4,7 @@
  * This module must not load the schema table, so that importing a kind stays cheap for clients.
  */
 import type { Kind, KubeObject, Subresource, Verb } from '../kind.ts'
-import { fieldOf, type JsonObject, trusted, withDefaults, withFields } from './json.ts'
+import { fieldOf, isObject, type JsonObject, trusted, withDefaults } from './json.ts'
 
 /** The verbs that most resources support. */
 export const fullVerbs: readonly Verb[] = [
@@ -29,7 +29,7 @@ function same<O>(object: O): O {
 
 /** Clients cannot set the status on create. */
 function withoutStatus<T>(object: T): T {
-  return trusted<T>({ ...trusted<object>(object), status: {} })
+  return { ...object, status: {} }
 }
 
 function noProblems(): readonly never[] {
@@ -72,8 +72,9 @@ export function defineKind<T>({
 }
 
 function withStatusDefaults<T>(object: T, defaults: JsonObject): T {
-  const status = withDefaults(trusted<JsonObject>(fieldOf(object, 'status') ?? {}), defaults)
-  return trusted<T>(withFields(trusted<JsonObject>(object), { status }))
+  const present = fieldOf(object, 'status')
+  const status = withDefaults(isObject(present) ? present : {}, defaults)
+  return status === present ? object : { ...object, status }
 }
 
 /** Erases a kind's object type for the catalog. Callers must decode objects before passing them in. */

@@ -5,6 +5,7 @@
  * Source: k8s.io/apimachinery pkg/apis/meta/v1/controller_ref.go.
  */
 import type { Resource } from '../kind.ts'
+import type { Identified } from '../persisted.ts'
 import type { ObjectMeta, OwnerReference } from '../types.ts'
 
 export interface HasMetadata {
@@ -22,12 +23,12 @@ export function apiVersionOf(resource: { readonly group: string; readonly versio
 }
 
 /** Creates a reference to `owner` with `controller` and `blockOwnerDeletion` set. */
-export function ownerReferenceFor<T>(owner: HasMetadata, resource: Resource<T>): OwnerReference {
+export function ownerReferenceFor<T>(owner: Identified<HasMetadata>, resource: Resource<T>): OwnerReference {
   return {
     apiVersion: apiVersionOf(resource),
     kind: resource.kind,
-    name: owner.metadata.name ?? '',
-    uid: owner.metadata.uid ?? '',
+    name: owner.metadata.name,
+    uid: owner.metadata.uid,
     controller: true,
     blockOwnerDeletion: true,
   }

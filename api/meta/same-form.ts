@@ -8,16 +8,7 @@
  */
 import type { KubeObject } from '../kind.ts'
 import { Int64 } from './int64.ts'
-import {
-  deepEqual,
-  fieldOf,
-  isArray,
-  isObject,
-  type JsonObject,
-  mapList,
-  trusted,
-  withFields,
-} from './json.ts'
+import { deepEqual, fieldOf, isArray, isObject, type JsonObject, mapList, withFields } from './json.ts'
 import { isLegacyFormOf } from './quantity.ts'
 import { type FieldSchema, findDefinition, type TypeSchema } from './schema.ts'
 
@@ -39,10 +30,10 @@ export function inFormOf(definition: string, next: KubeObject, previous: KubeObj
   const shared = deepEqual(next['spec'], previous['spec'])
     ? withFields(next, { spec: previous['spec'] })
     : next
-  return trusted<KubeObject>(structInFormOf(definition, shared, { ...previous, metadata, status }))
+  return structInFormOf(definition, shared, { ...previous, metadata, status })
 }
 
-function structInFormOf(definition: string, next: JsonObject, previous: JsonObject): JsonObject {
+function structInFormOf<T extends JsonObject>(definition: string, next: T, previous: JsonObject): T {
   const changes: Record<string, unknown> = {}
   for (const field of findDefinition(definition)?.fields.values() ?? []) {
     const [after, before] = [next[field.name], previous[field.name]]
@@ -51,7 +42,7 @@ function structInFormOf(definition: string, next: JsonObject, previous: JsonObje
       changes[field.name] = valueInFormOf(field.type, after, before)
     else if (isZero(definition, field, after ?? before)) changes[field.name] = before
   }
-  return withFields(next, changes)
+  return withFields<T, JsonObject>(next, changes)
 }
 
 function valueInFormOf(type: TypeSchema, next: unknown, previous: unknown): unknown {

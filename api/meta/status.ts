@@ -5,7 +5,7 @@
  * Source: k8s.io/apimachinery pkg/api/errors, pkg/apis/meta/v1.
  */
 import type { FieldError } from './field-error.ts'
-import { isObject, trusted } from './json.ts'
+import { isObject } from './json.ts'
 import type { Status, StatusCause, StatusDetails } from '../types.ts'
 
 /** An API error response. The server throws it, and the client rebuilds it from the Status. */
@@ -335,7 +335,7 @@ export function namespaceTerminating(subject: ErrorSubject, name: string, namesp
   return new ApiError({
     ...error.status,
     details: {
-      ...trusted<StatusDetails>(error.status.details),
+      ...error.status.details,
       causes: [
         {
           reason: 'NamespaceTerminating',

@@ -7,7 +7,7 @@ import type { Column } from '../kind.ts'
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
 import type { FieldError } from '../meta/field-error.ts'
 import { invalidValue, notSupported, required } from '../meta/field-error.ts'
-import { deepEqual, mapList, trusted, withFields } from '../meta/json.ts'
+import { deepEqual, mapList, withFields } from '../meta/json.ts'
 import { dns1123SubdomainProblems, pathSegmentProblems } from '../meta/names.ts'
 import type { ObjectMeta, PolicyRule, RbacV1Subject, RoleRef } from '../types.ts'
 
@@ -62,11 +62,10 @@ function setSubjectDefaults(subject: RbacV1Subject): RbacV1Subject {
 /** Defaults the API groups of the role reference and subjects. */
 export function setBindingDefaults<B extends BindingLike>(binding: B): B {
   const isUnset = (binding.roleRef?.apiGroup ?? '') === ''
-  const next = withFields<BindingLike>(binding, {
+  return withFields<B, BindingLike>(binding, {
     roleRef: isUnset ? { ...binding.roleRef, apiGroup: rbacGroup } : binding.roleRef,
     subjects: mapList(binding.subjects, setSubjectDefaults),
   })
-  return trusted<B>(next)
 }
 
 function validateSubject(subject: RbacV1Subject, at: string, isNamespaced: boolean): FieldError[] {

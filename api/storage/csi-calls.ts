@@ -133,3 +133,6 @@ export interface CsiCall<M extends CsiMethod = CsiMethod> {
   readonly method: M
   readonly request: CsiCalls[M]['request']
 }
+
+/** A call of any method. Checking `method` narrows `request`. */
+export type AnyCsiCall = { [M in CsiMethod]: CsiCall<M> }[CsiMethod]

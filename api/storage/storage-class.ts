@@ -4,7 +4,7 @@
  * Source: pkg/apis/storage.
  */
 import type { Column } from '../kind.ts'
-import { ageColumn, column } from '../meta/columns.ts'
+import { ageColumn, column, nameColumn } from '../meta/columns.ts'
 import {
   checkEach,
   checkEnum,
@@ -17,6 +17,7 @@ import { type FieldError, forbiddenField, required } from '../meta/field-error.t
 import { deepEqual, withDefaults } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import { qualifiedNameProblems } from '../meta/names.ts'
+import type { Named } from '../persisted.ts'
 import type { StorageClass, TopologySelectorTerm } from '../types.ts'
 
 const defaultAnnotations = [
@@ -32,9 +33,9 @@ export function isDefaultStorageClass({ metadata }: StorageClass): boolean {
 }
 
 /** Returns the newest default class. Ties are broken by name. */
-export function defaultStorageClassOf(classes: readonly StorageClass[]): StorageClass | undefined {
+export function defaultStorageClassOf<C extends Named<StorageClass>>(classes: readonly C[]): C | undefined {
   const age = ({ metadata }: StorageClass) => metadata.creationTimestamp ?? ''
-  const name = ({ metadata }: StorageClass) => metadata.name ?? ''
+  const name = ({ metadata }: C) => metadata.name
   return classes
     .filter(isDefaultStorageClass)
     .toSorted((a, b) => (age(a) !== age(b) ? (age(a) > age(b) ? -1 : 1) : name(a) < name(b) ? -1 : 1))[0]
@@ -63,13 +64,10 @@ function validateUpdate(next: StorageClass, previous: StorageClass): readonly Fi
 }
 
 const columns: readonly Column<StorageClass>[] = [
-  column(
-    'Name',
-    'Name of the class.',
-    (storageClass) =>
-      `${storageClass.metadata?.name ?? ''}${isDefaultStorageClass(storageClass) ? ' (default)' : ''}`,
-    { format: 'name' },
-  ),
+  nameColumn({
+    description: 'Name of the class.',
+    suffix: (storageClass) => (isDefaultStorageClass(storageClass) ? ' (default)' : ''),
+  }),
   column('Provisioner', 'The volume provisioner.', ({ provisioner }) => provisioner ?? ''),
   column(
     'ReclaimPolicy',

@@ -8,7 +8,6 @@ import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import type { User } from '../authn/user.ts'
 import { KindRegistry } from '../kind-registry.ts'
 import { ServerWorld } from '../server.fixture.ts'
-import { asObject } from '../storage/parse.ts'
 import { admissionPluginNames } from './admission-options.ts'
 import { alwaysPullImages } from './always-pull-images.ts'
 import { type AdmissionParts, admissionPlugins } from './catalog.ts'
@@ -41,28 +40,27 @@ function attributesOf(
 }
 
 function pod(spec: object = {}, metadata: object = {}): KubeObject {
-  return asObject({
+  return {
     kind: 'Pod',
     apiVersion: 'v1',
     metadata: { name: 'p', ...metadata },
     spec: { containers: [{ name: 'c' }], ...spec },
-  })
+  }
 }
 
 void t.test('mutating plugins run in order, each on the output of the previous one', async (t) => {
   const label = (name: string): AdmissionPlugin => ({
     name,
-    mutate: async (_attributes, object) =>
-      asObject({
-        ...object,
-        metadata: {
-          ...object.metadata,
-          labels: {
-            ...object.metadata.labels,
-            [name]: String(Object.keys(object.metadata.labels ?? {}).length),
-          },
+    mutate: async (_attributes, object) => ({
+      ...object,
+      metadata: {
+        ...object.metadata,
+        labels: {
+          ...object.metadata.labels,
+          [name]: String(Object.keys(object.metadata.labels ?? {}).length),
         },
-      }),
+      },
+    }),
   })
   const chain = admissionChain([label('a'), label('b'), { name: 'none' }])
   const object = await chain.mutate(attributesOf('', 'pods', pod()))
@@ -87,7 +85,7 @@ void t.test('pods tolerate not-ready and unreachable nodes for five minutes by d
 
 void t.test('a new node gets the not-ready taint', async (t) => {
   const { mutate } = taintNodesByCondition()
-  const node = asObject({ kind: 'Node', apiVersion: 'v1', metadata: { name: 'n' } })
+  const node = { kind: 'Node', apiVersion: 'v1', metadata: { name: 'n' } }
   const tainted = await mutate?.(attributesOf('', 'nodes', node), node)
   t.same(trusted<Node | undefined>(tainted)?.spec?.taints, [
     { key: 'node.kubernetes.io/not-ready', effect: 'NoSchedule' },
@@ -133,8 +131,12 @@ void t.test('AlwaysPullImages forces imagePullPolicy to Always', async (t) => {
 
 void t.test('DenyServiceExternalIPs allows existing external IPs and rejects new ones', async (t) => {
   const { validate } = denyServiceExternalIPs()
-  const service = (...externalIPs: readonly string[]) =>
-    asObject({ kind: 'Service', apiVersion: 'v1', metadata: { name: 's' }, spec: { externalIPs } })
+  const service = (...externalIPs: readonly string[]) => ({
+    kind: 'Service',
+    apiVersion: 'v1',
+    metadata: { name: 's' },
+    spec: { externalIPs },
+  })
   const update = async (next: KubeObject, oldObject?: KubeObject) =>
     await validate?.(attributesOf('', 'services', next, { oldObject }))
   await t.rejects(update(service('1.1.1.1')), /Use of external IPs is denied by admission control\./)

@@ -4,6 +4,7 @@
  */
 import { asKind } from '../../api/meta/as-kind.ts'
 import { ingressClasses } from '../../api/networking/ingress-class.ts'
+import type { Named } from '../../api/persisted.ts'
 import type { IngressClass } from '../../api/types.ts'
 import { listObjectsOf, type Lookup } from './lookup.ts'
 import type { AdmissionPlugin } from './plugin.ts'
@@ -19,7 +20,7 @@ export function defaultIngressClass(lookup: Lookup): AdmissionPlugin {
       if (!isIngress || operation !== 'CREATE' || subresource !== '') return object
       const ingress = asKind('Ingress', object)
       const isNamed = ingress.spec?.ingressClassName !== undefined
-      if (isNamed || ingress.metadata?.annotations?.[legacyAnnotation] !== undefined) return object
+      if (isNamed || ingress.metadata.annotations?.[legacyAnnotation] !== undefined) return object
       const classes = await listObjectsOf(lookup, ingressClasses, undefined)
       const ingressClassName = defaultClassName(classes)
       if (ingressClassName === undefined) return object
@@ -29,10 +30,10 @@ export function defaultIngressClass(lookup: Lookup): AdmissionPlugin {
 }
 
 /** Returns the newest default class. Ties are broken by name. */
-export function defaultClassName(classes: readonly IngressClass[]): string | undefined {
+export function defaultClassName(classes: readonly Named<IngressClass>[]): string | undefined {
   const [first] = classes
-    .filter(({ metadata }) => metadata?.annotations?.[defaultAnnotation] === 'true')
-    .map(({ metadata }) => ({ name: metadata?.name ?? '', age: metadata?.creationTimestamp ?? '' }))
+    .filter(({ metadata }) => metadata.annotations?.[defaultAnnotation] === 'true')
+    .map(({ metadata }) => ({ name: metadata.name, age: metadata.creationTimestamp ?? '' }))
     .toSorted((a, b) => (a.age !== b.age ? (a.age > b.age ? -1 : 1) : a.name < b.name ? -1 : 1))
   return first?.name
 }

@@ -5,7 +5,6 @@ import { certificateRequest } from '../../api/testing/certificate-requests.ts'
 import { defined } from '../../platform/assert.ts'
 import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import { ServerWorld } from '../server.fixture.ts'
-import { asObject } from '../storage/parse.ts'
 import { isKubeletLabel, problemOf } from './node-restriction.ts'
 import type { Attributes } from './plugin.ts'
 
@@ -14,22 +13,23 @@ type Write = Partial<Attributes> & { readonly object?: KubeObject | undefined }
 /** Builds the admission attributes for a write to `resource.group` by node n1. */
 function nodeRequest(resource: string, write: Write): Attributes {
   const [plural = '', ...group] = resource.split('.')
+  const kind = defined(findKind(group.join('.'), 'v1', plural), resource)
   return {
     operation: write.oldObject === undefined ? 'CREATE' : write.object === undefined ? 'DELETE' : 'UPDATE',
-    kind: defined(findKind(group.join('.'), 'v1', plural), resource),
+    kind,
     subresource: '',
     namespace: 'default',
     name: (write.object ?? write.oldObject)?.metadata.name ?? '',
     user: { name: 'system:node:n1', uid: '', groups: ['system:nodes'], extra: {} },
     dryRun: false,
-    object: undefined,
-    oldObject: undefined,
     ...write,
+    object: write.object && { ...write.object, kind: kind.kind },
+    oldObject: write.oldObject && { ...write.oldObject, kind: kind.kind },
   }
 }
 
 function object(metadata: object = {}, fields: object = {}): KubeObject {
-  return asObject({ apiVersion: 'v1', kind: 'X', metadata: { name: 'n1', ...metadata }, ...fields })
+  return { apiVersion: 'v1', kind: 'X', metadata: { name: 'n1', ...metadata }, ...fields }
 }
 
 const owner = { apiVersion: 'v1', kind: 'Node', name: 'n1', uid: 'u', controller: true }

@@ -13,10 +13,11 @@ import { parseCertificateRequest } from '../../api/certificates/certificate-requ
 import { nodes } from '../../api/core/node.ts'
 import { pods } from '../../api/core/pod.ts'
 import { mirrorAnnotation } from '../../api/core/pod-conditions.ts'
-import { deepEqual, fieldOf, trusted } from '../../api/meta/json.ts'
+import { asKind } from '../../api/meta/as-kind.ts'
+import { deepEqual, fieldOf } from '../../api/meta/json.ts'
 import { forbidden } from '../../api/meta/status.ts'
 import type { KubeObject } from '../../api/kind.ts'
-import type { Node, Pod } from '../../api/types.ts'
+import type { Pod } from '../../api/types.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { nodeNameOf } from '../authz/node.ts'
 import { referredResource } from '../authz/pod-references.ts'
@@ -88,9 +89,9 @@ function nodeProblem(node: string, attributes: Attributes): string | undefined {
     return `${who} is not allowed to modify node ${JSON.stringify(attributes.name)}`
   const { object, oldObject } = attributes
   if (attributes.operation === 'DELETE') return `${who} is not allowed to delete itself`
-  if (!object) return undefined
-  const next = trusted<Node>(object)
-  const previous = oldObject && trusted<Node>(oldObject)
+  if (!object || attributes.operation === 'CONNECT') return undefined
+  const next = asKind('Node', object)
+  const previous = oldObject && asKind('Node', oldObject)
   const labels = changedLabels(object, oldObject).filter((label) => !isKubeletLabel(label))
   const source = next.spec?.configSource
   if (source && !deepEqual(source, previous?.spec?.configSource))
@@ -148,7 +149,7 @@ function podProblem(node: string, attributes: Attributes): string | undefined {
     isOnNode ? undefined : `${who} can only ${what} with spec.nodeName set to itself`
   switch (path) {
     case 'CREATE ':
-      return attributes.object && mirrorProblem(node, trusted<Pod>(attributes.object))
+      return attributes.object && mirrorProblem(node, asKind('Pod', attributes.object))
     case 'DELETE ':
       return only('delete pods')
     case 'CREATE eviction':

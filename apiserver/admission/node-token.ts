@@ -7,10 +7,11 @@
 import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.ts'
 import { persistentVolumes } from '../../api/core/persistent-volume.ts'
 import { pods } from '../../api/core/pod.ts'
-import { trusted } from '../../api/meta/json.ts'
+import { asKind } from '../../api/meta/as-kind.ts'
 import type { KubeObject } from '../../api/kind.ts'
+import type { Pod } from '../../api/persisted.ts'
 import { csiDrivers } from '../../api/storage/csi-driver.ts'
-import type { Pod, TokenRequestSpec, Volume } from '../../api/types.ts'
+import type { Volume } from '../../api/types.ts'
 import type { Authorizer } from '../authz/authorizer.ts'
 import { claimNames } from '../authz/pod-references.ts'
 import { findObject, type Lookup } from './lookup.ts'
@@ -28,14 +29,14 @@ export async function tokenProblem(
   attributes: Attributes,
   request: KubeObject,
 ): Promise<string | undefined> {
-  const spec = trusted<TokenRequestSpec | undefined>(request['spec'])
+  const { spec } = asKind('TokenRequest', request)
   const reference = spec?.boundObjectRef
   if (reference?.apiVersion !== 'v1' || reference.kind !== 'Pod' || !reference.name)
     return 'node requested token not bound to a pod'
   if (!reference.uid) return 'node requested token with a pod binding without a uid'
   const pod = await findObject(parts, pods, attributes.namespace, reference.name)
   if (!pod) return `pod ${JSON.stringify(reference.name)} not found`
-  if (reference.uid !== pod.metadata?.uid)
+  if (reference.uid !== pod.metadata.uid)
     return `the UID in the bound object reference (${reference.uid}) does not match the UID in record. The object might have been deleted and then recreated`
   if (pod.spec?.nodeName !== node) return 'node requested token bound to a pod scheduled on a different node'
   return await audienceProblem(parts, attributes, pod, spec?.audiences ?? [])
@@ -86,7 +87,7 @@ async function usesAudience(parts: NodeTokenParts, pod: Pod, audience: string): 
 /** Returns the CSI driver of an inline volume, or of the PersistentVolume bound to the volume's claim. */
 async function driverOf(parts: Lookup, pod: Pod, volume: Volume): Promise<string | undefined> {
   if (volume.csi) return volume.csi.driver
-  const { name = '', namespace = '' } = pod.metadata ?? {}
+  const { name, namespace = '' } = pod.metadata
   const [claimName] = claimNames(name, { containers: [], volumes: [volume] })
   if (claimName === undefined) return undefined
   const claim = await findObject(parts, persistentVolumeClaims, namespace, claimName)

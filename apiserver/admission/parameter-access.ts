@@ -4,18 +4,20 @@
  * checks this in the registry.
  * Source: k8s.io/kubernetes pkg/registry/admissionregistration/validatingadmissionpolicy{,binding}/authz.go.
  */
+import { mutatingAdmissionPolicyBindings } from '../../api/admissionregistration/mutating-admission-policy-binding.ts'
 import { mutatingAdmissionPolicies } from '../../api/admissionregistration/mutating-admission-policy.ts'
 import type { AdmissionPolicy, PolicyBinding } from '../../api/admissionregistration/policy-validation.ts'
+import { validatingAdmissionPolicyBindings } from '../../api/admissionregistration/validating-admission-policy-binding.ts'
 import { validatingAdmissionPolicies } from '../../api/admissionregistration/validating-admission-policy.ts'
 import { forbiddenField } from '../../api/meta/field-error.ts'
-import { deepEqual, trusted } from '../../api/meta/json.ts'
+import { deepEqual } from '../../api/meta/json.ts'
 import { invalid } from '../../api/meta/status.ts'
 import type { ParamKind } from '../../api/types.ts'
 import { mastersGroup } from '../authn/user.ts'
 import type { Authorizer } from '../authz/authorizer.ts'
 import type { KindRegistry } from '../kind-registry.ts'
 import { findObject, type Lookup } from './lookup.ts'
-import type { AdmissionPlugin, Attributes } from './plugin.ts'
+import { type AdmissionPlugin, type Attributes, isRequestFor } from './plugin.ts'
 
 export interface ParameterAccessParts extends Lookup {
   readonly kinds: Pick<KindRegistry, 'findByGvk'>
@@ -26,24 +28,28 @@ export function parameterAccess(parts: ParameterAccessParts): AdmissionPlugin {
   return {
     name: 'ParameterAccess',
     async validate(attributes) {
-      const { kind, object, operation, subresource, user } = attributes
-      if (kind.group !== 'admissionregistration.k8s.io' || !object || operation === 'DELETE') return
-      if (subresource !== '' || user.groups.includes(mastersGroup)) return
-      if (kind.kind.endsWith('AdmissionPolicy'))
-        await checkPolicy(parts, attributes, trusted<AdmissionPolicy>(object))
-      if (kind.kind.endsWith('AdmissionPolicyBinding'))
-        await checkBinding(parts, attributes, trusted<PolicyBinding>(object))
+      if (attributes.kind.group !== 'admissionregistration.k8s.io') return
+      if (attributes.user.groups.includes(mastersGroup)) return
+      if (isRequestFor<AdmissionPolicy>(attributes, validatingAdmissionPolicies, mutatingAdmissionPolicies))
+        await checkPolicy(parts, attributes)
+      else if (
+        isRequestFor<PolicyBinding>(
+          attributes,
+          validatingAdmissionPolicyBindings,
+          mutatingAdmissionPolicyBindings,
+        )
+      )
+        await checkBinding(parts, attributes)
     },
   }
 }
 
 async function checkPolicy(
   parts: ParameterAccessParts,
-  attributes: Attributes,
-  { spec }: AdmissionPolicy,
+  attributes: Attributes<AdmissionPolicy>,
 ): Promise<void> {
-  const before = trusted<AdmissionPolicy | undefined>(attributes.oldObject)?.spec?.paramKind
-  const paramKind = spec?.paramKind
+  const before = attributes.oldObject?.spec?.paramKind
+  const paramKind = attributes.object?.spec?.paramKind
   if (!paramKind || deepEqual(paramKind, before)) return
   if (await mayRead(parts, attributes, paramKind, { verb: 'get', namespace: '*', name: '*' })) return
   const { kind = '', apiVersion = '' } = paramKind
@@ -53,17 +59,16 @@ async function checkPolicy(
 
 async function checkBinding(
   parts: ParameterAccessParts,
-  attributes: Attributes,
-  { spec }: PolicyBinding,
+  attributes: Attributes<PolicyBinding>,
 ): Promise<void> {
-  const before = trusted<PolicyBinding | undefined>(attributes.oldObject)?.spec
-  const { paramRef, policyName = '' } = spec ?? {}
+  const before = attributes.oldObject?.spec
+  const { paramRef, policyName = '' } = attributes.object?.spec ?? {}
   if (!paramRef || (deepEqual(paramRef, before?.paramRef) && policyName === before?.policyName)) return
   const policies = attributes.kind.kind.startsWith('Mutating')
     ? mutatingAdmissionPolicies
     : validatingAdmissionPolicies
-  const policy = await findObject(parts, policies, '', policyName)
-  const paramKind = trusted<AdmissionPolicy | undefined>(policy)?.spec?.paramKind
+  const policy = await findObject<AdmissionPolicy>(parts, policies, '', policyName)
+  const paramKind = policy?.spec?.paramKind
   const { name = '', namespace = '' } = paramRef
   const verb = name === '' ? 'list' : 'get'
   // An empty namespace resolves to that of each request, so require access to all namespaces.
@@ -76,7 +81,7 @@ async function checkBinding(
 /** An unresolved kind could later be any resource, so it requires wildcard access. */
 async function mayRead(
   { kinds, authorizer }: ParameterAccessParts,
-  { user }: Attributes,
+  { user }: Attributes<unknown>,
   paramKind: ParamKind | undefined,
   target: { readonly verb: string; readonly namespace: string; readonly name: string },
 ): Promise<boolean> {
@@ -93,6 +98,6 @@ async function mayRead(
   return allowed
 }
 
-function refusal({ kind, name }: Attributes, field: string, text: string) {
+function refusal({ kind, name }: Attributes<unknown>, field: string, text: string) {
   return invalid({ group: kind.group, resource: kind.kind }, name, [forbiddenField(field, text)])
 }

@@ -3,14 +3,14 @@
  * persisted. Mutating plugins return a modified object, and validating plugins can reject it. The order
  * follows upstream's `kubeapiserver/options/plugins.go`.
  */
-import type { CostListener, Kind, KubeObject } from '../../api/kind.ts'
+import type { CostListener, Kind, KubeObject, Resource } from '../../api/kind.ts'
 import type { JsonObject } from '../../api/meta/json.ts'
 import type { User } from '../authn/user.ts'
 
 export type Operation = 'CREATE' | 'UPDATE' | 'DELETE' | 'CONNECT'
 
 /** The request being admitted. */
-export interface Attributes {
+export interface Attributes<T = KubeObject> {
   readonly operation: Operation
   readonly kind: Kind
   /** '' for the main resource. */
@@ -21,9 +21,9 @@ export interface Attributes {
   readonly user: User
   readonly dryRun: boolean
   /** Undefined for DELETE. */
-  readonly object: KubeObject | undefined
+  readonly object: T | undefined
   /** Undefined for CREATE. */
-  readonly oldObject: KubeObject | undefined
+  readonly oldObject: T | undefined
   readonly fieldManager?: string
   /** Set only for DELETE. */
   readonly deleteOptions?: JsonObject
@@ -114,6 +114,15 @@ export function admissionChain(plugins: readonly AdmissionPlugin[], timer?: Plug
       }
     },
   }
+}
+
+/** Whether the request targets one of these kinds, in any version, and not a subresource. */
+export function isRequestFor<T>(
+  attributes: Attributes,
+  ...kinds: readonly Resource<T>[]
+): attributes is Attributes<T & KubeObject> {
+  const { kind, subresource } = attributes
+  return subresource === '' && kinds.some((one) => one.group === kind.group && one.resource === kind.resource)
 }
 
 /** Whether the request targets this core-group resource or one of its subresources. */

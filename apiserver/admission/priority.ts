@@ -5,6 +5,7 @@
  */
 import { asKind } from '../../api/meta/as-kind.ts'
 import { forbidden } from '../../api/meta/status.ts'
+import type { Persisted } from '../../api/persisted.ts'
 import { priorityClasses } from '../../api/scheduling/priority-class.ts'
 import type { KubeObject } from '../../api/kind.ts'
 import type { PriorityClass } from '../../api/types.ts'
@@ -76,16 +77,16 @@ async function namedClass(lookup: Lookup, attributes: Attributes, name: string):
 async function defaultClass(lookup: Lookup): Promise<Chosen> {
   const all = await listObjectsOf(lookup, priorityClasses, undefined)
   const defaults = all.filter((candidate) => candidate.globalDefault === true)
-  const lowest = defaults.reduce<PriorityClass | undefined>(
+  const lowest = defaults.reduce<Persisted<PriorityClass> | undefined>(
     (least, candidate) => (least === undefined || candidate.value < least.value ? candidate : least),
     undefined,
   )
   return lowest ? chosenOf(lowest) : none
 }
 
-function chosenOf(found: PriorityClass): Chosen {
+function chosenOf(found: Persisted<PriorityClass>): Chosen {
   return {
-    name: found.metadata?.name ?? '',
+    name: found.metadata.name,
     value: found.value,
     preemptionPolicy: found.preemptionPolicy ?? 'PreemptLowerPriority',
   }

@@ -7,19 +7,21 @@
  * registry.
  * Source: k8s.io/kubernetes pkg/registry/rbac/{role,clusterrole,rolebinding,…}/policybased/storage.go.
  */
-import { anyKind } from '../../api/meta/kind-definition.ts'
-import { deepEqual, trusted } from '../../api/meta/json.ts'
+import { deepEqual } from '../../api/meta/json.ts'
 import { forbidden, notFound } from '../../api/meta/status.ts'
 import type { KubeObject } from '../../api/kind.ts'
+import { clusterRoleBindings } from '../../api/rbac/cluster-role-binding.ts'
 import { clusterRoles } from '../../api/rbac/cluster-role.ts'
+import { roleBindings } from '../../api/rbac/role-binding.ts'
 import { roles } from '../../api/rbac/role.ts'
 import type { ClusterRole, PolicyRule, RoleBinding } from '../../api/types.ts'
+import { defined } from '../../platform/assert.ts'
 import { mastersGroup } from '../authn/user.ts'
 import type { Authorizer } from '../authz/authorizer.ts'
 import type { RbacAuthorizer } from '../authz/rbac.ts'
 import { uncovered } from '../authz/cover.ts'
 import { findObject, type Lookup } from './lookup.ts'
-import type { AdmissionPlugin, Attributes } from './plugin.ts'
+import { type AdmissionPlugin, type Attributes, isRequestFor } from './plugin.ts'
 
 const rbacGroup = 'rbac.authorization.k8s.io'
 /** An aggregation rule can collect any permission, so it requires all of them. */
@@ -42,9 +44,9 @@ export function rbacEscalation(parts: EscalationParts): AdmissionPlugin {
       if (kind.group !== rbacGroup || !object || operation === 'DELETE') return
       if (attributes.user.groups.includes(mastersGroup)) return
       if (oldObject && changesOnlyGcFields(object, oldObject)) return
-      const isRole = kind.resource === 'roles' || kind.resource === 'clusterroles'
-      if (isRole) await checkRole(parts, attributes, trusted<ClusterRole>(object))
-      else await checkBinding(parts, attributes, trusted<RoleBinding>(object))
+      if (isRequestFor<ClusterRole>(attributes, roles, clusterRoles)) await checkRole(parts, attributes)
+      else if (isRequestFor<RoleBinding>(attributes, roleBindings, clusterRoleBindings))
+        await checkBinding(parts, attributes)
     },
   }
 }
@@ -64,13 +66,13 @@ export function changesOnlyGcFields(object: KubeObject, oldObject: KubeObject): 
   return deepEqual(rest(object), rest(oldObject))
 }
 
-async function checkRole(parts: EscalationParts, attributes: Attributes, role: ClusterRole): Promise<void> {
+async function checkRole(parts: EscalationParts, attributes: Attributes<ClusterRole>): Promise<void> {
+  const { object, oldObject } = attributes
   // `resourceNames` does not apply to creates.
   const name = attributes.operation === 'CREATE' ? '' : attributes.name
   if (await isAuthorized(parts, attributes, 'escalate', attributes.kind.resource, name)) return
-  await confirmNoEscalation(parts, attributes, role.rules ?? [])
-  const before = attributes.oldObject && trusted<ClusterRole>(attributes.oldObject)
-  if (!hasAggregationRule(role) && !(before && hasAggregationRule(before))) return
+  await confirmNoEscalation(parts, attributes, object?.rules ?? [])
+  if (!hasAggregationRule(object) && !hasAggregationRule(oldObject)) return
   await confirmNoEscalation(
     parts,
     attributes,
@@ -79,28 +81,24 @@ async function checkRole(parts: EscalationParts, attributes: Attributes, role: C
   )
 }
 
-function hasAggregationRule(role: ClusterRole): boolean {
-  return (role.aggregationRule?.clusterRoleSelectors ?? []).length > 0
+function hasAggregationRule(role: ClusterRole | undefined): boolean {
+  return (role?.aggregationRule?.clusterRoleSelectors ?? []).length > 0
 }
 
 /** @throws ApiError 404 if the role does not exist, since its permissions cannot be checked */
-async function checkBinding(
-  parts: EscalationParts,
-  attributes: Attributes,
-  binding: RoleBinding,
-): Promise<void> {
-  const { kind, name } = binding.roleRef
+async function checkBinding(parts: EscalationParts, attributes: Attributes<RoleBinding>): Promise<void> {
+  const { kind, name } = defined(attributes.object, 'the binding').roleRef
   const isNamespaced = kind === 'Role'
   if (await isAuthorized(parts, attributes, 'bind', isNamespaced ? 'roles' : 'clusterroles', name)) return
-  const target = anyKind(isNamespaced ? roles : clusterRoles)
+  const target = isNamespaced ? roles : clusterRoles
   const role = await findObject(parts, target, attributes.namespace, name)
   if (!role) throw notFound(target, name)
-  await confirmNoEscalation(parts, attributes, trusted<ClusterRole>(role).rules ?? [])
+  await confirmNoEscalation(parts, attributes, role.rules ?? [])
 }
 
 async function isAuthorized(
   parts: EscalationParts,
-  attributes: Attributes,
+  attributes: Attributes<unknown>,
   verb: string,
   resource: string,
   name: string,
@@ -122,7 +120,7 @@ async function isAuthorized(
 
 async function confirmNoEscalation(
   parts: EscalationParts,
-  attributes: Attributes,
+  attributes: Attributes<unknown>,
   wanted: readonly PolicyRule[],
   summary?: string,
 ): Promise<void> {

@@ -42,7 +42,7 @@ export function resourceQuota(parts: Lookup & { readonly clock: Clock }): Admiss
       const charge = chargeOf(attributes, parts.clock.wallMs())
       if (charge === undefined) return
       const quotas = await listObjectsOf(parts, kind, attributes.namespace)
-      const names = quotas.flatMap(({ metadata }) => metadata.name ?? [])
+      const names = quotas.map(({ metadata }) => metadata.name)
       if (names.length === 0) return
       await mutex.take(attributes.namespace, () => spendAll(parts, attributes, names, charge))
     },

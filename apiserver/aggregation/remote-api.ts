@@ -3,6 +3,7 @@
  * Source: kube-aggregator pkg/controllers/status/remote (condition reasons and messages).
  */
 import { fieldOf, isArray, isObject, type JsonObject, trusted } from '../../api/meta/json.ts'
+import type { Named } from '../../api/persisted.ts'
 import type { APIResourceList, APIService, APIServiceCondition } from '../../api/types.ts'
 import type { TlsIdentity } from '../../platform/network.ts'
 
@@ -23,12 +24,12 @@ const portDefault = 443
 const ownGroup = 'apiregistration.k8s.io'
 
 /** Returns undefined for a local APIService. */
-export function remoteApiOf({ metadata, spec }: APIService): RemoteApi | undefined {
+export function remoteApiOf({ metadata, spec }: Named<APIService>): RemoteApi | undefined {
   const reference = spec?.service
   if (spec === undefined || reference === undefined || spec.group === ownGroup) return undefined
   const { caBundle = '', insecureSkipTLSVerify } = spec
   return {
-    name: metadata.name ?? '',
+    name: metadata.name,
     group: spec.group ?? '',
     version: spec.version ?? '',
     service: {

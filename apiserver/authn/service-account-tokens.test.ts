@@ -2,7 +2,6 @@ import t from 'tap'
 import type { KubeObject } from '../../api/kind.ts'
 import { keyIdOf, signJwt, verifyJwt } from '../../platform/jwt.ts'
 import { simTokenKey, SimWorld } from '../../platform/sim/index.ts'
-import { asObject } from '../storage/parse.ts'
 import { ServiceAccountTokens } from './service-account-tokens.ts'
 
 const issuer = 'https://issuer'
@@ -13,7 +12,7 @@ function setUp() {
   const key = simTokenKey('one')
   const objects = new Map<string, KubeObject>()
   const add = (kind: string, name: string, uid: string, more: object = {}) =>
-    objects.set(`${kind} ${name}`, asObject({ kind, metadata: { name, uid }, ...more }))
+    objects.set(`${kind} ${name}`, { apiVersion: 'v1', kind, metadata: { name, uid }, ...more })
   const tokens = new ServiceAccountTokens(
     platform,
     { privateKey: key.privateKey, publicKeys: [key.publicKey], issuer, audiences: [issuer, 'api'] },

@@ -9,7 +9,6 @@ import {
   roleBindingObjects,
   roleObjects,
 } from '../bootstrap/rbac-objects.ts'
-import { asObject } from '../storage/parse.ts'
 import { type AccessAttributes, forbiddenText } from './authorizer.ts'
 import { refersTo } from './pod-references.ts'
 import { RbacAuthorizer, ruleAllows } from './rbac.ts'
@@ -63,13 +62,13 @@ function authorizerOf(more: readonly KubeObject[] = []) {
 }
 
 function binding(kind: string, namespace: string, role: string, subjects: readonly unknown[]): KubeObject {
-  return asObject({
+  return {
     apiVersion: 'rbac.authorization.k8s.io/v1',
     kind,
     metadata: { name: `b-${role}`, ...(namespace === '' ? {} : { namespace }) },
     roleRef: { apiGroup: 'rbac.authorization.k8s.io', kind: 'ClusterRole', name: role },
     subjects,
-  })
+  }
 }
 
 void t.test('the default roles allow what upstream allows, and no more', async (t) => {

@@ -1,22 +1,20 @@
 /** Reads Roles, ClusterRoles and their bindings from the watch caches. */
-import { trusted } from '../../api/meta/json.ts'
-import { anyKind } from '../../api/meta/kind-definition.ts'
 import { clusterRoleBindings } from '../../api/rbac/cluster-role-binding.ts'
 import { clusterRoles } from '../../api/rbac/cluster-role.ts'
 import { roleBindings } from '../../api/rbac/role-binding.ts'
 import { roles } from '../../api/rbac/role.ts'
 import type { CacherSet } from '../cacher/cacher-set.ts'
-import { kindPrefix } from '../storage/keys.ts'
-import type { RbacObjects } from './rbac.ts'
+import type { StoredKind } from '../storage/keys.ts'
+import type { RbacObjects, RbacTypes } from './rbac.ts'
 
 const loadWaitMs = 10_000
 
 export function cachedRbacObjects(cachers: CacherSet): RbacObjects {
-  const kinds = {
-    roles: anyKind(roles),
-    rolebindings: anyKind(roleBindings),
-    clusterroles: anyKind(clusterRoles),
-    clusterrolebindings: anyKind(clusterRoleBindings),
+  const kinds: { readonly [R in keyof RbacTypes]: StoredKind<RbacTypes[R]> } = {
+    roles,
+    rolebindings: roleBindings,
+    clusterroles: clusterRoles,
+    clusterrolebindings: clusterRoleBindings,
   }
   const all = Object.values(kinds)
   return {
@@ -27,12 +25,6 @@ export function cachedRbacObjects(cachers: CacherSet): RbacObjects {
       }
     },
     changes: () => all.reduce((sum, kind) => sum + cachers.for(kind).changes, 0),
-    list: (resource) => {
-      const kind = kinds[resource]
-      return cachers
-        .for(kind)
-        .list(kindPrefix(kind))
-        .map((stored) => trusted(stored.object()))
-    },
+    list: (resource) => cachers.objectsOf(kinds[resource]),
   }
 }

@@ -12,8 +12,9 @@ import { persistentVolumes } from '../../api/core/persistent-volume.ts'
 import { isMirrorPod } from '../../api/core/pod-conditions.ts'
 import { pods } from '../../api/core/pod.ts'
 import { asKind } from '../../api/meta/as-kind.ts'
+import type { Pod } from '../../api/persisted.ts'
 import { volumeAttachments } from '../../api/storage/volume-attachment.ts'
-import type { PersistentVolume, Pod } from '../../api/types.ts'
+import type { PersistentVolume } from '../../api/types.ts'
 import type { CacherSet } from '../cacher/cacher-set.ts'
 import { collectionPrefix } from '../storage/keys.ts'
 import type { StoredObject } from '../storage/stored-object.ts'
@@ -115,8 +116,7 @@ async function hasClaim(
 ): Promise<boolean> {
   const own = await grantingPodsOf(read, node, claim.namespace ?? '')
   return own.some(
-    ({ metadata, spec }) =>
-      spec !== undefined && claimNames(metadata?.name ?? '', spec).includes(claim.name ?? ''),
+    ({ metadata, spec }) => spec !== undefined && claimNames(metadata.name, spec).includes(claim.name ?? ''),
   )
 }
 

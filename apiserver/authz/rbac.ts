@@ -9,11 +9,11 @@ import type { ClusterRole, ClusterRoleBinding, PolicyRule, Role, RoleBinding } f
 import { mastersGroup, parseServiceAccountUserName, type User } from '../authn/user.ts'
 import type { AccessAttributes, Authorizer, Decision } from './authorizer.ts'
 
-interface RbacTypes {
-  readonly roles: Persisted<Role>
-  readonly rolebindings: Persisted<RoleBinding>
-  readonly clusterroles: Persisted<ClusterRole>
-  readonly clusterrolebindings: Persisted<ClusterRoleBinding>
+export interface RbacTypes {
+  readonly roles: Role
+  readonly rolebindings: RoleBinding
+  readonly clusterroles: ClusterRole
+  readonly clusterrolebindings: ClusterRoleBinding
 }
 
 /** A source of RBAC objects. `changes` increases whenever one of them changes. */
@@ -21,7 +21,7 @@ export interface RbacObjects {
   /** Resolves when the objects are loaded. */
   ready(): Promise<void>
   changes(): number
-  list<R extends keyof RbacTypes>(resource: R): readonly RbacTypes[R][]
+  list<R extends keyof RbacTypes>(resource: R): readonly Persisted<RbacTypes[R]>[]
 }
 
 /** A rule granted to a user, with its namespace ('' if cluster-wide) and the binding that grants it. */

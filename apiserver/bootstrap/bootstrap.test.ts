@@ -2,7 +2,6 @@ import t from 'tap'
 import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import { uncovered } from '../authz/cover.ts'
 import { ServerWorld } from '../server.fixture.ts'
-import { asObject } from '../storage/parse.ts'
 import { withDefaults } from './bootstrap.ts'
 import { liveAddresses, sliceObjects } from './identity.ts'
 import { clusterRoleData } from './cluster-roles.ts'
@@ -68,11 +67,12 @@ void t.test('a new cluster has a default StorageClass, which is not recreated af
 })
 
 void t.test('replicas on one host get a slice per port', (t) => {
-  const lease = (address: string, renewTime: string) =>
-    asObject({
-      metadata: { name: address, annotations: { 'apiserver.skedia.dev/advertise-address': address } },
-      spec: { renewTime },
-    })
+  const lease = (address: string, renewTime: string) => ({
+    apiVersion: 'coordination.k8s.io/v1',
+    kind: 'Lease',
+    metadata: { name: address, annotations: { 'apiserver.skedia.dev/advertise-address': address } },
+    spec: { renewTime },
+  })
   const now = Date.parse('2026-01-01T00:01:00Z')
   const alive = liveAddresses(
     [
@@ -94,8 +94,9 @@ void t.test('replicas on one host get a slice per port', (t) => {
 })
 
 void t.test('reconciliation adds missing defaults, keeps user additions and respects opt-out', (t) => {
-  const wanted = asObject({ metadata: {}, rules: [{ verbs: ['get'] }, { verbs: ['list'] }] })
-  const edited = asObject({ metadata: {}, rules: [{ verbs: ['own'] }, { verbs: ['get'] }] })
+  const role = { apiVersion: 'rbac.authorization.k8s.io/v1', kind: 'Role', metadata: {} }
+  const wanted = { ...role, rules: [{ verbs: ['get'] }, { verbs: ['list'] }] }
+  const edited = { ...role, rules: [{ verbs: ['own'] }, { verbs: ['get'] }] }
   t.same(withDefaults(edited, wanted, 'rules')['rules'], [
     { verbs: ['own'] },
     { verbs: ['get'] },
@@ -103,7 +104,7 @@ void t.test('reconciliation adds missing defaults, keeps user additions and resp
   ])
   t.equal(withDefaults(wanted, wanted, 'rules'), wanted)
   const annotations = { 'rbac.authorization.kubernetes.io/autoupdate': 'false' }
-  const optedOut = asObject({ metadata: { annotations }, rules: [] })
+  const optedOut = { ...role, metadata: { annotations }, rules: [] }
   t.equal(withDefaults(optedOut, wanted, 'rules'), optedOut)
   t.end()
 })

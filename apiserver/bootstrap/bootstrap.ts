@@ -9,6 +9,7 @@ import { services } from '../../api/core/service.ts'
 import { anyKind } from '../../api/meta/kind-definition.ts'
 import { canonicalJson, isArray } from '../../api/meta/json.ts'
 import { defaultServiceCidrName, serviceCIDRs } from '../../api/networking/service-cidr.ts'
+import type { Named } from '../../api/persisted.ts'
 import { clusterRoleBindings } from '../../api/rbac/cluster-role-binding.ts'
 import { clusterRoles } from '../../api/rbac/cluster-role.ts'
 import { roleBindings } from '../../api/rbac/role-binding.ts'
@@ -18,7 +19,6 @@ import type { Kind, KubeObject } from '../../api/kind.ts'
 import type { Parts } from '../parts.ts'
 import { firstAddress, parseIpRanges } from '../registry/ip-range.ts'
 import { objectKey } from '../storage/keys.ts'
-import { asObject } from '../storage/parse.ts'
 import { ensureDefaultStorageClass } from './default-storage-class.ts'
 import {
   clusterRoleBindingObjects,
@@ -56,10 +56,11 @@ export async function bootstrap(parts: Parts): Promise<void> {
 async function ensureAll(
   parts: Parts,
   kind: Kind,
-  objects: readonly KubeObject[],
+  objects: readonly Named<KubeObject>[],
   mergedField?: MergedField,
 ): Promise<void> {
-  const keyOf = ({ metadata }: KubeObject): string => objectKey(kind, metadata.namespace, metadata.name ?? '')
+  const keyOf = ({ metadata }: Named<KubeObject>): string =>
+    objectKey(kind, metadata.namespace, metadata.name)
   // Listing the whole kind would make startup depend on how many ConfigMaps or Services users have stored.
   const { objects: stored } = await parts.storage.list({ prefix: objects.map(keyOf).reduce(commonPrefix) })
   const present = new Map(stored.map((found) => [found.key, found.object()]))
@@ -82,7 +83,7 @@ function commonPrefix(one: string, other: string): string {
 async function ensureOne(
   parts: Parts,
   kind: Kind,
-  object: KubeObject,
+  object: Named<KubeObject>,
   mergedField: MergedField | undefined,
 ): Promise<void> {
   const wasCreated = await createIfMissing(parts, kind, object)
@@ -98,7 +99,7 @@ export function withDefaults(current: KubeObject, wanted: KubeObject, mergedFiel
   const known = new Set(present.map((item) => canonicalJson(item)))
   const missing = listOf(wanted[mergedField]).filter((item) => !known.has(canonicalJson(item)))
   if (missing.length === 0) return current
-  return asObject({ ...current, [mergedField]: [...present, ...missing] })
+  return { ...current, [mergedField]: [...present, ...missing] }
 }
 
 function listOf(value: unknown): readonly unknown[] {
@@ -106,23 +107,23 @@ function listOf(value: unknown): readonly unknown[] {
 }
 
 /** The `kubernetes` ServiceCIDR, which publishes the configured Service IP range. */
-function serviceCidr(parts: Parts): KubeObject {
-  return asObject({
+function serviceCidr(parts: Parts): Named<KubeObject> {
+  return {
     apiVersion: 'networking.k8s.io/v1',
     kind: 'ServiceCIDR',
     metadata: { name: defaultServiceCidrName },
     spec: { cidrs: parts.config.serviceCidr.split(',') },
-  })
+  }
 }
 
 /** The ConfigMap from which extension servers read the client CA. */
-function extensionAuthentication(parts: Parts): KubeObject {
-  return asObject({
+function extensionAuthentication(parts: Parts): Named<KubeObject> {
+  return {
     apiVersion: 'v1',
     kind: 'ConfigMap',
     metadata: { name: 'extension-apiserver-authentication', namespace: 'kube-system' },
     data: { 'client-ca-file': parts.config.clientCa, ...frontProxyData(parts) },
-  })
+  }
 }
 
 /** The settings that extension servers need to authenticate proxied requests. */
@@ -140,11 +141,11 @@ function frontProxyData({ config }: Parts): Readonly<Record<string, string>> {
 }
 
 /** The `default/kubernetes` Service, on port 443 of the first IP in the range. */
-function kubernetesService(parts: Parts): KubeObject {
+function kubernetesService(parts: Parts): Named<KubeObject> {
   const [range] = parseIpRanges(parts.config.serviceCidr)
   if (range === undefined) throw new Error('no Service IP range is configured')
   const clusterIP = firstAddress(range)
-  return asObject({
+  return {
     apiVersion: 'v1',
     kind: 'Service',
     metadata: {
@@ -168,5 +169,5 @@ function kubernetesService(parts: Parts): KubeObject {
         },
       ],
     },
-  })
+  }
 }

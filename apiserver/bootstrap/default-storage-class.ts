@@ -9,13 +9,12 @@ import { localPathDriver } from '../../api/storage/csi-calls.ts'
 import { storageClasses } from '../../api/storage/storage-class.ts'
 import type { Parts } from '../parts.ts'
 import { kindPrefix, objectKey } from '../storage/keys.ts'
-import { asObject } from '../storage/parse.ts'
 import { createIfMissing, ensureObject } from './writer.ts'
 
 const doneAnnotation = 'skedia.dev/default-storage-class'
 const namespace = 'kube-system'
 
-const standard = asObject({
+const standard = {
   apiVersion: 'storage.k8s.io/v1',
   kind: 'StorageClass',
   metadata: {
@@ -26,7 +25,7 @@ const standard = asObject({
   reclaimPolicy: 'Delete',
   volumeBindingMode: 'WaitForFirstConsumer',
   allowVolumeExpansion: true,
-})
+}
 
 /** Must run after the system namespaces exist. @throws StoreError, ApiError */
 export async function ensureDefaultStorageClass(parts: Parts): Promise<void> {
@@ -37,6 +36,6 @@ export async function ensureDefaultStorageClass(parts: Parts): Promise<void> {
   const outcome = objects.length === 0 ? 'made' : 'not-needed'
   await ensureObject(parts, anyKind(namespaces), found, (current) => {
     const annotations = { ...current.metadata.annotations, [doneAnnotation]: outcome }
-    return asObject({ ...current, metadata: { ...current.metadata, annotations } })
+    return { ...current, metadata: { ...current.metadata, annotations } }
   })
 }

@@ -11,10 +11,12 @@ import {
   mandatoryNames,
   priorityLevelObjects,
 } from '../../api/flowcontrol/bootstrap-objects.ts'
+import { flowSchemas } from '../../api/flowcontrol/flow-schema.ts'
 import type { Kind, KubeObject } from '../../api/kind.ts'
 import { findCondition, setCondition } from '../../api/meta/conditions.ts'
 import { trusted } from '../../api/meta/json.ts'
 import { isNotFound } from '../../api/meta/status.ts'
+import type { Named, Persisted } from '../../api/persisted.ts'
 import type { FlowSchema, FlowSchemaCondition } from '../../api/types.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { DeadlineExceeded, formatTime, sleep, withDeadline } from '../../platform/clock.ts'
@@ -22,8 +24,7 @@ import { untilAborted } from '../../platform/signals.ts'
 import type { Parts } from '../parts.ts'
 import { levelKind, schemaKind } from '../pipeline/fairness/stored-flows.ts'
 import { updateObject } from '../registry/update.ts'
-import { kindPrefix } from '../storage/keys.ts'
-import { asObject } from '../storage/parse.ts'
+import { kindPrefix, type StoredKind } from '../storage/keys.ts'
 import { ensureObject, statusScope } from './writer.ts'
 
 /** The resync interval when nothing changes. */
@@ -63,7 +64,7 @@ async function ensureUntilChange(parts: Parts, signal: AbortSignal): Promise<voi
     await ensureFlowObjects(parts)
     await withDeadline(
       { clock: parts.platform.clock, timeoutMs: resyncMs, attempted: 'wait for a change', parent: signal },
-      (patient) => untilAborted(Promise.race(watchers.map((watcher) => watcher.read(1))), patient),
+      (limited) => untilAborted(Promise.race(watchers.map((watcher) => watcher.read(1))), limited),
     )
   } catch (error) {
     if (!(error instanceof DeadlineExceeded)) throw error
@@ -74,21 +75,24 @@ async function ensureUntilChange(parts: Parts, signal: AbortSignal): Promise<voi
 
 /** Reconciles once, writing only what differs. @throws StoreError, ApiError */
 export async function ensureFlowObjects(parts: Parts): Promise<void> {
-  await ensureSpecs(parts, levelKind, priorityLevelObjects.map(asObject))
-  await ensureSpecs(parts, schemaKind, flowSchemaObjects.map(asObject))
-  const [levels, schemas] = await Promise.all([listOf(parts, levelKind), listOf(parts, schemaKind)])
+  await ensureSpecs(parts, levelKind, trusted(priorityLevelObjects))
+  await ensureSpecs(
+    parts,
+    schemaKind,
+    flowSchemaObjects.map((schema) => ({ ...schema })),
+  )
+  const [levels, schemas] = await Promise.all([listOf(parts, levelKind), listOf(parts, flowSchemas)])
   const names = new Set(levels.map(({ metadata }) => metadata.name))
   const nowText = formatTime(parts.platform.clock.wallMs())
   await Promise.all(
     schemas.map(async (object) => {
-      const wanted = withDangling(trusted(object), names, nowText)
-      if (wanted === trusted(object)) return
-      await setStatus(parts, object, wanted)
+      const wanted = withDangling(object, names, nowText)
+      if (wanted !== object) await setStatus(parts, object.metadata.name, wanted)
     }),
   )
 }
 
-async function ensureSpecs(parts: Parts, kind: Kind, objects: readonly KubeObject[]): Promise<void> {
+async function ensureSpecs(parts: Parts, kind: Kind, objects: readonly Named<KubeObject>[]): Promise<void> {
   const present = new Map((await listOf(parts, kind)).map((object) => [object.metadata.name, object]))
   const pending = objects.filter((object) => {
     const found = present.get(object.metadata.name)
@@ -103,13 +107,13 @@ async function ensureSpecs(parts: Parts, kind: Kind, objects: readonly KubeObjec
 export function withSpec(
   kind: Pick<Kind, 'setDefaults'>,
   current: KubeObject,
-  wanted: KubeObject,
+  wanted: Named<KubeObject>,
 ): KubeObject {
-  const isMandatory = mandatoryNames.has(wanted.metadata.name ?? '')
+  const isMandatory = mandatoryNames.has(wanted.metadata.name)
   if (!isMandatory && current.metadata.annotations?.[autoUpdateAnnotation] !== 'true') return current
   // Users may change the shares of the `exempt` level.
   if (wanted.kind === 'PriorityLevelConfiguration' && wanted.metadata.name === 'exempt') return current
-  const next = kind.setDefaults(asObject({ ...current, spec: wanted['spec'] }))
+  const next = kind.setDefaults({ ...current, spec: wanted['spec'] })
   return JSON.stringify(next['spec']) === JSON.stringify(current['spec']) ? current : next
 }
 
@@ -137,18 +141,18 @@ export function withDangling(
   return { ...schema, status: { ...schema.status, conditions: setCondition(conditions, condition, nowText) } }
 }
 
-async function setStatus(parts: Parts, object: KubeObject, wanted: FlowSchema): Promise<void> {
+async function setStatus(parts: Parts, name: string, wanted: FlowSchema): Promise<void> {
   const scope = statusScope(schemaKind)
   try {
-    await updateObject(parts.registry, scope, object.metadata.name ?? '', {
-      apply: (current) => asObject({ ...current, status: wanted.status }),
+    await updateObject(parts.registry, scope, name, {
+      apply: (current) => ({ ...current, status: wanted.status }),
     })
   } catch (error) {
     if (!isNotFound(error)) throw error
   }
 }
 
-async function listOf(parts: Parts, kind: Kind): Promise<readonly KubeObject[]> {
+async function listOf<T>(parts: Parts, kind: StoredKind<T>): Promise<readonly Persisted<T & KubeObject>[]> {
   const { objects } = await parts.storage.list({ prefix: kindPrefix(kind) })
-  return objects.map((stored) => stored.object())
+  return objects.map((stored) => stored.objectOf(kind))
 }

@@ -4,6 +4,7 @@
  * `livenessMs`.
  * Source: KEP-1965; k8s.io/kubernetes pkg/controlplane/reconcilers/lease.go.
  */
+import type { Named } from '../../api/persisted.ts'
 import { untilAborted } from '../../platform/signals.ts'
 import { addressProblem } from '../subresources/proxyable-address.ts'
 import { leases } from '../../api/coordination/lease.ts'
@@ -17,7 +18,6 @@ import { formatMicroTime, parseTime, sleep, withDeadline } from '../../platform/
 import type { Address } from '../../platform/network.ts'
 import type { Parts } from '../parts.ts'
 import { collectionPrefix } from '../storage/keys.ts'
-import { asObject } from '../storage/parse.ts'
 import { deleteIfPresent, ensureObject } from './writer.ts'
 
 const namespace = 'kube-system'
@@ -71,7 +71,7 @@ function leaseName(parts: Parts): string {
 
 async function renew(parts: Parts): Promise<void> {
   const { advertiseAddress } = parts.config
-  const fresh = asObject({
+  const fresh = {
     apiVersion: 'coordination.k8s.io/v1',
     kind: 'Lease',
     metadata: {
@@ -85,18 +85,16 @@ async function renew(parts: Parts): Promise<void> {
       leaseDurationSeconds: livenessMs / 1000,
       renewTime: formatMicroTime(parts.platform.clock.wallMs()),
     },
-  })
-  await ensureObject(parts, anyKind(leases), fresh, (current) =>
-    asObject({
-      ...current,
-      metadata: {
-        ...current.metadata,
-        labels: fresh.metadata.labels,
-        annotations: fresh.metadata.annotations,
-      },
-      spec: fresh['spec'],
-    }),
-  )
+  }
+  await ensureObject(parts, anyKind(leases), fresh, (current) => ({
+    ...current,
+    metadata: {
+      ...current.metadata,
+      labels: fresh.metadata.labels,
+      annotations: fresh.metadata.annotations,
+    },
+    spec: fresh['spec'],
+  }))
 }
 
 async function reconcileEndpoints(parts: Parts): Promise<void> {
@@ -111,9 +109,10 @@ async function reconcileEndpoints(parts: Parts): Promise<void> {
   if (alive.length === 0) return
   await reconcileSlices(parts, alive)
   const legacy = endpointsObject(alive)
-  await ensureObject(parts, anyKind(endpoints), legacy, (current) =>
-    asObject({ ...current, subsets: legacy['subsets'] }),
-  )
+  await ensureObject(parts, anyKind(endpoints), legacy, (current) => ({
+    ...current,
+    subsets: legacy['subsets'],
+  }))
 }
 
 /** Returns the addresses of replicas with an unexpired Lease, sorted by host and port. */
@@ -136,9 +135,11 @@ async function reconcileSlices(parts: Parts, alive: readonly Address[]): Promise
   const kind = anyKind(endpointSlices)
   const wanted = sliceObjects(alive)
   for (const slice of wanted)
-    await ensureObject(parts, kind, slice, (current) =>
-      asObject({ ...current, endpoints: slice['endpoints'], ports: slice['ports'] }),
-    )
+    await ensureObject(parts, kind, slice, (current) => ({
+      ...current,
+      endpoints: slice['endpoints'],
+      ports: slice['ports'],
+    }))
   const names = new Set(wanted.map((slice) => slice.metadata.name))
   const { objects } = await parts.storage.list({ prefix: `${collectionPrefix(kind, 'default')}kubernetes-` })
   for (const stored of objects) {
@@ -148,31 +149,29 @@ async function reconcileSlices(parts: Parts, alive: readonly Address[]): Promise
 }
 
 /** The slice for the lowest port is named `kubernetes`, and the others `kubernetes-<port>`. */
-export function sliceObjects(alive: readonly Address[]): readonly KubeObject[] {
-  return portsOf(alive).map((port, at) =>
-    asObject({
-      apiVersion: 'discovery.k8s.io/v1',
-      kind: 'EndpointSlice',
-      metadata: {
-        name: at === 0 ? 'kubernetes' : `kubernetes-${port}`,
-        namespace: 'default',
-        labels: { 'kubernetes.io/service-name': 'kubernetes' },
-      },
-      addressType: 'IPv4',
-      endpoints: alive
-        .filter((address) => address.port === port)
-        .map(({ host }) => ({ addresses: [host], conditions: { ready: true } })),
-      ports: [{ name: 'https', port, protocol: 'TCP' }],
-    }),
-  )
+export function sliceObjects(alive: readonly Address[]): readonly Named<KubeObject>[] {
+  return portsOf(alive).map((port, at) => ({
+    apiVersion: 'discovery.k8s.io/v1',
+    kind: 'EndpointSlice',
+    metadata: {
+      name: at === 0 ? 'kubernetes' : `kubernetes-${port}`,
+      namespace: 'default',
+      labels: { 'kubernetes.io/service-name': 'kubernetes' },
+    },
+    addressType: 'IPv4',
+    endpoints: alive
+      .filter((address) => address.port === port)
+      .map(({ host }) => ({ addresses: [host], conditions: { ready: true } })),
+    ports: [{ name: 'https', port, protocol: 'TCP' }],
+  }))
 }
 
 function portsOf(alive: readonly Address[]): readonly number[] {
   return [...new Set(alive.map((address) => address.port))].sort((a, b) => a - b)
 }
 
-function endpointsObject(alive: readonly Address[]): KubeObject {
-  return asObject({
+function endpointsObject(alive: readonly Address[]): Named<KubeObject> {
+  return {
     apiVersion: 'v1',
     kind: 'Endpoints',
     metadata: {
@@ -181,7 +180,7 @@ function endpointsObject(alive: readonly Address[]): KubeObject {
       labels: { 'endpointslice.kubernetes.io/skip-mirror': 'true' },
     },
     subsets: subsetsOf(alive),
-  })
+  }
 }
 
 function subsetsOf(alive: readonly Address[]) {

@@ -1,7 +1,7 @@
 /** Builds the default RBAC objects from the role tables. */
 import type { KubeObject } from '../../api/kind.ts'
+import type { Named } from '../../api/persisted.ts'
 import type { PolicyRule } from '../../api/types.ts'
-import { asObject } from '../storage/parse.ts'
 import { clusterRoleData, type RoleData } from './cluster-roles.ts'
 import { controllerRules } from './controller-roles.ts'
 import { rule } from './rules.ts'
@@ -90,58 +90,50 @@ const namespaceRoles: readonly NamespaceRole[] = [
   },
 ]
 
-export function clusterRoleObjects(): readonly KubeObject[] {
+export function clusterRoleObjects(): readonly Named<KubeObject>[] {
   const controllers = Object.entries(controllerRules).map(([name, rules]) =>
     clusterRole({ name: `system:controller:${name}`, rules }),
   )
   return [...clusterRoleData.map(clusterRole), ...controllers]
 }
 
-export function clusterRoleBindingObjects(): readonly KubeObject[] {
-  const controllers = Object.keys(controllerRules).map((name) =>
-    asObject({
-      apiVersion,
-      kind: 'ClusterRoleBinding',
-      metadata: { name: `system:controller:${name}`, labels, annotations },
-      roleRef: { apiGroup, kind: 'ClusterRole', name: `system:controller:${name}` },
-      subjects: [{ kind: 'ServiceAccount', name, namespace: 'kube-system' }],
-    }),
-  )
-  const own = bindingData.map(([name, subjects]) =>
-    asObject({
-      apiVersion,
-      kind: 'ClusterRoleBinding',
-      metadata: { name, labels, annotations },
-      roleRef: { apiGroup, kind: 'ClusterRole', name },
-      ...subjectFields(subjects),
-    }),
-  )
+export function clusterRoleBindingObjects(): readonly Named<KubeObject>[] {
+  const controllers = Object.keys(controllerRules).map((name) => ({
+    apiVersion,
+    kind: 'ClusterRoleBinding',
+    metadata: { name: `system:controller:${name}`, labels, annotations },
+    roleRef: { apiGroup, kind: 'ClusterRole', name: `system:controller:${name}` },
+    subjects: [{ kind: 'ServiceAccount', name, namespace: 'kube-system' }],
+  }))
+  const own = bindingData.map(([name, subjects]) => ({
+    apiVersion,
+    kind: 'ClusterRoleBinding',
+    metadata: { name, labels, annotations },
+    roleRef: { apiGroup, kind: 'ClusterRole', name },
+    ...subjectFields(subjects),
+  }))
   return [...own, ...controllers]
 }
 
-export function roleObjects(): readonly KubeObject[] {
-  return namespaceRoles.map(({ namespace, name, rules }) =>
-    asObject({
-      apiVersion,
-      kind: 'Role',
-      metadata: { name, namespace, labels, annotations },
-      rules,
-    }),
-  )
+export function roleObjects(): readonly Named<KubeObject>[] {
+  return namespaceRoles.map(({ namespace, name, rules }) => ({
+    apiVersion,
+    kind: 'Role',
+    metadata: { name, namespace, labels, annotations },
+    rules,
+  }))
 }
 
-export function roleBindingObjects(): readonly KubeObject[] {
+export function roleBindingObjects(): readonly Named<KubeObject>[] {
   return namespaceRoles
     .filter(({ subjects }) => subjects.length > 0)
-    .map(({ namespace, name, subjects }) =>
-      asObject({
-        apiVersion,
-        kind: 'RoleBinding',
-        metadata: { name, namespace, labels, annotations },
-        roleRef: { apiGroup, kind: 'Role', name },
-        ...subjectFields(subjects),
-      }),
-    )
+    .map(({ namespace, name, subjects }) => ({
+      apiVersion,
+      kind: 'RoleBinding',
+      metadata: { name, namespace, labels, annotations },
+      roleRef: { apiGroup, kind: 'Role', name },
+      ...subjectFields(subjects),
+    }))
 }
 
 function subjectFields(subjects: readonly Subject[]) {
@@ -152,14 +144,14 @@ function subjectFields(subjects: readonly Subject[]) {
   return { subjects: full }
 }
 
-function clusterRole(data: RoleData): KubeObject {
+function clusterRole(data: RoleData): Named<KubeObject> {
   const aggregation = data.aggregateTo
     ? { [`rbac.authorization.k8s.io/aggregate-to-${data.aggregateTo}`]: 'true' }
     : {}
   const own = data.aggregates
     ? { [`rbac.authorization.k8s.io/aggregate-to-${wider(data.aggregates)}`]: 'true' }
     : {}
-  return asObject({
+  return {
     apiVersion,
     kind: 'ClusterRole',
     metadata: {
@@ -181,7 +173,7 @@ function clusterRole(data: RoleData): KubeObject {
           },
         }
       : {}),
-  })
+  }
 }
 
 /** `view` aggregates into `edit`, and `edit` into `admin`. */

@@ -1,14 +1,14 @@
 /** The system namespaces and priority classes. */
 import type { KubeObject } from '../../api/kind.ts'
-import { asObject } from '../storage/parse.ts'
+import type { Named } from '../../api/persisted.ts'
 
 const systemNamespaces: readonly string[] = ['default', 'kube-node-lease', 'kube-public', 'kube-system']
 
-export function namespaceObjects(): readonly KubeObject[] {
-  return systemNamespaces.map((name) => asObject({ apiVersion: 'v1', kind: 'Namespace', metadata: { name } }))
+export function namespaceObjects(): readonly Named<KubeObject>[] {
+  return systemNamespaces.map((name) => ({ apiVersion: 'v1', kind: 'Namespace', metadata: { name } }))
 }
 
-export function priorityClassObjects(): readonly KubeObject[] {
+export function priorityClassObjects(): readonly Named<KubeObject>[] {
   const classes = [
     {
       name: 'system-cluster-critical',
@@ -22,14 +22,12 @@ export function priorityClassObjects(): readonly KubeObject[] {
       description: 'Used for system critical pods that must not be moved from their current node.',
     },
   ]
-  return classes.map(({ name, value, description }) =>
-    asObject({
-      apiVersion: 'scheduling.k8s.io/v1',
-      kind: 'PriorityClass',
-      metadata: { name },
-      value,
-      description,
-      preemptionPolicy: 'PreemptLowerPriority',
-    }),
-  )
+  return classes.map(({ name, value, description }) => ({
+    apiVersion: 'scheduling.k8s.io/v1',
+    kind: 'PriorityClass',
+    metadata: { name },
+    value,
+    description,
+    preemptionPolicy: 'PreemptLowerPriority',
+  }))
 }

@@ -4,6 +4,7 @@
  */
 import { isAlreadyExists, isNotFound } from '../../api/meta/status.ts'
 import type { Kind, KubeObject } from '../../api/kind.ts'
+import type { Named } from '../../api/persisted.ts'
 import type { User } from '../authn/user.ts'
 import type { Parts } from '../parts.ts'
 import { createObject } from '../registry/create.ts'
@@ -46,11 +47,11 @@ export async function createIfMissing(parts: Parts, kind: Kind, object: KubeObje
 export async function ensureObject(
   parts: Parts,
   kind: Kind,
-  missing: KubeObject,
+  missing: Named<KubeObject>,
   change: (current: KubeObject) => KubeObject,
 ): Promise<void> {
-  const name = missing.metadata.name ?? ''
-  const scope = scopeOf(kind, missing.metadata.namespace ?? '')
+  const { name, namespace = '' } = missing.metadata
+  const scope = scopeOf(kind, namespace)
   try {
     await updateObject(parts.registry, scope, name, { apply: change, createIfMissing: () => missing })
   } catch (error) {

@@ -2,12 +2,14 @@
  * One watch cache per storage path, started on first use: a small cluster needs only a few, and an apiserver
  * is ready before any resource is loaded. Kinds that share storage (events) share a cache.
  */
+import type { KubeObject } from '../../api/kind.ts'
+import type { Persisted } from '../../api/persisted.ts'
 import { type Clock, sleep } from '../../platform/clock.ts'
 import type { Log } from '../../platform/log.ts'
 import { withAnySignal } from '../../platform/signals.ts'
 import type { TaskGroup } from '../../platform/tasks.ts'
 import type { StoreClient } from '../../store/client/store-client.ts'
-import { kindPrefix } from '../storage/keys.ts'
+import { collectionPrefix, kindPrefix, type StoredKind } from '../storage/keys.ts'
 import { readCurrentObjects } from '../storage/current-objects.ts'
 import type { RevisionReader } from '../storage/revision-reader.ts'
 import type { StoredObject } from '../storage/stored-object.ts'
@@ -67,6 +69,13 @@ export class CacherSet {
       withAnySignal([signal, drop.signal], (either) => cacher.run(either)),
     )
     return cacher
+  }
+
+  /** The cached objects of a kind, in one namespace or in all. They may be stale, or not loaded yet. */
+  objectsOf<T>(kind: StoredKind<T>, namespace?: string): readonly Persisted<T & KubeObject>[] {
+    return this.for(kind)
+      .list(collectionPrefix(kind, namespace))
+      .map((stored) => stored.objectOf(kind))
   }
 
   /** Stops the cache of a kind that is no longer served, and ends its watches. */

@@ -75,8 +75,10 @@ function checked(converted: unknown, original: KubeObject, apiVersion: string, i
     if (metadata[field] !== undefined && metadata[field] !== original.metadata[field])
       throw fail(`metadata.${field} must not change`)
   const { labels, annotations } = trusted<ObjectMeta>(metadata)
-  return trusted<KubeObject>({
+  return {
     ...converted,
+    apiVersion,
+    kind: original.kind,
     metadata: withFields(original.metadata, { labels, annotations }),
-  })
+  }
 }

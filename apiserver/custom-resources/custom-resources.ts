@@ -10,7 +10,7 @@ import { customResourceDefinitions } from '../../api/apiextensions/custom-resour
 import type { Kind, KubeObject } from '../../api/kind.ts'
 import { asKind } from '../../api/meta/as-kind.ts'
 import { isConditionTrue } from '../../api/meta/conditions.ts'
-import { trusted, withFields } from '../../api/meta/json.ts'
+import { withFields } from '../../api/meta/json.ts'
 import { anyKind } from '../../api/meta/kind-definition.ts'
 import { isConflict, isNotFound } from '../../api/meta/status.ts'
 import { formatTime } from '../../api/meta/time.ts'
@@ -266,11 +266,8 @@ function hasAcceptedNames({ status }: CustomResourceDefinition): boolean {
 
 /** Drops managedFields, which can be as large as the rest of the CRD. */
 function withoutManagers(object: KubeObject): CustomResourceDefinition {
-  const { metadata, ...rest } = object
-  return trusted<CustomResourceDefinition>({
-    ...rest,
-    metadata: withFields(metadata, { managedFields: undefined }),
-  })
+  const definition = asKind('CustomResourceDefinition', object)
+  return { ...definition, metadata: withFields(definition.metadata, { managedFields: undefined }) }
 }
 
 /** Derives the group from a CRD's name: `widgets.example.com` is in `example.com`. */

@@ -8,10 +8,11 @@ import { schemaProblems } from '../../api/apiextensions/schema-validation.ts'
 import type { KubeObject } from '../../api/kind.ts'
 import { asKind } from '../../api/meta/as-kind.ts'
 import type { FieldError } from '../../api/meta/field-error.ts'
-import { deepEqual, trusted } from '../../api/meta/json.ts'
+import { deepEqual } from '../../api/meta/json.ts'
 import { invalid } from '../../api/meta/status.ts'
 import { formatTime } from '../../api/meta/time.ts'
-import type { CustomResourceDefinition, CustomResourceDefinitionVersion } from '../../api/types.ts'
+import type { Named } from '../../api/persisted.ts'
+import type { CustomResourceDefinitionVersion } from '../../api/types.ts'
 import { type Clock, sleep } from '../../platform/clock.ts'
 import { type ResourceHook, unprepared } from '../registry/hooks.ts'
 import { markForCleanup } from './cleanup.ts'
@@ -34,9 +35,13 @@ export function definitionHook(clock: Clock): ResourceHook {
 }
 
 /** Skips unchanged schemas. @throws ApiError 422 */
-async function checkSchemas(clock: Clock, next: KubeObject, previous: KubeObject | undefined): Promise<void> {
-  const { spec, metadata } = asKind('CustomResourceDefinition', next)
-  const before = trusted<CustomResourceDefinition | undefined>(previous)?.spec.versions ?? []
+async function checkSchemas(
+  clock: Clock,
+  next: Named<KubeObject>,
+  previous: KubeObject | undefined,
+): Promise<void> {
+  const { spec } = asKind('CustomResourceDefinition', next)
+  const before = previous ? asKind('CustomResourceDefinition', previous).spec.versions : []
   const problems: FieldError[] = []
   for (const [index, version] of spec.versions.entries()) {
     const old = before.find(({ name }) => name === version.name)
@@ -48,7 +53,7 @@ async function checkSchemas(clock: Clock, next: KubeObject, previous: KubeObject
   if (problems.length > 0)
     throw invalid(
       { group: 'apiextensions.k8s.io', resource: 'CustomResourceDefinition' },
-      metadata.name ?? '',
+      next.metadata.name,
       problems,
     )
 }

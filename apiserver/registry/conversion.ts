@@ -8,7 +8,8 @@
  */
 import type { Kind, KubeObject } from '../../api/kind.ts'
 import { stringifyJson } from '../../api/meta/json-text.ts'
-import { asObject } from '../storage/parse.ts'
+import { trusted } from '../../api/meta/json.ts'
+import type { Persisted } from '../../api/persisted.ts'
 import { apiVersionOf } from '../storage/keys.ts'
 import type { StoredObject } from '../storage/stored-object.ts'
 import { coreToEventsV1, eventsV1ToCore } from './event-conversion.ts'
@@ -32,7 +33,12 @@ const storageVersions: Readonly<Record<string, string>> = {
 }
 
 /** Converts a stored object to the version of `kind`. The result is shared and must not be modified. */
-export function fromStorage(kind: Kind, stored: StoredObject): KubeObject {
+export function fromStorage(kind: Kind, stored: StoredObject): Persisted<KubeObject> {
+  // No conversion changes the name, uid or resourceVersion. That is enforced for webhooks too.
+  return trusted(servedVersionOf(kind, stored))
+}
+
+function servedVersionOf(kind: Kind, stored: StoredObject): KubeObject {
   const form = kind.storedForm
   if (!form) return convert(stored.object(), apiVersionOf(kind))
   if (!form.convert) return stored.view(kind, () => form.read(stored.object()))
@@ -65,7 +71,7 @@ export async function prepare(kind: Kind, objects: readonly StoredObject[]): Pro
 }
 
 /** Calls `prepare` and `fromStorage` for one object. @throws ApiError 500 */
-export async function readStored(kind: Kind, stored: StoredObject): Promise<KubeObject> {
+export async function readStored(kind: Kind, stored: StoredObject): Promise<Persisted<KubeObject>> {
   await prepare(kind, [stored])
   return fromStorage(kind, stored)
 }
@@ -96,5 +102,5 @@ export async function convertBetween(from: Kind, to: Kind, object: KubeObject): 
 function convert(object: KubeObject, apiVersion: string): KubeObject {
   if (object.apiVersion === apiVersion) return object
   const conversion = conversions[`${object.apiVersion}/${object.kind}>${apiVersion}`]
-  return conversion ? conversion(object) : asObject({ ...object, apiVersion })
+  return conversion ? conversion(object) : { ...object, apiVersion }
 }

@@ -9,13 +9,14 @@ import type { KubeObject } from '../../api/kind.ts'
 import { metadataProblems } from '../../api/meta/metadata-validation.ts'
 import { generateName } from '../../api/meta/names.ts'
 import { alreadyExists, badRequest, generatedNameTaken, invalid } from '../../api/meta/status.ts'
+import { assert } from '../../platform/assert.ts'
 import { StoreError } from '../../store/client/store-client.ts'
 import type { Attributes } from '../admission/plugin.ts'
 import { objectKey } from '../storage/keys.ts'
 import { encodeForStore, type StoredObject } from '../storage/stored-object.ts'
 import { toStorage } from './conversion.ts'
 import { recordManager } from './field-managers.ts'
-import { hookKey, type Prepared, unprepared, withHook } from './hooks.ts'
+import { hookKey, type Prepared, unprepared, type Validated, withHook } from './hooks.ts'
 import { fillSystemFields, ensureNamespace, withMetadata } from './metadata.ts'
 import type { RegistryParts } from './registry-parts.ts'
 import { attributesOf, type WriteOutcome, type WriteScope, writtenOutcome } from './scope.ts'
@@ -30,12 +31,12 @@ export async function createObject(
   given: KubeObject,
 ): Promise<WriteOutcome> {
   const base = given.metadata.generateName ?? ''
-  const isGenerated = (given.metadata.name ?? '') === '' && base !== ''
+  const givenName = given.metadata.name ?? ''
+  const isGenerated = givenName === '' && base !== ''
   for (let draw = 1; ; draw += 1) {
-    const named = isGenerated ? withMetadata(given, { name: generateName(base, parts.random) }) : given
-    const outcome = await createOnce(parts, scope, named)
+    const name = isGenerated ? generateName(base, parts.random) : givenName
+    const outcome = await createOnce(parts, scope, isGenerated ? withMetadata(given, { name }) : given)
     if (outcome) return outcome
-    const name = named.metadata.name ?? ''
     if (!isGenerated) throw alreadyExists(scope.kind, name)
     if (draw >= nameAttemptsMax) throw generatedNameTaken(scope.kind, name)
   }
@@ -60,16 +61,12 @@ export async function createOnce(
   return stored && (await writtenOutcome(scope.kind, stored, true))
 }
 
-async function prepareCreate(
-  parts: RegistryParts,
-  scope: WriteScope,
-  given: KubeObject,
-): Promise<KubeObject> {
+async function prepareCreate(parts: RegistryParts, scope: WriteScope, given: KubeObject): Promise<Validated> {
   const { kind } = scope
   const placed = ensureNamespace(scope, given)
   const requested = recordManager(parts, scope, undefined, kind.setDefaults(placed))
   const admitted = (await parts.admission.mutate(createAttributes(scope, requested))) ?? requested
-  const filled = fillSystemFields(parts, kind, admitted)
+  const filled = fillSystemFields(parts, kind, ensureNamespace(scope, admitted))
   const object = kind.setDefaults(kind.prepareForCreate(filled))
   const problems = [
     ...metadataProblems(kind, object),
@@ -78,7 +75,12 @@ async function prepareCreate(
   ]
   if (problems.length > 0)
     throw invalid({ group: kind.group, resource: kind.kind }, object.metadata.name ?? '', problems)
+  assert(isIdentified(object), 'a new object passed validation without a name or uid')
   return object
+}
+
+function isIdentified(object: KubeObject): object is Validated {
+  return object.metadata.name !== undefined && object.metadata.uid !== undefined
 }
 
 function createAttributes(scope: WriteScope, object: KubeObject): Attributes {
@@ -90,13 +92,13 @@ function createAttributes(scope: WriteScope, object: KubeObject): Attributes {
   })
 }
 
-async function runCreateHook(parts: RegistryParts, scope: WriteScope, object: KubeObject): Promise<Prepared> {
+async function runCreateHook(parts: RegistryParts, scope: WriteScope, object: Validated): Promise<Prepared> {
   const hook = parts.hooks.get(hookKey(scope.kind))
   return hook?.beforeCreate ? await hook.beforeCreate(scope, object) : unprepared(object)
 }
 
-async function refuseTaken(parts: RegistryParts, scope: WriteScope, object: KubeObject): Promise<void> {
-  const name = object.metadata.name ?? ''
+async function refuseTaken(parts: RegistryParts, scope: WriteScope, object: Validated): Promise<void> {
+  const { name } = object.metadata
   const found = await parts.storage.get(objectKey(scope.kind, scope.namespace, name))
   if (found) throw alreadyExists(scope.kind, name)
 }
@@ -104,9 +106,9 @@ async function refuseTaken(parts: RegistryParts, scope: WriteScope, object: Kube
 async function writeNew(
   parts: RegistryParts,
   scope: WriteScope,
-  object: KubeObject,
+  object: Validated,
 ): Promise<StoredObject | undefined> {
-  const key = objectKey(scope.kind, scope.namespace, object.metadata.name ?? '')
+  const key = objectKey(scope.kind, scope.namespace, object.metadata.name)
   const value = encodeForStore(await toStorage(scope.kind, object))
   const lease = await leaseOf(parts, scope)
   try {

@@ -7,7 +7,6 @@ import { asKind } from '../../api/meta/as-kind.ts'
 import type { KubeObject } from '../../api/kind.ts'
 import type { CertificateSigningRequestStatus } from '../../api/types.ts'
 import { type Clock, formatTime } from '../../platform/clock.ts'
-import { asObject } from '../storage/parse.ts'
 import { type ResourceHook, unprepared } from './hooks.ts'
 
 /** Only `/approval` can change these conditions. `/status` preserves them. */
@@ -24,7 +23,7 @@ export function certificateSigningRequestHook(parts: { readonly clock: Clock }):
         groups: user.groups,
         extra: user.extra,
       }
-      return unprepared(asObject({ ...object, spec }))
+      return unprepared({ ...object, spec })
     },
     shapeStatus(next, previous) {
       const before = asKind('CertificateSigningRequest', previous).status?.conditions ?? []
@@ -33,7 +32,7 @@ export function certificateSigningRequestHook(parts: { readonly clock: Clock }):
         const known = decisions.has(condition.type) && before.find(({ type }) => type === condition.type)
         return known || condition
       })
-      return asObject({ ...next, status: { ...status, ...(conditions.length === 0 ? {} : { conditions }) } })
+      return { ...next, status: { ...status, ...(conditions.length === 0 ? {} : { conditions }) } }
     },
   }
 }

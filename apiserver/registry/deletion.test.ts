@@ -1,7 +1,6 @@
 import t from 'tap'
 import { findKind } from '../../api/catalog.ts'
 import { defined } from '../../platform/assert.ts'
-import { asObject } from '../storage/parse.ts'
 import { type DeleteOptions, isDeletable, planDeletion } from './deletion.ts'
 
 const nowMs = Date.parse('2026-01-01T00:00:00Z')
@@ -16,7 +15,7 @@ const plain: DeleteOptions = {
 }
 
 function pod(spec: object, metadata: object = {}, status: object = {}) {
-  return asObject({ kind: 'Pod', apiVersion: 'v1', metadata: { name: 'p', ...metadata }, spec, status })
+  return { kind: 'Pod', apiVersion: 'v1', metadata: { name: 'p', ...metadata }, spec, status }
 }
 
 void t.test('pod deletion depends on the node, phase, grace period and earlier deletes', (t) => {
@@ -58,8 +57,11 @@ void t.test('deletionTimestamp is the end of the grace period', (t) => {
 })
 
 void t.test('the propagation policy is recorded as a finalizer', (t) => {
-  const object = (finalizers: readonly string[]) =>
-    asObject({ kind: 'Deployment', apiVersion: 'apps/v1', metadata: { name: 'd', finalizers } })
+  const object = (finalizers: readonly string[]) => ({
+    kind: 'Deployment',
+    apiVersion: 'apps/v1',
+    metadata: { name: 'd', finalizers },
+  })
   const finalizersAfter = (
     before: readonly string[],
     propagationPolicy: DeleteOptions['propagationPolicy'],
@@ -78,14 +80,13 @@ void t.test('the propagation policy is recorded as a finalizer', (t) => {
 })
 
 void t.test('a namespace waits for both kinds of finalizers', (t) => {
-  const namespace = (spec: object, metadata: object = {}) =>
-    asObject({
-      kind: 'Namespace',
-      apiVersion: 'v1',
-      metadata: { name: 'n', ...metadata },
-      spec,
-      status: { phase: 'Active' },
-    })
+  const namespace = (spec: object, metadata: object = {}) => ({
+    kind: 'Namespace',
+    apiVersion: 'v1',
+    metadata: { name: 'n', ...metadata },
+    spec,
+    status: { phase: 'Active' },
+  })
   const plan = planDeletion(namespaces, namespace({ finalizers: ['kubernetes'] }), plain, nowMs)
   t.match(plan, { action: 'mark', object: { status: { phase: 'Terminating' } } })
   t.equal(planDeletion(namespaces, namespace({ finalizers: [] }), plain, nowMs).action, 'remove')

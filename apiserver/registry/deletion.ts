@@ -13,6 +13,7 @@
 import type { Kind, KubeObject } from '../../api/kind.ts'
 import { deepClone, type JsonObject } from '../../api/meta/json.ts'
 import { conflict, notFound } from '../../api/meta/status.ts'
+import type { Persisted } from '../../api/persisted.ts'
 import { formatTime } from '../../platform/clock.ts'
 import { sometimes } from '../../platform/coverage.ts'
 import { objectKey } from '../storage/keys.ts'
@@ -183,7 +184,7 @@ function markDeleted(
 export function checkPreconditions(
   kind: Kind,
   name: string,
-  object: KubeObject,
+  object: Persisted<KubeObject>,
   options: DeleteOptions,
 ): void {
   const { uid, resourceVersion } = options.preconditions
@@ -191,13 +192,13 @@ export function checkPreconditions(
     throw conflict(
       kind,
       name,
-      `Precondition failed: UID in precondition: ${uid}, UID in object meta: ${object.metadata.uid ?? ''}`,
+      `Precondition failed: UID in precondition: ${uid}, UID in object meta: ${object.metadata.uid}`,
     )
   if (resourceVersion !== undefined && resourceVersion !== object.metadata.resourceVersion)
     throw conflict(
       kind,
       name,
-      `Precondition failed: ResourceVersion in precondition: ${resourceVersion}, ResourceVersion in object meta: ${object.metadata.resourceVersion ?? ''}`,
+      `Precondition failed: ResourceVersion in precondition: ${resourceVersion}, ResourceVersion in object meta: ${object.metadata.resourceVersion}`,
     )
 }
 

@@ -1,6 +1,5 @@
 /** Converts Events between core/v1 and events.k8s.io/v1, which differ only in field names. */
 import type { KubeObject } from '../../api/kind.ts'
-import { asObject } from '../storage/parse.ts'
 
 export function coreToEventsV1(event: KubeObject): KubeObject {
   const {
@@ -15,7 +14,7 @@ export function coreToEventsV1(event: KubeObject): KubeObject {
     eventTime,
     ...same
   } = event
-  return asObject({
+  return {
     ...same,
     apiVersion: 'events.k8s.io/v1',
     eventTime: eventTime ?? null,
@@ -27,7 +26,7 @@ export function coreToEventsV1(event: KubeObject): KubeObject {
     ...present('deprecatedCount', count),
     ...present('reportingController', reportingComponent),
     ...present('reportingInstance', reportingInstance),
-  })
+  }
 }
 
 export function eventsV1ToCore(event: KubeObject): KubeObject {
@@ -42,7 +41,7 @@ export function eventsV1ToCore(event: KubeObject): KubeObject {
     reportingInstance,
     ...same
   } = event
-  return asObject({
+  return {
     ...same,
     apiVersion: 'v1',
     involvedObject: regarding ?? {},
@@ -53,7 +52,7 @@ export function eventsV1ToCore(event: KubeObject): KubeObject {
     ...present('count', deprecatedCount),
     reportingComponent: reportingController ?? '',
     reportingInstance: reportingInstance ?? '',
-  })
+  }
 }
 
 function present(field: string, value: unknown): Readonly<Record<string, unknown>> {

@@ -3,13 +3,17 @@
  * releasing after it. The write can still fail, so a hook that allocates must provide a rollback.
  */
 import type { KubeObject } from '../../api/kind.ts'
+import type { Identified, Persisted } from '../../api/persisted.ts'
 import { sometimes } from '../../platform/coverage.ts'
 import { OutcomeUnknown } from '../storage/object-storage.ts'
 import type { WriteScope } from './scope.ts'
 
+/** An object that has passed validation, and so has a name and a uid. */
+export type Validated = Identified<KubeObject>
+
 /** An object prepared by a hook. */
 export interface Prepared {
-  readonly object: KubeObject
+  readonly object: Validated
   /** Called after a successful write, to release allocations that only the old object used. */
   readonly commit: () => Promise<void>
   /** Called after a failed write, to release the new allocations. */
@@ -21,11 +25,15 @@ export interface ResourceHook {
   readonly shapeUpdate?: (next: KubeObject, previous: KubeObject) => KubeObject
   /** Like `shapeUpdate`, for the status subresource. */
   readonly shapeStatus?: (next: KubeObject, previous: KubeObject) => KubeObject
-  readonly beforeCreate?: (scope: WriteScope, object: KubeObject) => Promise<Prepared>
-  readonly beforeUpdate?: (scope: WriteScope, next: KubeObject, previous: KubeObject) => Promise<Prepared>
+  readonly beforeCreate?: (scope: WriteScope, object: Validated) => Promise<Prepared>
+  readonly beforeUpdate?: (
+    scope: WriteScope,
+    next: Validated,
+    previous: Persisted<KubeObject>,
+  ) => Promise<Prepared>
   /** Adds finalizers or conditions when deletion starts. Must be pure. */
   readonly shapeDeletion?: (object: KubeObject, nowMs: number) => KubeObject
-  readonly afterDelete?: (object: KubeObject) => Promise<void>
+  readonly afterDelete?: (object: Validated) => Promise<void>
 }
 
 /** Keyed by `resource.group`, or by `resource` for the core group. */
@@ -36,7 +44,7 @@ export function hookKey(kind: { readonly group: string; readonly resource: strin
 }
 
 /** Wraps an object with a no-op commit and rollback. */
-export function unprepared(object: KubeObject): Prepared {
+export function unprepared(object: Validated): Prepared {
   return { object, commit: async () => {}, rollback: async () => {} }
 }
 
@@ -46,7 +54,7 @@ export function unprepared(object: KubeObject): Prepared {
  */
 export async function withHook<R extends { readonly isWritten: boolean }>(
   prepared: Prepared,
-  write: (object: KubeObject) => Promise<R>,
+  write: (object: Validated) => Promise<R>,
 ): Promise<R> {
   const result = await write(prepared.object).catch(async (error: unknown) => {
     sometimes('registry: allocations are kept after an unknown outcome', error instanceof OutcomeUnknown)

@@ -5,7 +5,6 @@
  */
 import type { KubeObject } from '../../api/kind.ts'
 import { fieldOf, isArray, isObject, type JsonObject, valueAt } from '../../api/meta/json.ts'
-import { asObject } from '../storage/parse.ts'
 
 const prefix = 'autoscaling.alpha.kubernetes.io/'
 const metricsAnnotation = `${prefix}metrics`
@@ -30,7 +29,7 @@ export function hpaV1ToV2(hpa: KubeObject): KubeObject {
   const wanted =
     target === undefined ? [] : [cpu('target', { type: 'Utilization', averageUtilization: target })]
   const found = current === undefined ? [] : [cpu('current', { averageUtilization: current })]
-  return asObject({
+  return {
     ...hpa,
     apiVersion: 'autoscaling/v2',
     metadata: withAnnotations(hpa, annotations),
@@ -45,7 +44,7 @@ export function hpaV1ToV2(hpa: KubeObject): KubeObject {
       currentMetrics: [...found, ...listIn(currentMetrics).map(statusToV2)],
       ...(conditions === undefined ? {} : { conditions: parseOr(conditions, []) }),
     },
-  })
+  }
 }
 
 export function hpaV2ToV1(hpa: KubeObject): KubeObject {
@@ -60,7 +59,7 @@ export function hpaV2ToV1(hpa: KubeObject): KubeObject {
     ...annotation(conditionsAnnotation, listOf(conditions)),
     ...(behavior === undefined ? {} : { [behaviorAnnotation]: JSON.stringify(behavior) }),
   }
-  return asObject({
+  return {
     ...hpa,
     apiVersion: 'autoscaling/v1',
     metadata: withAnnotations(hpa, annotations),
@@ -71,7 +70,7 @@ export function hpaV2ToV1(hpa: KubeObject): KubeObject {
       ...status,
       ...(current === undefined ? {} : { currentCPUUtilizationPercentage: current }),
     },
-  })
+  }
 }
 
 function annotation(name: string, values: readonly unknown[]): Readonly<Record<string, string>> {

@@ -7,6 +7,7 @@ import type { Kind, KubeObject } from '../../api/kind.ts'
 import { type FieldError, invalidValue } from '../../api/meta/field-error.ts'
 import { canonicalJson, deepEqual, withFields } from '../../api/meta/json.ts'
 import { badRequest, conflict, invalid } from '../../api/meta/status.ts'
+import type { Identified, Persisted } from '../../api/persisted.ts'
 import type { ObjectMeta } from '../../api/types.ts'
 import { formatTime, parseTime } from '../../platform/clock.ts'
 import { uuid } from '../../platform/random.ts'
@@ -55,9 +56,25 @@ function distinctOwners({ ownerReferences: owners }: ObjectMeta): ObjectMeta['ow
   return [...new Map(owners.map((owner) => [canonicalJson(owner), owner])).values()]
 }
 
+/** Restores a uid that mutating admission has removed. */
+export function keepUid(next: KubeObject, previous: KubeObject): KubeObject {
+  return next.metadata.uid ? next : withMetadata(next, { uid: previous.metadata.uid })
+}
+
+/** Whether `next` has the name and uid of `previous`. */
+export function isSameObject(
+  next: KubeObject,
+  previous: Persisted<KubeObject>,
+): next is Identified<KubeObject> {
+  return next.metadata.name === previous.metadata.name && next.metadata.uid === previous.metadata.uid
+}
+
 /** Rejects changes to immutable metadata, and new finalizers on a terminating object. */
 export function metadataUpdateProblems(next: KubeObject, previous: KubeObject): readonly FieldError[] {
   const problems: FieldError[] = []
+  for (const field of ['name', 'uid'] as const)
+    if (next.metadata[field] !== previous.metadata[field])
+      problems.push(invalidValue(`metadata.${field}`, next.metadata[field] ?? '', 'field is immutable'))
   if (previous.metadata.deletionTimestamp !== undefined) {
     const before = new Set(previous.metadata.finalizers ?? [])
     const added = (next.metadata.finalizers ?? []).filter((finalizer) => !before.has(finalizer))
@@ -79,7 +96,7 @@ export function keepSystemFields(
   scope: WriteScope,
   name: string,
   next: KubeObject,
-  previous: KubeObject,
+  previous: Persisted<KubeObject>,
 ): KubeObject {
   const { kind } = scope
   const given = next.metadata
@@ -93,7 +110,7 @@ export function keepSystemFields(
     throw conflict(
       kind,
       name,
-      `Precondition failed: UID in precondition: ${given.uid}, UID in object meta: ${previous.metadata.uid ?? ''}`,
+      `Precondition failed: UID in precondition: ${given.uid}, UID in object meta: ${previous.metadata.uid}`,
     )
   const changed = changedTimes(given, previous.metadata)
   if (changed.length > 0) throw invalid({ group: kind.group, resource: kind.kind }, name, changed)

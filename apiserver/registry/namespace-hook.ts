@@ -2,10 +2,8 @@
  * Gives a new namespace the Active phase, the `kubernetes` finalizer and its name label.
  * Source: k8s.io/kubernetes pkg/registry/core/namespace/strategy.go.
  */
-import type { KubeObject } from '../../api/kind.ts'
 import { fieldOf } from '../../api/meta/json.ts'
-import { asObject } from '../storage/parse.ts'
-import { type ResourceHook, unprepared } from './hooks.ts'
+import { type ResourceHook, unprepared, type Validated } from './hooks.ts'
 
 const finalizer = 'kubernetes'
 const nameLabel = 'kubernetes.io/metadata.name'
@@ -17,21 +15,21 @@ export function namespaceHook(): ResourceHook {
   }
 }
 
-function newNamespace(object: KubeObject): KubeObject {
+function newNamespace(object: Validated): Validated {
   const given = fieldOf(object['spec'], 'finalizers')
   const finalizers = Array.isArray(given) ? given.filter((name) => name !== finalizer) : []
-  return asObject({
+  return {
     ...labelled(object),
     spec: { finalizers: [...finalizers, finalizer] },
     status: { phase: 'Active' },
-  })
+  }
 }
 
-function labelled(object: KubeObject): KubeObject {
-  const { name = '', labels } = object.metadata
+function labelled(object: Validated): Validated {
+  const { name, labels } = object.metadata
   if (labels?.[nameLabel] === name) return object
-  return asObject({
+  return {
     ...object,
     metadata: { ...object.metadata, labels: { ...labels, [nameLabel]: name } },
-  })
+  }
 }

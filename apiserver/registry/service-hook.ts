@@ -20,7 +20,7 @@ import type { Random } from '../../platform/random.ts'
 import { objectKey } from '../storage/keys.ts'
 import type { ObjectStorage } from '../storage/object-storage.ts'
 import { Allocator, type Claim, type Owner } from './allocations.ts'
-import type { Prepared, ResourceHook } from './hooks.ts'
+import type { Prepared, ResourceHook, Validated } from './hooks.ts'
 import { type IpRange, isAllocatable, parseIpRanges } from './ip-range.ts'
 import type { WriteScope } from './scope.ts'
 import { familiesOf } from './service-families.ts'
@@ -79,14 +79,14 @@ export function serviceHook(parts: ServiceHookParts): ResourceHook {
 async function prepare(
   allocators: Allocators,
   scope: WriteScope,
-  next: KubeObject,
-  previous: KubeObject | undefined,
+  next: Validated,
+  previous: Validated | undefined,
 ): Promise<Prepared> {
   const ledger: Ledger = {
     owner: {
       namespace: scope.namespace,
-      name: next.metadata.name ?? '',
-      uid: next.metadata.uid ?? '',
+      name: next.metadata.name,
+      uid: next.metadata.uid,
     },
     dryRun: scope.dryRun,
     takenAddresses: [],
@@ -99,7 +99,7 @@ async function prepare(
     const addressed = await withAddresses(allocators, ledger, service.spec ?? {}, before)
     const ported = await withPorts(allocators, ledger, addressed, before)
     const spec = await withHealthPort(allocators, ledger, ported, before)
-    const object = { ...service, spec }
+    const object = { ...next, spec }
     return {
       object,
       rollback,
@@ -349,7 +349,7 @@ async function allocatePortNumber(
 /** Releases the values used by `previous` but not by `next`, which is undefined on deletion. */
 async function releaseAll(
   allocators: Allocators,
-  previous: KubeObject,
+  previous: Validated,
   next: KubeObject | undefined,
 ): Promise<void> {
   const before = asKind('Service', previous).spec ?? {}
@@ -362,7 +362,7 @@ async function releaseAll(
   // A later update may have taken an item again. After a deletion, none can use it.
   const revision = next ? Number(previous.metadata.resourceVersion) : Number.POSITIVE_INFINITY
   const claimOf = (item: string): Claim => ({ item, revision })
-  await release(allocators, previous.metadata.uid ?? '', addresses.map(claimOf), ports.map(claimOf))
+  await release(allocators, previous.metadata.uid, addresses.map(claimOf), ports.map(claimOf))
 }
 
 async function release(

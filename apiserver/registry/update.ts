@@ -12,20 +12,23 @@ import type { KubeObject } from '../../api/kind.ts'
 import { metadataProblems } from '../../api/meta/metadata-validation.ts'
 import { inFormOf } from '../../api/meta/same-form.ts'
 import { ApiError, conflict, invalid, notFound } from '../../api/meta/status.ts'
+import type { Persisted } from '../../api/persisted.ts'
 import { sometimes } from '../../platform/coverage.ts'
 import type { Attributes } from '../admission/plugin.ts'
 import { objectKey } from '../storage/keys.ts'
-import { asObject } from '../storage/parse.ts'
 import { encodeForStore, type StoredObject } from '../storage/stored-object.ts'
 import { isStoredForm, readStored, toStorage } from './conversion.ts'
 import { createOnce, leaseOf } from './create.ts'
 import { isDeletable } from './deletion.ts'
 import { recordManager } from './field-managers.ts'
-import { hookKey, type Prepared, unprepared, withHook } from './hooks.ts'
+import { hookKey, type Prepared, unprepared, type Validated, withHook } from './hooks.ts'
 import {
   bumpGeneration,
+  ensureNamespace,
+  isSameObject,
   isSameState,
   keepSystemFields,
+  keepUid,
   metadataUpdateProblems,
   withMetadata,
 } from './metadata.ts'
@@ -38,7 +41,7 @@ const conflictsMax = 30
 
 /** Computes the new object from the current one. Called again after a conflict. */
 export interface Change {
-  readonly apply: (current: KubeObject) => KubeObject | Promise<KubeObject>
+  readonly apply: (current: Persisted<KubeObject>) => KubeObject | Promise<KubeObject>
   /** Supports create-on-update. If undefined, a missing object is a 404. */
   readonly createIfMissing?: (() => KubeObject | Promise<KubeObject>) | undefined
 }
@@ -126,8 +129,8 @@ async function prepareUpdate(
   parts: RegistryParts,
   scope: WriteScope,
   attempt: Attempt,
-  current: KubeObject,
-): Promise<KubeObject> {
+  current: Persisted<KubeObject>,
+): Promise<Validated> {
   const { kind } = scope
   const given = await attempt.change.apply(current)
   checkVersion(scope, attempt.name, given, current)
@@ -136,7 +139,10 @@ async function prepareUpdate(
   const requested = recordManager(parts, scope, current, kind.setDefaults(split))
   const attributes = updateAttributes(scope, attempt, requested, current)
   const admitted = scope.isAdmitted ? requested : ((await parts.admission.mutate(attributes)) ?? requested)
-  const mutated = admitted === requested ? requested : inFormOf(kind.definition, admitted, current)
+  const mutated =
+    admitted === requested
+      ? requested
+      : inFormOf(kind.definition, keepUid(ensureNamespace(scope, admitted), current), current)
   const shaped = shapeOf(parts, scope, mutated, current)
   const object = bumpGeneration(scope, kind.setDefaults(shaped), current)
   const problems = [
@@ -144,8 +150,8 @@ async function prepareUpdate(
     ...metadataUpdateProblems(object, current),
     ...problemsOf(scope, object, current),
   ]
-  if (problems.length > 0) throw invalid({ group: kind.group, resource: kind.kind }, attempt.name, problems)
-  return object
+  if (problems.length === 0 && isSameObject(object, current)) return object
+  throw invalid({ group: kind.group, resource: kind.kind }, attempt.name, problems)
 }
 
 function updateAttributes(
@@ -224,18 +230,18 @@ function splitStatus(scope: WriteScope, next: KubeObject, current: KubeObject): 
   if (scope.subresource === 'status') {
     const kept = scope.kind.statusKeeps ?? []
     const fields = Object.fromEntries(kept.map((field) => [field, current.metadata[field]]))
-    return withMetadata(asObject({ ...current, metadata: next.metadata, status: next['status'] }), fields)
+    return withMetadata({ ...current, metadata: next.metadata, status: next['status'] }, fields)
   }
   if (!scope.kind.hasStatus || modeOf(scope.subresource) !== 'object') return next
   const { status: _status, ...rest } = next
-  return asObject('status' in current ? { ...rest, status: current['status'] } : rest)
+  return 'status' in current ? { ...rest, status: current['status'] } : rest
 }
 
 async function runUpdateHook(
   parts: RegistryParts,
   scope: WriteScope,
-  next: KubeObject,
-  current: KubeObject,
+  next: Validated,
+  current: Persisted<KubeObject>,
 ): Promise<Prepared> {
   const hook = parts.hooks.get(hookKey(scope.kind))
   return hook?.beforeUpdate ? await hook.beforeUpdate(scope, next, current) : unprepared(next)
@@ -245,7 +251,7 @@ async function swap(
   parts: RegistryParts,
   scope: WriteScope,
   attempt: Attempt,
-  next: KubeObject,
+  next: Validated,
 ): Promise<AttemptResult> {
   if (next.metadata.deletionTimestamp !== undefined && isDeletable(scope.kind, next)) {
     sometimes('registry: removing the last finalizer deletes the object')

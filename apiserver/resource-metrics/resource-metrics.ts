@@ -7,15 +7,15 @@ import { nodes as nodeKind } from '../../api/core/node.ts'
 import { pods as podKind } from '../../api/core/pod.ts'
 import type { KubeObject } from '../../api/kind.ts'
 import { trusted } from '../../api/meta/json.ts'
-import { anyKind } from '../../api/meta/kind-definition.ts'
 import { matchesLabels, parseLabelSelector } from '../../api/meta/selector.ts'
 import { methodNotSupported, notFound } from '../../api/meta/status.ts'
+import type { Persisted } from '../../api/persisted.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { withDeadline } from '../../platform/clock.ts'
 import type { HttpResponse } from '../../platform/network.ts'
 import type { Parts } from '../parts.ts'
 import { readBody } from '../pipeline/read-body.ts'
-import { collectionPrefix } from '../storage/keys.ts'
+import { collectionPrefix, type StoredKind } from '../storage/keys.ts'
 import { nodeUrl } from '../subresources/kubelet-connection.ts'
 import type { ResourceExchange } from '../verbs/resource-exchange.ts'
 
@@ -51,38 +51,38 @@ export async function serveResourceMetrics(parts: Parts, request: ResourceExchan
 }
 
 /** Returns the nodes or pods that match the request's name and selector. */
-async function subjects(
+async function subjects<T>(
   parts: Parts,
   request: ResourceExchange,
-  prefix: string,
-): Promise<readonly KubeObject[]> {
-  const { name, query } = request.info
+  kind: StoredKind<T>,
+): Promise<readonly Persisted<T & KubeObject>[]> {
+  const { name, namespace, query } = request.info
   const selector = parseLabelSelector(query.get('labelSelector') ?? '')
-  const { objects } = await parts.storage.present(prefix)
+  const { objects } = await parts.storage.present(collectionPrefix(kind, namespace))
   return objects
-    .map((stored) => stored.object())
+    .map((stored) => stored.objectOf(kind))
     .filter(({ metadata }) => name === '' || metadata.name === name)
     .filter(({ metadata }) => matchesLabels(selector, metadata.labels))
 }
 
 async function nodeMetrics(parts: Parts, request: ResourceExchange): Promise<readonly object[]> {
-  const found = await subjects(parts, request, collectionPrefix(anyKind(nodeKind), ''))
+  const found = await subjects(parts, request, nodeKind)
   const summaries = await fetchSummaries(
     parts,
     request,
-    found.map(({ metadata }) => metadata.name ?? ''),
+    found.map(({ metadata }) => metadata.name),
   )
   return found.flatMap((node) => {
-    const used = summaries.get(node.metadata.name ?? '')?.node
+    const used = summaries.get(node.metadata.name)?.node
     const usage = usageOf(used)
     return usage ? [head(request, node, used, { usage })] : []
   })
 }
 
 async function podMetrics(parts: Parts, request: ResourceExchange): Promise<readonly object[]> {
-  const found = await subjects(parts, request, collectionPrefix(anyKind(podKind), request.info.namespace))
+  const found = await subjects(parts, request, podKind)
   const placed = found.flatMap((pod) => {
-    const { nodeName } = trusted<{ nodeName?: string }>(pod['spec'] ?? {})
+    const nodeName = pod.spec?.nodeName
     return nodeName === undefined ? [] : [{ pod, nodeName }]
   })
   const summaries = await fetchSummaries(parts, request, [...new Set(placed.map(({ nodeName }) => nodeName))])

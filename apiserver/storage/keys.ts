@@ -20,6 +20,9 @@ export function kindPrefix(kind: { readonly storagePath: string }): string {
   return `/registry/${kind.storagePath}/`
 }
 
+/** Locates the objects of a kind in the store, and carries their type. */
+export type StoredKind<T> = Pick<Kind<T>, 'storagePath' | 'namespaced' | '__type'>
+
 /** The prefix of a collection: one namespace's objects, or all when `namespace` is undefined. */
 export function collectionPrefix(
   kind: Pick<Kind, 'storagePath' | 'namespaced'>,

@@ -1,5 +1,5 @@
 /** Test fixture: a KMS v2 plugin that derives each key from its ID and stores a salt in an annotation. */
-import { type JsonObject, trusted } from '../../api/meta/json.ts'
+import { defined } from '../../platform/assert.ts'
 import { grpcCodes } from '../../platform/grpc.ts'
 import type { Listener } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
@@ -31,29 +31,36 @@ export class TestKmsPlugin {
       onFrames: (connection) => connection.close(),
       http: { request: async () => ({ status: 404, headers: {} }) },
       grpc: (call) => {
-        const method = trusted<keyof typeof kmsMethods>(call.path.slice(kmsService.length))
-        const { request, response } = kmsMethods[method]
         call.onMessage = (message) => {
           if (this.isDown) call.finish({ code: grpcCodes.unavailable, message: 'the vault is sealed' })
-          else call.reply(encodeMessage(response, this.#respond(method, decodeMessage(request, message))))
+          else call.reply(this.#respond(call.path.slice(kmsService.length), message))
         }
       },
     })
   }
 
-  #respond(method: keyof typeof kmsMethods, request: JsonObject): JsonObject {
-    this.calls[method] += 1
+  #respond(method: string, message: Uint8Array): Uint8Array {
     const { crypto } = this.#platform
-    const keyId = String(request['keyId'] ?? this.keyId)
-    const key = { cipher: 'aes-gcm', key: crypto.digest(keyId), authenticated: annotation } as const
-    if (method === 'Status') return { version: 'v2', healthz: 'ok', keyId }
-    if (method === 'Encrypt')
-      return {
-        keyId,
-        annotations: [annotation],
-        ciphertext: crypto.encrypt(key, trusted(request['plaintext'])),
-      }
-    const [authenticated] = trusted<[Uint8Array]>(request['annotations'])
-    return { plaintext: crypto.decrypt({ ...key, authenticated }, trusted(request['ciphertext'])) }
+    const { Status, Encrypt, Decrypt } = kmsMethods
+    const keyOf = (id: string, authenticated: Uint8Array | undefined) =>
+      ({
+        cipher: 'aes-gcm',
+        key: crypto.digest(id),
+        authenticated: defined(authenticated, 'the salt'),
+      }) as const
+    if (method === 'Status') {
+      this.calls.Status += 1
+      return encodeMessage(Status.response, { version: 'v2', healthz: 'ok', keyId: this.keyId })
+    }
+    if (method === 'Encrypt') {
+      this.calls.Encrypt += 1
+      const { plaintext } = decodeMessage(Encrypt.request, message)
+      const ciphertext = crypto.encrypt(keyOf(this.keyId, annotation), defined(plaintext, 'the plaintext'))
+      return encodeMessage(Encrypt.response, { keyId: this.keyId, annotations: [annotation], ciphertext })
+    }
+    this.calls.Decrypt += 1
+    const { keyId = this.keyId, annotations, ciphertext } = decodeMessage(Decrypt.request, message)
+    const plaintext = crypto.decrypt(keyOf(keyId, annotations?.[0]), defined(ciphertext, 'the ciphertext'))
+    return encodeMessage(Decrypt.response, { plaintext })
   }
 }

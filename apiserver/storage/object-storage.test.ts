@@ -3,7 +3,6 @@ import type { Clock } from '../../platform/clock.ts'
 import { ClusterFixture } from '../../store/cluster.fixture.ts'
 import { MemoryStore } from '../memory-store.fixture.ts'
 import { decodeContinue, encodeContinue } from './continue-token.ts'
-import { asObject } from './parse.ts'
 import { storageConformance } from './storage.conformance.ts'
 import { encodeForStore, StoredObject } from './stored-object.ts'
 
@@ -51,12 +50,12 @@ storageConformance('the native client', async () => {
 })
 
 void t.test('splicing the resourceVersion is equivalent to decoding and re-encoding', (t) => {
-  const object = asObject({
+  const object = {
     kind: 'Pod',
     apiVersion: 'v1',
     metadata: { name: 'a', resourceVersion: '3', labels: { '"metadata":{': '}' } },
     spec: { text: 'ü"\\' },
-  })
+  }
   const stored = new StoredObject(key, 42, encodeForStore(object))
   const text = new TextDecoder().decode(Buffer.concat(stored.json()))
   t.same(JSON.parse(text), { ...object, metadata: { ...object.metadata, resourceVersion: '42' } })

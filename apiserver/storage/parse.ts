@@ -1,6 +1,7 @@
 /** Decodes stored values. The leading bytes distinguish JSON from kube-apiserver's protobuf envelope. */
 import { decode, protobufMediaType } from '../../api/meta/codec.ts'
 import { parseJsonText } from '../../api/meta/json-text.ts'
+import { trusted } from '../../api/meta/json.ts'
 import { parseApiVersion } from '../../api/meta/owner.ts'
 import { isEnvelope, openEnvelope } from '../../api/meta/protobuf.ts'
 import type { KubeObject } from '../../api/kind.ts'
@@ -13,10 +14,5 @@ export function parseObject(value: Uint8Array): KubeObject {
     const { apiVersion, kind } = openEnvelope(value)
     return decode(value, protobufMediaType, { ...parseApiVersion(apiVersion), kind }).object
   }
-  return asObject(parseJsonText(decoder.decode(value)))
-}
-
-/** An unchecked cast. Use it only for values that the registry has validated or the caller has built. */
-export function asObject(value: unknown): KubeObject {
-  return value as KubeObject
+  return trusted<KubeObject>(parseJsonText(decoder.decode(value)))
 }

@@ -5,7 +5,7 @@
  * Invariant: stored JSON starts with the canonical head `{"apiVersion":…,"kind":…,"metadata":{` and has no
  * resourceVersion. On read, the key's modRevision is spliced in after the head.
  */
-import type { KubeObject } from '../../api/kind.ts'
+import type { KubeObject, Resource } from '../../api/kind.ts'
 import { stringifyJson } from '../../api/meta/json-text.ts'
 import { escapeJson, trusted } from '../../api/meta/json.ts'
 import type { Persisted } from '../../api/persisted.ts'
@@ -80,6 +80,11 @@ export class StoredObject {
   object(): Persisted<KubeObject> {
     this.#object ??= withResourceVersion(this.#decode(), this.revision)
     return this.#object
+  }
+
+  /** `object()`, typed as the kind that the key belongs to. The version is not converted. */
+  objectOf<T>(_kind: Pick<Resource<T>, '__type'>): Persisted<T & KubeObject> {
+    return trusted(this.object())
   }
 
   /** Caches the converted object for the most recently requested kind. The result must not be modified. */

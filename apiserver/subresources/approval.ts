@@ -14,7 +14,6 @@ import type { HttpResponse } from '../../platform/network.ts'
 import type { Parts } from '../parts.ts'
 import { withConditionTimes } from '../registry/csr-hook.ts'
 import { updateObject } from '../registry/update.ts'
-import { asObject } from '../storage/parse.ts'
 import { getVerb } from '../verbs/get.ts'
 import { readChange } from '../verbs/change.ts'
 import { encodeContext, type ResourceExchange } from '../verbs/resource-exchange.ts'
@@ -47,5 +46,5 @@ export async function serveApproval(parts: Parts, request: ResourceExchange): Pr
 export function decided(current: KubeObject, given: KubeObject, nowText: string): KubeObject {
   const { conditions } = withConditionTimes(given, current, nowText)
   const status = isObject(current['status']) ? current['status'] : {}
-  return asObject({ ...current, metadata: given.metadata, status: { ...status, conditions } })
+  return { ...current, metadata: given.metadata, status: { ...status, conditions } }
 }

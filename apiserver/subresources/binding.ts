@@ -11,6 +11,7 @@ import { setCondition } from '../../api/meta/conditions.ts'
 import { fieldOf } from '../../api/meta/json.ts'
 import { badRequest, conflict, methodNotSupported, success } from '../../api/meta/status.ts'
 import type { KubeObject } from '../../api/kind.ts'
+import type { Persisted } from '../../api/persisted.ts'
 import type { PodCondition } from '../../api/types.ts'
 import { formatTime } from '../../platform/clock.ts'
 import { sometimes } from '../../platform/coverage.ts'
@@ -79,17 +80,17 @@ function parseBinding(object: KubeObject): BindingRequest {
 /** Returns the bound pod. @throws ApiError 409 if it is already bound, is terminating, or has another UID */
 export function bind(
   request: Pick<ResourceExchange, 'kind'>,
-  pod: KubeObject,
+  pod: Persisted<KubeObject>,
   binding: BindingRequest,
   nowText: string,
 ): KubeObject {
-  const name = pod.metadata.name ?? ''
+  const { name } = pod.metadata
   const { kind } = request
   if (binding.uid && binding.uid !== pod.metadata.uid)
     throw conflict(
       kind,
       name,
-      `Precondition failed: UID in precondition: ${binding.uid}, UID in object meta: ${pod.metadata.uid ?? ''}`,
+      `Precondition failed: UID in precondition: ${binding.uid}, UID in object meta: ${pod.metadata.uid}`,
     )
   if (pod.metadata.deletionTimestamp !== undefined)
     throw conflict(kind, name, `pod ${name} is being deleted, cannot be assigned to a host`)

@@ -19,6 +19,7 @@ import {
   tooManyRequests,
 } from '../../api/meta/status.ts'
 import type { KubeObject } from '../../api/kind.ts'
+import type { Named, Persisted } from '../../api/persisted.ts'
 import { podDisruptionBudgets } from '../../api/policy/pod-disruption-budget.ts'
 import { anyKind } from '../../api/meta/kind-definition.ts'
 import type { Pod, PodCondition, PodDisruptionBudget } from '../../api/types.ts'
@@ -120,7 +121,7 @@ function deletionOf(request: ResourceExchange, eviction: KubeObject) {
 async function spendBudgets(
   parts: Parts,
   request: ResourceExchange,
-  pod: KubeObject,
+  pod: Persisted<KubeObject>,
   dryRun: boolean,
 ): Promise<boolean> {
   const typed = asKind('Pod', pod)
@@ -150,7 +151,7 @@ async function spendBudgets(
   const nowText = formatTime(platform.clock.wallMs())
   try {
     await updateObject(registry, { ...scope, kind, dryRun, isAdmitted: true }, name, {
-      apply: (current) => spend(current, pod.metadata.name ?? '', nowText),
+      apply: (current) => spend(current, pod.metadata.name, nowText),
     })
   } catch (error) {
     if (!isNotFound(error)) throw error
@@ -169,9 +170,9 @@ function canEvictUnready(pod: Pod, { spec, status }: PodDisruptionBudget): boole
 }
 
 /** Decrements `disruptionsAllowed`. @throws ApiError 429 if the budget is exhausted */
-export function spend(budget: KubeObject, pod: string, nowText: string): KubeObject {
+export function spend(budget: Named<KubeObject>, pod: string, nowText: string): KubeObject {
   const { status } = asKind('PodDisruptionBudget', budget)
-  const name = budget.metadata.name ?? ''
+  const { name } = budget.metadata
   const allowed = status?.disruptionsAllowed ?? 0
   const isStale = (status?.observedGeneration ?? 0) < (budget.metadata.generation ?? 0)
   if (isStale || allowed <= 0) {

@@ -4,7 +4,6 @@ import { methodNotSupported } from '../../api/meta/status.ts'
 import type { HttpResponse } from '../../platform/network.ts'
 import type { Parts } from '../parts.ts'
 import { updateObject } from '../registry/update.ts'
-import { asObject } from '../storage/parse.ts'
 import { encodeContext, type ResourceExchange } from '../verbs/resource-exchange.ts'
 import { checkNameAndNamespace, readObject, writeCall, writeResponse } from '../verbs/write-scope.ts'
 
@@ -17,12 +16,11 @@ export async function serveFinalize(parts: Parts, request: ResourceExchange): Pr
   checkNameAndNamespace(request, given)
   const finalizers = fieldOf(given['spec'], 'finalizers') ?? []
   const outcome = await updateObject(parts.registry, scope, request.info.name, {
-    apply: (current) =>
-      asObject({
-        ...current,
-        metadata: { ...current.metadata, resourceVersion: given.metadata.resourceVersion },
-        spec: { ...Object.fromEntries(Object.entries(current['spec'] ?? {})), finalizers },
-      }),
+    apply: (current) => ({
+      ...current,
+      metadata: { ...current.metadata, resourceVersion: given.metadata.resourceVersion },
+      spec: { ...Object.fromEntries(Object.entries(current['spec'] ?? {})), finalizers },
+    }),
   })
   return writeResponse(parts, request, outcome)
 }

@@ -6,7 +6,6 @@
 import { ephemeralProblems, resizeProblems } from '../../api/core/pod-parts-validation.ts'
 import { asKind } from '../../api/meta/as-kind.ts'
 import type { FieldError } from '../../api/meta/field-error.ts'
-import { trusted } from '../../api/meta/json.ts'
 import { invalid, methodNotSupported } from '../../api/meta/status.ts'
 import type { Container, Pod } from '../../api/types.ts'
 import type { HttpResponse } from '../../platform/network.ts'
@@ -71,7 +70,7 @@ async function servePart(
 
 function withEphemeralContainers(current: Pod, given: Pod): Pod {
   const { ephemeralContainers = [] } = given.spec ?? {}
-  return trusted<Pod>({ ...current, spec: { ...current.spec, ephemeralContainers } })
+  return { ...current, spec: { ...(current.spec ?? { containers: [] }), ephemeralContainers } }
 }
 
 /**
@@ -86,12 +85,12 @@ function withResources(current: Pod, given: Pod): Pod {
     })
   const { containers, initContainers } = current.spec ?? {}
   const inits = resized(initContainers, given.spec?.initContainers)
-  return trusted<Pod>({
+  return {
     ...current,
     spec: {
       ...current.spec,
       containers: resized(containers, given.spec?.containers),
       ...(inits.length === 0 ? {} : { initContainers: inits }),
     },
-  })
+  }
 }

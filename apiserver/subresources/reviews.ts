@@ -3,13 +3,13 @@
  * and never stored.
  */
 import type { KubeObject } from '../../api/kind.ts'
+import { asKind } from '../../api/meta/as-kind.ts'
 import type { FieldSelector } from '../../api/meta/field-selector.ts'
-import { fieldOf, trusted } from '../../api/meta/json.ts'
+import { fieldOf } from '../../api/meta/json.ts'
 import { badRequest, invalid } from '../../api/meta/status.ts'
 import type {
   FieldSelectorAttributes,
-  NonResourceAttributes,
-  ResourceAttributes,
+  SelfSubjectAccessReviewSpec,
   SubjectAccessReviewSpec,
 } from '../../api/types.ts'
 import type { HttpResponse } from '../../platform/network.ts'
@@ -47,12 +47,12 @@ async function statusOf(
     case 'SelfSubjectReview':
       return { userInfo: userInfo(request.user) }
     case 'SelfSubjectAccessReview':
-      return await reviewAccess(parts, request.user, review)
+      return await reviewAccess(parts, request.user, asKind('SelfSubjectAccessReview', review).spec)
     case 'SelfSubjectRulesReview':
       return await reviewRules(parts, request.user, review)
     case 'SubjectAccessReview':
     case 'LocalSubjectAccessReview':
-      return await reviewSubject(parts, review)
+      return await reviewSubject(parts, asKind(request.kind.kind, review).spec)
     default:
       throw badRequest(`unsupported review kind ${request.kind.kind}`)
   }
@@ -78,28 +78,21 @@ function userInfo(user: User) {
   }
 }
 
-async function reviewSubject(parts: Parts, review: KubeObject) {
-  const spec = trusted<SubjectAccessReviewSpec>(review['spec'])
-  const user: User = {
-    name: spec.user ?? '',
-    uid: spec.uid ?? '',
-    groups: spec.groups ?? [],
-    extra: spec.extra ?? {},
-  }
-  return await reviewAccess(parts, user, review)
+async function reviewSubject(parts: Parts, spec: SubjectAccessReviewSpec) {
+  const { user = '', uid = '', groups = [], extra = {} } = spec
+  return await reviewAccess(parts, { name: user, uid, groups, extra }, spec)
 }
 
-async function reviewAccess(parts: Parts, user: User, review: KubeObject) {
-  const decision = await parts.authorizer.authorize(attributesOf(user, review))
+async function reviewAccess(parts: Parts, user: User, spec: SelfSubjectAccessReviewSpec) {
+  const decision = await parts.authorizer.authorize(attributesOf(user, spec))
   return {
     allowed: decision.allowed,
     ...(decision.reason === '' ? {} : { reason: decision.reason }),
   }
 }
 
-function attributesOf(user: User, review: KubeObject): AccessAttributes {
-  const resource = trusted<ResourceAttributes | undefined>(fieldOf(review['spec'], 'resourceAttributes'))
-  const other = trusted<NonResourceAttributes | undefined>(fieldOf(review['spec'], 'nonResourceAttributes'))
+function attributesOf(user: User, spec: SelfSubjectAccessReviewSpec): AccessAttributes {
+  const { resourceAttributes: resource, nonResourceAttributes: other } = spec
   return {
     user,
     verb: resource?.verb ?? other?.verb ?? '',

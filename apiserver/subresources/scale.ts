@@ -14,7 +14,6 @@ import { readStored } from '../registry/conversion.ts'
 import { withMetadata } from '../registry/metadata.ts'
 import { updateObject } from '../registry/update.ts'
 import { objectKey } from '../storage/keys.ts'
-import { asObject } from '../storage/parse.ts'
 import { valueResponse } from '../verbs/encode.ts'
 import { applyIntent, readIntent } from '../verbs/apply.ts'
 import { readChange } from '../verbs/change.ts'
@@ -120,7 +119,7 @@ function pathsOf(request: ResourceExchange): ScalePaths {
 function scaleOf(object: KubeObject, paths: ScalePaths): KubeObject {
   const { name, namespace, uid, resourceVersion, creationTimestamp } = object.metadata
   const selector = selectorText(valueAt(object, paths.selector))
-  return asObject({
+  return {
     kind: 'Scale',
     apiVersion: 'autoscaling/v1',
     metadata: { name, namespace, uid, resourceVersion, creationTimestamp },
@@ -129,7 +128,7 @@ function scaleOf(object: KubeObject, paths: ScalePaths): KubeObject {
       replicas: valueAt(object, paths.statusReplicas) ?? 0,
       ...(selector === '' ? {} : { selector }),
     },
-  })
+  }
 }
 
 function selectorText(value: unknown): string {

@@ -2,7 +2,6 @@ import t from 'tap'
 import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import type { ByteConnection } from '../../platform/network.ts'
 import { ServerWorld } from '../server.fixture.ts'
-import { asObject } from '../storage/parse.ts'
 import { spend } from './eviction.ts'
 
 const pods = '/api/v1/namespaces/default/pods'
@@ -201,17 +200,19 @@ void t.test('a pending pod that becomes ready during its eviction needs the budg
 })
 
 void t.test('a budget with a stale status allows no evictions', (t) => {
-  const budget = asObject({
+  const budget = {
+    apiVersion: 'policy/v1',
     kind: 'PodDisruptionBudget',
     metadata: { name: 'b', generation: 2 },
     status: { observedGeneration: 1, disruptionsAllowed: 5 },
-  })
+  }
   t.throws(() => spend(budget, 'p', 'now'), { code: 429 })
-  const fresh = asObject({
+  const fresh = {
+    apiVersion: 'policy/v1',
     kind: 'PodDisruptionBudget',
     metadata: { name: 'b', generation: 2 },
     status: { observedGeneration: 2, disruptionsAllowed: 5 },
-  })
+  }
   t.same(spend(fresh, 'p', 'now')['status'], {
     observedGeneration: 2,
     disruptionsAllowed: 4,

@@ -2,10 +2,12 @@
  * POST serviceaccounts/{name}/token issues a short-lived token, optionally bound to a Pod, Secret or Node.
  * Source: k8s.io/kubernetes pkg/registry/core/serviceaccount/storage/token.go.
  */
+import { asKind } from '../../api/meta/as-kind.ts'
 import { decode } from '../../api/meta/codec.ts'
-import { fieldOf, trusted } from '../../api/meta/json.ts'
+import { fieldOf } from '../../api/meta/json.ts'
 import { badRequest, conflict, invalid, methodNotSupported, notFound } from '../../api/meta/status.ts'
 import type { KubeObject } from '../../api/kind.ts'
+import type { Persisted } from '../../api/persisted.ts'
 import type { TokenRequestSpec } from '../../api/types.ts'
 import { nodes } from '../../api/core/node.ts'
 import { pods } from '../../api/core/pod.ts'
@@ -16,7 +18,6 @@ import type { BoundObject, TokenSpec } from '../authn/service-account-tokens.ts'
 import type { Parts } from '../parts.ts'
 import { readBody } from '../pipeline/read-body.ts'
 import { objectKey } from '../storage/keys.ts'
-import { asObject } from '../storage/parse.ts'
 import { admitted } from './admitted.ts'
 import { encodedResponse } from '../verbs/encode.ts'
 import { encodeContext, type ResourceExchange } from '../verbs/resource-exchange.ts'
@@ -37,7 +38,7 @@ export async function serveToken(parts: Parts, request: ResourceExchange): Promi
   const account = await lookUp(parts, request, request.kind, request.info.name)
   if (!parts.tokens.isValidBinding(account))
     throw conflict(request.kind, request.info.name, 'the service account is being deleted')
-  const wanted = trusted<TokenRequestSpec | undefined>(given['spec'])
+  const wanted = asKind('TokenRequest', given).spec
   const seconds = expirationOf(wanted?.expirationSeconds)
   const spec = await tokenSpec(parts, request, account, wanted, seconds)
   const { token, expiresMs } = parts.tokens.issue(spec)
@@ -61,7 +62,8 @@ export async function serveToken(parts: Parts, request: ResourceExchange): Promi
 
 async function readTokenRequest(request: ResourceExchange): Promise<KubeObject> {
   const bytes = await readBody(request.http.body)
-  if (bytes.length === 0) return asObject({ metadata: {}, spec: {} })
+  if (bytes.length === 0)
+    return { apiVersion: 'authentication.k8s.io/v1', kind: 'TokenRequest', metadata: {}, spec: {} }
   const expected = { group: 'authentication.k8s.io', version: 'v1', kind: 'TokenRequest' }
   return decode(bytes, request.http.headers['content-type'] ?? '', expected).object
 }
@@ -85,14 +87,14 @@ function expirationOf(requested: number | undefined): number {
 async function tokenSpec(
   parts: Parts,
   request: ResourceExchange,
-  account: KubeObject,
+  account: Persisted<KubeObject>,
   wanted: TokenRequestSpec | undefined,
   expirationSeconds: number,
 ): Promise<TokenSpec> {
   const base = {
     namespace: request.info.namespace,
     name: request.info.name,
-    uid: account.metadata.uid ?? '',
+    uid: account.metadata.uid,
     audiences: wanted?.audiences ?? [],
     expirationSeconds,
   }
@@ -108,7 +110,7 @@ async function tokenSpec(
       `the UID in the bound object reference (${reference.uid}) does not match the UID in record. The object might have been deleted and then recreated`,
     )
   if (kind === 'Pod') checkAccount(request, object)
-  const bound: BoundObject = { kind, name: reference.name ?? '', uid: object.metadata.uid ?? '' }
+  const bound: BoundObject = { kind, name: object.metadata.name, uid: object.metadata.uid }
   return { ...base, bound, node: kind === 'Pod' ? await nodeOf(parts, object) : undefined }
 }
 
@@ -142,7 +144,7 @@ async function lookUp(
   request: ResourceExchange,
   kind: { group: string; resource: string; storagePath: string; namespaced: boolean },
   name: string,
-): Promise<KubeObject> {
+): Promise<Persisted<KubeObject>> {
   const stored = await parts.storage.get(objectKey(kind, request.info.namespace, name))
   if (!stored) throw notFound(kind, name)
   return stored.object()

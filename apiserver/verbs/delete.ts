@@ -59,7 +59,7 @@ export async function deleteCollectionVerb(
   const listOptions = parseListOptions(info.query, false)
   const list = await listObjects(parts, { kind, selection, options: listOptions, signal })
   for (const stored of list.objects) {
-    const { name = '', namespace = '' } = fromStorage(kind, stored).metadata
+    const { name, namespace = '' } = fromStorage(kind, stored).metadata
     try {
       await deleteObject(parts.registry, { ...scope, namespace, dryRun }, name, options)
     } catch (error) {

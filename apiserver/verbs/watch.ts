@@ -9,7 +9,8 @@
  * requested. It ends immediately if the client falls too far behind.
  * Source: k8s.io/apiserver pkg/endpoints/handlers/{watch,get}.go; KEP-3157.
  */
-import type { Kind } from '../../api/kind.ts'
+import type { Kind, KubeObject } from '../../api/kind.ts'
+import { trusted } from '../../api/meta/json.ts'
 import { expired, internalError, timeout } from '../../api/meta/status.ts'
 import { type Clock, DeadlineExceeded } from '../../platform/clock.ts'
 import { sometimes } from '../../platform/coverage.ts'
@@ -24,7 +25,6 @@ import { toApiError } from '../pipeline/error-response.ts'
 import { Slicer } from '../pipeline/slicer.ts'
 import { fromStorage, prepare } from '../registry/conversion.ts'
 import { apiVersionOf } from '../storage/keys.ts'
-import { asObject } from '../storage/parse.ts'
 import type { CurrentObjects } from '../storage/current-objects.ts'
 import { type EncodeContext, transformed } from './encode.ts'
 import { type ListOptions, parseRevision, type Selection } from './list-options.ts'
@@ -230,7 +230,7 @@ class WatchBody implements ByteSource {
 
   #bookmarkValue(revision: number, isInitialEnd: boolean): unknown {
     const { kind, context } = this.#options.request
-    const object = asObject({
+    const object = trusted<KubeObject>({
       kind: kind.kind,
       apiVersion: apiVersionOf(kind),
       metadata: {

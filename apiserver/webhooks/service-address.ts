@@ -8,10 +8,7 @@
  */
 import { endpointSlices } from '../../api/discovery/endpoint-slice.ts'
 import { services } from '../../api/core/service.ts'
-import { asKind } from '../../api/meta/as-kind.ts'
 import { serviceNameLabel } from '../../api/meta/labels.ts'
-import { trusted } from '../../api/meta/json.ts'
-import { anyKind } from '../../api/meta/kind-definition.ts'
 import type { EndpointSlice } from '../../api/types.ts'
 import type { Address } from '../../platform/network.ts'
 import type { Random } from '../../platform/random.ts'
@@ -19,8 +16,6 @@ import { findObject, listObjectsOf, type Lookup } from '../admission/lookup.ts'
 import { isSimulatedAddress, simulatedNodes } from '../simulated-pods.ts'
 import { addressProblem } from '../subresources/proxyable-address.ts'
 
-const serviceKind = anyKind(services)
-const sliceKind = anyKind(endpointSlices)
 const localPortAnnotation = 'simulation.skedia.dev/local-port'
 
 /** The Service has no usable endpoint. */
@@ -77,15 +72,15 @@ export type ResolveService = (port: ServicePort) => Promise<Address>
 /** The resolver picks a random endpoint on each call. @throws ServiceUnreachable */
 export function serviceResolver(lookup: Lookup, random: Random): ResolveService {
   return async ({ namespace, name, port }) => {
-    const found = await findObject(lookup, serviceKind, namespace, name)
+    const found = await findObject(lookup, services, namespace, name)
     if (found === undefined) throw new ServiceUnreachable(`service ${JSON.stringify(name)} not found`)
-    const { metadata, spec } = asKind('Service', found)
+    const { metadata, spec } = found
     const wanted = (spec?.ports ?? []).find((candidate) => candidate.port === port)
     if (wanted === undefined) {
       throw new ServiceUnreachable(`no service port ${port} found for service ${JSON.stringify(name)}`)
     }
-    const slices = await listObjectsOf(lookup, sliceKind, namespace)
-    const addresses = readyAddresses(trusted<readonly EndpointSlice[]>(slices), name, wanted.name ?? '')
+    const slices = await listObjectsOf(lookup, endpointSlices, namespace)
+    const addresses = readyAddresses(slices, name, wanted.name ?? '')
     const real: Address[] = []
     for (const address of addresses) if (!(await isSimulatedAddress(lookup, address))) real.push(address)
     if (real.length > 0) return chooseAddress(real, name, random)

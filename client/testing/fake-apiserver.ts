@@ -7,7 +7,8 @@
  */
 import { catalog } from '../../api/catalog.ts'
 import type { Kind, KubeObject } from '../../api/kind.ts'
-import type { Persisted } from '../../api/persisted.ts'
+import { anyKind } from '../../api/meta/kind-definition.ts'
+import type { Identified, Persisted } from '../../api/persisted.ts'
 import { deepEqual, fieldOf, isArray, trusted, valueAt, withValueAt } from '../../api/meta/json.ts'
 import { applyMergePatch } from '../../api/meta/patch/merge-patch.ts'
 import { applyStrategicMergePatch } from '../../api/meta/patch/strategic-merge-patch.ts'
@@ -84,7 +85,7 @@ export class FakeCluster {
   }
 
   all<T extends ApiObject>(kind: Kind<T>): readonly Persisted<T>[] {
-    return trusted<readonly Persisted<T>[]>([...this.#collection(trusted<Kind>(kind)).values()])
+    return [...this.#collection(kind).values()]
   }
 
   get<T extends ApiObject>(
@@ -92,21 +93,14 @@ export class FakeCluster {
     namespace: string | undefined,
     name: string,
   ): Persisted<T> | undefined {
-    return trusted<Persisted<T> | undefined>(
-      this.#collection(trusted<Kind>(kind)).get(objectKey(namespace, name)),
-    )
+    return this.#collection(kind).get(objectKey(namespace, name))
   }
 
   /** Creates or replaces an object, status included. */
   set<T extends ApiObject>(kind: Kind<T>, object: T): Persisted<T> {
-    const known = this.get(kind, object.metadata.namespace, object.metadata.name ?? '')
-    const next = trusted<KubeObject>(
-      known ? { ...object, metadata: { ...known.metadata, ...object.metadata } } : object,
-    )
-    if (known) return trusted<Persisted<T>>(this.#store(trusted<Kind>(kind), next, 'MODIFIED'))
-    return trusted<Persisted<T>>(
-      this.#store(trusted<Kind>(kind), this.#named(trusted<Kind>(kind), next), 'ADDED'),
-    )
+    const known = this.#collection(kind).get(keyOf(object))
+    if (!known) return this.#store(kind, this.#named(kind, object), 'ADDED')
+    return this.#store(kind, { ...object, metadata: { ...known.metadata, ...object.metadata } }, 'MODIFIED')
   }
 
   /** Replaces an object with the result of `change`. */
@@ -122,8 +116,8 @@ export class FakeCluster {
   }
 
   remove<T extends ApiObject>(kind: Kind<T>, namespace: string | undefined, name: string): void {
-    const known = this.get(kind, namespace, name)
-    if (known) this.#drop(trusted<Kind>(kind), trusted<KubeObject>(known))
+    const known = this.#collection(kind).get(objectKey(namespace, name))
+    if (known) this.#drop(anyKind(kind), known)
   }
 
   /** Discards the history, so watches from older versions get 410. */
@@ -134,7 +128,7 @@ export class FakeCluster {
 
   create(kind: Kind, object: KubeObject): KubeObject {
     const named = this.#named(kind, this.admit(object))
-    if (this.#collection(kind).has(keyOf(named))) throw alreadyExists(kind, named.metadata.name ?? '')
+    if (this.#collection(kind).has(keyOf(named))) throw alreadyExists(kind, named.metadata.name)
     return this.#store(kind, named, 'ADDED')
   }
 
@@ -143,16 +137,14 @@ export class FakeCluster {
     const known = this.#found(kind, object.metadata.namespace, object.metadata.name ?? '')
     const version = object.metadata.resourceVersion
     if (version !== undefined && version !== known.metadata.resourceVersion) {
-      throw conflict(kind, object.metadata.name ?? '')
+      throw conflict(kind, known.metadata.name)
     }
     if (object.metadata.uid !== undefined && object.metadata.uid !== known.metadata.uid) {
-      throw conflict(kind, object.metadata.name ?? '', 'Precondition failed: UID')
+      throw conflict(kind, known.metadata.name, 'Precondition failed: UID')
     }
-    const merged = trusted<KubeObject>(
-      status
-        ? { ...known, status: object.status }
-        : { ...object, status: kind.hasStatus ? known.status : object.status },
-    )
+    const merged: KubeObject = status
+      ? { ...known, status: object.status }
+      : { ...object, status: kind.hasStatus ? known.status : object.status }
     const isSpecChanged = !deepEqual(known.spec, merged.spec)
     const { uid, creationTimestamp, deletionTimestamp, generation = 1 } = known.metadata
     const metadata = {
@@ -162,7 +154,7 @@ export class FakeCluster {
       deletionTimestamp,
       generation: generation + (isSpecChanged ? 1 : 0),
     }
-    const next = trusted<KubeObject>({ ...merged, metadata })
+    const next = { ...merged, metadata }
     if (deepEqual(next, known)) return known
     if (deletionTimestamp !== undefined && holdersOf(next).length === 0) return this.#drop(kind, next)
     return this.#store(kind, next, 'MODIFIED')
@@ -202,19 +194,19 @@ export class FakeCluster {
     }
   }
 
-  #collection(kind: Kind): Map<string, KubeObject> {
+  #collection<T>(kind: Kind<T>): Map<string, Persisted<T & KubeObject>> {
     const known = this.#objects.get(kind.storagePath) ?? new Map<string, KubeObject>()
     this.#objects.set(kind.storagePath, known)
-    return known
+    return trusted(known)
   }
 
-  #found(kind: Kind, namespace: string | undefined, name: string): KubeObject {
+  #found(kind: Kind, namespace: string | undefined, name: string): Persisted<KubeObject> {
     const known = this.#collection(kind).get(objectKey(namespace, name))
     if (!known) throw notFound(kind, name)
     return known
   }
 
-  #named(kind: Kind, object: KubeObject): KubeObject {
+  #named<T extends ApiObject>(kind: Kind<T>, object: T): Identified<T> {
     this.#uids += 1
     const suffix = () => Array.from({ length: 5 }, () => 'bcdfghjklm'[this.#random.int(10)]).join('')
     const { metadata } = object
@@ -232,14 +224,14 @@ export class FakeCluster {
     }
   }
 
-  #store(kind: Kind, object: KubeObject, type: 'ADDED' | 'MODIFIED'): KubeObject {
+  #store<T extends ApiObject>(kind: Kind<T>, object: T, type: 'ADDED' | 'MODIFIED'): Persisted<T> {
     this.#version += 1
     const resourceVersion = String(this.#version)
-    const stored = trusted<KubeObject>(
+    const stored = trusted<Persisted<T & KubeObject>>(
       JSON.parse(JSON.stringify({ ...object, metadata: { ...object.metadata, resourceVersion } })),
     )
     this.#collection(kind).set(keyOf(stored), stored)
-    this.#broadcast({ version: this.#version, kind, type, object: stored })
+    this.#broadcast({ version: this.#version, kind: anyKind(kind), type, object: stored })
     return stored
   }
 
@@ -370,10 +362,10 @@ function read(cluster: FakeCluster, { kind, namespace, name, subresource }: Targ
 
 /** The Scale of a workload whose selector has labels only. */
 function scaleOf({ scale }: Kind, { metadata, ...object }: KubeObject): unknown {
-  const { matchLabels, ...labels } = trusted<Record<string, Record<string, string>>>(
-    valueAt(object, scale?.selector ?? []) ?? {},
+  const given = valueAt(object, scale?.selector ?? [])
+  const selector = Object.entries(fieldOf(given, 'matchLabels') ?? given ?? {}).map(
+    ([key, value]) => `${key}=${String(value)}`,
   )
-  const selector = Object.entries(matchLabels ?? labels).map(([key, value]) => `${key}=${String(value)}`)
   return {
     apiVersion: 'autoscaling/v1',
     kind: 'Scale',

@@ -2,7 +2,7 @@ import t from 'tap'
 import { events } from '../../api/core/event.ts'
 import { nodes } from '../../api/core/node.ts'
 import { services } from '../../api/core/service.ts'
-import type { Service } from '../../api/types.ts'
+import type { Service } from '../../api/persisted.ts'
 import { createEventRecorder, createInformers } from '../../client/index.ts'
 import { testWorld } from '../../client/testing/world.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
@@ -11,7 +11,7 @@ import { startNodePorts, wantedPorts } from './node-ports.ts'
 const serviceOf = (name: string, nodePort: number, protocol = 'TCP'): Service => ({
   apiVersion: 'v1',
   kind: 'Service',
-  metadata: { name, namespace: 'default' },
+  metadata: { name, namespace: 'default', uid: `uid-${name}`, resourceVersion: '1' },
   spec: { type: 'NodePort', ports: [{ port: 80, protocol, nodePort }] },
 })
 

@@ -5,7 +5,8 @@
  */
 import { nodes } from '../../api/core/node.ts'
 import { services } from '../../api/core/service.ts'
-import type { Node, Service } from '../../api/types.ts'
+import type { Service } from '../../api/persisted.ts'
+import type { Node } from '../../api/types.ts'
 import { type EventRecorder, type Informer, type Informers, WorkQueue } from '../../client/index.ts'
 import { messageOf } from '../../platform/assert.ts'
 import type { Address, ByteConnection, DatagramPort } from '../../platform/network.ts'
@@ -113,7 +114,7 @@ class NodePorts {
       )
       this.#reported.delete(key)
     } catch (error) {
-      const uid = service.metadata.uid ?? ''
+      const { uid } = service.metadata
       if (this.#reported.get(key) === uid) return
       this.#reported.set(key, uid)
       const text = `${address.host}:${port} is not served: ${messageOf(error)}; use a node's address instead`

@@ -1,4 +1,5 @@
 /** The client of the supervisor's control port. */
+import { trusted } from '../../api/meta/json.ts'
 import type { ByteSource, HttpClient } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { CliError, type ErrorCode, errorCodes, type Fix } from '../cli-error.ts'
@@ -118,6 +119,7 @@ async function call<T>(
     timeoutMs: path === 'operate' ? operationTimeoutMs : requestTimeoutMs,
   })
   const parsed: unknown = JSON.parse(text)
+  // Responses come from Skedia's own supervisor and are not validated.
   if (status === 200) return trusted<T>(parsed)
   if (status === 404)
     throw new CliError({
@@ -126,11 +128,6 @@ async function call<T>(
       fixes: [{ command: 'skedia upgrade' }],
     })
   throw errorFrom(parsed)
-}
-
-/** Responses come from Skedia's own supervisor and are not validated. */
-function trusted<T>(value: unknown): T {
-  return value as T
 }
 
 export function errorFrom(parsed: unknown): Error {

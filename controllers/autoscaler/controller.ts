@@ -8,7 +8,7 @@ import { pods as podResource } from '../../api/core/pod.ts'
 import type { Resource } from '../../api/kind.ts'
 import { deepEqual, trusted } from '../../api/meta/json.ts'
 import { matchesLabels, parseLabelSelector, SelectorError } from '../../api/meta/selector.ts'
-import type { HorizontalPodAutoscaler, Pod } from '../../api/persisted.ts'
+import type { HorizontalPodAutoscaler, Named, Pod } from '../../api/persisted.ts'
 import type { HorizontalPodAutoscalerStatus, MetricSpec, Scale } from '../../api/types.ts'
 import { keyOf, splitKey } from '../../client/index.ts'
 import { messageOf } from '../../platform/assert.ts'
@@ -115,7 +115,7 @@ async function follow(syncContext: SyncContext): Promise<HorizontalPodAutoscaler
 
 interface Target {
   readonly resource: Resource
-  readonly scale: Scale
+  readonly scale: Named<Scale>
 }
 
 async function readTarget({
@@ -131,7 +131,7 @@ async function readTarget({
     const scales = context.client.resource(resource, autoscaler.metadata.namespace)
     return {
       resource,
-      scale: trusted<Scale>(await scales.getSubresource(reference.name, 'scale', { signal })),
+      scale: trusted<Named<Scale>>(await scales.getSubresource(reference.name, 'scale', { signal })),
     }
   } catch (error) {
     if (signal.aborted) throw error
@@ -223,7 +223,7 @@ async function rescale(
   const scales = context.client.resource(resource, autoscaler.metadata.namespace)
   try {
     const next = { ...scale, spec: { ...scale.spec, replicas } }
-    await scales.updateSubresource(scale.metadata.name ?? '', 'scale', next, { signal })
+    await scales.updateSubresource(scale.metadata.name, 'scale', next, { signal })
   } catch (error) {
     if (signal.aborted) throw error
     recorder.event(autoscaler, 'Warning', 'FailedRescale', `${size}; error: ${messageOf(error)}`)

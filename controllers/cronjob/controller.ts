@@ -9,7 +9,7 @@ import { deepEqual } from '../../api/meta/json.ts'
 import { isControlledBy } from '../../api/meta/owner.ts'
 import { isAlreadyExists, isNamespaceTerminating } from '../../api/meta/status.ts'
 import { formatTime } from '../../api/meta/time.ts'
-import type { CronJob, Job, Unsaved } from '../../api/persisted.ts'
+import type { CronJob, Job, Named, Unsaved } from '../../api/persisted.ts'
 import type { CronJobStatus } from '../../api/types.ts'
 import { keyOf, referenceTo, splitKey } from '../../client/index.ts'
 import { messageOf } from '../../platform/assert.ts'
@@ -116,7 +116,7 @@ async function start(
 /** Creates the Job, or finds it if this CronJob already owns it. Undefined if neither is possible. */
 async function createJob(
   { context, cronJob, signal }: Performing,
-  job: Unsaved<Job>,
+  job: Named<Unsaved<Job>>,
 ): Promise<Job | undefined> {
   const resource = context.client.resource(jobResource, cronJob.metadata.namespace)
   const recorder = context.recorder(component)
@@ -129,7 +129,7 @@ async function createJob(
     if (isAlreadyExists(error)) {
       sometimes('cronjob: a run already has its Job')
       // Either a previous leader created it and failed to update the status, or it belongs to someone else.
-      const found = await resource.get(job.metadata.name ?? '', { signal })
+      const found = await resource.get(job.metadata.name, { signal })
       return isControlledBy(found, cronJob) ? found : undefined
     }
     recorder.event(cronJob, 'Warning', 'FailedCreate', `Error creating job: ${messageOf(error)}`)

@@ -12,7 +12,7 @@ import { findTimeZone } from '../../api/batch/time-zone.ts'
 import { findCondition, isConditionTrue } from '../../api/meta/conditions.ts'
 import { apiVersionOf, ownerReferenceFor } from '../../api/meta/owner.ts'
 import { formatTime, parseTime } from '../../api/meta/time.ts'
-import type { CronJob, Job, Unsaved } from '../../api/persisted.ts'
+import type { CronJob, Job, Named, Unsaved } from '../../api/persisted.ts'
 import type { CronJobStatus, ObjectReference } from '../../api/types.ts'
 import { compareTexts } from '../framework/adoption.ts'
 import { dueRun, missedMax, type Schedule } from './due.ts'
@@ -37,7 +37,7 @@ export interface CronJobPlan {
   readonly status: CronJobStatus
   readonly events: readonly CronEvent[]
   /** The Job that is due, and its time. */
-  readonly run?: { readonly job: Unsaved<Job>; readonly scheduledMs: number } | undefined
+  readonly run?: { readonly job: Named<Unsaved<Job>>; readonly scheduledMs: number } | undefined
   /** Deleted before the run: the policy is Replace. */
   readonly replace: readonly ObjectReference[]
   /** Finished Jobs beyond the history limits. */
@@ -136,7 +136,7 @@ function withRun(
 function jobFor(
   cronJob: CronJob,
   { scheduledMs, schedule }: { readonly scheduledMs: number; readonly schedule: Schedule },
-): Unsaved<Job> {
+): Named<Unsaved<Job>> {
   const { name, namespace } = cronJob.metadata
   const { metadata, spec } = cronJob.spec?.jobTemplate ?? {}
   const at = zonedTime(scheduledMs, schedule.offsetAt(scheduledMs))

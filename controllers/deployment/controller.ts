@@ -12,7 +12,7 @@ import { deepEqual } from '../../api/meta/json.ts'
 import { isControlledBy } from '../../api/meta/owner.ts'
 import { isEverything, labelSelectorFrom } from '../../api/meta/selector.ts'
 import { isAlreadyExists, isNamespaceTerminating } from '../../api/meta/status.ts'
-import type { Deployment } from '../../api/persisted.ts'
+import type { Deployment, Named } from '../../api/persisted.ts'
 import type { DeploymentStatus, ReplicaSet } from '../../api/types.ts'
 import { keyOf, splitKey } from '../../client/index.ts'
 import { messageOf, unreachable } from '../../platform/assert.ts'
@@ -179,7 +179,7 @@ function recordScale(
  */
 async function createSet(
   { context, deployment, signal }: Performing,
-  replicaSet: ReplicaSet,
+  replicaSet: Named<ReplicaSet>,
 ): Promise<DeploymentStatus | undefined> {
   const sets = context.client.resource(replicaSets, deployment.metadata.namespace)
   try {
@@ -191,7 +191,7 @@ async function createSet(
   } catch (error) {
     if (!isAlreadyExists(error)) throw error
   }
-  const found = await sets.get(replicaSet.metadata.name ?? '', { signal })
+  const found = await sets.get(replicaSet.metadata.name, { signal })
   if (isControlledBy(found, deployment) && isSameTemplate(found.spec?.template, deployment.spec?.template)) {
     return undefined
   }

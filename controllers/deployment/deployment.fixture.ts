@@ -2,7 +2,7 @@
  * A test model of one Deployment. Plans are applied immediately, and pods are counters that the test
  * controls.
  */
-import type { Deployment } from '../../api/persisted.ts'
+import type { Deployment, Identified } from '../../api/persisted.ts'
 import type { DeploymentSpec, ReplicaSet } from '../../api/types.ts'
 import { formatTime } from '../../api/meta/time.ts'
 import { compareTexts } from '../framework/adoption.ts'
@@ -14,7 +14,7 @@ const stepsMax = 200
 
 export class DeploymentModel {
   deployment: Deployment
-  replicaSets: ReplicaSet[] = []
+  replicaSets: Identified<ReplicaSet>[] = []
   nowMs = epochMs
   lastPlan: DeploymentPlan | undefined
   /** Images whose pods never become ready. */
@@ -175,7 +175,9 @@ export class DeploymentModel {
       }
       case 'update-replica-set':
         this.replicaSets = this.replicaSets.map((set) =>
-          set.metadata.uid === action.replicaSet.metadata.uid ? action.replicaSet : set,
+          set.metadata.uid === action.replicaSet.metadata.uid
+            ? { ...action.replicaSet, metadata: { ...set.metadata, ...action.replicaSet.metadata } }
+            : set,
         )
         return
       case 'delete-replica-set':
@@ -196,7 +198,7 @@ function imageOf(set: ReplicaSet): string {
   return set.spec?.template?.spec?.containers[0]?.image ?? ''
 }
 
-function withStatus(set: ReplicaSet, replicas: number, available: number): ReplicaSet {
+function withStatus<S extends ReplicaSet>(set: S, replicas: number, available: number): S {
   const { generation } = set.metadata
   const status = {
     replicas,

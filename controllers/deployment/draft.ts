@@ -8,7 +8,7 @@ import { resolveIntOrPercent } from '../../api/meta/int-or-string.ts'
 import { deepEqual, isArray, isObject } from '../../api/meta/json.ts'
 import { canonicalAmount } from '../../api/meta/quantity.ts'
 import { parseTime } from '../../api/meta/time.ts'
-import type { Deployment } from '../../api/persisted.ts'
+import type { Deployment, Identified, Named } from '../../api/persisted.ts'
 import type { DeploymentStatus, ObjectMeta, PodTemplateSpec, ReplicaSet } from '../../api/types.ts'
 import { compareTexts } from '../framework/adoption.ts'
 
@@ -19,7 +19,7 @@ export const maxReplicasAnnotation = 'deployment.kubernetes.io/max-replicas'
 
 /** Actions are performed in order. */
 export type DeploymentAction =
-  | { readonly type: 'create-replica-set'; readonly replicaSet: ReplicaSet }
+  | { readonly type: 'create-replica-set'; readonly replicaSet: Named<ReplicaSet> }
   | {
       readonly type: 'update-replica-set'
       readonly replicaSet: ReplicaSet
@@ -40,7 +40,7 @@ export interface DeploymentPlan {
 export interface ObservedDeployment {
   readonly deployment: Deployment
   /** The ReplicaSets that it controls, in any order. */
-  readonly replicaSets: readonly ReplicaSet[]
+  readonly replicaSets: readonly Identified<ReplicaSet>[]
   /** Whether the ReplicaSet with this uid has any non-terminal pod. */
   readonly hasRunningPods: (uid: string) => boolean
   readonly nowMs: number

@@ -8,7 +8,7 @@ import { deployments } from '../../api/apps/deployment.ts'
 import { podTemplateHash } from '../../api/meta/hash.ts'
 import { podTemplateHashLabel } from '../../api/meta/labels.ts'
 import { apiVersionOf, ownerReferenceFor } from '../../api/meta/owner.ts'
-import type { Deployment } from '../../api/persisted.ts'
+import type { Deployment, Named } from '../../api/persisted.ts'
 import type { ReplicaSet } from '../../api/types.ts'
 import {
   annotatedNumber,
@@ -89,7 +89,7 @@ export function createCurrentSet(draft: Draft): void {
 }
 
 /** Builds the ReplicaSet for the Deployment's template, named after its hash. Pure. */
-function newReplicaSet(draft: Draft, replicas: number): ReplicaSet {
+function newReplicaSet(draft: Draft, replicas: number): Named<ReplicaSet> {
   const { deployment, old } = draft
   const { template, selector, minReadySeconds } = deployment.spec ?? {}
   const hash = podTemplateHash(template, deployment.status?.collisionCount)

@@ -89,6 +89,8 @@ export function scaleOldSetsToZero(draft: Draft): boolean {
 }
 
 /** Recreate waits while this is true. */
-export function areOldPodsRunning(draft: Draft): boolean {
-  return draft.old.some((set) => draft.observed.hasRunningPods(set.metadata.uid ?? ''))
+export function areOldPodsRunning({ current, observed }: Draft): boolean {
+  return observed.replicaSets.some(
+    ({ metadata: { uid } }) => uid !== current?.metadata.uid && observed.hasRunningPods(uid),
+  )
 }

@@ -1,14 +1,14 @@
 import t from 'tap'
 import { replicaSets } from '../../api/apps/replica-set.ts'
 import { labelSelectorFrom } from '../../api/meta/selector.ts'
-import type { ReplicaSet } from '../../api/types.ts'
+import type { ReplicaSet } from '../../api/persisted.ts'
 import { podOf } from '../testing/objects.ts'
 import { planAdoption } from './adoption.ts'
 
 const owner: ReplicaSet = {
   apiVersion: 'apps/v1',
   kind: 'ReplicaSet',
-  metadata: { name: 'web', namespace: 'default', uid: 'uid-web' },
+  metadata: { name: 'web', namespace: 'default', uid: 'uid-web', resourceVersion: '1' },
 }
 const other: ReplicaSet = { ...owner, metadata: { ...owner.metadata, uid: 'uid-other' } }
 const selector = labelSelectorFrom({ matchLabels: { app: 'web' } })

@@ -6,10 +6,10 @@ import type { Resource } from '../../api/kind.ts'
 import { pods as podResource } from '../../api/core/pod.ts'
 import { ownerReferenceFor } from '../../api/meta/owner.ts'
 import { ApiError, isNamespaceTerminating, isNotFound } from '../../api/meta/status.ts'
-import type { Pod, Unsaved } from '../../api/persisted.ts'
+import type { Persisted, Pod, Unsaved } from '../../api/persisted.ts'
 import type { PodTemplateSpec } from '../../api/types.ts'
 import type { ApiClient, ApiObject, EventRecorder } from '../../client/index.ts'
-import { messageOf } from '../../platform/assert.ts'
+import { defined, messageOf } from '../../platform/assert.ts'
 import { sometimes } from '../../platform/coverage.ts'
 import { NetworkError } from '../../platform/network.ts'
 import type { Expectations } from './expectations.ts'
@@ -21,14 +21,14 @@ export const podBurstMax = 500
 /** Builds a pod from a template, with `generateName` and a controller reference to `owner`. */
 export function podFromTemplate<O extends ApiObject>(
   template: PodTemplateSpec | undefined,
-  owner: O,
+  owner: Persisted<O>,
   resource: Resource<O>,
 ): Unsaved<Pod> {
   return {
     apiVersion: 'v1',
     kind: 'Pod',
     metadata: {
-      generateName: `${owner.metadata.name ?? ''}-`,
+      generateName: `${owner.metadata.name}-`,
       namespace: owner.metadata.namespace,
       labels: template?.metadata?.labels,
       annotations: template?.metadata?.annotations,
@@ -113,7 +113,7 @@ export async function deletePods(control: PodControl, options: DeletePodsOptions
   )
   const resource = client.resource(podResource, owner.metadata.namespace)
   const errors = await inBatches(pods.length, async (index) => {
-    const { name = '', uid = '' } = pods[index]?.metadata ?? {}
+    const { name, uid } = defined(pods[index], 'pod', index).metadata
     try {
       await resource.delete(name, { preconditions: { uid }, signal })
       recorder.event(owner, 'Normal', 'SuccessfulDelete', `Deleted pod: ${name}`)

@@ -11,7 +11,14 @@ import { deepEqual, escapeJson } from '../../api/meta/json.ts'
 import { apiVersionOf, ownerReferenceFor } from '../../api/meta/owner.ts'
 import { labelSelectorFrom } from '../../api/meta/selector.ts'
 import { isAlreadyExists } from '../../api/meta/status.ts'
-import type { ControllerRevision, DaemonSet, Persisted, StatefulSet, Unsaved } from '../../api/persisted.ts'
+import type {
+  ControllerRevision,
+  DaemonSet,
+  Named,
+  Persisted,
+  StatefulSet,
+  Unsaved,
+} from '../../api/persisted.ts'
 import type { PodTemplateSpec } from '../../api/types.ts'
 import type { ApiClient, ApiObject } from '../../client/index.ts'
 import { adoptAndRelease, candidatesFor, compareTexts } from './adoption.ts'
@@ -23,7 +30,7 @@ import { templateOf, templatePatch } from './template-patch.ts'
 export const revisionHashLabel = 'controller-revision-hash'
 
 export interface HistoryOptions<O extends ApiObject> {
-  readonly owner: O
+  readonly owner: Persisted<O>
   readonly resource: Resource<O>
   readonly template: PodTemplateSpec | undefined
   readonly collisionCount: number | undefined
@@ -36,7 +43,7 @@ export type HistoryPlan =
   | { readonly type: 'keep'; readonly revision: ControllerRevision }
   /** The revision exists but is not the latest, as after a rollback. */
   | { readonly type: 'renumber'; readonly revision: ControllerRevision }
-  | { readonly type: 'create'; readonly revision: Unsaved<ControllerRevision> }
+  | { readonly type: 'create'; readonly revision: Named<Unsaved<ControllerRevision>> }
 
 /**
  * Returns the owner's revisions, adopting matching orphans.
@@ -92,7 +99,7 @@ export function hashOfRevision(revision: Unsaved<ControllerRevision>): string {
 function newRevision<O extends ApiObject>(
   options: HistoryOptions<O>,
   revision: number,
-): Unsaved<ControllerRevision> {
+): Named<Unsaved<ControllerRevision>> {
   const { owner, resource, template, collisionCount } = options
   const data = templatePatch(template)
   const isDaemon = resource.kind === 'DaemonSet'
@@ -104,7 +111,7 @@ function newRevision<O extends ApiObject>(
     apiVersion: apiVersionOf(controllerRevisions),
     kind: controllerRevisions.kind,
     metadata: {
-      name: `${(owner.metadata.name ?? '').slice(0, 223)}-${hash}`,
+      name: `${owner.metadata.name.slice(0, 223)}-${hash}`,
       namespace: owner.metadata.namespace,
       labels: { ...template?.metadata?.labels, [label]: hash },
       annotations: owner.metadata.annotations,
@@ -131,7 +138,7 @@ export async function syncHistory(
     return await resource.create(plan.revision, { signal })
   } catch (error) {
     if (!isAlreadyExists(error)) throw error
-    const found = await resource.get(plan.revision.metadata.name ?? '', { signal })
+    const found = await resource.get(plan.revision.metadata.name, { signal })
     return isSameData(found, plan.revision) ? found : undefined
   }
 }

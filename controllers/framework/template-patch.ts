@@ -26,15 +26,17 @@ const containerFields: ReadonlySet<string> = new Set(['containers', 'ephemeralCo
 
 /** The data of a revision of `template`. */
 export function templatePatch(template: PodTemplateSpec | undefined): JsonObject {
-  const { $patch: _, metadata, spec, ...rest } = trusted<JsonObject>(template ?? {})
+  const { $patch: _, metadata, spec, ...rest }: JsonObject = { ...template }
   const written = { $patch: 'replace', ...rest, metadata: metadataOf(metadata), spec: spec ?? {} }
   return { spec: { template: sorted(written, '') } }
 }
 
 /** The template that a revision holds. */
 export function templateOf(revision: ControllerRevision): PodTemplateSpec {
-  const { $patch: _, ...template } = trusted<JsonObject>(valueAt(revision.data, ['spec', 'template']) ?? {})
-  return trusted<PodTemplateSpec>(template)
+  const { $patch: _, ...template } = trusted<PodTemplateSpec & { $patch?: string }>(
+    valueAt(revision.data, ['spec', 'template']) ?? {},
+  )
+  return template
 }
 
 function metadataOf(metadata: unknown): JsonObject {

@@ -10,6 +10,7 @@ import { catalog, findKindByGvk } from '../../api/catalog.ts'
 import type { Kind, KubeObject, Resource } from '../../api/kind.ts'
 import { parseApiVersion } from '../../api/meta/owner.ts'
 import { isConflict, isNotFound } from '../../api/meta/status.ts'
+import type { Persisted } from '../../api/persisted.ts'
 import type { OwnerReference } from '../../api/types.ts'
 import type { ApiObject, WorkQueue } from '../../client/index.ts'
 import { unreachable } from '../../platform/assert.ts'
@@ -64,7 +65,7 @@ export const garbageCollectorController: Controller = {
   start: (context) => {
     const graph = new OwnerGraph()
     const absent = new AbsentOwners()
-    const put = (object: ApiObject) => enqueue(collector, graph.put(object))
+    const put = (object: Persisted<ApiObject>) => enqueue(collector, graph.put(object))
     const remove = (uid: string) => removeNode(collector, uid)
     const discovery: WorkQueue = context.reconciler('garbage-collector-discovery', {
       reconcile: (_, signal) => found.refresh(signal),
@@ -125,7 +126,7 @@ async function readLive(
   kind: Resource,
   identity: Identity,
   signal: AbortSignal,
-): Promise<KubeObject | undefined> {
+): Promise<Persisted<KubeObject> | undefined> {
   const namespace = kind.namespaced ? identity.namespace : undefined
   try {
     const live = await context.client.resource(kind, namespace).get(identity.name, { signal })
@@ -164,13 +165,13 @@ async function collect(collector: Collector, uid: string, signal: AbortSignal): 
 
 interface Enqueue {
   readonly reference: OwnerReference
-  readonly live: KubeObject
+  readonly live: Persisted<KubeObject>
   readonly signal: AbortSignal
 }
 
 async function enqueueOwner(collector: Collector, { reference, live, signal }: Enqueue): Promise<OwnerState> {
   const identity = ownerIdentity(reference, live.metadata.namespace)
-  const kind = kindOf(collector, identity, live.metadata.uid ?? '')
+  const kind = kindOf(collector, identity, live.metadata.uid)
   if (!kind) return 'unknown'
   // A cluster-scoped object cannot have a namespaced owner. Such a reference is invalid, not dangling.
   if (kind.namespaced && identity.namespace === undefined) {
@@ -204,7 +205,7 @@ function reportInvalid(
 
 interface ApplyAction {
   readonly kind: Resource
-  readonly live: KubeObject
+  readonly live: Persisted<KubeObject>
   readonly action: CollectAction
   readonly signal: AbortSignal
 }
@@ -230,7 +231,7 @@ async function execute(collector: Collector, { kind, live, action, signal }: App
 
 interface Target {
   readonly kind: Resource
-  readonly live: KubeObject
+  readonly live: Persisted<KubeObject>
   readonly signal: AbortSignal
 }
 
@@ -239,7 +240,7 @@ async function deleteLive(
   { kind, live, signal }: Target,
   propagationPolicy: 'Background' | 'Foreground' | 'Orphan',
 ): Promise<void> {
-  const { uid, resourceVersion, namespace, name = '' } = live.metadata
+  const { uid, resourceVersion, namespace, name } = live.metadata
   const preconditions = { uid, resourceVersion }
   try {
     await context.client.resource(kind, namespace).delete(name, { propagationPolicy, preconditions, signal })
@@ -253,8 +254,8 @@ async function patchMetadata(
   { context }: Collector,
   { kind, live, signal }: Target,
   metadata: Readonly<Record<string, unknown>>,
-): Promise<KubeObject | undefined> {
-  const { uid, resourceVersion, namespace, name = '' } = live.metadata
+): Promise<Persisted<KubeObject> | undefined> {
+  const { uid, resourceVersion, namespace, name } = live.metadata
   const patch = { metadata: { uid, resourceVersion, ...metadata } }
   try {
     return await context.client.resource(kind, namespace).patch(name, patch, { type: 'merge', signal })

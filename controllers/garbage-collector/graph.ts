@@ -7,7 +7,7 @@
  * shows that it does not exist. The graph alone never justifies a deletion (see `decide.ts`).
  * Source: Kubernetes pkg/controller/garbagecollector/graph_builder.go.
  */
-import type { KubeObject } from '../../api/kind.ts'
+import type { Identified } from '../../api/persisted.ts'
 import type { OwnerReference } from '../../api/types.ts'
 import type { ApiObject } from '../../client/index.ts'
 
@@ -70,10 +70,10 @@ export class OwnerGraph {
   }
 
   /** Adds or updates an object. */
-  put(object: ApiObject): GraphEffects {
+  put(object: Identified<ApiObject>): GraphEffects {
     const toDelete: string[] = []
     const toOrphan: string[] = []
-    const { uid = '', ownerReferences = [], finalizers = [], deletionTimestamp } = object.metadata
+    const { uid, ownerReferences = [], finalizers = [], deletionTimestamp } = object.metadata
     const node = this.#nodes.get(uid) ?? this.#insert(identityOf(object))
     if (node.isVirtual && !isSameIdentity(node.identity, identityOf(object))) {
       // The references did not match the real object's identity, so its dependents must be checked again.
@@ -154,8 +154,8 @@ export class OwnerGraph {
   }
 }
 
-export function identityOf(object: ApiObject | KubeObject): Identity {
-  const { namespace, name = '', uid = '' } = object.metadata
+export function identityOf(object: Identified<ApiObject>): Identity {
+  const { namespace, name, uid } = object.metadata
   return { apiVersion: object.apiVersion, kind: object.kind, namespace: namespace || undefined, name, uid }
 }
 

@@ -1,18 +1,15 @@
 import fc from 'fast-check'
 import t from 'tap'
-import type { QuotaObject } from '../../api/core/quota/quota.ts'
-import { trusted } from '../../api/meta/json.ts'
-import type { KubeObject } from '../../api/kind.ts'
 import type { ResourceQuota } from '../../api/persisted.ts'
 import { persistedMeta } from '../../api/testing/persisted-meta.ts'
 import { runs } from '../../platform/testing/runs.ts'
 import { epochMs, podOf } from '../testing/objects.ts'
-import { QuotaAccount } from './account.ts'
+import { type CountedObject, QuotaAccount } from './account.ts'
 
 const subject = { group: '', resource: 'pods' }
-const podNamed = (name: string, more: Partial<Parameters<typeof podOf>[0]> = {}): QuotaObject => ({
+const podNamed = (name: string, more: Partial<Parameters<typeof podOf>[0]> = {}): CountedObject => ({
   subject,
-  object: trusted<KubeObject>(podOf({ name, ...more })),
+  object: { ...podOf({ name, ...more }) },
 })
 
 function quotaWith(used: string | undefined): ResourceQuota {
@@ -51,7 +48,7 @@ t.test('a charge without an object is refunded only when no write is in flight',
 t.test('a pod past its grace period is refunded, and not again when it is deleted', (t) => {
   const { subject: _, object } = podNamed('stuck', { deleted: true })
   const metadata = { ...object.metadata, deletionGracePeriodSeconds: 30 }
-  const stuck: QuotaObject = { subject, object: { ...object, metadata } }
+  const stuck: CountedObject = { subject, object: { ...object, metadata } }
   const account = new QuotaAccount([stuck], epochMs)
   t.equal(account.plan(quotaWith('1'), [stuck], open).status.used?.['pods'], '1')
   const late = account.plan(quotaWith('1'), [stuck], { ...open, nowMs: epochMs + 31_000 })
@@ -66,8 +63,8 @@ class Model {
   readonly hard = 3
   used = 0
   version = 0
-  readonly stored = new Map<string, QuotaObject>()
-  readonly cached = new Map<string, QuotaObject>()
+  readonly stored = new Map<string, CountedObject>()
+  readonly cached = new Map<string, CountedObject>()
   readonly news: (() => void)[] = []
   readonly inFlight: string[] = []
   readonly account = new QuotaAccount([], epochMs)

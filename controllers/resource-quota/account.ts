@@ -16,7 +16,8 @@
 import { addResources, type Resources } from '../../api/core/pod-resources.ts'
 import { holdsResources } from '../../api/core/quota/usage.ts'
 import { measureQuota, type QuotaObject } from '../../api/core/quota/quota.ts'
-import { trusted } from '../../api/meta/json.ts'
+import type { KubeObject } from '../../api/kind.ts'
+import { asKind } from '../../api/meta/as-kind.ts'
 import {
   compareQuantities,
   formatQuantity,
@@ -26,16 +27,19 @@ import {
   tryParseQuantity,
   zeroQuantity,
 } from '../../api/meta/quantity.ts'
-import type { Pod, ResourceQuota } from '../../api/persisted.ts'
+import type { Persisted, ResourceQuota } from '../../api/persisted.ts'
 import type { ResourceQuotaStatus } from '../../api/types.ts'
 
-const isPod = ({ subject }: QuotaObject) => subject.group === '' && subject.resource === 'pods'
-const uidOf = ({ object }: QuotaObject) => object.metadata.uid ?? ''
+/** A stored object that may count towards a quota. */
+export type CountedObject = QuotaObject & { readonly object: Persisted<KubeObject> }
+
+const isPod = ({ subject }: CountedObject) => subject.group === '' && subject.resource === 'pods'
+const uidOf = ({ object }: CountedObject) => object.metadata.uid
 
 /** A time before any grace period expires, so that a pod counts until it is deleted. */
 const beforeAnyEndMs = 0
 
-function usedBy(quota: ResourceQuota, objects: Iterable<QuotaObject>, nowMs: number): Resources {
+function usedBy(quota: ResourceQuota, objects: Iterable<CountedObject>, nowMs: number): Resources {
   const used = Object.entries(measureQuota(quota, objects, nowMs).used ?? {})
   return new Map(used.map(([name, text]) => [name, parseQuantity(text)]))
 }
@@ -58,12 +62,12 @@ export class QuotaAccount {
   /**
    * `objects` is the cache's content. Refunds from earlier terms are unknown; a recount corrects for them.
    */
-  constructor(objects: Iterable<QuotaObject>, nowMs: number) {
+  constructor(objects: Iterable<CountedObject>, nowMs: number) {
     this.#released = new Set(Array.from(overduePods(objects, nowMs), uidOf))
   }
 
   /** Records an update, or a deletion if `after` is absent. Returns true if a refund is due. */
-  changed(quota: ResourceQuota, before: QuotaObject, after: QuotaObject | undefined): boolean {
+  changed(quota: ResourceQuota, before: CountedObject, after: CountedObject | undefined): boolean {
     const isReleased = this.#released.has(uidOf(before))
     if (!after) this.#released.delete(uidOf(before))
     if (isReleased) return false
@@ -81,7 +85,7 @@ export class QuotaAccount {
    */
   plan(
     quota: ResourceQuota,
-    objects: readonly QuotaObject[],
+    objects: readonly CountedObject[],
     options: { readonly nowMs: number; readonly isSettled: boolean },
   ): AccountPlan {
     const { nowMs, isSettled } = options
@@ -113,10 +117,10 @@ export class QuotaAccount {
 }
 
 /** Pods that still exist after their grace period, usually because their node is unreachable. */
-function* overduePods(objects: Iterable<QuotaObject>, nowMs: number): Generator<QuotaObject> {
+function* overduePods(objects: Iterable<CountedObject>, nowMs: number): Generator<CountedObject> {
   for (const each of objects) {
     if (!isPod(each)) continue
-    const pod = trusted<Pod>(each.object)
+    const pod = asKind('Pod', each.object)
     if (holdsResources(pod, beforeAnyEndMs) && !holdsResources(pod, nowMs)) yield each
   }
 }

@@ -3,19 +3,19 @@
  * Source: Kubernetes pkg/controller/resourcequota.
  */
 import { catalog } from '../../api/catalog.ts'
-import { type QuotaObject, quotaSubjects } from '../../api/core/quota/quota.ts'
+import { quotaSubjects } from '../../api/core/quota/quota.ts'
 import type { QuotaSubject } from '../../api/core/quota/usage.ts'
 import { resourceQuotas } from '../../api/core/resource-quota.ts'
 import type { KubeObject, Resource } from '../../api/kind.ts'
 import { deepEqual } from '../../api/meta/json.ts'
-import type { ResourceQuota } from '../../api/persisted.ts'
+import type { Persisted, ResourceQuota } from '../../api/persisted.ts'
 import { type Informer, keyOf, listAll, splitKey, type WorkQueue } from '../../client/index.ts'
 import { sometimes } from '../../platform/coverage.ts'
 import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
 import { isUncertain } from '../framework/pod-control.ts'
 import { findResourceNamed } from '../framework/resource-lookup.ts'
-import { type AccountPlan, QuotaAccount } from './account.ts'
+import { type AccountPlan, type CountedObject, QuotaAccount } from './account.ts'
 
 /** Must exceed the time between a write's admission and its storage. */
 export const quietMs = 30_000
@@ -41,7 +41,7 @@ interface State {
 interface Watched {
   readonly subject: QuotaSubject
   readonly resource: Resource
-  readonly informer: Informer<KubeObject>
+  readonly informer: Informer<Persisted<KubeObject>>
 }
 
 export const resourceQuotaController: Controller = {
@@ -159,7 +159,7 @@ async function resourceOf(
 
 function follow(state: State, subject: QuotaSubject, resource: Resource): Watched {
   const informer = state.context.informer(resource)
-  const changed = (before: KubeObject, after: KubeObject | undefined) => {
+  const changed = (before: Persisted<KubeObject>, after: Persisted<KubeObject> | undefined) => {
     for (const quota of state.context.informer(resourceQuotas).list(before.metadata.namespace)) {
       const memory = state.memories.get(keyOf(quota))
       const next = after && { subject, object: after }
@@ -170,7 +170,7 @@ function follow(state: State, subject: QuotaSubject, resource: Resource): Watche
   return { subject, resource, informer }
 }
 
-function objectsOf(watched: readonly Watched[], namespace: string | undefined): readonly QuotaObject[] {
+function objectsOf(watched: readonly Watched[], namespace: string | undefined): readonly CountedObject[] {
   return watched.flatMap(({ subject, informer }) =>
     informer.list(namespace).map((object) => ({ subject, object })),
   )

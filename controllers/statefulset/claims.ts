@@ -13,14 +13,14 @@ import { pods } from '../../api/core/pod.ts'
 import { deepEqual } from '../../api/meta/json.ts'
 import { ownerReferenceFor } from '../../api/meta/owner.ts'
 import { conflict } from '../../api/meta/status.ts'
-import type { Pod, StatefulSet } from '../../api/persisted.ts'
+import type { Named, Pod, StatefulSet } from '../../api/persisted.ts'
 import type { OwnerReference, PersistentVolumeClaim } from '../../api/types.ts'
 import type { ControllerContext } from '../framework/controller.ts'
 import { createOnce, ignoreNotFound } from '../framework/errors.ts'
 import { claimName, firstOrdinal, ordinalOf, podName, wantedReplicas } from './identity.ts'
 
 /** Builds the PVCs for an ordinal. */
-export function claimsFor(set: StatefulSet, ordinal: number): readonly PersistentVolumeClaim[] {
+export function claimsFor(set: StatefulSet, ordinal: number): readonly Named<PersistentVolumeClaim>[] {
   const isDeletedWithSet = set.spec?.persistentVolumeClaimRetentionPolicy?.whenDeleted === 'Delete'
   return (set.spec?.volumeClaimTemplates ?? []).map((template) => ({
     ...template,
@@ -88,7 +88,7 @@ export async function ensureClaims(
   const { namespace } = set.metadata
   const claims = context.client.resource(persistentVolumeClaims, namespace)
   for (const wanted of claimsFor(set, ordinal)) {
-    const name = wanted.metadata.name ?? ''
+    const { name } = wanted.metadata
     const known = context.informer(persistentVolumeClaims).get(namespace, name)
     if (known === undefined) {
       await createOnce(claims.create(wanted, { signal }))

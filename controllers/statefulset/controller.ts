@@ -137,7 +137,7 @@ async function execute(
   for (const { ordinal, revision } of plan.create) {
     await ensureClaims(context, set, ordinal, signal)
     const pod = statefulPod(set, ordinal, revision)
-    const podName = pod.metadata.name ?? ''
+    const podName = pod.metadata.name
     try {
       await resource.create(pod, { signal })
       recorder.event(

@@ -4,7 +4,7 @@
  * Source: Kubernetes pkg/controller/statefulset/stateful_set_utils.go.
  */
 import { statefulSets } from '../../api/apps/stateful-set.ts'
-import type { Pod, StatefulSet, Unsaved } from '../../api/persisted.ts'
+import type { Named, Pod, StatefulSet, Unsaved } from '../../api/persisted.ts'
 import type { PersistentVolumeClaim, PodSpec, PodTemplateSpec, Volume } from '../../api/types.ts'
 import { podFromTemplate } from '../framework/pod-control.ts'
 import { revisionHashLabel } from '../framework/revisions.ts'
@@ -45,7 +45,7 @@ export interface Revision {
 }
 
 /** Builds the pod for an ordinal from a revision's template. */
-export function statefulPod(set: StatefulSet, ordinal: number, revision: Revision): Unsaved<Pod> {
+export function statefulPod(set: StatefulSet, ordinal: number, revision: Revision): Named<Unsaved<Pod>> {
   const name = podName(set, ordinal)
   const pod = podFromTemplate(revision.template, set, statefulSets)
   const { generateName: _, ...metadata } = pod.metadata

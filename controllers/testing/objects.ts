@@ -3,7 +3,7 @@ import { configMaps } from '../../api/core/config-map.ts'
 import { anyKind } from '../../api/meta/kind-definition.ts'
 import { ownerReferenceFor } from '../../api/meta/owner.ts'
 import { formatTime } from '../../api/meta/time.ts'
-import type { Deployment, Node, Pod } from '../../api/persisted.ts'
+import type { Deployment, Identified, Node, Pod } from '../../api/persisted.ts'
 import type { DeploymentSpec, PodSpec } from '../../api/types.ts'
 import type { Kind, Resource } from '../../api/kind.ts'
 import type { ApiObject } from '../../client/index.ts'
@@ -37,7 +37,7 @@ export interface PodOptions {
   readonly ip?: string
   readonly spec?: Partial<PodSpec>
   readonly owner?: {
-    readonly object: ApiObject
+    readonly object: Identified<ApiObject>
     readonly resource: Pick<Resource, 'group' | 'version' | 'kind' | 'resource' | 'namespaced'>
   }
 }

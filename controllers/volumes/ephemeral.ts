@@ -7,9 +7,9 @@
  */
 import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.ts'
 import { pods as podResource } from '../../api/core/pod.ts'
-import { claimNameOf, foreignClaimProblem } from '../../api/core/volume-claims.ts'
+import { ephemeralClaimName, foreignClaimProblem } from '../../api/core/volume-claims.ts'
 import { ownerReferenceFor } from '../../api/meta/owner.ts'
-import type { Pod } from '../../api/persisted.ts'
+import type { Named, Pod } from '../../api/persisted.ts'
 import type { PersistentVolumeClaim } from '../../api/types.ts'
 import { keyOf, splitKey } from '../../client/index.ts'
 import { messageOf } from '../../platform/assert.ts'
@@ -20,8 +20,8 @@ import { addClaimIndex, podsUsing } from './claim-pods.ts'
 const component = 'ephemeral_volume'
 
 /** The PVCs for a pod's ephemeral volumes, by volume name. Pure. */
-export function ephemeralClaims(pod: Pod): ReadonlyMap<string, PersistentVolumeClaim> {
-  const claims = new Map<string, PersistentVolumeClaim>()
+export function ephemeralClaims(pod: Pod): ReadonlyMap<string, Named<PersistentVolumeClaim>> {
+  const claims = new Map<string, Named<PersistentVolumeClaim>>()
   for (const volume of pod.spec?.volumes ?? []) {
     const template = volume.ephemeral?.volumeClaimTemplate
     if (template === undefined) continue
@@ -29,7 +29,7 @@ export function ephemeralClaims(pod: Pod): ReadonlyMap<string, PersistentVolumeC
       apiVersion: 'v1',
       kind: 'PersistentVolumeClaim',
       metadata: {
-        name: claimNameOf(pod, volume),
+        name: ephemeralClaimName(pod, volume),
         namespace: pod.metadata.namespace,
         labels: template.metadata?.labels,
         annotations: template.metadata?.annotations,
@@ -69,7 +69,7 @@ async function reconcile(context: ControllerContext, key: string, signal: AbortS
   if (pod === undefined || pod.metadata.deletionTimestamp !== undefined) return
   const recorder = context.recorder(component)
   for (const [volume, claim] of ephemeralClaims(pod)) {
-    const known = context.informer(persistentVolumeClaims).get(namespace, claim.metadata.name ?? '')
+    const known = context.informer(persistentVolumeClaims).get(namespace, claim.metadata.name)
     const fail = (problem: string) =>
       recorder.event(pod, 'Warning', 'FailedBinding', `ephemeral volume ${volume}: ${problem}`)
     if (known !== undefined) {

@@ -6,6 +6,7 @@ import { isNotFound } from '../../api/meta/status.ts'
 import { localPathDriver } from '../../api/storage/csi-calls.ts'
 import type { PersistentVolumeSpec } from '../../api/types.ts'
 import type { ApiClient } from '../../client/index.ts'
+import { defined } from '../../platform/assert.ts'
 import { callDriver, type StorageDriver } from './drivers.ts'
 
 const hostnameLabel = 'kubernetes.io/hostname'
@@ -34,10 +35,10 @@ export function localPath(client: ApiClient): StorageDriver {
           'csi.storage.k8s.io/pvc/name': claim.metadata.name,
         },
       }
-      const nodeName = node?.metadata.name ?? ''
+      const { name: nodeName, labels } = defined(node, 'the node of a local-path volume').metadata
       const call = { driver: localPathDriver, method: 'CreateVolume', request } as const
       const { volume } = await callDriver(client, nodeName, call, signal)
-      const hostname = node?.metadata.labels?.[hostnameLabel] ?? nodeName
+      const hostname = labels?.[hostnameLabel] ?? nodeName
       const matchExpressions = [{ key: hostnameLabel, operator: 'In', values: [hostname] }]
       return {
         local: { path: volume.volumeId },

@@ -1,7 +1,8 @@
 /** Services and EndpointSlices for DNS tests. */
+import type { Named } from '../../api/persisted.ts'
 import type { Endpoint, EndpointSlice, Service, ServiceSpec } from '../../api/types.ts'
 
-export function serviceOf(name: string, spec: Partial<ServiceSpec>, namespace = 'default'): Service {
+export function serviceOf(name: string, spec: Partial<ServiceSpec>, namespace = 'default'): Named<Service> {
   const clusterIPs = spec.clusterIP === undefined ? undefined : [spec.clusterIP]
   return {
     apiVersion: 'v1',

@@ -61,7 +61,7 @@ export class User {
     const { items } = await this.client.resource(nodes).list()
     return items
       .filter((node) => node.status?.conditions?.some((one) => one.type === 'Ready' && one.status === 'True'))
-      .map((node) => node.metadata?.name ?? '')
+      .map((node) => node.metadata.name)
   }
 
   async createDeployment(name: string, image: string, replicas: number): Promise<void> {

@@ -6,6 +6,7 @@
 import type { Kind } from '../../api/kind.ts'
 import { trusted } from '../../api/meta/json.ts'
 import { controllerOf } from '../../api/meta/owner.ts'
+import type { Identified } from '../../api/persisted.ts'
 import { type ApiObject, keyOf, objectKey } from '../../client/index.ts'
 import type { Term } from '../objects/api-backend.ts'
 import type { ObjectChange, ObjectLog, Storage, Stored } from '../objects/object-log.ts'
@@ -138,8 +139,8 @@ export class View {
   }
 
   /** The recent versions of one object. */
-  versionsOf<T extends ApiObject>(kind: Storage<T>, { metadata }: Pick<ApiObject, 'metadata'>): Stored<T>[] {
-    const { namespace, name = '', uid } = metadata
+  versionsOf<T extends ApiObject>(kind: Storage<T>, { metadata }: Identified<object>): Stored<T>[] {
+    const { namespace, name, uid } = metadata
     return this.states(kind, namespace, name).flatMap((state) =>
       state && state.metadata.uid === uid ? [state] : [],
     )
@@ -147,7 +148,9 @@ export class View {
 
   /** The recent versions of the object's controller. */
   owners<T extends ApiObject>(kind: Storage<T>, object: ApiObject): Stored<T>[] {
-    const { name, uid } = controllerOf(object) ?? {}
+    const owner = controllerOf(object)
+    if (!owner) return []
+    const { name, uid } = owner
     return this.versionsOf(kind, { metadata: { namespace: object.metadata.namespace, name, uid } })
   }
 

@@ -10,6 +10,7 @@ import { claimNamesOf } from '../../api/core/volume-claims.ts'
 import { findCondition, isConditionTrue } from '../../api/meta/conditions.ts'
 import { deepEqual } from '../../api/meta/json.ts'
 import { parseQuantity, toMilli } from '../../api/meta/quantity.ts'
+import type { Persisted } from '../../api/persisted.ts'
 import type { Node, Pod, Taint } from '../../api/types.ts'
 import { keyOf } from '../../client/index.ts'
 import type { ObjectChange, ObjectLog } from '../objects/object-log.ts'
@@ -57,14 +58,14 @@ function crowdingProblem(node: Node | undefined, together: readonly Pod[]): Prob
   )
 }
 
-function hasUsableClaims(objects: ObjectLog, pod: Pod): boolean {
+function hasUsableClaims(objects: ObjectLog, pod: Persisted<Pod>): boolean {
   return claimNamesOf(pod).every((name) => {
     const claim = objects.get(persistentVolumeClaims, `${pod.metadata.namespace}/${name}`)
     return isLive(claim) && claim?.status?.phase === 'Bound'
   })
 }
 
-function bindingProblem(pod: Pod, view: View, change: ObjectChange<Pod>): Problem {
+function bindingProblem(pod: Persisted<Pod>, view: View, change: ObjectChange<Pod>): Problem {
   // The binding of a pod with claims waits until they are bound, long after the node was chosen.
   const chosenAt = claimNamesOf(pod).length > 0 ? 0 : view.horizon
   const node = view.objects.states(nodes, nodeOf(pod), chosenAt).findLast((each) => accepts(each, pod))

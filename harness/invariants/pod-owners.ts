@@ -12,6 +12,7 @@ import type { Kind } from '../../api/kind.ts'
 import { trusted, valueAt } from '../../api/meta/json.ts'
 import { controllerOf } from '../../api/meta/owner.ts'
 import { matchesLabels, selectorFromLabels } from '../../api/meta/selector.ts'
+import type { Persisted } from '../../api/persisted.ts'
 import type { DaemonSet, Node, Pod, PodTemplateSpec, ReplicaSet, StatefulSet } from '../../api/types.ts'
 import type { ApiObject } from '../../client/index.ts'
 import type { ObjectChange, ObjectLog } from '../objects/object-log.ts'
@@ -59,7 +60,7 @@ export function surplusProblem(
   change: ObjectChange<Pod>,
   view: View,
   limit: number,
-  counts: (pod: Pod) => boolean = () => true,
+  counts: (pod: Persisted<Pod>) => boolean = () => true,
 ): Problem {
   const term = termOf(change)
   const uid = change.after && controllerOf(change.after)?.uid
@@ -129,7 +130,7 @@ function replicaInvariant(kind: Kind<ReplicaSet>): Invariant {
       onCreate(pods, (pod, view, change) => {
         const owners = view.owners(kind, pod)
         // The controller does not count a pod that it is about to release.
-        const isSelected = (each: Pod): boolean =>
+        const isSelected = (each: Persisted<Pod>): boolean =>
           view.versionsOf(pods, each).every((version) => owners.every((owner) => selects(owner, version)))
         return surplusProblem(change, view, Math.max(...owners.map(replicasOf)), isSelected)
       }),

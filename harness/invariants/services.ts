@@ -8,7 +8,7 @@ import { isInBlock, parseIpAddress, parseIpBlock } from '../../api/meta/ip-addre
 import { matchesLabels, selectorFromLabels } from '../../api/meta/selector.ts'
 import { serviceCIDRs } from '../../api/networking/service-cidr.ts'
 import type { EndpointSlice, Endpoints, Pod, Service, ServiceCIDR } from '../../api/types.ts'
-import { keyOf } from '../../client/index.ts'
+import { keyOf, splitKey } from '../../client/index.ts'
 import type { ObjectLog } from '../objects/object-log.ts'
 import {
   firstProblem,
@@ -69,8 +69,8 @@ const selecting = (objects: ObjectLog): Service[] =>
 
 export const endpointsInvariant: Invariant = {
   safety: [
-    on(endpoints, ({ before, after }, view) => {
-      const { namespace, name = '' } = (after ?? before)?.metadata ?? {}
+    on(endpoints, ({ key, after }, view) => {
+      const { namespace, name } = splitKey(key)
       if (!after)
         return unless(
           view.states(services, namespace, name).includes(undefined),

@@ -6,8 +6,9 @@ import { isPodTerminal } from '../../api/core/pod-conditions.ts'
 import { claimNameOf, claimNamesOf } from '../../api/core/volume-claims.ts'
 import { claimProtection, volumeProtection } from '../../api/core/volume-protection.ts'
 import { parseQuantity, toNumber } from '../../api/meta/quantity.ts'
+import type { PersistentVolumeClaim, Pod } from '../../api/persisted.ts'
 import { volumeAttachments } from '../../api/storage/volume-attachment.ts'
-import type { PersistentVolume, PersistentVolumeClaim, Pod } from '../../api/types.ts'
+import type { PersistentVolume } from '../../api/types.ts'
 import type { ObjectLog } from '../objects/object-log.ts'
 import {
   beginsDeletion,
@@ -109,7 +110,7 @@ function uses(pod: Pod, { metadata }: PersistentVolumeClaim): boolean {
   return (
     Boolean(pod.spec?.nodeName) &&
     pod.metadata.namespace === metadata.namespace &&
-    claimNamesOf(pod).includes(metadata.name ?? '')
+    claimNamesOf(pod).includes(metadata.name)
   )
 }
 

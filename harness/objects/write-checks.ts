@@ -6,7 +6,7 @@ import { namespaces } from '../../api/core/namespace.ts'
 import type { KubeObject } from '../../api/kind.ts'
 import { deepEqual, fieldOf, isArray, isObject, trusted, valueAt } from '../../api/meta/json.ts'
 import { ApiError, isNamespaceTerminating } from '../../api/meta/status.ts'
-import { objectKey } from '../../client/index.ts'
+import { objectKey, splitKey } from '../../client/index.ts'
 import type { Write } from './api-backend.ts'
 import type { ObjectChange, ObjectLog } from './object-log.ts'
 import { describeObject, type Problem, type Window } from './read-checks.ts'
@@ -25,7 +25,8 @@ export function isComposite({ verb, subresource }: Write): boolean {
 
 /** Whether the write can have made the change. */
 export function explains(objects: ObjectLog, write: Write, { key, before, after }: ObjectChange): boolean {
-  const { name = '', namespace, generateName } = (after ?? before)?.metadata ?? {}
+  const { name, namespace } = splitKey(key)
+  const generateName = (after ?? before)?.metadata.generateName
   if (write.options.dryRun || write.namespace !== namespace) return false
   if (write.verb === 'deletecollection') {
     // The objects are selected first and deleted one by one, so their labels may have changed since.

@@ -279,7 +279,7 @@ export const podRequestsWorkload: Workload = {
     drain: verb({ count: [1, 2], pauseMs: [0, 1, 20] }, (user, { count, pauseMs }) =>
       Promise.all(
         Array.from({ length: count }, async () => {
-          const { name = '' } = (await user.create(pods, '', { ...templateOf('web') })).metadata
+          const { name } = (await user.create(pods, '', { ...templateOf('web') })).metadata
           await Promise.all([
             setRunning(user, name, 'True'),
             user.sleep(pauseMs).then(() => evict(user, name, {})),

@@ -1,8 +1,9 @@
 /** What an action has to work with: a client, a namespace, and the log, which lets it aim at boundaries. */
 import type { Kind, KubeObject } from '../../api/kind.ts'
-import { trusted } from '../../api/meta/json.ts'
+import { anyKind } from '../../api/meta/kind-definition.ts'
 import { apiVersionOf } from '../../api/meta/owner.ts'
 import { isAlreadyExists } from '../../api/meta/status.ts'
+import type { Persisted } from '../../api/persisted.ts'
 import type { ObjectMeta, Pod } from '../../api/types.ts'
 import {
   type ApiClient,
@@ -54,8 +55,8 @@ export class User {
     return new User(this.context, this.api, namespace, this.serial)
   }
 
-  of<T extends ApiObject>(kind: Kind<T>): ResourceClient<KubeObject> {
-    return this.api.resource(trusted<Kind>(kind), this.#scope(kind))
+  of<T extends ApiObject>(kind: Kind<T>): ResourceClient<KubeObject, Persisted<KubeObject>> {
+    return this.api.resource(anyKind(kind), this.#scope(kind))
   }
 
   create<T extends ApiObject>(
@@ -63,7 +64,7 @@ export class User {
     name: string,
     fields: Fields = {},
     options: WriteOptions = {},
-  ): Promise<KubeObject> {
+  ): Promise<Persisted<KubeObject>> {
     return this.of(kind).create(this.object(kind, name, fields), options)
   }
 

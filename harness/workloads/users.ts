@@ -3,7 +3,7 @@ import { namespaces } from '../../api/core/namespace.ts'
 import { resourceQuotas } from '../../api/core/resource-quota.ts'
 import { serviceAccounts } from '../../api/core/service-account.ts'
 import { ApiError, isNotFound } from '../../api/meta/status.ts'
-import type { ApiClient } from '../../client/index.ts'
+import { type ApiClient, splitKey } from '../../client/index.ts'
 import { defined } from '../../platform/assert.ts'
 import { DeadlineExceeded, sleep } from '../../platform/clock.ts'
 import { NetworkError } from '../../platform/network.ts'
@@ -80,10 +80,10 @@ export class Users {
     const held = objects.changes.filter(
       ({ key, after }) => key.startsWith(prefix) && after?.metadata.finalizers?.includes(hold),
     )
-    for (const { kind, after } of new Map(
+    for (const { kind, key } of new Map(
       held.map((change) => [`${change.kind.kind} ${change.key}`, change]),
     ).values()) {
-      const { name = '', namespace = '' } = after?.metadata ?? {}
+      const { name, namespace = '' } = splitKey(key)
       const patch = { metadata: { '$deleteFromPrimitiveList/finalizers': [hold] } }
       const client = this.#user('', 2, 'finish').in(namespace).of(kind)
       await run(() =>

@@ -9,8 +9,9 @@ import { nodes } from '../../api/core/node.ts'
 import { withAnnotation } from '../../api/core/volume-binding.ts'
 import { deepEqual } from '../../api/meta/json.ts'
 import { isNotFound } from '../../api/meta/status.ts'
+import type { Node } from '../../api/persisted.ts'
 import { csiNodes } from '../../api/storage/csi-node.ts'
-import type { CSINode, CSINodeDriver, Node } from '../../api/types.ts'
+import type { CSINode, CSINodeDriver } from '../../api/types.ts'
 import type { ApiClient } from '../../client/index.ts'
 import { messageOf } from '../../platform/assert.ts'
 import type { Clock, Timer } from '../../platform/clock.ts'
@@ -222,7 +223,7 @@ function withDrivers(node: Node, registrations: readonly Registration[]): Node {
 }
 
 function newCsiNode({ metadata }: Node, drivers: readonly CSINodeDriver[]): CSINode {
-  const { name = '', uid = '' } = metadata
+  const { name, uid } = metadata
   return {
     apiVersion: 'storage.k8s.io/v1',
     kind: 'CSINode',

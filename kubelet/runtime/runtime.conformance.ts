@@ -6,6 +6,7 @@ import { persistentVolumes } from '../../api/core/persistent-volume.ts'
 import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.ts'
 import { isPodReady } from '../../api/core/pod-conditions.ts'
 import { claimBoundTo, volumeBoundTo } from '../../api/core/volume-binding.ts'
+import type { Named } from '../../api/persisted.ts'
 import type { PersistentVolume, PersistentVolumeClaim } from '../../api/types.ts'
 import { containerOf } from '../testing/pod-fixtures.ts'
 import { type RealNode, script } from '../testing/real-node.ts'
@@ -199,7 +200,7 @@ function devices(node: RealNode): void {
       kind: 'PersistentVolumeClaim',
       metadata: { name: 'raw', namespace: 'default', uid: 'raw' },
     }
-    const volume: PersistentVolume = {
+    const volume: Named<PersistentVolume> = {
       apiVersion: 'v1',
       kind: 'PersistentVolume',
       metadata: { name: 'raw' },

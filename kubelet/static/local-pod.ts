@@ -4,6 +4,7 @@
  */
 import { mirrorAnnotation } from '../../api/core/pod-conditions.ts'
 import type * as api from '../../api/types.ts'
+import type { Node } from '../../api/persisted.ts'
 import type { Crypto } from '../../platform/crypto.ts'
 import { toHex } from '../../platform/hex.ts'
 import type { Pod } from '../pod.ts'
@@ -55,14 +56,9 @@ export function isStaticPod(pod: api.Pod): boolean {
 }
 
 /** Builds the mirror pod, which is owned by the Node. */
-export function mirrorOf(pod: Pod, node: api.Node): api.Pod {
+export function mirrorOf(pod: Pod, node: Node): api.Pod {
   const { uid, annotations, ...metadata } = pod.metadata
-  const owner = {
-    apiVersion: 'v1',
-    kind: 'Node',
-    name: node.metadata.name ?? '',
-    uid: node.metadata.uid ?? '',
-  }
+  const owner = { apiVersion: 'v1', kind: 'Node', name: node.metadata.name, uid: node.metadata.uid }
   return {
     ...pod,
     metadata: {

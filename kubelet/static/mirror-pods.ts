@@ -4,7 +4,8 @@
  */
 import { pods } from '../../api/core/pod.ts'
 import { isMirrorPod, mirrorAnnotation } from '../../api/core/pod-conditions.ts'
-import type { Node, PodStatus } from '../../api/types.ts'
+import type { Node } from '../../api/persisted.ts'
+import type { PodStatus } from '../../api/types.ts'
 import { type ApiClient, type Informer, keyOf } from '../../client/index.ts'
 import { messageOf } from '../../platform/assert.ts'
 import type { Pod } from '../pod.ts'

@@ -2,7 +2,7 @@
  * A CSI driver for tests. Volumes are directories, and calls are recorded. It registers through a socket like
  * a real driver, and returns the errors that the specification requires.
  */
-import { trusted } from '../../api/meta/json.ts'
+import { trusted, valueAt } from '../../api/meta/json.ts'
 import { type GrpcServerCall, grpcCodes } from '../../platform/grpc.ts'
 import type { Listener } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
@@ -115,8 +115,7 @@ export class CsiTestDriver {
     const { name, nodeId, dataDir, platform } = this.#options
     const text = (field: string) => String(request[field] ?? '')
     const capabilities = (...types: string[]) => ({ capabilities: types.map((type) => ({ rpc: { type } })) })
-    const size = () =>
-      trusted<{ requiredBytes?: number } | undefined>(request['capacityRange'])?.requiredBytes ?? 0
+    const size = () => Number(valueAt(request, ['capacityRange', 'requiredBytes']) ?? 0)
     switch (method) {
       case 'GetInfo':
         return {

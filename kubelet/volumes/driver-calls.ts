@@ -4,7 +4,7 @@
  */
 import { fieldOf, isObject, trusted } from '../../api/meta/json.ts'
 import { ApiError, badRequest, internalError, notFound } from '../../api/meta/status.ts'
-import { type CsiCall, localPathDriver } from '../../api/storage/csi-calls.ts'
+import { type AnyCsiCall, localPathDriver } from '../../api/storage/csi-calls.ts'
 import { csiDrivers } from '../../api/storage/csi-driver.ts'
 import { messageOf } from '../../platform/assert.ts'
 import type { ByteSource, HttpRequest, HttpResponse } from '../../platform/network.ts'
@@ -14,7 +14,7 @@ import type { StorageHost } from './storage-host.ts'
 const bodyBytesMax = 1 << 20
 
 /** Handles a call in a driver. @throws ApiError, Error */
-export type DriverCall = (call: CsiCall, signal: AbortSignal) => Promise<unknown>
+export type DriverCall = (call: AnyCsiCall, signal: AbortSignal) => Promise<unknown>
 
 export async function serveDriverCall(request: HttpRequest, handle: DriverCall): Promise<HttpResponse> {
   try {
@@ -36,7 +36,7 @@ function readText(body: ByteSource): Promise<string> {
 }
 
 /** @throws ApiError 400 */
-function parseCall(text: string): CsiCall {
+function parseCall(text: string): AnyCsiCall {
   let body: unknown
   try {
     body = JSON.parse(text)
@@ -49,7 +49,7 @@ function parseCall(text: string): CsiCall {
     isObject(fieldOf(body, 'request'))
   if (!isCall) throw badRequest('a storage driver call must have driver, method and request')
   // Only the envelope is validated here. The driver validates the request.
-  return trusted<CsiCall>(body)
+  return trusted<AnyCsiCall>(body)
 }
 
 const ownerParameters = ['csi.storage.k8s.io/pvc/namespace', 'csi.storage.k8s.io/pvc/name'] as const
@@ -60,13 +60,13 @@ export function localPathCall(host: StorageHost): DriverCall {
   return async (call) => {
     switch (call.method) {
       case 'CreateVolume': {
-        const { name, parameters } = trusted<CsiCall<'CreateVolume'>>(call).request
+        const { name, parameters } = call.request
         const owner = ownerParameters.map((key) => parameters?.[key] ?? '').filter((part) => part !== '')
         const directory = [name, ...owner].join('_').slice(0, nameLengthMax)
         return { volume: { volumeId: await host.createVolumeDirectory(directory) } }
       }
       case 'DeleteVolume':
-        await host.removeVolumeDirectory(trusted<CsiCall<'DeleteVolume'>>(call).request.volumeId)
+        await host.removeVolumeDirectory(call.request.volumeId)
         return {}
       default:
         throw badRequest(`the driver ${localPathDriver} does not support ${String(call.method)}`)

@@ -3,6 +3,7 @@ import { nodes } from '../../api/core/node.ts'
 import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.ts'
 import { persistentVolumes } from '../../api/core/persistent-volume.ts'
 import { claimBoundTo, volumeBoundTo } from '../../api/core/volume-binding.ts'
+import type { Named } from '../../api/persisted.ts'
 import type {
   PersistentVolume,
   PersistentVolumeClaim,
@@ -57,7 +58,7 @@ async function nodeIn(t: { testdir(): string }): Promise<Node> {
     storage,
     volumes,
     mount: async (spec, securityContext) => {
-      const volume: PersistentVolume = {
+      const volume: Named<PersistentVolume> = {
         apiVersion: 'v1',
         kind: 'PersistentVolume',
         metadata: { name: 'pv' },

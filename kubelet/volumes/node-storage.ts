@@ -14,7 +14,7 @@ import { claimNameOf, foreignClaimProblem } from '../../api/core/volume-claims.t
 import type { PersistentVolume } from '../../api/persisted.ts'
 import type { CSIVolumeSource, PersistentVolumeClaim, Volume } from '../../api/types.ts'
 import { formatQuantity, quantityOf, toWhole } from '../../api/meta/quantity.ts'
-import { type CsiCall, localPathDriver } from '../../api/storage/csi-calls.ts'
+import { type AnyCsiCall, localPathDriver } from '../../api/storage/csi-calls.ts'
 import type { ApiClient } from '../../client/index.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { type Clock, formatTime } from '../../platform/clock.ts'
@@ -51,7 +51,7 @@ export class NodeStorage {
   }
 
   /** Calls a driver of this node. @throws ApiError, Error */
-  async call(call: CsiCall, signal: AbortSignal): Promise<unknown> {
+  async call(call: AnyCsiCall, signal: AbortSignal): Promise<unknown> {
     if (call.driver === localPathDriver) return await this.#localPath(call, signal)
     const { csi } = this.#options
     return csi === undefined ? unknownDriver(call.driver) : await csi.call(call, signal)

@@ -2,7 +2,9 @@
 import { readFileSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import type { Resource } from '../../api/kind.ts'
+import type { Persisted } from '../../api/persisted.ts'
 import {
+  type ApiClient,
   type ApiObject,
   Cache,
   type ClientPlatform,
@@ -17,7 +19,7 @@ import { messageOf } from '../../platform/assert.ts'
 import { sleep } from '../../platform/clock.ts'
 import { deferred } from '../../platform/deferred.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
-import type { ApiClient, ControllerContext } from './types.ts'
+import type { ControllerContext } from './types.ts'
 
 /** Connects a controller to the cluster of a kubeconfig that has a client certificate or a token. */
 export async function connectController(
@@ -43,15 +45,15 @@ export function createControllerContext(
   const informer = async <T extends ApiObject>(
     resource: Resource<T>,
     scope: InformerScope = {},
-  ): Promise<Cache<T>> => {
+  ): Promise<Cache<Persisted<T>>> => {
     const { namespace, ...selectors } = scope
     const synced = deferred()
     const onHandlerError = (error: unknown): void => log(`informer handler failed: ${messageOf(error)}`)
-    const target = new Cache<T>({ onSynced: synced.resolve, onHandlerError })
+    const target = new Cache<Persisted<T>>({ onSynced: synced.resolve, onHandlerError })
     const objects = client.resource(resource, namespace)
     const list = (options?: ListOptions) =>
       objects.list(target.hasSynced() || options?.continue ? options : { ...options, resourceVersion: '0' })
-    const resourceVersionOf = ({ metadata }: T): string => metadata.resourceVersion ?? ''
+    const resourceVersionOf = ({ metadata }: Persisted<T>): string => metadata.resourceVersion
     const options = {
       name: resource.resource,
       client: { ...objects, list },

@@ -36,8 +36,10 @@ export class StateObserver {
           (one) => one.kind === kind && (!namespace || one.metadata.namespace === namespace),
         ),
       ),
-    get: (kind, name, namespace = 'default') =>
-      trusted(this.#state.list(kind).find((one) => [name, `${namespace}/${name}`].includes(keyOf(one)))),
+    get: <T>(kind: string, name: string, namespace = 'default') =>
+      this.#state
+        .list<T & ApiObject>(kind)
+        .find((one) => [name, `${namespace}/${name}`].includes(keyOf(one))),
   }
 
   constructor(store: StoreClient) {

@@ -2,14 +2,15 @@
 import t from 'tap'
 import type { KubeObject } from '../../kind.ts'
 import { trusted } from '../../meta/json.ts'
+import type { Named } from '../../persisted.ts'
 import type { ResourceQuota } from '../../types.ts'
 import { chargeQuota, measureQuota, quotaSubjects } from './quota.ts'
 import type { ChargeResult, QuotaObject } from './quota.ts'
 
 const nowMs = Date.parse('2024-01-01T00:00:00Z')
 
-function quota(hard: Record<string, string>, more: object = {}): ResourceQuota {
-  return trusted<ResourceQuota>({ metadata: { name: 'q' }, spec: { hard, ...more } })
+function quota(hard: Record<string, string>, more: object = {}): Named<ResourceQuota> {
+  return trusted<Named<ResourceQuota>>({ metadata: { name: 'q' }, spec: { hard, ...more } })
 }
 
 const kinds: Record<string, string> = {
@@ -121,7 +122,7 @@ function charge(
   object: QuotaObject,
   oldObject?: QuotaObject,
 ): ChargeResult {
-  const given = trusted<ResourceQuota>({ ...quota(hard), status: { hard, used: usedNow } })
+  const given = trusted<Named<ResourceQuota>>({ ...quota(hard), status: { hard, used: usedNow } })
   return chargeQuota(given, { ...object, oldObject: oldObject?.object, nowMs })
 }
 

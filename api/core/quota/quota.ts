@@ -18,6 +18,7 @@ import {
   zeroQuantity,
 } from '../../meta/quantity.ts'
 import type { Quantity } from '../../meta/quantity.ts'
+import type { Named } from '../../persisted.ts'
 import type { Container, Pod, ResourceQuota, ResourceQuotaStatus } from '../../types.ts'
 import { addResources, parseResources } from '../pod-resources.ts'
 import type { Resources } from '../pod-resources.ts'
@@ -121,14 +122,14 @@ function addedUsage({ subject, object, oldObject, nowMs }: Charge): Resources {
 }
 
 function exceededText(
-  quota: ResourceQuota,
+  quota: Named<ResourceQuota>,
   requested: ReadonlyMap<string, Quantity>,
   names: readonly string[],
 ): string {
   const list = (amount: (name: string) => Quantity): string =>
     names.map((name) => `${name}=${formatQuantity(amount(name))}`).join(',')
   return (
-    `exceeded quota: ${quota.metadata?.name ?? ''}, ` +
+    `exceeded quota: ${quota.metadata.name}, ` +
     `requested: ${list((name) => requested.get(name) ?? zeroQuantity)}, ` +
     `used: ${list((name) => amountOf(quota.status?.used, name))}, ` +
     `limited: ${list((name) => amountOf(quota.status?.hard, name))}`
@@ -139,7 +140,7 @@ function exceededText(
  * Charges a write against a quota. The result is no change, a rejection, or a new quota status. The caller
  * must store that status with a compare-and-swap before it writes the object.
  */
-export function chargeQuota(quota: ResourceQuota, charge: Charge): ChargeResult {
+export function chargeQuota(quota: Named<ResourceQuota>, charge: Charge): ChargeResult {
   const { subject, object } = charge
   const { hard = {}, used = {} } = quota.status ?? {}
   const names = Object.keys(hard)
@@ -149,7 +150,7 @@ export function chargeQuota(quota: ResourceQuota, charge: Charge): ChargeResult 
     })
     .sort()
   if (names.length === 0 || !isInScopes(quota.spec, subject, object)) return { outcome: 'free' }
-  const name = quota.metadata?.name ?? ''
+  const name = quota.metadata.name
   const isPod = subject.group === '' && subject.resource === 'pods'
   const unspecified = isPod ? unspecifiedText(asKind('Pod', object), names) : ''
   if (unspecified !== '') {

@@ -14,8 +14,9 @@ export const jsonPatchOperationsMax = 10_000
 export const jsonPatchCopiedMax = 3 * 1024 * 1024
 
 interface Operation {
-  readonly op: 'add' | 'remove' | 'replace' | 'move' | 'copy' | 'test'
+  readonly op: (typeof operations)[number]
   readonly path: string
+  /** Empty unless `op` is move or copy. */
   readonly from: string
   readonly value: unknown
 }
@@ -25,21 +26,26 @@ interface Root {
   readonly '': unknown
 }
 
-const operations = new Set<unknown>(['add', 'remove', 'replace', 'move', 'copy', 'test'])
+const operations = ['add', 'remove', 'replace', 'move', 'copy', 'test'] as const
 
 const testFailed = 'test failed'
 
 function parseOperation(operation: unknown, index: number): Operation {
   const refuse = (problem: string) => badRequest(`error decoding patch: operation ${index} ${problem}`)
   if (!isObject(operation)) throw refuse('is not an object')
-  const { op, path, from, value } = operation
-  if (!operations.has(op)) throw refuse(`has an unexpected kind: ${JSON.stringify(op)}`)
-  const isPath = (text: unknown) => typeof text === 'string' && (text === '' || text.startsWith('/'))
-  if (!isPath(path)) throw refuse(`(${String(op)}) has no path that begins with "/"`)
-  if ((op === 'move' || op === 'copy') && !isPath(from)) throw refuse(`(${op}) has no "from"`)
+  const { path, value } = operation
+  const op = operations.find((known) => known === operation['op'])
+  if (op === undefined) throw refuse(`has an unexpected kind: ${JSON.stringify(operation['op'])}`)
+  if (!isPath(path)) throw refuse(`(${op}) has no path that begins with "/"`)
+  const from = op === 'move' || op === 'copy' ? operation['from'] : ''
+  if (!isPath(from)) throw refuse(`(${op}) has no "from"`)
   if ((op === 'add' || op === 'replace') && !Object.hasOwn(operation, 'value'))
     throw refuse(`(${op}) has no value`)
-  return trusted<Operation>({ op, path, from, value })
+  return { op, path, from, value }
+}
+
+function isPath(text: unknown): text is string {
+  return typeof text === 'string' && (text === '' || text.startsWith('/'))
 }
 
 function parseOperations(patch: unknown): readonly Operation[] {
@@ -85,9 +91,7 @@ function locate(root: Root, path: string): Location | undefined {
   const key = steps.pop() ?? ''
   let parent: unknown = root
   for (const step of steps) parent = valueAt(parent, step)
-  return isObject(parent) || isArray(parent)
-    ? { parent: trusted<Location['parent']>(parent), key }
-    : undefined
+  return Array.isArray(parent) || isObject(parent) ? { parent, key } : undefined
 }
 
 function valueAt(parent: unknown, key: string): unknown {
@@ -104,21 +108,21 @@ function indexOf(key: string, length: number): number | undefined {
 }
 
 function add({ parent, key }: Location, value: unknown): boolean {
-  if (!isArray(parent)) {
+  if (!Array.isArray(parent)) {
     setField(parent, key, value)
     return true
   }
   const index = indexOf(key, parent.length + (key.startsWith('-') && key !== '-' ? 1 : 0))
   if (index === undefined || index > parent.length) return false
-  trusted<unknown[]>(parent).splice(index, 0, value)
+  parent.splice(index, 0, value)
   return true
 }
 
 function remove({ parent, key }: Location): boolean {
-  if (isArray(parent)) {
+  if (Array.isArray(parent)) {
     const index = key === '-' ? undefined : indexOf(key, parent.length)
     if (index === undefined || index >= parent.length) return false
-    trusted<unknown[]>(parent).splice(index, 1)
+    parent.splice(index, 1)
     return true
   }
   return Object.hasOwn(parent, key) && delete parent[key]
@@ -196,7 +200,7 @@ class Patcher {
   #replace(path: string, value: unknown): void {
     this.#valueOrNull('replace', path)
     const { parent, key } = this.#locate('replace', path)
-    if (isArray(parent)) trusted<unknown[]>(parent).splice(Number(key), 1, value)
+    if (Array.isArray(parent)) parent.splice(Number(key), 1, value)
     else setField(parent, key, value)
   }
 

@@ -7,8 +7,9 @@
 import { pods } from '../../../api/core/pod.ts'
 import { podIn } from '../../../api/core/pod-warnings.ts'
 import type { KubeObject } from '../../../api/kind.ts'
-import { trusted } from '../../../api/meta/json.ts'
+import { asKind } from '../../../api/meta/as-kind.ts'
 import { forbidden, invalid } from '../../../api/meta/status.ts'
+import type { Named } from '../../../api/persisted.ts'
 import type { Pod, PodSpec } from '../../../api/types.ts'
 import type { Log } from '../../../platform/log.ts'
 import { listObjectsOf, type Lookup } from '../lookup.ts'
@@ -74,9 +75,9 @@ export function podSecurity(
 function subjectOf(attributes: Attributes, object: KubeObject): PodLike | undefined {
   const { kind, subresource, oldObject } = attributes
   if (isCore(attributes, 'pods')) {
-    if (ignoredSubresources.has(subresource)) return undefined
-    const pod = trusted<Pod>(object)
-    if (pod.spec === undefined || (oldObject && !isSignificant(pod.spec, trusted<Pod>(oldObject).spec))) {
+    if (ignoredSubresources.has(subresource) || object.kind !== 'Pod') return undefined
+    const pod = asKind('Pod', object)
+    if (pod.spec === undefined || (oldObject && !isSignificant(pod.spec, asKind('Pod', oldObject).spec))) {
       return undefined
     }
     return { metadata: pod.metadata, spec: pod.spec }
@@ -158,7 +159,7 @@ async function validateNamespace(
 export function namespaceWarnings(
   namespace: string,
   enforce: LevelVersion,
-  running: readonly Pod[],
+  running: readonly Named<Pod>[],
 ): readonly string[] {
   const checked = running.slice(0, podsMax)
   const names = new Map<string, string[]>()
@@ -166,7 +167,7 @@ export function namespaceWarnings(
     const found = spec === undefined ? [] : violationsOf({ metadata, spec }, enforce)
     if (found.length === 0) continue
     const reasons = found.map(({ reason }) => reason).join(', ')
-    names.set(reasons, [...(names.get(reasons) ?? []), metadata?.name ?? ''])
+    names.set(reasons, [...(names.get(reasons) ?? []), metadata.name])
   }
   const others = (count: number): string =>
     count === 0 ? '' : ` (and ${count} other ${count === 1 ? 'pod' : 'pods'})`

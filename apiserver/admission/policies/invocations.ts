@@ -9,6 +9,7 @@ import type { Variables } from '../../../api/cel/evaluator.ts'
 import { fromJson } from '../../../api/cel/values.ts'
 import type { Kind, KubeObject } from '../../../api/kind.ts'
 import { ApiError, forbidden } from '../../../api/meta/status.ts'
+import type { Named } from '../../../api/persisted.ts'
 import type { MatchResources } from '../../../api/types.ts'
 import type { Log } from '../../../platform/log.ts'
 import type { Authorizer } from '../../authz/authorizer.ts'
@@ -31,7 +32,7 @@ export interface PolicyParts extends Lookup {
 }
 
 export interface PolicyInvocation<B, Compiled> {
-  readonly binding: B
+  readonly binding: Named<B>
   readonly program: Compiled
   /** The version that the policy matched. */
   readonly kind: Kind
@@ -82,12 +83,12 @@ export async function* invocationsOf<B extends PolicyBinding, Compiled extends o
 
 /** Converts an error to a denial unless `failurePolicy` is Ignore. */
 export function failureOf(
-  policy: AdmissionPolicy,
+  policy: Named<AdmissionPolicy>,
   binding: PolicyBinding | undefined,
   message: string,
 ): readonly PolicyDenial[] {
   if (policy.spec?.failurePolicy === 'Ignore') return []
-  return [{ policy: policy.metadata.name ?? '', binding: binding?.metadata.name, message, reason: 'Invalid' }]
+  return [{ policy: policy.metadata.name, binding: binding?.metadata.name, message, reason: 'Invalid' }]
 }
 
 /** Converts the object to the matched version and builds the CEL variables. */

@@ -26,6 +26,7 @@ import {
   type Typed,
   typedRoot,
 } from '../../../api/meta/typed-value.ts'
+import type { Named } from '../../../api/persisted.ts'
 import { AuthorizationCache } from '../matching/authorization-cache.ts'
 import { evaluateConditions } from '../matching/match-conditions.ts'
 import { isExempt } from '../matching/rules.ts'
@@ -44,7 +45,9 @@ import { boundPolicies } from './stored-policies.ts'
 
 const pluginName = 'MutatingAdmissionPolicy'
 
-type Invocation = PolicyInvocation<PolicyBinding, MutatingProgram> & { readonly policy: AdmissionPolicy }
+type Invocation = PolicyInvocation<PolicyBinding, MutatingProgram> & {
+  readonly policy: Named<AdmissionPolicy>
+}
 
 export function mutatingPolicies(parts: PolicyParts): AdmissionPlugin {
   const kinds = { policies: mutatingAdmissionPolicies, bindings: mutatingAdmissionPolicyBindings }

@@ -2,14 +2,14 @@
 import type { AdmissionPolicy, PolicyBinding } from '../../../api/admissionregistration/policy-validation.ts'
 import { CompileError } from '../../../api/cel/errors.ts'
 import type { Kind } from '../../../api/kind.ts'
-import { trusted } from '../../../api/meta/json.ts'
+import type { Named } from '../../../api/persisted.ts'
 import { listObjectsOf, type Lookup } from '../lookup.ts'
 
 export interface BoundPolicy<P extends AdmissionPolicy, B extends PolicyBinding, Compiled> {
-  readonly policy: P
+  readonly policy: Named<P>
   /** An error message if compilation failed, which can happen if a newer release stored the policy. */
   readonly program: Compiled | string
-  readonly bindings: readonly B[]
+  readonly bindings: readonly Named<B>[]
 }
 
 /** Lists only policies that have a binding, since the others have no effect. */
@@ -28,9 +28,9 @@ export function boundPolicies<P extends AdmissionPolicy, B extends PolicyBinding
     }
   }
   return async () => {
-    const all = trusted<readonly B[]>(await listObjectsOf(lookup, kinds.bindings, undefined))
+    const all = await listObjectsOf(lookup, kinds.bindings, undefined)
     if (all.length === 0) return []
-    return trusted<readonly P[]>(await listObjectsOf(lookup, kinds.policies, undefined)).flatMap((policy) => {
+    return (await listObjectsOf(lookup, kinds.policies, undefined)).flatMap((policy) => {
       const bindings = all.filter(({ spec }) => spec?.policyName === policy.metadata.name)
       if (bindings.length === 0) return []
       const program = programs.get(policy) ?? programOf(policy)

@@ -7,6 +7,7 @@ import { compilePolicy, type PolicyProgram } from '../../../api/admissionregistr
 import type { AdmissionPolicy } from '../../../api/admissionregistration/policy-validation.ts'
 import { validatingAdmissionPolicyBindings } from '../../../api/admissionregistration/validating-admission-policy-binding.ts'
 import { validatingAdmissionPolicies } from '../../../api/admissionregistration/validating-admission-policy.ts'
+import type { Named } from '../../../api/persisted.ts'
 import type { ValidatingAdmissionPolicyBinding } from '../../../api/types.ts'
 import { AuthorizationCache } from '../matching/authorization-cache.ts'
 import { evaluateConditions } from '../matching/match-conditions.ts'
@@ -27,7 +28,7 @@ import { boundPolicies } from './stored-policies.ts'
 const pluginName = 'ValidatingAdmissionPolicy'
 
 type Invocation = PolicyInvocation<ValidatingAdmissionPolicyBinding, PolicyProgram> & {
-  readonly policy: AdmissionPolicy
+  readonly policy: Named<AdmissionPolicy>
 }
 
 export function validatingPolicies(parts: PolicyParts): AdmissionPlugin {
@@ -68,7 +69,7 @@ async function runValidations(
     matching.outcome === 'failed'
       ? { violations: [], annotations: [], failures: [matching] }
       : await decisions.settle(() => evaluatePolicy(program, variables, attributes.onCost))
-  const names = { policy: policy.metadata.name ?? '', binding: binding.metadata.name ?? '' }
+  const names = { policy: policy.metadata.name, binding: binding.metadata.name }
   const found = [
     ...violations.map(({ message, reason }) => ({ ...names, message, reason })),
     ...failures.flatMap(({ message }) => failureOf(policy, binding, message)),

@@ -6,8 +6,7 @@ import { compileCondition } from '../../../api/admissionregistration/expressions
 import { mutatingWebhookConfigurations } from '../../../api/admissionregistration/mutating-webhook-configuration.ts'
 import { validatingWebhookConfigurations } from '../../../api/admissionregistration/validating-webhook-configuration.ts'
 import { CompileError } from '../../../api/cel/errors.ts'
-import { trusted } from '../../../api/meta/json.ts'
-import { anyKind } from '../../../api/meta/kind-definition.ts'
+import type { Persisted } from '../../../api/persisted.ts'
 import type { MutatingWebhook, MutatingWebhookConfiguration } from '../../../api/types.ts'
 import { kindPrefix } from '../../storage/keys.ts'
 import type { StoredObject } from '../../storage/stored-object.ts'
@@ -23,8 +22,8 @@ export interface Hook {
 
 const loadWaitMs = 5_000
 const kinds = {
-  mutating: anyKind(mutatingWebhookConfigurations),
-  validating: anyKind(validatingWebhookConfigurations),
+  mutating: mutatingWebhookConfigurations,
+  validating: validatingWebhookConfigurations,
 }
 
 function conditionsOf({ matchConditions = [] }: MutatingWebhook): readonly CompiledCondition[] {
@@ -39,10 +38,9 @@ function conditionsOf({ matchConditions = [] }: MutatingWebhook): readonly Compi
   })
 }
 
-function hooksOf(stored: StoredObject): readonly Hook[] {
-  const { metadata, webhooks = [] } = trusted<MutatingWebhookConfiguration>(stored.object())
+function hooksOf({ metadata, webhooks = [] }: Persisted<MutatingWebhookConfiguration>): readonly Hook[] {
   return webhooks.map((webhook, index) => ({
-    id: `${metadata?.name ?? ''}/${index}/${webhook.name}`,
+    id: `${metadata.name}/${index}/${webhook.name}`,
     webhook,
     conditions: conditionsOf(webhook),
   }))
@@ -58,7 +56,7 @@ export function configuredHooks(lookup: Lookup, sort: keyof typeof kinds): ListH
     const cacher = lookup.cachers.for(kind)
     if (!cacher.isReady) await cacher.waitFor(0, loadWaitMs)
     return cacher.list(kindPrefix(kind)).flatMap((stored) => {
-      const hooks = known.get(stored) ?? hooksOf(stored)
+      const hooks = known.get(stored) ?? hooksOf(stored.objectOf(kind))
       known.set(stored, hooks)
       return hooks
     })

@@ -103,6 +103,24 @@ void t.test('mutating webhooks run in order, each on the output of the previous 
   await world.close()
 })
 
+void t.test('a webhook cannot change the identity of an object', async (t) => {
+  let patch: readonly unknown[] = []
+  const { world } = await started(() => ({ patch }))
+  const { json: made } = await world.call('POST', `${core}/configmaps`, configMap('x'))
+  await configure(world, 'Mutating', [webhook('a', {})])
+  const update = () => world.call('PUT', `${core}/configmaps/x`, configMap('x', { labels: { a: 'b' } }))
+  for (const field of ['name', 'uid']) {
+    patch = [add(`/metadata/${field}`, 'other')]
+    t.match((await update()).json, { code: 422, message: `metadata.${field}: Invalid value: "other"` })
+  }
+  patch = [add('/metadata/namespace', 'kube-system')]
+  t.equal((await update()).status, 400)
+  t.equal((await world.call('POST', `${core}/configmaps`, configMap('y'))).status, 400)
+  patch = [{ op: 'remove', path: '/metadata/uid' }]
+  t.match((await update()).json['metadata'], { uid: made['metadata']?.['uid'], labels: { a: 'b' } })
+  await world.close()
+})
+
 void t.test('defaults and built-in plugins are reapplied after a webhook', async (t) => {
   const { world } = await started(() => ({
     patch: [add('/spec/initContainers', [{ name: 'added', image: 'busybox' }])],
