@@ -13,8 +13,9 @@ import type { Platform } from '../../platform/platform.ts'
 import { parseDurationFlag } from '../components/component-flags.ts'
 import { chooseTarget, defaultCheckPort, type TargetFlags } from '../faults/check-target.ts'
 import { concludeRun } from '../faults/run-outcome.ts'
+import { integer } from '../integer-flag.ts'
 import type { Subcommand } from '../subcommand.ts'
-import { addClusterFlags, wholeNumber } from './cluster-flags.ts'
+import { addClusterFlags } from './cluster-flags.ts'
 import { eraseLine } from '../output/terminal.ts'
 
 interface CheckFlags extends TargetFlags {
@@ -41,8 +42,8 @@ export const check: Subcommand = {
           .argParser(parseTime)
           .default(30_000, '30s'),
       )
-      .option('--clients <count>', 'number of concurrent clients', wholeNumber(1, 200), 10)
-      .option('--seed <number>', 'the same seed gives the same faults', wholeNumber(0, 2 ** 31 - 1))
+      .option('--clients <count>', 'number of concurrent clients', integer(1, 200), 10)
+      .option('--seed <number>', 'the same seed gives the same faults', integer(0, 2 ** 31 - 1))
       .addOption(
         new Option(
           '--target <name>',
@@ -51,11 +52,11 @@ export const check: Subcommand = {
           .choices(['cluster', 'api', 'skedia', 'etcd'])
           .default('cluster'),
       )
-      .option('--members <count>', 'number of temporary members (default: 3)', wholeNumber(1, 7))
+      .option('--members <count>', 'number of temporary members (default: 3)', integer(1, 7))
       .option(
         '--base-port <port>',
         `first port of the temporary members (default: ${defaultCheckPort})`,
-        wholeNumber(1024, 65_000),
+        integer(1024, 65_000),
       )
       .option('--no-namespaces', 'run temporary members on loopback, even as root')
       .option('--report', 'save the run and its report even if the check passes')

@@ -1,5 +1,5 @@
 /** The flags that select a cluster. */
-import { type Command, InvalidArgumentError } from 'commander'
+import type { Command } from 'commander'
 import { CliError } from '../../cluster/cli-error.ts'
 import { isWorker } from '../../cluster/cluster-file.ts'
 import { findCluster, type FoundCluster } from '../../cluster/location.ts'
@@ -36,13 +36,4 @@ export function openCluster(
       found: 'this one is a worker, which has no administrator credentials',
     })
   return { platform, found }
-}
-
-/** A parser for a flag's value. */
-export function wholeNumber(min: number, max: number): (text: string) => number {
-  return (text) => {
-    const number = Number(text)
-    if (/^\d+$/.test(text) && number >= min && number <= max) return number
-    throw new InvalidArgumentError(`expected a whole number from ${min} to ${max}.`)
-  }
 }

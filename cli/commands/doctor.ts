@@ -5,8 +5,8 @@ import type { Shell } from '../../cluster/shell.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import { canRunContainers, checkMachine, renderFindings } from '../diagnosis/machine-checks.ts'
 import { runTrial } from '../diagnosis/trial-cluster.ts'
+import { integer } from '../integer-flag.ts'
 import type { Subcommand } from '../subcommand.ts'
-import { wholeNumber } from './cluster-flags.ts'
 
 interface DoctorFlags {
   readonly quick?: boolean
@@ -20,12 +20,7 @@ export const doctor: Subcommand = {
     command
       .option('--quick', 'check the prerequisites only; do not start a temporary cluster')
       .option('--image <name>', 'also pull this image, which tests DNS, proxy and firewall')
-      .option(
-        '--timeout <seconds>',
-        'timeout of each step in the temporary cluster',
-        wholeNumber(1, 3600),
-        60,
-      )
+      .option('--timeout <seconds>', 'timeout of each step in the temporary cluster', integer(1, 3600), 60)
       .option('--json', 'print the findings as one JSON object')
       .action((flags: DoctorFlags) => choose((shell) => runDoctor(shell, flags)))
   },

@@ -21,8 +21,9 @@ import {
 } from '../../platform/node/profiling/recorder.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { parseDurationFlag } from '../components/component-flags.ts'
+import { integer } from '../integer-flag.ts'
 import type { Subcommand } from '../subcommand.ts'
-import { addClusterFlags, type ClusterFlags, openCluster, wholeNumber } from './cluster-flags.ts'
+import { addClusterFlags, type ClusterFlags, openCluster } from './cluster-flags.ts'
 
 interface ProfileFlags extends ClusterFlags {
   readonly tool: ClinicTool
@@ -55,7 +56,7 @@ export const profile: Subcommand = {
       .addOption(
         new Option('--time <duration>', 'how long to record').argParser(parseTime).default(10_000, '10s'),
       )
-      .option('--clients <count>', 'concurrent clients of the built-in load', wholeNumber(1, 1000), 20)
+      .option('--clients <count>', 'concurrent clients of the built-in load', integer(1, 1000), 20)
       .option('--no-load', 'generate no load, to profile your own workload')
       .option('--out <directory>', 'directory for the report', '.clinic')
       .action((target: string) => choose((shell) => runProfile(shell, target, command.opts<ProfileFlags>())))

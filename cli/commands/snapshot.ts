@@ -18,7 +18,8 @@ import {
   SnapshotRefused,
   type SnapshotStatus,
 } from '../../store/index.ts'
-import { parseMembers, parseUrls, positive, type StoreUrl } from '../components/store/flags.ts'
+import { parseMembers, parseUrls, type StoreUrl } from '../components/store/flags.ts'
+import { integer } from '../integer-flag.ts'
 import { renderTable } from '../output/table.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { addEndpointFlags, type EndpointFlags, openChannel } from './member-endpoint.ts'
@@ -84,7 +85,7 @@ function defineRestore(command: Command): Command {
     .option(
       '--bump-revision <count>',
       'amount to add to the revision, so that clients detect the restore',
-      positive,
+      integer(1),
       defaultBumpRevision,
     )
     .option('--mark-compacted', 'always on: history before the restore cannot be read or watched')

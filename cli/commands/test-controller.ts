@@ -22,9 +22,9 @@ import { formatTime } from '../../platform/clock.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { parseDurationFlag } from '../components/component-flags.ts'
+import { integer } from '../integer-flag.ts'
 import { eraseLine } from '../output/terminal.ts'
 import type { Subcommand } from '../subcommand.ts'
-import { wholeNumber } from './cluster-flags.ts'
 
 interface Flags
   extends Pick<
@@ -93,7 +93,7 @@ function addFlags(command: Command): Command {
       parseDurationFlag,
     )
     .option('--timeout <duration>', 'limit for startup and for each step (default: 60s)', parseDurationFlag)
-    .option('--nodes <count>', 'simulated nodes (default: 1)', wholeNumber(0, nodesMax))
+    .option('--nodes <count>', 'simulated nodes (default: 1)', integer(0, nodesMax))
     .option('--disable-controllers <names>', 'built-in controllers to turn off, such as deployment', list)
     .option('--report', 'write the HTML report even without findings')
     .option('--runs <path>', 'directory for reports', 'runs')

@@ -1,7 +1,7 @@
 /** The flags of `skedia up` that schedule backups. */
 import { type Command, InvalidArgumentError } from 'commander'
 import { parseDurationFlag } from '../components/component-flags.ts'
-import { wholeNumber } from './cluster-flags.ts'
+import { integer } from '../integer-flag.ts'
 
 export function addBackupFlags(command: Command): Command {
   return command
@@ -10,7 +10,7 @@ export function addBackupFlags(command: Command): Command {
       'take a backup at this interval, such as 6h; 0 turns it off',
       parseInterval,
     )
-    .option('--backup-keep <n>', 'number of scheduled backups to keep (default: 7)', wholeNumber(1, 10_000))
+    .option('--backup-keep <n>', 'number of scheduled backups to keep (default: 7)', integer(1, 10_000))
     .option('--backup-dir <path>', "where to store them (default: backups/ in the cluster's directory)")
     .option('--backup-hook <command>', 'shell command to run after each one; "$1" is the file')
 }

@@ -26,10 +26,10 @@ import { createNodePlatform, installFatalHandlers } from '../../platform/node/pl
 import { parseUpstreams } from '../components/dns-flags.ts'
 import { parseFeatureGates, type Switches } from '../components/feature-flags.ts'
 import { describeStore, parseServers } from '../components/store-access.ts'
+import { integer } from '../integer-flag.ts'
 import { readyEvent, renderBanner } from '../output/banner.ts'
 import { outputForm, type OutputForm, renderNote, renderStep } from '../output/steps.ts'
 import type { Subcommand } from '../subcommand.ts'
-import { wholeNumber } from './cluster-flags.ts'
 import { grantAccess } from './up-access.ts'
 import { addBackupFlags } from './up-backup-flags.ts'
 import { detach } from './up-detach.ts'
@@ -73,17 +73,17 @@ export const up: Subcommand = {
       .addOption(
         new Option('--members <n>', 'store members: 1, 3 or 5 (default: 3)').argParser(membersNumber),
       )
-      .option('--apiservers <n>', 'apiservers (default: 2)', wholeNumber(1, apiserversMax))
-      .option('--nodes <n>', 'number of nodes (default: 1)', wholeNumber(0, nodesMax))
+      .option('--apiservers <n>', 'apiservers (default: 2)', integer(1, apiserversMax))
+      .option('--nodes <n>', 'number of nodes (default: 1)', integer(0, nodesMax))
       .option(
         '--fake-nodes <n>',
         'additional nodes with simulated pods (default: 0)',
-        wholeNumber(0, fakeNodesMax),
+        integer(0, fakeNodesMax),
       )
       .option(
         '--base-port <port>',
         'first of 120 ports (default: the first free range from 6443)',
-        wholeNumber(1, 65_415),
+        integer(1, 65_415),
       )
       .addOption(
         new Option('--etcd-servers <url,…>', 'use this etcd (http:// or https://) instead of store members')
@@ -116,7 +116,7 @@ export const up: Subcommand = {
         parseFeatureGates,
       )
       .option('--scheduler-config <file>', "a KubeSchedulerConfiguration, or '' (default: as before)")
-      .option('--timeout <seconds>', 'how long to wait for Ready', wholeNumber(1, 3600), 60)
+      .option('--timeout <seconds>', 'how long to wait for Ready', integer(1, 3600), 60)
       .option('--detach', 'run in the background, and return when the cluster is Ready')
       .addOption(ephemeralOption())
       .option('--merge-kubeconfig', 'add a context to your kubeconfig; down --purge removes it')

@@ -4,6 +4,7 @@ import { CliError } from '../../cluster/cli-error.ts'
 import type { Address } from '../../platform/network.ts'
 import type { LogLevel } from '../../platform/node/log.ts'
 import { parseDuration } from '../../platform/duration.ts'
+import { integer } from '../integer-flag.ts'
 
 export interface ComponentFlags {
   readonly healthzBindAddress?: Address
@@ -72,11 +73,7 @@ export function parseBoolean(text: string): boolean {
 }
 
 /** Parses a TCP port; 0 selects a free one. */
-export function parsePort(text: string): number {
-  const port = Number(text)
-  if (!/^\d+$/.test(text) || port > 65_535) throw new InvalidArgumentError('expected a port from 0 to 65535.')
-  return port
-}
+export const parsePort = integer(0, 65_535)
 
 /** The error for an invalid apiserver flag. */
 export function invalidFlag(flag: string, found: string): CliError {
@@ -97,6 +94,5 @@ export function parseDurationFlag(text: string): number {
 }
 
 function parseVerbosity(text: string): number {
-  if (!/^=?\d+$/.test(text)) throw new InvalidArgumentError('expected a whole number.')
-  return Number(text.replace('=', ''))
+  return integer(0)(text.replace(/^=/, ''))
 }

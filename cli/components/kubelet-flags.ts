@@ -7,6 +7,7 @@ import type { KubeletConfig } from '../../kubelet/index.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
 import { readDefaultAddress, readHostname } from '../../platform/node/hostname.ts'
+import { integer } from '../integer-flag.ts'
 import { type ApiAccessFlags, addApiAccessFlags } from './api-access.ts'
 import { addComponentFlags, type ComponentFlags, parseBoolean, parsePort } from './component-flags.ts'
 import { addDnsFlags, type DnsFlags } from './dns-flags.ts'
@@ -67,7 +68,7 @@ export function addKubeletFlags(command: Command): Command {
     .option('--node-labels <key=value,…>', 'labels to add to the Node', parseLabels)
     .option('--register-with-taints <key=value:effect,…>', 'taints to register the Node with', parseTaints)
     .option('--eviction-hard <signal<amount,…>', "hard eviction thresholds (default: Kubernetes')")
-    .option('--max-pods <n>', 'maximum number of pods', parseCount)
+    .option('--max-pods <n>', 'maximum number of pods', integer(1))
     .addOption(
       new Option('--container-runtime <kind>', 'fake simulates containers')
         .choices(['runc', 'fake'])
@@ -88,14 +89,14 @@ export function addKubeletFlags(command: Command): Command {
         ]),
     )
     .option('--pod-infra-container-image <image>', 'ignored; a CRI runtime chooses its own sandbox image')
-    .option('--pod-max-pids <n>', 'maximum number of processes per pod', parseCount)
+    .option('--pod-max-pids <n>', 'maximum number of processes per pod', integer(1))
     .option('--cni-bin-dir <path,…>', 'directories with CNI plugins (default: the usual locations)')
     .option('--host-gateway <ip>', "the host's address; a registry there may use plain HTTP")
     .option('--runtime-root <path>', "runc's state directory", '/run/runc')
     .option('--cgroup-root <path>', "parent cgroup of the node's pods", '/skedia/node')
     .option('--pod-manifest-path <path>', 'static pod manifest, or a directory of them')
     .option('--host-processes-file <file>', 'host processes to publish as mirror pods; written by skedia up')
-    .option('--fake-nodes <n>', 'run this many simulated nodes in one process', parseCount)
+    .option('--fake-nodes <n>', 'run this many simulated nodes in one process', integer(1))
   return addComponentFlags(addDnsFlags(addNodeSettingsFlags(command)))
 }
 
@@ -168,12 +169,6 @@ function parseTaints(text: string): KubeletConfig['registerWithTaints'] {
     }
     return { key, effect, ...(value === undefined ? {} : { value }) }
   })
-}
-
-function parseCount(text: string): number {
-  const number = Number(text)
-  if (/^\d+$/.test(text) && number > 0) return number
-  throw new InvalidArgumentError('expected a positive integer.')
 }
 
 function parseEndpoint(text: string): string {

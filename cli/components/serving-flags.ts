@@ -1,10 +1,13 @@
 /** kube-apiserver's flags for concurrency limits, timeouts and auditing. */
-import { type Command, InvalidArgumentError } from 'commander'
+import type { Command } from 'commander'
 import { type ApiserverConfig, type AuditOptions, parseAuditPolicy } from '../../apiserver/index.ts'
 import { readFlagFile } from '../../cluster/flag-file.ts'
 import type { Files } from '../../platform/files.ts'
+import { integer } from '../integer-flag.ts'
 import { parsed, readWebhook } from './access-flags.ts'
 import { invalidFlag, parseDurationFlag } from './component-flags.ts'
+
+const count = integer(0, 999_999_999)
 
 export interface ServingFlags {
   readonly maxRequestsInflight: number
@@ -62,11 +65,6 @@ export function addServingFlags(command: Command): Command {
       parseDurationFlag,
       10_000,
     )
-}
-
-function count(text: string): number {
-  if (!/^\d{1,9}$/.test(text)) throw new InvalidArgumentError('expected a whole number.')
-  return Number(text)
 }
 
 /** @throws CliError naming the invalid flag */

@@ -1,8 +1,12 @@
 /** The flags of `skedia store`: etcd's, plus those shared by all components. */
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import type { Address } from '../../../platform/network.ts'
+import { integer } from '../../integer-flag.ts'
 import { addComponentFlags, type ComponentFlags, parseAddress, parseBoolean } from '../component-flags.ts'
 import { addIgnoredFlags } from './ignored-flags.ts'
+
+const positive = integer(1)
+const bcryptCost = integer(4, 31)
 
 /** A listener or member URL, which has only a scheme, host and port. */
 export interface StoreUrl {
@@ -84,7 +88,7 @@ export function defineStoreFlags(command: Command): Command {
     .option(
       '--quota-backend-bytes <bytes>',
       'database size at which writes are rejected; 0 means 8 GiB, -1 unlimited',
-      whole,
+      integer(),
     )
     .addOption(
       new Option('--auto-compaction-mode <mode>', 'how to interpret --auto-compaction-retention')
@@ -200,25 +204,6 @@ function versionOption(flag: string, description: string): Option {
 /** Parses a comma-separated list. */
 function texts(value: string): readonly string[] {
   return value.split(',').filter((part) => part !== '')
-}
-
-function bcryptCost(value: string): number {
-  const cost = Number(value)
-  if (Number.isSafeInteger(cost) && cost >= 4 && cost <= 31) return cost
-  throw new InvalidArgumentError('expected a whole number from 4 to 31.')
-}
-
-/** Parses a positive integer. */
-export function positive(text: string): number {
-  const number = Number(text)
-  if (Number.isSafeInteger(number) && number > 0) return number
-  throw new InvalidArgumentError('expected a whole number above 0.')
-}
-
-function whole(text: string): number {
-  const number = Number(text)
-  if (Number.isSafeInteger(number)) return number
-  throw new InvalidArgumentError('expected a whole number.')
 }
 
 /** Parses a URL such as `http://127.0.0.1:2379`, with etcd's error messages. */
