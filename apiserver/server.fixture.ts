@@ -3,6 +3,7 @@ import { parseJsonText, stringifyJson } from '../api/meta/json-text.ts'
 import { trusted } from '../api/meta/json.ts'
 import type { ByteSource, HttpClient, TlsIdentity } from '../platform/network.ts'
 import type { Platform } from '../platform/platform.ts'
+import { readAllText } from '../platform/read-all.ts'
 import { MemoryStore } from './memory-store.fixture.ts'
 import { type Apiserver, type ApiserverConfig, startApiserver } from './index.ts'
 
@@ -153,7 +154,7 @@ export class ServerWorld {
         headers: { 'content-type': 'application/json', ...options.headers },
         ...(body === undefined ? {} : { body: text }),
       })
-      const received = await readAll(response.body)
+      const received = await readAllText(response.body, { sizeBytesMax: Infinity })
       return { status: response.status, headers: response.headers, text: received, json: parse(received) }
     }
     return await this.settle(reply())
@@ -195,15 +196,6 @@ export async function readEvents(
     events.push(...lines.map(parse))
   }
   return events
-}
-
-async function readAll(body: ByteSource): Promise<string> {
-  let text = ''
-  for (;;) {
-    const chunk = await body.read()
-    if (!chunk) return text
-    text += decoder.decode(chunk)
-  }
 }
 
 function parse(text: string): Body {

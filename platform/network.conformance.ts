@@ -3,6 +3,7 @@ import t from 'tap'
 import { deferred } from './deferred.ts'
 import type { Address, ByteSource, DatagramPort, HttpHandler, Network, TlsIdentity } from './network.ts'
 import { NetworkError } from './network.ts'
+import { readAllText } from './read-all.ts'
 
 export interface NetworkUnderTest {
   readonly server: Network
@@ -21,12 +22,7 @@ const frameBytesMax = 1 << 20
 const timeoutMs = 1000
 const connectTimeoutMs = 1000
 
-async function readAll(source: ByteSource): Promise<string> {
-  let text = ''
-  for (let chunk = await source.read(); chunk !== undefined; chunk = await source.read())
-    text += decode(chunk)
-  return text
-}
+const readAll = (source: ByteSource) => readAllText(source, { sizeBytesMax: Infinity })
 
 function sourceOf(chunks: readonly string[], onCancel: () => void = () => {}): ByteSource {
   const left = [...chunks]
