@@ -3,7 +3,7 @@ import { subresourcesOf } from '../api/meta/kind-definition.ts'
 import { methodNotSupported, pageNotFound } from '../api/meta/status.ts'
 import type { Kind, Verb } from '../api/kind.ts'
 import type { HttpResponse } from '../platform/network.ts'
-import { noteDeprecatedUse } from './endpoints/server-metrics.ts'
+import { recordDeprecatedUse } from './endpoints/server-metrics.ts'
 import type { Exchange } from './pipeline/exchange.ts'
 import type { RequestInfo } from './pipeline/request-info.ts'
 import type { Parts } from './parts.ts'
@@ -30,7 +30,7 @@ export async function serveResource(parts: Parts, exchange: Exchange): Promise<H
   const request = { ...exchange, kind }
   if (kind.deprecation !== undefined) {
     exchange.warnings.push(kind.deprecation)
-    noteDeprecatedUse(parts.platform.metrics, kind)
+    recordDeprecatedUse(parts.platform.metrics, kind)
   }
   if (info.subresource !== '') return await serveSubresource(parts, request)
   if (!kind.verbs.some((verb) => verb === info.verb) || isMisplaced(info))

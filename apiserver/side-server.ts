@@ -63,8 +63,8 @@ async function serve(
   try {
     const response = await route({ http, info, user, signal, warnings, annotations })
     const { status, body } = response
-    const whole = typeof body === 'object' && 'read' in body ? await readBody(body, Infinity) : body
-    const bytes = typeof whole === 'string' ? encoder.encode(whole) : whole
+    const buffered = typeof body === 'object' && 'read' in body ? await readBody(body, Infinity) : body
+    const bytes = typeof buffered === 'string' ? encoder.encode(buffered) : buffered
     return { status, headers: response.headers, body: bytes, warnings, annotations }
   } catch (thrown) {
     const { error, isBug } = toApiError(thrown)

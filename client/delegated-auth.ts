@@ -19,7 +19,7 @@ type AuthPlatform = Pick<Platform, 'clock' | 'crypto' | 'log'>
 type AuthRequest = Pick<HttpRequest, 'headers' | 'peer' | 'signal'>
 
 const authenticatedTtlMs = 120_000
-const allowedTtlMs = 300_000
+const authorizedTtlMs = 300_000
 const deniedTtlMs = 30_000
 const reviewTimeoutMs = 10_000
 const cacheEntriesMax = 1024
@@ -34,7 +34,7 @@ export class DelegatedAuth {
     this.#platform = platform
     this.#client = client
     this.#users = new ReviewCache(platform.clock, authenticatedTtlMs)
-    this.#decisions = new ReviewCache(platform.clock, allowedTtlMs)
+    this.#decisions = new ReviewCache(platform.clock, authorizedTtlMs)
   }
 
   /**

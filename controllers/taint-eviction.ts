@@ -24,7 +24,7 @@ import { addNodeNameIndex, nodeNameIndex } from './framework/pods-by-node.ts'
 
 /** The eviction time in Unix milliseconds; undefined if the taints are tolerated forever. Pure. */
 export function evictionMs(pod: Pod, taints: readonly Taint[], nowMs: number): number | undefined {
-  const cameMs = parseTime(pod.status?.startTime) ?? parseTime(pod.metadata.creationTimestamp) ?? nowMs
+  const startedMs = parseTime(pod.status?.startTime) ?? parseTime(pod.metadata.creationTimestamp) ?? nowMs
   let earliest: number | undefined
   for (const taint of taints) {
     if (taint.effect !== 'NoExecute') continue
@@ -36,7 +36,7 @@ export function evictionMs(pod: Pod, taints: readonly Taint[], nowMs: number): n
       tolerationSeconds === undefined || tolerationSeconds === null ? [] : [Math.max(tolerationSeconds, 0)],
     )
     if (seconds.length === 0) continue
-    const sinceMs = Math.max(parseTime(taint.timeAdded) ?? nowMs, cameMs)
+    const sinceMs = Math.max(parseTime(taint.timeAdded) ?? nowMs, startedMs)
     const untilMs = sinceMs + Math.min(...seconds) * 1000
     earliest = Math.min(earliest ?? untilMs, untilMs)
   }

@@ -18,7 +18,7 @@ const stateFile = '/node/names.json'
 interface Setup {
   readonly world: TestWorld
   readonly primary: { readonly process: SimProcess; readonly dns: Dns }
-  readonly ask: (name: string, more?: Partial<Question>) => ReturnType<typeof lookUp>
+  readonly query: (name: string, more?: Partial<Question>) => ReturnType<typeof lookUp>
   /** Another process of the same node. */
   readonly start: (
     name: string,
@@ -47,60 +47,60 @@ async function setup(seed: bigint, upstreams: readonly Address[] = []): Promise<
     return { process, dns }
   }
   const primary = start('p1', true)
-  const ask: Setup['ask'] = (name, more = {}) =>
+  const query: Setup['query'] = (name, more = {}) =>
     world.settle(lookUp(pod.platform.network, { server: address, name, ...more }))
   world.cluster.set(services, serviceOf('web', { clusterIP: '10.96.3.4' }))
   await world.until(() => primary.dns.isServing(), 'the primary')
-  return { world, primary, ask, start }
+  return { world, primary, query, start }
 }
 
 void t.test('records follow the API, and a negative answer has an SOA record', async (t) => {
-  const { world, ask } = await setup(1n)
-  t.same((await ask('web.default.svc.cluster.local')).records, ['A 10.96.3.4'])
-  t.match(await ask('db.default.svc.cluster.local'), { code: 'NXDOMAIN', authorities: ['SOA'] })
+  const { world, query } = await setup(1n)
+  t.same((await query('web.default.svc.cluster.local')).records, ['A 10.96.3.4'])
+  t.match(await query('db.default.svc.cluster.local'), { code: 'NXDOMAIN', authorities: ['SOA'] })
   world.cluster.set(services, serviceOf('db', { clusterIP: 'None' }))
   world.cluster.set(endpointSlices, sliceOf('db', [{ ip: '10.244.1.7' }]))
   await world.world.run(100)
-  t.same((await ask('db.default.svc.cluster.local')).records, ['A 10.244.1.7'])
-  t.same((await ask('db.default.svc.cluster.local', { transport: 'tcp' })).records, ['A 10.244.1.7'])
+  t.same((await query('db.default.svc.cluster.local')).records, ['A 10.244.1.7'])
+  t.same((await query('db.default.svc.cluster.local', { transport: 'tcp' })).records, ['A 10.244.1.7'])
   world.cluster.remove(services, 'default', 'db')
   await world.world.run(100)
-  t.equal((await ask('db.default.svc.cluster.local')).code, 'NXDOMAIN')
+  t.equal((await query('db.default.svc.cluster.local')).code, 'NXDOMAIN')
   t.same(world.world.violations, [])
 })
 
 void t.test('records are served while the API is unavailable, even after a restart', async (t) => {
-  const { world, primary, ask, start } = await setup(2n)
+  const { world, primary, query, start } = await setup(2n)
   await world.world.run(1_000)
   for (const server of world.servers) world.world.kill(server)
-  t.same((await ask('web.default.svc.cluster.local')).records, ['A 10.96.3.4'])
+  t.same((await query('web.default.svc.cluster.local')).records, ['A 10.96.3.4'])
   world.world.kill(primary.process)
   const next = start('p1-again', true)
   await world.until(() => next.dns.isServing(), 'the next primary')
-  t.same((await ask('web.default.svc.cluster.local')).records, ['A 10.96.3.4'])
+  t.same((await query('web.default.svc.cluster.local')).records, ['A 10.96.3.4'])
 })
 
 void t.test('the standby takes over when the primary dies, and yields when it returns', async (t) => {
-  const { world, primary, ask, start } = await setup(3n)
+  const { world, primary, query, start } = await setup(3n)
   const standby = start('k1', false)
   await world.world.run(3_000)
   t.same([primary.dns.isServing(), standby.dns.isServing()], [true, false], 'the primary serves again')
   world.world.kill(primary.process)
-  t.same((await ask('web.default.svc.cluster.local')).records, ['A 10.96.3.4'])
+  t.same((await query('web.default.svc.cluster.local')).records, ['A 10.96.3.4'])
   await world.until(() => standby.dns.isServing(), 'the standby over TCP', 2_000)
-  t.same((await ask('web.default.svc.cluster.local', { transport: 'tcp' })).records, ['A 10.96.3.4'])
+  t.same((await query('web.default.svc.cluster.local', { transport: 'tcp' })).records, ['A 10.96.3.4'])
   const next = start('p1-again', true)
   await world.until(() => next.dns.isServing() && !standby.dns.isServing(), 'the primary', 3_000)
   t.same(world.world.violations, [])
 })
 
 void t.test('the standby takes over UDP from a hung primary', async (t) => {
-  const { world, primary, ask, start } = await setup(4n)
+  const { world, primary, query, start } = await setup(4n)
   start('k1', false)
   await world.world.run(3_000)
   world.world.pause(primary.process)
   await world.world.run(2_000)
-  t.same((await ask('web.default.svc.cluster.local')).records, ['A 10.96.3.4'])
+  t.same((await query('web.default.svc.cluster.local')).records, ['A 10.96.3.4'])
 })
 
 const outsideRecords: Readonly<Record<string, readonly Answer[]>> = {
@@ -115,39 +115,39 @@ const outsideRecords: Readonly<Record<string, readonly Answer[]>> = {
 
 void t.test('external names are forwarded once, including negative answers', async (t) => {
   const outsideAddress = { host: 'outside', port: 53 }
-  const { world, ask } = await setup(5n, [{ host: 'silent', port: 53 }, outsideAddress])
+  const { world, query } = await setup(5n, [{ host: 'silent', port: 53 }, outsideAddress])
   const { process } = world.client('outside')
   const outside = await startUpstream(process.platform.network, outsideAddress, outsideRecords)
-  t.same((await ask('example.org')).records, ['A 192.0.2.1'])
-  t.same((await ask('EXAMPLE.org')).records, ['A 192.0.2.1'])
+  t.same((await query('example.org')).records, ['A 192.0.2.1'])
+  t.same((await query('EXAMPLE.org')).records, ['A 192.0.2.1'])
   t.same(outside.queries, ['example.org'], 'the answer is cached')
   await world.world.run(21_000)
-  t.same((await ask('example.org')).records, ['A 192.0.2.1'])
+  t.same((await query('example.org')).records, ['A 192.0.2.1'])
   t.equal(outside.queries.length, 2, 'the cache entry expires')
-  t.equal((await ask('nobody.example.org')).code, 'NXDOMAIN')
-  t.equal((await ask('nobody.default.svc.cluster.local')).code, 'NXDOMAIN')
+  t.equal((await query('nobody.example.org')).code, 'NXDOMAIN')
+  t.equal((await query('nobody.default.svc.cluster.local')).code, 'NXDOMAIN')
   t.notOk(
     outside.queries.some((name) => name.endsWith('cluster.local')),
     'cluster names are never forwarded',
   )
-  const big = await ask('big.example.org')
+  const big = await query('big.example.org')
   t.equal(big.isTruncated, true)
-  t.equal((await ask('big.example.org', { transport: 'tcp' })).records.length, 60)
+  t.equal((await query('big.example.org', { transport: 'tcp' })).records.length, 60)
   world.cluster.set(services, serviceOf('far', { type: 'ExternalName', externalName: 'example.org' }))
   await world.world.run(100)
-  t.same((await ask('far.default.svc.cluster.local')).records, ['CNAME example.org', 'A 192.0.2.1'])
+  t.same((await query('far.default.svc.cluster.local')).records, ['CNAME example.org', 'A 192.0.2.1'])
 })
 
 void t.test('without a responding upstream, SERVFAIL arrives before the client times out', async (t) => {
-  const { world, ask } = await setup(6n, [{ host: 'silent', port: 53 }])
+  const { world, query } = await setup(6n, [{ host: 'silent', port: 53 }])
   const startMs = world.world.nowMs
-  t.equal((await ask('example.org')).code, 'SERVFAIL')
+  t.equal((await query('example.org')).code, 'SERVFAIL')
   t.ok(world.world.nowMs - startMs < 4_000)
 })
 
 void t.test('queries from an upstream are refused, which prevents loops', async (t) => {
-  const { ask } = await setup(7n, [{ host: 'pod', port: 53 }])
-  t.equal((await ask('example.org')).code, 'REFUSED')
+  const { query } = await setup(7n, [{ host: 'pod', port: 53 }])
+  t.equal((await query('example.org')).code, 'REFUSED')
 })
 
 void t.test('resolvers on the host’s loopback are reached through the relay', async (t) => {

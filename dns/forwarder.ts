@@ -12,7 +12,7 @@ import { type Address, type ByteConnection, formatAddress, type Network } from '
 import type { Random } from '../platform/random.ts'
 import { isReplyTo, isTruncated, type Query, questionKey, readdressed, writeQuery } from './message.ts'
 import { framed, readFrames } from './stream.ts'
-import { aged, lifetimeSeconds, viewOf } from './wire.ts'
+import { withReducedTtls, lifetimeSeconds, viewOf } from './wire.ts'
 
 export interface ForwarderOptions {
   /** The current servers, in order of preference. */
@@ -81,7 +81,7 @@ export class Forwarder {
     const found = this.#cached.get(key)
     if (found === undefined) return undefined
     const ageMs = this.#platform.clock.monotonicMs() - found.atMs
-    if (ageMs < found.lifetimeMs) return aged(found.reply, Math.floor(ageMs / 1000))
+    if (ageMs < found.lifetimeMs) return withReducedTtls(found.reply, Math.floor(ageMs / 1000))
     this.#cached.delete(key)
     return undefined
   }

@@ -169,9 +169,9 @@ function bufferOf(bytes: Uint8Array): Buffer {
 
 /** Encodes a record. An owner name equal to the question's is compressed to a pointer. */
 function recordBytes(record: Answer, questionName: string): Uint8Array {
-  const whole = encode({ type: 'response', answers: [record] }).subarray(headerBytes)
-  if (record.name.toLowerCase() !== questionName.toLowerCase()) return whole
-  const rest = whole.subarray(endOfName(whole, 0))
+  const encoded = encode({ type: 'response', answers: [record] }).subarray(headerBytes)
+  if (record.name.toLowerCase() !== questionName.toLowerCase()) return encoded
+  const rest = encoded.subarray(endOfName(encoded, 0))
   const short = new Uint8Array(2 + rest.length)
   short.set([0xc0, headerBytes])
   short.set(rest, 2)

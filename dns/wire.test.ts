@@ -1,7 +1,7 @@
 import { type Answer, decode, encode } from 'dns-packet'
 import t from 'tap'
 import { isReplyTo, queryFor, readQuery, replySizeMax, writeQuery, writeReply } from './message.ts'
-import { aged, truncatedTo, lifetimeSeconds } from './wire.ts'
+import { withReducedTtls, truncatedTo, lifetimeSeconds } from './wire.ts'
 
 const name = 'db.default.svc.cluster.local'
 const many = Array.from(
@@ -52,8 +52,8 @@ void t.test('cached TTLs decrease, and the SOA record sets the negative TTL', as
   const query = plainQuery()
   const yes = writeReply(query, { code: 'NOERROR', isAuthoritative: false, answers: many.slice(0, 1) }, 512)
   t.equal(lifetimeSeconds(yes), 30)
-  t.equal(lifetimeSeconds(aged(yes, 12)), 18)
-  t.equal(lifetimeSeconds(aged(yes, 99)), 0)
+  t.equal(lifetimeSeconds(withReducedTtls(yes, 12)), 18)
+  t.equal(lifetimeSeconds(withReducedTtls(yes, 99)), 0)
   const soa: Answer = {
     type: 'SOA',
     name: 'org',

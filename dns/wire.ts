@@ -112,7 +112,7 @@ export function lifetimeSeconds(bytes: Uint8Array): number {
 }
 
 /** Returns a copy with each TTL reduced by `seconds`. */
-export function aged(bytes: Uint8Array, seconds: number): Uint8Array {
+export function withReducedTtls(bytes: Uint8Array, seconds: number): Uint8Array {
   const copy = bytes.slice()
   const view = viewOf(copy)
   for (const { type, ttlAt } of recordOffsets(copy))

@@ -48,11 +48,11 @@ export class RegisterCheck implements ConsistencyCheck {
       ...sessions.map((session) => this.#useRegister(recorder, session, signal)),
     ])
     const { result, violations } = checkLinearizable(recorder.operations, { deadEndsMax })
-    const answered = recorder.operations.filter(({ outcome }) => outcome.type === 'ok').length
+    const succeeded = recorder.operations.filter(({ outcome }) => outcome.type === 'ok').length
     const { checked, undecided, violation } = this.#verdict
     this.#verdict = {
-      checked: checked + (result === 'held' ? answered : 0),
-      undecided: undecided + (result === 'unknown' ? answered : 0),
+      checked: checked + (result === 'held' ? succeeded : 0),
+      undecided: undecided + (result === 'unknown' ? succeeded : 0),
       violation: violation ?? violations[0]?.message ?? null,
     }
   }

@@ -159,12 +159,12 @@ function portsOf(pod: Pod): readonly HostPort[] {
 
 function checkHostPorts(pod: Pod, others: readonly Pod[]): Rejection | undefined {
   const taken = others.flatMap(portsOf)
-  const clash = portsOf(pod).find((port) =>
+  const conflicting = portsOf(pod).find((port) =>
     taken.some(({ key, ip }) => key === port.key && (ip === '' || port.ip === '' || ip === port.ip)),
   )
-  if (clash === undefined) return undefined
+  if (conflicting === undefined) return undefined
   return {
     reason: 'NodePorts',
-    message: `Pod was rejected: Predicate NodePorts failed: host port ${clash.key} is taken by another pod`,
+    message: `Pod was rejected: Predicate NodePorts failed: host port ${conflicting.key} is taken by another pod`,
   }
 }

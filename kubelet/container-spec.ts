@@ -202,7 +202,7 @@ function milli(text: string | number | undefined): number | undefined {
   return text === undefined ? undefined : toMilli(parseQuantity(text))
 }
 
-function whole(text: string | number | undefined): number | undefined {
+function integerOf(text: string | number | undefined): number | undefined {
   return text === undefined ? undefined : toWhole(parseQuantity(text))
 }
 
@@ -220,13 +220,13 @@ export function containerResources(
   const { limits, requests } = container.resources ?? {}
   const cpuLimit = milli(limits?.cpu)
   const cpuRequest = milli(requests?.cpu) ?? cpuLimit ?? 0
-  const memoryLimit = whole(limits?.memory)
+  const memoryLimit = integerOf(limits?.memory)
   return {
     cpuShares: cpuSharesOf(cpuRequest),
     cpuPeriodUs,
     ...(cpuLimit ? { cpuQuotaUs: cpuQuotaOf(cpuLimit) } : {}),
     ...(memoryLimit ? { memoryLimitBytes: memoryLimit } : {}),
-    oomScoreAdj: oomScoreAdjOf(pod, whole(requests?.memory) ?? memoryLimit ?? 0, nodeMemoryBytes),
+    oomScoreAdj: oomScoreAdjOf(pod, integerOf(requests?.memory) ?? memoryLimit ?? 0, nodeMemoryBytes),
   }
 }
 

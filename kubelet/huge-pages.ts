@@ -48,13 +48,13 @@ export function hugePageVolumeOf(
   medium: string,
 ): { readonly pageBytes: number; readonly limitBytes: number } {
   const [, size] = medium.split('-')
-  const fitting = [...podLimits(pod)].filter(([name]) =>
+  const matching = [...podLimits(pod)].filter(([name]) =>
     size === undefined ? isHugePageResource(name) : name === `${prefix}${size}`,
   )
-  const [only] = fitting
+  const [only] = matching
   if (only === undefined)
     throw new VolumeError(`medium ${medium} needs a container with a limit of ${prefix}${size ?? '<size>'}`)
-  if (fitting.length > 1)
+  if (matching.length > 1)
     throw new VolumeError(`the pod has huge pages of several sizes: specify one, as in medium HugePages-2Mi`)
   const [name, limit] = only
   return { pageBytes: toWhole(parseQuantity(name.slice(prefix.length))), limitBytes: toWhole(limit) }

@@ -77,12 +77,12 @@ export async function ensureImage(
     if (signal.aborted) throw error
     const reason = error instanceof ImageError ? error.reason : 'ErrImagePull'
     const message = messageOf(error)
-    const isName = reason === 'InvalidImageName' || reason === 'ErrImageNeverPull'
+    const isPermanent = reason === 'InvalidImageName' || reason === 'ErrImageNeverPull'
     events.eventFor(
       reference,
       'Warning',
-      isName ? reason : 'Failed',
-      isName ? message : `Failed to pull image "${name}": ${message}`,
+      isPermanent ? reason : 'Failed',
+      isPermanent ? message : `Failed to pull image "${name}": ${message}`,
     )
     events.eventFor(reference, 'Warning', 'Failed', `Error: ${reason}`)
     return { waiting: { reason, message } }
@@ -93,10 +93,10 @@ export async function ensureImage(
 async function pullWith(
   { host, metrics }: Pick<WorkerContext, 'host' | 'metrics'>,
   name: string,
-  logins: readonly RegistryCredentials[],
+  candidates: readonly RegistryCredentials[],
   signal: AbortSignal,
 ): Promise<Image> {
-  const [credentials, ...others] = logins
+  const [credentials, ...others] = candidates
   try {
     return await metrics.runtime('pull_image', () => host.images.pull(name, { credentials, signal }))
   } catch (error) {

@@ -185,17 +185,17 @@ t.test('a resize is applied if it fits, and otherwise reported as pending', asyn
   await node.create('other', requesting('1'))
   await node.run(1000)
   const client = node.api.resource(pods, 'default')
-  const ask = async (cpu: string) => {
+  const resizeTo = async (cpu: string) => {
     await client.update({ ...(await client.get('web')), spec: { nodeName: 'n1', ...requesting(cpu) } })
     await node.run(1000)
     const status = (await node.pod('web'))?.status
     const pending = status?.conditions?.find(({ type }) => type === 'PodResizePending')
     return { has: status?.containerStatuses?.[0]?.resources?.requests?.cpu, reason: pending?.reason }
   }
-  t.same(await ask('800m'), { has: '800m', reason: undefined })
-  t.same(await ask('1500m'), { has: '800m', reason: 'Deferred' })
-  t.same(await ask('64'), { has: '800m', reason: 'Infeasible' })
-  await ask('1500m')
+  t.same(await resizeTo('800m'), { has: '800m', reason: undefined })
+  t.same(await resizeTo('1500m'), { has: '800m', reason: 'Deferred' })
+  t.same(await resizeTo('64'), { has: '800m', reason: 'Infeasible' })
+  await resizeTo('1500m')
   await node.api.resource(pods, 'default').delete('other', { gracePeriodSeconds: 0 })
   await node.run(1000)
   t.match((await node.pod('web'))?.status?.containerStatuses, [

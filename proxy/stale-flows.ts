@@ -24,9 +24,9 @@ export function staleFlows(
   const flows: StaleFlow[] = []
   for (const service of previous) {
     if (service.protocol !== 'udp') continue
-    const stillThere = new Set(targetsOf(nextById.get(service.id)).map(({ ip }) => ip))
+    const remaining = new Set(targetsOf(nextById.get(service.id)).map(({ ip }) => ip))
     for (const { ip } of targetsOf(service)) {
-      if (!stillThere.has(ip)) flows.push(...flowsOf(service, ip))
+      if (!remaining.has(ip)) flows.push(...flowsOf(service, ip))
     }
   }
   for (const service of next) {

@@ -39,18 +39,18 @@ const plugin = 'DefaultPreemption'
 /** A minimal set of victims on one node, or the reason why there is none. */
 export function selectVictims(trial: Trial, node: NodeInfo): Candidate | Rejection {
   const { filters, pod } = trial
-  const lesser = node.pods.filter((other) => other.priority < pod.priority)
-  if (lesser.length === 0) return unresolvable(plugin, 'No preemption victims found for incoming pod')
+  const lowerPriority = node.pods.filter((other) => other.priority < pod.priority)
+  if (lowerPriority.length === 0) return unresolvable(plugin, 'No preemption victims found for incoming pod')
   const state = trial.state.clone()
   let emptied = node
-  for (const other of lesser) {
+  for (const other of lowerPriority) {
     emptied = withoutPod(emptied, other.uid)
     filters.adjust(state, pod, { kind: 'removed', other, node: emptied })
   }
   const rejection = filters.filterWithNominated(state, pod, emptied)
   if (rejection) return rejection
 
-  const { violating, others } = splitByBudget([...lesser].sort(byImportance), trial.budgets)
+  const { violating, others } = splitByBudget([...lowerPriority].sort(byImportance), trial.budgets)
   const victims: PodInfo[] = []
   let budgetViolations = 0
   let current = emptied

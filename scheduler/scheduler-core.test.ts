@@ -316,11 +316,11 @@ void t.test(
   async (t) => {
     await withCluster(1n, async (cluster) => {
       const resize = async ({
-        asked,
+        requested,
         actual,
         reason,
       }: {
-        asked: string
+        requested: string
         actual: string
         reason?: string
       }) => {
@@ -330,18 +330,18 @@ void t.test(
         ]
         const conditions = reason ? [{ type: 'PodResizePending', status: 'True', reason }] : []
         cluster.setPod({
-          ...podOf({ name: 'old', nodeName: 'n1', cpu: asked }),
+          ...podOf({ name: 'old', nodeName: 'n1', cpu: requested }),
           status: { containerStatuses, conditions },
         })
         await cluster.runUntilIdle()
         return cluster.nodeOf('new')
       }
       cluster.setNode(nodeOf({ name: 'n1', cpu: '4' }))
-      await resize({ asked: '4', actual: '4' })
+      await resize({ requested: '4', actual: '4' })
       cluster.setPod(podOf({ name: 'new', cpu: '2' }))
-      t.equal(await resize({ asked: '1', actual: '4' }), undefined)
-      t.equal(await resize({ asked: '99', actual: '1' }), undefined)
-      t.equal(await resize({ asked: '99', actual: '1', reason: 'Infeasible' }), 'n1')
+      t.equal(await resize({ requested: '1', actual: '4' }), undefined)
+      t.equal(await resize({ requested: '99', actual: '1' }), undefined)
+      t.equal(await resize({ requested: '99', actual: '1', reason: 'Infeasible' }), 'n1')
     })
   },
 )

@@ -48,12 +48,12 @@ export async function decideAgain(
   const tasks = new TaskGroup((error) => platform.fatal(error))
   const api = createSchedulerApi(client, () => {})
   const view = watchCluster(client, tasks, { platform, api, settings: { profiles, extenders: [] } })
-  const unplaced = withNodeName(podInfoOf({ ...pod, status: {} }), '')
+  const unscheduled = withNodeName(podInfoOf({ ...pod, status: {} }), '')
   try {
     return await view.withCore(signal, async (core) => {
       if (!core.hasProfileFor(pod)) return undefined
-      core.cache.removePod(unplaced.uid)
-      return core.dryRun(unplaced, signal)
+      core.cache.removePod(unscheduled.uid)
+      return core.dryRun(unscheduled, signal)
     })
   } finally {
     await tasks.close()

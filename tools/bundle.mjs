@@ -73,10 +73,10 @@ function packagesIn(inputs) {
 }
 
 function licences(root, packages) {
-  const texts = packages.map((folder) => {
-    const { name, version, license } = JSON.parse(readFileSync(join(root, folder, 'package.json'), 'utf8'))
-    const file = readdirSync(join(root, folder)).find((entry) => /^(licen[cs]e|copying)/i.test(entry))
-    const text = file && existsSync(join(root, folder, file)) ? readFileSync(join(root, folder, file), 'utf8').trim() : ''
+  const texts = packages.map((directory) => {
+    const { name, version, license } = JSON.parse(readFileSync(join(root, directory, 'package.json'), 'utf8'))
+    const file = readdirSync(join(root, directory)).find((entry) => /^(licen[cs]e|copying)/i.test(entry))
+    const text = file && existsSync(join(root, directory, file)) ? readFileSync(join(root, directory, file), 'utf8').trim() : ''
     return `${name} ${version} (${license})\n\n${text}\n`
   })
   return `The bundle contains parts of these packages.\n\n${texts.join(`\n${'-'.repeat(80)}\n\n`)}`

@@ -24,11 +24,11 @@ export function writeDescriptions(root) {
   writeFileSync(join(root, 'dist', 'descriptions.json'), JSON.stringify(types))
 }
 
-function addReferences(types, folder) {
-  for (const file of readdirSync(folder, { recursive: true }).sort()) {
+function addReferences(types, directory) {
+  for (const file of readdirSync(directory, { recursive: true }).sort()) {
     const [, group, version] = /^(\w+)\/v([12])\.d\.ts$/.exec(file) ?? []
     if (group === undefined) continue
-    for (const [, name, body] of readFileSync(join(folder, file), 'utf8').matchAll(/^export interface (\w+) \{([^]*?)^\}/gm)) {
+    for (const [, name, body] of readFileSync(join(directory, file), 'utf8').matchAll(/^export interface (\w+) \{([^]*?)^\}/gm)) {
       const short = `V${version}${name}`
       const fields = types[`${group[0].toUpperCase()}${group.slice(1)}${short}`] ?? types[short] ?? {}
       for (const [, comment, field] of body.matchAll(/\/\*\*\s*([^]*?)\s*\*\/\s*(?:readonly )?"?([\w$-]+)"?\??:/g)) fields[field] ??= plain(comment)

@@ -88,8 +88,8 @@ function installDependencies() {
 
 function isInstalled({ program }) {
   if (program.startsWith('/')) return existsSync(program)
-  const folders = `${process.env.PATH ?? ''}:/usr/local/sbin:/usr/sbin:/sbin`.split(':')
-  return folders.some((folder) => folder !== '' && existsSync(join(folder, program)))
+  const directories = `${process.env.PATH ?? ''}:/usr/local/sbin:/usr/sbin:/sbin`.split(':')
+  return directories.some((directory) => directory !== '' && existsSync(join(directory, program)))
 }
 
 function installPackages(packages, consequence) {
@@ -144,8 +144,8 @@ function* walk(directory) {
 
 function newestSourceMs() {
   let newest = Math.max(modifiedMs(join(root, 'tsconfig.json')), modifiedMs(join(root, 'package-lock.json')))
-  for (const room of sourceDirectories) {
-    const directory = join(root, room)
+  for (const moduleName of sourceDirectories) {
+    const directory = join(root, moduleName)
     if (!existsSync(directory)) continue
     for (const path of walk(directory)) newest = Math.max(newest, modifiedMs(path))
   }
@@ -163,8 +163,8 @@ function removeStale(dist) {
 
 /** Copies test data and other non-source files that the compiled code reads. */
 function copyData(dist) {
-  for (const room of sourceDirectories) {
-    const directory = join(root, room)
+  for (const moduleName of sourceDirectories) {
+    const directory = join(root, moduleName)
     if (!existsSync(directory)) continue
     for (const path of walk(directory)) {
       if (/\.(tsx?|md|mjs|js|cjs)$/.test(path)) continue

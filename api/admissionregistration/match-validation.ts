@@ -72,7 +72,7 @@ function listProblems(field: string, list: readonly string[] | undefined, what: 
 /** A wildcard must not be listed together with a resource that it covers. */
 function resourceProblems(field: string, resources: readonly string[]): Problems {
   const earlier = new Set<string>()
-  const lastWhole = resources.findLast((name) => !name.includes('/'))
+  const lastResource = resources.findLast((name) => !name.includes('/'))
   return collect(
     resources.length === 0 && required(field),
     checkEach(field, resources, (at, name) => {
@@ -88,7 +88,7 @@ function resourceProblems(field: string, resources: readonly string[]): Problems
       resources.includes('*/*') &&
       invalidValue(field, resources, "if '*/*' is present, must not specify other resources"),
     resources.includes('*') &&
-      lastWhole !== '*' &&
+      lastResource !== '*' &&
       invalidValue(
         field,
         resources,

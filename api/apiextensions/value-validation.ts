@@ -238,12 +238,12 @@ function checkJunctors(value: unknown, schema: Schema, path: string, old: Old | 
   }
   if (oneOf.length > 0) {
     const results = oneOf.map((one) => check(value, one, path, old))
-    const fitting = results.filter((result) => result.problems.length === 0)
-    if (fitting.length !== 1) {
-      const found = fitting.length === 0 ? 'none valid' : `${fitting.length} valid alternatives`
+    const passing = results.filter((result) => result.problems.length === 0)
+    if (passing.length !== 1) {
+      const found = passing.length === 0 ? 'none valid' : `${passing.length} valid alternatives`
       report(`must validate one and only one schema (oneOf). Found ${found}`)
     }
-    add(fitting[0] ?? nearest(results))
+    add(passing[0] ?? nearest(results))
   }
   const all = allOf.map((one) => check(value, one, path, old))
   for (const result of all) add(result)

@@ -21,7 +21,7 @@ interface Restarts {
   last: string | undefined
 }
 
-function noteRestarts(restarts: Restarts, status: ContainerStatus): void {
+function addRestarts(restarts: Restarts, status: ContainerStatus): void {
   restarts.count += status.restartCount ?? 0
   const finished = status.lastState?.terminated?.finishedAt
   if (finished === undefined) return
@@ -57,8 +57,8 @@ function summarizeInit(pod: Pod): InitSummary {
   let reason: string | undefined
   for (const [index, status] of (pod.status?.initContainerStatuses ?? []).entries()) {
     const isSidecar = isRestartable(containers.get(status.name))
-    noteRestarts(all, status)
-    if (isSidecar) noteRestarts(sidecars, status)
+    addRestarts(all, status)
+    if (isSidecar) addRestarts(sidecars, status)
     const { terminated, waiting } = status.state ?? {}
     if (terminated !== undefined && (terminated.exitCode ?? 0) === 0) continue
     if (isSidecar && status.started === true) {
@@ -86,7 +86,7 @@ function summarizeContainers(pod: Pod, init: InitSummary): Summary {
   let ready = init.ready
   let hasRunning = false
   for (const status of [...(pod.status?.containerStatuses ?? [])].reverse()) {
-    noteRestarts(restarts, status)
+    addRestarts(restarts, status)
     const { waiting, terminated, running } = status.state ?? {}
     if ((waiting?.reason ?? '') !== '') reason = waiting?.reason ?? ''
     else if (terminated !== undefined) reason = terminatedText(terminated)

@@ -21,13 +21,13 @@ import { type AdmissionPlugin, type Attributes, isCore } from './plugin.ts'
 
 type Texts = Readonly<Record<string, string | number>>
 
-const noteAnnotation = 'kubernetes.io/limit-ranger'
+const limitRangerAnnotation = 'kubernetes.io/limit-ranger'
 
 export function limitRanger(lookup: Lookup): AdmissionPlugin {
   const itemsOf = async (attributes: Attributes): Promise<readonly LimitRangeItem[]> => {
     const isCovered = isCore(attributes, 'pods') || isCore(attributes, 'persistentvolumeclaims')
-    const isWhole = attributes.subresource === '' || attributes.subresource === 'resize'
-    if (!isCovered || !isWhole || attributes.operation === 'DELETE') return []
+    const canChangeResources = attributes.subresource === '' || attributes.subresource === 'resize'
+    if (!isCovered || !canChangeResources || attributes.operation === 'DELETE') return []
     const found = await listObjectsOf(lookup, limitRanges, attributes.namespace)
     return found.flatMap((object) => object.spec?.limits ?? [])
   }
@@ -69,7 +69,7 @@ function fill<C extends Holder>(container: C, item: LimitRangeItem, role: string
   const newLimits = missing(item.default, limits)
   const newRequests = missing(item.defaultRequest, requests)
   if (newLimits.length + newRequests.length === 0) return { container, notes: [] }
-  const note = (added: readonly (readonly [string, string])[], side: string) => {
+  const describeDefaults = (added: readonly (readonly [string, string])[], side: string) => {
     const names = added.map(([name]) => name).sort()
     return names.length === 0 ? [] : [`${names.join(', ')} ${side} for ${role} ${container.name}`]
   }
@@ -80,7 +80,7 @@ function fill<C extends Holder>(container: C, item: LimitRangeItem, role: string
   }
   return {
     container: { ...container, resources },
-    notes: [...note(newRequests, 'request'), ...note(newLimits, 'limit')],
+    notes: [...describeDefaults(newRequests, 'request'), ...describeDefaults(newLimits, 'limit')],
   }
 }
 
@@ -103,7 +103,7 @@ function withItem(object: KubeObject, item: LimitRangeItem): KubeObject {
   }
   const annotations = {
     ...object.metadata.annotations,
-    [noteAnnotation]: `LimitRanger plugin set: ${notes.join('; ')}`,
+    [limitRangerAnnotation]: `LimitRanger plugin set: ${notes.join('; ')}`,
   }
   return { ...object, metadata: { ...object.metadata, annotations }, spec: next }
 }

@@ -282,22 +282,22 @@ void t.test('a kubelet can request only tokens bound to its pods, for audiences 
   }
   const own = await createPodOn('mine', 'n1')
   const other = await createPodOn('other', 'n2')
-  const ask = async (account: string, spec: object) => {
+  const requestToken = async (account: string, spec: object) => {
     const path = `/api/v1/namespaces/default/serviceaccounts/${account}/token`
     const body = { apiVersion: 'authentication.k8s.io/v1', kind: 'TokenRequest', spec }
     return (await world.call('POST', path, body, kubelet)).status
   }
-  t.equal(await ask('default', { boundObjectRef: own }), 201, 'for the API server')
-  t.equal(await ask('default', { boundObjectRef: own, audiences: ['vault'] }), 201)
+  t.equal(await requestToken('default', { boundObjectRef: own }), 201, 'for the API server')
+  t.equal(await requestToken('default', { boundObjectRef: own, audiences: ['vault'] }), 201)
   t.equal(
-    await ask('default', { boundObjectRef: own, audiences: ['bank'] }),
+    await requestToken('default', { boundObjectRef: own, audiences: ['bank'] }),
     403,
     'no volume uses the audience',
   )
-  t.equal(await ask('default', { boundObjectRef: own, audiences: ['vault', 'bank'] }), 403)
-  t.equal(await ask('default', {}), 403, 'unbound token')
-  t.equal(await ask('default', { boundObjectRef: other }), 403, 'pod on another node')
-  t.equal(await ask('boss', { boundObjectRef: own }), 403, 'pod with another ServiceAccount')
+  t.equal(await requestToken('default', { boundObjectRef: own, audiences: ['vault', 'bank'] }), 403)
+  t.equal(await requestToken('default', {}), 403, 'unbound token')
+  t.equal(await requestToken('default', { boundObjectRef: other }), 403, 'pod on another node')
+  t.equal(await requestToken('boss', { boundObjectRef: own }), 403, 'pod with another ServiceAccount')
   await world.close()
 })
 

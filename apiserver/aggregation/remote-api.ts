@@ -62,10 +62,10 @@ export function serverNameOf({ service }: RemoteApi): string {
 export function parseResources(text: string): APIResourceList {
   const list: unknown = JSON.parse(text)
   const resources = fieldOf(list, 'resources')
-  const isWhole =
+  const isValid =
     isArray(resources) &&
     resources.every((one) => typeof fieldOf(one, 'name') === 'string' && isArray(fieldOf(one, 'verbs')))
-  if (!isWhole) throw new Error('the response is not an APIResourceList')
+  if (!isValid) throw new Error('the response is not an APIResourceList')
   return trusted<APIResourceList>(list)
 }
 

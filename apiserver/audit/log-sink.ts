@@ -43,11 +43,11 @@ export function createLogSink(
     const time = new Date(clock.wallMs()).toISOString().slice(0, -1).replaceAll(':', '-')
     files.rename(path, `${directory}/${name}-${time}${extension}`)
     sizeBytes = 0
-    const aside = files
+    const rotated = files
       .list(directory)
       .filter((one) => one.startsWith(`${name}-`) && one.endsWith(extension))
       .reverse()
-    for (const [index, one] of aside.entries()) {
+    for (const [index, one] of rotated.entries()) {
       const ageMs = clock.wallMs() - (files.stat(`${directory}/${one}`)?.modifiedMs ?? 0)
       const isOld = options.ageDaysMax > 0 && ageMs > options.ageDaysMax * dayMs
       if (isOld || (options.backupsMax > 0 && index >= options.backupsMax))

@@ -144,11 +144,11 @@ function matchesResource(
   if (group !== requestGroup) return false
   if (resources.length === 0) return true
   if (!allows(resourceNames, name)) return false
-  const whole = subresource === '' ? resource : `${resource}/${subresource}`
+  const combined = subresource === '' ? resource : `${resource}/${subresource}`
   return resources.some(
     (one) =>
       one === '*' ||
-      one === whole ||
+      one === combined ||
       one === `${resource}/*` ||
       (subresource !== '' && one === `*/${subresource}`),
   )

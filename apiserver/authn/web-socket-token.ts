@@ -23,8 +23,8 @@ export function webSocketToken(headers: HttpRequest['headers']): string | undefi
   if (first === undefined) return undefined
   const encoded = first.slice(prefix.length)
   const token = Buffer.from(encoded, 'base64url')
-  const isWhole = token.toString('base64url') === encoded && token.length > 0
-  if (more.length > 0 || !isWhole || offered.length === 1) throw unauthorized()
+  const isCanonical = token.toString('base64url') === encoded && token.length > 0
+  if (more.length > 0 || !isCanonical || offered.length === 1) throw unauthorized()
   return token.toString('utf8')
 }
 

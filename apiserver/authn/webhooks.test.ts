@@ -33,7 +33,7 @@ void t.test('delegates authentication and authorization to webhooks', async (t) 
   const access = {
     authentication: { webhook: { ...webhook, cacheTtlMs: 60_000 } },
     authorization: [
-      { type: 'Webhook', ...webhook, allowedTtlMs: 60_000, refusedTtlMs: 60_000 },
+      { type: 'Webhook', ...webhook, authorizedTtlMs: 60_000, unauthorizedTtlMs: 60_000 },
       { type: 'RBAC' },
     ],
   } as const

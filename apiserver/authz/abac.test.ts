@@ -12,7 +12,7 @@ ${line({ user: '*', nonResourcePath: '/health*' })}
 ${line({ namespace: '*', resource: '*', apiGroup: '*' })}
 `)
 
-function ask(user: User, verb: string, what: { resource?: string; namespace?: string; path?: string }) {
+function authorize(user: User, verb: string, what: { resource?: string; namespace?: string; path?: string }) {
   const { resource = '', namespace = 'dev', path = '' } = what
   return abacAuthorizer(policies).authorize({
     ...{ user, verb, resource, namespace, path },
@@ -42,7 +42,11 @@ void t.test('a policy allows matching requests, and one without a subject allows
     ],
   ] as const
   for (const [who, verb, what, isAllowed] of rows)
-    t.equal((await ask(who, verb, what)).allowed, isAllowed, `${who.name} ${verb} ${JSON.stringify(what)}`)
+    t.equal(
+      (await authorize(who, verb, what)).allowed,
+      isAllowed,
+      `${who.name} ${verb} ${JSON.stringify(what)}`,
+    )
 })
 
 void t.test('an invalid policy line is rejected', (t) => {

@@ -33,8 +33,8 @@ void t.test('parses the authorizers, their order and their match conditions', (t
       type: 'Webhook',
       kubeconfigFile: '/etc/guard',
       timeoutMs: 3000,
-      allowedTtlMs: 300_000,
-      refusedTtlMs: 30_000,
+      authorizedTtlMs: 300_000,
+      unauthorizedTtlMs: 30_000,
       isFailureDenial: true,
     },
   ])

@@ -85,8 +85,8 @@ function webhookAt(value: unknown, at: string): ConfiguredWebhook {
     kubeconfigFile: kubeconfigAt(fields['connectionInfo'], `${at}.connectionInfo`),
     version: oneOf('subjectAccessReviewVersion', ['v1', 'v1beta1']),
     timeoutMs,
-    allowedTtlMs: durationAt(fields['authorizedTTL'] ?? '5m', `${at}.authorizedTTL`),
-    refusedTtlMs: durationAt(fields['unauthorizedTTL'] ?? '30s', `${at}.unauthorizedTTL`),
+    authorizedTtlMs: durationAt(fields['authorizedTTL'] ?? '5m', `${at}.authorizedTTL`),
+    unauthorizedTtlMs: durationAt(fields['unauthorizedTTL'] ?? '30s', `${at}.unauthorizedTTL`),
     isFailureDenial: oneOf('failurePolicy', ['NoOpinion', 'Deny']) === 'Deny',
     matchConditions,
   }

@@ -18,7 +18,7 @@ function user(name: string, ...groups: string[]): User {
 }
 
 /** Builds access attributes. `resource` has the form `apps/deployments/scale`. */
-function ask(who: User, verb: string, resource: string, namespace = '', name = ''): AccessAttributes {
+function access(who: User, verb: string, resource: string, namespace = '', name = ''): AccessAttributes {
   const [path = '', subresource = ''] = resource.split('/')
   const [plural = '', ...group] = path.split('.')
   return {
@@ -36,7 +36,7 @@ function ask(who: User, verb: string, resource: string, namespace = '', name = '
 }
 
 function askPath(who: User, verb: string, path: string): AccessAttributes {
-  return { ...ask(who, verb, ''), isResource: false, path }
+  return { ...access(who, verb, ''), isResource: false, path }
 }
 
 function authorizerOf(more: readonly KubeObject[] = []) {
@@ -86,30 +86,30 @@ void t.test('the default roles allow what upstream allows, and no more', async (
   const manager = user('system:kube-controller-manager')
   const proxy = user('system:kube-proxy')
   const rows: readonly (readonly [AccessAttributes, boolean])[] = [
-    [ask(user('root', 'system:masters'), 'delete', 'nodes'), true],
-    [ask(eve, 'get', 'pods', 'dev'), false],
-    [ask(eve, 'create', 'selfsubjectaccessreviews.authorization.k8s.io'), true],
-    [ask(janet, 'create', 'pods', 'dev'), true],
-    [ask(janet, 'create', 'pods/exec', 'dev'), true],
-    [ask(janet, 'get', 'secrets', 'dev'), true],
-    [ask(janet, 'create', 'rolebindings.rbac.authorization.k8s.io', 'dev'), false],
-    [ask(janet, 'get', 'pods', 'prod'), true],
-    [ask(janet, 'get', 'pods/log', 'prod'), true],
-    [ask(janet, 'get', 'secrets', 'prod'), false],
-    [ask(janet, 'delete', 'pods', 'prod'), false],
-    [ask(janet, 'list', 'pods'), false],
-    [ask(janet, 'patch', 'deployments.apps/scale', 'dev'), true],
-    [ask(account, 'create', 'rolebindings.rbac.authorization.k8s.io', 'any'), true],
-    [ask(account, 'get', 'nodes'), false],
-    [ask(scheduler, 'create', 'pods/binding', 'dev'), true],
-    [ask(scheduler, 'update', 'pods/status', 'dev'), true],
-    [ask(scheduler, 'get', 'secrets', 'dev'), false],
-    [ask(scheduler, 'update', 'leases.coordination.k8s.io', 'kube-system', 'kube-scheduler'), true],
-    [ask(scheduler, 'update', 'leases.coordination.k8s.io', 'kube-system', 'other'), false],
-    [ask(manager, 'list', 'anything.example.com'), true],
-    [ask(manager, 'create', 'serviceaccounts/token', 'kube-system'), true],
-    [ask(proxy, 'watch', 'endpointslices.discovery.k8s.io'), true],
-    [ask(proxy, 'get', 'secrets', 'dev'), false],
+    [access(user('root', 'system:masters'), 'delete', 'nodes'), true],
+    [access(eve, 'get', 'pods', 'dev'), false],
+    [access(eve, 'create', 'selfsubjectaccessreviews.authorization.k8s.io'), true],
+    [access(janet, 'create', 'pods', 'dev'), true],
+    [access(janet, 'create', 'pods/exec', 'dev'), true],
+    [access(janet, 'get', 'secrets', 'dev'), true],
+    [access(janet, 'create', 'rolebindings.rbac.authorization.k8s.io', 'dev'), false],
+    [access(janet, 'get', 'pods', 'prod'), true],
+    [access(janet, 'get', 'pods/log', 'prod'), true],
+    [access(janet, 'get', 'secrets', 'prod'), false],
+    [access(janet, 'delete', 'pods', 'prod'), false],
+    [access(janet, 'list', 'pods'), false],
+    [access(janet, 'patch', 'deployments.apps/scale', 'dev'), true],
+    [access(account, 'create', 'rolebindings.rbac.authorization.k8s.io', 'any'), true],
+    [access(account, 'get', 'nodes'), false],
+    [access(scheduler, 'create', 'pods/binding', 'dev'), true],
+    [access(scheduler, 'update', 'pods/status', 'dev'), true],
+    [access(scheduler, 'get', 'secrets', 'dev'), false],
+    [access(scheduler, 'update', 'leases.coordination.k8s.io', 'kube-system', 'kube-scheduler'), true],
+    [access(scheduler, 'update', 'leases.coordination.k8s.io', 'kube-system', 'other'), false],
+    [access(manager, 'list', 'anything.example.com'), true],
+    [access(manager, 'create', 'serviceaccounts/token', 'kube-system'), true],
+    [access(proxy, 'watch', 'endpointslices.discovery.k8s.io'), true],
+    [access(proxy, 'get', 'secrets', 'dev'), false],
     [askPath(eve, 'get', '/apis/apps/v1'), true],
     [askPath(eve, 'get', '/metrics'), false],
     [askPath({ ...eve, groups: ['system:unauthenticated'] }, 'get', '/version'), true],
@@ -124,10 +124,10 @@ void t.test('the default roles allow what upstream allows, and no more', async (
 void t.test('a binding change takes effect once the caches are updated', async (t) => {
   const { authorizer, objects, changed } = authorizerOf()
   const jane = user('jane')
-  t.equal((await authorizer.authorize(ask(jane, 'get', 'pods', 'dev'))).allowed, false)
+  t.equal((await authorizer.authorize(access(jane, 'get', 'pods', 'dev'))).allowed, false)
   objects.rolebindings.push(binding('RoleBinding', 'dev', 'view', [{ kind: 'User', name: 'jane' }]))
   changed()
-  const decision = await authorizer.authorize(ask(jane, 'get', 'pods', 'dev'))
+  const decision = await authorizer.authorize(access(jane, 'get', 'pods', 'dev'))
   t.equal(decision.allowed, true)
   t.match(decision.reason, /RoleBinding "b-view\/dev" of ClusterRole "view" to User "jane"/)
 })
@@ -141,15 +141,15 @@ void t.test('rules match by verb, group, resource, subresource, name and path', 
     ...fields,
   })
   const rows: readonly (readonly [PolicyRule, AccessAttributes, boolean])[] = [
-    [rule({}), ask(who, 'get', 'pods'), true],
-    [rule({}), ask(who, 'get', 'pods/log'), false],
-    [rule({ resources: ['*'] }), ask(who, 'get', 'pods/log'), true],
-    [rule({ resources: ['*/scale'], apiGroups: ['*'] }), ask(who, 'get', 'deployments.apps/scale'), true],
-    [rule({ resources: ['*/scale'], apiGroups: ['*'] }), ask(who, 'get', 'deployments.apps'), false],
-    [rule({ resourceNames: ['a'] }), ask(who, 'get', 'pods', 'ns', 'a'), true],
-    [rule({ resourceNames: ['a'] }), ask(who, 'get', 'pods', 'ns', 'b'), false],
-    [rule({ resourceNames: ['a'], verbs: ['list'] }), ask(who, 'list', 'pods', 'ns'), false],
-    [rule({ apiGroups: ['apps'] }), ask(who, 'get', 'pods'), false],
+    [rule({}), access(who, 'get', 'pods'), true],
+    [rule({}), access(who, 'get', 'pods/log'), false],
+    [rule({ resources: ['*'] }), access(who, 'get', 'pods/log'), true],
+    [rule({ resources: ['*/scale'], apiGroups: ['*'] }), access(who, 'get', 'deployments.apps/scale'), true],
+    [rule({ resources: ['*/scale'], apiGroups: ['*'] }), access(who, 'get', 'deployments.apps'), false],
+    [rule({ resourceNames: ['a'] }), access(who, 'get', 'pods', 'ns', 'a'), true],
+    [rule({ resourceNames: ['a'] }), access(who, 'get', 'pods', 'ns', 'b'), false],
+    [rule({ resourceNames: ['a'], verbs: ['list'] }), access(who, 'list', 'pods', 'ns'), false],
+    [rule({ apiGroups: ['apps'] }), access(who, 'get', 'pods'), false],
     [{ verbs: ['*'], nonResourceURLs: ['/logs/*'] }, askPath(who, 'get', '/logs/a/b'), true],
     [{ verbs: ['*'], nonResourceURLs: ['/logs/*'] }, askPath(who, 'get', '/metrics'), false],
     [rule({ verbs: ['*'], resources: ['*'], apiGroups: ['*'] }), askPath(who, 'get', '/metrics'), false],

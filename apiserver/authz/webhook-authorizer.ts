@@ -16,8 +16,8 @@ import type { AccessAttributes, Authorizer, Decision } from './authorizer.ts'
 
 export interface WebhookRules {
   /** How long decisions are cached. */
-  readonly allowedTtlMs: number
-  readonly refusedTtlMs: number
+  readonly authorizedTtlMs: number
+  readonly unauthorizedTtlMs: number
   /** Deny the request if the call fails, instead of deferring to the next authorizer. */
   readonly isFailureDenial?: boolean | undefined
   /** CEL expressions over `request`, a v1 SubjectAccessReviewSpec. The webhook is skipped if any is false. */
@@ -79,7 +79,7 @@ export class WebhookAuthorizer implements Authorizer {
   }
 
   async #callWebhook(attributes: AccessAttributes): Promise<Decision> {
-    const { webhook, log, allowedTtlMs, refusedTtlMs } = this.#parts
+    const { webhook, log, authorizedTtlMs, unauthorizedTtlMs } = this.#parts
     const spec = specOf(attributes, webhook.version)
     const cacheKey = JSON.stringify(spec)
     const known = this.#cache.get(cacheKey)
@@ -87,7 +87,7 @@ export class WebhookAuthorizer implements Authorizer {
     try {
       const apiVersion = `authorization.k8s.io/${webhook.version}`
       const decision = decisionOf(await webhook.call({ apiVersion, kind: 'SubjectAccessReview', spec }))
-      this.#cache.set(cacheKey, decision, decision.allowed ? allowedTtlMs : refusedTtlMs)
+      this.#cache.set(cacheKey, decision, decision.allowed ? authorizedTtlMs : unauthorizedTtlMs)
       return decision
     } catch (error) {
       log.warn('failed calling authorization webhook', { error: messageOf(error) })

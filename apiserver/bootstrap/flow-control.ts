@@ -124,16 +124,16 @@ export function withDangling(
   nowText: string,
 ): FlowSchema {
   const name = schema.spec?.priorityLevelConfiguration.name ?? ''
-  const isThere = levels.has(name)
+  const exists = levels.has(name)
   const conditions = trusted<readonly (FlowSchemaCondition & { type: string; status: string })[]>(
     schema.status?.conditions ?? [],
   )
   const condition = {
     type: 'Dangling',
-    status: isThere ? 'False' : 'True',
-    reason: isThere ? 'Found' : 'NotFound',
+    status: exists ? 'False' : 'True',
+    reason: exists ? 'Found' : 'NotFound',
     message: `This FlowSchema references the PriorityLevelConfiguration object named ${JSON.stringify(name)} ${
-      isThere ? 'and it exists' : 'but there is no such object'
+      exists ? 'and it exists' : 'but there is no such object'
     }`,
   }
   const present = findCondition(conditions, condition.type)

@@ -149,7 +149,7 @@ function clusterRole(data: RoleData): Named<KubeObject> {
     ? { [`rbac.authorization.k8s.io/aggregate-to-${data.aggregateTo}`]: 'true' }
     : {}
   const own = data.aggregates
-    ? { [`rbac.authorization.k8s.io/aggregate-to-${wider(data.aggregates)}`]: 'true' }
+    ? { [`rbac.authorization.k8s.io/aggregate-to-${parentRoleOf(data.aggregates)}`]: 'true' }
     : {}
   return {
     apiVersion,
@@ -177,6 +177,6 @@ function clusterRole(data: RoleData): Named<KubeObject> {
 }
 
 /** `view` aggregates into `edit`, and `edit` into `admin`. */
-function wider(role: 'admin' | 'edit' | 'view'): string {
+function parentRoleOf(role: 'admin' | 'edit' | 'view'): string {
   return role === 'view' ? 'edit' : 'admin'
 }

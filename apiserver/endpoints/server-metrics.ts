@@ -58,7 +58,7 @@ export function exposeServer({ platform: { metrics }, cachers, kinds }: Parts): 
   })
 }
 
-export function noteDeprecatedUse(metrics: Metrics, { group, version, resource }: Kind): void {
+export function recordDeprecatedUse(metrics: Metrics, { group, version, resource }: Kind): void {
   const requested = metrics.gauge({
     name: 'apiserver_requested_deprecated_apis',
     help: 'Deprecated APIs that have been requested.',

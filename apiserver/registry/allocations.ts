@@ -55,7 +55,7 @@ export class Allocator {
   async take(item: string, owner: Owner): Promise<Claim | undefined> {
     const { storage, nowMs, random, isHeld } = this.#parts
     const key = this.#prefix + item
-    // The nonce tells this write from that of a concurrent update if the response is lost.
+    // The nonce distinguishes this write from that of a concurrent update if the response is lost.
     const value = encoder.encode(JSON.stringify({ ...owner, atMs: nowMs(), nonce: random.int(2 ** 31) }))
     let found: StoredObject | undefined
     for (let race = 0; race < conflictsMax; race += 1) {

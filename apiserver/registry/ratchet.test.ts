@@ -25,7 +25,7 @@ void t.test('an update is rejected only for errors that it introduces', (t) => {
 void t.test('the old object is not validated if the new one is valid', (t) => {
   t.same(
     addedProblems([], () => {
-      throw new Error('asked')
+      throw new Error('called')
     }),
     [],
   )

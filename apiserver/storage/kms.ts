@@ -23,7 +23,7 @@ import { envelopeTable, kmsMethods, kmsService } from './kms-messages.ts'
 
 const healthyPollMs = 60_000
 const unhealthyPollMs = 2_000
-const seedLifeMs = 3 * 60_000
+const seedLifetimeMs = 3 * 60_000
 const seedBytes = 32
 const infoBytes = 32
 /** The size of the unwrapped seed cache. The oldest entry is evicted first. */
@@ -122,7 +122,7 @@ export class Kms {
       if (healthz !== 'ok') throw new Error(`its health is ${JSON.stringify(healthz)}`)
       if (typeof keyId !== 'string') throw new Error('its status has no key ID')
       const seed = this.#seed?.wrapped['keyId'] === keyId ? this.#seed : await this.#generateSeed(keyId)
-      this.#seed = { ...seed, expiresAtMs: clock.monotonicMs() + seedLifeMs }
+      this.#seed = { ...seed, expiresAtMs: clock.monotonicMs() + seedLifetimeMs }
       this.#problem = undefined
     } catch (error) {
       const problem = this.#describe(messageOf(error))

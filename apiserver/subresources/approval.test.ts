@@ -114,11 +114,15 @@ void t.test('/approval keeps other conditions and metadata, and changes nothing 
 
 void t.test('rejects a malformed CSR, an invalid signer name and the system:masters group', async (t) => {
   const world = await started()
-  const ask = async (body: object) => (await world.call('POST', path, body)).status
+  const submit = async (body: object) => (await world.call('POST', path, body)).status
   const client = 'kubernetes.io/kube-apiserver-client'
-  t.equal(await ask(csr('masters', client, 'system:masters')), 403)
-  t.equal(await ask(csr('devs', client, 'not-system:masters-x')), 201)
-  t.equal(await ask(csr('own', 'example.com/own', 'system:masters')), 201, 'other signers are not restricted')
+  t.equal(await submit(csr('masters', client, 'system:masters')), 403)
+  t.equal(await submit(csr('devs', client, 'not-system:masters-x')), 201)
+  t.equal(
+    await submit(csr('own', 'example.com/own', 'system:masters')),
+    201,
+    'other signers are not restricted',
+  )
   for (const name of [
     'web',
     'example/web',
@@ -126,9 +130,9 @@ void t.test('rejects a malformed CSR, an invalid signer name and the system:mast
     'example.com/a/b',
     'kubernetes.io/legacy-unknown',
   ])
-    t.equal(await ask(csr('x', name)), 422, name)
+    t.equal(await submit(csr('x', name)), 422, name)
   const { spec, ...rest } = csr('x')
-  t.equal(await ask({ ...rest, spec: { ...spec, request: 'aGVsbG8=' } }), 422)
-  t.equal(await ask({ ...rest, spec: { ...spec, usages: ['client auth', 'client auth'] } }), 422)
+  t.equal(await submit({ ...rest, spec: { ...spec, request: 'aGVsbG8=' } }), 422)
+  t.equal(await submit({ ...rest, spec: { ...spec, usages: ['client auth', 'client auth'] } }), 422)
   await world.close()
 })

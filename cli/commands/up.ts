@@ -195,14 +195,14 @@ async function runInForeground(
     stopping.signal.addEventListener('abort', () => resolve(), { once: true }),
   )
   const started: { cluster?: RunningCluster } = {}
-  const ask = () => {
+  const requestStop = () => {
     if (stopping.signal.aborted) {
       shell.stderr.write('killing everything now\n')
       void (started.cluster?.stopNow() ?? Promise.resolve()).finally(() => shell.exit(exitCodes.interrupted))
     }
     stopping.abort(interrupted())
   }
-  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) shell.onSignal(signal, ask)
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) shell.onSignal(signal, requestStop)
   if (flags.ephemeral) watchParent(() => stopping.abort(interrupted()))
 
   if (form !== 'json') write(`skedia ${version} · node ${shell.nodeVersion} · ${shell.platform}\n\n`)

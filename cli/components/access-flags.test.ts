@@ -89,7 +89,7 @@ void t.test('webhooks are configured by a kubeconfig and cache TTLs', async (t) 
   })
   t.match(authorization, [
     { type: 'RBAC' },
-    { type: 'Webhook', version: 'v1', allowedTtlMs: 300_000, refusedTtlMs: 0 },
+    { type: 'Webhook', version: 'v1', authorizedTtlMs: 300_000, unauthorizedTtlMs: 0 },
   ])
 })
 

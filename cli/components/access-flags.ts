@@ -265,8 +265,8 @@ async function readAuthorization(files: Files, flags: AccessFlags): Promise<read
       authorizers.push({
         type,
         ...(await readWebhook(files, webhookFlag, webhookFile ?? '', version)),
-        allowedTtlMs: flags.authorizationWebhookCacheAuthorizedTtl,
-        refusedTtlMs: flags.authorizationWebhookCacheUnauthorizedTtl,
+        authorizedTtlMs: flags.authorizationWebhookCacheAuthorizedTtl,
+        unauthorizedTtlMs: flags.authorizationWebhookCacheUnauthorizedTtl,
       })
     } else authorizers.push({ type })
   }

@@ -90,7 +90,7 @@ export const front: Subcommand = {
   },
 }
 
-/** Undefined if the flags ask only for the other parts. @throws CliError */
+/** Undefined if the flags enable only the other parts. @throws CliError */
 function loadBalancerConfigOf(flags: FrontFlags): LoadBalancerConfig | undefined {
   const { listenAddress: listen, backends, caFile, certFile, keyFile } = flags
   if (!listen && !backends && (flags.kubeconfig ?? flags.dnsRelay ?? flags.healthzBindAddress))

@@ -27,7 +27,7 @@ export interface FaultReport {
 }
 
 /** Acknowledged writes before the fault is injected, and again after it. */
-const flowingCount = 15
+const requiredWrites = 15
 const warmUpTimeoutMs = 8_000
 const recoveryTimeoutMs = 20_000
 const pollMs = 10
@@ -59,7 +59,7 @@ export async function measureFault(
     const acted = await inject()
     // Converts the supervisor's wall time to this process's monotonic clock.
     const faultMs = platform.clock.monotonicMs() - (platform.clock.wallMs() - acted.atMs)
-    const hasRecovered = await untilFlowing(platform, both, faultMs, recoveryTimeoutMs)
+    const hasRecovered = await waitForWrites(platform, both, faultMs, recoveryTimeoutMs)
     await Promise.all(both.map((one) => one.probe.finish(hasRecovered ? 3_000 : 500)))
     return await report({ acted, store, api, faultMs, hasRecovered })
   } finally {
@@ -69,7 +69,7 @@ export async function measureFault(
 }
 
 async function warmUp(platform: Platform, tracks: readonly Track[], unmeasured: string): Promise<void> {
-  if (await untilFlowing(platform, tracks, platform.clock.monotonicMs(), warmUpTimeoutMs)) return
+  if (await waitForWrites(platform, tracks, platform.clock.monotonicMs(), warmUpTimeoutMs)) return
   const reason = tracks.flatMap((one) => one.probe.records().flatMap((record) => record.error ?? [])).at(-1)
   throw new CliError({
     code: 'E_NO_QUORUM',
@@ -82,7 +82,7 @@ async function warmUp(platform: Platform, tracks: readonly Track[], unmeasured: 
   })
 }
 
-async function untilFlowing(
+async function waitForWrites(
   platform: Platform,
   tracks: readonly Track[],
   sinceMs: number,
@@ -91,7 +91,7 @@ async function untilFlowing(
   const deadlineMs = platform.clock.monotonicMs() + timeoutMs
   for (;;) {
     const nowMs = platform.clock.monotonicMs()
-    if (tracks.every((one) => hasResumed(one.probe.records(), { faultMs: sinceMs, count: flowingCount })))
+    if (tracks.every((one) => hasResumed(one.probe.records(), { faultMs: sinceMs, count: requiredWrites })))
       return true
     if (nowMs > deadlineMs) return false
     await sleep(platform.clock, pollMs)

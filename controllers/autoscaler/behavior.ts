@@ -10,16 +10,16 @@ import type { HPAScalingRules, HorizontalPodAutoscalerBehavior } from '../../api
 /** The default scale-down stabilization window (`--horizontal-pod-autoscaler-downscale-stabilization`). */
 const downscaleWindowSeconds = 300
 
-export interface Moment {
+export interface TimestampedReplicas {
   readonly atMs: number
   readonly replicas: number
 }
 
 /** An HPA's recent recommendations and scale events. */
 export interface ScaleHistory {
-  readonly recommendations: readonly Moment[]
-  readonly up: readonly Moment[]
-  readonly down: readonly Moment[]
+  readonly recommendations: readonly TimestampedReplicas[]
+  readonly up: readonly TimestampedReplicas[]
+  readonly down: readonly TimestampedReplicas[]
 }
 
 export const emptyHistory: ScaleHistory = { recommendations: [], up: [], down: [] }
@@ -69,15 +69,19 @@ export function withChange(
   behavior: HorizontalPodAutoscalerBehavior | undefined,
 ): ScaleHistory {
   const { from, to, nowMs } = change
-  const moment = { atMs: nowMs, replicas: Math.abs(to - from) }
+  const event = { atMs: nowMs, replicas: Math.abs(to - from) }
   const rules = [behavior?.scaleUp, behavior?.scaleDown].flatMap((rule) => rule?.policies ?? [])
   const longest = Math.max(0, ...rules.map(({ periodSeconds }) => periodSeconds))
-  const list = (moments: readonly Moment[], isSelected: boolean) =>
-    recent(isSelected ? [...moments, moment] : moments, longest, nowMs)
+  const list = (moments: readonly TimestampedReplicas[], isSelected: boolean) =>
+    recent(isSelected ? [...moments, event] : moments, longest, nowMs)
   return { ...history, up: list(history.up, to > from), down: list(history.down, to < from) }
 }
 
-function recent(moments: readonly Moment[], seconds: number, nowMs: number): readonly Moment[] {
+function recent(
+  moments: readonly TimestampedReplicas[],
+  seconds: number,
+  nowMs: number,
+): readonly TimestampedReplicas[] {
   return moments.filter(({ atMs }) => atMs > nowMs - seconds * 1000)
 }
 
@@ -180,7 +184,7 @@ function limitOf(
   const { currentReplicas, history, nowMs } = now
   if (rules?.selectPolicy === 'Disabled') return currentReplicas
   const limits = (rules?.policies ?? []).map(({ type, value, periodSeconds }) => {
-    const changed = (moments: readonly Moment[]) =>
+    const changed = (moments: readonly TimestampedReplicas[]) =>
       recent(moments, periodSeconds, nowMs).reduce((sum, { replicas }) => sum + replicas, 0)
     const start = currentReplicas - changed(history.up) + changed(history.down)
     if (type === 'Pods') return start + direction * value

@@ -51,7 +51,9 @@ export async function readResourceMetric(
   { resource, container }: { readonly resource: string; readonly container?: string | undefined },
 ): Promise<PodReadings> {
   const path = `/apis/metrics.k8s.io/v1beta1/namespaces/${namespace}/pods${query({ labelSelector: selector })}`
-  const items = itemsOf(await ask(client, path, signal, 'unable to fetch metrics from resource metrics API'))
+  const items = itemsOf(
+    await fetchMetrics(client, path, signal, 'unable to fetch metrics from resource metrics API'),
+  )
   if (items.length === 0) throw new MetricError('no metrics returned from resource metrics API')
   const readings = new Map<string, PodReading>()
   for (const item of items) {
@@ -126,7 +128,9 @@ export async function readExternalMetric(scope: MetricsScope, metric: MetricIden
   const name = encodeURIComponent(metric.name)
   const parameters = query({ labelSelector: selectorText(metric) })
   const path = `/apis/external.metrics.k8s.io/v1beta1/namespaces/${namespace}/${name}${parameters}`
-  const items = itemsOf(await ask(client, path, signal, 'unable to fetch metrics from external metrics API'))
+  const items = itemsOf(
+    await fetchMetrics(client, path, signal, 'unable to fetch metrics from external metrics API'),
+  )
   if (items.length === 0) throw new MetricError('no metrics returned from external metrics API')
   return items.reduce<bigint>((sum, item) => sum + (milliAt(item, 'value') ?? 0n), 0n)
 }
@@ -153,11 +157,16 @@ async function queryCustomMetric({ client, signal }: MetricsScope, path: string)
     return await client.read(`/apis/custom.metrics.k8s.io/v1beta2/${path}`, { signal })
   } catch (error) {
     if (!isNotFound(error)) throw new MetricError(`${failed}: ${messageOf(error)}`)
-    return await ask(client, `/apis/custom.metrics.k8s.io/v1beta1/${path}`, signal, failed)
+    return await fetchMetrics(client, `/apis/custom.metrics.k8s.io/v1beta1/${path}`, signal, failed)
   }
 }
 
-async function ask(client: ApiClient, path: string, signal: AbortSignal, failed: string): Promise<unknown> {
+async function fetchMetrics(
+  client: ApiClient,
+  path: string,
+  signal: AbortSignal,
+  failed: string,
+): Promise<unknown> {
   try {
     return await client.read(path, { signal })
   } catch (error) {

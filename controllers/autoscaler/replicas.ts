@@ -71,14 +71,14 @@ function groupPods({ pods, nowMs }: ScaledPods, readings: PodReadings, resource:
     if (deletionTimestamp !== undefined || pod.status?.phase === 'Failed') groups.ignored.push(name)
     else if (pod.status?.phase === 'Pending') groups.unready.push(name)
     else if (!reading) groups.missing.push(name)
-    else if (resource === 'cpu' && isUnsettled(pod, reading, nowMs)) groups.unready.push(name)
+    else if (resource === 'cpu' && isCpuInitializing(pod, reading, nowMs)) groups.unready.push(name)
     else readyCount += 1
   }
   return { ...groups, readyCount }
 }
 
 /** Whether the pod's CPU sample reflects startup rather than steady load. */
-function isUnsettled(pod: Pod, reading: PodReading, nowMs: number): boolean {
+function isCpuInitializing(pod: Pod, reading: PodReading, nowMs: number): boolean {
   const ready = podCondition(pod, 'Ready')
   const startMs = parseTime(pod.status?.startTime)
   if (!ready || startMs === undefined) return true
@@ -100,13 +100,13 @@ interface Calculation<U extends Usage> {
   readonly resource: string
   readonly usageOf: (values: ReadonlyMap<string, bigint>) => U
   /** The usage to assume for a pod without a metric when scaling down. */
-  readonly fullOf: (name: string) => bigint
+  readonly fullUsageOf: (name: string) => bigint
 }
 
 /** Computes the replica count and current usage from per-pod metrics. @throws MetricError */
 function replicasByPods<U extends Usage>(
   scaled: ScaledPods,
-  { readings, resource, usageOf, fullOf }: Calculation<U>,
+  { readings, resource, usageOf, fullUsageOf }: Calculation<U>,
 ): { readonly replicas: number; readonly usage: U } {
   const { pods, currentReplicas, tolerance } = scaled
   if (pods.length === 0) throw new MetricError('no pods returned by selector while calculating replica count')
@@ -120,14 +120,16 @@ function replicasByPods<U extends Usage>(
     const isSame = isWithin(usage.ratio, tolerance)
     return { replicas: isSame ? currentReplicas : Math.ceil(usage.ratio * readyCount), usage }
   }
-  for (const name of missing) if (usage.ratio !== 1) values.set(name, usage.ratio < 1 ? fullOf(name) : 0n)
+  for (const name of missing)
+    if (usage.ratio !== 1) values.set(name, usage.ratio < 1 ? fullUsageOf(name) : 0n)
   if (isRebalanced) for (const name of unready) values.set(name, 0n)
   const { ratio } = usageOf(values)
   const replicas = Math.ceil(ratio * values.size)
-  const isTurned = (usage.ratio < 1 && ratio > 1) || (usage.ratio > 1 && ratio < 1)
-  const isAgainst = (ratio < 1 && replicas > currentReplicas) || (ratio > 1 && replicas < currentReplicas)
-  const stays = isWithin(ratio, tolerance) || isTurned || isAgainst
-  return { replicas: stays ? currentReplicas : replicas, usage }
+  const isReversed = (usage.ratio < 1 && ratio > 1) || (usage.ratio > 1 && ratio < 1)
+  const scalesWrongWay =
+    (ratio < 1 && replicas > currentReplicas) || (ratio > 1 && replicas < currentReplicas)
+  const isUnchanged = isWithin(ratio, tolerance) || isReversed || scalesWrongWay
+  return { replicas: isUnchanged ? currentReplicas : replicas, usage }
 }
 
 export interface PodsProposal {
@@ -143,7 +145,7 @@ export function replicasByAverage(
   const { targetMilli } = metric
   const { replicas, usage } = replicasByPods(scaled, {
     ...metric,
-    fullOf: () => targetMilli,
+    fullUsageOf: () => targetMilli,
     usageOf: (values) => {
       const averageMilli = sumOf(values.values()) / BigInt(values.size)
       return { averageMilli, ratio: Number(averageMilli) / Number(targetMilli) }
@@ -170,7 +172,7 @@ export function replicasByUtilization(
   const fullPercent = BigInt(Math.max(100, targetPercent))
   const { replicas, usage } = replicasByPods(scaled, {
     ...metric,
-    fullOf: (name) => ((requests.get(name) ?? 0n) * fullPercent) / 100n,
+    fullUsageOf: (name) => ((requests.get(name) ?? 0n) * fullPercent) / 100n,
     usageOf: (values) => {
       const known = [...values].filter(([name]) => requests.has(name))
       const used = sumOf(known.map(([, milli]) => milli))

@@ -63,11 +63,11 @@ function nodeProblem({ commonName, organizations }: CertificateRequest): string 
 /** Requires an exact match, except that key encipherment applies only to RSA and is optional. */
 function usageProblem(usages: readonly string[], purpose: string): string | undefined {
   const wanted = new Set(['digital signature', 'key encipherment', purpose])
-  const isFitting =
+  const hasValidUsages =
     usages.every((usage) => wanted.has(usage)) &&
     usages.includes('digital signature') &&
     usages.includes(purpose)
-  return isFitting ? undefined : `usages did not match [${[...wanted].join(', ')}]`
+  return hasValidUsages ? undefined : `usages did not match [${[...wanted].join(', ')}]`
 }
 
 /** Why a request is not for a kubelet's client certificate. */

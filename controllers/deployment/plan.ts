@@ -18,14 +18,20 @@ import {
 import { createCurrentSet, isScalingEvent, planCleanup, syncCurrentSet } from './revision.ts'
 import { areOldPodsRunning, scaleCurrentSet, scaleOldSets, scaleOldSetsToZero } from './rolling.ts'
 import { canScale, scaleToReplicas } from './scaling.ts'
-import { countedStatus, isComplete, notePause, progressCheckAfterMs, rolloutStatus } from './status.ts'
+import {
+  countedStatus,
+  isComplete,
+  setPausedCondition,
+  progressCheckAfterMs,
+  rolloutStatus,
+} from './status.ts'
 
 export function planDeployment(observed: ObservedDeployment): DeploymentPlan {
   const draft = draftOf(observed)
   if (observed.deployment.metadata.deletionTimestamp !== undefined) {
     return { actions: [], status: countedStatus(draft) }
   }
-  notePause(draft)
+  setPausedCondition(draft)
   if (observed.deployment.spec?.paused) return planPaused(draft)
   if (isScalingEvent(draft) && canScale(draft)) return planScaled(draft)
   return isRollingUpdate(observed.deployment) ? planRolling(draft) : planRecreate(draft)

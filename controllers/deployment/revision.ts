@@ -56,7 +56,7 @@ export function syncCurrentSet(draft: Draft): boolean {
   const minReadySeconds = deployment.spec?.minReadySeconds ?? 0
   const isReady = (current.spec?.minReadySeconds ?? 0) === minReadySeconds
   if (annotations === current.metadata.annotations && isReady) {
-    noteFound(draft, current)
+    setFoundCondition(draft, current)
     return false
   }
   const next: ReplicaSet = {
@@ -156,7 +156,7 @@ function annotateRevision(draft: Draft, current: ReplicaSet): void {
 }
 
 /** Records on the Deployment that its new ReplicaSet already existed, as after a rollback or an adoption. */
-function noteFound(draft: Draft, current: ReplicaSet): void {
+function setFoundCondition(draft: Draft, current: ReplicaSet): void {
   annotateRevision(draft, current)
   const { conditions } = draft.status
   if (!hasProgressDeadline(draft.deployment) || conditions?.some(({ type }) => type === 'Progressing')) return

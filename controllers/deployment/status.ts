@@ -47,7 +47,7 @@ export function withCondition(status: DeploymentStatus, next: NextCondition): De
 }
 
 /** Records a pause or resume. The progress deadline does not apply while paused. */
-export function notePause(draft: Draft): void {
+export function setPausedCondition(draft: Draft): void {
   const { deployment } = draft
   if (!hasProgressDeadline(deployment)) return
   const known = findCondition(draft.status.conditions, 'Progressing')
@@ -153,10 +153,10 @@ export function isComplete(deployment: Deployment, status: DeploymentStatus): bo
 }
 
 function isProgressing(before: DeploymentStatus, after: DeploymentStatus): boolean {
-  const oldOnes = (status: DeploymentStatus) => (status.replicas ?? 0) - (status.updatedReplicas ?? 0)
+  const oldReplicas = (status: DeploymentStatus) => (status.replicas ?? 0) - (status.updatedReplicas ?? 0)
   return (
     (after.updatedReplicas ?? 0) > (before.updatedReplicas ?? 0) ||
-    oldOnes(after) < oldOnes(before) ||
+    oldReplicas(after) < oldReplicas(before) ||
     (after.readyReplicas ?? 0) > (before.readyReplicas ?? 0) ||
     (after.availableReplicas ?? 0) > (before.availableReplicas ?? 0)
   )

@@ -119,8 +119,8 @@ function planCondemned({ observed, condemned, isOrdered }: View): {
   readonly step: Step
   readonly mustWait: boolean
 } {
-  const staying = condemned.filter((pod) => !isPodTerminating(pod))
-  if (!isOrdered) return { step: { create: [], delete: staying }, mustWait: false }
+  const notTerminating = condemned.filter((pod) => !isPodTerminating(pod))
+  if (!isOrdered) return { step: { create: [], delete: notTerminating }, mustWait: false }
   const [highest] = condemned
   if (!highest) return { step: nothing, mustWait: false }
   if (isPodTerminating(highest)) return { step: nothing, mustWait: true }

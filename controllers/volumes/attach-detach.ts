@@ -20,7 +20,7 @@ import type { Controller, ControllerContext, ReconcileResult } from '../framewor
 import { createOnce, ignoreNotFound } from '../framework/errors.ts'
 import { nodeIndex, reportAttached } from './attached-volumes.ts'
 import { planAttachments } from './attachment-plan.ts'
-import { fulfil } from './attacher.ts'
+import { syncAttachment } from './attacher.ts'
 import { addClaimIndex, claimKeysOf, podsUsing } from './claim-pods.ts'
 
 const component = 'attachdetach-controller'
@@ -48,7 +48,7 @@ export const attachDetachController: Controller = {
       reconcile: (name, signal) => reconcile(context, waits, name, signal),
     })
     const requested = context.reconciler('volume-attachments', {
-      reconcile: (name, signal) => fulfil(context, name, signal),
+      reconcile: (name, signal) => syncAttachment(context, name, signal),
     })
     const reported = context.reconciler('volumes-attached', {
       reconcile: (name, signal) => reportAttached(context, name, signal),

@@ -17,7 +17,11 @@ import { secretOf } from './csi-driver.ts'
 import { callAnywhere, NoControllerService } from './drivers.ts'
 
 /** Reconciles one VolumeAttachment. @throws ApiError or NetworkError, which cause a retry */
-export async function fulfil(context: ControllerContext, name: string, signal: AbortSignal): Promise<void> {
+export async function syncAttachment(
+  context: ControllerContext,
+  name: string,
+  signal: AbortSignal,
+): Promise<void> {
   const attachment = context.informer(volumeAttachments).get(undefined, name)
   if (attachment === undefined) return
   const finalizer = `external-attacher/${attachment.spec.attacher.replaceAll(/[./]/g, '-')}`

@@ -74,7 +74,7 @@ t.test('a PVC is provisioned on the selected node, and its directory is deleted 
   world.cluster.intercept = ({ target, body }) => {
     if (target.subresource !== 'storage') return undefined
     calls.push({ node: target.name, ...Object(body) })
-    return { type: 'respond', body: { volume: { volumeId: '/folders/x' } } }
+    return { type: 'respond', body: { volume: { volumeId: '/volumes/x' } } }
   }
   const local = { provisioner: localPathDriver, volumeBindingMode: 'WaitForFirstConsumer' }
   world.cluster.set(storageClasses, defaultClassOf('standard', local))
@@ -91,13 +91,13 @@ t.test('a PVC is provisioned on the selected node, and its directory is deleted 
   t.match(volume, {
     metadata: { name: 'pvc-uid-c' },
     spec: {
-      local: { path: '/folders/x' },
+      local: { path: '/volumes/x' },
       nodeAffinity: { required: { nodeSelectorTerms: [{ matchExpressions: [{ values: ['n2'] }] }] } },
     },
   })
   world.cluster.remove(persistentVolumeClaims, 'default', 'c')
   await world.until(() => world.cluster.all(persistentVolumes).length === 0, 'the volume to go')
-  t.match(calls[1], { node: 'n2', method: 'DeleteVolume', request: { volumeId: '/folders/x' } })
+  t.match(calls[1], { node: 'n2', method: 'DeleteVolume', request: { volumeId: '/volumes/x' } })
 })
 
 t.test('after a failed attempt, provisioning waits for the scheduler to select a node again', async (t) => {

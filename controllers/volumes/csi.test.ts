@@ -101,12 +101,12 @@ function serveDriver(world: ClusterWorld): string[] {
     if (target.name !== 'n2') return { type: 'refuse', error: notFound(csiDrivers, driver) }
     const { method } = Object(body)
     calls.push(method)
-    const answers: Readonly<Record<string, unknown>> = {
+    const responses: Readonly<Record<string, unknown>> = {
       CreateVolume: { volume: { volumeId: 'disk-1', volumeContext: { size: 'big' } } },
       ControllerGetCapabilities: { capabilities: [{ rpc: { type: 'PUBLISH_UNPUBLISH_VOLUME' } }] },
       ControllerPublishVolume: { publishContext: { device: 'sdb' } },
     }
-    return { type: 'respond', body: answers[method] ?? {} }
+    return { type: 'respond', body: responses[method] ?? {} }
   }
   return calls
 }

@@ -93,14 +93,14 @@ export async function callAnywhere<M extends CsiMethod>(
   call: CsiCall<M>,
   options: { readonly preferred?: string | undefined; readonly signal: AbortSignal },
 ): Promise<CsiCalls[M]['response']> {
-  let unreached: unknown
+  let lastError: unknown
   for (const nodeName of nodesWithDriver(context, call.driver, options.preferred)) {
     try {
       return await callDriver(context.client, nodeName, call, options.signal)
     } catch (error) {
-      if (error instanceof NetworkError && !options.signal.aborted) unreached = error
+      if (error instanceof NetworkError && !options.signal.aborted) lastError = error
       else if (!isNotFound(error)) throw error
     }
   }
-  throw unreached ?? new NoControllerService(call.driver)
+  throw lastError ?? new NoControllerService(call.driver)
 }

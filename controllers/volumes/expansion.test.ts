@@ -14,14 +14,14 @@ t.test("the PVC's status reports the progress of an expansion", (t) => {
     ...claimOf('c', { storage: '5Gi' }),
     status: { phase: 'Bound', capacity: { storage: '1Gi' } },
   }
-  const asked = expansionStatus(claim, { state: 'requested' }, now)
-  t.match(asked, {
+  const requested = expansionStatus(claim, { state: 'requested' }, now)
+  t.match(requested, {
     capacity: { storage: '1Gi' },
     allocatedResources: { storage: '5Gi' },
     conditions: [{ type: 'Resizing', status: 'True' }],
   })
   const waiting = expansionStatus(
-    { ...claim, status: asked },
+    { ...claim, status: requested },
     { state: 'waits-for-node', storage: '5Gi' },
     now,
   )

@@ -60,16 +60,16 @@ async function reconcile(context: ControllerContext, key: string, signal: AbortS
   if (waitsForNode(claim)) return
   const write = (of: PersistentVolumeClaim, growth: ExpansionStage) =>
     setClaimStatus(context, of, expansionStatus(of, growth, context.now()), signal)
-  const noted = await write(claim, { state: 'requested' })
+  const updated = await write(claim, { state: 'requested' })
   try {
-    await write(noted, await grow(context, { claim, volume, driver }, signal))
+    await write(updated, await grow(context, { claim, volume, driver }, signal))
   } catch (error) {
     signal.throwIfAborted()
     if (isConflict(error)) throw error
     if (error instanceof NoControllerService) return reportExternal(context, claim)
     const message = `resize volume "${volume.metadata.name}" failed: ${messageOf(error)}`
     recorder.event(claim, 'Warning', 'VolumeResizeFailed', message)
-    await write(noted, { state: 'failed', message })
+    await write(updated, { state: 'failed', message })
     throw error
   }
 }

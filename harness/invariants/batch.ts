@@ -90,11 +90,11 @@ export const jobInvariant: Invariant = {
       const history = view.objects.states(jobs, `${pod.metadata.namespace}/${owner?.name}`, 0)
       const job = history.at(-1)
       if (!job || job.metadata.uid !== owner?.uid || isIndexed(job) || isEnding(job)) return undefined
-      const isNoted = history.some((each) =>
+      const isRecorded = history.some((each) =>
         each?.status?.uncountedTerminatedPods?.succeeded?.includes(pod.metadata.uid),
       )
       // A pod that is being deleted can count as failed.
-      return unless(isNoted || !isLive(pod), 'lost its finalizer before its success was recorded')
+      return unless(isRecorded || !isLive(pod), 'lost its finalizer before its success was recorded')
     }),
   ],
   findWork: (objects) =>

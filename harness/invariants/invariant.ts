@@ -174,7 +174,7 @@ export class View {
       )
   }
 
-  /** Whether a leader must take the change into account: it made it and was told so, or the change is old. */
+  /** Whether a leader must know of the change: it is the leader's own acknowledged write, or it is old. */
   isKnown(change: ObjectChange<ApiObject>, term: Term | undefined): boolean {
     const isOwn = change.causes.every(({ origin, outcome }) => origin.term === term && outcome !== 'unknown')
     return change.revision <= this.horizon || (change.causes.length > 0 && isOwn)

@@ -42,9 +42,9 @@ function backendsOf(service: Service | undefined, candidates: readonly Pod[]): s
   return selected.flatMap((pod) => (isLive(pod) && isPodReady(pod) && pod.status?.podIP) || [])
 }
 
-function strangerProblem(added: readonly string[], allowed: readonly string[]): Problem {
-  const stranger = added.find((address) => !allowed.includes(address))
-  return stranger && `routes to ${stranger}, which is not a ready backend`
+function unknownAddressProblem(added: readonly string[], allowed: readonly string[]): Problem {
+  const unknown = added.find((address) => !allowed.includes(address))
+  return unknown && `routes to ${unknown}, which is not a ready backend`
 }
 
 function recentBackends(view: View, namespace: string | undefined, name: string): string[] {
@@ -76,7 +76,7 @@ export const endpointsInvariant: Invariant = {
           view.states(services, namespace, name).includes(undefined),
           'was deleted while its Service exists',
         )
-      return strangerProblem(readyIn(after), recentBackends(view, namespace, name))
+      return unknownAddressProblem(readyIn(after), recentBackends(view, namespace, name))
     }),
   ],
   findWork: (objects) =>
@@ -91,7 +91,7 @@ export const endpointsInvariant: Invariant = {
 export const endpointSliceInvariant: Invariant = {
   safety: [
     on(endpointSlices, ({ after }, view) =>
-      strangerProblem(
+      unknownAddressProblem(
         readyInSlice(after),
         recentBackends(view, after?.metadata.namespace, after?.metadata.labels?.[serviceLabel] ?? ''),
       ),
@@ -109,7 +109,7 @@ export const endpointSliceInvariant: Invariant = {
 export const mirroringInvariant: Invariant = {
   safety: [
     on(endpointSlices, ({ after }, view) =>
-      strangerProblem(
+      unknownAddressProblem(
         readyInSlice(after),
         view
           .states(endpoints, after?.metadata.namespace, after?.metadata.labels?.[serviceLabel] ?? '')

@@ -3,14 +3,16 @@ import type { Files } from '../../platform/files.ts'
 
 /** The library's path, if it is installed. */
 export function findFakeTime(files: Files): string | undefined {
-  const folders = [
+  const directories = [
     '/usr/lib/x86_64-linux-gnu',
     '/usr/lib/aarch64-linux-gnu',
     '/usr/lib64',
     '/usr/lib',
     '/usr/local/lib',
   ]
-  return folders.map((folder) => `${folder}/faketime/libfaketimeMT.so.1`).find((path) => files.exists(path))
+  return directories
+    .map((directory) => `${directory}/faketime/libfaketimeMT.so.1`)
+    .find((path) => files.exists(path))
 }
 
 /** The clock of one member, across restarts. */

@@ -83,7 +83,7 @@ export class Nemesis {
 
   #resolve(target: Target): readonly string[] {
     const { subject, sampler } = this.#options
-    const isUp = (member: string): boolean => sampler.isAnswering(member) && !this.#stopped.has(member)
+    const isUp = (member: string): boolean => sampler.isResponding(member) && !this.#stopped.has(member)
     if (target === 'members' || subject.members.length === 1) return subject.members.filter(isUp)
     return (subject.members.includes(target) ? [target] : sampler.inRole(target)).filter(isUp).slice(0, 1)
   }
@@ -97,7 +97,7 @@ export class Nemesis {
     this.#stopped.add(member)
     await subject.act(fault.kind, member)
     return async () => {
-      const evidence = sampler.isAnswering(member) ? undefined : 'it stopped responding'
+      const evidence = sampler.isResponding(member) ? undefined : 'it stopped responding'
       await subject.act(fault.kind === 'kill' ? 'start' : 'resume', member)
       this.#stopped.delete(member)
       return evidence

@@ -170,12 +170,12 @@ class OwnMembers implements Subject {
     const { clock } = this.#platform
     time.shift(offsetMs)
     return async () => {
-      const askedMs = clock.wallMs()
+      const requestedMs = clock.wallMs()
       const shownMs = Number(await this.#askFaultPort(name, 'time'))
       time.shift(-offsetMs)
-      const isOff = shownMs < askedMs || shownMs > clock.wallMs()
+      const isOff = shownMs < requestedMs || shownMs > clock.wallMs()
       return isOff
-        ? `libfaketime shifted its clock by ${Math.round((shownMs - askedMs) / 1000)} s`
+        ? `libfaketime shifted its clock by ${Math.round((shownMs - requestedMs) / 1000)} s`
         : undefined
     }
   }
@@ -204,10 +204,10 @@ class OwnMembers implements Subject {
       },
       onUnexpectedExit: (reason) => {
         // Exiting is a valid response to a full disk.
-        const complaints = this.#countDiskFullLines(name)
-        if (complaints === (this.#diskFullCounts.get(name) ?? 0))
+        const diskFullLines = this.#countDiskFullLines(name)
+        if (diskFullLines === (this.#diskFullCounts.get(name) ?? 0))
           this.#crashes.push(`${name} exited unexpectedly (${reason})`)
-        this.#diskFullCounts.set(name, complaints)
+        this.#diskFullCounts.set(name, diskFullLines)
       },
     })
     return supervised

@@ -24,7 +24,7 @@ export class Sampler {
     await Promise.all(this.#subject.members.map((member) => this.#follow(member, signal)))
   }
 
-  isAnswering(member: string): boolean {
+  isResponding(member: string): boolean {
     return this.#statuses.has(member)
   }
 

@@ -97,8 +97,9 @@ function implicitlyCreated(write: Write, context: WriteContext): KubeObject {
   const { kind, verb, name, subresource, options } = write
   const isReplacement = verb === 'update' && subresource === ''
   const isApply = options.type === 'apply' && subresource === ''
-  const isWhole = isApply || (verb === 'update' && (subresource === '' || subresource === 'status'))
-  if (isWhole && valueAt(write.body, ['metadata', 'uid']) && kind.kind !== 'Node') throw conflict(kind, name)
+  const isFullObject = isApply || (verb === 'update' && (subresource === '' || subresource === 'status'))
+  if (isFullObject && valueAt(write.body, ['metadata', 'uid']) && kind.kind !== 'Node')
+    throw conflict(kind, name)
   if (isApply) return applied(write, undefined, context)
   if (isReplacement && kind.createsOnUpdate) return decoded(kind, write.body)
   throw notFound(kind, name)

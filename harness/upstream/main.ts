@@ -1,11 +1,11 @@
-/** Records `harness/upstream/answers/` from a real kube-apiserver. See `harness/upstream/README.md`. */
+/** Records `harness/upstream/outcomes/` from a real kube-apiserver. See `harness/upstream/README.md`. */
 import { writeFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
-import { formatAnswers, keyOf } from './answers.ts'
+import { formatOutcomes, keyOf } from './outcome-file.ts'
 import { outcomeOf } from './outcome.ts'
 import { requestOutcomes } from './requests.ts'
 import { startUpstream } from './servers.ts'
-import { answersPath, subjectsOf, topics } from './subjects.ts'
+import { outcomesPath, subjectsOf, topics } from './subjects.ts'
 import { type Send, trialsOf } from './trials.ts'
 
 const { positionals } = parseArgs({ allowPositionals: true })
@@ -17,11 +17,11 @@ await using server = await startUpstream()
  */
 const sendPaced: Send = (...request) => server.wait(200).then(() => server.send(...request))
 if (isWanted('requests'))
-  writeFileSync(answersPath('requests'), formatAnswers(await requestOutcomes(sendPaced)))
+  writeFileSync(outcomesPath('requests'), formatOutcomes(await requestOutcomes(sendPaced)))
 for (const topic of topics().filter(isWanted)) {
   const outcomes = new Map<string, string>()
   for (const subject of subjectsOf(topic))
     for await (const trial of trialsOf(server.send, subject))
       outcomes.set(keyOf(subject, trial), outcomeOf(trial))
-  writeFileSync(answersPath(topic), formatAnswers(outcomes))
+  writeFileSync(outcomesPath(topic), formatOutcomes(outcomes))
 }

@@ -24,8 +24,8 @@ export const patchTypes: Readonly<Record<string, string>> = {
 }
 
 /**
- * Returns the outcome of each step, keyed as in `answers.ts`. Each scenario runs in a namespace named after
- * it.
+ * Returns the outcome of each step, keyed as in `outcome-file.ts`. Each scenario runs in a namespace
+ * named after it.
  */
 export async function requestOutcomes(send: Send): Promise<ReadonlyMap<string, string>> {
   const text = readFileSync('harness/upstream/requests.yaml', 'utf8')

@@ -29,6 +29,6 @@ export function subjectsOf(topic: string): readonly Subject[] {
 }
 
 /** The path of the recorded outcomes for a topic. */
-export function answersPath(topic: string): string {
-  return `${directory}/answers/${topic}.tsv`
+export function outcomesPath(topic: string): string {
+  return `${directory}/outcomes/${topic}.tsv`
 }

@@ -4,14 +4,14 @@ import { readFileSync } from 'node:fs'
 import t from 'tap'
 import { withValueAt } from '../../api/meta/json.ts'
 import { apiVersionOf } from '../../api/meta/owner.ts'
-import { keyOf, parseAnswers } from './answers.ts'
+import { keyOf, parseOutcomes } from './outcome-file.ts'
 import { atField, outcomeOf } from './outcome.ts'
 import { requestOutcomes } from './requests.ts'
 import { startSkedia } from './servers.ts'
-import { answersPath, subjectsOf, topics } from './subjects.ts'
+import { outcomesPath, subjectsOf, topics } from './subjects.ts'
 import { comparedKinds, prepareSubject, trialsOf } from './trials.ts'
 
-const differences = parseAnswers(readFileSync(answersPath('differences'), 'utf8'))
+const differences = parseOutcomes(readFileSync(outcomesPath('differences'), 'utf8'))
 
 void t.test('every kind that can be updated has a subject', async (t) => {
   const covered = new Set(
@@ -29,7 +29,7 @@ void t.test('every kind that can be updated has a subject', async (t) => {
 })
 
 void t.test('verbs and options behave as upstream, except for known differences', async (t) => {
-  const recorded = parseAnswers(readFileSync(answersPath('requests'), 'utf8'))
+  const recorded = parseOutcomes(readFileSync(outcomesPath('requests'), 'utf8'))
   await using server = await startSkedia()
   const outcomes = await requestOutcomes((...request) => server.wait(200).then(() => server.send(...request)))
   for (const [key, found] of outcomes) t.equal(found, differences.get(key) ?? recorded.get(key), key)
@@ -71,7 +71,7 @@ for (const topic of topics()) {
     `${topic}: every variation behaves as upstream, except for known differences`,
     { timeout: 300_000 },
     async (t) => {
-      const recorded = parseAnswers(readFileSync(answersPath(topic), 'utf8'))
+      const recorded = parseOutcomes(readFileSync(outcomesPath(topic), 'utf8'))
       await using server = await startSkedia()
       for (const subject of subjectsOf(topic)) {
         const surprises: object[] = []

@@ -41,7 +41,7 @@ export class User {
   readonly context: UserContext
   readonly api: ApiClient
   readonly namespace: string
-  /** Unique to the action. A write that includes it can be told from all others. */
+  /** Unique to the action. A write that includes it can be distinguished from all others. */
   readonly serial: string
 
   constructor(context: UserContext, api: ApiClient, namespace: string, serial: string) {

@@ -109,13 +109,13 @@ async function loadLayout(
 function imageManifest(platform: LoadPlatform, source: string, entry: Descriptor, options: LoadOptions) {
   let manifest = parseManifest(blob(platform, source, entry.digest))
   if (manifest.kind === 'index') {
-    const fitting = pickPlatform(manifest.manifests, options.architecture)
-    if (fitting === undefined)
+    const matching = pickPlatform(manifest.manifests, options.architecture)
+    if (matching === undefined)
       throw new ImageError(
         'ErrImagePull',
         `cannot load ${options.path}: it has no image for linux/${options.architecture}`,
       )
-    manifest = parseManifest(blob(platform, source, fitting.digest))
+    manifest = parseManifest(blob(platform, source, matching.digest))
   }
   if (manifest.kind === 'index')
     throw new ImageError(

@@ -86,10 +86,10 @@ export function parseConfigFile(bytes: Uint8Array): ConfigFile {
 
 /** Selects the entry for an architecture. A single entry without a platform matches any. */
 export function pickPlatform(manifests: readonly Descriptor[], architecture: string): Descriptor | undefined {
-  const fitting = manifests.find(
+  const matching = manifests.find(
     (one) => one.platform?.os === 'linux' && one.platform.architecture === architecture,
   )
-  return fitting ?? manifests.find((one) => one.platform === undefined)
+  return matching ?? manifests.find((one) => one.platform === undefined)
 }
 
 function descriptor(value: unknown, where: string): Descriptor {

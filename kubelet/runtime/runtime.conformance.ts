@@ -154,12 +154,12 @@ function sharing(node: RealNode): void {
     'containers of a pod share address, volumes and processes, and its init container comes first',
     async (t) => {
       const volumeMounts = [{ name: 'shared', mountPath: '/shared' }]
-      const ask = 'until wget -qO- http://localhost:8080/; do sleep 0.1; done; cat /shared/who; sleep 1000'
+      const poll = 'until wget -qO- http://localhost:8080/; do sleep 0.1; done; cat /shared/who; sleep 1000'
       await node.create('two', {
         shareProcessNamespace: true,
         initContainers: [containerOf('i', { ...script('echo first > /shared/who'), volumeMounts })],
         volumes: [{ name: 'shared', emptyDir: { medium: 'Memory' } }],
-        containers: [containerOf('c', { ...script(ask), volumeMounts }), containerOf('web')],
+        containers: [containerOf('c', { ...script(poll), volumeMounts }), containerOf('web')],
       })
       await node.untilPod('two', 'to be ready', isPodReady)
       const find = async () =>

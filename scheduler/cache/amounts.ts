@@ -93,9 +93,9 @@ function heldSpec({ spec, status }: Pod): PodSpec | undefined {
   const isInfeasible = findCondition(status.conditions, 'PodResizePending')?.reason === 'Infeasible'
   const held = (container: Container): Container => {
     const actual = statuses.find(({ name }) => name === container.name)?.resources?.requests
-    const asked = container.resources?.requests
-    if (actual === undefined || deepEqual(actual, asked)) return container
-    const larger = maxResources(parseResources(actual), parseResources(isInfeasible ? undefined : asked))
+    const requested = container.resources?.requests
+    if (actual === undefined || deepEqual(actual, requested)) return container
+    const larger = maxResources(parseResources(actual), parseResources(isInfeasible ? undefined : requested))
     const requests = Object.fromEntries(
       Array.from(larger, ([name, quantity]) => [name, formatQuantity(quantity)]),
     )

@@ -65,7 +65,7 @@ export class Extenders {
     nodes: readonly NodeInfo[],
     signal: AbortSignal,
   ): Promise<readonly PluginScores[]> {
-    const ask = async (extender: HttpExtender): Promise<readonly PluginScores[]> => {
+    const prioritizeWith = async (extender: HttpExtender): Promise<readonly PluginScores[]> => {
       const raw = await extender.prioritize(pod, nodes, signal).catch((error: unknown) => this.#skip(error))
       if (raw === undefined) return []
       const scores = raw.map((score) => (score * maxNodeScore) / maxExtenderScore)
@@ -77,7 +77,7 @@ export class Extenders {
         },
       ]
     }
-    return (await Promise.all(this.#handling('prioritizeVerb', pod).map(ask))).flat()
+    return (await Promise.all(this.#handling('prioritizeVerb', pod).map(prioritizeWith))).flat()
   }
 
   /** The candidates that every extender accepts. */

@@ -182,13 +182,13 @@ function spreadOut(list: readonly NodeScore[]): void {
 function concerns(pod: PodInfo, change: ClusterChange, matchesTerm: TermMatcher): boolean {
   if (change.resource !== 'assignedPod') return true
   const { required, requiredAnti } = pod.affinity
-  const came = change.next && podInfoOf(change.next)
-  if (came && required.some((term) => matchesTerm(term, came))) return true
-  const went = change.previous && podInfoOf(change.previous)
-  if (went === undefined) return false
+  const added = change.next && podInfoOf(change.next)
+  if (added && required.some((term) => matchesTerm(term, added))) return true
+  const removed = change.previous && podInfoOf(change.previous)
+  if (removed === undefined) return false
   return (
-    requiredAnti.some((term) => matchesTerm(term, went)) ||
-    went.affinity.requiredAnti.some((term) => matchesTerm(term, pod))
+    requiredAnti.some((term) => matchesTerm(term, removed)) ||
+    removed.affinity.requiredAnti.some((term) => matchesTerm(term, pod))
   )
 }
 

@@ -15,28 +15,28 @@ const capacity = tunable('creation log items', 32_768, [4, 64])
 
 export class CreationLog {
   readonly #revisions = new Float64Array(capacity())
-  /** Each element is slot × 2, plus 1 for a creation. */
+  /** Each element is the key's slot in the revision table × 2, plus 1 for a creation. */
   readonly #changes = new Float64Array(capacity())
   /** The total number of changes ever pushed. The newest is at `(#count - 1) % capacity`. */
   #count = 0
   /** The ring contains every change after this revision. */
   #completeAfter = 0
 
-  push(revision: number, slot: number, isCreation: boolean): void {
+  push(revision: number, keySlot: number, isCreation: boolean): void {
     const at = this.#count % capacity()
     if (this.#count >= capacity()) this.#completeAfter = this.#revisions[at] ?? 0
     this.#revisions[at] = revision
-    this.#changes[at] = slot * 2 + (isCreation ? 1 : 0)
+    this.#changes[at] = keySlot * 2 + (isCreation ? 1 : 0)
     this.#count += 1
   }
 
   /**
-   * Returns creations minus deletions after `revision`, for slots that satisfy `isCounted`. Returns undefined
+   * Returns creations minus deletions after `revision`, for keys that satisfy `isCounted`. Returns undefined
    * if the ring does not reach that far back or there are more than `scanMax` changes.
    */
   growthSince(
     revision: number,
-    isCounted: (slot: number) => boolean,
+    isCounted: (keySlot: number) => boolean,
     scanMax = capacity(),
   ): number | undefined {
     sometimes('store: an old count needs a scan', revision < this.#completeAfter)

@@ -73,8 +73,8 @@ function quote(field: string): string {
 function renderType(definition: string, schema: Schema, names: ReadonlyMap<string, string>): string {
   const isTopLevel = (schema['x-kubernetes-group-version-kind']?.length ?? 0) > 0
   const fields = Object.entries(schema.properties ?? {}).map(([field, value]) => {
-    const mustBeThere = isTopLevel && ['apiVersion', 'kind', 'metadata'].includes(field)
-    const optional = mustBeThere || schema.required?.includes(field) ? '' : '?'
+    const isAlwaysPresent = isTopLevel && ['apiVersion', 'kind', 'metadata'].includes(field)
+    const optional = isAlwaysPresent || schema.required?.includes(field) ? '' : '?'
     return `  readonly ${quote(field)}${optional}: ${render(value, names)}${optional ? ' | undefined' : ''}`
   })
   return `/** ${definition} */\nexport interface ${names.get(definition)} {\n${fields.join('\n')}\n}\n`

@@ -59,7 +59,7 @@ function quantityOfValue(value: CelValue | undefined): Quantity {
   return typeof value === 'bigint' ? quantityOf(value) : contentOf(value, Amount).quantity
 }
 
-function isWhole({ nano }: Quantity): boolean {
+function isInteger({ nano }: Quantity): boolean {
   return (
     nano % unit === 0n &&
     nano / unit <= 9_223_372_036_854_775_807n &&
@@ -101,14 +101,14 @@ const quantities: readonly Overload[] = [
   memberFunction('isInteger', {
     parameters: quantityType,
     result: 'bool',
-    run: (value) => isWhole(quantityOfValue(value)),
+    run: (value) => isInteger(quantityOfValue(value)),
   }),
   memberFunction('asInteger', {
     parameters: quantityType,
     result: 'int',
     run: (value) => {
       const quantity = quantityOfValue(value)
-      if (!isWhole(quantity)) throw new CelError('cannot convert value to integer')
+      if (!isInteger(quantity)) throw new CelError('cannot convert value to integer')
       return quantity.nano / unit
     },
   }),
@@ -181,8 +181,8 @@ function compareSemver(a: CelValue | undefined, b: CelValue | undefined): number
   const [pre, other] = [left.prerelease, right.prerelease]
   if (pre.length === 0 || other.length === 0) return Math.sign(other.length - pre.length)
   for (const [index, part] of pre.entries()) {
-    const against = other[index]
-    const order = against === undefined ? 1 : comparePrerelease(part, against)
+    const counterpart = other[index]
+    const order = counterpart === undefined ? 1 : comparePrerelease(part, counterpart)
     if (order !== 0) return order
   }
   return pre.length < other.length ? -1 : 0
@@ -274,7 +274,7 @@ function signOf(value: CelValue | undefined): CelValue {
   return Math.sign(doubleOf(value))
 }
 
-const maths: readonly Overload[] = [
+const arithmeticOverloads: readonly Overload[] = [
   ...extremes('math.greatest', 1),
   ...extremes('math.least', -1),
   ...doubleFunctions.map(([name, run]) =>
@@ -320,5 +320,5 @@ export const amountLibrary: readonly Overload[] = [
   ...comparisons(quantityType, (a, b) => compareQuantities(quantityOfValue(a), quantityOfValue(b))),
   ...semvers,
   ...comparisons(semverType, compareSemver),
-  ...maths,
+  ...arithmeticOverloads,
 ]

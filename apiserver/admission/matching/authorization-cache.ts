@@ -34,7 +34,7 @@ export class AuthorizationCache {
     this.#user = user
   }
 
-  readonly ask: CheckAccess = (check) => {
+  readonly checkAccess: CheckAccess = (check) => {
     const decision = this.#decisions.get(JSON.stringify(check))
     if (decision === undefined) throw new PendingCheck(check)
     return decision

@@ -46,7 +46,13 @@ export function requestVariables(
       case 'authorizer': {
         const { group, resource } = kind
         const { subresource, namespace, name: objectName } = attributes
-        return authorizerValue(decisions.ask, { group, resource, subresource, namespace, name: objectName })
+        return authorizerValue(decisions.checkAccess, {
+          group,
+          resource,
+          subresource,
+          namespace,
+          name: objectName,
+        })
       }
       default:
         return undefined

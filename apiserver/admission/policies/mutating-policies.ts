@@ -81,8 +81,8 @@ async function invoke(
 ): Promise<KubeObject | undefined> {
   const { policy, binding, program, kind } = invocation
   const fail = (message: string): void => {
-    const [objection] = failureOf(policy, binding, message)
-    if (objection) throw denial(attributes, 'policy', objection)
+    const [failure] = failureOf(policy, binding, message)
+    if (failure) throw denial(attributes, 'policy', failure)
     parts.log.warn('mutating policy failed, failing open', { policy: policy.metadata.name, message })
   }
   const decisions = new AuthorizationCache(parts.authorizer, attributes.user)
@@ -120,17 +120,17 @@ function patched(
   { isJsonPatch }: MutationProgram,
   patch: unknown,
 ): KubeObject {
-  const isWhole = object.kind === kind.kind
+  const isMainResource = object.kind === kind.kind
   const form = {
     ...parseApiVersion(object.apiVersion),
     kind: object.kind,
-    schema: isWhole ? kind.schema : undefined,
+    schema: isMainResource ? kind.schema : undefined,
   }
   const result = isJsonPatch
     ? applyJsonPatch(object, patch)
     : merged(object, patch, typedRoot(definitionByGvk(form)?.name, form.schema))
   const next = decodeValue(result, { ...form, previous: object }, 'Strict').object
-  return isWhole ? kind.setDefaults(next) : next
+  return isMainResource ? kind.setDefaults(next) : next
 }
 
 /** Rejects changes to atomic fields, whose contents a merge would silently drop. Those need a JSON patch. */

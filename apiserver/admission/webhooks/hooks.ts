@@ -49,9 +49,9 @@ function hooksOf({ metadata, webhooks = [] }: Persisted<MutatingWebhookConfigura
 export type ListHooks = () => Promise<readonly Hook[]>
 
 /** Reads the mutating or validating webhooks from the watch cache. */
-export function configuredHooks(lookup: Lookup, sort: keyof typeof kinds): ListHooks {
+export function configuredHooks(lookup: Lookup, phase: keyof typeof kinds): ListHooks {
   const known = new WeakMap<StoredObject, readonly Hook[]>()
-  const kind = kinds[sort]
+  const kind = kinds[phase]
   return async () => {
     const cacher = lookup.cachers.for(kind)
     if (!cacher.isReady) await cacher.waitFor(0, loadWaitMs)

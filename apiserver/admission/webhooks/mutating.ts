@@ -69,14 +69,14 @@ async function mutateByOne(
     const patched = normalized(applyJsonPatch(invocation.object, response.patch), invocation)
     if (deepEqual(patched, invocation.object)) return object
     const back = await parts.equivalents.convert(patched, invocation.kind, attributes.kind)
-    return isWhole(attributes) ? attributes.kind.setDefaults(back) : back
+    return isMainResource(attributes) ? attributes.kind.setDefaults(back) : back
   } catch (error) {
     throw internalError(`webhook ${JSON.stringify(name)} returned an invalid patch: ${messageOf(error)}`)
   }
 }
 
 /** False for a subresource body of another kind, to which the resource's defaults do not apply. */
-function isWhole({ kind, object }: Attributes): boolean {
+function isMainResource({ kind, object }: Attributes): boolean {
   return object?.kind === kind.kind
 }
 

@@ -103,7 +103,7 @@ void t.test('a quota of 0 selects the default, and a negative one is unlimited',
 
 void t.test("invalid combinations are rejected, with etcd's message if it has one", (t) => {
   const cluster = '--initial-cluster=m1=http://10.0.0.1:2380,m2=http://10.0.0.2:2380'
-  const cases: readonly (readonly [args: readonly string[], said: string | RegExp])[] = [
+  const cases: readonly (readonly [args: readonly string[], message: string | RegExp])[] = [
     [['--name=m9', cluster], `couldn't find local name "m9" in the initial cluster configuration`],
     [
       ['--name=m1', cluster, '--initial-advertise-peer-urls=http://10.0.0.9:2380'],
@@ -214,7 +214,7 @@ void t.test('allowed names and CRLs restrict who may connect', (t) => {
 })
 
 void t.test('a TLS flag that cannot be enforced is rejected, or causes a warning without TLS', (t) => {
-  const cases: readonly (readonly [args: readonly string[], said: RegExp])[] = [
+  const cases: readonly (readonly [args: readonly string[], message: RegExp])[] = [
     [[...secure, '--cipher-suites=TLS_RSA_WITH_RC4_128_SHA'], /is insecure/],
     [[...secure, '--cipher-suites=AES'], /unexpected TLS cipher suite "AES"/],
     [

@@ -9,7 +9,7 @@ import { maskedPaths, readonlyPaths } from '../oci/config-json.ts'
 import type { ContainerResources, ContainerSpec } from '../oci-runtime.ts'
 import type { ContainerConfig, CriResources, SandboxConfig, SecurityContext } from './messages.ts'
 
-const noteAnnotation = 'skedia.dev/note'
+const recordAnnotation = 'skedia.dev/note'
 
 /** The annotation of a container. A sandbox stores its entire request instead. */
 export type ContainerAnnotation = Pick<ContainerSpec, 'id' | 'owner' | 'fallsBackToLogs'>
@@ -18,7 +18,7 @@ export type ContainerAnnotation = Pick<ContainerSpec, 'id' | 'owner' | 'fallsBac
 export function parseAnnotation<T extends ContainerAnnotation | SandboxRequest>(
   annotations: Readonly<Record<string, string>> = {},
 ): T {
-  return trusted<T>(JSON.parse(annotations[noteAnnotation] ?? ''))
+  return trusted<T>(JSON.parse(annotations[recordAnnotation] ?? ''))
 }
 
 /** Selects this node's sandboxes and containers. The kubelet does not touch any others. */
@@ -51,7 +51,7 @@ export function sandboxConfigOf(
       'io.kubernetes.pod.namespace': namespace,
       'io.kubernetes.pod.uid': uid,
     },
-    annotations: { [noteAnnotation]: JSON.stringify(request) },
+    annotations: { [recordAnnotation]: JSON.stringify(request) },
     linux: {
       cgroupParent: `${settings.cgroupRoot}/${request.cgroupParent}`,
       sysctls: request.sysctls,
@@ -98,7 +98,7 @@ export function containerConfigOf(spec: ContainerSpec, facts: ContainerFacts): C
     devices: spec.devices,
     cdiDevices: spec.cdiDevices.map((name) => ({ name })),
     labels: { ...facts.sandbox.labels, 'io.kubernetes.container.name': owner.containerName },
-    annotations: { ...spec.annotations, [noteAnnotation]: JSON.stringify(note) },
+    annotations: { ...spec.annotations, [recordAnnotation]: JSON.stringify(note) },
     logPath: `${owner.containerName}/${owner.attempt}.log`,
     stdin: spec.hasStdin,
     stdinOnce: spec.isStdinOnce,

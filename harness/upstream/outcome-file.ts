@@ -10,7 +10,7 @@ export function keyOf(subject: Subject, { verb, variation }: Trial): string {
   return `${subject.name} ${verb} ${variation.path.join('.')} = ${variation.label}`
 }
 
-export function formatAnswers(outcomes: ReadonlyMap<string, string>): string {
+export function formatOutcomes(outcomes: ReadonlyMap<string, string>): string {
   const lines = new Map<string, string>()
   for (const [key, outcome] of outcomes) {
     const [field = '', label] = key.split(' = ')
@@ -19,7 +19,7 @@ export function formatAnswers(outcomes: ReadonlyMap<string, string>): string {
   return `${[...lines.values()].join('\n')}\n`
 }
 
-export function parseAnswers(text: string): ReadonlyMap<string, string> {
+export function parseOutcomes(text: string): ReadonlyMap<string, string> {
   return new Map(
     text.split('\n').flatMap((line) => {
       const [field, ...cells] = line.split('\t')
