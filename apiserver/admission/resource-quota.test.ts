@@ -1,6 +1,7 @@
 /** Tests ResourceQuota admission through the API. */
 import t from 'tap'
 import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
+import { StoreError, type TxnRequest } from '../../store/client/store-client.ts'
 import { ServerWorld } from '../server.fixture.ts'
 
 const core = '/api/v1/namespaces/default'
@@ -55,5 +56,21 @@ void t.test('a dry run is checked against the quota but not charged', async (t) 
   t.match(grown.json['message'], /exceeded quota: few, requested: services.nodeports=1/)
   const quota = await world.call('GET', `${core}/resourcequotas/few`)
   t.same(quota.json['status']?.['used'], { services: '1', 'services.nodeports': '0' })
+  await world.close()
+})
+
+void t.test('a lost charge is not mistaken for an equal one of another server', async (t) => {
+  const world = await limited({ 'count/configmaps': '1' }, { 'count/configmaps': '0' })
+  const txn = world.store.txn.bind(world.store)
+  const isCharge = ({ success }: TxnRequest): boolean =>
+    success.some((each) => each.type === 'put' && Buffer.from(each.key).includes('/resourcequotas/'))
+  // To this server, that is the same as a lost request followed by the other's charge.
+  world.store.txn = async (request) => {
+    const response = await txn(request)
+    if (isCharge(request) && response.succeeded) throw new StoreError('unknown-outcome', 'lost')
+    return response
+  }
+  const object = { apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: 'a' } }
+  t.equal((await world.call('POST', `${core}/configmaps`, object)).status, 403)
   await world.close()
 })

@@ -116,9 +116,10 @@ async function spend(lookup: Lookup, attributes: Attributes, spending: Spending)
     const next = stored && charged(attributes, stored, charge)
     if (!stored || !next) return
     const result = await lookup.storage.put(key, encodeForStore(next), stored.revision)
-    if (result.outcome === 'written') return
+    // Two charges can have the same bytes. Charging twice is safe, because the controller corrects it.
+    if (result.outcome === 'written' && !result.isInferred) return
     sometimes('admission: a quota charge loses a race')
-    stored = result.found
+    stored = result.outcome === 'written' ? result.object : result.found
   }
   throw conflict(kind, name)
 }

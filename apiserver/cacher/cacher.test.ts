@@ -315,3 +315,15 @@ void t.test('lists and watches of one node see its pods, and examine no others',
   )
   await stop()
 })
+
+void t.test('a watch whose initial objects the cache has overtaken receives the changes since', async (t) => {
+  const store = new MemoryStore()
+  const { cacher, settle, stop } = await running(store)
+  const present = { objects: [], revision: cacher.revision }
+  const revision = store.put(`${prefix}default/a`, pod('a', 'red'))
+  await settle()
+  const watcher = cacher.watch(startOf({ withInitial: true, present }))
+  watcher.close('expired')
+  t.same((await drain(() => watcher.read(10), 1)).map(textOf), [`ADDED default/a ${revision}`])
+  await stop()
+})

@@ -219,17 +219,15 @@ export class Cacher {
   watch(start: WatchStart): Watcher {
     const ring = this.#ring
     if (!ring) throw new RevisionTooOld(start.afterRevision ?? 0, this.#revision)
-    const isResume = start.afterRevision !== undefined && !start.withInitial
-    sometimes(
-      'cacher: a watch resumes at the edge of the window',
-      isResume && start.afterRevision === ring.oldestResumable,
-    )
-    if (isResume && (start.afterRevision ?? 0) < ring.oldestResumable)
-      throw new RevisionTooOld(start.afterRevision ?? 0, ring.oldestResumable)
+    // The cache can have overtaken objects that were read from the store.
+    const resumed = start.withInitial ? undefined : start.afterRevision
+    const afterRevision = resumed ?? start.present?.revision ?? this.#revision
+    sometimes('cacher: a watch resumes at the edge of the window', resumed === ring.oldestResumable)
+    if (afterRevision < ring.oldestResumable) throw new RevisionTooOld(afterRevision, ring.oldestResumable)
     const watcher = new Watcher({
       prefix: start.prefix,
       matches: start.matches,
-      afterRevision: isResume ? (start.afterRevision ?? 0) : (start.present?.revision ?? this.#revision),
+      afterRevision,
       wantsBookmarks: start.wantsBookmarks,
       queuedEventsMax: this.#options.limits.queuedEventsMax,
       onClose: (closed) => this.#watchers.delete(closed),
@@ -237,7 +235,7 @@ export class Cacher {
     if (start.withInitial) watcher.begin(this.#initialItems(start))
     const { nodeName = '' } = start
     if (nodeName !== '') this.#indexByNode()
-    for (const event of isResume ? ring.since(start.afterRevision ?? 0) : [])
+    for (const event of ring.since(afterRevision))
       if (nodeName === '' || event.nodeNames.includes(nodeName)) watcher.push(event)
     if (watcher.end === 'open') this.#watchers.add(watcher, nodeName)
     return watcher

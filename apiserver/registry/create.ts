@@ -53,11 +53,13 @@ export async function createOnce(
     await parts.admission.validate(createAttributes(scope, object))
     if (!scope.dryRun && /^0*[1-9]\d*$/.test(given.metadata.resourceVersion ?? ''))
       throw badRequest('resourceVersion should not be set on objects to be created')
-    if (scope.dryRun) await refuseTaken(parts, scope, object)
     const stored = scope.dryRun ? undefined : await writeNew(parts, scope, object)
     return { stored, isWritten: stored !== undefined }
   })
-  if (scope.dryRun) return { object: prepared.object, created: true }
+  if (scope.dryRun) {
+    const key = objectKey(scope.kind, scope.namespace, prepared.object.metadata.name)
+    return (await parts.storage.get(key)) ? undefined : { object: prepared.object, created: true }
+  }
   return stored && (await writtenOutcome(scope.kind, stored, true))
 }
 
@@ -95,12 +97,6 @@ function createAttributes(scope: WriteScope, object: KubeObject): Attributes {
 async function runCreateHook(parts: RegistryParts, scope: WriteScope, object: Validated): Promise<Prepared> {
   const hook = parts.hooks.get(hookKey(scope.kind))
   return hook?.beforeCreate ? await hook.beforeCreate(scope, object) : unprepared(object)
-}
-
-async function refuseTaken(parts: RegistryParts, scope: WriteScope, object: Validated): Promise<void> {
-  const { name } = object.metadata
-  const found = await parts.storage.get(objectKey(scope.kind, scope.namespace, name))
-  if (found) throw alreadyExists(scope.kind, name)
 }
 
 async function writeNew(

@@ -16,40 +16,43 @@ async function store(world: ServerWorld, key: string, object: object): Promise<v
   await world.store.put(`/registry/${key}`, JSON.stringify(object))
 }
 
-void t.test('an apply that loses the race to create an object updates it', async (t) => {
-  const world = await started()
-  const object = { apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: 'a', namespace: 'default' } }
-  const request = async () => {
-    await store(world, 'configmaps/default/a', { ...object, data: { first: '1' } })
-    return { status: 500, headers: {}, body: '' }
-  }
-  const { network } = world.platformOn('hook')
-  const handler = { request }
-  await world.settle(
-    network.listenHttp({ address: { host: 'hook', port: 443 }, tls: world.identity('hook'), handler }),
-  )
-  await world.call('POST', '/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations', {
-    metadata: { name: 'rival' },
-    webhooks: [
-      {
-        name: 'rival.example.test',
-        clientConfig: { url: 'https://hook', caBundle: btoa('cluster-ca') },
-        rules: [{ operations: ['CREATE'], apiGroups: [''], apiVersions: ['v1'], resources: ['configmaps'] }],
-        failurePolicy: 'Ignore',
-        sideEffects: 'None',
-        admissionReviewVersions: ['v1'],
-      },
-    ],
+for (const query of ['fieldManager=m', 'fieldManager=m&dryRun=All'])
+  void t.test(`an apply with ${query} that loses the race to create an object updates it`, async (t) => {
+    const world = await started()
+    const object = { apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: 'a', namespace: 'default' } }
+    const request = async () => {
+      await store(world, 'configmaps/default/a', { ...object, data: { first: '1' } })
+      return { status: 500, headers: {}, body: '' }
+    }
+    const { network } = world.platformOn('hook')
+    const handler = { request }
+    await world.settle(
+      network.listenHttp({ address: { host: 'hook', port: 443 }, tls: world.identity('hook'), handler }),
+    )
+    await world.call('POST', '/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations', {
+      metadata: { name: 'rival' },
+      webhooks: [
+        {
+          name: 'rival.example.test',
+          clientConfig: { url: 'https://hook', caBundle: btoa('cluster-ca') },
+          rules: [
+            { operations: ['CREATE'], apiGroups: [''], apiVersions: ['v1'], resources: ['configmaps'] },
+          ],
+          failurePolicy: 'Ignore',
+          sideEffects: 'None',
+          admissionReviewVersions: ['v1'],
+        },
+      ],
+    })
+    const applied = await world.call(
+      'PATCH',
+      `${configMaps}/a?${query}`,
+      { ...object, data: { second: '2' } },
+      apply,
+    )
+    t.has(applied, { status: 200, json: { data: { first: '1', second: '2' } } })
+    await world.close()
   })
-  const applied = await world.call(
-    'PATCH',
-    `${configMaps}/a?fieldManager=m`,
-    { ...object, data: { second: '2' } },
-    apply,
-  )
-  t.has(applied, { status: 200, json: { data: { first: '1', second: '2' } } })
-  await world.close()
-})
 
 void t.test('values that 0.2.0 stored neither block an update nor count as a change', async (t) => {
   const world = await started()

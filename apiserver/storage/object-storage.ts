@@ -50,7 +50,12 @@ export class OutcomeUnknown extends Error {
 
 /** `stale` means that the comparison failed, and `found` is the current object. */
 export type WriteResult =
-  | { readonly outcome: 'written'; readonly object: StoredObject }
+  | {
+      readonly outcome: 'written'
+      readonly object: StoredObject
+      /** Set if the write was recognized by its value, which another writer can have written too. */
+      readonly isInferred?: true
+    }
   | { readonly outcome: 'stale'; readonly found: StoredObject | undefined }
 
 export type DeleteResult =
@@ -171,7 +176,8 @@ export class ObjectStorage {
       sometimes('storage: a write is resolved from history after a lost response')
       const ours = await this.#findOurs({ key, value: sent, afterRevision, found })
       sometimes('storage: a lost write turns out to have been applied', ours !== undefined)
-      if (ours !== undefined) return { outcome: 'written', object: new StoredObject(key, ours, value) }
+      if (ours !== undefined)
+        return { outcome: 'written', object: new StoredObject(key, ours, value), isInferred: true }
     }
     return { outcome: 'stale', found: await this.#read(found) }
   }
@@ -258,8 +264,8 @@ export class ObjectStorage {
       const response = await this.#store.range({ key: keyBytes(key), limit: 1, revision: revision - 1 })
       return response.kvs[0]
     } catch (error) {
-      if (error instanceof StoreError && error.code === 'compacted')
-        throw new OutcomeUnknown(`write of ${key} (history compacted)`, error)
+      // A StoreError would tell the client that nothing was written.
+      if (error instanceof StoreError) throw new OutcomeUnknown(`write of ${key} (history unreadable)`, error)
       throw error
     }
   }

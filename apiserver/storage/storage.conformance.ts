@@ -172,6 +172,16 @@ function lostResponses(test: Declare): void {
     await t.rejects(storage.put(key, bytes('mine'), first), OutcomeUnknown)
   })
 
+  test('the outcome is unknown if the history cannot be read', async (t, { store, storage, key }) => {
+    const first = await store.put(key, 'v1')
+    store.faults.push('lose-after')
+    beforeSecondTxn(store, async () => {
+      await store.put(key, 'v3')
+      store.range = () => Promise.reject(new StoreError('no-leader', 'there is no leader'))
+    })
+    await t.rejects(storage.put(key, bytes('mine'), first), OutcomeUnknown)
+  })
+
   test('a delete whose response was lost succeeds if the key was created again', async (t, world) => {
     const { store, storage, key } = world
     const first = await store.put(key, 'first')
