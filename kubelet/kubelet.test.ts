@@ -4,6 +4,7 @@ import { leases } from '../api/coordination/lease.ts'
 import { events } from '../api/core/event.ts'
 import { pods } from '../api/core/pod.ts'
 import { isPodReady } from '../api/core/pod-conditions.ts'
+import { defined } from '../platform/assert.ts'
 import { containerOf, podOf } from './testing/pod-fixtures.ts'
 import { SimulatedNode } from './testing/simulated-node.ts'
 
@@ -252,6 +253,37 @@ t.test('a pod that exceeds activeDeadlineSeconds is terminated and Failed', asyn
   await node.run(8000)
   t.match((await node.pod('web'))?.status, { phase: 'Failed', reason: 'DeadlineExceeded' })
   t.same(await node.running(), [])
+  await node.stop()
+})
+
+t.test('a pod keeps its start time and its deadline if its checkpoint predates them', async (t) => {
+  const node = await nodeWith()
+  await node.create('web', { activeDeadlineSeconds: 10 })
+  await node.run(6000)
+  await node.stop()
+  const pod = defined(await node.pod('web'), 'the pod')
+  for (const saved of await node.host.checkpoints.load())
+    await node.host.checkpoints.save({
+      ...saved,
+      metadata: { ...saved.metadata, resourceVersion: '1' },
+      status: { phase: 'Pending' },
+    })
+  await node.start()
+  await node.run(6000)
+  t.match((await node.pod('web'))?.status, { reason: 'DeadlineExceeded', startTime: pod.status?.startTime })
+  await node.stop()
+})
+
+t.test('a pod that has succeeded does not fail for its deadline after a restart', async (t) => {
+  const node = await nodeWith()
+  const containers = [containerOf('c', { command: ['sh', '-c', 'sleep 1'] })]
+  await node.create('job', { restartPolicy: 'Never', activeDeadlineSeconds: 5, containers })
+  await node.run(8000)
+  await node.stop()
+  await node.start()
+  await node.run(2000)
+  const { phase, reason } = (await node.pod('job'))?.status ?? {}
+  t.same([phase, reason], ['Succeeded', undefined])
   await node.stop()
 })
 

@@ -29,7 +29,7 @@ import {
   type SandboxOperation,
   type Termination,
 } from './pod-model.ts'
-import { graceSecondsOf, type PodAction, type PodPlan, planPod } from './pod-plan.ts'
+import { isPodDone, graceSecondsOf, type PodAction, type PodPlan, planPod } from './pod-plan.ts'
 import { podStatusOf } from './pod-status.ts'
 import type { Pod } from './pod.ts'
 import type { ResizePending } from './resize.ts'
@@ -153,6 +153,9 @@ export class PodWorker {
     const isSame = deepEqual([labels, annotations], [pod.metadata.labels, pod.metadata.annotations])
     if (!isSame) this.#refreshAtMs = 0
     this.#pod = pod
+    // The checkpoint that the worker began with can predate the start time, from which deadlines count.
+    const startTime = pod.status?.startTime
+    if (startTime && startTime !== this.#status?.startTime) this.#status = { ...this.#status, startTime }
     const { deletionTimestamp, deletionGracePeriodSeconds } = pod.metadata
     if (deletionTimestamp !== undefined)
       this.terminate({ graceSeconds: deletionGracePeriodSeconds ?? graceSecondsOf(pod) })
@@ -207,7 +210,7 @@ export class PodWorker {
     const containers = await this.#context.host.runtime.list(uid)
     if (this.#sandbox?.isReady && this.#context.host.network.hasEnded?.(this.#sandbox.id))
       this.#sandbox = { ...this.#sandbox, isReady: false }
-    this.#watchDeadline()
+    this.#watchDeadline(containers)
     this.#sync(containers)
     const nowMs = clock.wallMs()
     const plan = planPod({ pod: this.#pod, observed: this.#observe(containers), nowMs })
@@ -249,11 +252,13 @@ export class PodWorker {
     }
   }
 
-  #watchDeadline(): void {
+  #watchDeadline(containers: readonly ContainerRecord[]): void {
     const seconds = this.#pod.spec?.activeDeadlineSeconds
     const startMs = parseTime(this.#status?.startTime ?? '')
     if (seconds === undefined || startMs === undefined || this.#termination !== undefined) return
     if (this.#context.platform.clock.wallMs() < startMs + seconds * 1000) return
+    // After a restart, the worker of a pod that finished long ago begins with its checkpoint.
+    if (isPodDone(this.#pod, this.#observe(containers))) return
     const message = 'Pod was active on the node longer than the specified deadline'
     this.#context.events.eventFor(referenceTo(this.#pod), 'Normal', 'DeadlineExceeded', message)
     this.terminate({

@@ -194,10 +194,12 @@ function versionOf(pod: Pod): number {
 export function withStatus(pod: Pod, status: PodStatus): Pod {
   const own = new Set<string>([...ownConditions, ...(status.conditions ?? []).map(({ type }) => type)])
   const others = (pod.status?.conditions ?? []).filter((condition) => !own.has(condition.type))
-  // After a restart, the checkpoint of a finished pod can predate its address, and its sandbox is gone.
+  // After a restart, a pod's checkpoint can predate its start time and its address. The sandbox of a
+  // finished pod is gone by then.
   const { podIP, podIPs } = pod.status ?? {}
   const isFinished = status.phase === 'Succeeded' || status.phase === 'Failed'
   const addresses = isFinished && podIP !== undefined ? { podIP, podIPs } : {}
   const conditions = [...(status.conditions ?? []), ...others]
-  return { ...pod, status: { ...addresses, ...status, conditions } }
+  const startTime = pod.status?.startTime ?? status.startTime
+  return { ...pod, status: { ...addresses, ...status, ...(startTime && { startTime }), conditions } }
 }
