@@ -13,7 +13,6 @@ import { isPodActive, isPodAvailable, isPodReady } from '../api/core/pod-conditi
 import { pods as podResource } from '../api/core/pod.ts'
 import type { Resource } from '../api/kind.ts'
 import { removeCondition } from '../api/meta/conditions.ts'
-import { deepEqual } from '../api/meta/json.ts'
 import { controllerOf } from '../api/meta/owner.ts'
 import { labelSelectorFrom, matchesLabels, selectorFromLabels } from '../api/meta/selector.ts'
 import { isNamespaceTerminating } from '../api/meta/status.ts'
@@ -34,6 +33,7 @@ import {
   untilAvailableMs,
 } from './framework/pod-control.ts'
 import { rankForDeletion } from './framework/pod-ranking.ts'
+import { isSameStatus } from './framework/status.ts'
 
 export interface ObservedReplicaSet {
   readonly replicaSet: ReplicaSet
@@ -177,7 +177,7 @@ async function reconcile<O extends ApiObject>(
   const observed = await observe(syncContext, object)
   const failure = mayAct ? await act(syncContext, object, observed) : undefined
   const status = replicaSetStatus(observed, failure, context.now())
-  if (!deepEqual(status, observed.replicaSet.status)) {
+  if (!isSameStatus(status, observed.replicaSet.status)) {
     await context.client.resource(kind.resource, namespace).updateStatus({ ...object, status }, { signal })
   }
   if (!isNamespaceTerminating(failure)) throwIfFailed(failure)

@@ -1,8 +1,7 @@
 /**
  * Writes pod status updates in the background, one request per pod at a time, so that an old result never
  * overwrites a newer one. Superseded updates are dropped. A failed write is not retried, because the pod's
- * next
- * attempt writes again.
+ * next attempt writes again.
  */
 import { isNotFound } from '../api/meta/status.ts'
 import { messageOf } from '../platform/assert.ts'

@@ -5,7 +5,6 @@
  */
 import { cronJobs } from '../../api/batch/cron-job.ts'
 import { jobs as jobResource } from '../../api/batch/job.ts'
-import { deepEqual } from '../../api/meta/json.ts'
 import { isControlledBy } from '../../api/meta/owner.ts'
 import { isAlreadyExists, isNamespaceTerminating } from '../../api/meta/status.ts'
 import { formatTime } from '../../api/meta/time.ts'
@@ -18,6 +17,7 @@ import { addOwnerIndexes, controllerIndex } from '../framework/adoption.ts'
 import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
 import { ownerKeyIn } from '../framework/owned.ts'
+import { isSameStatus } from '../framework/status.ts'
 import { type CronJobPlan, planCronJob } from './plan.ts'
 
 const component = 'cronjob-controller'
@@ -64,7 +64,7 @@ async function reconcile(
 }
 
 function isQuiet({ status, events, run, forget }: CronJobPlan, { status: known }: CronJob): boolean {
-  return events.length + forget.length === 0 && run === undefined && deepEqual(status, known ?? {})
+  return events.length + forget.length === 0 && run === undefined && isSameStatus(status, known)
 }
 
 async function plan(context: ControllerContext, cronJob: CronJob, signal: AbortSignal): Promise<CronJobPlan> {
@@ -93,7 +93,7 @@ async function execute(performing: Performing, { status, ...plan }: CronJobPlan)
   for (const { name = '', uid } of plan.replace) await deleteJob(performing, name, uid)
   const next = plan.run ? await start(performing, status, plan.run) : status
   for (const { metadata } of plan.forget) await deleteJob(performing, metadata.name, metadata.uid)
-  if (deepEqual(next, cronJob.status ?? {})) return
+  if (isSameStatus(next, cronJob.status)) return
   const resource = context.client.resource(cronJobs, cronJob.metadata.namespace)
   await ignoreNotFound(resource.updateStatus({ ...cronJob, status: next }, { signal }))
 }

@@ -21,6 +21,7 @@ import {
   revisionHashLabel,
   syncHistory,
 } from '../framework/revisions.ts'
+import { isSameStatus } from '../framework/status.ts'
 import { daemonPod, fitOf } from './node-fit.ts'
 import { type DaemonSetPlan, planDaemonSet } from './plan.ts'
 
@@ -106,7 +107,7 @@ async function reconcile(
     mayReplaceFailed: (nodeName) =>
       (failures.get(`${key} ${nodeName}`)?.untilMs ?? 0) <= context.platform.clock.monotonicMs(),
   })
-  if (!deepEqual(plan.status, set.status)) {
+  if (!isSameStatus(plan.status, set.status)) {
     await context.client
       .resource(daemonSets, namespace)
       .updateStatus({ ...set, status: plan.status }, { signal })

@@ -8,7 +8,6 @@ import { deployments } from '../../api/apps/deployment.ts'
 import { replicaSets } from '../../api/apps/replica-set.ts'
 import { isPodTerminal } from '../../api/core/pod-conditions.ts'
 import { pods as podResource } from '../../api/core/pod.ts'
-import { deepEqual } from '../../api/meta/json.ts'
 import { isControlledBy } from '../../api/meta/owner.ts'
 import { isEverything, labelSelectorFrom } from '../../api/meta/selector.ts'
 import { isAlreadyExists, isNamespaceTerminating } from '../../api/meta/status.ts'
@@ -20,6 +19,7 @@ import { addOwnerIndexes, adoptAndRelease, candidatesFor, controllerIndex } from
 import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
 import { handleOwned, ownerKeyIn } from '../framework/owned.ts'
+import { isSameStatus } from '../framework/status.ts'
 import { type DeploymentAction, type DeploymentPlan, isSameTemplate, sizeOf } from './draft.ts'
 import { planDeployment } from './plan.ts'
 import { hasProgressDeadline, withCondition } from './status.ts'
@@ -111,7 +111,7 @@ async function execute(performing: Performing, plan: DeploymentPlan): Promise<vo
       break
     }
   }
-  if (!deepEqual(status, deployment.status ?? {})) {
+  if (!isSameStatus(status, deployment.status)) {
     const resource = context.client.resource(deployments, deployment.metadata.namespace)
     await resource.updateStatus({ ...deployment, status }, { signal })
   }

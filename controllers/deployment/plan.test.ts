@@ -8,6 +8,7 @@ import { fenceposts, sizeOf } from './draft.ts'
 import { DeploymentModel } from './deployment.fixture.ts'
 import { planDeployment } from './plan.ts'
 import { revisionOf } from './revision.ts'
+import { isComplete } from './status.ts'
 
 t.test('the first plan creates the set with its hash, revision and owner', (t) => {
   const deployment = deploymentOf('web')
@@ -140,6 +141,12 @@ t.test('old revisions beyond the limit are deleted, oldest first, and only when 
     model.settle()
   }
   t.same(model.sizes(), { 'web:3': 0, 'web:4': 0, 'web:5': 3 })
+  t.end()
+})
+
+t.test('a Deployment without replicas is complete although its stored status omits the counts', (t) => {
+  const deployment = deploymentOf('web', { replicas: 0 })
+  t.ok(isComplete(deployment, { observedGeneration: deployment.metadata.generation }))
   t.end()
 })
 

@@ -143,11 +143,10 @@ function subject({ current, deployment }: Draft): string {
 
 /** Whether all pods are updated and available, and the current generation has been observed. */
 export function isComplete(deployment: Deployment, status: DeploymentStatus): boolean {
-  const replicas = desiredReplicas(deployment)
+  // A stored status omits the counts that are zero.
+  const counts = [status.updatedReplicas, status.replicas, status.availableReplicas]
   return (
-    status.updatedReplicas === replicas &&
-    status.replicas === replicas &&
-    status.availableReplicas === replicas &&
+    counts.every((count = 0) => count === desiredReplicas(deployment)) &&
     (status.observedGeneration ?? 0) >= (deployment.metadata.generation ?? 0)
   )
 }

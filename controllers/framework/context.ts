@@ -51,7 +51,9 @@ export function createContext(
       starters.push(() =>
         tasks.run(name, async (signal) => {
           while (!signal.aborted) {
-            await task(signal).catch((error: unknown) => report(platform, name, '', error))
+            await task(signal).catch((error: unknown) => {
+              if (!signal.aborted) report(platform, name, '', error)
+            })
             await sleep(platform.clock, periodMs, signal).catch(() => {})
           }
         }),

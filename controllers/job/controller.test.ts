@@ -2,6 +2,7 @@ import t from 'tap'
 import { pods } from '../../api/core/pod.ts'
 import { ClusterWorld } from '../testing/cluster-world.ts'
 import { podOf } from '../testing/objects.ts'
+import { showsRelease } from './controller.ts'
 
 void t.test(
   'the tracking finalizer is removed from an orphaned pod every time that it is added',
@@ -18,3 +19,14 @@ void t.test(
     }
   },
 )
+
+void t.test('a pod that its release has deleted is not counted again while the cache has it', async (t) => {
+  const pod = podOf({ name: 'a' })
+  const at = (resourceVersion: string, finalizers: readonly string[]) => ({
+    ...pod,
+    metadata: { ...pod.metadata, resourceVersion, finalizers },
+  })
+  t.notOk(showsRelease(at('7', ['batch.kubernetes.io/job-tracking']), 7))
+  t.ok(showsRelease(at('8', ['batch.kubernetes.io/job-tracking']), 7))
+  t.ok(showsRelease(at('7', []), 7))
+})

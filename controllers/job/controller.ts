@@ -5,7 +5,6 @@
  */
 import { jobs } from '../../api/batch/job.ts'
 import { pods as podResource } from '../../api/core/pod.ts'
-import { deepEqual } from '../../api/meta/json.ts'
 import { controllerOf } from '../../api/meta/owner.ts'
 import { labelSelectorFrom } from '../../api/meta/selector.ts'
 import { isInvalid, isNotFound } from '../../api/meta/status.ts'
@@ -18,6 +17,7 @@ import { throwIfFailed } from '../framework/errors.ts'
 import { Expectations } from '../framework/expectations.ts'
 import { handleOwned, ownerKeyIn } from '../framework/owned.ts'
 import { createPods, deletePods } from '../framework/pod-control.ts'
+import { isSameStatus } from '../framework/status.ts'
 import { isTracked, newJobPod, trackingFinalizer } from './job-pods.ts'
 import { isFinished, type JobPlan, planJob } from './plan.ts'
 
@@ -69,11 +69,18 @@ function selectorOf(job: Job) {
   return labelSelectorFrom(job.spec?.selector)
 }
 
+/** Forgets a finalizer removal once the cache has caught up. */
+function settleRelease({ released }: JobState, pod: Pod): void {
+  if (showsRelease(pod, released.get(pod.metadata.uid) ?? Infinity)) released.delete(pod.metadata.uid)
+}
+
 /**
- * Forgets a finalizer removal once the cache has caught up. An adoption may have added the finalizer again.
+ * A removal that deletes the pod responds with its last stored version, which still has the finalizer. In a
+ * later version, an adoption may have added the finalizer again.
  */
-function settleRelease({ released }: JobState, { metadata: { uid, resourceVersion } }: Pod): void {
-  if (Number(resourceVersion) >= (released.get(uid) ?? Infinity)) released.delete(uid)
+export function showsRelease(cached: Pod, responseVersion: number): boolean {
+  const version = Number(cached.metadata.resourceVersion)
+  return isTracked(cached) ? version > responseVersion : version >= responseVersion
 }
 
 function watchReleases(state: JobState): void {
@@ -162,7 +169,7 @@ async function execute(
 ): Promise<void> {
   const { context, expectations } = state
   const recorder = context.recorder('job-controller')
-  if (!deepEqual(plan.status, job.status ?? {})) {
+  if (!isSameStatus(plan.status, job.status)) {
     const resource = context.client.resource(jobs, job.metadata.namespace)
     await resource.updateStatus({ ...job, status: plan.status }, { signal })
   }

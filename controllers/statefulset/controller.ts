@@ -7,7 +7,6 @@ import { controllerRevisions } from '../../api/apps/controller-revision.ts'
 import { statefulSets } from '../../api/apps/stateful-set.ts'
 import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.ts'
 import { pods as podResource } from '../../api/core/pod.ts'
-import { deepEqual } from '../../api/meta/json.ts'
 import { labelSelectorFrom } from '../../api/meta/selector.ts'
 import { isAlreadyExists } from '../../api/meta/status.ts'
 import type { StatefulSet } from '../../api/persisted.ts'
@@ -27,6 +26,7 @@ import {
   syncHistory,
 } from '../framework/revisions.ts'
 import { templateOf } from '../framework/template-patch.ts'
+import { isSameStatus } from '../framework/status.ts'
 import { ensureClaims, reconcileClaimOwners } from './claims.ts'
 import { ordinalOf, type Revision, statefulPod } from './identity.ts'
 import { planStatefulSet, type StatefulSetPlan } from './plan.ts'
@@ -79,7 +79,7 @@ async function reconcile(
   const plan = planStatefulSet({ set, pods, ...revisions, nowMs: context.nowMs() })
   await reconcileClaimOwners(context, { set, pods }, signal)
   await execute(context, { set, plan, signal })
-  if (!deepEqual(plan.status, set.status)) {
+  if (!isSameStatus(plan.status, set.status)) {
     await context.client
       .resource(statefulSets, namespace)
       .updateStatus({ ...set, status: plan.status }, { signal })

@@ -30,6 +30,21 @@ t.test('a PVC and a PV are bound, whichever is created first', async (t) => {
   })
 })
 
+t.test('a PV that was reserved for a PVC is unbound when the PVC is bound to another', async (t) => {
+  const world = await ClusterWorld.start(1n, { controllers })
+  world.cluster.set(persistentVolumeClaims, claimOf('c'))
+  const { uid } = world.cluster.get(persistentVolumeClaims, 'default', 'c')?.metadata ?? {}
+  const claimRef = { namespace: 'default', name: 'c', uid }
+  // It is too small to be chosen.
+  const small = volumeOf('small', { claimRef, capacity: { storage: '1Mi' } }, { phase: 'Bound' })
+  world.cluster.set(persistentVolumes, small)
+  await world.base.world.run(1000)
+  world.cluster.set(persistentVolumes, volumeOf('other'))
+  const phase = () => world.cluster.get(persistentVolumes, undefined, 'small')?.status?.phase
+  await world.until(() => phase() === 'Available', 'the reserved volume to be unbound')
+  t.equal(world.cluster.get(persistentVolumeClaims, 'default', 'c')?.spec?.volumeName, 'other')
+})
+
 t.test('20 PVCs bind to 20 distinct PVs across leader changes', async (t) => {
   const world = await ClusterWorld.start(7n, { controllers, managers: 2 })
   for (let index = 0; index < 20; index += 1) {

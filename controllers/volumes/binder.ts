@@ -64,16 +64,19 @@ export const persistentVolumeBinder: Controller = {
         workers: provisionWorkers,
       }),
     }
+    // A PV that is reserved for a PVC must be unbound if that PVC is bound to another.
+    const enqueueReserved = (claim: PersistentVolumeClaim) => {
+      for (const volume of volumes.byIndex(claimIndex, keyOf(claim))) queues.volumes.add(keyOf(volume))
+    }
     const enqueueClaim = (claim: PersistentVolumeClaim) => {
       queues.claims.add(keyOf(claim))
       if (claim.spec?.volumeName) queues.volumes.add(claim.spec.volumeName)
+      enqueueReserved(claim)
     }
     claims.onChange({
       add: enqueueClaim,
       update: (_, claim) => enqueueClaim(claim),
-      delete: (claim) => {
-        for (const volume of volumes.byIndex(claimIndex, keyOf(claim))) queues.volumes.add(keyOf(volume))
-      },
+      delete: enqueueReserved,
     })
     const enqueueVolume = (volume: PersistentVolume) => {
       queues.volumes.add(keyOf(volume))
