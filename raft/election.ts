@@ -16,7 +16,7 @@
  * - A candidate's own vote is durable before it requests votes. Otherwise it could crash, campaign again in
  *   the same term with a shorter log, and count votes that were granted for the longer one.
  * - A pre-vote changes no state on either side, so it is safe to repeat every heartbeat.
- * - Recent-leader rule: a member that has heard from a leader within the minimum election timeout grants no
+ * - Recent-leader rule: a member that a leader has reached within the minimum election timeout grants no
  *   votes, except during a leadership transfer.
  *
  * Source: Raft paper 5.2, 5.4.1; dissertation 3.10, 4.2.3, 9.6.

@@ -21,7 +21,7 @@ import {
 } from './subject.fixture.ts'
 import { toLogIndex, toMemberId, toTerm } from './types.ts'
 
-void t.test('state: term, vote and log are on stable storage before an RPC is answered', async (t) => {
+void t.test('state: term, vote and log are on stable storage before the response to an RPC', async (t) => {
   const voter = new Subject().receive(vote(1, [0, 0]))
   t.same(voter.take('vote-response'), [], 'the vote waits')
   t.match(voter.sync().take('vote-response'), [{ isGranted: true }])

@@ -135,13 +135,13 @@ export interface Forwarded extends Envelope {
 
 /** An opaque request from one member's store to another's. A sender never reuses a `requestId`. */
 export interface PeerRequest extends Envelope {
-  readonly type: 'question'
+  readonly type: 'peer-request'
   readonly requestId: number
   readonly data: Uint8Array
 }
 
 export interface PeerResponse extends Envelope {
-  readonly type: 'answer'
+  readonly type: 'peer-response'
   readonly requestId: number
   readonly data: Uint8Array
 }

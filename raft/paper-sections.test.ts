@@ -109,11 +109,11 @@ void t.test('5.3: one rejection takes the leader past all entries of a conflicti
 
 void t.test('5.4.1: logs are compared by last term, then by length', async (t) => {
   const voter = () => new Subject({ term: 3, terms: [1, 1, 3] })
-  const answerTo = (last: readonly [number, number]) => {
+  const voteFor = (last: readonly [number, number]) => {
     const [response] = voter().receive(vote(4, last)).sync().take('vote-response')
     return response?.isGranted
   }
-  t.same([answerTo([9, 2]), answerTo([2, 3]), answerTo([3, 3]), answerTo([1, 4])], [false, false, true, true])
+  t.same([voteFor([9, 2]), voteFor([2, 3]), voteFor([3, 3]), voteFor([1, 4])], [false, false, true, true])
 })
 
 void t.test(

@@ -38,7 +38,7 @@ export class Subject {
   readonly sentMessages: Message[] = []
   readonly applied: number[] = []
   readonly reads: Ready['readStates'][number][] = []
-  /** The snapshot that the core has asked to install. */
+  /** The snapshot that the core wants installed. */
   installing: Ready['install']
   #held: { readonly after: number; readonly messages: readonly Message[] }[] = []
   #writes: number[] = []

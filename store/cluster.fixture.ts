@@ -130,11 +130,11 @@ export class ClusterFixture {
 
   /** Runs the world until every running member knows the leader and has published its name. */
   async waitUntilFormed(): Promise<void> {
-    const isThere = ({ member, name }: FixtureMember) =>
+    const isReady = ({ member, name }: FixtureMember) =>
       !member ||
       (member.status().leaderId !== undefined &&
         member.inspect.machine.state.members.get(member.id)?.name === name)
-    const inTime = await this.world.runUntil(() => this.members.every(isThere), 10_000)
+    const inTime = await this.world.runUntil(() => this.members.every(isReady), 10_000)
     if (!inTime) throw new Error('the cluster never formed')
   }
 

@@ -63,14 +63,14 @@ class CrashRun {
   /** Starts the member. A start that is interrupted by the crash never completes. */
   async start(): Promise<void> {
     const member = this.#member
-    let isOver = false
+    let isEnded = false
     const starting = this.cluster.startMember(member).then(
-      () => void (isOver = true),
+      () => void (isEnded = true),
       (error: unknown) => {
         if (!this.points.isDown) throw error
       },
     )
-    await this.cluster.world.runUntil(() => isOver || this.points.isDown, 20_000, 1)
+    await this.cluster.world.runUntil(() => isEnded || this.points.isDown, 20_000, 1)
     if (!this.points.isDown) await starting
   }
 

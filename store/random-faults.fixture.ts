@@ -14,13 +14,13 @@ interface Ledger {
   increments: number
   unknownIncrements: number
   readonly watched: { readonly revision: number; readonly key: string }[]
-  isOver: boolean
+  isEnded: boolean
 }
 
 const isStoreError = (error: unknown): error is StoreError => error instanceof StoreError
 
 async function writeOn(client: StoreClient, worker: number, ledger: Ledger, pause: () => Promise<void>) {
-  for (let i = 0; !ledger.isOver; i += 1) {
+  for (let i = 0; !ledger.isEnded; i += 1) {
     const key = `w${worker}/${i % 20}`
     const value = `${worker}.${i}`
     try {
@@ -37,7 +37,7 @@ async function writeOn(client: StoreClient, worker: number, ledger: Ledger, paus
 
 async function reread(client: StoreClient, key: string, ledger: Ledger): Promise<void> {
   ledger.acknowledged.delete(key)
-  while (!ledger.isOver) {
+  while (!ledger.isEnded) {
     try {
       const found = await client.range({ key: bytes(key) }, { timeoutMs: 2000 })
       if (found.kvs[0]) ledger.acknowledged.set(key, text(found.kvs[0].value))
@@ -51,7 +51,7 @@ async function reread(client: StoreClient, key: string, ledger: Ledger): Promise
 /** Increments a counter by compare-and-swap. No increment may be lost or duplicated. */
 async function countOn(client: StoreClient, ledger: Ledger, pause: () => Promise<void>) {
   const key = bytes('counter')
-  while (!ledger.isOver) {
+  while (!ledger.isEnded) {
     try {
       const { kvs } = await client.range({ key }, { timeoutMs: 2000 })
       const before = kvs[0]
@@ -146,7 +146,7 @@ export async function runWithFaults(seed: number, rounds: number): Promise<strin
     increments: 0,
     unknownIncrements: 0,
     watched: [],
-    isOver: false,
+    isEnded: false,
   }
   const clients = ['c1', 'c2', 'c3', 'c4'].map((name) => cluster.client(name))
   const [first, second, third, fourth] = clients
@@ -162,7 +162,7 @@ export async function runWithFaults(seed: number, rounds: number): Promise<strin
   await injectFaults(cluster, random, rounds)
   for (const member of cluster.members) if (!member.member) await cluster.restart(member)
   await world.run(4000)
-  ledger.isOver = true
+  ledger.isEnded = true
   await cluster.settle(Promise.all(workers))
   await world.run(3000)
   const problem = await audit(cluster, defined(third, 'c3'), ledger)

@@ -1,10 +1,10 @@
 import t from 'tap'
-import { type Answer, type Delivery, type History, steps, type WatchRecord } from '../history/history.ts'
+import { type OkOutcome, type Delivery, type History, steps, type WatchRecord } from '../history/history.ts'
 import { checkHistory } from './check-history.ts'
 import { get, put, Script } from './scripted-history.fixture.ts'
 import { checkStrikes } from './strikes.ts'
 
-const done: Answer = { type: 'ok', revision: 0, succeeded: true, results: [] }
+const done: OkOutcome = { type: 'ok', revision: 0, succeeded: true, results: [] }
 const both = steps(...put('x', '2').success, ...put('y', '2').success)
 const remove = (key: string) => steps({ type: 'delete', key, isPrefix: true })
 /** Revisions 2, 3 and 4. */

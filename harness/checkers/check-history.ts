@@ -1,5 +1,5 @@
 /** Runs all checkers on one history. A history that exercised too little is inconclusive. */
-import { type History, hasWritten, isAnswered } from '../history/history.ts'
+import { type History, hasWritten, isOk } from '../history/history.ts'
 import { checkLeases } from './leases.ts'
 import { checkLinearizable } from './linearizable.ts'
 import { checkListAppend } from './list-append.ts'
@@ -61,12 +61,12 @@ function firstOf(violations: Iterable<Violation>): readonly Violation[] {
 const writesMin = 3
 
 function doubtsOf({ operations }: History, log: StoreLog): readonly string[] {
-  const answered = operations.filter(isAnswered)
-  const writes = answered.filter(hasWritten).length
-  const unwitnessed = answered.filter(({ outcome }) => outcome.revision > log.endRevision).length
+  const completed = operations.filter(isOk)
+  const writes = completed.filter(hasWritten).length
+  const unwitnessed = completed.filter(({ outcome }) => outcome.revision > log.endRevision).length
   return [
     ...(writes < writesMin ? [`only ${writes} writes succeeded`] : []),
-    ...(writes === answered.length ? ['no read succeeded'] : []),
+    ...(writes === completed.length ? ['no read succeeded'] : []),
     ...(unwitnessed > 0
       ? [`${unwitnessed} operations are beyond revision ${log.endRevision}, where the watched log ends`]
       : []),

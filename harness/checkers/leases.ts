@@ -3,7 +3,7 @@
  * that it never reappears. Expiry is a liveness property: the workload waits for it and otherwise records a
  * stall.
  */
-import { branchOf, type History, hasWritten, isAnswered, type Operation } from '../history/history.ts'
+import { branchOf, type History, hasWritten, isOk, type Operation } from '../history/history.ts'
 import { addTo } from './sorted.ts'
 import type { StoreLog } from './store-log.ts'
 import type { Violation } from './verdict.ts'
@@ -94,7 +94,7 @@ function* checkLog(
 ): Generator<Violation> {
   const acknowledged = new Set(
     history.operations
-      .filter(isAnswered)
+      .filter(isOk)
       .filter(hasWritten)
       .map(({ outcome }) => outcome.revision),
   )

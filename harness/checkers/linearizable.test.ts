@@ -15,11 +15,11 @@ type Cells = Readonly<Record<string, { readonly value: string; readonly modRevis
  * code with the checkers.
  */
 function bruteForce(left: readonly Operation[], cells: Cells = {}, revision = 0): boolean {
-  const answers = left.flatMap(({ outcome, returnMs }) =>
+  const responses = left.flatMap(({ outcome, returnMs }) =>
     outcome.type === 'ok' ? [{ ...outcome, returnMs }] : [],
   )
-  if (answers.length === 0) return true
-  const lowest = Math.min(...answers.map((answer) => answer.revision))
+  if (responses.length === 0) return true
+  const lowest = Math.min(...responses.map((response) => response.revision))
   const free =
     lowest === 0
       ? [0]
@@ -29,7 +29,7 @@ function bruteForce(left: readonly Operation[], cells: Cells = {}, revision = 0)
     if (
       request.type !== 'txn' ||
       outcome.type === 'failed' ||
-      answers.some(({ returnMs }) => returnMs < callMs)
+      responses.some(({ returnMs }) => returnMs < callMs)
     )
       return false
     return (outcome.type === 'ok' ? [outcome.revision] : free).some((at) => {
@@ -83,7 +83,7 @@ function historyOf(given: Turns, hasRevisions: boolean): History {
   const list: Step = { type: 'get', key: '', isPrefix: true }
   // Revisions tie all keys together, and so does this read.
   const script = hasRevisions ? new Script().run(steps(list)) : new Script()
-  let shown = 0
+  let lastRevision = 0
   given.forEach(({ key, body, guard, otherwise, fate, lie, earlyMs, lateMs, gap }, index) => {
     const value = `v${hasRevisions ? index : index % 3}`
     const write: Step = { type: 'put', key, value, isBlind: true }
@@ -102,7 +102,7 @@ function historyOf(given: Turns, hasRevisions: boolean): History {
     ]
     const guards: readonly Guard[] = [
       { key, modRevision: 0 },
-      { key, modRevision: shown },
+      { key, modRevision: lastRevision },
       { key, value: `v${Math.max(0, index - 1)}` },
     ].slice(guard, guard + 1)
     const failure =
@@ -120,7 +120,7 @@ function historyOf(given: Turns, hasRevisions: boolean): History {
         isStale: lie === 'stale',
       },
     )
-    if (hasRevisions && !observed && script.revision > before) shown = script.revision
+    if (hasRevisions && !observed && script.revision > before) lastRevision = script.revision
   })
   return script.history()
 }

@@ -12,8 +12,8 @@
 import { defined } from '../../platform/assert.ts'
 import { describeEntries } from '../history/describe.ts'
 import {
-  type Answer,
-  type Answered,
+  type OkOutcome,
+  type OkOperation,
   type Change,
   covers,
   type Entry,
@@ -72,9 +72,9 @@ class Search {
   readonly #partition: Partition
   readonly #hasRevisions: boolean
   /** Sorted by revision, or else by call time. */
-  readonly #answered: readonly Answered[]
+  readonly #completed: readonly OkOperation[]
   /** For each index, the operation from there on that returns first. */
-  readonly #firstToReturn: readonly Answered[]
+  readonly #firstToReturn: readonly OkOperation[]
   /** Least promising first: an observed write must be used, and a guarded one fits in few positions. */
   readonly #possible: readonly Possible[]
   readonly #seenRevisions: readonly number[]
@@ -90,13 +90,13 @@ class Search {
 
   constructor(partition: Partition) {
     this.#partition = partition
-    this.#hasRevisions = partition.answered.every(({ outcome }) => outcome.revision > 0)
-    this.#answered = partition.answered
+    this.#hasRevisions = partition.completed.every(({ outcome }) => outcome.revision > 0)
+    this.#completed = partition.completed
       .map((operation) => ({ operation, rank: this.#hasRevisions ? rankOf(operation) : 0 }))
       .sort((a, b) => a.rank - b.rank || a.operation.callMs - b.operation.callMs)
       .map(({ operation }) => operation)
-    const firsts: Answered[] = []
-    for (const operation of this.#answered.toReversed()) {
+    const firsts: OkOperation[] = []
+    for (const operation of this.#completed.toReversed()) {
       const later = firsts.at(-1)
       firsts.push(later && later.returnMs < operation.returnMs ? later : operation)
     }
@@ -106,7 +106,7 @@ class Search {
     this.#possible = partition.possible.toSorted((a, b) => promise(a) - promise(b))
     const seen = partition.possible.map(({ revision }) => revision).filter((revision) => revision > 0)
     this.#seenRevisions = this.#hasRevisions ? seen.sort((a, b) => a - b) : []
-    this.#isTaken = new Uint8Array(this.#answered.length)
+    this.#isTaken = new Uint8Array(this.#completed.length)
   }
 
   run(deadEndsMax: number): 'linearizable' | 'gave-up' | Violation {
@@ -116,7 +116,7 @@ class Search {
     let deadEnds = 0
     this.#enter(undefined)
     for (let frame = this.#path.at(-1); frame; frame = this.#path.at(-1)) {
-      if (this.#takenCount === this.#answered.length) return 'linearizable'
+      if (this.#takenCount === this.#completed.length) return 'linearizable'
       const move = frame.untried.pop()
       if (move) this.#enter(move)
       else if (!frame.hasTriedUnknown) {
@@ -136,7 +136,7 @@ class Search {
 
   /** Two operations whose revisions contradict real time. */
   #inversion(): Violation | undefined {
-    for (const [index, late] of this.#answered.entries()) {
+    for (const [index, late] of this.#completed.entries()) {
       const early = this.#firstToReturn[index]
       if (!early || early.returnMs >= late.callMs) continue
       const message = `#${late.id} began after #${early.id} had returned, and was served before it`
@@ -159,12 +159,12 @@ class Search {
   }
 
   /** The completed operations that may come next, and the remaining operation that returns first. */
-  #window(): { readonly indexes: readonly number[]; readonly due: Answered | undefined } {
+  #window(): { readonly indexes: readonly number[]; readonly due: OkOperation | undefined } {
     if (this.#hasRevisions) return { indexes: [this.#first], due: this.#firstToReturn[this.#first] }
     const indexes: number[] = []
-    let due: Answered | undefined
+    let due: OkOperation | undefined
     for (let index = this.#first; ; index += 1) {
-      const operation = this.#answered[index]
+      const operation = this.#completed[index]
       if (!operation || (due && operation.callMs > due.returnMs)) return { indexes, due }
       if (this.#isTaken[index]) continue
       indexes.push(index)
@@ -172,10 +172,10 @@ class Search {
     }
   }
 
-  #answeredMoves(): Move[] {
+  #completedMoves(): Move[] {
     const moves: Move[] = []
     for (const index of this.#window().indexes) {
-      const operation = this.#answered[index]
+      const operation = this.#completed[index]
       if (!operation || !this.#leavesRoomFor(operation, this.#revision)) continue
       const { request, outcome } = operation
       if (this.#skipsSeenWrite(outcome.revision)) continue
@@ -192,7 +192,7 @@ class Search {
     return moves.reverse()
   }
 
-  #leavesRoomFor(operation: Answered, revision: number): boolean {
+  #leavesRoomFor(operation: OkOperation, revision: number): boolean {
     return !this.#hasRevisions || revision + (hasWritten(operation) ? 1 : 0) <= operation.outcome.revision
   }
 
@@ -203,7 +203,7 @@ class Search {
   }
 
   #unknownMoves(): Move[] {
-    const next = defined(this.#answered[this.#first], 'next operation')
+    const next = defined(this.#completed[this.#first], 'next operation')
     if (!this.#leavesRoomFor(next, this.#revision + 1)) return []
     const moves: Move[] = []
     for (const possible of this.#available()) {
@@ -239,7 +239,7 @@ class Search {
       while (this.#isTaken[this.#first]) this.#first += 1
     } else if (move) this.#used.add(move.taken)
     if (this.#isKnownDeadEnd()) this.#leave()
-    else frame.untried = this.#answeredMoves()
+    else frame.untried = this.#completedMoves()
   }
 
   #leave(): void {
@@ -280,14 +280,14 @@ class Search {
   /** Names the operation that does not fit here, and the last write to its keys. */
   #explain(): Violation {
     const stuck = defined(
-      this.#hasRevisions ? this.#answered[this.#first] : this.#window().due,
+      this.#hasRevisions ? this.#completed[this.#first] : this.#window().due,
       'next operation',
     )
     const parts = partsOf(stuck)
     const taken = this.#path.findLast(({ move }) =>
       move?.changes.some(({ key }) => parts.some((part) => covers(part, key))),
     )?.move?.taken
-    const writer = typeof taken === 'number' ? this.#answered[taken] : taken?.operation
+    const writer = typeof taken === 'number' ? this.#completed[taken] : taken?.operation
     const held = describeEntries([...new Set(parts.flatMap(this.#state))])
     const message = `no order of the operations explains the response to #${stuck.id}: in the longest valid order, its keys hold ${held}`
     return {
@@ -299,7 +299,7 @@ class Search {
   }
 }
 
-function fits(answer: Answer, effect: Effect): boolean {
+function fits(response: OkOutcome, effect: Effect): boolean {
   const isSame = (expected: readonly Entry[], found: readonly Entry[] = []): boolean =>
     expected.length === found.length &&
     expected.every(({ key, value, modRevision }, index) => {
@@ -309,7 +309,7 @@ function fits(answer: Answer, effect: Effect): boolean {
       )
     })
   return (
-    answer.succeeded === effect.succeeded &&
-    effect.results.every((entries, step) => isSame(entries, answer.results[step]))
+    response.succeeded === effect.succeeded &&
+    effect.results.every((entries, step) => isSame(entries, response.results[step]))
   )
 }

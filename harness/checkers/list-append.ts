@@ -5,7 +5,7 @@
  * Source: Kingsbury and Alvaro, "Elle: inferring isolation anomalies from experimental observations", VLDB
  * 2020.
  */
-import { branchOf, isAnswered, type Operation } from '../history/history.ts'
+import { branchOf, isOk, type Operation } from '../history/history.ts'
 import { listKeys } from '../history/traffic.ts'
 import { type Edge, findCycle } from './cycle.ts'
 import { addTo, countBefore } from './sorted.ts'
@@ -75,7 +75,7 @@ function writersOf(operations: readonly Operation[]): ReadonlyMap<string, Operat
 
 function sightingsOf(operations: readonly Operation[]): ReadonlyMap<string, readonly ListObservation[]> {
   const sightings = new Map<string, ListObservation[]>()
-  for (const operation of operations.filter(isAnswered)) {
+  for (const operation of operations.filter(isOk)) {
     const { request, outcome } = operation
     branchOf(request, outcome.succeeded).forEach((step, index) => {
       if (!isList(step)) return
@@ -113,7 +113,7 @@ function addDependencies(
 function addRealTime(graph: Graph): void {
   const label = 'returned before the call of'
   const operations = [...graph.keys()].filter((vertex) => typeof vertex !== 'number')
-  const returned = operations.filter(isAnswered).sort((a, b) => a.returnMs - b.returnMs)
+  const returned = operations.filter(isOk).sort((a, b) => a.returnMs - b.returnMs)
   returned.forEach((operation, moment) => {
     addTo(graph, operation, { to: moment, label })
     addTo(graph, moment, { to: moment + 1, label })

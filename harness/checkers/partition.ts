@@ -3,10 +3,10 @@
  * local (Herlihy and Wing 1990), so `linearizable.ts` checks each group separately.
  */
 import {
-  type Answered,
+  type OkOperation,
   branchOf,
   covers,
-  isAnswered,
+  isOk,
   type Keys,
   mayWrite,
   type Operation,
@@ -27,7 +27,7 @@ export interface Possible {
 export interface Partition {
   /** Sorted. */
   readonly keys: readonly string[]
-  readonly answered: readonly Answered[]
+  readonly completed: readonly OkOperation[]
   /** In call order, excluding writes that cannot explain any response. */
   readonly possible: readonly Possible[]
   /** A guard names a revision, and a repeated value hides which revision an unknown write got. */
@@ -38,7 +38,7 @@ export interface Partition {
 export function partitionsOf(operations: readonly Operation[]): readonly Partition[] {
   const relevant = operations.filter(
     (operation): operation is Transacted =>
-      isAnswered(operation) ||
+      isOk(operation) ||
       (operation.request.type === 'txn' &&
         operation.outcome.type === 'unknown' &&
         mayWrite(operation.request)),
@@ -54,7 +54,7 @@ export function partitionsOf(operations: readonly Operation[]): readonly Partiti
     )
     .map(([root, group]) => ({
       keys: keysByRoot.get(root) ?? [],
-      answered: group.filter(isAnswered),
+      completed: group.filter(isOk),
       ...possibleWritesOf(group),
     }))
 }

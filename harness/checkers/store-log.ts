@@ -81,9 +81,9 @@ function mergeCommits(witnesses: readonly WatchRecord[]): ReadonlyMap<number, Co
 
 function compactionsOf({ isShared, operations }: History): StoreLog['compactedAtMost'] {
   if (isShared) return () => Number.POSITIVE_INFINITY
-  const asked: { readonly callMs: number; readonly revision: number }[] = []
+  const requested: { readonly callMs: number; readonly revision: number }[] = []
   for (const { request, callMs } of operations)
-    if (request.type === 'compact' && request.revision > (asked.at(-1)?.revision ?? 0))
-      asked.push({ callMs, revision: request.revision })
-  return (atMs) => asked[countBefore(asked, ({ callMs }) => callMs < atMs) - 1]?.revision ?? 0
+    if (request.type === 'compact' && request.revision > (requested.at(-1)?.revision ?? 0))
+      requested.push({ callMs, revision: request.revision })
+  return (atMs) => requested[countBefore(requested, ({ callMs }) => callMs < atMs) - 1]?.revision ?? 0
 }

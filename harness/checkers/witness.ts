@@ -9,12 +9,12 @@
  */
 import { describeChanges, describeEntry } from '../history/describe.ts'
 import {
-  type Answer,
-  type Answered,
+  type OkOutcome,
+  type OkOperation,
   type Entry,
   type History,
   hasWritten,
-  isAnswered,
+  isOk,
   mayWrite,
   type Operation,
   rankOf,
@@ -26,9 +26,9 @@ import type { Commit, StoreLog } from './store-log.ts'
 import type { Violation } from './verdict.ts'
 
 export function* checkWitness(history: History, log: StoreLog): Generator<Violation> {
-  const answered = history.operations.filter(isAnswered)
+  const completed = history.operations.filter(isOk)
   const writers = new Map<number, Operation>()
-  for (const operation of answered) {
+  for (const operation of completed) {
     const { revision } = operation.outcome
     if (hasWritten(operation)) {
       const other = writers.get(revision)
@@ -42,8 +42,8 @@ export function* checkWitness(history: History, log: StoreLog): Generator<Violat
     const problem = localReadProblem(operation, log) ?? pageProblem(operation, log)
     if (problem) yield violation(problem, operation)
   }
-  const frontier = frontierOf(answered)
-  yield* checkRealTime(answered, frontier, log)
+  const frontier = frontierOf(completed)
+  yield* checkRealTime(completed, frontier, log)
   yield* checkOrigins(
     log.commits.filter(({ revision }) => !writers.has(revision)),
     { history, log, frontier },
@@ -56,7 +56,7 @@ function violation(message: string, ...operations: readonly Operation[]): Violat
   return { checker: 'witness', message, atMs, operations: operations.map(({ id }) => id) }
 }
 
-function transactionProblem(operation: Answered, log: StoreLog): string | undefined {
+function transactionProblem(operation: OkOperation, log: StoreLog): string | undefined {
   const { request, outcome } = operation
   const { revision } = outcome
   if (!hasWritten(operation))
@@ -93,13 +93,13 @@ function pageProblem({ request, outcome }: Operation, log: StoreLog): string | u
   return `a response has count ${count} and more ${more} where the log at revision ${revision} has ${length} keys`
 }
 
-function responseProblem(answer: Answer, effect: Effect, revision: number): string | undefined {
-  if (answer.succeeded !== effect.succeeded)
+function responseProblem(response: OkOutcome, effect: Effect, revision: number): string | undefined {
+  if (response.succeeded !== effect.succeeded)
     return `a transaction took the wrong branch: at revision ${revision} its guards ${effect.succeeded ? 'hold' : 'do not hold'}`
-  if (answer.results.length !== effect.results.length)
-    return `${effect.results.length} steps got ${answer.results.length} results`
+  if (response.results.length !== effect.results.length)
+    return `${effect.results.length} steps got ${response.results.length} results`
   for (const [step, expected] of effect.results.entries()) {
-    const found = answer.results[step] ?? []
+    const found = response.results[step] ?? []
     if (found.length === expected.length && found.every((entry, at) => isSameEntry(entry, expected[at])))
       continue
     const whole = (entries: readonly Entry[]): string => entries.map(describeEntry).join(', ') || 'nothing'
@@ -109,10 +109,10 @@ function responseProblem(answer: Answer, effect: Effect, revision: number): stri
 }
 
 /** The operations that returned with a higher rank than all earlier ones, sorted by both time and rank. */
-function frontierOf(answered: readonly Answered[]): readonly Answered[] {
-  const frontier: Answered[] = []
+function frontierOf(completed: readonly OkOperation[]): readonly OkOperation[] {
+  const frontier: OkOperation[] = []
   let highest = -1
-  for (const operation of answered.toSorted((a, b) => a.returnMs - b.returnMs)) {
+  for (const operation of completed.toSorted((a, b) => a.returnMs - b.returnMs)) {
     const rank = rankOf(operation)
     if (rank > highest) frontier.push(operation)
     highest = Math.max(highest, rank)
@@ -121,11 +121,11 @@ function frontierOf(answered: readonly Answered[]): readonly Answered[] {
 }
 
 function* checkRealTime(
-  answered: readonly Answered[],
-  frontier: readonly Answered[],
+  completed: readonly OkOperation[],
+  frontier: readonly OkOperation[],
   log: StoreLog,
 ): Generator<Violation> {
-  for (const operation of answered) {
+  for (const operation of completed) {
     const { revision } = operation.outcome
     const earlier = frontier[countBefore(frontier, ({ returnMs }) => returnMs < operation.callMs) - 1]
     const next = log.commitAt(hasWritten(operation) ? revision : revision + 1)
@@ -151,7 +151,7 @@ function* checkOrigins(
     history,
     log,
     frontier,
-  }: { readonly history: History; readonly log: StoreLog; readonly frontier: readonly Answered[] },
+  }: { readonly history: History; readonly log: StoreLog; readonly frontier: readonly OkOperation[] },
 ): Generator<Violation> {
   const unknown = byWrittenValue(history.operations.filter(({ outcome }) => outcome.type === 'unknown'))
   const valueOf = ({ changes }: Commit): string | undefined =>

@@ -10,11 +10,11 @@ export function describeOperation({ id, client, request, outcome }: Operation): 
 }
 
 export function describeEntries(entries: readonly Entry[]): string {
-  const shown = entries
+  const listed = entries
     .slice(0, entriesShownMax)
     .map(({ key, value, modRevision }) => `${key}=${value}${modRevision > 0 ? `@${modRevision}` : ''}`)
-  const more = entries.length - shown.length
-  return `[${shown.join(' ')}${more > 0 ? ` and ${more} more` : ''}]`
+  const more = entries.length - listed.length
+  return `[${listed.join(' ')}${more > 0 ? ` and ${more} more` : ''}]`
 }
 
 /** With all its fields. */

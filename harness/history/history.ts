@@ -56,7 +56,7 @@ export type Request =
   | { readonly type: 'revoke'; readonly lease: string }
   | { readonly type: 'compact'; readonly revision: number }
 
-export interface Answer {
+export interface OkOutcome {
   readonly type: 'ok'
   /** The store's revision after the request; 0 if the response has none. */
   readonly revision: number
@@ -71,7 +71,7 @@ export interface Answer {
 }
 
 export type Outcome =
-  | Answer
+  | OkOutcome
   /** The request had no effect, and never will. */
   | { readonly type: 'failed'; readonly code: string }
   /** The request may take effect at any time after its call, or never. */
@@ -147,20 +147,20 @@ export function mayWrite(request: Request): boolean {
 }
 
 /** A transaction that received a response. */
-export type Answered = Operation & { readonly request: Transaction; readonly outcome: Answer }
+export type OkOperation = Operation & { readonly request: Transaction; readonly outcome: OkOutcome }
 
-export function isAnswered(operation: Operation): operation is Answered {
+export function isOk(operation: Operation): operation is OkOperation {
   return operation.request.type === 'txn' && operation.outcome.type === 'ok'
 }
 
 /** Whether the response shows that the transaction changed a key and so created a revision. */
-export function hasWritten({ request, outcome }: Answered): boolean {
+export function hasWritten({ request, outcome }: OkOperation): boolean {
   return branchOf(request, outcome.succeeded).some(
     ({ type }, index) => type === 'put' || (type === 'delete' && (outcome.results[index]?.length ?? 0) > 0),
   )
 }
 
 /** The position in revision order. The write of a revision precedes the reads at that revision. */
-export function rankOf(operation: Answered): number {
+export function rankOf(operation: OkOperation): number {
   return operation.outcome.revision * 2 + (hasWritten(operation) ? 0 : 1)
 }

@@ -12,11 +12,11 @@ import {
   type Watch,
   type WatchEvent,
 } from '../../store/client/index.ts'
-import type { Answer, Change, Entry, Get, Guard, Keys, Request, Step, Transaction } from './history.ts'
+import type { OkOutcome, Change, Entry, Get, Guard, Keys, Request, Step, Transaction } from './history.ts'
 
 const encoder = new TextEncoder()
 const decoder = new TextDecoder()
-const done: Answer = { type: 'ok', revision: 0, succeeded: true, results: [] }
+const done: OkOutcome = { type: 'ok', revision: 0, succeeded: true, results: [] }
 
 export class StoreSession {
   /** The client's name in the history. */
@@ -31,7 +31,7 @@ export class StoreSession {
   }
 
   /** @throws StoreError */
-  async send(request: Request, options: CallOptions): Promise<Answer> {
+  async send(request: Request, options: CallOptions): Promise<OkOutcome> {
     switch (request.type) {
       case 'txn':
         return this.#transact(request, options)
@@ -67,7 +67,7 @@ export class StoreSession {
     return this.#client.close()
   }
 
-  async #transact({ guards, success, failure }: Transaction, options: CallOptions): Promise<Answer> {
+  async #transact({ guards, success, failure }: Transaction, options: CallOptions): Promise<OkOutcome> {
     const [first] = success
     if (guards.length === 0 && success.length === 1 && first?.type === 'get')
       return this.#read(this.#range(first), options)
@@ -85,7 +85,7 @@ export class StoreSession {
     }
   }
 
-  async #read(request: RangeRequest, options: CallOptions): Promise<Answer> {
+  async #read(request: RangeRequest, options: CallOptions): Promise<OkOutcome> {
     const { revision, kvs, count, more } = await this.#client.range(request, options)
     return {
       type: 'ok',

@@ -9,7 +9,7 @@ import { type Clock, sleep } from '../../platform/clock.ts'
 import { pick, type Random } from '../../platform/random.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
 import type { StoreClient } from '../../store/client/index.ts'
-import { type Answer, type History, type Request, steps } from './history.ts'
+import { type OkOutcome, type History, type Request, steps } from './history.ts'
 import { type RecordedWatch, Recorder } from './recorder.ts'
 import { StoreSession } from './store-session.ts'
 import {
@@ -155,14 +155,14 @@ export class Workload {
       return isDone
     }
     const write = (): Promise<unknown> =>
-      this.#ask(session, steps({ type: 'put', key: 'end', value: `v${this.#nextSerial()}` }))
+      this.#send(session, steps({ type: 'put', key: 'end', value: `v${this.#nextSerial()}` }))
     if (!(await expect('no write succeeded', async () => (await this.#findStart(session)) && write()))) return
     await expect('the leases did not expire', async () => {
-      const answer = await this.#ask(session, steps({ type: 'get', ...leasedKeys }))
-      return answer?.results[0]?.every(({ lease }) => lease === undefined)
+      const response = await this.#send(session, steps({ type: 'get', ...leasedKeys }))
+      return response?.results[0]?.every(({ lease }) => lease === undefined)
     })
     for (const keys of [registerKeys, listKeys])
-      await expect('no read succeeded', () => this.#ask(session, steps({ type: 'get', ...keys })))
+      await expect('no read succeeded', () => this.#send(session, steps({ type: 'get', ...keys })))
     if (!(await expect('the last write did not succeed', write))) return
     const { revision } = this.#recorder
     const everything: Request = { type: 'local-read', get: { type: 'get', ...allKeys }, revision }
@@ -170,7 +170,7 @@ export class Workload {
       if (name !== undefined && !members.includes(name)) continue
       const member = name ?? 'any member'
       await expect(`${member} did not reach revision ${revision}`, () =>
-        this.#ask(witness.session, everything),
+        this.#send(witness.session, everything),
       )
       await expect(
         `the watch at ${member} did not reach revision ${revision}`,
@@ -180,7 +180,8 @@ export class Workload {
   }
 
   async #findStart(session: StoreSession): Promise<boolean> {
-    this.#startRevision ||= (await this.#ask(session, steps({ type: 'get', ...registerKeys })))?.revision ?? 0
+    this.#startRevision ||=
+      (await this.#send(session, steps({ type: 'get', ...registerKeys })))?.revision ?? 0
     return this.#startRevision > 0
   }
 
@@ -214,7 +215,7 @@ export class Workload {
 
   async #read(session: StoreSession, everyMs: number, signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
-      await this.#ask(session, steps({ type: 'get', ...registerKeys, limit: 1 }))
+      await this.#send(session, steps({ type: 'get', ...registerKeys, limit: 1 }))
       await sleep(this.#options.clock, everyMs)
     }
   }
@@ -247,7 +248,7 @@ export class Workload {
       const revision = witnessed - random.int(pastRevisionsMax)
       if (revision <= this.#compactRevision) continue
       this.#compactRevision = revision
-      await this.#ask(session, { type: 'compact', revision })
+      await this.#send(session, { type: 'compact', revision })
     }
   }
 
@@ -259,16 +260,16 @@ export class Workload {
     return Math.max(this.#startRevision, revision)
   }
 
-  /** Repeats `attempt` until its result is truthy. Returns false if `isOver` becomes true first. */
-  async #until(attempt: () => unknown, isOver: () => boolean): Promise<boolean> {
+  /** Repeats `attempt` until its result is truthy. Returns false if `shouldStop` becomes true first. */
+  async #until(attempt: () => unknown, shouldStop: () => boolean): Promise<boolean> {
     while (!(await attempt())) {
-      if (isOver()) return false
+      if (shouldStop()) return false
       await sleep(this.#options.clock, retryMs)
     }
     return true
   }
 
-  async #ask(session: StoreSession, request: Request): Promise<Answer | undefined> {
+  async #send(session: StoreSession, request: Request): Promise<OkOutcome | undefined> {
     const outcome = await this.#recorder.send(session, request, this.#timeoutMs)
     return outcome.type === 'ok' ? outcome : undefined
   }

@@ -1,7 +1,7 @@
 /** Injects a schedule of faults into real processes, and records evidence that each took effect. */
 import { messageOf } from '../../platform/assert.ts'
 import { type Clock, sleep } from '../../platform/clock.ts'
-import { hasWritten, isAnswered, type Operation } from '../history/history.ts'
+import { hasWritten, isOk, type Operation } from '../history/history.ts'
 import type { Strike } from '../history/run.ts'
 import { describeFault, type Fault, type Schedule, type Target } from '../schedule/fault.ts'
 import { linksOf } from '../schedule/links.ts'
@@ -48,7 +48,7 @@ export class Nemesis {
       await Promise.all(earlier.map(({ ended }) => ended))
       const quietFrom = operations.length
       await due
-      const isWriting = (): boolean => operations.slice(quietFrom).filter(isAnswered).some(hasWritten)
+      const isWriting = (): boolean => operations.slice(quietFrom).filter(isOk).some(hasWritten)
       if (earlier.length === begun.length)
         await this.#wait(readyWaitMs, () => isWriting() && this.#resolve(fault.target).length > 0)
       if (this.#options.signal.aborted) break

@@ -10,7 +10,7 @@ import { StoreError } from '../../store/client/index.ts'
 import { checkHistory } from '../checkers/check-history.ts'
 import { checkStrikes } from '../checkers/strikes.ts'
 import { mergeVerdicts, verdictOf } from '../checkers/verdict.ts'
-import { type History, hasWritten, isAnswered, steps } from '../history/history.ts'
+import { type History, hasWritten, isOk, steps } from '../history/history.ts'
 import type { Run, Strike } from '../history/run.ts'
 import { StoreSession } from '../history/store-session.ts'
 import { allKeys } from '../history/traffic.ts'
@@ -166,7 +166,7 @@ async function removeKeys(
 function checkProgress({ operations }: History, strikes: readonly Strike[]): readonly string[] {
   const last = strikes.at(-1)
   const hasWork =
-    !last || operations.some((each) => isAnswered(each) && hasWritten(each) && each.returnMs < last.endMs)
+    !last || operations.some((each) => isOk(each) && hasWritten(each) && each.returnMs < last.endMs)
   return hasWork ? [] : ['no write succeeded before the last fault ended']
 }
 

@@ -87,10 +87,10 @@ function operationsSection(run: Run): Content {
   if (!first) return undefined
   const framed = [...near, ...operationsOf(run, conflict)]
   const inFlight = operations.filter(({ id, returnMs }) => id < first.id && returnMs > first.callMs)
-  const shown = [...new Set([...framed, ...inFlight])].sort((a, b) => a.id - b.id)
+  const visible = [...new Set([...framed, ...inFlight])].sort((a, b) => a.id - b.id)
   const times = [atMs, ...framed.map(({ callMs }) => callMs)]
   const view = { startMs: Math.min(...times) - 1, endMs: Math.max(...times) + 1 }
-  const rows = shown.map((operation) => {
+  const rows = visible.map((operation) => {
     const { id, callMs, returnMs } = operation
     const text = describeOperation(operation)
     return [
@@ -102,7 +102,7 @@ function operationsSection(run: Run): Content {
   const legend = ['read', 'write', 'failed', 'unknown', 'conflict'].map(
     (name) => html`<span class="${name}">${name}</span>`,
   )
-  return html`<section id="operations"><h2>Operations around ${seconds(atMs)}</h2>${operationsChart(run, view, shown, conflict)}
+  return html`<section id="operations"><h2>Operations around ${seconds(atMs)}</h2>${operationsChart(run, view, visible, conflict)}
 <div class="legend">${legend}</div>
 <details><summary>As a table</summary>${table(['call', 'return', 'operation'], rows)}</details></section>`
 }

@@ -28,7 +28,7 @@ export function countOutcomes({ operations }: History): Readonly<Record<Outcome[
 export function summaryOf({ history, strikes, requests }: Run): string {
   const { ok, failed, unknown } = requests ?? countOutcomes(history)
   const effective = strikes.filter(({ evidence }) => evidence !== undefined).length
-  return `${ok} operations answered, ${failed} failed, ${unknown} unknown · ${requests?.watches ?? history.watches.length} watches · ${effective} of ${strikes.length} faults took effect`
+  return `${ok} operations succeeded, ${failed} failed, ${unknown} unknown · ${requests?.watches ?? history.watches.length} watches · ${effective} of ${strikes.length} faults took effect`
 }
 
 /** `isolate m2 (leader, direction both) for 1200 ms: 41 frames lost` */
@@ -82,9 +82,9 @@ export function verdictText(run: Run): string {
 }
 
 /** Faults, role changes and violations in time order, with all operations or only the violating ones. */
-export function stepsText({ strikes, samples, history, verdict }: Run, shown: 'all' | 'conflicting'): string {
+export function stepsText({ strikes, samples, history, verdict }: Run, scope: 'all' | 'conflicting'): string {
   const named = new Set(verdict.violations.flatMap(({ operations }) => operations))
-  const operations = history.operations.filter(({ id }) => shown === 'all' || named.has(id))
+  const operations = history.operations.filter(({ id }) => scope === 'all' || named.has(id))
   const steps = [
     ...strikes.map((strike) => ({ atMs: strike.startMs, text: describeStrike(strike) })),
     ...roleChanges(samples).map((sample) => ({ atMs: sample.atMs, text: `  ${describeSample(sample)}` })),

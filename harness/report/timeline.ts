@@ -42,8 +42,8 @@ export function operationsChart(
 ): Markup {
   const shapeOf = (operation: Operation): Markup => {
     const { id, request, outcome, callMs, returnMs } = operation
-    const answered = mayWrite(request) ? 'write' : 'read'
-    const style = conflict.includes(id) ? 'conflict' : outcome.type === 'ok' ? answered : outcome.type
+    const okStyle = mayWrite(request) ? 'write' : 'read'
+    const style = conflict.includes(id) ? 'conflict' : outcome.type === 'ok' ? okStyle : outcome.type
     return html`<a href="#op${id}">${bar(view, { startMs: callMs, endMs: returnMs }, { style, label: `#${id}`, title: describeOperation(operation) })}</a>`
   }
   const lanes = namesOf(operations.map(({ client }) => client)).map((name) => ({
@@ -139,7 +139,7 @@ function rateLane(operations: readonly Operation[], view: Span): Lane {
   const columns = buckets.map(({ ok, failed, unknown, slowestMs }, index) => {
     const column = (style: string, count: number): Markup =>
       html`<rect class="${style}" x="${xOf(view, index * bucketMs)}" width="${(width - left) / bucketCount - 1}" y="${height * (1 - count / most)}" height="${(height * count) / most}"/>`
-    return html`<g><title>${ok} answered, ${failed} failed, ${unknown} unknown; the slowest took ${slowestMs} ms</title>${column('unknown', ok + failed + unknown)}${column('failed', ok + failed)}${column('write', ok)}</g>`
+    return html`<g><title>${ok} succeeded, ${failed} failed, ${unknown} unknown; the slowest took ${slowestMs} ms</title>${column('unknown', ok + failed + unknown)}${column('failed', ok + failed)}${column('write', ok)}</g>`
   })
   return {
     name: 'operations',

@@ -64,12 +64,15 @@ export function rulesOf(state: State, action: Action): Readonly<Record<string, b
     case 'campaign':
       return { 'a candidate begins a new term (5.2)': action.term > self.currentTerm }
     case 'vote': {
-      const asked = serverOf(state, action.candidate).campaigns[action.term]
+      const candidateLog = serverOf(state, action.candidate).campaigns[action.term]
       return {
-        'the candidate has campaigned (5.2)': asked !== undefined,
+        'the candidate has campaigned (5.2)': candidateLog !== undefined,
         'a request of an old term is refused (5.1)': action.term >= self.currentTerm,
         'a server votes once in a term (5.2)': self.votedFor[action.term] === undefined,
-        "the candidate's log is at least as up to date (5.4.1)": isUpToDate(asked ?? emptyLog, self.log),
+        "the candidate's log is at least as up to date (5.4.1)": isUpToDate(
+          candidateLog ?? emptyLog,
+          self.log,
+        ),
       }
     }
     case 'lead':

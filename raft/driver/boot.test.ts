@@ -121,7 +121,7 @@ void t.test(
     let logBytes = 0
     let before = 0
     const released: number[] = []
-    const asked: ((error: Error | undefined) => void)[] = []
+    const requested: ((error: Error | undefined) => void)[] = []
     const checkpoints = new Checkpoints({
       snapshotEntries: 100,
       snapshotBytes: 1000,
@@ -135,25 +135,25 @@ void t.test(
       },
       durableIndex: () => toLogIndex(durable),
       oldestStreamIndex: () => toLogIndex(stream),
-      checkpoint: (done) => void asked.push(done),
+      checkpoint: (done) => void requested.push(done),
       release: (index) => void released.push(index),
       onError: () => released.push(-1),
     })
     checkpoints.applied(toLogIndex(99))
-    t.equal(asked.length, 0)
+    t.equal(requested.length, 0)
     checkpoints.applied(toLogIndex(100))
     checkpoints.applied(toLogIndex(250))
-    t.equal(asked.length, 1, 'one at a time')
+    t.equal(requested.length, 1, 'one at a time')
     durable = 100
-    asked[0]?.(undefined)
+    requested[0]?.(undefined)
     t.same(released, [50])
     stream = 60
     checkpoints.applied(toLogIndex(300))
     durable = 300
-    asked[1]?.(undefined)
+    requested[1]?.(undefined)
     t.same(released, [50, 60])
     checkpoints.applied(toLogIndex(400))
-    asked[2]?.(new Error('disk'))
+    requested[2]?.(new Error('disk'))
     t.same(released, [50, 60, -1], 'a failed checkpoint releases nothing')
     // The byte threshold also triggers a checkpoint.
     stream = Number.MAX_SAFE_INTEGER
@@ -161,7 +161,7 @@ void t.test(
     before = 405
     durable = 410
     checkpoints.applied(toLogIndex(410))
-    asked[3]?.(undefined)
+    requested[3]?.(undefined)
     t.equal(released.at(-1), 405, 'catch-up entries beyond the byte limit are released too')
   },
 )

@@ -238,14 +238,14 @@ export class SimCluster {
     assert(this.world.violations.length === 0, () => JSON.stringify(this.world.violations))
     const [first, ...others] = this.members.map(({ stateMachine }) => stateMachine?.commands ?? [])
     for (const other of others) assert(other.join() === first?.join(), 'the members hold different commands')
-    const places = new Map((first ?? []).map((text, i) => [text, i]))
-    assert(places.size === first?.length, 'a command was applied twice')
+    const positions = new Map((first ?? []).map((text, i) => [text, i]))
+    assert(positions.size === first?.length, 'a command was applied twice')
     let last = -1
     for (const text of this.acknowledged) {
-      const place = places.get(text)
-      assert(place !== undefined, () => `acknowledged command ${text} is lost`)
-      assert(place > last, () => `acknowledged command ${text} was reordered`)
-      last = place
+      const position = positions.get(text)
+      assert(position !== undefined, () => `acknowledged command ${text} is lost`)
+      assert(position > last, () => `acknowledged command ${text} was reordered`)
+      last = position
     }
   }
 

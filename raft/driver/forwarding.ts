@@ -148,9 +148,9 @@ export class Forwarding {
     this.#end(() => true)
   }
 
-  #end(isOver: (sent: Sent) => boolean): void {
+  #end(shouldEnd: (sent: Sent) => boolean): void {
     for (const [requestId, sent] of [...this.#sent]) {
-      if (!isOver(sent)) continue
+      if (!shouldEnd(sent)) continue
       this.#sent.delete(requestId)
       sometimes('raft: a forwarded command has an unknown outcome')
       this.#finish(sent, { accepted: false, reason: 'timeout', leaderId: undefined })

@@ -176,7 +176,7 @@ function transportSettings(options: RaftNodeOptions, tuning: RaftTuning): Driver
     log,
     tls: options.tls,
     listenPeer: options.listenPeer,
-    // A follower hears from its leader at least once per heartbeat.
+    // A follower receives a message from its leader at least once per heartbeat.
     silenceMs: Math.max(silenceMsMin, 2 * tuning.heartbeatMs),
     lingerMs: 4 * tuning.electionTimeoutMs,
     discovery: options.discovery ?? (() => new Uint8Array(0)),

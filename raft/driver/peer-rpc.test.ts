@@ -23,13 +23,13 @@ void t.test('a response that could not be sent is retried a bounded number of ti
     onDirty: () => {},
   })
   const data = new TextEncoder().encode('who?')
-  rpc.receive({ type: 'question', from: other, to: self, term: toTerm(1), requestId: 7, data })
+  rpc.receive({ type: 'peer-request', from: other, to: self, term: toTerm(1), requestId: 7, data })
   let given = 0
   for (let round = 0; round < 60; round += 1) {
     for (const message of rpc.flush()) {
-      t.match(message, { type: 'answer', to: other, requestId: 7 })
+      t.match(message, { type: 'peer-response', to: other, requestId: 7 })
       given += 1
-      rpc.notSent(defined(message, 'the answer'))
+      rpc.notSent(defined(message, 'the response'))
     }
     await world.run(50)
   }

@@ -85,10 +85,10 @@ export class PeerRpc {
       case 'forwarded':
         this.#forwarding.handleResponse(message)
         return
-      case 'question':
+      case 'peer-request':
         this.#handleRequest(message)
         return
-      case 'answer':
+      case 'peer-response':
         this.#requests.handleResponse(message)
         return
     }
@@ -108,7 +108,7 @@ export class PeerRpc {
   #handleRequest({ from: to, requestId, data }: PeerRequest): void {
     const { self, term, onPeerRequest, onDirty } = this.#options
     onPeerRequest(to, data, (response) => {
-      this.#outgoing.push({ type: 'answer', from: self, to, term: term(), requestId, data: response })
+      this.#outgoing.push({ type: 'peer-response', from: self, to, term: term(), requestId, data: response })
       onDirty()
     })
   }
@@ -123,8 +123,8 @@ export class PeerRpc {
   /** Reports that the transport dropped this message without sending it. */
   notSent(message: WireMessage): void {
     if (message.type === 'forward') this.#forwarding.notSent(message.requestId)
-    if (message.type === 'question') this.#requests.notSent(message.requestId)
-    if (message.type === 'forwarded' || message.type === 'answer') this.#retryResponse(message)
+    if (message.type === 'peer-request') this.#requests.notSent(message.requestId)
+    if (message.type === 'forwarded' || message.type === 'peer-response') this.#retryResponse(message)
   }
 
   /**
@@ -159,7 +159,12 @@ export class PeerRpc {
   }
 }
 
-const driverMessageTypes: ReadonlySet<string> = new Set(['forward', 'forwarded', 'question', 'answer'])
+const driverMessageTypes: ReadonlySet<string> = new Set([
+  'forward',
+  'forwarded',
+  'peer-request',
+  'peer-response',
+])
 
 export function isDriverMessage(message: WireMessage): message is DriverMessage {
   return driverMessageTypes.has(message.type)

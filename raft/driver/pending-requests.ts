@@ -49,7 +49,7 @@ export class PendingRequests {
     this.#lastRequestId += 1
     const requestId = this.#lastRequestId
     this.#open.set(requestId, { to, deadlineMs: this.#options.clock.monotonicMs() + timeoutMs, done })
-    return { type: 'question', from: this.#options.self, to, term, requestId, data }
+    return { type: 'peer-request', from: this.#options.self, to, term, requestId, data }
   }
 
   /** Handles a response. Ignores it if the request is no longer pending. */

@@ -141,7 +141,7 @@ export function membershipChanged(state: RaftState, leader: LeaderRole): void {
 
 /**
  * Steps down a leader that is no longer a voter, once a quorum of the new configuration knows that the change
- * is committed, and tells the most up-to-date voter to campaign. Stepping down earlier could strand a voter
+ * is committed, and makes the most up-to-date voter campaign. Stepping down earlier could strand a voter
  * in the old configuration, where it needs this member's vote but has too short a log to get it.
  */
 function resignIfRemoved(state: RaftState, leader: LeaderRole): void {

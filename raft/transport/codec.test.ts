@@ -69,9 +69,9 @@ const message: fc.Arbitrary<WireMessage> = fc.oneof(
     .record({ term, requestId: number, data: fc.uint8Array({ maxLength: 50 }) })
     .map((m): WireMessage => ({ ...ends, type: 'forward', ...m })),
   fc
-    .record({ term, requestId: number, data: fc.uint8Array({ maxLength: 50 }), isAnswer: flag })
-    .map(({ isAnswer, ...m }): WireMessage => {
-      return isAnswer ? { ...ends, type: 'answer', ...m } : { ...ends, type: 'question', ...m }
+    .record({ term, requestId: number, data: fc.uint8Array({ maxLength: 50 }), isResponse: flag })
+    .map(({ isResponse, ...m }): WireMessage => {
+      return isResponse ? { ...ends, type: 'peer-response', ...m } : { ...ends, type: 'peer-request', ...m }
     }),
   fc
     .record({
@@ -91,7 +91,7 @@ const message: fc.Arbitrary<WireMessage> = fc.oneof(
 /** Converts byte arrays to lists of numbers for comparison. */
 function plain(messages: readonly WireMessage[]): unknown {
   return messages.map((m) => {
-    if (m.type === 'forward' || m.type === 'question' || m.type === 'answer')
+    if (m.type === 'forward' || m.type === 'peer-request' || m.type === 'peer-response')
       return { ...m, data: [...m.data] }
     if (m.type !== 'append') return m
     return { ...m, entries: m.entries.map((entry) => ({ ...entry, data: [...entry.data] })) }

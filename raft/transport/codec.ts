@@ -75,9 +75,9 @@ function encodeMessage(m: WireMessage): readonly unknown[] {
       return [13, m.term, m.requestId, m.data]
     case 'forwarded':
       return [14, m.term, m.requestId, ...encodeProposeResult(m.result)]
-    case 'question':
+    case 'peer-request':
       return [15, m.term, m.requestId, m.data]
-    case 'answer':
+    case 'peer-response':
       return [16, m.term, m.requestId, m.data]
   }
 }
@@ -216,9 +216,9 @@ function decodeRareMessage(f: readonly unknown[], envelope: Envelope): WireMessa
         result: decodeProposeResult(f),
       }
     case 15:
-      return { type: 'question', from, to, term: sent, requestId: number(f[2]), data: bytes(f[3]) }
+      return { type: 'peer-request', from, to, term: sent, requestId: number(f[2]), data: bytes(f[3]) }
     case 16:
-      return { type: 'answer', from, to, term: sent, requestId: number(f[2]), data: bytes(f[3]) }
+      return { type: 'peer-response', from, to, term: sent, requestId: number(f[2]), data: bytes(f[3]) }
     default:
       throw new FrameError(`unknown message type ${showValue(f[0])}`)
   }

@@ -190,8 +190,8 @@ export class Calls {
     })
   }
 
-  #abandon(isOver: (call: Call) => boolean, reason: string): void {
-    for (const call of this.#calls.values().filter(isOver)) {
+  #abandon(shouldEnd: (call: Call) => boolean, reason: string): void {
+    for (const call of this.#calls.values().filter(shouldEnd)) {
       const { kind, only, attempted } = call.request
       if (kind === 'write') {
         this.#fail(call, unknownOutcome(call, reason))

@@ -38,7 +38,7 @@ export class SnapshotInstall implements SnapshotWriter {
   #metadata: Metadata | undefined
   #records = 0
   #failure: Error | undefined
-  #isOver = false
+  #isEnded = false
   #isFinished = false
   /** The callback of `finish`, while it waits for the backend to open. */
   #finish: ((error: Error | undefined) => void) | undefined
@@ -53,7 +53,7 @@ export class SnapshotInstall implements SnapshotWriter {
   }
 
   #opened(backend: Backend): void {
-    if (this.#isOver) {
+    if (this.#isEnded) {
       this.#host.discard(backend)
       return
     }
@@ -67,7 +67,7 @@ export class SnapshotInstall implements SnapshotWriter {
   }
 
   write(chunk: Uint8Array): void {
-    if (this.#isOver || this.#failure) return
+    if (this.#isEnded || this.#failure) return
     this.#guard(() => {
       for (const part of this.#decoder.take(chunk)) {
         if (this.#fresh) this.#take(part)
@@ -129,7 +129,7 @@ export class SnapshotInstall implements SnapshotWriter {
     const done = defined(this.#finish, 'finish callback')
     // From here on, only the code below reports a failure, so that it is reported once.
     this.#finish = undefined
-    if (this.#isOver) return
+    if (this.#isEnded) return
     this.#guard(() => this.#restore())
     const fresh = this.#fresh
     if (this.#failure || !fresh) {
@@ -141,13 +141,13 @@ export class SnapshotInstall implements SnapshotWriter {
     const metadata = encodeMetadata(fresh.state, { withTables: true })
     fresh.backend.checkpoint((error) => {
       this.#host.afterCheckpoint(() => {
-        if (this.#isOver) return
+        if (this.#isEnded) return
         this.#guard(() => {
           if (error) throw error
           this.#host.switchTo(fresh, metadata)
         })
         if (this.#failure) this.abort()
-        this.#isOver = true
+        this.#isEnded = true
         done(this.#failure)
       })
     })
@@ -168,8 +168,8 @@ export class SnapshotInstall implements SnapshotWriter {
   }
 
   abort(): void {
-    if (this.#isOver) return
-    this.#isOver = true
+    if (this.#isEnded) return
+    this.#isEnded = true
     if (this.#fresh) this.#host.discard(this.#fresh.backend)
   }
 }

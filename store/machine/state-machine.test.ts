@@ -182,12 +182,12 @@ void t.test('a watch from the compact revision sees the surviving changes of tha
   })
   const there = [putOf('kept', '1'), inner(putOf('k', '1')), inner({ type: 'delete', key: bytes('k') })]
   apply(machine, [entryOf(1, []), entryOf(2, [txnOf(there)]), entryOf(3, [{ kind: 'compact', revision: 2 }])])
-  const shown = ({ changes }: RevisionChanges) => changes.map(({ sub, key }) => `${sub} ${key}`)
-  t.same(shown(machine.changesAt(2)), ['0 kept', '1 k', '2 k'], 'while the changes are still in memory')
+  const keysOf = ({ changes }: RevisionChanges) => changes.map(({ sub, key }) => `${sub} ${key}`)
+  t.same(keysOf(machine.changesAt(2)), ['0 kept', '1 k', '2 k'], 'while the changes are still in memory')
   await fixture.checkpoint(machine)
   fixture.collect()
   const again = await fixture.crash(1)
-  t.same(shown(again.changesAt(2)), ['0 kept', '2 k'])
+  t.same(keysOf(again.changesAt(2)), ['0 kept', '2 k'])
 })
 
 void t.test('a command sees earlier writes from the same log entry, however large', async (t) => {

@@ -59,7 +59,7 @@ export interface JoinOptions {
   /** The other members' peer addresses. */
   readonly others: readonly Address[]
   /** Sends a discovery request. @throws if there is no response */
-  readonly ask: (address: Address, timeoutMs: number) => Promise<Uint8Array>
+  readonly discover: (address: Address, timeoutMs: number) => Promise<Uint8Array>
 }
 
 export interface Joined {
@@ -83,14 +83,14 @@ export async function joinCluster(
     if (round > 0) await sleep(platform.clock, pauseMs)
     for (const address of others) {
       try {
-        const found = findSelf(decodeDiscoveryResponse(await options.ask(address, timeoutMs)), options)
+        const found = findSelf(decodeDiscoveryResponse(await options.discover(address, timeoutMs)), options)
         if (found) return found
         problem = `${formatAddress(address)} lists no member with the peer URL ${formatAddress(self)}`
       } catch (error) {
         if (error instanceof JoinError) throw error
         problem = messageOf(error)
       }
-      platform.log.info('not joined yet', { asked: formatAddress(address), problem })
+      platform.log.info('not joined yet', { peer: formatAddress(address), problem })
     }
   }
   throw new JoinError(

@@ -69,7 +69,7 @@ export function encodeResponse(response: MembershipResponse): Uint8Array {
 
 /** @throws Refusal */
 export function decodeResponse(bytes: Uint8Array): MembershipResponse {
-  const cells = unpackCells(bytes, 'membership answer')
+  const cells = unpackCells(bytes, 'membership response')
   if (cells[0] === 'not-leader') return 'not-leader'
   if (cells[0] === 'error') {
     const code = toErrorCode(parseText(cells[1], 'error code')) ?? 'unknown-outcome'

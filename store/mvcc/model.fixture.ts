@@ -122,10 +122,10 @@ function modelRange(contents: Contents, request: RangeRequest): string {
   if (target !== 'key' || sign < 0)
     bounded.sort((a, b) => (a[target] === b[target] ? 0 : a[target] < b[target] ? -sign : sign))
   const limit = request.limit || Infinity
-  const shown = bounded
+  const page = bounded
     .slice(0, limit)
     .map((entry) => show(request.keysOnly ? { ...entry, value: '' } : entry))
-  return `${shown.join('; ')} more ${bounded.length > limit} count ${all.length}`
+  return `${page.join('; ')} more ${bounded.length > limit} count ${all.length}`
 }
 
 function modelHolds(contents: Contents, compare: Compare): boolean {

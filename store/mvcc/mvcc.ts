@@ -179,7 +179,7 @@ export class Mvcc {
     const page = new Page(query)
     this.#index.visitLive(query.range, (_key, slot) => {
       if (page.isFull) return false
-      page.add(this.#shown(query, slot, this.#table.newest(slot)))
+      page.add(this.#resultRecord(query, slot, this.#table.newest(slot)))
       return true
     })
     return { records: page.records, more: count > page.records.length, count }
@@ -195,7 +195,7 @@ export class Mvcc {
       if (stored === undefined || stored.isTombstone) return true
       walked += 1
       if (query.isCountOnly) return true
-      if (!page.isFull) page.add(this.#shown(query, slot, stored))
+      if (!page.isFull) page.add(this.#resultRecord(query, slot, stored))
       // Visit one key past the page to find out whether there are more.
       return counted === undefined || walked === page.records.length
     })
@@ -204,7 +204,7 @@ export class Mvcc {
   }
 
   /** Returns the record for a query. A keys-only read of the newest record is served from the index. */
-  #shown(query: RangeQuery, slot: number, stored: RecordId): Uint8Array {
+  #resultRecord(query: RangeQuery, slot: number, stored: RecordId): Uint8Array {
     if (!query.isKeysOnly) return this.readAt(stored)
     const table = this.#table
     if (table.main(slot) !== stored.main) return withoutValue(this.readAt(stored))

@@ -33,7 +33,7 @@ function make(options: { readonly isJwt?: boolean } = {}) {
     const got: (T | Error)[] = []
     run((result) => got.push(result))
     await world.runUntil(() => got.length > 0, 10_000)
-    return defined(got[0], 'answer')
+    return defined(got[0], 'response')
   }
   return { world, real, gate, operations, call }
 }

@@ -132,9 +132,9 @@ export class CompactionOperations {
       this.#collectAfter(state === 'working' && this.#waiting.length > 0 ? urgentPauseMs : pauseMs)
   }
 
-  #takeWaiting(isOver: (each: Waiting) => boolean): readonly Waiting[] {
-    const over = this.#waiting.filter(isOver)
-    this.#waiting = this.#waiting.filter((each) => !isOver(each))
+  #takeWaiting(shouldEnd: (each: Waiting) => boolean): readonly Waiting[] {
+    const over = this.#waiting.filter(shouldEnd)
+    this.#waiting = this.#waiting.filter((each) => !shouldEnd(each))
     return over
   }
 }

@@ -174,7 +174,9 @@ export class MemberOperations {
       const cells = [encodeRequest(request)]
       peerRequests.requestPeer({ to: leaderId, name: peerRequestName, cells, timeoutMs }, (responded) => {
         done(
-          responded ? parsed(() => decodeResponse(parseBytes(responded[0], 'answer'))) : unanswered(leaderId),
+          responded
+            ? parsed(() => decodeResponse(parseBytes(responded[0], 'response')))
+            : noResponseError(leaderId),
         )
       })
     }
@@ -205,7 +207,7 @@ export class MemberOperations {
   }
 
   /**
-   * Returns undefined once proposed; `done` then gets the result. `NotYet` asks for a retry and carries the
+   * Returns undefined once proposed; `done` then gets the result. `NotYet` requests a retry and carries the
    * error to report at the deadline.
    */
   #propose(request: MembershipRequest, done: Done): StoreError | NotYet | undefined {
@@ -371,7 +373,7 @@ function toResponse(error: Error): MembershipResponse {
   return error instanceof StoreError ? error : 'not-leader'
 }
 
-function unanswered(leaderId: string): StoreError {
+function noResponseError(leaderId: string): StoreError {
   return new StoreError(
     'unknown-outcome',
     `the membership may or may not have changed: leader ${leaderId} did not respond; list the members before trying again`,

@@ -40,7 +40,7 @@ export async function resolveIdentity(platform: Platform, config: MembershipConf
     clusterId: clusterIdOf(platform.crypto, clusterToken),
     self: peerAddressOf(config),
     others: config.initialCluster.filter((member) => member.name !== name).map(({ address }) => address),
-    ask: (address, timeoutMs) => {
+    discover: (address, timeoutMs) => {
       const { clock, network } = platform
       return discoverMembers({ clock, network, tls: config.peerTls, address, timeoutMs })
     },

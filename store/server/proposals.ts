@@ -102,9 +102,9 @@ export class Proposals {
     )
   }
 
-  #endWhere(isOver: (index: LogIndex, pending: Pending) => boolean, error: () => StoreError): void {
+  #endWhere(shouldEnd: (index: LogIndex, pending: Pending) => boolean, error: () => StoreError): void {
     for (const [index, waiting] of [...this.#pending]) {
-      const over = waiting.filter((pending) => isOver(index, pending))
+      const over = waiting.filter((pending) => shouldEnd(index, pending))
       sometimes('store: a proposal ends with an unknown outcome', over.length > 0)
       if (over.length === 0) continue
       const left = waiting.filter((pending) => !over.includes(pending))

@@ -42,7 +42,7 @@ export class Reads {
   readonly #raft: ReadsOptions['raft']
   readonly #appliedIndex: () => number
   #waiting: Waiting[] = []
-  #gathered: PendingRead[] = []
+  #batch: PendingRead[] = []
   #unconfirmed = 0
   /** Reads that can be served, oldest first. They no longer time out. */
   #ready: Ready[] = []
@@ -63,13 +63,13 @@ export class Reads {
       return
     }
     this.#unconfirmed += 1
-    if (this.#gathered.length === 0) this.#raft.beforeTurn(() => this.#ask())
-    this.#gathered.push({ expiresAtMs, run, fail })
+    if (this.#batch.length === 0) this.#raft.beforeTurn(() => this.#requestReadIndex())
+    this.#batch.push({ expiresAtMs, run, fail })
   }
 
-  #ask(): void {
-    const unconfirmed = this.#gathered
-    this.#gathered = []
+  #requestReadIndex(): void {
+    const unconfirmed = this.#batch
+    this.#batch = []
     this.#raft.readIndex((result) => {
       this.#unconfirmed -= unconfirmed.length
       if (!result.ok) for (const { fail } of unconfirmed) fail(readError(result.reason))
@@ -125,9 +125,9 @@ export class Reads {
   }
 
   expire(nowMs: number): void {
-    const over = this.#waiting.filter((each) => each.expiresAtMs <= nowMs)
+    const expired = this.#waiting.filter((each) => each.expiresAtMs <= nowMs)
     this.#waiting = this.#waiting.filter((each) => each.expiresAtMs > nowMs)
-    for (const { fail } of over) fail(new StoreError('timeout', 'the member did not catch up in time'))
+    for (const { fail } of expired) fail(new StoreError('timeout', 'the member did not catch up in time'))
   }
 
   close(): void {

@@ -231,7 +231,7 @@ async function restoreAndCrash(
   const points = new CrashPoints(crashAt, () => cluster.cutPower(member, BigInt(crashAt ?? 0)))
   points.arm()
   const { platform } = member.process
-  let isOver = false
+  let isEnded = false
   restoreSnapshot(
     { ...platform, disk: points.disk(platform.disk) },
     { ...optionsOf(cluster, source), host: crashingHost(member.host, points) },
@@ -240,9 +240,9 @@ async function restoreAndCrash(
       if (!points.isDown) throw error
     })
     .finally(() => {
-      isOver = true
+      isEnded = true
     })
-  await cluster.world.runUntil(() => isOver || points.isDown, 20_000, 1)
+  await cluster.world.runUntil(() => isEnded || points.isDown, 20_000, 1)
   if (!points.isDown) cluster.cutPower(member, 0n)
   try {
     await cluster.restart(member)

@@ -40,8 +40,8 @@ export function arrangeRange(request: PagedRange, all: RangeResult): RangeResult
   if (request.sort) sortRecords(found, request.sort)
   const limit = request.limit ?? 0
   const more = limit > 0 && found.length > limit
-  const shown = more ? found.slice(0, limit) : found
-  return { records: request.keysOnly ? shown.map(withoutValue) : shown, more, count: all.count }
+  const page = more ? found.slice(0, limit) : found
+  return { records: request.keysOnly ? page.map(withoutValue) : page, more, count: all.count }
 }
 
 function toQuery(request: PagedRange, bytesMax?: number): RangeQuery {

@@ -431,7 +431,7 @@ function checkReader(reader: Reader, history: readonly Seen[]): void {
     .filter(({ revision, key }) => revision >= startRevision && revision <= reported && isInRange(range, key))
     .filter(({ isDelete }) => !(isDelete ? noDelete : noPut))
     .map(({ revision, key }) => `${revision} ${key}`)
-  if (found.join() !== wanted.join()) throw new Error(`told ${found.join()} instead of ${wanted.join()}`)
+  if (found.join() !== wanted.join()) throw new Error(`received ${found.join()} instead of ${wanted.join()}`)
 }
 
 void t.test('watch guarantees hold with slow readers, late starts and compaction', (t) => {

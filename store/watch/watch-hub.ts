@@ -6,7 +6,7 @@
  * - Bookmarkable: everything up to a batch's revision has been delivered.
  * - Reliable: there are no gaps. If history is missing, the watch ends with `compacted`.
  *
- * A `synced` watcher receives changes as they are published. A watcher that is `behind` is pumped from the
+ * A `synced` watcher receives changes as they are published. A watcher that is `behind` catches up from the
  * change log or the backend in bounded batches, while its connection has capacity. Each watcher stores only a
  * cursor, never undelivered events. Progress notifications take the same path as events, so they stay in
  * order.
@@ -99,12 +99,12 @@ export class Watcher {
   }
 }
 
-interface Gathered {
+interface PendingBatch {
   readonly events: OutgoingEvent[]
   bytes: number
 }
 
-function addTo(into: Gathered, event: OutgoingEvent): void {
+function addTo(into: PendingBatch, event: OutgoingEvent): void {
   into.events.push(event)
   into.bytes += event.record.length + (event.previous?.length ?? 0)
 }
@@ -114,7 +114,7 @@ class ChangeEvents {
   readonly #change: Change
   readonly #before: () => Uint8Array | undefined
   #plain: OutgoingEvent | undefined
-  #whole: OutgoingEvent | undefined
+  #withPrevious: OutgoingEvent | undefined
 
   constructor(change: Change, before: () => Uint8Array | undefined) {
     this.#change = change
@@ -131,8 +131,8 @@ class ChangeEvents {
       this.#plain ??= new OutgoingEvent(record, undefined)
       return this.#plain
     }
-    this.#whole ??= new OutgoingEvent(record, this.#before())
-    return this.#whole
+    this.#withPrevious ??= new OutgoingEvent(record, this.#before())
+    return this.#withPrevious
   }
 }
 
@@ -193,39 +193,39 @@ export class WatchHub {
     watcher.isEnded = true
     this.#all.delete(watcher)
     this.#behind.delete(watcher)
-    this.#unlist(watcher)
+    this.#removeFromIndex(watcher)
   }
 
   /** Delivers newly applied revisions to the synced watchers. Revisions must be consecutive across calls. */
   publish(revisions: readonly RevisionChanges[]): void {
     const last = revisions[revisions.length - 1]
     if (last === undefined) return
-    const gathered = new Map<Watcher, Gathered>()
+    const pending = new Map<Watcher, PendingBatch>()
     this.#isPublishing = true
     for (const { revision, changes } of revisions) {
       if (revision !== this.#revision + 1) {
         throw new AssertionFailed(`watch: revision ${revision} follows ${this.#revision}`)
       }
       this.#revision = revision
-      for (const change of changes) this.#gather(gathered, change, revision)
+      for (const change of changes) this.#collect(pending, change, revision)
     }
     this.#isPublishing = false
-    for (const [watcher, { events }] of gathered) {
+    for (const [watcher, { events }] of pending) {
       if (watcher.sink.isReady()) this.#deliver(watcher, { revision: last.revision, events })
       else this.#fallBehind(watcher, revisions[0]?.revision ?? last.revision)
     }
   }
 
-  #gather(gathered: Map<Watcher, Gathered>, change: Change, revision: number): void {
+  #collect(pending: Map<Watcher, PendingBatch>, change: Change, revision: number): void {
     const listeners = this.#byKey.get(change.key)
     if (listeners === undefined && this.#byRange.size === 0) return
-    const shown = new ChangeEvents(change, () => this.#previousOf(change, revision))
+    const variants = new ChangeEvents(change, () => this.#previousOf(change, revision))
     const take = (watcher: Watcher) => {
-      if (watcher.next > revision || !shown.isWanted(watcher)) return
-      const found = gathered.get(watcher)
+      if (watcher.next > revision || !variants.isWanted(watcher)) return
+      const found = pending.get(watcher)
       const into = found ?? { events: [], bytes: 0 }
-      if (!found) gathered.set(watcher, into)
-      addTo(into, shown.eventFor(watcher))
+      if (!found) pending.set(watcher, into)
+      addTo(into, variants.eventFor(watcher))
     }
     listeners?.forEach(take)
     for (const watcher of this.#byRange) if (isInRange(watcher.options.range, change.key)) take(watcher)
@@ -234,8 +234,8 @@ export class WatchHub {
   #previousOf({ previous }: Change, revision: number): Uint8Array | undefined {
     const source = this.#source()
     // While publishing, a compaction applied in the same turn has not removed any records yet.
-    const isThere = revision > source.compactRevision || this.#isPublishing
-    return previous && isThere ? source.recordAt(previous) : undefined
+    const isStored = revision > source.compactRevision || this.#isPublishing
+    return previous && isStored ? source.recordAt(previous) : undefined
   }
 
   #deliver(watcher: Watcher, batch: OutgoingBatch): void {
@@ -247,47 +247,47 @@ export class WatchHub {
     sometimes('store: a watcher falls behind')
     watcher.next = Math.max(watcher.next, next)
     watcher.isSynced = false
-    this.#unlist(watcher)
+    this.#removeFromIndex(watcher)
     this.#behind.add(watcher)
     this.#onBehind()
   }
 
   /**
-   * Sends one bounded batch to each ready lagging watcher, until `isOver` returns true. The time limit
+   * Sends one bounded batch to each ready lagging watcher, until `shouldYield` returns true. The time limit
    * matters when a member dies: hundreds of watchers may arrive at once, each with thousands of revisions to
    * scan.
    */
-  pump(isOver: () => boolean = () => false): void {
+  pump(shouldYield: () => boolean = () => false): void {
     for (const watcher of [...this.#behind]) {
       if (!watcher.sink.isReady()) continue
       // Move it to the back of the queue.
       this.#behind.delete(watcher)
       this.#behind.add(watcher)
-      this.#pumpOne(watcher, isOver)
-      if (isOver()) return
+      this.#pumpOne(watcher, shouldYield)
+      if (shouldYield()) return
     }
   }
 
-  #pumpOne(watcher: Watcher, isOver: () => boolean): void {
+  #pumpOne(watcher: Watcher, shouldYield: () => boolean): void {
     const source = this.#source()
     if (watcher.next < source.compactRevision) {
       sometimes('store: a watch ends as compacted')
       this.#end(watcher, compactedError(watcher.next, source.compactRevision))
       return
     }
-    const gathered: Gathered = { events: [], bytes: 0 }
+    const pending: PendingBatch = { events: [], bytes: 0 }
     const until = Math.min(source.revision, watcher.next + pumpRevisionsMax() - 1)
-    while (watcher.next <= until && gathered.bytes < pumpBytesMax() && !isOver()) {
+    while (watcher.next <= until && pending.bytes < pumpBytesMax() && !shouldYield()) {
       for (const change of source.changesAt(watcher.next).changes) {
         if (!isInRange(watcher.options.range, change.key)) continue
         const revision = watcher.next
-        const shown = new ChangeEvents(change, () => this.#previousOf(change, revision))
-        if (shown.isWanted(watcher)) addTo(gathered, shown.eventFor(watcher))
+        const variants = new ChangeEvents(change, () => this.#previousOf(change, revision))
+        if (variants.isWanted(watcher)) addTo(pending, variants.eventFor(watcher))
       }
       watcher.next += 1
     }
-    if (gathered.events.length > 0) {
-      this.#deliver(watcher, { revision: watcher.next - 1, events: gathered.events })
+    if (pending.events.length > 0) {
+      this.#deliver(watcher, { revision: watcher.next - 1, events: pending.events })
     }
     if (watcher.next > source.revision && !watcher.isEnded) this.#becomeSynced(watcher)
   }
@@ -306,7 +306,7 @@ export class WatchHub {
     if (watcher.isProgressPending) this.#sendProgress(watcher)
   }
 
-  #unlist(watcher: Watcher): void {
+  #removeFromIndex(watcher: Watcher): void {
     this.#byRange.delete(watcher)
     const { start } = watcher.options.range
     const same = this.#byKey.get(start)

@@ -137,7 +137,7 @@ export function serveHttp(options: {
   }
   end.handlers = {
     onMessage: (tag, bytes) => {
-      if (tag === 'request') answer(decodeHead<RequestHead>(bytes)).catch(options.onError)
+      if (tag === 'request') handleRequest(decodeHead<RequestHead>(bytes)).catch(options.onError)
       else if (tag === 'body') bodySource.push(bytes)
       else if (tag === 'body end') bodySource.finish()
       else if (tag === 'taken') window.taken()
@@ -155,7 +155,7 @@ export function serveHttp(options: {
     remote: options.remote,
     signal: controller.signal,
   })
-  const answer = async (head: RequestHead): Promise<void> => {
+  const handleRequest = async (head: RequestHead): Promise<void> => {
     let response: HttpResponse | HttpUpgrade
     try {
       response = await (head.isUpgrade && handler.upgrade

@@ -336,7 +336,7 @@ export class SimNetwork {
         },
       })
       try {
-        const answer = callHttp({ end, call: request, isUpgrade, address, isConnected: () => isConnected })
+        const reply = callHttp({ end, call: request, isUpgrade, address, isConnected: () => isConnected })
         const { onMessage, onClose } = end.handlers
         end.handlers = {
           onMessage: (tag, bytes) => {
@@ -345,7 +345,7 @@ export class SimNetwork {
           },
           onClose,
         }
-        return await answer
+        return await reply
       } finally {
         timer.cancel()
         open.delete(end)
@@ -353,8 +353,8 @@ export class SimNetwork {
     }
     return {
       request: async (request) => {
-        const answer = await call(request, false)
-        if ('body' in answer) return answer
+        const reply = await call(request, false)
+        if ('body' in reply) return reply
         throw new NetworkError({
           code: 'EPROTO',
           message: 'a plain request was upgraded',

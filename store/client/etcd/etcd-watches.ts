@@ -140,7 +140,7 @@ class Stream implements WatchHost {
   readonly byId = new Map<string, EtcdWatch>()
   readonly #events: StreamEvents
   #stream: Pick<GrpcClientStream, 'send' | 'cancel'> | undefined
-  #isOver = false
+  #isEnded = false
 
   constructor(endpoint: EtcdEndpoint, events: StreamEvents) {
     this.endpoint = endpoint
@@ -162,7 +162,7 @@ class Stream implements WatchHost {
   }
 
   #opened(stream: Pick<GrpcClientStream, 'send' | 'cancel'>): void {
-    if (this.#isOver) {
+    if (this.#isEnded) {
       stream.cancel()
       return
     }
@@ -171,13 +171,13 @@ class Stream implements WatchHost {
   }
 
   #finish(): void {
-    if (this.#isOver) return
-    this.#isOver = true
+    if (this.#isEnded) return
+    this.#isEnded = true
     this.#events.onEnd()
   }
 
   #message(bytes: Uint8Array): void {
-    if (this.#isOver) return
+    if (this.#isEnded) return
     const response = decodeResponse(bytes)
     if (response === undefined) {
       this.#stream?.cancel()
@@ -209,7 +209,7 @@ class Stream implements WatchHost {
   }
 
   close(): void {
-    this.#isOver = true
+    this.#isEnded = true
     this.#stream?.cancel()
   }
 }

@@ -127,12 +127,12 @@ async function observe(context: EtcdContext, name: Uint8Array, reply: Reply): Pr
     }
     report(record, revision)
     const key = recordKey(record)
-    for (let isThere = true; isThere; ) {
+    for (let isLeading = true; isLeading; ) {
       if (call.bufferedBytes() > highWaterBytes) await drained(call)
       const next = await recipe.untilEvent({ key, startRevision: revision + 1 }, () => true)
       revision = recordFields(next.record).modRevision
-      isThere = !isTombstone(next.record)
-      if (isThere) report(next.record, revision)
+      isLeading = !isTombstone(next.record)
+      if (isLeading) report(next.record, revision)
     }
   }
 }

@@ -97,10 +97,10 @@ function rangeStream(context: EtcdContext, message: Uint8Array, reply: Reply): v
     })
     return
   }
-  let isOver = false
+  let isEnded = false
   let onReady: (() => void) | undefined
   call.onCancel = () => {
-    isOver = true
+    isEnded = true
   }
   // `onDrain` can fire at any time, even inside `send`. Resume only a waiting page, and only once.
   call.onDrain = () => {
@@ -117,7 +117,7 @@ function rangeStream(context: EtcdContext, message: Uint8Array, reply: Reply): v
         if (!isReady) onReady = again
         return isReady
       },
-      isOver: () => isOver,
+      isEnded: () => isEnded,
       page: (records, whole) => {
         call.send(context.replies.streamed(records, whole))
         if (whole) call.finish({ code: grpcCodes.ok, message: '' })
@@ -130,7 +130,7 @@ function rangeStream(context: EtcdContext, message: Uint8Array, reply: Reply): v
 interface PageSink {
   /** Whether the next page may be read now. If not, `again` is called when it may. */
   readonly isReady: (again: () => void) => boolean
-  readonly isOver: () => boolean
+  readonly isEnded: () => boolean
   /** Receives each page. The last one includes `whole`, the totals for the range. */
   readonly page: (
     records: readonly Uint8Array[],
@@ -162,16 +162,16 @@ function readPages(
   }
   const next = (rest: ServiceRange) => {
     const go = () => {
-      if (!sink.isOver() && sink.isReady(go)) ask(rest)
+      if (!sink.isEnded() && sink.isReady(go)) readPage(rest)
     }
     clock.setTimer(0, go)
   }
-  const ask = (page: ServiceRange) =>
+  const readPage = (page: ServiceRange) =>
     operations.kv.range(page, (response) => {
       if (response instanceof StoreError || response instanceof NotLeader) sink.fail(response)
       else take(response)
     })
-  ask(request)
+  readPage(request)
 }
 
 /**

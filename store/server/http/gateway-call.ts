@@ -20,7 +20,7 @@ export class GatewayCall implements GrpcServerCall {
   onDrain: () => void = () => {}
   readonly #responses: GatewayResponse[] = []
   #bytes = 0
-  #isOver = false
+  #isEnded = false
   #isCancelled = false
   #wake: (() => void) | undefined
 
@@ -42,7 +42,7 @@ export class GatewayCall implements GrpcServerCall {
   }
 
   send(message: Uint8Array): void {
-    if (this.#isOver) return
+    if (this.#isEnded) return
     this.#bytes += message.length
     this.#put({ kind: 'message', message })
   }
@@ -57,8 +57,8 @@ export class GatewayCall implements GrpcServerCall {
   }
 
   finish(status: GrpcStatus): void {
-    if (this.#isOver) return
-    this.#isOver = true
+    if (this.#isEnded) return
+    this.#isEnded = true
     this.#put({ kind: 'end', status })
   }
 
@@ -66,10 +66,10 @@ export class GatewayCall implements GrpcServerCall {
   cancel(): void {
     if (this.#isCancelled) return
     this.#isCancelled = true
-    const wasOver = this.#isOver
-    this.#isOver = true
+    const wasEnded = this.#isEnded
+    this.#isEnded = true
     this.#signal()
-    if (!wasOver) this.onCancel()
+    if (!wasEnded) this.onCancel()
   }
 
   /** Returns the next response, or undefined if the call was canceled. Only one read may be pending. */
@@ -90,7 +90,7 @@ export class GatewayCall implements GrpcServerCall {
   #taken(response: GatewayResponse): void {
     if (response.kind === 'end') return
     this.#bytes -= response.message.length
-    if (this.#responses.length === 0 && !this.#isOver) this.onDrain()
+    if (this.#responses.length === 0 && !this.#isEnded) this.onDrain()
   }
 
   #put(response: GatewayResponse): void {
