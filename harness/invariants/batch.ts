@@ -100,7 +100,8 @@ export const jobInvariant: Invariant = {
   findWork: (objects) =>
     firstProblem(objects.list(jobs).filter(isLive), (job) =>
       unless(
-        (isFinished(job) || job.spec?.suspend) && !podsOf(objects, job).some(isPodActive),
+        (isFinished(job) || (job.spec?.suspend && has(job, 'Suspended') && !isEnding(job))) &&
+          !podsOf(objects, job).some(isPodActive),
         `is still running: ${JSON.stringify(job.status)}`,
       ),
     ) ??

@@ -10,10 +10,7 @@ t.test('every controller, the scheduler and the kubelet have a safety invariant'
   t.same(guarded.sort(), [...controllers, 'scheduler', 'kubelet'].sort())
 })
 
-t.test('every controller runs in a workload, except those that need real certificates', async (t) => {
+t.test('every controller runs in a workload', async (t) => {
   const used = ['node-lifecycle-controller', ...clusterWorkloads.flatMap((workload) => workload.controllers)]
-  t.same(
-    [...new Set(used)].sort(),
-    controllers.filter((name) => !name.startsWith('certificatesigningrequest-')).sort(),
-  )
+  t.same([...new Set(used)].sort(), controllers.toSorted())
 })

@@ -21,6 +21,7 @@ import { firstProblem, type Invariant, on, onDelete, onUpdate, unless } from './
 
 const hourMs = 3_600_000
 const accountType = 'kubernetes.io/service-account-token'
+const kubeletSigner = 'kubernetes.io/kube-apiserver-client-kubelet'
 const signaturePrefix = 'jws-kubeconfig-'
 
 const ageMs = ({ metadata }: ApiObject, wallMs: number): number =>
@@ -129,11 +130,18 @@ export const certificateApprovalInvariant: Invariant = {
       unless(
         has(before, 'Approved') ||
           !has(after, 'Approved') ||
-          (!has(before, 'Denied') && after.spec.signerName === 'kubernetes.io/kube-apiserver-client-kubelet'),
+          (!has(before, 'Denied') && after.spec.signerName === kubeletSigner),
         'needs manual approval',
       ),
     ),
   ],
+  findWork: (objects) =>
+    firstProblem(objects.list(certificateSigningRequests), (request) =>
+      unless(
+        request.spec.signerName !== kubeletSigner || has(request, 'Approved') || has(request, 'Denied'),
+        'has not been approved',
+      ),
+    ),
 }
 
 export const certificateSigningInvariant: Invariant = {
@@ -146,6 +154,18 @@ export const certificateSigningInvariant: Invariant = {
       ),
     ),
   ],
+  findWork: (objects) =>
+    firstProblem(objects.list(certificateSigningRequests), (request) => {
+      const { signerName, usages } = request.spec
+      const isDue = has(request, 'Approved') && signerName.startsWith('kubernetes.io/')
+      const isValid = usages?.includes('client auth') === true
+      return (
+        unless(
+          Boolean(request.status?.certificate) === (isDue && isValid),
+          'is wrongly signed or unsigned',
+        ) ?? unless(has(request, 'Failed') === (isDue && !isValid), 'has the wrong Failed condition')
+      )
+    }),
 }
 
 export const certificateCleanerInvariant: Invariant = {

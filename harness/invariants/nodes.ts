@@ -104,8 +104,9 @@ export const schedulerInvariant: Invariant = {
   findWork: (objects) => {
     const active = objects.list(pods).filter(isPodActive)
     return firstProblem(active, (pod) => {
-      if (nodeOf(pod) !== '' || pod.spec?.schedulingGates?.length || !hasUsableClaims(objects, pod))
-        return undefined
+      if (nodeOf(pod) !== '' || pod.spec?.schedulingGates?.length) return undefined
+      if (!findCondition(pod.status?.conditions, 'PodScheduled')) return 'does not say why it is pending'
+      if (!hasUsableClaims(objects, pod)) return undefined
       const rivals = active.filter(({ spec }) => (spec?.priority ?? 0) >= (pod.spec?.priority ?? 0))
       const free = objects
         .list(nodes)
@@ -114,10 +115,7 @@ export const schedulerInvariant: Invariant = {
             accepts(node, pod) &&
             !crowdingProblem(node, [pod, ...rivals.filter((each) => nodeOf(each) === node.metadata.name)]),
         )
-      return (
-        unless(!free, `is not scheduled, but fits on ${free?.metadata.name}`) ??
-        unless(findCondition(pod.status?.conditions, 'PodScheduled'), 'does not say why it is pending')
-      )
+      return unless(!free, `is not scheduled, but fits on ${free?.metadata.name}`)
     })
   },
 }

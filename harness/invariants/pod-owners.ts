@@ -10,6 +10,7 @@ import { resourceQuotas } from '../../api/core/resource-quota.ts'
 import { findUntoleratedTaint } from '../../api/core/taints.ts'
 import type { Kind } from '../../api/kind.ts'
 import { trusted, valueAt } from '../../api/meta/json.ts'
+import { deepEqual } from '../../api/meta/json.ts'
 import { controllerOf } from '../../api/meta/owner.ts'
 import { matchesLabels, selectorFromLabels } from '../../api/meta/selector.ts'
 import type { Persisted } from '../../api/persisted.ts'
@@ -314,7 +315,12 @@ export const daemonSetInvariant: Invariant = {
       const isAvailable = view.versionsOf(pods, pod).every(isPodReady)
       return (
         unless(
-          sets.some((set) => wantedImage(set) !== imageOf(pod)),
+          // A pod that was adopted from an earlier DaemonSet can differ in its node selector.
+          sets.some(
+            (set) =>
+              wantedImage(set) !== imageOf(pod) ||
+              !deepEqual(set.spec?.template.spec?.nodeSelector, pod.spec?.nodeSelector),
+          ),
           'was deleted, although it is wanted and up to date',
         ) ??
         unless(

@@ -9,7 +9,9 @@ import { parseQuantity, toNumber } from '../../api/meta/quantity.ts'
 import type { PersistentVolumeClaim, Pod } from '../../api/persisted.ts'
 import { volumeAttachments } from '../../api/storage/volume-attachment.ts'
 import type { PersistentVolume } from '../../api/types.ts'
+import { keyOf } from '../../client/index.ts'
 import type { ObjectLog } from '../objects/object-log.ts'
+import { csiClass } from '../workloads/csi.ts'
 import {
   beginsDeletion,
   firstProblem,
@@ -20,6 +22,7 @@ import {
   onDelete,
   onUpdate,
   removesFinalizer,
+  termOf,
   unless,
 } from './invariant.ts'
 
@@ -73,6 +76,7 @@ export const binderInvariant: Invariant = {
         const free = objects
           .list(persistentVolumes)
           .find((volume) => isLive(volume) && !volume.spec?.claimRef && fits(volume, claim))
+        if (storageClassName === csiClass) return 'has not been provisioned'
         return unless(!free || storageClassName === 'delayed', `could be bound to ${free?.metadata.name}`)
       }
       const volume = objects.get(persistentVolumes, volumeName)
@@ -82,6 +86,7 @@ export const binderInvariant: Invariant = {
     firstProblem(objects.list(persistentVolumes), (volume) => {
       const claim = claimOf(objects, volume)
       if (claim && !isLive(claim)) return undefined
+      if (!claim && volume.spec?.persistentVolumeReclaimPolicy === 'Delete') return 'has not been deleted'
       const phase = volume.spec?.claimRef ? (claim ? 'Bound' : 'Released') : 'Available'
       return unless(
         volume.status?.phase === phase && (!claim || claim.spec?.volumeName === volume.metadata.name),
@@ -178,6 +183,13 @@ export const expanderInvariant: Invariant = {
       ),
     ),
   ],
+  findWork: (objects) =>
+    firstProblem(objects.list(persistentVolumeClaims).filter(isLive), ({ spec, status }) =>
+      unless(
+        status?.phase !== 'Bound' || bytesOf(status.capacity) >= bytesOf(spec?.resources?.requests),
+        'has not been expanded',
+      ),
+    ),
 }
 
 export const attachDetachInvariant: Invariant = {
@@ -190,6 +202,21 @@ export const attachDetachInvariant: Invariant = {
         'is not for a CSI volume',
       ),
     ),
+    onCreate(volumeAttachments, ({ metadata, spec }, view, change) => {
+      const rival = view.objects.list(volumeAttachments).find((other) => {
+        const creation = view.objects
+          .history(volumeAttachments, keyOf(other))
+          .findLast(({ before }) => !before)
+        const isOfVolume = other.spec.source.persistentVolumeName === spec.source.persistentVolumeName
+        return (
+          isOfVolume &&
+          other.metadata.uid !== metadata.uid &&
+          creation &&
+          view.isKnown(creation, termOf(change))
+        )
+      })
+      return rival && `attaches a ReadWriteOnce volume that is still attached to ${rival.spec.nodeName}`
+    }),
     onDelete(volumeAttachments, ({ spec }, view) => {
       const volume = view.objects.get(persistentVolumes, spec.source.persistentVolumeName ?? '')
       const claim = volume && claimOf(view.objects, volume)
@@ -201,4 +228,19 @@ export const attachDetachInvariant: Invariant = {
       return unless(users.length === 0, 'was deleted while a pod uses its volume')
     }),
   ],
+  findWork: (objects) =>
+    firstProblem(objects.list(persistentVolumes), (volume) => {
+      const claim = volume.spec?.csi && claimOf(objects, volume)
+      const wanted = objects
+        .list(pods)
+        .flatMap((pod) => (claim && uses(pod, claim) && pod.spec?.nodeName) || [])
+      const own = objects
+        .list(volumeAttachments)
+        .filter(({ spec }) => spec.source.persistentVolumeName === volume.metadata.name)
+      return unless(
+        own.length > 0 === wanted.length > 0 &&
+          own.every((each) => isLive(each) && each.status?.attached && wanted.includes(each.spec.nodeName)),
+        `has attachments to [${own.map(({ spec }) => spec.nodeName)}], and pods on [${wanted}]`,
+      )
+    }),
 }

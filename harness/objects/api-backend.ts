@@ -21,6 +21,7 @@ import type {
 } from '../../client/index.ts'
 import { unreachable } from '../../platform/assert.ts'
 import { NetworkError } from '../../platform/network.ts'
+import { widgets } from './widgets.ts'
 
 /** One period in which a process leads. */
 export interface Term {
@@ -69,12 +70,13 @@ export function describeWrite({ verb, kind, namespace, name, subresource }: Writ
   return `${verb} ${[kind.resource, namespace, name, subresource].filter(Boolean).join('/')}`
 }
 
-/** `other` serves the requests for anything but a built-in kind. */
+/** `other` serves the requests for anything but a built-in kind or a widget. */
 export function clientOf(backend: ApiBackend, originOf: () => Origin, other: ApiClient): ApiClient {
   return {
     ...other,
     resource: <T extends ApiObject>(resource: Resource<T>, namespace?: string) => {
-      const kind = findKind(resource.group, resource.version, resource.resource)
+      const { group, version } = resource
+      const kind = group === widgets.group ? widgets : findKind(group, version, resource.resource)
       if (!kind) return other.resource(resource, namespace)
       const collection = { kind, namespace: kind.namespaced ? namespace : undefined }
       return trusted(resourceClientOf(backend, collection, originOf))

@@ -1,6 +1,6 @@
 /**
  * Every version of every API object, in the order in which the store applied them. It is the reference for
- * all checks above the store. Events and custom resources are not recorded.
+ * all checks above the store. Events are not recorded, nor custom resources other than widgets.
  */
 import { catalog } from '../../api/catalog.ts'
 import type { Kind, KubeObject } from '../../api/kind.ts'
@@ -9,6 +9,7 @@ import type { Persisted } from '../../api/persisted.ts'
 import type { ApiObject } from '../../client/index.ts'
 import type { KeyValue } from '../../store/client/index.ts'
 import type { Write } from './api-backend.ts'
+import { widgets } from './widgets.ts'
 
 export type Stored<T extends ApiObject = KubeObject> = Persisted<T>
 
@@ -38,7 +39,9 @@ interface Collection {
 const root = '/registry/'
 const text = new TextDecoder()
 /** Autoscalers are also served as v1, but stored as v2. */
-const storedKinds = catalog.filter(({ group, version }) => group !== 'autoscaling' || version !== 'v1')
+const storedKinds = [...catalog, widgets].filter(
+  ({ group, version }) => group !== 'autoscaling' || version !== 'v1',
+)
 const kindsByPath = new Map(storedKinds.map((kind) => [kind.storagePath, kind]))
 
 export function isLogged(kind: Kind): boolean {

@@ -70,6 +70,7 @@ export class WatchCheck {
   readonly #selection: Selection
   #cursors: readonly Cursor[]
   #isInitialEndDue: boolean
+  readonly #allowsBookmarks: boolean
 
   /** A watch without a resourceVersion does not say where it began, so every possible start is followed. */
   constructor(selection: Selection, options: WatchOptions, window: Window) {
@@ -79,6 +80,7 @@ export class WatchCheck {
     const later = isResume ? [] : [...selection.eventsAfter(oldest)].map(({ object }) => revisionOf(object))
     const hasInitial = sendInitialEvents ?? !isResume
     this.#selection = selection
+    this.#allowsBookmarks = allowWatchBookmarks !== false
     this.#isInitialEndDue = Boolean(sendInitialEvents && allowWatchBookmarks)
     this.#cursors = [oldest, ...later.filter((revision) => revision <= window.ceiling)].map((position) => ({
       position,
@@ -88,6 +90,7 @@ export class WatchCheck {
 
   /** `ceiling` bounds the store's revision. */
   check(event: WatchEvent<KubeObject>, ceiling: number): Problem {
+    if (event.type === 'BOOKMARK' && !this.#allowsBookmarks) return 'got a bookmark, which it does not allow'
     const last = this.#cursors.at(-1)
     this.#cursors = this.#cursors.filter((cursor) => this.#advance(cursor, event, ceiling))
     if (event.type === 'BOOKMARK') this.#isInitialEndDue = false

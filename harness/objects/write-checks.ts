@@ -3,9 +3,12 @@
  * the model's for one state that the object had while the request was in flight.
  */
 import { namespaces } from '../../api/core/namespace.ts'
+import { pods } from '../../api/core/pod.ts'
+import { resourceQuotas } from '../../api/core/resource-quota.ts'
 import type { KubeObject } from '../../api/kind.ts'
 import { deepEqual, fieldOf, isArray, isObject, trusted, valueAt } from '../../api/meta/json.ts'
 import { ApiError, isNamespaceTerminating } from '../../api/meta/status.ts'
+import { podDisruptionBudgets } from '../../api/policy/pod-disruption-budget.ts'
 import { objectKey, splitKey } from '../../client/index.ts'
 import type { Write } from './api-backend.ts'
 import type { ObjectChange, ObjectLog } from './object-log.ts'
@@ -73,18 +76,45 @@ export function refusalProblem(objects: ObjectLog, write: Write, window: Window,
       .some((state) => (isAboutNamespace ? !state : state?.metadata.deletionTimestamp))
     return isRight ? undefined : `was refused, although its namespace was active: ${error.message}`
   }
-  // The other refusals depend on authorization, load, quotas or allocations.
-  const isAboutObject =
-    [400, 404, 409].includes(error.code) || (error.code === 422 && kind.kind !== 'Service')
-  if (!isAboutObject || isComposite(write)) return undefined
   const states = objects.states(kind, objectKey(namespace, name), floor, ceiling)
+  if (!mayBeForbidden(objects, write, error) || !mayBeDisruptive(objects, write, window, error))
+    return `was refused without a reason: ${error.message}`
+  // The other refusals depend on load or allocations.
+  const isAboutObject =
+    [400, 404, 405, 409].includes(error.code) || (error.code === 422 && kind.kind !== 'Service')
+  if (!isAboutObject || write.verb === 'deletecollection') return undefined
+  // An eviction takes several steps, between which the pod can change.
+  if (isComposite(write) && states.length > 1) return undefined
   // A request with several faults may be refused for any of them.
   const isRight = states.some((state) => {
-    const effect = attempt(write, state, undefined)
+    const [step = write] = stepsOf(write, name)
+    const effect = attempt(step, state, undefined)
     return effect instanceof ApiError && (effect.code === 404) === (error.code === 404)
   })
   if (isRight) return undefined
   return `was refused while the object was ${states.map(describeObject).join(', ')}: ${error.message}`
+}
+
+/** Users are administrators, so only a quota can forbid their writes. */
+function mayBeForbidden(objects: ObjectLog, { origin, namespace }: Write, error: ApiError): boolean {
+  if (error.code !== 403 || origin.author !== 'user') return true
+  return objects.versions(resourceQuotas, namespace, 0).length > 0 && error.message.includes('quota')
+}
+
+/** A budget protects only a pod that runs, and only while it is out of date or allows no disruption. */
+function mayBeDisruptive(objects: ObjectLog, write: Write, window: Window, error: ApiError): boolean {
+  if (error.code !== 429 || !error.message.includes('disruption budget')) return true
+  const { namespace, name } = write
+  const isRunning = objects
+    .states(pods, objectKey(namespace, name), window.floor, window.ceiling)
+    .some((pod) => pod?.status?.phase === 'Running' && !pod.metadata.deletionTimestamp)
+  const isExhausted = objects
+    .versions(podDisruptionBudgets, namespace, window.floor)
+    .some(
+      ({ metadata, status }) =>
+        !status?.disruptionsAllowed || (status.observedGeneration ?? 0) < (metadata.generation ?? 0),
+    )
+  return isRunning && isExhausted
 }
 
 /** An object that matched during the whole request must be terminating afterwards. */

@@ -15,7 +15,14 @@ import { applyJsonPatch } from '../../api/meta/patch/json-patch.ts'
 import { applyMergePatch } from '../../api/meta/patch/merge-patch.ts'
 import { applyStrategicMergePatch } from '../../api/meta/patch/strategic-merge-patch.ts'
 import { definitionOf } from '../../api/meta/schema.ts'
-import { alreadyExists, conflict, invalid, methodNotSupported, notFound } from '../../api/meta/status.ts'
+import {
+  alreadyExists,
+  badRequest,
+  conflict,
+  invalid,
+  methodNotSupported,
+  notFound,
+} from '../../api/meta/status.ts'
 import { formatTime } from '../../api/meta/time.ts'
 import type { ObjectMeta } from '../../api/types.ts'
 import type { Write } from './api-backend.ts'
@@ -44,6 +51,12 @@ const protections: Readonly<Record<string, string>> = {
 /** @throws ApiError if the write must be refused */
 export function effectOf(write: Write, before: KubeObject | undefined, context: WriteContext): Effect {
   const { kind, verb, subresource } = write
+  const target = valueAt(write.body, ['target'])
+  if (
+    subresource === 'binding' &&
+    (!valueAt(target, ['name']) || (valueAt(target, ['kind']) ?? 'Node') !== 'Node')
+  )
+    throw badRequest('the target is not a node')
   if (verb === 'create' && subresource === '') {
     const object = created(write, decoded(kind, write.body), context)
     if (before) throw alreadyExists(kind, context.name)
@@ -82,8 +95,8 @@ function withMetadata(object: KubeObject, fields: Partial<ObjectMeta>): KubeObje
   return { ...object, metadata: withFields(object.metadata, fields) }
 }
 
-function decoded({ group, version, kind }: Kind, body: unknown): KubeObject {
-  return decodeValue(deepClone(body), { group, version, kind }).object
+function decoded({ group, version, kind, schema }: Kind, body: unknown): KubeObject {
+  return decodeValue(deepClone(body), { group, version, kind, schema }).object
 }
 
 function refuseInvalid({ kind, name }: Write, problems: readonly FieldError[]): void {
@@ -186,6 +199,7 @@ function applied(write: Write, live: KubeObject | undefined, { nowMs }: WriteCon
 
 function bound({ kind, name, body }: Write, before: KubeObject, { nowMs }: WriteContext): KubeObject {
   const { metadata, spec, status } = asKind('Pod', before)
+  const nodeName = valueAt(body, ['target', 'name'])
   const uid = valueAt(body, ['metadata', 'uid']) ?? metadata.uid
   if (uid !== metadata.uid || metadata.deletionTimestamp || spec?.nodeName || spec?.schedulingGates?.length)
     throw conflict(kind, name)
@@ -194,7 +208,6 @@ function bound({ kind, name, body }: Write, before: KubeObject, { nowMs }: Write
     { type: 'PodScheduled', status: 'True' },
     formatTime(nowMs),
   )
-  const nodeName = valueAt(body, ['target', 'name'])
   return { ...before, spec: { ...spec, nodeName }, status: { ...status, conditions } }
 }
 

@@ -7,6 +7,7 @@ import type { TlsIdentity } from '../../platform/network.ts'
 import type { Component, Platform } from '../../platform/platform.ts'
 import { simIdentity, simTokenKey } from '../../platform/sim/index.ts'
 import { startScheduler } from '../../scheduler/index.ts'
+import { guestName } from '../workloads/user.ts'
 
 /** A process, and the names of the apiservers that it may use. */
 export interface Placement {
@@ -23,6 +24,8 @@ const clusterCa = 'cluster-ca'
 const apiPort = 6443
 
 export const adminIdentity: TlsIdentity = simIdentity(clusterCa, 'kubernetes-admin', ['system:masters'])
+
+export const guestIdentity: TlsIdentity = simIdentity(clusterCa, guestName)
 
 export function apiserverUrl(name: string): string {
   return `https://${name}:${apiPort}`

@@ -19,7 +19,7 @@ const convergeWithinMs = 400_000
 /** The namespaces of workloads begin with it. */
 export const namespacePrefix = 'team-'
 
-export interface PlaybackOptions extends Pick<UserContext, 'nodes'> {
+export interface PlaybackOptions extends Pick<UserContext, 'nodes' | 'guests'> {
   readonly objects: ObjectLog
   readonly actions: readonly Action[]
   readonly clients: readonly ApiClient[]

@@ -15,7 +15,9 @@ import type { LayerRunOptions, SimResult } from './layer.ts'
 import type { Plane } from './plane/plane.ts'
 import type { Scenario, Settings } from './scenario.ts'
 import { type Observations, Simulation } from './simulation.ts'
+import { BackupClient } from './store/backup-client.ts'
 import { StoreCluster } from './store/cluster.ts'
+import { ElectionClient } from './store/election-client.ts'
 import { playEnding } from './store/endings.ts'
 import { FeatureClient } from './store/feature-client.ts'
 import { keepLease } from './store/lease-keeper.ts'
@@ -115,6 +117,8 @@ function startExtraClients({ extraClients, faultsEndMs }: Settings, parts: Parts
   return [0, 1].map((index) => {
     const random = outside.random.fork(`extra client ${index}`)
     if (extraClients === 'locks') return contendForLock(parts, random, faultsEndMs)
+    if (extraClients === 'elections') return new ElectionClient(simulation, store, random).run(faultsEndMs)
+    if (extraClients === 'backups') return new BackupClient(simulation, store, random).run(faultsEndMs)
     const client = index === 0 ? store.nativeClient(outside) : store.etcdClient(outside, store.names)
     return new FeatureClient(simulation, client, random).run(faultsEndMs)
   })

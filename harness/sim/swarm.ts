@@ -7,7 +7,15 @@ import { pick, seededRandom } from '../../platform/random.ts'
 import { type ScheduleOptions, schedules } from '../schedule/arbitraries.ts'
 import type { Schedule } from '../schedule/fault.ts'
 import { profileOf } from './profiles.ts'
-import { type Ending, endings, memberNames, type Scenario, type Scope, type Settings } from './scenario.ts'
+import {
+  type Ending,
+  endings,
+  extraClientKinds,
+  memberNames,
+  type Scenario,
+  type Scope,
+  type Settings,
+} from './scenario.ts'
 
 /** Given values override the generated ones. The run is extended to fit a given schedule. */
 export function scenarioOf(
@@ -71,7 +79,7 @@ function drawSettings(scope: Scope, seed: bigint): Settings {
     ending: pick(random, Object.keys(endings) as Ending[]), // unsafe: the keys of a literal
     ...(scope === 'store' && {
       hasSmallLimits: oneOf(true, true, true, false),
-      extraClients: oneOf('features', 'features', 'locks', undefined, undefined),
+      extraClients: oneOf(...extraClientKinds, 'features', 'features', undefined, undefined),
       burstMs: oneOf(40, 150, undefined),
     }),
     ...profile.settings,

@@ -47,8 +47,8 @@ async function work(batch: Batch): Promise<void> {
     const workerCpuMs = cpuMs()
     const { verdict, strikes, history } = result.run
     const isViolated = verdict.result === 'violated'
-    const shown = isViolated && mayShrink ? await shrink(layer, result, { onStart }) : result
-    const run = batch.keepsRuns || verdict.result !== 'held' ? shown.run : undefined
+    const smallest = isViolated && mayShrink ? await shrink(layer, result, { onStart }) : result
+    const run = batch.keepsRuns || verdict.result !== 'held' ? smallest.run : undefined
     const outcome: Outcome = {
       ...result,
       layer: scenario.scope,

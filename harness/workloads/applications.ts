@@ -85,10 +85,14 @@ export const replicationWorkload: Workload = {
     ),
     scale: scale(replicationControllers),
     autoscale: verb(
-      { name: names, minReplicas: [1, 2], maxReplicas: [2, 3] },
-      (user, { name, ...limits }) => {
+      { name: names, minReplicas: [1, 2], maxReplicas: [2, 3], load: ['absent', '0', '2', '9'] },
+      async (user, { name, load, ...limits }) => {
         const scaleTargetRef = { apiVersion: 'v1', kind: 'ReplicationController', name }
-        return user.create(horizontalPodAutoscalers, name, { spec: { scaleTargetRef, ...limits } })
+        const target = { type: 'AverageValue', averageValue: '1' }
+        const metrics = [{ type: 'External', external: { metric: { name: `load-${load}` }, target } }]
+        const spec = { scaleTargetRef, metrics, ...limits }
+        await user.ensure(horizontalPodAutoscalers, name, { spec })
+        await user.patch(horizontalPodAutoscalers, name, { spec })
       },
     ),
     'delete-pod': deletePod,

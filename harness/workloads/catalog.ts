@@ -1,4 +1,5 @@
 /** Every workload. */
+import { accessWorkload, certificatesWorkload } from './access.ts'
 import {
   cronJobsWorkload,
   daemonSetsWorkload,
@@ -8,6 +9,7 @@ import {
   replicationWorkload,
   statefulSetsWorkload,
 } from './applications.ts'
+import { csiWorkload } from './csi.ts'
 import {
   containersWorkload,
   endpointsWorkload,
@@ -25,6 +27,7 @@ import {
 import {
   admissionWorkload,
   allocationsWorkload,
+  customResourcesWorkload,
   objectsWorkload,
   podRequestsWorkload,
   subresourcesWorkload,
@@ -38,6 +41,8 @@ export const requestWorkloads: readonly Workload[] = [
   allocationsWorkload,
   admissionWorkload,
   subresourcesWorkload,
+  customResourcesWorkload,
+  accessWorkload,
 ]
 
 /** For a cluster with controllers, a scheduler and kubelets. */
@@ -59,6 +64,10 @@ export const clusterWorkloads: readonly Workload[] = [
   cronJobsWorkload,
   replicationWorkload,
   credentialsWorkload,
+  certificatesWorkload,
 ]
 
-export const workloads: readonly Workload[] = [...requestWorkloads, ...clusterWorkloads]
+/** For a cluster on the model API, which also has a CSI driver. */
+export const modelWorkloads: readonly Workload[] = [...clusterWorkloads, csiWorkload]
+
+export const workloads: readonly Workload[] = [...requestWorkloads, ...modelWorkloads]

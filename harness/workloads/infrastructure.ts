@@ -172,6 +172,10 @@ export const nodesWorkload: Workload = {
     ),
   },
   finish: async (user) => {
+    // A pod with a brief toleration would be evicted and replaced on the same node forever.
+    for (const { metadata, spec } of user.all(nodes))
+      if (spec?.taints?.some(({ key, effect }) => key === taintKey && effect === 'NoExecute'))
+        await user.patch(nodes, metadata.name, { spec: { unschedulable: true } })
     for (const name of bareNodes)
       await user.delete(nodes, name).catch((error: unknown) => {
         if (!isNotFound(error)) throw error

@@ -99,6 +99,7 @@ export const quotaWorkload: Workload = {
   name: 'quota',
   controllers: ['resourcequota-controller', 'replicaset-controller'],
   setUp: (user) => user.ensure(resourceQuotas, 'q', { spec: { hard: { pods: '3' } } }),
+  checkSetUp: (user) => user.of(resourceQuotas).get('q', { resourceVersion: '0' }),
   verbs: {
     create: verb({ name: ['', ...names], count: [1, 3] }, (user, { name, count }) =>
       Promise.all(Array.from({ length: count }, () => user.create(pods, name, { ...templateOf('single') }))),

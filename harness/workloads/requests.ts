@@ -1,4 +1,5 @@
 /** Workloads that race requests against each other on a few objects, and need no controller. */
+import { customResourceDefinitions } from '../../api/apiextensions/custom-resource-definition.ts'
 import { deployments } from '../../api/apps/deployment.ts'
 import { configMaps } from '../../api/core/config-map.ts'
 import { namespaces } from '../../api/core/namespace.ts'
@@ -10,6 +11,7 @@ import { withFields, withValueAt } from '../../api/meta/json.ts'
 import { anyKind } from '../../api/meta/kind-definition.ts'
 import { podDisruptionBudgets } from '../../api/policy/pod-disruption-budget.ts'
 import type { ApiObject, DeleteCallOptions } from '../../client/index.ts'
+import { widgetDefinition, widgets } from '../objects/widgets.ts'
 import { hold, replicated, templateOf } from './manifests.ts'
 import { readVerbs } from './read-verbs.ts'
 import type { User } from './user.ts'
@@ -54,7 +56,7 @@ function metadataVerbs<T extends ApiObject>(typed: Kind<T>): Readonly<Record<str
     patch: verb(
       {
         ...aim,
-        type: ['merge', 'strategic'],
+        type: kind.schema ? (['merge'] as const) : (['merge', 'strategic'] as const),
         change: ['label', 'label', 'hold', 'release', 'nothing'],
         tier: tiers,
       },
@@ -129,6 +131,35 @@ export const objectsWorkload: Workload = {
   },
 }
 
+/** Each endpoint must ignore the part that belongs to the other. */
+function writeVerb(kind: Kind): Verb {
+  return verb(
+    { name: names, age: ages, endpoint: ['object', 'status'], replicas: [1, 2, 3, -1] },
+    async (user, { name, age, endpoint, replicas }) => {
+      const known = user.recall(kind, name, age)
+      if (!known) return
+      const next = withValueAt({ ...known, status: { replicas } }, ['spec', 'replicas'], replicas)
+      await user.of(kind)[endpoint === 'status' ? 'updateStatus' : 'update'](next)
+    },
+  )
+}
+
+export const customResourcesWorkload: Workload = {
+  name: 'custom-resources',
+  controllers: [],
+  setUp: (user) =>
+    user.ensure(customResourceDefinitions, 'widgets.example.com', { spec: widgetDefinition.spec }),
+  checkSetUp: (user) => user.api.read('/apis/example.com/v1/widgets'),
+  verbs: {
+    create: verb({ name: names, tier: tiers }, (user, { name, tier }) =>
+      user.create(widgets, name, { metadata: { labels: { tier } }, spec: { replicas: 1, unknown: true } }),
+    ),
+    ...metadataVerbs(widgets),
+    ...readVerbs(widgets, names, labelSelectors),
+    write: writeVerb(widgets),
+  },
+}
+
 export const subresourcesWorkload: Workload = {
   name: 'subresources',
   controllers: [],
@@ -137,16 +168,7 @@ export const subresourcesWorkload: Workload = {
       user.create(deployments, name, { spec: replicated(name, 1) }),
     ),
     ...metadataVerbs(deployments),
-    // Each endpoint must ignore the part that belongs to the other.
-    write: verb(
-      { name: names, age: ages, endpoint: ['object', 'status'], replicas: [1, 2, 3, -1] },
-      async (user, { name, age, endpoint, replicas }) => {
-        const known = user.recall(anyKind(deployments), name, age)
-        if (!known) return
-        const next = withValueAt({ ...known, status: { replicas } }, ['spec', 'replicas'], replicas)
-        await user.of(deployments)[endpoint === 'status' ? 'updateStatus' : 'update'](next)
-      },
-    ),
+    write: writeVerb(anyKind(deployments)),
     scale: verb({ name: names, age: ages, replicas: [1, 2, 3], isConditional: flag }, (user, values) => {
       const { name, age, replicas, isConditional } = values
       const { resourceVersion } = (isConditional && user.recall(deployments, name, age)?.metadata) || {}
@@ -214,6 +236,8 @@ export const admissionWorkload: Workload = {
       'status',
     )
   },
+  // An apiserver enforces a quota only once its cache has it.
+  checkSetUp: (user) => user.of(resourceQuotas).get('q', { resourceVersion: '0' }),
   verbs: {
     create: createConfigMap,
     // Keeps the quota close to its limit.
@@ -240,6 +264,7 @@ export const admissionWorkload: Workload = {
 }
 
 const nodeNames = ['n1', 'n2'] as const
+const bindingTargets = ['Node/n1', 'Node/n1', 'Node/n2', 'Node/n2', 'Node/', 'Pod/n1']
 
 export const podRequestsWorkload: Workload = {
   name: 'pod-requests',
@@ -250,12 +275,13 @@ export const podRequestsWorkload: Workload = {
     }),
   verbs: {
     create: verb(
-      { name: names, nodeName: ['', ...nodeNames], tier: tiers, isReady: flag },
-      async (user, { name, nodeName, tier, isReady }) => {
+      { name: names, nodeName: ['', '', ...nodeNames], tier: tiers, isReady: flag, isGated: rarely },
+      async (user, { name, nodeName, tier, isReady, isGated }) => {
+        const schedulingGates = isGated ? [{ name: 'example.com/gate' }] : undefined
         const { spec } = templateOf('web')
         await user.ensure(pods, name, {
           metadata: { labels: { app: 'web', tier } },
-          spec: { ...spec, nodeName },
+          spec: { ...spec, nodeName, schedulingGates },
         })
         if (isReady) await setRunning(user, name, 'True')
       },
@@ -267,9 +293,10 @@ export const podRequestsWorkload: Workload = {
       'spec.nodeName=',
       'status.phase!=Running',
     ]),
-    bind: verb({ name: names, node: nodeNames, age: ages }, (user, { name, node, age }) => {
+    bind: verb({ name: names, target: bindingTargets, age: ages }, (user, { name, target, age }) => {
+      const [kind, node] = target.split('/')
       const metadata = { name, uid: user.recall(pods, name, age)?.metadata.uid }
-      const binding = { apiVersion: 'v1', kind: 'Binding', metadata, target: { kind: 'Node', name: node } }
+      const binding = { apiVersion: 'v1', kind: 'Binding', metadata, target: { kind, name: node } }
       return user.of(pods).createSubresource(name, 'binding', binding)
     }),
     run: verb({ name: names, ready: ['True', 'True', 'False'] }, (user, { name, ready }) =>

@@ -18,6 +18,9 @@ import type { Platform } from '../../platform/platform.ts'
 import type { ObjectLog, Stored } from '../objects/object-log.ts'
 import type { Problem } from '../objects/read-checks.ts'
 
+/** A user without any permissions of its own. */
+export const guestName = 'guest'
+
 /** What all users of a run share. */
 export interface UserContext {
   readonly platform: Pick<Platform, 'clock' | 'random' | 'log'>
@@ -28,6 +31,12 @@ export interface UserContext {
   readonly check: (checker: string, subject: string, find: () => Problem) => void
   /** Adds a condition that must hold at some time after the faults. */
   readonly expect: (find: () => Problem) => void
+  /** A client of each apiserver as `guestName`. Absent unless the apiservers are simulated alone. */
+  readonly guests?: {
+    readonly clients: readonly ApiClient[]
+    /** The time before which every change has reached every cache. */
+    readonly horizonMs: () => number
+  }
   /** Acts on a simulated node. Absent in a real cluster. */
   readonly nodes?: {
     readonly killContainer: (pod: Stored<Pod>) => Promise<void>

@@ -1,6 +1,5 @@
 /** Performs a list of actions through real or simulated clients. */
 import { namespaces } from '../../api/core/namespace.ts'
-import { resourceQuotas } from '../../api/core/resource-quota.ts'
 import { serviceAccounts } from '../../api/core/service-account.ts'
 import { ApiError, isNotFound } from '../../api/meta/status.ts'
 import { type ApiClient, splitKey } from '../../client/index.ts'
@@ -43,15 +42,9 @@ export class Users {
       await user.ensure(serviceAccounts, 'default')
       await workload.setUp?.(user)
     })
-    // An apiserver enforces a quota only once its cache has it.
-    const { objects, clients, prefix } = this.#options
-    for (const { metadata } of objects
-      .list(resourceQuotas)
-      .filter((quota) => quota.metadata.namespace?.startsWith(prefix)))
-      for (const client of clients)
-        await this.#repeat(() =>
-          client.resource(resourceQuotas, metadata.namespace).get(metadata.name, { resourceVersion: '0' }),
-        )
+    for (const { name, checkSetUp } of workloadsOf(this.#options.actions))
+      for (const index of checkSetUp ? this.#options.clients.keys() : [])
+        await this.#repeat(async () => checkSetUp?.(this.#user(name, index, 'setup')))
   }
 
   /** Starts each action at its time after `startMs`, or at once if that has passed. */
@@ -84,10 +77,13 @@ export class Users {
       held.map((change) => [`${change.kind.kind} ${change.key}`, change]),
     ).values()) {
       const { name, namespace = '' } = splitKey(key)
-      const patch = { metadata: { '$deleteFromPrimitiveList/finalizers': [hold] } }
+      // Custom resources have no strategic merge patch.
+      const [type, metadata] = kind.schema
+        ? (['merge', { finalizers: null }] as const)
+        : (['strategic', { '$deleteFromPrimitiveList/finalizers': [hold] }] as const)
       const client = this.#user('', 2, 'finish').in(namespace).of(kind)
       await run(() =>
-        client.patch(name, patch, { type: 'strategic' }).catch((error: unknown) => {
+        client.patch(name, { metadata }, { type }).catch((error: unknown) => {
           if (!isNotFound(error)) throw error
         }),
       )

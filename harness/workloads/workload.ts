@@ -20,6 +20,8 @@ export interface Workload {
   readonly controllers: readonly string[]
   /** Runs before the first action, and is repeated until it succeeds. */
   readonly setUp?: (user: User) => Promise<unknown>
+  /** Runs after `setUp` through each client, and is repeated until that client's apiserver passes it. */
+  readonly checkSetUp?: (user: User) => Promise<unknown>
   /** Every scenario begins with the first verb, which should create something. */
   readonly verbs: Readonly<Record<string, Verb>>
   /** Runs after the faults, and is repeated until it succeeds. */

@@ -5,7 +5,7 @@ import type { SimProcess } from '../../../platform/sim/index.ts'
 import type { ApiBackend } from '../../objects/api-backend.ts'
 import { Audit } from '../../objects/audit.ts'
 import type { ObjectLog } from '../../objects/object-log.ts'
-import { adminIdentity, simApiClient, startSimApiserver } from '../components.ts'
+import { adminIdentity, guestIdentity, simApiClient, startSimApiserver } from '../components.ts'
 import { failingOnErrors, namespacePrefix } from '../playback.ts'
 import { planeNames } from '../scenario.ts'
 import type { Simulation } from '../simulation.ts'
@@ -51,4 +51,10 @@ export function userClients(
     const client = simApiClient({ platform: simulation.outside, apiservers: servers }, adminIdentity, 'user')
     return audit.client(client, () => ({ author: 'user', process: `user ${index}` }), adjust)
   })
+}
+
+export function guestClients({ outside: platform }: Simulation): readonly ApiClient[] {
+  return planeNames.apiservers.map((name) =>
+    simApiClient({ platform, apiservers: [name] }, guestIdentity, 'guest'),
+  )
 }

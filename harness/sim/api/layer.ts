@@ -30,7 +30,7 @@ import { namespacePrefix, Playback } from '../playback.ts'
 import { planeNames } from '../scenario.ts'
 import { Simulation } from '../simulation.ts'
 import { Slot } from '../slot.ts'
-import { addApiservers, auditOf, type Gate, userClients } from './apiservers.ts'
+import { addApiservers, auditOf, type Gate, guestClients, userClients } from './apiservers.ts'
 import { apiserverLimits, type Limits, limitChoices, withClientLimits } from './limits.ts'
 import { ModelStore } from './model-store.ts'
 import { modelStoreClient } from './model-store-client.ts'
@@ -106,12 +106,14 @@ async function run(scenario: ApiScenario, options: LayerRunOptions): Promise<Sim
   const clients = userClients(simulation, auditOf(simulation, objects), (backend) =>
     withClientLimits(backend, settings),
   )
+  const horizonMs = (): number => faults.horizonMs()
   const playback = new Playback(simulation, {
     objects,
     actions,
     clients,
     components: [],
-    horizonMs: () => faults.horizonMs(),
+    horizonMs,
+    guests: { clients: guestClients(simulation), horizonMs },
   })
   const play = async (): Promise<void> => {
     for (const slot of simulation.slots.values()) slot.start()

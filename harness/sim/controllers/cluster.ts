@@ -3,6 +3,7 @@
  * API and on real apiservers.
  */
 import { leases } from '../../../api/coordination/lease.ts'
+import { resourceQuotas } from '../../../api/core/resource-quota.ts'
 import { fieldOf, isArray } from '../../../api/meta/json.ts'
 import type { ApiClient } from '../../../client/index.ts'
 import { controllerManagerLeaseName } from '../../../controllers/index.ts'
@@ -13,6 +14,7 @@ import type { ObjectChange, ObjectLog } from '../../objects/object-log.ts'
 import { describeDifference, isAlike } from '../../objects/write-checks.ts'
 import { type Action, workloadsOf } from '../../workloads/actions.ts'
 import { type Placement, startSimControllers, startSimKubelet, startSimScheduler } from '../components.ts'
+import type { RequestFaults } from '../faults/request-faults.ts'
 import { failingOnErrors, Playback } from '../playback.ts'
 import { planeNames } from '../scenario.ts'
 import type { Simulation } from '../simulation.ts'
@@ -23,6 +25,10 @@ import { LeaseHolders } from './lease-holders.ts'
 
 /** Longer than any `minReadySeconds` of the workloads. */
 const quietMs = 1500
+/** The least that the API accepts: two empty sequences and a signature. */
+const certificate = '-----BEGIN CERTIFICATE-----\nMAcwADAAAwEA\n-----END CERTIFICATE-----\n'
+/** A controller-manager creates the accounts of its controllers, and requests their tokens. */
+const startupWrites = /\/namespaces\/kube-system\/serviceaccounts/
 const candidateNames = [...planeNames.controllerManagers, ...planeNames.schedulers]
 
 export interface ClusterOptions {
@@ -31,8 +37,10 @@ export interface ClusterOptions {
   readonly userClients: readonly ApiClient[]
   /** Wraps or replaces a component's client of the real apiservers. */
   readonly connect: (process: SimProcess, client: ApiClient, originOf: () => Origin) => ApiClient
-  readonly horizonMs: () => number
+  readonly faults: RequestFaults
   readonly terminateMs: number
+  /** Enabled whatever the actions are. */
+  readonly controllers?: readonly string[]
 }
 
 export class Cluster {
@@ -44,9 +52,9 @@ export class Cluster {
 
   /** Only the controllers that the actions need are enabled. */
   constructor(simulation: Simulation, options: ClusterOptions) {
-    const { objects, actions, userClients: clients, horizonMs } = options
+    const { objects, actions, userClients: clients, faults } = options
     const needed = workloadsOf(actions).flatMap((workload) => workload.controllers)
-    const controllers = [...new Set(['node-lifecycle-controller', ...needed])]
+    const controllers = [...new Set(['node-lifecycle-controller', ...(options.controllers ?? []), ...needed])]
     this.#simulation = simulation
     this.#options = options
     this.leaseHolders = new LeaseHolders(simulation, objects)
@@ -57,11 +65,12 @@ export class Cluster {
       actions,
       clients,
       components,
-      horizonMs,
+      horizonMs: () => faults.horizonMs(),
       nodes: this.#containers,
     })
     const config = {
       controllers,
+      certificateSigner: { sign: async () => certificate },
       clusterCidr: '10.245.0.0/16',
       serviceAccountPrivateKey: simTokenKey('service accounts').privateKey,
     }
@@ -88,8 +97,10 @@ export class Cluster {
    */
   async settle(): Promise<void> {
     const simulation = this.#simulation
-    const { objects } = this.#options
+    const { objects, faults } = this.#options
     await this.#playback.converge(() => {
+      // A component that waits for a lost response, for example, is quiet but not done.
+      if (simulation.world.nowMs < faults.recoveredMs() + quietMs) return 'a fault still has effects'
       const last = objects.changes.findLast(isSignificant)
       const isQuiet = !last || simulation.world.nowMs - last.atMs > quietMs
       return isQuiet ? this.#containers.findMismatch() : `${last.kind.kind} ${last.key} keeps changing`
@@ -102,6 +113,15 @@ export class Cluster {
         `after convergence and a restart, ${author} changed ${change.kind.kind} ${change.key}: ${describeDifference(change.before, change.after)}`,
       )
     })
+    // Even a write that fails or changes nothing shows that a controller does not see that it is done.
+    this.leaseHolders.onWrite = (lease, request) => {
+      // Only the apiserver knows whether a quota allows another pod.
+      const isLimited = objects
+        .list(resourceQuotas)
+        .some(({ metadata }) => request.endsWith(`/${metadata.namespace}/pods`))
+      if (lease === controllerManagerLeaseName && !isLimited && !startupWrites.test(request))
+        simulation.violate('restart', `after convergence, ${request}`)
+    }
     const slots = [...candidateNames, ...planeNames.nodes].map((name) => simulation.slots.get(name))
     const restarts = slots.map((slot) => slot?.takeDown('stop'))
     await simulation.eventually(

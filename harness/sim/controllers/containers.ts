@@ -57,11 +57,13 @@ export class Containers {
       const reported = this.#objects.list(pods).flatMap(({ metadata, spec, status }) => {
         const statuses = [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])]
         return spec?.nodeName === name
-          ? statuses.filter(({ state }) => state?.running).map((each) => `${metadata.name}/${each.name}`)
+          ? statuses
+              .filter(({ state }) => state?.running)
+              .map((each) => `${metadata.name}/${each.name}/${each.containerID?.replace('skedia://', '')}`)
           : []
       })
       const [found, expected] = [
-        running.map((each) => `${each.podName}/${each.containerName}`),
+        running.map((each) => `${each.podName}/${each.containerName}/${each.id}`),
         reported,
       ].map((names) => names.sort().join(' '))
       if (found !== expected) return `${name} runs [${found}], but its pods report [${expected}]`

@@ -9,7 +9,7 @@ import { type ApiBackend, clientOf } from '../../objects/api-backend.ts'
 import { ObjectLog } from '../../objects/object-log.ts'
 import type { Schedule } from '../../schedule/fault.ts'
 import { sampleActions } from '../../workloads/actions.ts'
-import { clusterWorkloads } from '../../workloads/catalog.ts'
+import { modelWorkloads } from '../../workloads/catalog.ts'
 import { type ActionScenario, actionLayer, drawSettings, sampleSchedule } from '../action-scenario.ts'
 import { limitChoices, withClientLimits } from '../api/limits.ts'
 import { Nemesis } from '../faults/nemesis.ts'
@@ -22,6 +22,7 @@ import { Slot } from '../slot.ts'
 import { Cluster } from './cluster.ts'
 import { ModelApi } from './model-api.ts'
 import { emptyClient, modelBackend } from './model-client.ts'
+import { driverCallProblem } from './model-driver.ts'
 
 const choices = {
   clientPage: limitChoices.clientPage,
@@ -44,9 +45,9 @@ export const controllersLayer: Layer<ControllersScenario> = {
 
 function scenarioOf(seed: bigint): ControllersScenario {
   const random = seededRandom(seed).fork('scenario')
-  const count = BigInt(clusterWorkloads.length)
-  const second = random.int(3) === 0 ? pick(random, clusterWorkloads) : undefined
-  const workloads = clusterWorkloads.filter(
+  const count = BigInt(modelWorkloads.length)
+  const second = random.int(3) === 0 ? pick(random, modelWorkloads) : undefined
+  const workloads = modelWorkloads.filter(
     (each, index) => BigInt(index) === ((seed % count) + count) % count || each === second,
   )
   const actionsEndMs = 12_000
@@ -158,7 +159,7 @@ async function run(
     objects,
     actions,
     userClients: [clientOf(reliable, () => ({ author: 'user', process: user.name }), emptyClient)],
-    horizonMs: () => faults.horizonMs(),
+    faults,
     terminateMs: settings.terminateMs,
     connect: (process, _client, originOf) => {
       const backend = withClientLimits(backendOf(process, faults), settings)
@@ -176,6 +177,8 @@ async function run(
         })
         if (!signal?.aborted)
           cluster.leaseHolders.noteWrite(process, verb === 'create' ? 'POST' : verb.toUpperCase(), path)
+        const problem = driverCallProblem(objects, request)
+        if (problem) simulation.violate('volume data', problem)
         return backend.write(request)
       }
       return clientOf({ ...backend, write }, originOf, emptyClient)

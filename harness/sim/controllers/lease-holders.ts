@@ -22,6 +22,8 @@ interface Candidate {
 }
 
 export class LeaseHolders {
+  /** Receives each write of a candidate, except those of its Lease and of Events. */
+  onWrite: (lease: string, request: string) => void = () => {}
   readonly #simulation: Simulation
   readonly #objects: ObjectLog
   readonly #candidates = new Map<SimProcess, Candidate>()
@@ -74,7 +76,9 @@ export class LeaseHolders {
     )
       return
     this.#checkAlone(process, `sends ${method} ${path}`)
-    if (!path.includes('/events')) this.#simulation.fire('api-write', process.name)
+    if (path.includes('/events')) return
+    this.#simulation.fire('api-write', process.name)
+    this.onWrite(lease, `${process.name} sent ${method} ${path}`)
   }
 
   #tap(process: SimProcess, client: HttpClient): HttpClient {

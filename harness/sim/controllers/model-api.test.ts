@@ -32,7 +32,9 @@ function isComparable({ verb, values }: Action): boolean {
   return !isGenerated && !['get', 'list', 'watch', 'apply', 'extend-range'].includes(verb)
 }
 
-const compared = workloads.filter(({ name }) => name !== 'allocations')
+const compared = workloads.filter(
+  ({ name }) => !['allocations', 'custom-resources', 'access', 'csi'].includes(name),
+)
 const beyondQuota = ['a', 'ab', 'b', 'c', 'a'].map((name): Action => {
   const values = { name, tier: 'front', isHeld: false, dryRun: false, isNeighbour: false }
   return { atMs: 0, user: 0, workload: 'admission', verb: 'create', values }

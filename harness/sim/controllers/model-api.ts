@@ -38,6 +38,7 @@ import type { Collection, Write } from '../../objects/api-backend.ts'
 import { isLogged, type ObjectLog, type Stored } from '../../objects/object-log.ts'
 import { Selection } from '../../objects/read-model.ts'
 import { effectOf, stepsOf } from '../../objects/write-model.ts'
+import { driverResponse } from './model-driver.ts'
 
 const systemNamespaces = ['default', 'kube-system', 'kube-public', 'kube-node-lease']
 const toleratedTaints = ['node.kubernetes.io/not-ready', 'node.kubernetes.io/unreachable']
@@ -97,6 +98,8 @@ export class ModelApi {
   /** @throws ApiError */
   write(write: Write): unknown {
     const { kind, verb, subresource, options } = write
+    if (kind.kind === 'SubjectAccessReview') return { status: { allowed: true } }
+    if (subresource === 'storage') return driverResponse(write)
     if (!isLogged(kind)) return write.body
     const { objects } = this
     if (subresource === 'eviction') this.#chargeBudget(write)
@@ -157,7 +160,7 @@ export class ModelApi {
     const home = this.objects.get(namespaces, namespace)
     if (!home) throw notFound(namespaces, namespace)
     if (home.metadata.deletionTimestamp) throw namespaceTerminating(kind, name, namespace)
-    if (kind.kind === 'Pod') return this.#admitPod(asKind('Pod', object))
+    if (kind.kind === 'Pod') return this.#admitPod(asKind('Pod', object), name)
     if (kind.kind !== 'Service') return object
     const { spec } = asKind('Service', object)
     this.#addressCount += 1
@@ -174,16 +177,12 @@ export class ModelApi {
     }
   }
 
-  #admitPod(pod: Pod): KubeObject {
+  #admitPod(pod: Pod, name: string): KubeObject {
     const { tolerations = [], priorityClassName = '' } = pod.spec ?? {}
     const priority =
       priorityClassName === '' ? 0 : this.objects.get(priorityClasses, priorityClassName)?.value
     if (priority === undefined)
-      throw forbidden(
-        pods,
-        pod.metadata.name ?? '',
-        `no PriorityClass with name ${priorityClassName} was found`,
-      )
+      throw forbidden(pods, name, `no PriorityClass with name ${priorityClassName} was found`)
     const added = toleratedTaints
       .filter(
         (key) =>

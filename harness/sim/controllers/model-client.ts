@@ -19,10 +19,15 @@ const reconnectMs = 6000
 const lost = (): NetworkError =>
   new NetworkError({ code: 'ECONNRESET', message: 'the connection was lost', maybeDelivered: true })
 
-/** Serves what is not a built-in kind: there are no custom resources and no metrics. */
+/** Serves what is not a built-in kind: no custom resources, and the external metric `load-N` with value N. */
 export const emptyClient: ApiClient = {
   resource: () => trusted(new Proxy({}, { get: () => () => Promise.reject(pageNotFound()) })),
-  read: (path) => (path === '/apis' ? Promise.resolve({ items: [] }) : Promise.reject(pageNotFound())),
+  read: async (path) => {
+    if (path === '/apis') return { items: [] }
+    const [, value] = /^\/apis\/external\.metrics\.k8s\.io\/.*\/load-(\d+)$/.exec(path) ?? []
+    if (value === undefined) throw pageNotFound()
+    return { items: [{ value }] }
+  },
   raw: () => Promise.reject(pageNotFound()),
   close: () => {},
 }

@@ -54,11 +54,16 @@ export interface RequestFaultOptions {
   readonly strikes: () => readonly Strike[]
 }
 
+interface Delay {
+  readonly startMs: number
+  readonly endMs: number
+}
+
 export class RequestFaults {
   readonly random: Random
   readonly #simulation: Simulation
   readonly #options: RequestFaultOptions
-  readonly #delays: { readonly startMs: number; readonly endMs: number }[] = []
+  readonly #delays: Delay[] = []
 
   constructor(simulation: Simulation, options: RequestFaultOptions) {
     this.random = simulation.world.random.fork('request faults')
@@ -84,16 +89,26 @@ export class RequestFaults {
 
   /** The time before which every change has reached every cache. Overlapping delays add up. */
   horizonMs(): number {
-    const { usualLagMs, recoveryMs, strikes } = this.#options
+    const { usualLagMs } = this.#options
+    let horizonMs = this.#simulation.world.nowMs - usualLagMs
+    for (const { startMs, endMs } of this.#allDelays().sort((a, b) => b.endMs - a.endMs))
+      if (endMs >= horizonMs) horizonMs = Math.min(horizonMs, startMs - usualLagMs)
+    return horizonMs
+  }
+
+  /** The time by which no process waits any longer because of a fault so far. */
+  recoveredMs(): number {
+    return Math.max(0, ...this.#allDelays().map(({ endMs }) => endMs))
+  }
+
+  #allDelays(): Delay[] {
+    const { recoveryMs, strikes } = this.#options
     // A process that restarts begins with fresh caches.
     const isRestart = ({ fault, targets }: Strike): boolean =>
       (fault.kind === 'kill' || fault.kind === 'stop') && targets.every((name) => /^[csn]/.test(name))
     const scheduled = strikes().flatMap((strike) =>
       isRestart(strike) ? [] : { ...strike, endMs: strike.endMs + recoveryMs },
     )
-    let horizonMs = this.#simulation.world.nowMs - usualLagMs
-    for (const { startMs, endMs } of [...this.#delays, ...scheduled].sort((a, b) => b.endMs - a.endMs))
-      if (endMs >= horizonMs) horizonMs = Math.min(horizonMs, startMs - usualLagMs)
-    return horizonMs
+    return [...this.#delays, ...scheduled]
   }
 }

@@ -78,7 +78,7 @@ async function staysIdle({ simulation, cluster }: Parts): Promise<void> {
   await simulation.sleep(idleMs)
   if (cluster.leader?.status?.term !== term)
     simulation.violate('stable leader', `term ${term} ended without a fault`)
-  // A member that has missed its own removal keeps asking for votes.
+  // A member that has missed its own removal keeps requesting votes.
   else if (
     cluster.members.size === cluster.names.length &&
     cluster.busyMessages > sent + 2 * cluster.members.size

@@ -75,8 +75,8 @@ export class StoreModel {
 
   #transact(request: TxnRequest): Expected {
     const space = this.spaceOf(this.state)
-    const isOver = this.#isFull && everyOperation(request).some(({ type }) => type === 'put')
-    const refusals = [...refusalsOf(space, request), ...(isOver ? ['no-space'] : [])]
+    const exceedsQuota = this.#isFull && everyOperation(request).some(({ type }) => type === 'put')
+    const refusals = [...refusalsOf(space, request), ...(exceedsQuota ? ['no-space'] : [])]
     if (refusals.length > 0) return refusals
     const { response, keys, events } = execute(space, request)
     this.#commit(keys, events)

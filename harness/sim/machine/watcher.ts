@@ -92,7 +92,7 @@ export class CheckedWatcher {
     if (events.length > 0 && !this.isReady) this.#violate('delivered events to a full connection')
     if (events.length === 0) {
       if (!this.#isProgressRequested && !this.#watcher.options.wantsProgress)
-        this.#violate('reported progress unasked')
+        this.#violate('reported progress without a request')
       this.#isProgressRequested = false
     }
     const found = events.map(({ record, previous }) =>

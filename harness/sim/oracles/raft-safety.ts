@@ -263,7 +263,7 @@ export class RaftSafety {
     } else if (message.type === 'vote' && !message.isPre) {
       this.#campaigns.set(`${from}/${term}`, message)
       if (disk.votes.get(term) !== from)
-        this.#violate('durability', `${name} asked for votes in term ${term} before its own was on disk`)
+        this.#violate('durability', `${name} requested votes in term ${term} before its own was on disk`)
     } else if (message.type === 'vote-response' && message.isGranted && !message.isPre) {
       this.#grants.set(`${from}/${term}`, to)
       if (disk.votes.get(term) !== to && (disk.term <= term || disk.votes.has(term)))

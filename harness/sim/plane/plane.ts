@@ -82,8 +82,10 @@ export class Plane {
       actions: actionsOf(scenario),
       userClients: userClients(simulation, audit, (backend) => withClientLimits(backend, limits)),
       connect: (_process, client, originOf) => audit.client(client, originOf),
-      horizonMs: () => faults.horizonMs(),
+      faults,
       terminateMs: 50,
+      // The real apiserver mounts the CA's ConfigMap into every pod.
+      controllers: ['root-ca-certificate-publisher-controller'],
     })
   }
 

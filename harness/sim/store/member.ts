@@ -98,10 +98,10 @@ export class SimMember {
    * Restarts it with a flipped bit in its WAL, which it must detect. The returned function repairs the bit.
    */
   damageWal(): (() => void) | undefined {
-    const place = this.#wal.confirmedByte
-    if (!place || !this.running || this.#isDamaged) return undefined
+    const location = this.#wal.confirmedByte
+    if (!location || !this.running || this.#isDamaged) return undefined
     const restart = this.slot.takeDown('kill')
-    const repair = this.slot.machine.disk.flipBit(place.path, place.position)
+    const repair = this.slot.machine.disk.flipBit(location.path, location.position)
     this.#isDamaged = true
     restart()
     return () => {

@@ -55,7 +55,8 @@ export function tapPeers({ network, clock, random: parent }: Platform, options: 
       if (!isLate) send(frame)
       // A forwarded command relies on TCP to arrive at most once.
       const isRepeated =
-        strikes(faults.duplicate) && !messages.some(({ type }) => type === 'forward' || type === 'question')
+        strikes(faults.duplicate) &&
+        !messages.some(({ type }) => type === 'forward' || type === 'peer-request')
       if (isLate || isRepeated) clock.setTimer(random.float() * pick(random, latenessesMs), () => send(frame))
     }
     let hello: Hello | undefined

@@ -1,0 +1,53 @@
+/**
+ * Provisions, attaches, expands and deletes volumes of the model API's CSI driver. Its pods are assigned to
+ * nodes without a kubelet, because the simulated kubelet cannot mount such volumes.
+ */
+import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.ts'
+import { pods } from '../../api/core/pod.ts'
+import { csiNodes } from '../../api/storage/csi-node.ts'
+import { storageClasses } from '../../api/storage/storage-class.ts'
+import { indexes } from './applications.ts'
+import { claimSpec, templateOf } from './manifests.ts'
+import { flag, verb, type Workload } from './workload.ts'
+
+export const csiClass = 'csi'
+const driver = 'csi.example.com'
+const names = ['csi-a', 'csi-a', 'csi-b']
+const nodeNames = ['csi-1', 'csi-2']
+
+export const csiWorkload: Workload = {
+  name: 'csi',
+  controllers: [
+    'persistentvolume-binder-controller',
+    'persistentvolume-protection-controller',
+    'persistentvolumeclaim-protection-controller',
+    'persistentvolume-expander-controller',
+    'persistentvolume-attach-detach-controller',
+  ],
+  setUp: async (user) => {
+    for (const nodeID of nodeNames)
+      await user.ensure(csiNodes, nodeID, { spec: { drivers: [{ name: driver, nodeID }] } })
+    await user.ensure(storageClasses, csiClass, { provisioner: driver, allowVolumeExpansion: true })
+  },
+  verbs: {
+    use: verb(
+      { claimName: names, nodeName: nodeNames, replaces: flag },
+      async (user, { claimName, nodeName, replaces }) => {
+        await user.ensure(persistentVolumeClaims, claimName, { spec: claimSpec(csiClass) })
+        for (const { metadata } of replaces ? user.all(pods) : [])
+          await user.delete(pods, metadata.name, { gracePeriodSeconds: 0 })
+        const volumes = [{ name: 'data', persistentVolumeClaim: { claimName } }]
+        await user.create(pods, '', { ...templateOf('user', 1, { nodeName, volumes }) })
+      },
+    ),
+    'delete-pod': verb({ index: indexes }, (user, { index }) =>
+      user.withOne(pods, index, ({ metadata }) =>
+        user.delete(pods, metadata.name, { gracePeriodSeconds: 0 }),
+      ),
+    ),
+    expand: verb({ name: names, storage: ['2Gi', '3Gi'] }, (user, { name, storage }) =>
+      user.patch(persistentVolumeClaims, name, { spec: { resources: { requests: { storage } } } }),
+    ),
+    'delete-claim': verb({ name: names }, (user, { name }) => user.delete(persistentVolumeClaims, name)),
+  },
+}
