@@ -17,10 +17,13 @@ await cluster.create('--nodes=0', '--runtime=fake', `--fake-nodes=${nodes}`, '--
 const workload = new Workload(cluster)
 const readySinceMs = clock.wallMs()
 
-/** A shell times the command, because the flood delays each iteration of this process's event loop. */
+/**
+ * A shell times the whole command, because the flood delays each iteration of this process's event loop. It
+ * has its own session, as in another terminal: Linux would otherwise give it and the flood one CPU share.
+ */
 async function kubectlMs(): Promise<number> {
   const script = 'TIMEFORMAT=%R; time kubectl get --raw /api/v1/namespaces/default'
-  const { code, stderr } = await cluster.run('env', ['LC_ALL=C', 'bash', '-c', script])
+  const { code, stderr } = await cluster.run('env', ['LC_ALL=C', 'setsid', '--wait', 'bash', '-c', script])
   if (code !== 0) throw new Error(`kubectl exited with ${code}: ${stderr}`)
   return 1000 * Number(stderr.trim().split('\n').at(-1))
 }
