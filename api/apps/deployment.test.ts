@@ -101,6 +101,13 @@ void t.test('only some fields of a StatefulSet are mutable', (t) => {
   }
   t.same(statefulSets.validate(setOf(claims)), [], 'a claim template may be mounted')
   t.equal(statefulSets.validate(setOf({ template: claims.template })).length, 1)
+  const dataSource = { kind: 'PersistentVolumeClaim', name: 'origin' }
+  const cloning = (spec: object) => setOf({ volumeClaimTemplates: [{ metadata: { name: 'data' }, spec }] })
+  t.same(
+    statefulSets.validateUpdate(cloning({ dataSource }), cloning({ dataSource, dataSourceRef: dataSource })),
+    [],
+    'a template that 0.2.0 stored with dataSourceRef counts as unchanged',
+  )
   t.match(statefulSets.validateUpdate(setOf({ serviceName: 'x' }), setOf({})), [
     { field: 'spec', message: /^Forbidden: updates to statefulset spec/ },
   ])

@@ -44,7 +44,8 @@ function setDefaults(statefulSet: StatefulSet): StatefulSet {
       }),
       template: setPodTemplateDefaults(spec.template),
       volumeClaimTemplates: mapList(spec.volumeClaimTemplates, (claim) => ({
-        ...setClaimDefaults(withDefaults(claim, { apiVersion: 'v1', kind: 'PersistentVolumeClaim' })),
+        ...withDefaults(claim, { apiVersion: 'v1', kind: 'PersistentVolumeClaim' }),
+        spec: withDefaults(claim.spec ?? {}, { volumeMode: 'Filesystem' }),
         status: { phase: 'Pending', ...claim.status },
       })),
     }),
@@ -108,7 +109,13 @@ function withMutableFieldsOf(spec: StatefulSetSpec, other: StatefulSetSpec): Sta
 
 function validateUpdate(next: StatefulSet, previous: StatefulSet): readonly FieldError[] {
   if (next.spec === undefined || previous.spec === undefined) return []
-  const isSame = deepEqual(withMutableFieldsOf(next.spec, previous.spec), previous.spec)
+  // Up to 0.2.0, templates were stored with all the defaults of a claim.
+  const comparable = (spec: StatefulSetSpec): StatefulSetSpec =>
+    withFields(spec, { volumeClaimTemplates: mapList(spec.volumeClaimTemplates, setClaimDefaults) })
+  const isSame = deepEqual(
+    comparable(withMutableFieldsOf(next.spec, previous.spec)),
+    comparable(previous.spec),
+  )
   return isSame ? [] : [forbiddenField('spec', updateText)]
 }
 

@@ -1,4 +1,4 @@
-/** Defaulting for PersistentVolumeClaims and StatefulSet claim templates. */
+/** Defaulting for PersistentVolumeClaims. */
 import { withDefaults, withFields } from '../meta/json.ts'
 import type { PersistentVolumeClaim } from '../types.ts'
 
