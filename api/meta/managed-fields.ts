@@ -62,13 +62,18 @@ const unmanaged = setOfPaths([
   ].map((field) => ['f:metadata', `f:${field}`]),
 ])
 const signingRequest = 'io.k8s.api.certificates.v1.CertificateSigningRequest'
-const unmanagedInSigningRequest = unionSets(unmanaged, setOfPaths([['f:spec']]))
+/** By subresource. */
+const unmanagedInSigningRequest = new Map([
+  ['', unionSets(unmanaged, setOfPaths([['f:spec']]))],
+  ['status', unionSets(unmanaged, setOfPaths([['f:spec'], ['f:status', 'f:conditions']]))],
+  ['approval', unionSets(unmanaged, setOfPaths([['f:spec'], ['f:status', 'f:certificate']]))],
+])
 const metadataItself = setOfPaths([['f:metadata']])
 
 /** Removes the fields that are never managed. */
-export function withoutUnmanaged(set: FieldSet, definition?: string): FieldSet {
-  const ignored = definition === signingRequest ? unmanagedInSigningRequest : unmanaged
-  return subtractSets(subtractTrees(set, ignored), metadataItself)
+export function withoutUnmanaged(set: FieldSet, definition?: string, subresource = ''): FieldSet {
+  const ignored = definition === signingRequest ? unmanagedInSigningRequest.get(subresource) : undefined
+  return subtractSets(subtractTrees(set, ignored ?? unmanaged), metadataItself)
 }
 
 /** Parses an object's managedFields, skipping malformed entries. */
@@ -200,7 +205,11 @@ export function updateManagedFields({
   if (live !== undefined && managers.length === 0) return withManagers(next, [])
   const empty = { apiVersion: next.apiVersion, kind: next.kind, metadata: {} }
   const comparison = compareValues(live ?? empty, next, typedRoot(definition, schema), true)
-  const touched = withoutUnmanaged(unionSets(comparison.added, comparison.modified), definition)
+  const touched = withoutUnmanaged(
+    unionSets(comparison.added, comparison.modified),
+    definition,
+    writer.subresource,
+  )
   const removed = withoutUnmanaged(comparison.removed)
   const self = { ...writer, operation: 'Update' as const }
   const updated: Manager[] = []

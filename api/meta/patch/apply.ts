@@ -204,7 +204,7 @@ export function applyServerSide(options: ApplyOptions): KubeObject {
   const previous = managers.find((known) => isSameManager(known, self))
   const others = managers.filter((known) => !isSameManager(known, self))
   const appliedFields = fieldsOf(applied, typed)
-  const fields = withoutUnmanaged(appliedFields, definition)
+  const fields = withoutUnmanaged(appliedFields, definition, subresource)
   // Conflict detection includes the zero values that Go would serialize. They are not stored.
   const base = inGoForm(live, typed.type)
   const kept = others.reduce((set, other) => unionSets(set, other.fields), unionSets(appliedFields, identity))
