@@ -64,11 +64,13 @@ void t.test('a lost charge is not mistaken for an equal one of another server', 
   const txn = world.store.txn.bind(world.store)
   const isCharge = ({ success }: TxnRequest): boolean =>
     success.some((each) => each.type === 'put' && Buffer.from(each.key).includes('/resourcequotas/'))
-  // To this server, that is the same as a lost request followed by the other's charge.
+  let isFirst = true
   world.store.txn = async (request) => {
-    const response = await txn(request)
-    if (isCharge(request) && response.succeeded) throw new StoreError('unknown-outcome', 'lost')
-    return response
+    if (!isFirst || !isCharge(request)) return txn(request)
+    isFirst = false
+    // The other server writes the same quota, but not this server's fence.
+    await txn({ ...request, success: request.success.slice(0, 1) })
+    throw new StoreError('unknown-outcome', 'lost')
   }
   const object = { apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: 'a' } }
   t.equal((await world.call('POST', `${core}/configmaps`, object)).status, 403)

@@ -116,10 +116,9 @@ async function spend(lookup: Lookup, attributes: Attributes, spending: Spending)
     const next = stored && charged(attributes, stored, charge)
     if (!stored || !next) return
     const result = await lookup.storage.put(key, encodeForStore(next), stored.revision)
-    // Two charges can have the same bytes. Charging twice is safe, because the controller corrects it.
-    if (result.outcome === 'written' && !result.isInferred) return
+    if (result.outcome === 'written') return
     sometimes('admission: a quota charge loses a race')
-    stored = result.outcome === 'written' ? result.object : result.found
+    stored = result.found
   }
   throw conflict(kind, name)
 }

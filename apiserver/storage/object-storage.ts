@@ -1,15 +1,10 @@
 /**
  * Object storage with optimistic concurrency. Each write is one transaction that compares the key's
- * modRevision. A create also compares a fence (see `create-fences.ts`).
+ * modRevision.
  *
- * If a response is lost (`unknown-outcome`), the transaction is resent. The comparison ensures that it
- * applies at most once. If the retry's comparison fails, the key's history shows whether the first attempt
- * succeeded:
- *
- *     the current value is ours              → success
- *     an earlier revision has our value      → success, since overwritten
- *     the complete history lacks our value   → conflict
- *     the history is incomplete              → `OutcomeUnknown`
+ * If a response is lost (`unknown-outcome`), the transaction is resent. A fence (see `write-fences.ts`)
+ * ensures that a put applies at most once, and shows whether an earlier attempt succeeded. A delete has no
+ * fence, because a store that is out of space refuses puts.
  */
 import { type Clock, sleep } from '../../platform/clock.ts'
 import { sometimes } from '../../platform/coverage.ts'
@@ -20,18 +15,17 @@ import {
   StoreError,
   type TxnResponse,
 } from '../../store/client/store-client.ts'
-import { CreateFences, type Fence } from './create-fences.ts'
 import { keyBytes } from './keys.ts'
 import { type CurrentObjects, readCurrentObjects } from './current-objects.ts'
 import { fromStore, StoredObject } from './stored-object.ts'
 import type { ValueTransformer } from './value-transformer.ts'
+import { type Fence, WriteFences } from './write-fences.ts'
 
 /** The deadline for one write, including retries. */
 const writeTimeoutMs = 10_000
 const attemptTimeoutMs = 5_000
 const pauseMsMin = 5
 const pauseMsMax = 200
-const historyStepsMax = 16
 const fencesMax = 30
 
 /** The write may or may not have been applied. */
@@ -50,12 +44,7 @@ export class OutcomeUnknown extends Error {
 
 /** `stale` means that the comparison failed, and `found` is the current object. */
 export type WriteResult =
-  | {
-      readonly outcome: 'written'
-      readonly object: StoredObject
-      /** Set if the write was recognized by its value, which another writer can have written too. */
-      readonly isInferred?: true
-    }
+  | { readonly outcome: 'written'; readonly object: StoredObject }
   | { readonly outcome: 'stale'; readonly found: StoredObject | undefined }
 
 export type DeleteResult =
@@ -79,7 +68,7 @@ export interface ListPage {
 export class ObjectStorage {
   readonly #store: StoreClient
   readonly #clock: Clock
-  readonly #fences: CreateFences
+  readonly #fences: WriteFences
   readonly #transformer: ValueTransformer | undefined
 
   /**
@@ -87,7 +76,7 @@ export class ObjectStorage {
    * @param transformer provides encryption at rest
    */
   constructor(clock: Clock, store: StoreClient, name: string, transformer?: ValueTransformer) {
-    this.#fences = new CreateFences(name)
+    this.#fences = new WriteFences(name, clock.wallMs())
     this.#clock = clock
     this.#store = store
     this.#transformer = transformer
@@ -130,55 +119,42 @@ export class ObjectStorage {
    */
   async put(key: string, value: Uint8Array, expectedRevision: number, lease?: string): Promise<WriteResult> {
     const write = { key, value, expectedRevision, lease }
-    if (expectedRevision !== 0) return await this.#put(write)
     for (let tries = 0; tries < fencesMax; tries += 1) {
       const result = await this.#fences.with((fence) => this.#put(write, fence))
-      sometimes(
-        'storage: a create is repeated because its fence has moved',
-        result.outcome === 'stale' && !result.found,
-      )
-      // Otherwise only the fence comparison failed, because an earlier process wrote it. Retry at the new
-      // revision.
-      if (result.outcome === 'written' || result.found) return result
+      sometimes('storage: a write is repeated because its fence has moved', result === undefined)
+      if (result) return result
     }
     throw new StoreError(
       'unavailable',
-      `cannot create ${key}: another API server has the name and address of this one; give each its own --name`,
+      `cannot write ${key}: another API server has the name and address of this one; give each its own --name`,
     )
   }
 
-  async #put({ key, value, expectedRevision, lease }: Write, fence?: Fence): Promise<WriteResult> {
+  /** @returns undefined if only the fence prevented the write, as it does after a restart */
+  async #put({ key, value, expectedRevision, lease }: Write, fence: Fence): Promise<WriteResult | undefined> {
     const bytes = keyBytes(key)
-    // Encrypt only once: retries recognize the write by its bytes, and encryption is randomized.
     const sent = this.#transformer ? await this.#transformer.toStorage(key, value) : value
-    // `expectedRevision` may come from a stale cache, and a write that is already known is not this one.
-    const afterRevision = Math.max(expectedRevision, this.#fences.revision)
     const { response, hadUnknown } = await this.#attempt(`write of ${key}`, (timeoutMs) =>
       this.#store.txn(
         {
-          compare: [
-            { key: bytes, operator: '=', target: 'mod', value: expectedRevision },
-            ...(fence ? [fence.compare] : []),
-          ],
-          success: [
-            { type: 'put', key: bytes, value: sent, ...(lease ? { lease } : {}) },
-            ...(fence ? [fence.put] : []),
-          ],
-          failure: [{ type: 'range', key: bytes, limit: 1 }],
+          compare: [{ key: bytes, operator: '=', target: 'mod', value: expectedRevision }, fence.compare],
+          success: [{ type: 'put', key: bytes, value: sent, ...(lease ? { lease } : {}) }, fence.put],
+          failure: [{ type: 'range', key: bytes, limit: 1 }, fence.read],
         },
         { timeoutMs },
       ),
     )
     if (response.succeeded)
       return { outcome: 'written', object: new StoredObject(key, response.revision, value) }
-    const found = rangeResult(response)
-    if (hadUnknown) {
-      sometimes('storage: a write is resolved from history after a lost response')
-      const ours = await this.#findOurs({ key, value: sent, afterRevision, found })
-      sometimes('storage: a lost write turns out to have been applied', ours !== undefined)
-      if (ours !== undefined)
-        return { outcome: 'written', object: new StoredObject(key, ours, value), isInferred: true }
-    }
+    const [found, foundFence] = [rangeResult(response, 0), rangeResult(response, 1)]
+    const movedBy = hadUnknown ? fence.movedBy(foundFence) : undefined
+    sometimes('storage: a lost write turns out to have been applied', movedBy === 'this write')
+    if (foundFence && movedBy === 'this write')
+      return { outcome: 'written', object: new StoredObject(key, foundFence.modRevision, value) }
+    // A process with the same name may have overwritten this write's token.
+    const isUnchanged = found?.modRevision === expectedRevision
+    if (movedBy === 'another' && !isUnchanged) throw new OutcomeUnknown(`write of ${key}`)
+    if ((found?.modRevision ?? 0) === expectedRevision) return undefined
     return { outcome: 'stale', found: await this.#read(found) }
   }
 
@@ -196,7 +172,7 @@ export class ObjectStorage {
       ),
     )
     if (response.succeeded) return { outcome: 'deleted', revision: response.revision }
-    const found = rangeResult(response)
+    const found = rangeResult(response, 0)
     const isGone = !found || found.createRevision > expectedRevision
     sometimes('storage: a lost deletion turns out to have been applied', hadUnknown && isGone)
     if (hadUnknown && isGone) return { outcome: 'deleted', revision: response.revision }
@@ -235,47 +211,9 @@ export class ObjectStorage {
       }
     }
   }
-
-  /**
-   * Searches the key's history, from `found` back to `afterRevision`, for the value that was sent. If the
-   * key was recreated in between and no match is found, the outcome is unknown.
-   * @returns the revision of the matching write
-   */
-  async #findOurs(write: {
-    key: string
-    value: Uint8Array
-    afterRevision: number
-    found: KeyValue | undefined
-  }): Promise<number | undefined> {
-    let at = write.found
-    for (let step = 0; step < historyStepsMax; step += 1) {
-      sometimes('storage: the object of a lost write has been deleted', !at)
-      if (!at) throw new OutcomeUnknown(`write of ${write.key} (concurrently deleted)`)
-      if (at.modRevision <= write.afterRevision) return undefined
-      if (equalBytes(at.value, write.value)) return at.modRevision
-      if (at.version === 1) throw new OutcomeUnknown(`write of ${write.key} (concurrently recreated)`)
-      at = await this.#before(write.key, at.modRevision)
-    }
-    throw new OutcomeUnknown(`write of ${write.key} (too many writes since)`)
-  }
-
-  async #before(key: string, revision: number): Promise<KeyValue | undefined> {
-    try {
-      const response = await this.#store.range({ key: keyBytes(key), limit: 1, revision: revision - 1 })
-      return response.kvs[0]
-    } catch (error) {
-      // A StoreError would tell the client that nothing was written.
-      if (error instanceof StoreError) throw new OutcomeUnknown(`write of ${key} (history unreadable)`, error)
-      throw error
-    }
-  }
 }
 
-function rangeResult(response: TxnResponse): KeyValue | undefined {
-  const result = response.results[0]
+function rangeResult(response: TxnResponse, index: number): KeyValue | undefined {
+  const result = response.results[index]
   return result?.type === 'range' ? result.kvs[0] : undefined
-}
-
-function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
-  return a.length === b.length && a.every((byte, at) => byte === b[at])
 }

@@ -105,7 +105,7 @@ function fencedCreates(test: Declare): void {
     const { store, storage, key } = world
     store.faults.push('lose-after')
     beforeSecondTxn(store, () => store.remove(key))
-    await t.rejects(storage.put(key, bytes('x'), 0), OutcomeUnknown)
+    t.equal((await storage.put(key, bytes('x'), 0)).outcome, 'written')
     t.equal(await storage.get(key), undefined)
   })
 
@@ -113,6 +113,7 @@ function fencedCreates(test: Declare): void {
     const { store, storage, key, under } = world
     await new ObjectStorage(under.clock, store, under.prefix).put(`${key}-earlier`, bytes('x'), 0)
     t.equal((await storage.put(key, bytes('x'), 0)).outcome, 'written')
+    t.equal((await storage.get(key))?.key, key)
   })
 }
 
@@ -152,34 +153,31 @@ function lostResponses(test: Declare): void {
     t.equal(result.outcome, 'stale')
   })
 
-  test('the outcome is unknown if the key was recreated before the retry', async (t, {
-    store,
-    storage,
-    key,
-  }) => {
+  test('a lost write is not mistaken for the identical write of another client', async (t, world) => {
+    const { store, storage, key } = world
+    const first = await store.put(key, 'count: 1')
     store.faults.push('lose-before')
-    beforeSecondTxn(store, () => store.put(key, 'by another'))
-    await t.rejects(storage.put(key, bytes('mine'), 0), OutcomeUnknown)
+    beforeSecondTxn(store, () => store.put(key, 'count: 2'))
+    t.equal((await storage.put(key, bytes('count: 2'), first)).outcome, 'stale')
   })
 
-  test('the outcome is unknown if the history was compacted', async (t, { store, storage, key }) => {
-    const first = await store.put(key, 'v1')
-    store.faults.push('lose-before')
-    beforeSecondTxn(store, async () => {
-      await store.put(key, 'v2')
-      await store.compact(await store.put(key, 'v3'))
-    })
-    await t.rejects(storage.put(key, bytes('mine'), first), OutcomeUnknown)
-  })
-
-  test('the outcome is unknown if the history cannot be read', async (t, { store, storage, key }) => {
+  test('the outcome is known although the history was compacted', async (t, { store, storage, key }) => {
     const first = await store.put(key, 'v1')
     store.faults.push('lose-after')
+    let second = 0
     beforeSecondTxn(store, async () => {
-      await store.put(key, 'v3')
-      store.range = () => Promise.reject(new StoreError('no-leader', 'there is no leader'))
+      second = (await storage.get(key))?.revision ?? 0
+      await store.compact(await store.put(key, 'v3'))
     })
-    await t.rejects(storage.put(key, bytes('mine'), first), OutcomeUnknown)
+    t.match(await storage.put(key, bytes('v2'), first), { outcome: 'written', object: { revision: second } })
+  })
+
+  test('the outcome is unknown if a process with the same name has used the fence', async (t, world) => {
+    const { store, storage, key, under } = world
+    const twin = new ObjectStorage({ ...under.clock, wallMs: () => 1 }, store, under.prefix)
+    store.faults.push('lose-after')
+    beforeSecondTxn(store, () => twin.put(`${key}-twin`, bytes('x'), 0))
+    await t.rejects(storage.put(key, bytes('mine'), 0), OutcomeUnknown)
   })
 
   test('a delete whose response was lost succeeds if the key was created again', async (t, world) => {
