@@ -29,7 +29,7 @@ import type { Reading } from './proposal.ts'
 const syncPeriodMs = 15_000
 const component = 'horizontal-pod-autoscaler'
 
-interface Memory {
+interface ScalingRecord {
   readonly history: ScaleHistory
   /** The target's selector, used to detect HPAs that control the same pods. */
   readonly selector: string
@@ -37,13 +37,13 @@ interface Memory {
 
 interface State {
   readonly context: ControllerContext
-  readonly memories: Map<string, Memory>
+  readonly records: Map<string, ScalingRecord>
 }
 
 export const horizontalPodAutoscalerController: Controller = {
   name: 'horizontal-pod-autoscaler-controller',
   start: (context) => {
-    const state: State = { context, memories: new Map() }
+    const state: State = { context, records: new Map() }
     context.informer(podResource)
     const queue = context.reconciler('horizontalpodautoscaler', {
       reconcile: (key, signal) => reconcile(state, key, signal),
@@ -53,7 +53,7 @@ export const horizontalPodAutoscalerController: Controller = {
       update: (previous, next) => {
         if (!deepEqual(previous.spec, next.spec)) queue.add(keyOf(next))
       },
-      delete: (autoscaler) => state.memories.delete(keyOf(autoscaler)),
+      delete: (autoscaler) => state.records.delete(keyOf(autoscaler)),
     })
   },
 }
@@ -86,15 +86,15 @@ async function reconcile(
 /** Rescales the target if necessary and returns the status. Failures become conditions and events. */
 async function follow(syncContext: SyncContext): Promise<HorizontalPodAutoscalerStatus> {
   const { state, key, autoscaler, signal } = syncContext
-  const { context, memories } = state
+  const { context, records } = state
   const target = await readTarget(syncContext)
   if ('failure' in target) return withFailure(syncContext, 'AbleToScale', 'FailedGetScale', target.failure)
   const { scale } = target
   const size = { specReplicas: scale.spec?.replicas ?? 0, statusReplicas: scale.status?.replicas ?? 0 }
   const selector = scale.status?.selector ?? ''
   const first = { ...emptyHistory, recommendations: [{ atMs: context.nowMs(), replicas: size.specReplicas }] }
-  const history = memories.get(key)?.history ?? first
-  memories.set(key, { history, selector })
+  const history = records.get(key)?.history ?? first
+  records.set(key, { history, selector })
   let pods: readonly Pod[] = []
   let readings: readonly Reading[] = []
   if (needsMetrics(autoscaler, size)) {
@@ -109,7 +109,7 @@ async function follow(syncContext: SyncContext): Promise<HorizontalPodAutoscaler
   const plan = planAutoscaler({ autoscaler, scale: size, pods, readings, history, nowMs: context.nowMs() })
   const recorder = context.recorder(component)
   for (const { type, reason, message } of plan.events) recorder.event(autoscaler, type, reason, message)
-  memories.set(key, { history: plan.history, selector })
+  records.set(key, { history: plan.history, selector })
   return plan.rescale ? await rescale(syncContext, target, { plan, rescale: plan.rescale }) : plan.status
 }
 
@@ -157,7 +157,7 @@ function withFailure(
 
 /** Selects the target's pods. Fails if the selector is invalid or overlaps with another HPA's. */
 function selectPods(
-  { state: { context, memories }, key, autoscaler }: SyncContext,
+  { state: { context, records }, key, autoscaler }: SyncContext,
   text: string,
 ): { readonly pods: readonly Pod[] } | { readonly reason: string; readonly message: string } {
   if (text === '')
@@ -169,9 +169,9 @@ function selectPods(
       .informer(podResource)
       .list(namespace)
       .filter(({ metadata }) => matchesLabels(selector, metadata.labels))
-    const others = [...memories].filter(([other, memory]) => {
-      if (other === key || memory.selector === '' || splitKey(other).namespace !== namespace) return false
-      const theirs = parseLabelSelector(memory.selector)
+    const others = [...records].filter(([other, record]) => {
+      if (other === key || record.selector === '' || splitKey(other).namespace !== namespace) return false
+      const theirs = parseLabelSelector(record.selector)
       return pods.some(({ metadata }) => matchesLabels(theirs, metadata.labels))
     })
     if (others.length === 0) return { pods }
@@ -211,7 +211,7 @@ function podsReading(readings: Awaited<ReturnType<typeof readResourceMetric>>): 
 
 /** Updates the scale and returns the resulting status. */
 async function rescale(
-  { state: { context, memories }, key, autoscaler, signal }: SyncContext,
+  { state: { context, records }, key, autoscaler, signal }: SyncContext,
   { resource, scale }: Target,
   { plan, rescale: wanted }: { plan: AutoscalerPlan; rescale: { replicas: number; reason: string } },
 ): Promise<HorizontalPodAutoscalerStatus> {
@@ -234,10 +234,10 @@ async function rescale(
   }
   recorder.event(autoscaler, 'Normal', 'SuccessfulRescale', size)
   const { behavior } = autoscaler.spec ?? {}
-  const memory = memories.get(key)
-  if (memory) {
-    memories.set(key, {
-      ...memory,
+  const record = records.get(key)
+  if (record) {
+    records.set(key, {
+      ...record,
       history: withChange(plan.history, { from, to: replicas, nowMs }, behavior),
     })
   }

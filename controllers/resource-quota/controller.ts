@@ -23,7 +23,7 @@ export const quietMs = 30_000
 const resyncMs = 300_000
 const cachePollMs = 200
 
-interface Memory {
+interface QuotaRecord {
   readonly account: QuotaAccount
   /** The last charge or refund, and when it was seen. */
   resourceVersion: string | undefined
@@ -33,7 +33,7 @@ interface Memory {
 interface State {
   readonly context: ControllerContext
   readonly queue: () => WorkQueue
-  readonly memories: Map<string, Memory>
+  readonly records: Map<string, QuotaRecord>
   /** Informers by `resource.group`; undefined: the server has no such resource. */
   readonly watched: Map<string, Watched | undefined>
 }
@@ -50,7 +50,7 @@ export const resourceQuotaController: Controller = {
     const queue = context.reconciler('resourcequota', {
       reconcile: (key, signal) => reconcile(state, key, signal),
     })
-    const state: State = { context, queue: () => queue, memories: new Map(), watched: new Map() }
+    const state: State = { context, queue: () => queue, records: new Map(), watched: new Map() }
     context.informer(resourceQuotas).onChange({
       add: (quota) => queue.add(keyOf(quota)),
       update: (previous, next) => {
@@ -58,7 +58,7 @@ export const resourceQuotaController: Controller = {
         // Admission made a charge. If that write fails, no further event will arrive.
         else queue.addAfter(keyOf(next), quietMs + 1000)
       },
-      delete: (quota) => state.memories.delete(keyOf(quota)),
+      delete: (quota) => state.records.delete(keyOf(quota)),
     })
   },
 }
@@ -68,7 +68,7 @@ async function reconcile(
   key: string,
   signal: AbortSignal,
 ): Promise<ReconcileResult | undefined> {
-  const { context, memories } = state
+  const { context, records } = state
   const { namespace, name } = splitKey(key)
   const cached = context.informer(resourceQuotas).get(namespace, name)
   if (!cached) return undefined
@@ -77,24 +77,24 @@ async function reconcile(
   const quota = await ignoreNotFound(context.client.resource(resourceQuotas, namespace).get(name, { signal }))
   if (!quota || quota.metadata.uid !== cached.metadata.uid) return undefined
   const objects = () => objectsOf(watched, namespace)
-  const memory = memories.get(key) ?? {
+  const record = records.get(key) ?? {
     account: new QuotaAccount(objects(), context.nowMs()),
     resourceVersion: undefined,
     sinceMs: 0,
   }
-  memories.set(key, memory)
+  records.set(key, record)
   const nowMs = context.platform.clock.monotonicMs()
-  if (memory.resourceVersion !== quota.metadata.resourceVersion) {
-    memory.resourceVersion = quota.metadata.resourceVersion
-    memory.sinceMs = nowMs
+  if (record.resourceVersion !== quota.metadata.resourceVersion) {
+    record.resourceVersion = quota.metadata.resourceVersion
+    record.sinceMs = nowMs
   }
-  let plan = memory.account.plan(quota, objects(), { nowMs: context.nowMs(), isSettled: false })
-  const isQuiet = nowMs - memory.sinceMs >= quietMs
+  let plan = record.account.plan(quota, objects(), { nowMs: context.nowMs(), isSettled: false })
+  const isQuiet = nowMs - record.sinceMs >= quietMs
   if (plan.isOpen && isQuiet && (await isCurrent(context, watched, namespace, signal))) {
     sometimes('quota: usage is recounted')
-    plan = memory.account.plan(quota, objects(), { nowMs: context.nowMs(), isSettled: true })
+    plan = record.account.plan(quota, objects(), { nowMs: context.nowMs(), isSettled: true })
   }
-  await write(state, { quota, memory, plan, signal })
+  await write(state, { quota, record, plan, signal })
   return { requeueAfterMs: plan.isOpen ? quietMs + 1000 : resyncMs }
 }
 
@@ -103,26 +103,26 @@ async function write(
   { context }: State,
   work: {
     readonly quota: ResourceQuota
-    readonly memory: Memory
+    readonly record: QuotaRecord
     readonly plan: AccountPlan
     readonly signal: AbortSignal
   },
 ): Promise<void> {
-  const { quota, memory, plan, signal } = work
+  const { quota, record, plan, signal } = work
   if (!deepEqual(plan.status, quota.status ?? {})) {
     const resource = context.client.resource(resourceQuotas, quota.metadata.namespace)
     try {
       const written = await resource.updateStatus({ ...quota, status: plan.status }, { signal })
-      memory.resourceVersion = written.metadata.resourceVersion
-      memory.sinceMs = context.platform.clock.monotonicMs()
+      record.resourceVersion = written.metadata.resourceVersion
+      record.sinceMs = context.platform.clock.monotonicMs()
     } catch (error) {
       sometimes('quota: the response to a refund is lost', isUncertain(error))
       // The write may have succeeded, and refunding twice is worse than refunding late.
-      if (isUncertain(error)) memory.account.settle(plan.credit)
+      if (isUncertain(error)) record.account.settle(plan.credit)
       throw error
     }
   }
-  memory.account.settle(plan.credit)
+  record.account.settle(plan.credit)
 }
 
 /** Returns the informers for the resources that a quota tracks, starting them on first use. */
@@ -161,9 +161,9 @@ function follow(state: State, subject: QuotaSubject, resource: Resource): Watche
   const informer = state.context.informer(resource)
   const changed = (before: Persisted<KubeObject>, after: Persisted<KubeObject> | undefined) => {
     for (const quota of state.context.informer(resourceQuotas).list(before.metadata.namespace)) {
-      const memory = state.memories.get(keyOf(quota))
+      const record = state.records.get(keyOf(quota))
       const next = after && { subject, object: after }
-      if (memory?.account.changed(quota, { subject, object: before }, next)) state.queue().add(keyOf(quota))
+      if (record?.account.changed(quota, { subject, object: before }, next)) state.queue().add(keyOf(quota))
     }
   }
   informer.onChange({ update: changed, delete: (object) => changed(object, undefined) })
