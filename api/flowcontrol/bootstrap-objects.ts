@@ -53,7 +53,7 @@ function queued(
 }
 
 /** All priority levels, the mandatory ones first. */
-export const priorityLevelObjects: readonly PriorityLevelConfiguration[] = [
+export const priorityLevelObjects: readonly Named<PriorityLevelConfiguration>[] = [
   level('exempt', { type: 'Exempt', exempt: { nominalConcurrencyShares: 0, lendablePercent: 0 } }),
   level('catch-all', {
     type: 'Limited',

@@ -26,7 +26,7 @@ import {
   subtractTrees,
   unionSets,
 } from './field-set.ts'
-import { trusted, withFields } from './json.ts'
+import { withFields } from './json.ts'
 import { formatTime, parseTime } from './time.ts'
 import { compareValues, typedRoot } from './typed-value.ts'
 
@@ -140,7 +140,7 @@ export function withManagers<T extends { readonly metadata: ObjectMeta }>(
   const kept = foldOldest(managers.filter((manager) => !isEmptySet(manager.fields)))
   const entries = [...kept].sort(compareManagers).map(entryOf)
   const managedFields = entries.length === 0 ? undefined : entries
-  return trusted<T>({ ...object, metadata: withFields(object.metadata, { managedFields }) })
+  return { ...object, metadata: withFields(object.metadata, { managedFields }) }
 }
 
 /** Identifies the field manager of a request. */

@@ -132,7 +132,7 @@ function childrenOf(value: unknown, typed: Typed, shape: Shape): ReadonlyMap<str
       const known = children.get(element)
       if (!known)
         children.set(element, { element, value: item, typed: shape.kind === 'list' ? shape.item : setItem })
-      else if (known.typed === duplicated) trusted<unknown[]>(known.value).push(item)
+      else if (known.typed === duplicated && Array.isArray(known.value)) known.value.push(item)
       else children.set(element, { element, value: [known.value, item], typed: duplicated })
     }
   }

@@ -75,7 +75,11 @@ async function ensureUntilChange(parts: Parts, signal: AbortSignal): Promise<voi
 
 /** Reconciles once, writing only what differs. @throws StoreError, ApiError */
 export async function ensureFlowObjects(parts: Parts): Promise<void> {
-  await ensureSpecs(parts, levelKind, trusted(priorityLevelObjects))
+  await ensureSpecs(
+    parts,
+    levelKind,
+    priorityLevelObjects.map((level) => ({ ...level })),
+  )
   await ensureSpecs(
     parts,
     schemaKind,

@@ -8,6 +8,7 @@
  *
  * Source: Kubernetes docs, "API Priority and Fairness"; KEP-1040.
  */
+import type { Named } from '../../../api/persisted.ts'
 import type { FlowSchema, PriorityLevelConfiguration, QueuingConfiguration } from '../../../api/types.ts'
 import {
   flowSchemaObjects,
@@ -36,7 +37,7 @@ export interface LevelConfig {
 }
 
 export interface Flow {
-  readonly schema: FlowSchema
+  readonly schema: Named<FlowSchema>
   readonly level: string
 }
 
@@ -50,17 +51,14 @@ export interface FlowConfig {
 export function flowConfigOf(
   seats: number,
   stored: {
-    readonly schemas: readonly FlowSchema[]
-    readonly levels: readonly PriorityLevelConfiguration[]
+    readonly schemas: readonly Named<FlowSchema>[]
+    readonly levels: readonly Named<PriorityLevelConfiguration>[]
   },
 ): FlowConfig {
   const configurations = withMandatory(stored.levels, priorityLevelObjects).filter(isUsable)
   const shares = configurations.reduce((sum, level) => sum + sharesOf(level), 0)
   const levels = new Map(
-    configurations.map((level) => [
-      level.metadata.name ?? '',
-      levelConfig(level, seats / shares || 0, seats),
-    ]),
+    configurations.map((level) => [level.metadata.name, levelConfig(level, seats / shares || 0, seats)]),
   )
   const flows = withMandatory(stored.schemas, flowSchemaObjects)
     .map((schema) => ({ schema, level: schema.spec?.priorityLevelConfiguration.name ?? '' }))
@@ -69,13 +67,10 @@ export function flowConfigOf(
   return { seats, flows, levels }
 }
 
-function withMandatory<T extends { readonly metadata: { readonly name?: string | undefined } }>(
-  stored: readonly T[],
-  defaults: readonly T[],
-): readonly T[] {
+function withMandatory<T extends Named<object>>(stored: readonly T[], defaults: readonly T[]): readonly T[] {
   const names = new Set(stored.map(({ metadata }) => metadata.name))
   const missing = defaults.filter(
-    ({ metadata }) => mandatoryNames.has(metadata.name ?? '') && !names.has(metadata.name),
+    ({ metadata }) => mandatoryNames.has(metadata.name) && !names.has(metadata.name),
   )
   return [...stored, ...missing]
 }
@@ -89,7 +84,7 @@ function sharesOf({ spec }: PriorityLevelConfiguration): number {
 }
 
 function levelConfig(
-  configuration: PriorityLevelConfiguration,
+  configuration: Named<PriorityLevelConfiguration>,
   seatsPerShare: number,
   seats: number,
 ): LevelConfig {
@@ -100,7 +95,8 @@ function levelConfig(
   const borrowing = isExempt ? undefined : spec?.limited?.borrowingLimitPercent
   const response = spec?.limited?.limitResponse
   return {
-    name: metadata.name ?? '',
+    name: metadata.name,
+    // A built-in default that has not been stored yet has no uid.
     uid: metadata.uid ?? '',
     isExempt,
     nominalSeats,
@@ -122,8 +118,8 @@ function queuingOf(queuing: QueuingConfiguration | undefined): Queuing {
 }
 
 /** By precedence, then by name. */
-function compareSchemas(one: FlowSchema, other: FlowSchema): number {
+function compareSchemas(one: Named<FlowSchema>, other: Named<FlowSchema>): number {
   const [a, b] = [one, other].map(({ spec }) => spec?.matchingPrecedence ?? precedenceDefault)
   if (a !== b) return (a ?? 0) - (b ?? 0)
-  return (one.metadata.name ?? '') < (other.metadata.name ?? '') ? -1 : 1
+  return one.metadata.name < other.metadata.name ? -1 : 1
 }

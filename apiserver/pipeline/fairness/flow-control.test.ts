@@ -1,6 +1,5 @@
 import t from 'tap'
 import { flowSchemaObjects, priorityLevelObjects } from '../../../api/flowcontrol/bootstrap-objects.ts'
-import type { PriorityLevelConfiguration } from '../../../api/types.ts'
 import { createNodeMetrics } from '../../../platform/node/metrics.ts'
 import { SimWorld } from '../../../platform/sim/index.ts'
 import type { User } from '../../authn/user.ts'
@@ -121,7 +120,7 @@ void t.test('a queued request is rejected on timeout and removed on cancellation
 })
 
 void t.test('a level without queues rejects immediately, and an exempt level never rejects', async (t) => {
-  const rejecting: readonly PriorityLevelConfiguration[] = priorityLevelObjects.map((level) =>
+  const rejecting = priorityLevelObjects.map((level) =>
     level.metadata.name === 'global-default'
       ? {
           ...level,

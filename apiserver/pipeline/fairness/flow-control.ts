@@ -93,7 +93,7 @@ export class FlowControl {
     const flow = matchFlow(config.flows, info, user) ?? config.flows.at(-1)
     const level = this.#levels.get(flow?.level ?? '')
     if (!flow || !level) throw new Error('flow control has no catch-all level')
-    const schema = flow.schema.metadata.name ?? ''
+    const schema = flow.schema.metadata.name
     const objects = this.#options.objectCount(info)
     const ticket = {
       schema,

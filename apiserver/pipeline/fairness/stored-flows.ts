@@ -2,11 +2,8 @@
 import { flowSchemaObjects, priorityLevelObjects } from '../../../api/flowcontrol/bootstrap-objects.ts'
 import { flowSchemas } from '../../../api/flowcontrol/flow-schema.ts'
 import { priorityLevelConfigurations } from '../../../api/flowcontrol/priority-level-configuration.ts'
-import type { Kind, KubeObject } from '../../../api/kind.ts'
-import { trusted } from '../../../api/meta/json.ts'
 import { anyKind } from '../../../api/meta/kind-definition.ts'
 import type { CacherSet } from '../../cacher/cacher-set.ts'
-import { kindPrefix } from '../../storage/keys.ts'
 import { type FlowConfig, flowConfigOf } from './flow-config.ts'
 
 export const schemaKind = anyKind(flowSchemas)
@@ -26,17 +23,9 @@ export function followFlowConfig(cachers: CacherSet, seats: number): () => FlowC
     if (!schemas.isReady || !levels.isReady || version === known) return config
     known = version
     config = flowConfigOf(seats, {
-      schemas: trusted(objectsOf(cachers, schemaKind)),
-      levels: trusted(objectsOf(cachers, levelKind)),
+      schemas: cachers.objectsOf(flowSchemas),
+      levels: cachers.objectsOf(priorityLevelConfigurations),
     })
     return config
   }
-}
-
-/** All cached objects of a kind. */
-export function objectsOf(cachers: CacherSet, kind: Kind): readonly KubeObject[] {
-  return cachers
-    .for(kind)
-    .list(kindPrefix(kind))
-    .map((stored) => stored.object())
 }
