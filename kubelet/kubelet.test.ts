@@ -317,6 +317,20 @@ t.test('a pod that the node controller has marked as not ready becomes ready aga
   t.ok(isPodReady(await api.get('web')))
 })
 
+t.test('a late write of the scheduler does not leave a running pod unschedulable', async (t) => {
+  const node = await nodeWith()
+  await node.create('web')
+  await node.run(1000)
+  const api = node.api.resource(pods, 'default')
+  const { status, ...pod } = await api.get('web')
+  const conditions = [...(status?.conditions ?? []), { type: 'PodScheduled', status: 'False' }]
+  await api.updateStatus({ ...pod, status: { ...status, conditions, nominatedNodeName: 'other' } })
+  await node.run(1000)
+  const repaired = (await api.get('web')).status
+  t.equal(repaired?.nominatedNodeName, undefined)
+  t.equal(repaired?.conditions?.findLast(({ type }) => type === 'PodScheduled')?.status, 'True')
+})
+
 t.test('another operating system and a recursive read-only mount are refused', async (t) => {
   const node = await nodeWith()
   const volumeMounts = [{ name: 'v', mountPath: '/v', readOnly: true, recursiveReadOnly: 'Enabled' }]

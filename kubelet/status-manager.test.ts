@@ -1,5 +1,6 @@
 import t from 'tap'
 import { pods } from '../api/core/pod.ts'
+import { forbidden } from '../api/meta/status.ts'
 import type { PodStatus } from '../api/types.ts'
 import { SimWorld } from '../platform/sim/index.ts'
 import type { Pod } from './pod.ts'
@@ -53,6 +54,19 @@ t.test('writes are retried until the apiserver is reachable, with the newest sta
   api.isDown = false
   await world.run(6000)
   t.equal((await client.get('web')).status?.phase, 'Failed')
+})
+
+t.test('a denied write is retried soon, because the authorizer may be behind', async (t) => {
+  const { world, api, manager, client, pod } = await setUp()
+  const resource = api.resource.bind(api)
+  api.resource = (kind, namespace) => {
+    api.resource = resource
+    const denied = () => Promise.reject(forbidden(pods, 'web', 'no relationship found'))
+    return { ...resource(kind, namespace), updateStatus: denied }
+  }
+  manager.set(pod, running, false)
+  await world.run(1000)
+  t.equal((await client.get('web')).status?.phase, 'Running')
 })
 
 t.test('deletion completes only after the pod has terminated', async (t) => {

@@ -9,7 +9,7 @@ import { pods } from '../api/core/pod.ts'
 import { isPodReady } from '../api/core/pod-conditions.ts'
 import { deepEqual } from '../api/meta/json.ts'
 import { ApiError, isConflict, isNotFound } from '../api/meta/status.ts'
-import type { PodStatus } from '../api/types.ts'
+import type { PodCondition, PodStatus } from '../api/types.ts'
 import type { ApiClient } from '../client/index.ts'
 import { messageOf } from '../platform/assert.ts'
 import { type Clock, sleep, type Timer } from '../platform/clock.ts'
@@ -80,7 +80,7 @@ export class StatusManager {
       if (versionOf(pod) >= versionOf(entry.pod)) {
         // The node controller marks the pods of an unresponsive node as not ready. Only the kubelet can undo
         // that.
-        if (isPodReady(pod) !== isPodReady(entry.pod)) entry.written = undefined
+        if (isPodReady(pod) !== isPodReady(entry.pod) || seemsUnscheduled(pod)) entry.written = undefined
         entry.pod = pod
       }
       entry.status = status
@@ -126,11 +126,13 @@ export class StatusManager {
       } catch (error) {
         if (signal.aborted) return
         if (isNotFound(error)) return
-        this.#log.debug('failed to update a pod status; retrying', {
+        // The Node authorizer also denies a pod that is gone, or that an apiserver's cache does not have yet.
+        const isDenied = error instanceof ApiError && error.code === 403
+        this.#log[isDenied ? 'warn' : 'debug']('failed to update a pod status; retrying', {
           pod: entry.pod.metadata.name,
           error: messageOf(error),
         })
-        const isPermanent = error instanceof ApiError && (error.code === 422 || error.code === 403)
+        const isPermanent = error instanceof ApiError && error.code === 422
         if (isPermanent)
           this.#log.error('the apiserver rejected a pod status', {
             pod: entry.pod.metadata.name,
@@ -186,6 +188,15 @@ function needsWork(entry: Entry): boolean {
   return entry.isFinished && entry.pod.metadata.deletionTimestamp !== undefined && !entry.isDeleted
 }
 
+/** A delayed write of the scheduler can arrive after the pod was bound. */
+function seemsUnscheduled({ status }: Pod): boolean {
+  return Boolean(status?.nominatedNodeName) || (status?.conditions ?? []).some(isUnscheduled)
+}
+
+function isUnscheduled({ type, status }: PodCondition): boolean {
+  return type === 'PodScheduled' && status !== 'True'
+}
+
 function versionOf(pod: Pod): number {
   return Number(pod.metadata.resourceVersion ?? 0)
 }
@@ -193,7 +204,12 @@ function versionOf(pod: Pod): number {
 /** Merges the status into the pod, preserving other writers' conditions. Each condition type appears once. */
 export function withStatus(pod: Pod, status: PodStatus): Pod {
   const own = new Set<string>([...ownConditions, ...(status.conditions ?? []).map(({ type }) => type)])
-  const others = (pod.status?.conditions ?? []).filter((condition) => !own.has(condition.type))
+  const others = (pod.status?.conditions ?? [])
+    .filter((condition) => !own.has(condition.type))
+    .map((condition) => {
+      const { type, lastTransitionTime } = condition
+      return isUnscheduled(condition) ? { type, status: 'True', lastTransitionTime } : condition
+    })
   // After a restart, a pod's checkpoint can predate its start time and its address. The sandbox of a
   // finished pod is gone by then.
   const { podIP, podIPs } = pod.status ?? {}
