@@ -8,7 +8,12 @@ import { namespaces } from '../api/core/namespace.ts'
 import { deepEqual } from '../api/meta/json.ts'
 import type { ConfigMap } from '../api/types.ts'
 import { keyOf } from '../client/index.ts'
-import type { Controller, ControllerContext } from './framework/controller.ts'
+import {
+  afterCreate,
+  type Controller,
+  type ControllerContext,
+  type ReconcileResult,
+} from './framework/controller.ts'
 import { createOnce, ignoreNotFound } from './framework/errors.ts'
 import { isActiveNamespace } from './service-account.ts'
 
@@ -54,12 +59,17 @@ export const rootCaPublisher: Controller = {
   },
 }
 
-async function reconcile(context: ControllerContext, namespace: string, signal: AbortSignal): Promise<void> {
-  if (!isActiveNamespace(context.informer(namespaces).get(undefined, namespace))) return
+async function reconcile(
+  context: ControllerContext,
+  namespace: string,
+  signal: AbortSignal,
+): Promise<ReconcileResult | undefined> {
+  if (!isActiveNamespace(context.informer(namespaces).get(undefined, namespace))) return undefined
   const existing = context.informer(configMaps).get(namespace, rootCaName)
   const wanted = planRootCa(namespace, context.config.rootCa, existing)
-  if (!wanted) return
+  if (!wanted) return undefined
   const maps = context.client.resource(configMaps, namespace)
   if (existing) await ignoreNotFound(maps.update(wanted, { signal }))
   else await createOnce(maps.create(wanted, { signal }))
+  return existing ? undefined : afterCreate
 }

@@ -6,7 +6,12 @@ import { namespaces } from '../api/core/namespace.ts'
 import { serviceAccounts } from '../api/core/service-account.ts'
 import type { Namespace } from '../api/persisted.ts'
 import { keyOf } from '../client/index.ts'
-import type { Controller, ControllerContext } from './framework/controller.ts'
+import {
+  afterCreate,
+  type Controller,
+  type ControllerContext,
+  type ReconcileResult,
+} from './framework/controller.ts'
 import { createOnce } from './framework/errors.ts'
 
 const accountName = 'default'
@@ -36,9 +41,13 @@ export const serviceAccountController: Controller = {
   },
 }
 
-async function reconcile(context: ControllerContext, namespace: string, signal: AbortSignal): Promise<void> {
-  if (!isActiveNamespace(context.informer(namespaces).get(undefined, namespace))) return
-  if (context.informer(serviceAccounts).get(namespace, accountName)) return
+async function reconcile(
+  context: ControllerContext,
+  namespace: string,
+  signal: AbortSignal,
+): Promise<ReconcileResult | undefined> {
+  if (!isActiveNamespace(context.informer(namespaces).get(undefined, namespace))) return undefined
+  if (context.informer(serviceAccounts).get(namespace, accountName)) return undefined
   await createOnce(
     context.client
       .resource(serviceAccounts, namespace)
@@ -47,4 +56,5 @@ async function reconcile(context: ControllerContext, namespace: string, signal: 
         { signal },
       ),
   )
+  return afterCreate
 }

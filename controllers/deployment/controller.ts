@@ -16,7 +16,12 @@ import type { DeploymentStatus, ReplicaSet } from '../../api/types.ts'
 import { keyOf, splitKey } from '../../client/index.ts'
 import { messageOf, unreachable } from '../../platform/assert.ts'
 import { addOwnerIndexes, adoptAndRelease, candidatesFor, controllerIndex } from '../framework/adoption.ts'
-import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
+import {
+  afterCreate,
+  type Controller,
+  type ControllerContext,
+  type ReconcileResult,
+} from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
 import { handleOwned, ownerKeyIn } from '../framework/owned.ts'
 import { isSameStatus } from '../framework/status.ts'
@@ -91,7 +96,8 @@ async function reconcile(
     nowMs: context.nowMs(),
   })
   await execute({ context, deployment, signal }, plan)
-  return { requeueAfterMs: plan.requeueAfterMs }
+  const hasCreated = plan.actions.some(({ type }) => type === 'create-replica-set')
+  return hasCreated ? afterCreate : { requeueAfterMs: plan.requeueAfterMs }
 }
 
 /**

@@ -56,6 +56,12 @@ export interface ReconcileResult {
   readonly requeueAfterMs?: number | undefined
 }
 
+/**
+ * The result after creating an object. If that is deleted again while the watch is broken, the informer's new
+ * list shows neither change, and nothing else would requeue the key.
+ */
+export const afterCreate: ReconcileResult = { requeueAfterMs: 30_000 }
+
 export interface Reconciler {
   /**
    * Never runs concurrently for one key. It is level-triggered: it must read the current state from the

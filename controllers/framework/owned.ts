@@ -29,11 +29,15 @@ export function handleOwned<O extends ApiObject, T extends Persisted<ApiObject>>
 ): void {
   const { owners, owned, queue, expectations } = options
   const ownerKey = ownerKeyIn(owners, options.kind)
+  const adoptersOf = (object: T): readonly string[] =>
+    controllerOf(object) === undefined
+      ? owners
+          .list(object.metadata.namespace)
+          .filter((owner) => matchesLabels(options.selectorOf(owner), object.metadata.labels))
+          .map(keyOf)
+      : []
   const enqueueOrphan = (object: T) => {
-    if (controllerOf(object) !== undefined) return
-    for (const owner of owners.list(object.metadata.namespace)) {
-      if (matchesLabels(options.selectorOf(owner), object.metadata.labels)) queue.add(keyOf(owner))
-    }
+    for (const key of adoptersOf(object)) queue.add(key)
   }
   const markDeleted = (object: T, key: string) => expectations?.deletionObserved(key, object.metadata.uid)
   owned.onChange({
@@ -59,10 +63,12 @@ export function handleOwned<O extends ApiObject, T extends Persisted<ApiObject>>
       queue.add(key)
     },
     delete: (object) => {
-      const key = ownerKey(object)
-      if (key === undefined) return
-      markDeleted(object, key)
-      queue.add(key)
+      const owner = ownerKey(object)
+      // After a new list, the last cached version can predate the object's adoption.
+      for (const key of owner === undefined ? adoptersOf(object) : [owner]) {
+        markDeleted(object, key)
+        queue.add(key)
+      }
     },
   })
 }

@@ -14,7 +14,12 @@ import { keyOf, splitKey } from '../../client/index.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { sometimes } from '../../platform/coverage.ts'
 import { addOwnerIndexes, adoptAndRelease, candidatesFor, controllerIndex } from '../framework/adoption.ts'
-import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
+import {
+  afterCreate,
+  type Controller,
+  type ControllerContext,
+  type ReconcileResult,
+} from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
 import { handleOwned } from '../framework/owned.ts'
 import { untilAvailableMs } from '../framework/pod-control.ts'
@@ -85,7 +90,8 @@ async function reconcile(
       .updateStatus({ ...set, status: plan.status }, { signal })
   }
   const { readyReplicas: ready, availableReplicas: available } = plan.status
-  return { requeueAfterMs: untilAvailableMs(set.spec?.minReadySeconds, { ready, available }) }
+  const requeueAfterMs = untilAvailableMs(set.spec?.minReadySeconds, { ready, available })
+  return requeueAfterMs === undefined && plan.create.length > 0 ? afterCreate : { requeueAfterMs }
 }
 
 /** Returns the current and update revisions; undefined if `collisionCount` had to be incremented. */

@@ -16,7 +16,12 @@ import { volumeAttachments } from '../../api/storage/volume-attachment.ts'
 import type { PersistentVolume, Pod, Unsaved, VolumeAttachment } from '../../api/persisted.ts'
 import { keyOf, objectKey, splitKey, type WorkQueue } from '../../client/index.ts'
 import { toHex } from '../../platform/hex.ts'
-import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
+import {
+  afterCreate,
+  type Controller,
+  type ControllerContext,
+  type ReconcileResult,
+} from '../framework/controller.ts'
 import { createOnce, ignoreNotFound } from '../framework/errors.ts'
 import { nodeIndex, reportAttached } from './attached-volumes.ts'
 import { planAttachments } from './attachment-plan.ts'
@@ -30,22 +35,29 @@ const requeueAfterMs = 2000
 /** By volume and node, the monotonic time at which the wait for an unmount began. */
 type Waits = Map<string, ReadonlyMap<string, number>>
 
+interface State {
+  readonly context: ControllerContext
+  readonly waits: Waits
+  /** By volume, the names of the attachments that were requested and that the cache has not shown since. */
+  readonly unseen: Map<string, readonly string[]>
+}
+
 export const attachDetachController: Controller = {
   name: 'persistentvolume-attach-detach-controller',
   start: (context) => {
     const pods = context.informer(podResource)
     const claims = context.informer(persistentVolumeClaims)
     const attachments = context.informer(volumeAttachments)
-    context.informer(persistentVolumes)
+    const volumes = context.informer(persistentVolumes)
     context.informer(nodes)
     context.informer(csiNodes)
     context.informer(csiDrivers)
     addClaimIndex(pods)
     attachments.addIndex(volumeIndex, ({ spec }) => [spec.source.persistentVolumeName ?? ''])
     attachments.addIndex(nodeIndex, ({ spec }) => [spec.nodeName])
-    const waits: Waits = new Map()
+    const state: State = { context, waits: new Map(), unseen: new Map() }
     const queue = context.reconciler('attach-detach', {
-      reconcile: (name, signal) => reconcile(context, waits, name, signal),
+      reconcile: (name, signal) => reconcile(state, name, signal),
     })
     const requested = context.reconciler('volume-attachments', {
       reconcile: (name, signal) => syncAttachment(context, name, signal),
@@ -59,6 +71,9 @@ export const attachDetachController: Controller = {
     }
     pods.onChange({ add: enqueueForPod, update: (_, pod) => enqueueForPod(pod), delete: enqueueForPod })
     claims.onChange({ update: (_, claim) => enqueueVolumeOf(context, queue, keyOf(claim)) })
+    // A volume can reach the cache after its claim and its pods, and be deleted before its attachments.
+    const enqueueVolume = (volume: PersistentVolume) => queue.add(keyOf(volume))
+    volumes.onChange({ add: enqueueVolume, delete: enqueueVolume })
     const syncDesiredAttachment = (attachment: VolumeAttachment) => {
       requested.add(keyOf(attachment))
       reported.add(attachment.spec.nodeName)
@@ -79,17 +94,19 @@ function enqueueVolumeOf(context: ControllerContext, queue: WorkQueue, claimKey:
 }
 
 async function reconcile(
-  context: ControllerContext,
-  waits: Waits,
+  state: State,
   name: string,
   signal: AbortSignal,
 ): Promise<ReconcileResult | undefined> {
+  const { context, waits, unseen } = state
+  const attachments = await attachmentsOf(state, name, signal)
   const nowMs = context.platform.clock.monotonicMs()
   const earlier = waits.get(name)
   const sinceMs = (nodeName: string) => earlier?.get(nodeName) ?? nowMs
   waits.delete(name)
   const volume = context.informer(persistentVolumes).get(undefined, name)
   const csi = volume?.spec?.csi
+  if (volume === undefined && name !== '') await detach(context, attachments.filter(isOwn), signal)
   if (volume === undefined || csi === undefined) return undefined
   const { attachRequired } = context.informer(csiDrivers).get(undefined, csi.driver)?.spec ?? {}
   const { namespace, name: claimName = '' } = volume.spec?.claimRef ?? {}
@@ -97,21 +114,58 @@ async function reconcile(
   const plan = planAttachments({
     volume,
     pods: attachRequired === false ? [] : podsUsing(context.informer(podResource), claimKey),
-    attachments: context.informer(volumeAttachments).byIndex(volumeIndex, name),
+    attachments,
     nodeOf: (nodeName) => context.informer(nodes).get(undefined, nodeName),
     waitedMs: (nodeName) => nowMs - sinceMs(nodeName),
   })
   const leaving = [...plan.awaited, ...plan.detach.map(({ spec }) => spec.nodeName)]
   if (leaving.length > 0) waits.set(name, new Map(leaving.map((nodeName) => [nodeName, sinceMs(nodeName)])))
   const resource = context.client.resource(volumeAttachments)
-  for (const { metadata } of plan.detach)
-    await ignoreNotFound(resource.delete(metadata.name, { preconditions: { uid: metadata.uid }, signal }))
-  for (const nodeName of plan.attach)
-    await createOnce(resource.create(attachmentOf(context, volume, nodeName), { signal }))
+  await detach(context, plan.detach, signal)
+  for (const nodeName of plan.attach) {
+    const attachment = attachmentOf(context, volume, nodeName)
+    unseen.set(name, [...(unseen.get(name) ?? []), attachment.metadata.name ?? ''])
+    await createOnce(resource.create(attachment, { signal }))
+  }
   const message = `Multi-Attach error for volume "${name}" Volume is already exclusively attached to one node and can't be attached to another`
   for (const pod of plan.blocked)
     context.recorder(component).event(pod, 'Warning', 'FailedAttachVolume', message)
-  return plan.awaited.length + plan.blocked.length > 0 ? { requeueAfterMs } : undefined
+  if (plan.awaited.length + plan.blocked.length > 0) return { requeueAfterMs }
+  return unseen.has(name) ? afterCreate : undefined
+}
+
+/** Whether it has a name that this controller gives, and has not been deleted yet. */
+function isOwn({ metadata }: VolumeAttachment): boolean {
+  return /^csi-[0-9a-f]{64}$/.test(metadata.name) && metadata.deletionTimestamp === undefined
+}
+
+async function detach(
+  { client }: ControllerContext,
+  attachments: readonly VolumeAttachment[],
+  signal: AbortSignal,
+): Promise<void> {
+  const resource = client.resource(volumeAttachments)
+  for (const { metadata } of attachments)
+    await ignoreNotFound(resource.delete(metadata.name, { preconditions: { uid: metadata.uid }, signal }))
+}
+
+/** Includes those that the cache lacks, or a single-node volume could be attached to a second node. */
+async function attachmentsOf(
+  { context, unseen }: State,
+  volume: string,
+  signal: AbortSignal,
+): Promise<readonly VolumeAttachment[]> {
+  const resource = context.client.resource(volumeAttachments)
+  const cached = context.informer(volumeAttachments).byIndex(volumeIndex, volume)
+  const live: VolumeAttachment[] = []
+  for (const name of unseen.get(volume) ?? []) {
+    const isCached = cached.some(({ metadata }) => metadata.name === name)
+    const found = isCached ? undefined : await ignoreNotFound(resource.get(name, { signal }))
+    if (found) live.push(found)
+  }
+  if (live.length === 0) unseen.delete(volume)
+  else unseen.set(volume, live.map(keyOf))
+  return [...cached, ...live]
 }
 
 function attachmentOf(

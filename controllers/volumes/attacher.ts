@@ -5,6 +5,7 @@
  */
 import { persistentVolumes } from '../../api/core/persistent-volume.ts'
 import { withFields } from '../../api/meta/json.ts'
+import { serviceUnavailable } from '../../api/meta/status.ts'
 import { csiNodes } from '../../api/storage/csi-node.ts'
 import { volumeCapabilityOf } from '../../api/storage/csi-volumes.ts'
 import { volumeAttachments } from '../../api/storage/volume-attachment.ts'
@@ -96,8 +97,10 @@ async function attach(
   const { spec, csi, nodeId } = partsOf(context, attachment)
   const { attacher, nodeName } = attachment.spec
   try {
-    if (csi === undefined) throw new Error(`the volume of attachment ${attachment.metadata.name} is gone`)
-    if (nodeId === undefined) throw new Error(`node "${nodeName}" has no CSI driver ${attacher}`)
+    // A cache can be behind, so neither is a bug to log as an error.
+    if (csi === undefined)
+      throw serviceUnavailable(`the volume of attachment ${attachment.metadata.name} is gone`)
+    if (nodeId === undefined) throw serviceUnavailable(`node "${nodeName}" has no CSI driver ${attacher}`)
     const request = {
       volumeId: csi.volumeHandle,
       nodeId,

@@ -157,3 +157,11 @@ t.test('a CSI volume is provisioned, attached, detached and deleted', async (t) 
     ['CreateVolume', 'ControllerPublishVolume', 'ControllerUnpublishVolume', 'DeleteVolume'],
   )
 })
+
+t.test('an attachment of this controller does not outlive its volume, unlike that of a user', async (t) => {
+  const world = await ClusterWorld.start(1n, { controllers: ['persistentvolume-attach-detach-controller'] })
+  for (const name of [`csi-${'0'.repeat(64)}`, 'manual'])
+    world.cluster.set(volumeAttachments, { ...attachmentOf('n1'), metadata: { name } })
+  await world.until(() => world.cluster.all(volumeAttachments).length === 1, 'the attachment to be deleted')
+  t.equal(world.cluster.all(volumeAttachments)[0]?.metadata.name, 'manual')
+})

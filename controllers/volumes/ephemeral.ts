@@ -13,7 +13,12 @@ import type { Named, Pod } from '../../api/persisted.ts'
 import type { PersistentVolumeClaim } from '../../api/types.ts'
 import { keyOf, splitKey } from '../../client/index.ts'
 import { messageOf } from '../../platform/assert.ts'
-import type { Controller, ControllerContext } from '../framework/controller.ts'
+import {
+  afterCreate,
+  type Controller,
+  type ControllerContext,
+  type ReconcileResult,
+} from '../framework/controller.ts'
 import { createOnce } from '../framework/errors.ts'
 import { addClaimIndex, podsUsing } from './claim-pods.ts'
 
@@ -63,11 +68,16 @@ export const ephemeralVolumeController: Controller = {
   },
 }
 
-async function reconcile(context: ControllerContext, key: string, signal: AbortSignal): Promise<void> {
+async function reconcile(
+  context: ControllerContext,
+  key: string,
+  signal: AbortSignal,
+): Promise<ReconcileResult | undefined> {
   const { namespace, name } = splitKey(key)
   const pod = context.informer(podResource).get(namespace, name)
-  if (pod === undefined || pod.metadata.deletionTimestamp !== undefined) return
+  if (pod === undefined || pod.metadata.deletionTimestamp !== undefined) return undefined
   const recorder = context.recorder(component)
+  let result: ReconcileResult | undefined
   for (const [volume, claim] of ephemeralClaims(pod)) {
     const known = context.informer(persistentVolumeClaims).get(namespace, claim.metadata.name)
     const fail = (problem: string) =>
@@ -79,9 +89,11 @@ async function reconcile(context: ControllerContext, key: string, signal: AbortS
     }
     try {
       await createOnce(context.client.resource(persistentVolumeClaims, namespace).create(claim, { signal }))
+      result = afterCreate
     } catch (error) {
       if (!signal.aborted) fail(`create PVC ${claim.metadata.name}: ${messageOf(error)}`)
       throw error
     }
   }
+  return result
 }
