@@ -338,7 +338,7 @@ export const daemonSetInvariant: Invariant = {
         const here = owned.filter((pod) => targetOf(pod) === metadata.name)
         return here.length === 1 && here.every((pod) => isPodReady(pod) && imageOf(pod) === wantedImage(set))
       }
-      const { observedGeneration, numberAvailable = 0 } = set.status ?? {}
+      const { observedGeneration, numberAvailable = 0, numberMisscheduled } = set.status ?? {}
       return (
         unless(wanted.every(isServed), 'lacks a current pod on a node') ??
         unless(
@@ -346,7 +346,9 @@ export const daemonSetInvariant: Invariant = {
           'has a pod on a node that is not eligible',
         ) ??
         unless(
-          observedGeneration === set.metadata.generation && numberAvailable === wanted.length,
+          observedGeneration === set.metadata.generation &&
+            numberAvailable === wanted.length &&
+            numberMisscheduled === owned.length - wanted.length,
           'has an outdated status',
         )
       )

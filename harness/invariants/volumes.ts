@@ -229,6 +229,12 @@ export const attachDetachInvariant: Invariant = {
     }),
   ],
   findWork: (objects) =>
+    firstProblem(objects.list(volumeAttachments), ({ spec }) =>
+      unless(
+        objects.get(persistentVolumes, spec.source.persistentVolumeName ?? ''),
+        'has outlived its volume',
+      ),
+    ) ??
     firstProblem(objects.list(persistentVolumes), (volume) => {
       const claim = volume.spec?.csi && claimOf(objects, volume)
       const wanted = objects

@@ -1,5 +1,4 @@
 /** All planted bugs. Those that only remove or negate a guard are left to `mutants/`. */
-import { layers } from '../sim/layers/catalog.ts'
 import type { Bug, Patch } from './patch.ts'
 import { planeBugs } from './plane-bugs.ts'
 import { raftBugs } from './raft-bugs.ts'
@@ -15,5 +14,6 @@ function layersOf({ file }: Patch): readonly string[] {
   if (/^(raft\/driver|store\/(client|server))\//.test(file)) return ['store']
   if (file.startsWith('raft/')) return ['raft']
   if (file.startsWith('store/')) return ['machine', 'store']
-  return layers.map(({ name }) => name).filter((name) => !['raft', 'wal', 'machine', 'store'].includes(name))
+  if (file.startsWith('apiserver/')) return ['api']
+  return file.startsWith('client/') ? ['api', 'controllers'] : ['controllers']
 }

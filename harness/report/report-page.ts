@@ -45,7 +45,7 @@ export function reportPage(run: Run, replayCommand: string): string {
 <ul id="findings">${verdict.violations.map((violation) => finding(run, violation))}${verdict.doubts.map((doubt) => html`<li>${doubt}</li>`)}</ul>
 <section id="overview"><h2>The whole run</h2>${overviewChart(run)}</section>
 ${operationsSection(run)}
-${first && stateSection(run, first)}
+${first && run.samples.length + run.history.operations.length > 0 ? stateSection(run, first) : undefined}
 <h2>Faults</h2>${table(
     ['time', 'fault'],
     strikes.map((strike) => [seconds(strike.startMs), describeStrike(strike)]),

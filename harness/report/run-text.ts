@@ -28,7 +28,10 @@ export function countOutcomes({ operations }: History): Readonly<Record<Outcome[
 export function summaryOf({ history, strikes, requests }: Run): string {
   const { ok, failed, unknown } = requests ?? countOutcomes(history)
   const effective = strikes.filter(({ evidence }) => evidence !== undefined).length
-  return `${ok} operations succeeded, ${failed} failed, ${unknown} unknown · ${requests?.watches ?? history.watches.length} watches · ${effective} of ${strikes.length} faults took effect`
+  const faults = `${effective} of ${strikes.length} faults took effect`
+  // Most layers of the simulation record no history.
+  if (!requests && history.isShared && history.operations.length === 0) return faults
+  return `${ok} operations succeeded, ${failed} failed, ${unknown} unknown · ${requests?.watches ?? history.watches.length} watches · ${faults}`
 }
 
 /** `isolate m2 (leader, direction both) for 1200 ms: 41 frames lost` */

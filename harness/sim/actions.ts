@@ -68,8 +68,8 @@ export function actionLayer<K extends string>(options: ActionLayerOptions<K>): L
       const playing = play(simulation, player, scenario).catch((error: unknown) =>
         simulation.violate('crash', (error instanceof Error && error.stack) || messageOf(error)),
       )
+      simulation.onViolation.push(() => player.onViolation?.())
       await simulation.run(playing, runOptions)
-      if (simulation.violations.length > 0) player.onViolation?.()
       return simulation.resultOf(scenario, { subject })
     },
     *simplerThan(scenario) {

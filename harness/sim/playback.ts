@@ -8,6 +8,8 @@ import type { Platform } from '../../platform/platform.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
 import { findWork, monitorInvariants } from '../invariants/monitor.ts'
 import type { ObjectLog } from '../objects/object-log.ts'
+import { describeDifference } from '../objects/write-checks.ts'
+import { seconds } from '../report/run-text.ts'
 import type { Action } from '../workloads/actions.ts'
 import type { UserContext } from '../workloads/user.ts'
 import { Users } from '../workloads/users.ts'
@@ -15,6 +17,8 @@ import type { Problem, Simulation } from './simulation.ts'
 
 /** A controller that has missed both the creation and the deletion of a pod waits five minutes for it. */
 const convergeWithinMs = 400_000
+
+const loggedChangesMax = 200
 
 /** The namespaces of workloads begin with it. */
 export const namespacePrefix = 'team-'
@@ -45,6 +49,7 @@ export class Playback {
     this.#simulation = simulation
     this.#options = options
     this.#users = new Users({ ...options, platform, check, prefix: namespacePrefix, signal })
+    simulation.onViolation.push(() => logChanges(simulation, options.objects))
     monitorInvariants({ ...options, violate, wallMs: () => platform.clock.wallMs() })
   }
 
@@ -75,6 +80,17 @@ export class Playback {
         findMore()
       )
     })
+  }
+}
+
+/** Without the renewals of Leases, which would hide everything else. */
+function logChanges({ world }: Simulation, { changes }: ObjectLog): void {
+  const recent = changes.filter(({ kind }) => kind.kind !== 'Lease').slice(-loggedChangesMax)
+  for (const { atMs, revision, kind, key, before, after, causes } of recent) {
+    const authors = new Set(causes.map(({ origin }) => `${origin.author} (${origin.process})`))
+    const what = before && after ? describeDifference(before, after) : after ? 'created' : 'removed'
+    const by = [...authors].join(' or ') || 'the apiserver'
+    world.log('objects', `revision ${revision}`, `at ${seconds(atMs)}, ${kind.kind} ${key} by ${by}: ${what}`)
   }
 }
 

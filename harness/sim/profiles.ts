@@ -116,6 +116,8 @@ const recovery: Profile = {
       'stop',
       'isolate',
       'isolate',
+      'reset',
+      'reset',
       'slow-disk',
       'late-timers',
       'clock-jump',

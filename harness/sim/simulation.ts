@@ -34,6 +34,8 @@ export class Simulation {
   readonly slots = new Map<string, Slot>()
   /** For each role that a fault can name, the processes that have it now. */
   readonly roles = new Map<Target, () => readonly string[]>()
+  /** Called at the end of a run with a violation, to log what would be too costly to log in every run. */
+  readonly onViolation: (() => void)[] = []
   readonly #waiting = new Map<Trigger, ((name: string) => void)[]>()
   /** By message. */
   readonly #checkers = new Map<string, string>()
@@ -91,6 +93,7 @@ export class Simulation {
     this.outside.clock.setTimer(endMs, () => this.violate('liveness', 'the run did not end'))
     await world.run(untilMs ?? endMs).catch((error: unknown) => world.violate(messageOf(error)))
     if (this.#hasDrawnLimits) overrideTunables(undefined)
+    if (world.violations.length > 0) for (const listener of this.onViolation) listener()
   }
 
   resultOf<S extends BaseScenario>(scenario: S, { subject, verdict, ...seen }: Observations): SimResult<S> {

@@ -17,6 +17,8 @@ interface Surroundings {
   readonly violate: (message: string) => void
 }
 
+type Source = 'memory' | 'backend'
+
 export class CheckedWatcher {
   isReady = true
   isEnded = false
@@ -104,15 +106,19 @@ export class CheckedWatcher {
     )
     const expected = this.#expectedUpTo(revision)
     const isLike = (list: readonly WatchEvent[]): boolean => found.join() === list.map(showEvent).join()
-    if (!isLike(expected) && !isLike(this.#expectedUpTo(revision, state.compactRevision)))
+    const compacted = (source: Source) => this.#expectedUpTo(revision, state.compactRevision, source)
+    if (![expected, compacted('memory'), compacted('backend')].some(isLike))
       this.#violate(
         `delivered [${found.join(', ')}] up to revision ${revision}, instead of [${expected.map(showEvent).join(', ')}]`,
       )
     this.#reached = revision
   }
 
-  /** From history, the compact revision has only the last change of each key, without its predecessor. */
-  #expectedUpTo(last: number, compactRevision: number = 0): readonly WatchEvent[] {
+  /**
+   * From history, the changes of the compact revision lack their predecessors. The backend also keeps only the
+   * last change of each key.
+   */
+  #expectedUpTo(last: number, compactRevision: number = 0, source: Source = 'memory'): readonly WatchEvent[] {
     const { wantsPrevious, noPut, noDelete } = this.#watcher.options
     const expected: WatchEvent[] = []
     for (let revision = this.#reached + 1; revision <= last; revision += 1) {
@@ -120,7 +126,12 @@ export class CheckedWatcher {
       for (const [at, event] of events.entries()) {
         const key = textOf(event.kv.key)
         const isCompacted = revision === compactRevision
-        if (isCompacted && events.slice(at + 1).some(({ kv }) => textOf(kv.key) === key)) continue
+        if (
+          isCompacted &&
+          source === 'backend' &&
+          events.slice(at + 1).some(({ kv }) => textOf(kv.key) === key)
+        )
+          continue
         if (!this.#contains(key) || (event.type === 'put' ? noPut : noDelete)) continue
         expected.push(wantsPrevious && !isCompacted ? event : { ...event, prevKv: undefined })
       }

@@ -12,6 +12,7 @@ import type { CoreOptions } from '../../../raft/state.ts'
 import { type ConfState, type Entry, type MemberId, toLogIndex } from '../../../raft/types.ts'
 import type { MemberState, RaftSafety } from '../oracles/raft-safety.ts'
 import type { Simulation } from '../simulation.ts'
+import { Acknowledgements } from './acknowledgements.ts'
 
 interface Read {
   readonly id: MemberId
@@ -38,12 +39,16 @@ export class CoreContract {
   /** When each member last accepted a leadership transfer. */
   readonly #transfersMs = new Map<MemberId, number>()
   readonly #installing = new Set<MemberId>()
+  readonly #acknowledgements: Acknowledgements
   #lastContext = 0
 
   constructor(simulation: Simulation, safety: RaftSafety, options: CoreOptions, initial: ConfState) {
     this.#simulation = simulation
     this.#safety = safety
     this.#options = options
+    this.#acknowledgements = new Acknowledgements((message) =>
+      simulation.violate('acknowledgements', message),
+    )
     this.#configurations.set(0, initial)
   }
 
@@ -53,6 +58,7 @@ export class CoreContract {
     this.#reported.set(id, leadershipOf(core))
     this.#contactsMs.delete(id)
     this.#installing.delete(id)
+    this.#acknowledgements.forget(id)
     for (const [context, read] of this.#reads) if (read.id === id) this.#reads.delete(context)
   }
 
@@ -97,7 +103,7 @@ export class CoreContract {
   step(core: RawNode, message: Message, nowMs: number): void {
     const { term, role, leaderId } = core.status()
     const silentMs = role.kind === 'leader' ? 0 : nowMs - (this.#contactsMs.get(core.id) ?? -Infinity)
-    core.step(message, nowMs)
+    this.#acknowledgements.step(core, message, nowMs)
     const after = core.status()
     if (message.type === 'heartbeat' && message.term === after.term) this.#contactsMs.set(core.id, nowMs)
     if (message.type !== 'vote' || message.isTransfer || leaderId === undefined) return
@@ -173,6 +179,7 @@ export class CoreContract {
     for (const [at, applied] of ready.committed.entries())
       this.#checkApplied(core, applied, appliedIndex + 1 + at)
     for (const message of ready.messages) this.#checkAppend(core, message)
+    this.#acknowledgements.checkSent(core, ready.messagesAfterSync)
     this.#checkReports(core, ready)
     const change = ready.write?.entries.findLast(isChange)
     if (change) this.#checkChange(core, change)

@@ -1,17 +1,19 @@
 /**
  * Saves snapshot files from members during the faults and restores each of them. The restored keys must be
- * those that the cluster had at the file's revision, and all members must report the same hash for it.
+ * those that the cluster had at the file's revision, as must a streamed read, and all members must
+ * report the same hash for it.
  */
 import { sometimes } from '../../../platform/coverage.ts'
-import { type GrpcChannel, GrpcError } from '../../../platform/grpc.ts'
+import { type GrpcChannel, GrpcError, grpcCodes } from '../../../platform/grpc.ts'
 import { pick, type Random } from '../../../platform/random.ts'
 import { type KeyValue, type StoreClient, StoreError } from '../../../store/client/index.ts'
+import { RangeRequest, RangeStreamResponse } from '../../../store/etcd-protocol/kv.ts'
 import { HashKvRequest, HashKvResponse } from '../../../store/etcd-protocol/maintenance.ts'
 import { fetchSnapshot, MemoryBackendHost, restoreSnapshot, SnapshotRefused } from '../../../store/index.ts'
 import { openStoreMachine } from '../../../store/machine/boot.ts'
 import { toKeyValue } from '../../../store/mvcc/record.ts'
 import { readTxn } from '../../../store/txn/txn.ts'
-import { bytesOf } from '../machine/key-space.ts'
+import { bytesOf, textOf } from '../machine/key-space.ts'
 import { showKeyValues } from '../machine/text.ts'
 import type { Simulation } from '../simulation.ts'
 import type { StoreCluster } from './cluster.ts'
@@ -61,6 +63,9 @@ export class BackupClient {
       this.#violate(
         `a file from ${name} has\n      ${found}\n    at ${revision} instead of\n      ${expected}`,
       )
+    const streamed = await this.#store.withChannel(name, (channel) => this.#stream(channel, revision))
+    if (streamed !== undefined && streamed !== kvs.map(showEntry).join())
+      this.#violate(`${name} streamed [${streamed}] at revision ${revision} instead of ${expected}`)
     await this.#compareHashes(revision)
   }
 
@@ -70,6 +75,22 @@ export class BackupClient {
     const fetching = fetchSnapshot(channel, { user: undefined, write: (bytes) => chunks.push(bytes.slice()) })
     const sizeBytes = await Promise.race([fetching, this.#simulation.sleep(options.timeoutMs)])
     return sizeBytes === undefined ? undefined : Buffer.concat(chunks)
+  }
+
+  /** All keys through RangeStream. Undefined if the call fails or does not finish in time. */
+  async #stream(channel: GrpcChannel, revision: number): Promise<string | undefined> {
+    const stream = channel.stream('/etcdserverpb.KV/RangeStream', {})
+    const entries: string[] = []
+    let result: string | undefined
+    stream.onMessage = (message) =>
+      entries.push(...(RangeStreamResponse.decode(message).rangeResponse?.kvs ?? []).map(showEntry))
+    stream.onEnd = ({ code }) => {
+      if (code === grpcCodes.ok) result = entries.join()
+    }
+    stream.send(RangeRequest.encode({ ...allKeys, revision }))
+    stream.end()
+    await this.#simulation.sleep(50)
+    return result
   }
 
   async #restore(file: Uint8Array): Promise<Backup> {
@@ -115,4 +136,8 @@ export class BackupClient {
   #violate(message: string): void {
     this.#simulation.violate('backups', message)
   }
+}
+
+function showEntry({ key, value, modRevision }: Pick<KeyValue, 'key' | 'value' | 'modRevision'>): string {
+  return `${textOf(key)}=${textOf(value)}@${modRevision}`
 }

@@ -16,13 +16,15 @@ import {
   ResignRequest,
 } from '../../../store/etcd-protocol/concurrency.ts'
 import { HeaderOnly } from '../../../store/etcd-protocol/header.ts'
+import { LeaseTimeToLiveRequest, LeaseTimeToLiveResponse } from '../../../store/etcd-protocol/lease.ts'
 import { bytesOf, textOf } from '../machine/key-space.ts'
 import type { Simulation } from '../simulation.ts'
 import type { StoreCluster } from './cluster.ts'
 
 const name = bytesOf('/election')
 const prefix = bytesOf('/election/')
-const service = '/v3electionpb.Election'
+const electionService = '/v3electionpb.Election'
+const ttlSeconds = 2
 const options = { timeoutMs: 500 }
 
 type Leader = NonNullable<ReturnType<typeof CampaignResponse.decode>['leader']>
@@ -54,7 +56,7 @@ export class ElectionClient {
   }
 
   async #campaign(): Promise<void> {
-    const lease = await this.#client.leaseGrant(2, options)
+    const lease = await this.#client.leaseGrant(ttlSeconds, options)
     const request = CampaignRequest.encode({ name, lease, value: bytesOf('elected') })
     const leader = defined(CampaignResponse.decode(await this.#call('Campaign', request)).leader, 'a leader')
     const candidates = await this.#candidatesAt(undefined)
@@ -62,6 +64,7 @@ export class ElectionClient {
     if (candidates.findIndex(({ createRevision }) => createRevision === leader.rev) > 0)
       this.#violate(`${textOf(leader.key)} was elected after ${show(candidates[0])}, which still exists`)
     sometimes('store: a leader is elected while another candidate waits', candidates.length > 1)
+    await this.#checkLease(lease)
     await this.#proclaim(leader)
     await this.#checkLeader(await this.#call('Leader', LeaderRequest.encode({ name })), leader.rev)
     await this.#simulation.sleep(this.#random.int(150))
@@ -69,6 +72,17 @@ export class ElectionClient {
     else await this.#client.leaseRevoke(lease, options)
     await this.#proclaim(leader)
     this.#violate(`${textOf(leader.key)} proclaimed a value after it had resigned`)
+  }
+
+  /** A lease that has expired has a negative TTL and no keys. */
+  async #checkLease(id: string): Promise<void> {
+    const request = LeaseTimeToLiveRequest.encode({ id, keys: true })
+    const response = await this.#call('LeaseTimeToLive', request, '/etcdserverpb.Lease')
+    const { header, ttl, keys } = LeaseTimeToLiveResponse.decode(response)
+    const attached = (await this.#candidatesAt(header?.revision)).filter(({ lease }) => lease === id)
+    const [found, expected] = [keys.map(textOf).join(), attached.map(({ key }) => textOf(key)).join()]
+    if (found !== expected || ttl > ttlSeconds)
+      this.#violate(`the lease ${id} of [${expected}] reports the keys [${found}] and a TTL of ${ttl} s`)
   }
 
   async #proclaim(leader: Leader): Promise<void> {
@@ -81,7 +95,7 @@ export class ElectionClient {
   async #observe(): Promise<void> {
     const messages: Uint8Array[] = []
     await this.#store.withChannel(pick(this.#random, this.#store.names), async (channel) => {
-      const stream = channel.stream(`${service}/Observe`, {})
+      const stream = channel.stream(`${electionService}/Observe`, {})
       stream.onMessage = (message) => messages.push(message.slice())
       stream.send(LeaderRequest.encode({ name }))
       stream.end()
@@ -116,7 +130,7 @@ export class ElectionClient {
     return kvs.toSorted((a, b) => a.createRevision - b.createRevision)
   }
 
-  #call(method: string, request: Uint8Array): Promise<Uint8Array> {
+  #call(method: string, request: Uint8Array, service: string = electionService): Promise<Uint8Array> {
     return this.#store.withChannel(pick(this.#random, this.#store.names), (channel) =>
       channel.unary(`${service}/${method}`, request, options),
     )
