@@ -5,6 +5,7 @@ import { events } from '../api/core/event.ts'
 import { isConflict, isNotFound, tooManyRequests } from '../api/meta/status.ts'
 import type { ConfigMap } from '../api/types.ts'
 import { NetworkError } from '../platform/network.ts'
+import { Semaphore } from '../platform/semaphore.ts'
 import { createEventRecorder } from './event-recorder.ts'
 import { testWorld } from './testing/world.ts'
 
@@ -125,6 +126,21 @@ t.test('after a 429 a client backs off as a whole, with jitter, but still renews
   await settle(Promise.all(writes))
   t.equal(arrivalsMs.length, 25)
   t.ok(Math.max(...arrivalsMs) - Math.min(...arrivalsMs.slice(5)) > 500, 'retries are spread out')
+})
+
+t.test('clients that share a limit wait for each other, except for Leases', async (t) => {
+  const { world, cluster, client, settle } = await testWorld(8n, 1)
+  const sharedInFlight = new Semaphore(2)
+  const apis = ['a', 'b', 'c'].map((name) => client(name, { sharedInFlight }).client)
+  const arrivals: string[] = []
+  cluster.intercept = ({ target }) =>
+    arrivals.push(target.kind.resource) <= 2 ? { type: 'refuse', error: tooManyRequests(2) } : undefined
+  const writes = apis.map((api, n) => api.resource(configMaps).create(map(`m${n}`)))
+  await world.run(500)
+  const lease = { apiVersion: 'coordination.k8s.io/v1', kind: 'Lease', metadata: { name: 'l' } } as const
+  await settle(Promise.all(apis.slice(2).map((api) => api.resource(leases, 'default').create(lease))))
+  t.same(arrivals, ['configmaps', 'configmaps', 'leases'])
+  t.equal((await settle(Promise.all(writes))).length, 3)
 })
 
 t.test('after a 429 Normal events are dropped for a while, and Warnings are not', async (t) => {

@@ -16,6 +16,7 @@ import type { Persisted } from '../api/persisted.ts'
 import type { ObjectMeta } from '../api/types.ts'
 import type { ByteSource, HttpClient, TlsIdentity } from '../platform/network.ts'
 import type { Platform } from '../platform/platform.ts'
+import type { Semaphore } from '../platform/semaphore.ts'
 
 /** Fields common to all API objects. */
 export interface ApiObject {
@@ -166,6 +167,8 @@ export interface ApiClientConfig {
   readonly userAgent: string
   /** Further requests wait in the client. Watches, Leases and Events do not count. Default: unlimited. */
   readonly inFlightMax?: number | undefined
+  /** A further limit, shared with other clients. It also counts Events. */
+  readonly sharedInFlight?: Semaphore | undefined
   /** A server with open watches is probed after this long without data. Default: 5 s. */
   readonly probeAfterMs?: number | undefined
   /** Does not apply to watches, Leases and Events. Default: unlimited. */

@@ -98,10 +98,13 @@ export class Transport {
   async json(request: TransportRequest): Promise<unknown> {
     const { method, path, signal } = request
     if (leasePath.test(path)) return await this.#json(request, tooManyRequestsRetriesMax)
-    if ((method === 'POST' || method === 'PATCH') && eventPath.test(path)) return await this.#json(request, 0)
+    const { sharedInFlight } = this.#config
+    const send = (retriesMax: number): Promise<unknown> =>
+      sharedInFlight?.run(() => this.#json(request, retriesMax), signal) ?? this.#json(request, retriesMax)
+    if ((method === 'POST' || method === 'PATCH') && eventPath.test(path)) return await send(0)
     await this.#bucket?.take(signal)
     // The permit is held during backoff too, so a client that gets 429s slows down as a whole.
-    return await this.#inFlight.run(() => this.#json(request, tooManyRequestsRetriesMax), signal)
+    return await this.#inFlight.run(() => send(tooManyRequestsRetriesMax), signal)
   }
 
   async #json(request: TransportRequest, retriesMax: number): Promise<unknown> {

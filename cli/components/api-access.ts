@@ -83,7 +83,7 @@ export function clientOf(
   platform: Platform,
   { servers, context, rateLimit }: ApiAccess,
   userAgent: string,
-  tuning?: Pick<ApiClientConfig, 'http' | 'inFlightMax' | 'probeAfterMs'>,
+  tuning?: Pick<ApiClientConfig, 'http' | 'inFlightMax' | 'sharedInFlight' | 'probeAfterMs'>,
 ): ApiClient {
   return createApiClient(platform, {
     servers,

@@ -31,6 +31,8 @@ import { runComponent, startError } from './run-component.ts'
 const rateLimit = { perSecond: 50, burst: 100 } as const
 /** Hundreds of simultaneous TLS handshakes in one process would all time out. */
 const fakeStartsMax = 32
+/** Bounds the responses that one event loop iteration handles, so that all fake nodes renew their Leases. */
+const fakeRequestsMax = 128
 
 export const kubelet: Subcommand = {
   define: (command, choose) => {
@@ -166,11 +168,15 @@ async function hostOf(platform: Platform, flags: KubeletFlags, shell: Shell): Pr
 /** Runs many fake nodes in one process, each with its own identity and connection. */
 async function startFakes(platform: Platform, flags: KubeletFlags): Promise<Component> {
   const starting = new Semaphore(fakeStartsMax)
+  const sharedInFlight = new Semaphore(fakeRequestsMax)
   const started = await Promise.all(
     Array.from({ length: flags.fakeNodes ?? 0 }, (_, index) =>
       // With one random stream, all nodes would pick the same apiserver and retry in step.
       starting.run(() =>
-        startFake({ ...platform, random: platform.random.fork(`node/${index}`) }, flags, index),
+        startFake({ ...platform, random: platform.random.fork(`node/${index}`) }, flags, {
+          index,
+          sharedInFlight,
+        }),
       ),
     ),
   )
@@ -182,12 +188,20 @@ async function startFakes(platform: Platform, flags: KubeletFlags): Promise<Comp
 }
 
 /** Resolves when the node has registered, or after two seconds. */
-async function startFake(platform: Platform, flags: KubeletFlags, index: number): Promise<Component> {
+async function startFake(
+  platform: Platform,
+  flags: KubeletFlags,
+  { index, sharedInFlight }: { readonly index: number; readonly sharedInFlight: Semaphore },
+): Promise<Component> {
   const nodeName = `fake-${index + 1}`
   const prefix = `${flags.kubeconfig}/${nodeName}`
   const access = await readApiAccess({ ...flags, kubeconfig: `${prefix}.kubeconfig` })
   // The Lease renewal every 10 s already shows whether the apiserver is alive.
-  const client = clientOf(platform, access, 'skedia-kubelet', { inFlightMax: 1, probeAfterMs: 15_000 })
+  const client = clientOf(platform, access, 'skedia-kubelet', {
+    inFlightMax: 1,
+    sharedInFlight,
+    probeAfterMs: 15_000,
+  })
   const podCidr = `10.${200 + Math.floor(index / 256)}.${index % 256}.0/24`
   const running = await startKubelet(
     platform,

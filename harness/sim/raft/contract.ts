@@ -31,7 +31,7 @@ export class CoreContract {
   readonly #applied: number[] = []
   /** By index: the configuration from that entry on. */
   readonly #configurations = new Map<number, ConfState>()
-  /** For each member, the leadership that it last reported, and when it last had a message from its leader. */
+  /** For each member, the leadership that it last reported, and when its leader last contacted it. */
   readonly #reported = new Map<MemberId, string>()
   readonly #contactsMs = new Map<MemberId, number>()
   /** The index and term of each accepted membership change. */
