@@ -115,8 +115,8 @@ export class CheckedWatcher {
   }
 
   /**
-   * From history, the changes of the compact revision lack their predecessors. The backend also keeps only the
-   * last change of each key.
+   * From history, the changes of the compact revision lack their predecessors. The backend also keeps only
+   * the last change of each key.
    */
   #expectedUpTo(last: number, compactRevision: number = 0, source: Source = 'memory'): readonly WatchEvent[] {
     const { wantsPrevious, noPut, noDelete } = this.#watcher.options
