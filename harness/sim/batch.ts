@@ -55,10 +55,12 @@ export interface Worker {
 
 export class WorkerError extends Error {
   readonly exitCode: number | undefined
+  readonly signal: ProcessExit['signal']
 
   constructor({ code, signal }: ProcessExit, output: string) {
     super(`a simulation worker exited with ${code ?? signal}:\n${output}`)
     this.exitCode = code
+    this.signal = signal
   }
 }
 

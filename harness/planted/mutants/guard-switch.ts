@@ -2,6 +2,7 @@
  * Runs inside a worker: activates one mutant, records which way each guard went, and detects endless loops.
  */
 import { writeFileSync } from 'node:fs'
+import { Worker } from 'node:worker_threads'
 
 export interface Switch {
   readonly guardCount: number
@@ -16,10 +17,15 @@ export const hangExitCode = 70
  */
 const guardsPerTurnMax = 30_000_000
 
+/** Ends a worker whose endless loop passes no guard. */
+export const hangSignal = 'SIGALRM'
+const blockedCpuMsMax = 10_000
+
 export function installSwitch({ guardCount, mutant, surveyPath }: Switch): void {
   const seen = new Uint8Array(guardCount)
   let left = guardsPerTurnMax
   setInterval(() => (left = guardsPerTurnMax), 100).unref()
+  if (mutant) startWatchdog()
   if (surveyPath) process.on('exit', () => writeFileSync(surveyPath, seen))
   const guard = (number: number, condition: unknown): unknown => {
     left -= 1
@@ -28,4 +34,19 @@ export function installSwitch({ guardCount, mutant, surveyPath }: Switch): void 
     return number === mutant?.number ? mutant.values[condition ? 1 : 0] : condition
   }
   Object.assign(globalThis, { guard })
+}
+
+/** Runs in another thread, because this one may never yield again. */
+function startWatchdog(): void {
+  const turns = new Int32Array(new SharedArrayBuffer(4))
+  setInterval(() => Atomics.add(turns, 0, 1), 100).unref()
+  const source = `
+    const turns = require('node:worker_threads').workerData
+    let last = { turn: -1 }
+    setInterval(() => {
+      const now = { turn: Atomics.load(turns, 0), cpuMs: process.cpuUsage().user / 1000 }
+      if (now.turn !== last.turn) last = now
+      else if (now.cpuMs - last.cpuMs > ${blockedCpuMsMax}) process.kill(process.pid, '${hangSignal}')
+    }, 500)`
+  new Worker(source, { eval: true, workerData: turns, execArgv: [] }).unref()
 }

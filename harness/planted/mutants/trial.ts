@@ -4,7 +4,7 @@ import type { Processes } from '../../../platform/processes.ts'
 import { type Batch, type Outcome, runBatch, WorkerError } from '../../sim/batch.ts'
 import { layers } from '../../sim/layers/catalog.ts'
 import { writeEntry } from './build.ts'
-import { hangExitCode, type Switch } from './guard-switch.ts'
+import { hangExitCode, hangSignal, type Switch } from './guard-switch.ts'
 import type { Guard, Mutant } from './guards.ts'
 
 export interface Build {
@@ -80,7 +80,7 @@ export async function continueTrial(
     )
   } catch (error) {
     if (!(error instanceof WorkerError)) throw error
-    const by = error.exitCode === hangExitCode ? 'endless loop' : 'worker crash'
+    const by = error.exitCode === hangExitCode || error.signal === hangSignal ? 'endless loop' : 'worker crash'
     return { cpuMs: spentMs(), seeds, caught: { by, message: error.message.slice(0, 500) } }
   }
   const violation = last?.run?.verdict.violations[0]
