@@ -257,6 +257,9 @@ export class Audit {
       )
       return response
     } catch (error) {
+      // A write whose outcome is unknown fails with 504. As in Kubernetes, a full range fails with 500.
+      if (error instanceof ApiError && error.code === 500 && !error.message.includes('is full'))
+        this.#options.violate('API writes', `${subject()} failed with 500: ${error.message}`)
       if (!isRefusal(error)) throw error
       const window = this.#windowFrom(open.window.floor)
       open.window = window

@@ -80,7 +80,8 @@ export async function continueTrial(
     )
   } catch (error) {
     if (!(error instanceof WorkerError)) throw error
-    const by = error.exitCode === hangExitCode || error.signal === hangSignal ? 'endless loop' : 'worker crash'
+    const by =
+      error.exitCode === hangExitCode || error.signal === hangSignal ? 'endless loop' : 'worker crash'
     return { cpuMs: spentMs(), seeds, caught: { by, message: error.message.slice(0, 500) } }
   }
   const violation = last?.run?.verdict.violations[0]
