@@ -14,5 +14,6 @@ export const equivalents: Readonly<Record<string, string>> = {
   'remove store/watch/change-log.ts: if (this.#first !== 0 && this.#last + 1 !== revision)':
     'an assertion that the only caller cannot fail',
   'remove store/txn/txn.ts: if (run.wantsResults)': 'the caller discards results that it has not requested',
-  'remove apiserver/cacher/event-ring.ts: if (!first)': 'an empty window is within both limits, so the loop ends',
+  'remove apiserver/cacher/event-ring.ts: if (!first)':
+    'an empty window is within both limits, so the loop ends',
 }
