@@ -287,6 +287,17 @@ t.test('a pod that has succeeded does not fail for its deadline after a restart'
   await node.stop()
 })
 
+t.test('a pod that its deadline has ended stays Failed after a restart', async (t) => {
+  const node = await nodeWith()
+  await node.create('web', { restartPolicy: 'Never', activeDeadlineSeconds: 2 })
+  await node.run(8000)
+  await node.stop()
+  await node.start()
+  await node.run(2000)
+  t.match((await node.pod('web'))?.status, { phase: 'Failed', reason: 'DeadlineExceeded' })
+  await node.stop()
+})
+
 t.test('a completed pod keeps its records for its logs until it is deleted', async (t) => {
   const node = await nodeWith()
   await node.create('job', {

@@ -258,7 +258,10 @@ export class PodWorker {
     if (seconds === undefined || startMs === undefined || this.#termination !== undefined) return
     if (this.#context.platform.clock.wallMs() < startMs + seconds * 1000) return
     // After a restart, the worker of a pod that finished long ago begins with its checkpoint.
-    if (isPodDone(this.#pod, this.#observe(containers))) return
+    const isInTime = containers.every(
+      ({ finishedAtMs = Infinity }) => finishedAtMs < startMs + seconds * 1000,
+    )
+    if (isInTime && isPodDone(this.#pod, this.#observe(containers))) return
     const message = 'Pod was active on the node longer than the specified deadline'
     this.#context.events.eventFor(referenceTo(this.#pod), 'Normal', 'DeadlineExceeded', message)
     this.terminate({
