@@ -3,9 +3,10 @@ import { controllerRevisions } from '../../api/apps/controller-revision.ts'
 import { daemonSets } from '../../api/apps/daemon-set.ts'
 import { nodes as nodeResource } from '../../api/core/node.ts'
 import { pods as podResource } from '../../api/core/pod.ts'
+import { isPodAvailable, isPodReady } from '../../api/core/pod-conditions.ts'
 import { deepEqual } from '../../api/meta/json.ts'
 import { labelSelectorFrom } from '../../api/meta/selector.ts'
-import type { DaemonSet, Node } from '../../api/persisted.ts'
+import type { DaemonSet, Node, Pod } from '../../api/persisted.ts'
 import { keyOf, splitKey } from '../../client/index.ts'
 import { addOwnerIndexes, adoptAndRelease, candidatesFor, controllerIndex } from '../framework/adoption.ts'
 import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
@@ -114,11 +115,21 @@ async function reconcile(
   }
   if (mayAct) await execute(state, { key, set, hash, plan, signal })
   const requeueAfterMs = nextSyncMs(state, key) ?? expectations.retryAfterMs(key)
-  const { numberReady: ready, numberAvailable: available } = plan.status
-  const waitMs = untilAvailableMs(set.spec?.minReadySeconds, { ready, available })
+  const waitMs = untilAllAvailableMs(pods, set.spec?.minReadySeconds ?? 0, context.nowMs())
   return {
     requeueAfterMs: waitMs === undefined ? requeueAfterMs : Math.min(waitMs, requeueAfterMs ?? waitMs),
   }
+}
+
+/** The status counts nodes, so during a surge it hides a new pod that is ready but not yet available. */
+export function untilAllAvailableMs(
+  pods: readonly Pod[],
+  minReadySeconds: number,
+  nowMs: number,
+): number | undefined {
+  const ready = pods.filter(isPodReady)
+  const available = ready.filter((pod) => isPodAvailable(pod, minReadySeconds, nowMs))
+  return untilAvailableMs(minReadySeconds, { ready: ready.length, available: available.length })
 }
 
 /** Ensures the current revision and returns its hash; undefined if `collisionCount` had to be incremented. */
