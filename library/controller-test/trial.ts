@@ -256,7 +256,9 @@ class Trial {
         return isFinal || (isQuiet && delayMs === undefined && !(lingers && index === lastStep))
       const snapshot = monitor.snapshot()
       if (compared?.snapshot !== snapshot) compared = { snapshot, problems: oracle.compare(snapshot) }
-      if (isFinal) this.#problems = compared.problems
+      // No recovery can undo a deletion.
+      const isLasting = isQuiet && compared.problems.some(({ type }) => type === 'wrongly deleted')
+      if (isFinal || isLasting) this.#problems = compared.problems
       const { watchedResources } = this.#parts.proxy.watches
       const isWatching = [...oracle.watched].every((resource) => watchedResources.has(resource))
       return compared.problems.length === 0 && (isWatching || isQuiet)
