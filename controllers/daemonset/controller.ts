@@ -21,6 +21,7 @@ import {
   planHistory,
   revisionHashLabel,
   syncHistory,
+  requeueOnRevisionDeletion,
 } from '../framework/revisions.ts'
 import { isSameStatus } from '../framework/status.ts'
 import { daemonPod, fitOf } from './node-fit.ts'
@@ -60,6 +61,7 @@ export const daemonSetController: Controller = {
       },
       delete: enqueueAll,
     })
+    requeueOnRevisionDeletion(context, 'DaemonSet', queue)
     handleOwned({
       owners: sets,
       kind: 'DaemonSet',

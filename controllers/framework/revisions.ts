@@ -8,7 +8,7 @@ import type { Resource } from '../../api/kind.ts'
 import { fnv32, hashOf, safeEncode } from '../../api/meta/hash.ts'
 import { stringifyJson } from '../../api/meta/json-text.ts'
 import { deepEqual, escapeJson } from '../../api/meta/json.ts'
-import { apiVersionOf, ownerReferenceFor } from '../../api/meta/owner.ts'
+import { controllerOf, apiVersionOf, ownerReferenceFor } from '../../api/meta/owner.ts'
 import { labelSelectorFrom } from '../../api/meta/selector.ts'
 import { isAlreadyExists } from '../../api/meta/status.ts'
 import type {
@@ -20,7 +20,7 @@ import type {
   Unsaved,
 } from '../../api/persisted.ts'
 import type { PodTemplateSpec } from '../../api/types.ts'
-import type { ApiClient, ApiObject } from '../../client/index.ts'
+import { type ApiClient, type ApiObject, objectKey, type WorkQueue } from '../../client/index.ts'
 import { adoptAndRelease, candidatesFor, compareTexts } from './adoption.ts'
 import type { ControllerContext } from './controller.ts'
 import { ignoreNotFound } from './errors.ts'
@@ -161,4 +161,17 @@ export async function cleanHistory(
     const resource = client.resource(controllerRevisions, metadata.namespace)
     await ignoreNotFound(resource.delete(metadata.name, { preconditions, signal: options.signal }))
   }
+}
+
+/**
+ * An owner that replaces one of the same name finds its revision's name taken until the garbage collector
+ * deletes that revision. It must then create its own.
+ */
+export function requeueOnRevisionDeletion(context: ControllerContext, kind: string, queue: WorkQueue): void {
+  context.informer(controllerRevisions).onChange({
+    delete: (revision) => {
+      const owner = controllerOf(revision)
+      if (owner?.kind === kind) queue.add(objectKey(revision.metadata.namespace, owner.name))
+    },
+  })
 }
