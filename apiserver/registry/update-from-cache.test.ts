@@ -65,3 +65,20 @@ void t.test('after a lost response, an earlier identical write is not taken for 
   const { json } = await world.call('PATCH', path, append, jsonPatch)
   t.same(json['metadata']?.['finalizers'], ['example.test/x', 'example.test/y', 'example.test/y'])
 })
+
+void t.test(
+  'removing the last finalizer of an object that is gone fails, even after a lost response',
+  async (t) => {
+    const { world } = await withStalledCache()
+    const secrets = '/api/v1/namespaces/default/secrets'
+    await world.call('POST', secrets, { metadata: { name: 'a', finalizers: ['example.test/x'] } })
+    await world.call('DELETE', `${secrets}/a`)
+    await world.call('GET', secrets)
+    world.store.remove('/registry/secrets/default/a')
+    world.store.faults.push('lose-before')
+    t.equal(
+      (await world.call('PATCH', `${secrets}/a`, { metadata: { finalizers: null } }, merge)).status,
+      404,
+    )
+  },
+)

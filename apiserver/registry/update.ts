@@ -255,6 +255,9 @@ async function swap(
 ): Promise<AttemptResult> {
   if (next.metadata.deletionTimestamp !== undefined && isDeletable(scope.kind, next)) {
     sometimes('registry: removing the last finalizer deletes the object')
+    // After a lost response, an object that was gone all along would count as deleted by this request.
+    const retry = await retryIfStale(parts, attempt)
+    if (retry) return retry
     const result = await parts.storage.delete(attempt.key, attempt.stored.revision)
     if (result.outcome === 'stale') return { outcome: undefined, found: result.found }
     await parts.hooks.get(hookKey(scope.kind))?.afterDelete?.(next)
