@@ -397,7 +397,7 @@ export class PodWorker {
       isPodTerminal({ ...this.#pod, status: known }) &&
       observed.containers.length === 0
     ) {
-      this.#context.report(this.#pod, known, this.#isFinished)
+      this.#publish(known)
       return
     }
     const status = podStatusOf({
@@ -417,7 +417,13 @@ export class PodWorker {
     if (status.phase === 'Running' && known?.phase !== 'Running')
       metrics.podStartSeconds.observe((platform.clock.monotonicMs() - this.#firstSeenAtMs) / 1000)
     this.#status = status
-    this.#context.report(this.#pod, status, this.#isFinished)
+    this.#publish(status)
+  }
+
+  /** Before the first list, the pod may be an old checkpoint. The list causes another pass. */
+  #publish(status: PodStatus): void {
+    if (this.#context.mayStart() || isStaticPod(this.#pod))
+      this.#context.report(this.#pod, status, this.#isFinished)
   }
 
   #schedule(plan: PodPlan, nowMs: number): void {
