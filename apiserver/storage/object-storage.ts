@@ -151,9 +151,10 @@ export class ObjectStorage {
     sometimes('storage: a lost write turns out to have been applied', movedBy === 'this write')
     if (foundFence && movedBy === 'this write')
       return { outcome: 'written', object: new StoredObject(key, foundFence.modRevision, value) }
-    // A process with the same name may have overwritten this write's token.
-    const isUnchanged = found?.modRevision === expectedRevision
-    if (movedBy === 'another' && !isUnchanged) throw new OutcomeUnknown(`write of ${key}`)
+    // A process with the same name may have overwritten this write's token. An absent object proves nothing,
+    // because it may have been created and deleted.
+    if (movedBy === 'another' && found?.modRevision !== expectedRevision)
+      throw new OutcomeUnknown(`write of ${key}`)
     if ((found?.modRevision ?? 0) === expectedRevision) return undefined
     return { outcome: 'stale', found: await this.#read(found) }
   }

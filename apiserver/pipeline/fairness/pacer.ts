@@ -85,7 +85,7 @@ export class Pacer {
     this.#clock = clock
   }
 
-  get hasBacklog(): boolean {
+  get #hasBacklog(): boolean {
     return this.#backlog.size > 0
   }
 
@@ -95,7 +95,7 @@ export class Pacer {
 
   /** How long to hold a 429 before it is sent. */
   nextRejectionDelayMs(): number {
-    if (!this.hasBacklog && !this.isOverloaded) return 0
+    if (!this.#hasBacklog && !this.isOverloaded) return 0
     const nowMs = this.#clock.monotonicMs()
     const spacedMs = this.#lastRejectionAtMs + rejection.intervalMs - nowMs
     const delayMs = Math.min(rejection.delayMsMax, Math.max(rejection.delayMsMin, spacedMs))
@@ -124,7 +124,7 @@ export class Pacer {
     if (queue.cost * clients.size >= queuedCostPerLane || clients.size >= clientsPerLaneMax)
       return 'queue-full'
     const arrivedMs = this.#clock.monotonicMs()
-    if (!this.hasBacklog) this.#backlogSinceMs = arrivedMs
+    if (!this.#hasBacklog) this.#backlogSinceMs = arrivedMs
     clients.set(queue.name, queue)
     this.#backlog.add(lane)
     return new Promise((resolve) => {
