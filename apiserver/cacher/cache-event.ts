@@ -42,11 +42,15 @@ export class CacheEvent {
     return this.#last
   }
 
-  /** Releases memoized data, once no watcher is expected to read this event soon. */
+  /**
+   * Releases memoized data, once no watcher is expected to read this event soon. A decoded object is twice
+   * the size of its bytes, and most are not read again before their next change.
+   */
   forget(): void {
     this.#encoded = undefined
     this.#last = undefined
     this.previous?.forget()
+    this.current?.forget()
   }
 
   /** Encodes this change once per event type and media type, for all watchers. */

@@ -24,7 +24,8 @@ const memoizedMax = 128
 
 export class EventRing {
   readonly #limits: RingLimits
-  #events: { readonly event: CacheEvent; readonly at: number }[] = []
+  /** The slots before `#head` are empty. */
+  #events: ({ readonly event: CacheEvent; readonly at: number } | undefined)[] = []
   #head = 0
   #oldestResumable: number
 
@@ -60,7 +61,7 @@ export class EventRing {
       if ((this.#events[middle]?.event.revision ?? 0) <= revision) low = middle + 1
       else high = middle
     }
-    return this.#events.slice(low).map((entry) => entry.event)
+    return this.#events.slice(low).flatMap((entry) => entry?.event ?? [])
   }
 
   #trim(nowMs: number): void {
@@ -72,6 +73,7 @@ export class EventRing {
       if (!isOver && !isOld) break
       sometimes('cacher: an event leaves the window')
       this.#oldestResumable = first.event.revision
+      this.#events[this.#head] = undefined
       this.#head += 1
     }
     if (this.#head > 256 && this.#head * 2 > this.#events.length) {
