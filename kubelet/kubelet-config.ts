@@ -5,11 +5,12 @@ import type { TlsIdentity } from '../platform/network.ts'
 export interface KubeletConfig {
   readonly nodeName: string
   readonly client: ApiClient
-  /**
-   * A new pod's Pending status is held back this long, so a pod that starts sooner costs one write. Default:
-   * 0.
-   */
+  /** A new pod's Pending status is delayed, so that a pod that starts sooner costs one write. Default: 0. */
   readonly pendingStatusDelayMs?: number | undefined
+  /** How often each pod is synced and its volumes are refreshed. Default: one minute. */
+  readonly syncPeriodMs?: number | undefined
+  /** Leaves projected ServiceAccount tokens empty, for a node whose pods run no process. */
+  readonly skipsTokens?: boolean | undefined
   /** The kubelet's state directory. */
   readonly rootDir: string
   /** The node's IP: its InternalIP, its pods' hostIP, where the kubelet's server listens. */

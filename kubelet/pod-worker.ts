@@ -40,8 +40,7 @@ import type { WorkerContext } from './worker-context.ts'
 import { isStaticPod } from './static/local-pod.ts'
 import { sandboxRequestOf } from './sandbox-request.ts'
 
-/** How often the contents of volumes are refreshed. */
-const refreshMs = 60_000
+const syncPeriodMsDefault = 60_000
 /** Caps timer delays, which limits the effect of the wall clock jumping backwards. */
 const wakeMaxMs = 300_000
 
@@ -95,10 +94,10 @@ export class PodWorker {
     this.#status = pod.status
     this.#firstSeenAtMs = clock.monotonicMs()
     this.#onFinished = options.onFinished
-    this.#refreshAtMs = clock.wallMs() + refreshMs
+    this.#refreshAtMs = clock.wallMs() + (context.config.syncPeriodMs ?? syncPeriodMsDefault)
     this.#tasks = new TaskGroup((error, name) => {
       log.error('a pod operation failed', {
-        pod: pod.metadata.name,
+        pod: this.#pod.metadata.name,
         operation: name,
         error: messageOf(error),
       })
@@ -110,6 +109,7 @@ export class PodWorker {
       readConfigMap: context.readConfigMap,
       host: context.host.volumes,
       storage: context.storage,
+      skipsTokens: context.config.skipsTokens ?? false,
       pod: () => this.#pod,
     })
     this.#handle = {
@@ -370,7 +370,7 @@ export class PodWorker {
   #refreshVolumes(nowMs: number): void {
     const dueMs = Math.min(this.#refreshAtMs, this.#volumes.renewAtMs ?? Number.POSITIVE_INFINITY)
     if (nowMs < dueMs || this.#volumesReady === undefined || this.#termination !== undefined) return
-    this.#refreshAtMs = nowMs + refreshMs
+    this.#refreshAtMs = nowMs + (this.#context.config.syncPeriodMs ?? syncPeriodMsDefault)
     const facts = this.#context.facts(this.#sandbox)
     // A refresh must not repeat the requests of a setup that is still waiting for an overloaded apiserver.
     const setup = this.#volumesReady.catch(() => {})

@@ -1,7 +1,9 @@
 import t from 'tap'
 import { pods } from '../api/core/pod.ts'
+import { valueAt } from '../api/meta/json.ts'
 import { forbidden } from '../api/meta/status.ts'
 import type { PodStatus } from '../api/types.ts'
+import { sleep } from '../platform/clock.ts'
 import { SimWorld } from '../platform/sim/index.ts'
 import type { Pod } from './pod.ts'
 import { StatusManager, withStatus } from './status-manager.ts'
@@ -15,7 +17,7 @@ async function setUp(pendingDelayMs = 0) {
   const manager = new StatusManager({ client: api, clock: platform.clock, log: platform.log, pendingDelayMs })
   const client = api.resource(pods, 'default')
   const pod = await client.create(podOf())
-  return { world, api, manager, client, pod }
+  return { world, clock: platform.clock, api, manager, client, pod }
 }
 
 const running: PodStatus = { phase: 'Running', conditions: [{ type: 'Ready', status: 'True' }] }
@@ -128,4 +130,25 @@ t.test('a finished pod keeps an address that a restarted kubelet no longer knows
   const addresses = { podIP: '10.244.0.2', podIPs: [{ ip: '10.244.0.2' }] }
   const pod = { ...podOf(), status: { phase: 'Succeeded', ...addresses } }
   t.match(withStatus(pod, { phase: 'Succeeded' }).status, addresses)
+})
+
+t.test('a status that waits behind a slow write is replaced by a newer one', async (t) => {
+  const { world, clock, api, manager, client, pod } = await setUp()
+  const other = await client.create(podOf({}, 'other'))
+  const sent: string[] = []
+  const resource = api.resource.bind(api)
+  api.resource = (kind, namespace) => ({
+    ...resource(kind, namespace),
+    updateStatus: async (object) => {
+      sent.push(`${object.metadata.name} ${String(valueAt(object, ['status', 'phase']))}`)
+      await sleep(clock, 1_000)
+      return resource(kind, namespace).updateStatus(object)
+    },
+  })
+  manager.set(other, running, false)
+  manager.set(pod, { phase: 'Pending' }, false)
+  await world.run(500)
+  manager.set(pod, running, false)
+  await world.run(5_000)
+  t.same(sent, ['other Running', 'web Running'])
 })

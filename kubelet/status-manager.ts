@@ -1,9 +1,9 @@
 /**
  * Writes pod statuses to the apiserver, and completes the deletion of terminated pods.
  *
- * Each pod has at most one write in flight, always with its newest status, and an unchanged status is
- * skipped. Writes are conditional on the resourceVersion and preserve other writers' conditions. They are
- * retried while the apiserver is unreachable.
+ * As upstream, one write is in flight at a time, with the newest status of its pod. A slow apiserver therefore
+ * gets fewer writes. An unchanged status is skipped. Writes are conditional on the resourceVersion and
+ * preserve other writers' conditions. They are retried while the apiserver is unreachable.
  */
 import { pods } from '../api/core/pod.ts'
 import { isPodReady } from '../api/core/pod-conditions.ts'
@@ -15,6 +15,7 @@ import { messageOf } from '../platform/assert.ts'
 import { type Clock, sleep, type Timer } from '../platform/clock.ts'
 import { sometimes } from '../platform/coverage.ts'
 import type { Log } from '../platform/log.ts'
+import { Semaphore } from '../platform/semaphore.ts'
 import { TaskGroup } from '../platform/tasks.ts'
 import { ownConditions } from './pod-status.ts'
 import type { Pod } from './pod.ts'
@@ -41,6 +42,7 @@ export class StatusManager {
   readonly #log: Log
   readonly #pendingDelayMs: number
   readonly #tasks: TaskGroup
+  readonly #writing = new Semaphore(1)
   readonly #entries = new Map<string, Entry>()
 
   constructor(options: {
@@ -83,6 +85,8 @@ export class StatusManager {
         if (isPodReady(pod) !== isPodReady(entry.pod) || seemsUnscheduled(pod)) entry.written = undefined
         entry.pod = pod
       }
+      // Likewise, equal statuses share one copy.
+      if (deepEqual(entry.written, status)) entry.written = status
       entry.status = status
       entry.isFinished = isFinished
     }
@@ -119,9 +123,7 @@ export class StatusManager {
     let retryMs = retryMinMs
     while (this.#entries.get(uid) === entry && needsWork(entry)) {
       try {
-        if (entry.written === undefined || !deepEqual(entry.written, entry.status))
-          await this.#write(entry, signal)
-        else await this.#delete(entry, signal)
+        await this.#writing.run(() => this.#send(uid, entry, signal), signal)
         retryMs = retryMinMs
       } catch (error) {
         if (signal.aborted) return
@@ -142,6 +144,11 @@ export class StatusManager {
         retryMs = Math.min(retryMs * 2, retryMaxMs)
       }
     }
+  }
+
+  async #send(uid: string, entry: Entry, signal: AbortSignal): Promise<void> {
+    if (this.#entries.get(uid) !== entry || !needsWork(entry)) return
+    await (isWritten(entry) ? this.#delete(entry, signal) : this.#write(entry, signal))
   }
 
   async #write(entry: Entry, signal: AbortSignal): Promise<void> {
@@ -183,8 +190,12 @@ export class StatusManager {
   }
 }
 
+function isWritten({ written, status }: Entry): boolean {
+  return written !== undefined && deepEqual(written, status)
+}
+
 function needsWork(entry: Entry): boolean {
-  if (entry.written === undefined || !deepEqual(entry.written, entry.status)) return !entry.isDeleted
+  if (!isWritten(entry)) return !entry.isDeleted
   return entry.isFinished && entry.pod.metadata.deletionTimestamp !== undefined && !entry.isDeleted
 }
 

@@ -213,6 +213,8 @@ async function startFake(
       port: 0,
       client,
       pendingStatusDelayMs: 3_000,
+      syncPeriodMs: 300_000,
+      skipsTokens: true,
       serverTls: serverIdentity(flags, `${prefix}-server.crt`, `${prefix}-server.key`),
     },
     createFakeNodeHost(platform, { podCidr }),

@@ -63,7 +63,7 @@ export class Stats {
     const { clock, log } = this.#context.platform
     while (!signal.aborted) {
       try {
-        await this.#pods()
+        if (!this.#context.isSimulated) await this.#pods()
         await this.#node()
       } catch (error) {
         // A container can exit while it is being sampled. The next round recovers.

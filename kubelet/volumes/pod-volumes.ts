@@ -43,6 +43,7 @@ export class PodVolumes {
   readonly #readConfigMap: ConfigMapReader
   readonly #host: VolumeHost
   readonly #storage: NodeStorage
+  readonly #skipsTokens: boolean
   readonly #currentPod: () => Pod
   readonly #tokens = new Map<string, Token>()
   readonly #lastConfigMaps = new Map<string, ConfigMap>()
@@ -55,6 +56,7 @@ export class PodVolumes {
     readonly readConfigMap: ConfigMapReader
     readonly host: VolumeHost
     readonly storage: NodeStorage
+    readonly skipsTokens: boolean
     /** Returns the current pod, because downward API volumes track its labels and annotations. */
     readonly pod: () => Pod
   }) {
@@ -63,6 +65,7 @@ export class PodVolumes {
     this.#readConfigMap = options.readConfigMap
     this.#host = options.host
     this.#storage = options.storage
+    this.#skipsTokens = options.skipsTokens
     this.#currentPod = options.pod
   }
 
@@ -143,7 +146,7 @@ export class PodVolumes {
 
   async #makeAll(volumes: readonly Volume[], facts: PodFacts, signal: AbortSignal): Promise<void> {
     const objects = await this.fetchObjects('volumes', signal)
-    await this.#fetchTokens(volumes, signal)
+    if (!this.#skipsTokens) await this.#fetchTokens(volumes, signal)
     const paths = new Map<string, string>()
     for (const volume of volumes) {
       const path = this.#storage.isResponsibleFor(volume)

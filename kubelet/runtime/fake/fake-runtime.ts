@@ -18,10 +18,10 @@ import {
   type RuntimeInfo,
 } from '../oci-runtime.ts'
 import { fakeProgram } from './fake-program.ts'
-import { type ContainerScript, containerScript } from './pod-script.ts'
+import { type ContainerScript, containerScript, type ScriptedSpec } from './pod-script.ts'
 
 interface FakeContainer {
-  readonly spec: ContainerSpec
+  readonly spec: ScriptedSpec
   program: ContainerScript
   record: ContainerRecord
   log: Uint8Array
@@ -85,7 +85,8 @@ export class FakeRuntime implements OciRuntime {
       state: 'created',
       createdAtMs: this.#options.clock.wallMs(),
     }
-    this.#containers.set(spec.id, { spec, program, record, log: new Uint8Array(), timer: undefined })
+    const kept = { arguments: spec.arguments, owner: spec.owner }
+    this.#containers.set(spec.id, { spec: kept, program, record, log: new Uint8Array(), timer: undefined })
     await sleep(this.#options.clock, this.#options.createMs)
     return []
   }

@@ -18,8 +18,10 @@ export interface ContainerScript extends FakeProgram {
   readonly readyAfterMs: number | undefined
 }
 
+export type ScriptedSpec = Pick<ContainerSpec, 'arguments' | 'owner'>
+
 /** @throws RuntimeError if an annotation is invalid */
-export function containerScript(pod: Pod | undefined, spec: ContainerSpec): ContainerScript {
+export function containerScript(pod: Pod | undefined, spec: ScriptedSpec): ContainerScript {
   if (pod === undefined) return { ...fakeProgram(spec.arguments), readyAfterMs: 0 }
   const program = fakeProgram(spec.arguments, { isTask: isTask(pod, spec.owner) })
   const given = settingsOf(pod, spec.owner)
