@@ -5,6 +5,7 @@ import { events } from '../api/core/event.ts'
 import { isConflict, isNotFound, tooManyRequests } from '../api/meta/status.ts'
 import type { ConfigMap } from '../api/types.ts'
 import { NetworkError } from '../platform/network.ts'
+import { sleep } from '../platform/clock.ts'
 import { Semaphore } from '../platform/semaphore.ts'
 import { createEventRecorder } from './event-recorder.ts'
 import { testWorld } from './testing/world.ts'
@@ -141,6 +142,23 @@ t.test('clients that share a limit wait for each other, except for Leases', asyn
   await settle(Promise.all(apis.slice(2).map((api) => api.resource(leases, 'default').create(lease))))
   t.same(arrivals, ['configmaps', 'configmaps', 'leases'])
   t.equal((await settle(Promise.all(writes))).length, 3)
+})
+
+t.test('Normal events do not join the queue for a shared limit, and Warnings do', async (t) => {
+  const { world, client, settle } = await testWorld(9n, 1)
+  const sharedInFlight = new Semaphore(1)
+  const { client: api, process } = client('k', { sharedInFlight })
+  const busy = [1, 2].map(() => sharedInFlight.run(() => sleep(process.platform.clock, 1_000)))
+  const recorder = createEventRecorder(process.platform, api, { component: 'k' })
+  recorder.event(map('a'), 'Normal', 'Dropped', '')
+  recorder.event(map('a'), 'Warning', 'Queued', '')
+  await settle(Promise.all(busy))
+  await world.run(1_000)
+  const { items } = await settle(api.resource(events, 'default').list())
+  t.same(
+    items.map(({ reason }) => reason),
+    ['Queued'],
+  )
 })
 
 t.test('after a 429 Normal events are dropped for a while, and Warnings are not', async (t) => {

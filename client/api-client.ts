@@ -167,7 +167,7 @@ export interface ApiClientConfig {
   readonly userAgent: string
   /** Further requests wait in the client. Watches, Leases and Events do not count. Default: unlimited. */
   readonly inFlightMax?: number | undefined
-  /** A further limit, shared with other clients. It also counts Events. */
+  /** A further limit, shared with other clients. It also counts Events, and refuses Normal ones when full. */
   readonly sharedInFlight?: Semaphore | undefined
   /** A server with open watches is probed after this long without data. Default: 5 s. */
   readonly probeAfterMs?: number | undefined

@@ -10,8 +10,9 @@
  * Source: client-go `rest/with_retry.go`; Kubernetes API conventions (Status).
  */
 import { parseJsonText, stringifyJson } from '../api/meta/json-text.ts'
+import { fieldOf } from '../api/meta/json.ts'
 import type { Status } from '../api/types.ts'
-import { type ApiError, internalError, isStatus, statusToError } from '../api/meta/status.ts'
+import { type ApiError, internalError, isStatus, statusToError, tooManyRequests } from '../api/meta/status.ts'
 import { sleep, withDeadline } from '../platform/clock.ts'
 import { sometimes } from '../platform/coverage.ts'
 import type { ByteSource, HttpClient, HttpClientResponse, NetworkError } from '../platform/network.ts'
@@ -101,7 +102,11 @@ export class Transport {
     const { sharedInFlight } = this.#config
     const send = (retriesMax: number): Promise<unknown> =>
       sharedInFlight?.run(() => this.#json(request, retriesMax), signal) ?? this.#json(request, retriesMax)
-    if ((method === 'POST' || method === 'PATCH') && eventPath.test(path)) return await send(0)
+    if ((method === 'POST' || method === 'PATCH') && eventPath.test(path)) {
+      if (sharedInFlight?.hasWaiters && fieldOf(request.body, 'type') === 'Normal')
+        throw tooManyRequests(1, 'the Event was not sent, because other requests are waiting')
+      return await send(0)
+    }
     await this.#bucket?.take(signal)
     // The permit is held during backoff too, so a client that gets 429s slows down as a whole.
     return await this.#inFlight.run(() => send(tooManyRequestsRetriesMax), signal)

@@ -7,6 +7,10 @@ export class Semaphore {
     this.#free = permits
   }
 
+  get hasWaiters(): boolean {
+    return this.#waiters.size > 0
+  }
+
   /** Runs `work` with a permit. @throws the signal's reason if it aborts while waiting */
   async run<R>(work: () => Promise<R>, signal?: AbortSignal): Promise<R> {
     if (this.#free > 0) this.#free -= 1
