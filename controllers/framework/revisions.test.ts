@@ -1,8 +1,13 @@
 import t from 'tap'
+import { controllerRevisions } from '../../api/apps/controller-revision.ts'
 import { statefulSets } from '../../api/apps/stateful-set.ts'
 import { daemonSets } from '../../api/apps/daemon-set.ts'
 import type { ControllerRevision, DaemonSet, StatefulSet } from '../../api/persisted.ts'
+import { controllerOf } from '../../api/meta/owner.ts'
+import { anyKind } from '../../api/meta/kind-definition.ts'
 import { persisted, persistedMeta } from '../../api/testing/persisted-meta.ts'
+import { ClusterWorld } from '../testing/cluster-world.ts'
+import { statefulSetOf } from '../testing/objects.ts'
 import { hashOfRevision, planHistory } from './revisions.ts'
 
 const owner: DaemonSet = {
@@ -58,3 +63,31 @@ t.test('revisions of StatefulSets are named by upstream’s hash of the bytes', 
   t.equal(revision.metadata.labels?.['controller.kubernetes.io/hash'], '75f4cdc4f5')
   t.end()
 })
+
+for (const kind of [anyKind(statefulSets), anyKind(daemonSets)]) {
+  t.test(`a recreated ${kind.kind} creates its revision once its predecessor's is deleted`, async (t) => {
+    const world = await ClusterWorld.start(1n, {
+      nodes: 0,
+      controllers: [`${kind.kind.toLowerCase()}-controller`],
+    })
+    const { cluster } = world
+    const { metadata, spec } = statefulSetOf('web')
+    const create = (uid: string) =>
+      cluster.set(kind, {
+        apiVersion: 'apps/v1',
+        kind: kind.kind,
+        metadata: { ...metadata, uid },
+        spec: { ...spec, replicas: 0 },
+      })
+    const owners = () => cluster.all(controllerRevisions).map((revision) => controllerOf(revision)?.uid)
+    create('first')
+    await world.until(() => owners().length > 0, 'a revision')
+    cluster.remove(kind, 'default', 'web')
+    create('second')
+    await world.base.world.run(5000)
+    t.same(owners(), ['first'])
+    cluster.remove(controllerRevisions, 'default', cluster.all(controllerRevisions)[0]?.metadata.name ?? '')
+    await world.until(() => owners().length > 0, 'a new revision')
+    t.same(owners(), ['second'])
+  })
+}

@@ -3,7 +3,7 @@ import { configMaps } from '../../api/core/config-map.ts'
 import { anyKind } from '../../api/meta/kind-definition.ts'
 import { ownerReferenceFor } from '../../api/meta/owner.ts'
 import { formatTime } from '../../api/meta/time.ts'
-import type { Deployment, Identified, Node, Pod } from '../../api/persisted.ts'
+import type { Deployment, Identified, Node, Pod, StatefulSet } from '../../api/persisted.ts'
 import type { DeploymentSpec, PodSpec } from '../../api/types.ts'
 import type { Kind, Resource } from '../../api/kind.ts'
 import type { ApiObject } from '../../client/index.ts'
@@ -92,6 +92,17 @@ export function deploymentOf(
       template: { metadata: { labels }, spec: { containers: [{ name: 'web', image }] } },
       ...rest,
     },
+  }
+}
+
+export function statefulSetOf(name: string): StatefulSet {
+  const labels = { app: name }
+  const template = { metadata: { labels }, spec: { containers: [{ name: 'web', image: 'web:1' }] } }
+  return {
+    apiVersion: 'apps/v1',
+    kind: 'StatefulSet',
+    metadata: { name, namespace: 'default', uid: `uid-${name}`, generation: 1, resourceVersion: '1' },
+    spec: { replicas: 1, serviceName: name, selector: { matchLabels: labels }, template },
   }
 }
 

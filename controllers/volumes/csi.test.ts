@@ -165,3 +165,20 @@ t.test('an attachment of this controller does not outlive its volume, unlike tha
   await world.until(() => world.cluster.all(volumeAttachments).length === 1, 'the attachment to be deleted')
   t.equal(world.cluster.all(volumeAttachments)[0]?.metadata.name, 'manual')
 })
+
+t.test('a volume that reaches the cache after its claim and its pod is attached', async (t) => {
+  const world = await ClusterWorld.start(1n, { controllers: ['persistentvolume-attach-detach-controller'] })
+  const { cluster } = world
+  serveDriver(world)
+  const spec = { drivers: [{ name: driver, nodeID: 'id-n2' }] }
+  cluster.set(csiNodes, { apiVersion: 'storage.k8s.io/v1', kind: 'CSINode', metadata: { name: 'n2' }, spec })
+  const volumes = [{ name: 'data', persistentVolumeClaim: { claimName: 'data' } }]
+  cluster.set(persistentVolumeClaims, claimOf('data', { volumeName: 'v' }))
+  cluster.set(pods, podOf({ name: 'web', nodeName: 'n1', spec: { volumes } }))
+  await world.base.world.run(5000)
+  cluster.set(persistentVolumes, volumeOf('v', { csi, claimRef: { namespace: 'default', name: 'data' } }))
+  await world.until(() => cluster.all(volumeAttachments).length > 0, 'an attachment')
+  t.match(cluster.all(volumeAttachments), [{ spec: { nodeName: 'n1' } }])
+  await world.until(() => cluster.all(volumeAttachments)[0]?.status?.attachError !== undefined, 'an error')
+  t.notMatch(world.base.world.logLines.join('\n'), /unexpectedly/, 'a missing driver is not logged as a bug')
+})

@@ -1,0 +1,54 @@
+import t from 'tap'
+import { deployments } from '../../api/apps/deployment.ts'
+import { replicaSets } from '../../api/apps/replica-set.ts'
+import { statefulSets } from '../../api/apps/stateful-set.ts'
+import { configMaps } from '../../api/core/config-map.ts'
+import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.ts'
+import { pods } from '../../api/core/pod.ts'
+import { serviceAccounts } from '../../api/core/service-account.ts'
+import type { Kind } from '../../api/kind.ts'
+import { anyKind } from '../../api/meta/kind-definition.ts'
+import { ClusterWorld } from '../testing/cluster-world.ts'
+import { deploymentOf, podOf, statefulSetOf } from '../testing/objects.ts'
+
+const volumeClaimTemplate = { spec: { accessModes: ['ReadWriteOnce'] } }
+const scratchPod = podOf({
+  name: 'web',
+  spec: { volumes: [{ name: 'tmp', ephemeral: { volumeClaimTemplate } }] },
+})
+
+const cases: readonly [controller: string, created: Kind, setUp?: (world: ClusterWorld) => unknown][] = [
+  ['serviceaccount-controller', anyKind(serviceAccounts)],
+  ['root-ca-certificate-publisher-controller', anyKind(configMaps)],
+  [
+    'ephemeral-volume-controller',
+    anyKind(persistentVolumeClaims),
+    ({ cluster }) => cluster.set(pods, scratchPod),
+  ],
+  ['statefulset-controller', anyKind(pods), ({ cluster }) => cluster.set(statefulSets, statefulSetOf('web'))],
+  [
+    'deployment-controller',
+    anyKind(replicaSets),
+    ({ cluster }) => cluster.set(deployments, deploymentOf('web')),
+  ],
+]
+
+for (const [controller, kind, setUp] of cases) {
+  t.test(
+    `${controller} creates a ${kind.kind} again whose creation and deletion no watch has shown`,
+    async (t) => {
+      const world = await ClusterWorld.start(1n, { controllers: [controller], managers: 0 })
+      const { cluster } = world
+      const created = () => cluster.all(kind).filter(({ metadata }) => metadata.namespace === 'default')
+      setUp?.(world)
+      cluster.intercept = ({ method, target, body }) =>
+        method === 'POST' && target.kind.kind === kind.kind ? { type: 'respond', body } : undefined
+      await world.startManager('c1')
+      await world.base.world.run(10_000)
+      t.same(created(), [])
+      cluster.intercept = () => undefined
+      await world.until(() => created().length > 0, `a new ${kind.kind}`)
+      t.equal(created().length, 1)
+    },
+  )
+}
