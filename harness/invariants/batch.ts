@@ -4,7 +4,7 @@ import { jobs } from '../../api/batch/job.ts'
 import { pods } from '../../api/core/pod.ts'
 import { isPodActive, isPodTerminal } from '../../api/core/pod-conditions.ts'
 import { isConditionTrue } from '../../api/meta/conditions.ts'
-import { controllerOf } from '../../api/meta/owner.ts'
+import { controllerOf, isControlledBy } from '../../api/meta/owner.ts'
 import { parseTime } from '../../api/meta/time.ts'
 import type { CronJob, Job, Pod } from '../../api/types.ts'
 import { keyOf } from '../../client/index.ts'
@@ -21,6 +21,7 @@ import {
   ownedBy,
   type Problem,
   removesFinalizer,
+  termOf,
   unless,
 } from './invariant.ts'
 import { ownershipRules, podsOf, surplusProblem } from './pod-owners.ts'
@@ -33,6 +34,7 @@ const has = ({ status }: Job, ...types: readonly string[]): boolean =>
 const isFinished = (job: Job): boolean => has(job, 'Complete', 'Failed')
 const isEnding = (job: Job): boolean => isFinished(job) || has(job, 'FailureTarget', 'SuccessCriteriaMet')
 const isSucceeded = ({ status }: Pod): boolean => status?.phase === 'Succeeded'
+const isExternal = ({ spec }: Job): boolean => spec?.managedBy !== undefined
 const isIndexed = ({ spec }: Job): boolean => spec?.completionMode === 'Indexed'
 
 /** Each pod is counted at most once, and nothing that was counted is forgotten. */
@@ -72,7 +74,9 @@ export const jobInvariant: Invariant = {
   safety: [
     ...ownershipRules(jobs),
     onCreate(pods, (pod, view, change) => {
-      const running = view.owners(jobs, pod).filter((job) => !job.spec?.suspend && !isEnding(job))
+      const running = view
+        .owners(jobs, pod)
+        .filter((job) => !job.spec?.suspend && !isEnding(job) && !isExternal(job))
       const limits = running.map(({ spec, status }) =>
         Math.min(spec?.parallelism ?? 1, (spec?.completions ?? Infinity) - (status?.succeeded ?? 0)),
       )
@@ -81,29 +85,39 @@ export const jobInvariant: Invariant = {
         surplusProblem(change, view, Math.max(...limits))
       )
     }),
-    onUpdate(jobs, (before, after, { objects }) => countingProblem(before, after, objects)),
+    onUpdate(
+      jobs,
+      (before, after, { objects }) =>
+        unless(!isExternal(after), 'is managed by another controller') ??
+        countingProblem(before, after, objects),
+    ),
     on(pods, (change, view) => {
       const pod = change.before
-      if (!pod || !removesFinalizer(change, tracking) || !view.versionsOf(pods, pod).every(isSucceeded))
+      if (!pod || !removesFinalizer(change, tracking) || !view.versionsOf(pods, pod).every(isPodTerminal))
         return undefined
+      const outcome = isSucceeded(pod) ? 'succeeded' : 'failed'
       const owner = controllerOf(pod)
       const history = view.objects.states(jobs, `${pod.metadata.namespace}/${owner?.name}`, 0)
       const job = history.at(-1)
-      if (!job || job.metadata.uid !== owner?.uid || isIndexed(job) || isEnding(job)) return undefined
+      if (!job || job.metadata.uid !== owner?.uid || isEnding(job)) return undefined
+      // An Indexed Job records the index of a success instead of its pod.
+      if (isIndexed(job) && isSucceeded(pod)) return undefined
       const isRecorded = history.some((each) =>
-        each?.status?.uncountedTerminatedPods?.succeeded?.includes(pod.metadata.uid),
+        each?.status?.uncountedTerminatedPods?.[outcome]?.includes(pod.metadata.uid),
       )
       // A pod that is being deleted can count as failed.
-      return unless(isRecorded || !isLive(pod), 'lost its finalizer before its success was recorded')
+      return unless(isRecorded || !isLive(pod), `lost its finalizer before it was recorded as ${outcome}`)
     }),
   ],
   findWork: (objects) =>
-    firstProblem(objects.list(jobs).filter(isLive), (job) =>
-      unless(
-        (isFinished(job) || (job.spec?.suspend && has(job, 'Suspended') && !isEnding(job))) &&
-          !podsOf(objects, job).some(isPodActive),
-        `is still running: ${JSON.stringify(job.status)}`,
-      ),
+    firstProblem(
+      objects.list(jobs).filter((job) => isLive(job) && !isExternal(job)),
+      (job) =>
+        unless(
+          (isFinished(job) || (job.spec?.suspend && has(job, 'Suspended') && !isEnding(job))) &&
+            !podsOf(objects, job).some(isPodActive),
+          `is still running: ${JSON.stringify(job.status)}`,
+        ),
     ) ??
     firstProblem(objects.list(pods), (pod) =>
       unless(!isPodTerminal(pod) || !pod.metadata.finalizers?.includes(tracking), 'is still tracked'),
@@ -143,6 +157,14 @@ function dueTimesMs({ metadata, spec }: CronJob): number[] {
 
 export const cronJobInvariant: Invariant = {
   safety: [
+    // The Job of a recorded run may be deleted already, so only a live read of the CronJob prevents a repeat.
+    onCreate(jobs, (job, view, change) => {
+      const record = view.objects
+        .changesOf(cronJobs)
+        .find(({ after }) => after && isControlledBy(job, after) && lastRunMs(after) >= scheduledMsOf(job))
+      const isKnown = record && [record, change].every((each) => view.isKnown(each, termOf(change)))
+      return unless(!isKnown, 'repeats a run that its leader has recorded')
+    }),
     onCreate(jobs, (job, view) => {
       const dueMs = scheduledMsOf(job)
       const owners = view.owners(cronJobs, job).filter((each) => isLive(each) && !each.spec?.suspend)
@@ -179,19 +201,32 @@ export const cronJobInvariant: Invariant = {
         `was deleted, although CronJob ${controllerOf(job)?.name} should keep it`,
       )
     }),
-    onUpdate(cronJobs, (before, after) =>
-      unless(lastRunMs(after) >= lastRunMs(before), 'went back to an earlier run'),
-    ),
+    onUpdate(cronJobs, (before, after, { objects }) => {
+      const lists = ({ status }: CronJob, { metadata }: Job): boolean =>
+        Boolean(status?.active?.some(({ uid }) => uid === metadata.uid))
+      return (
+        unless(lastRunMs(after) >= lastRunMs(before), 'went back to an earlier run') ??
+        firstProblem(objects.list(jobs, after.metadata.namespace), (job) =>
+          unless(
+            !lists(before, job) || lists(after, job) || isFinished(job) || !isLive(job),
+            'still runs, but is no longer listed as active',
+          ),
+        )
+      )
+    }),
   ],
   findWork: (objects) =>
     firstProblem(objects.list(cronJobs), (cronJob) => {
       const dueMs = dueTimesMs(cronJob).at(-1) ?? 0
       const hasRun = objects.history(jobs, `${keyOf(cronJob)}-${dueMs / minuteMs}`).length > 0
+      const kept = ownedBy(objects.list(jobs), cronJob.metadata.uid).filter((job) => has(job, 'Complete'))
       return (
+        unless(kept.length <= (cronJob.spec?.successfulJobsHistoryLimit ?? 3), 'keeps too many Jobs') ??
         unless(
           cronJob.spec?.suspend || dueMs === 0 || (hasRun && lastRunMs(cronJob) === dueMs),
           'has a run that is due',
-        ) ?? unless(!cronJob.status?.active?.length, 'has an active Job')
+        ) ??
+        unless(!cronJob.status?.active?.length, 'has an active Job')
       )
     }),
 }

@@ -1,13 +1,16 @@
 /** The invariants of the garbage collector, namespaces, quotas and disruption budgets. */
+import { replicaSets } from '../../api/apps/replica-set.ts'
 import { configMaps } from '../../api/core/config-map.ts'
 import { findKindByGvk } from '../../api/catalog.ts'
 import { namespaces } from '../../api/core/namespace.ts'
 import { pods } from '../../api/core/pod.ts'
 import { isPodReady, isPodTerminal } from '../../api/core/pod-conditions.ts'
 import { resourceQuotas } from '../../api/core/resource-quota.ts'
+import { secrets } from '../../api/core/secret.ts'
 import { serviceAccounts } from '../../api/core/service-account.ts'
 import type { Kind } from '../../api/kind.ts'
-import { parseApiVersion } from '../../api/meta/owner.ts'
+import { isConditionTrue } from '../../api/meta/conditions.ts'
+import { controllerOf, parseApiVersion } from '../../api/meta/owner.ts'
 import { labelSelectorFrom, matchesLabels } from '../../api/meta/selector.ts'
 import { parseTime } from '../../api/meta/time.ts'
 import { podDisruptionBudgets } from '../../api/policy/pod-disruption-budget.ts'
@@ -52,6 +55,25 @@ function ownerStates(
   return own.slice(Math.max(0, own.findIndex(Boolean)))
 }
 
+/** A foreground deletion cascades. Otherwise the object's own finalizer selects the policy. */
+function policyProblem(before: Stored, after: Stored | undefined, view: View): Problem {
+  const { uid, namespace, ownerReferences = [], finalizers = [] } = before.metadata
+  const hasOwnerSince = (revision: number): boolean =>
+    ownerReferences.some((each) => ownerStates(view.objects, before, each, revision).some(Boolean))
+  const isDependent = ({ metadata }: ApiObject): unknown =>
+    metadata.ownerReferences?.some((each) => each.uid === uid)
+  const hasDependent = kindsIn(view.objects).some(
+    (kind) => view.lasting(kind, namespace, isDependent).length > 0,
+  )
+  const policy = ['orphan', 'foregroundDeletion'].find((name) => after?.metadata.finalizers?.includes(name))
+  const own = ['orphan', 'foregroundDeletion'].find((name) => finalizers.includes(name))
+  if (policy === 'foregroundDeletion' && hasOwnerSince(view.horizon)) return undefined
+  return (
+    unless(!hasDependent || !hasOwnerSince(Infinity), 'was not deleted in the foreground, as its owner is') ??
+    unless(policy === own, `was deleted with the policy ${policy ?? 'background'} instead of its own`)
+  )
+}
+
 function collectionProblem(change: ObjectChange, view: View): Problem {
   const { before, after } = change
   if (!before) return undefined
@@ -62,9 +84,11 @@ function collectionProblem(change: ObjectChange, view: View): Problem {
         !owner || (!isLive(owner) && finalizers.some((name) => owner.metadata.finalizers?.includes(name))),
     )
   if (beginsDeletion(change))
-    return unless(
-      ownerReferences.length > 0 && ownerReferences.every((each) => isGoing(each, ['foregroundDeletion'])),
-      'was deleted while an owner exists',
+    return (
+      unless(
+        ownerReferences.length > 0 && ownerReferences.every((each) => isGoing(each, ['foregroundDeletion'])),
+        'was deleted while an owner exists',
+      ) ?? policyProblem(before, after, view)
     )
   const dropped = after
     ? ownerReferences.filter((each) => !after.metadata.ownerReferences?.some((kept) => kept.uid === each.uid))
@@ -89,15 +113,40 @@ export const garbageCollectorInvariant: Invariant = {
           !finalizers.includes('orphan') && !finalizers.includes('foregroundDeletion'),
           'waits for its dependents',
         )
-      return unless(
-        ownerReferences.every((each) => ownerStates(objects, object, each, Infinity).every(Boolean)),
-        'has outlived an owner',
-      )
+      const owners = ownerReferences.map((each) => ownerStates(objects, object, each, Infinity))
+      // An owner of an unknown kind has no states, and keeps the collector from deciding.
+      const isUndecided = owners.some((states) => states.length === 0)
+      return unless(isUndecided || owners.flat().every(Boolean), 'has outlived an owner')
     }),
+}
+
+/** A pod that predates the deletion of its namespace, and that every recent list has shown. */
+function remainingPod(namespace: string, view: View): Pod | undefined {
+  const deletedAt = view.objects.history(namespaces, namespace).findLast(beginsDeletion)?.revision
+  const uids = view.objects.list(pods, namespace, deletedAt).map(({ metadata }) => metadata.uid)
+  return view.lasting(pods, namespace, ({ metadata }) => uids.includes(metadata.uid))[0]
 }
 
 export const namespaceInvariant: Invariant = {
   safety: [
+    {
+      kind: undefined,
+      check: ({ kind, before }, view) => {
+        const namespace = kind.kind === pods.kind ? undefined : before?.metadata.namespace
+        const pod = namespace === undefined ? undefined : remainingPod(namespace, view)
+        return pod && `was deleted before the pod ${pod.metadata.name}`
+      },
+    },
+    on(namespaces, ({ key, before, after }, view) => {
+      const conditions = (after ?? before)?.status?.conditions ?? []
+      const reported = conditions.filter(({ status }) => status === 'True').map(({ type }) => type)
+      if (!after?.spec?.finalizers?.length)
+        return unless(reported.length === 0, `was finalized despite ${reported}`)
+      const isExplained = ['NamespaceContentRemaining', 'NamespaceDeletionContentFailure'].some((type) =>
+        reported.includes(type),
+      )
+      return unless(isExplained || !remainingPod(key, view), 'does not report that a pod remains')
+    }),
     {
       kind: undefined,
       check: ({ kind, before }, view) =>
@@ -157,16 +206,20 @@ export const rootCaInvariant: Invariant = {
 export const quotaInvariant: Invariant = {
   safety: [onUpdate(resourceQuotas, (_before, after, { objects }) => usageProblem(after, objects))],
   findWork: (objects) =>
-    firstProblem(objects.list(resourceQuotas), (quota) =>
-      unless(
+    firstProblem(objects.list(resourceQuotas), (quota) => {
+      // Secrets can predate their quota, so their count is exact only in the end.
+      const usage: Readonly<Record<string, number>> = {
+        ...usageOf(quota, objects),
+        secrets: objects.list(secrets, quota.metadata.namespace).length,
+      }
+      return unless(
         Object.entries(quota.spec?.hard ?? {}).every(
           ([name, hard]) =>
-            quota.status?.hard?.[name] === hard &&
-            Number(quota.status.used?.[name]) === usageOf(quota, objects)[name],
+            quota.status?.hard?.[name] === hard && Number(quota.status.used?.[name]) === usage[name],
         ),
         `has the outdated status ${JSON.stringify(quota.status)}`,
-      ),
-    ),
+      )
+    }),
 }
 
 function isHealthyIn({ spec }: PodDisruptionBudget, pod: Pod): boolean {
@@ -176,6 +229,24 @@ function isHealthyIn({ spec }: PodDisruptionBudget, pod: Pod): boolean {
     isPodReady(pod) &&
     matchesLabels(labelSelectorFrom(spec?.selector), pod.metadata.labels)
   )
+}
+
+/** Undefined if the budget depends on the scale of an owner that does not exist. */
+function desiredHealthyOf({ metadata, spec }: PodDisruptionBudget, objects: ObjectLog): number | undefined {
+  const { minAvailable, maxUnavailable, selector } = spec ?? {}
+  if (typeof minAvailable === 'number') return minAvailable
+  const uids = objects
+    .list(pods, metadata.namespace)
+    .filter((pod) => matchesLabels(labelSelectorFrom(selector), pod.metadata.labels))
+    .flatMap((pod) => controllerOf(pod)?.uid ?? [])
+  const owners = objects.list(replicaSets).filter((set) => uids.includes(set.metadata.uid))
+  if (owners.length < new Set(uids).size) return undefined
+  const scale = owners.reduce((total, set) => total + (set.spec?.replicas ?? 1), 0)
+  // Without a scale, nothing says how many pods there should be.
+  if (scale === 0) return undefined
+  return minAvailable === undefined
+    ? scale - Number(maxUnavailable)
+    : Math.ceil((scale * Number.parseInt(minAvailable, 10)) / 100)
 }
 
 export const disruptionInvariant: Invariant = {
@@ -216,13 +287,22 @@ export const disruptionInvariant: Invariant = {
   ],
   findWork: (objects) =>
     firstProblem(objects.list(podDisruptionBudgets), (budget) => {
-      const { currentHealthy = 0, disruptedPods, observedGeneration } = budget.status ?? {}
+      const {
+        currentHealthy = 0,
+        disruptionsAllowed = 0,
+        disruptedPods,
+        observedGeneration,
+        conditions,
+      } = budget.status ?? {}
       const healthy = objects.list(pods, budget.metadata.namespace).filter((pod) => isHealthyIn(budget, pod))
+      const allowed = Math.max(0, healthy.length - (desiredHealthyOf(budget, objects) ?? Infinity))
       return unless(
         currentHealthy === healthy.length &&
+          disruptionsAllowed === allowed &&
+          isConditionTrue(conditions, 'DisruptionAllowed') === allowed > 0 &&
           !disruptedPods &&
           observedGeneration === budget.metadata.generation,
-        'has an outdated status',
+        `has the outdated status ${JSON.stringify(budget.status)}`,
       )
     }),
 }

@@ -14,7 +14,9 @@ import type { Persisted } from '../../api/persisted.ts'
 import type { Node, Pod, Taint } from '../../api/types.ts'
 import { keyOf } from '../../client/index.ts'
 import type { ObjectChange, ObjectLog } from '../objects/object-log.ts'
+import { outOfServiceTaint, silentZone, zoneLabel } from '../workloads/outages.ts'
 import {
+  beginsDeletion,
   firstProblem,
   type Invariant,
   isLive,
@@ -29,6 +31,8 @@ import {
 
 const nodeOf = ({ spec }: Pod): string => spec?.nodeName ?? ''
 const isReady = ({ status }: Node): boolean => isConditionTrue(status?.conditions, 'Ready')
+const hasKubelet = (objects: ObjectLog, name: string): boolean =>
+  objects.history(leases, `kube-node-lease/${name}`).length > 0
 const cpuOf = ({ spec }: Pod): number =>
   toMilli(parseQuantity(spec?.containers[0]?.resources?.requests?.['cpu'] ?? 0))
 const hasHostPort = ({ spec }: Pod): boolean =>
@@ -169,6 +173,7 @@ export const kubeletInvariant: Invariant = {
   ],
   findWork: (objects) =>
     firstProblem(objects.list(pods), (pod) => {
+      if (objects.get(nodes, nodeOf(pod)) && !hasKubelet(objects, nodeOf(pod))) return undefined
       if (!isLive(pod)) return 'is terminating'
       if (isPodTerminal(pod) || !objects.get(nodes, nodeOf(pod)) || !hasUsableClaims(objects, pod))
         return undefined
@@ -192,8 +197,72 @@ const hasTaint = ({ spec }: Node, name: string): boolean =>
 /** The grace period of 50 s, less the rounding of clocks. */
 const silenceMsMin = 49_000
 
+/** The controller checks all nodes every five seconds. */
+const noticeMsMax = 6000
+/** A zone's rate is one node in ten seconds. */
+const evictionGapMsMin = 9000
+
+/** The taints that follow from the Ready condition, as `name:effect`. */
+function healthTaints(node: Node | undefined): string[] {
+  return (node?.spec?.taints ?? [])
+    .flatMap(({ key, effect }) => {
+      const [, name] = /^node\.kubernetes\.io\/(unreachable|not-ready)$/.exec(key) ?? []
+      return name ? [`${name}:${effect}`] : []
+    })
+    .sort()
+}
+
+/** A node becomes unreachable long after the faults of single requests, so these writes are not delayed. */
+function beginsEviction({ before, after }: ObjectChange<Node>): boolean {
+  return (
+    healthTaints(after).includes('unreachable:NoExecute') &&
+    !healthTaints(before).some((taint) => taint.endsWith(':NoExecute'))
+  )
+}
+
+function evictionProblem(change: ObjectChange<Node>, { objects }: View): Problem {
+  const isSilent = ({ after }: ObjectChange<Node>): boolean =>
+    after?.metadata.labels?.[zoneLabel] === silentZone
+  const previous = objects
+    .changesOf(nodes)
+    .findLast(
+      (each) => each !== change && beginsEviction(each) && isSilent(each) && termOf(each) === termOf(change),
+    )
+  const isTooSoon = isSilent(change) && previous && change.atMs - previous.atMs < evictionGapMsMin
+  return (
+    unless(
+      objects.versions(nodes, undefined, objects.revisionAt(change.atMs - noticeMsMax)).some(isReady),
+      'was tainted for eviction while all nodes are down',
+    ) ?? unless(!isTooSoon, `was tainted for eviction too soon after ${previous?.key}`)
+  )
+}
+
+/** What is left to do for a node that never sends a heartbeat. */
+function silenceProblem(node: Node, objects: ObjectLog): Problem {
+  const ready = objects.list(pods).find((pod) => nodeOf(pod) === node.metadata.name && isPodReady(pod))
+  return (
+    unless(
+      findCondition(node.status?.conditions, 'Ready')?.status === 'Unknown',
+      'is silent, but not Unknown',
+    ) ??
+    unless(
+      deepEqual(healthTaints(node), ['unreachable:NoExecute', 'unreachable:NoSchedule']),
+      `is unreachable, but has the taints [${healthTaints(node)}]`,
+    ) ??
+    unless(!ready, `is unreachable, but its pod ${ready?.metadata.name} is ready`)
+  )
+}
+
 export const nodeLifecycleInvariant: Invariant = {
   safety: [
+    on(nodes, (change, view) => (beginsEviction(change) ? evictionProblem(change, view) : undefined)),
+    onUpdate(pods, (before, after, view) =>
+      unless(
+        isPodReady(before) === isPodReady(after) ||
+          !view.states(nodes, undefined, nodeOf(after)).every((node) => node && isReady(node)),
+        'changed its readiness, although its node is ready',
+      ),
+    ),
     onUpdate(nodes, (before, after, view, { key, atMs }) => {
       const renewals = [
         ...view.objects.history(leases, `kube-node-lease/${key}`),
@@ -218,13 +287,14 @@ export const nodeLifecycleInvariant: Invariant = {
   ],
   findWork: (objects) =>
     firstProblem(objects.list(nodes), (node) =>
-      unless(
-        isReady(node) &&
-          !hasTaint(node, 'not-ready') &&
-          !hasTaint(node, 'unreachable') &&
-          hasTaint(node, 'unschedulable') === Boolean(node.spec?.unschedulable),
-        'is not ready, or has the wrong taints',
-      ),
+      !hasKubelet(objects, node.metadata.name)
+        ? silenceProblem(node, objects)
+        : unless(
+            isReady(node) &&
+              healthTaints(node).length === 0 &&
+              hasTaint(node, 'unschedulable') === Boolean(node.spec?.unschedulable),
+            'is not ready, or has the wrong taints',
+          ),
     ),
 }
 
@@ -243,7 +313,12 @@ function toleratedMs(node: Node | undefined, { spec }: Pod): number {
 
 export const taintEvictionInvariant: Invariant = {
   safety: [
-    onDelete(pods, (pod, view, { atMs }) => {
+    onDelete(pods, (pod, view, { key, atMs }) => {
+      const history = view.objects
+        .history(pods, key)
+        .filter(({ after }) => after?.metadata.uid === pod.metadata.uid)
+      if (!history.some(({ after }) => isConditionTrue(after?.status?.conditions, 'DisruptionTarget')))
+        return 'was evicted without the condition DisruptionTarget'
       const limitMs = Math.min(
         ...view.states(nodes, undefined, nodeOf(pod)).map((node) => toleratedMs(node, pod)),
       )
@@ -252,32 +327,56 @@ export const taintEvictionInvariant: Invariant = {
         .find(({ after }) => toleratedMs(after, pod) < Infinity)
       // Timestamps are rounded down to seconds.
       return unless(
-        atMs - (tainted?.atMs ?? atMs) >= limitMs - 1000,
+        atMs - Math.max(tainted?.atMs ?? atMs, history[0]?.atMs ?? 0) >= limitMs - 1000,
         'was evicted while it tolerated the taints of its node',
       )
     }),
   ],
   findWork: (objects) =>
-    firstProblem(objects.list(pods), (pod) =>
+    firstProblem(objects.list(pods).filter(isLive), (pod) =>
       unless(toleratedMs(objects.get(nodes, nodeOf(pod)), pod) === Infinity, 'is on a tainted node'),
     ),
 }
 
+const quarantineMs = 40_000
+
+const isShutDown = (node: Node | undefined): boolean =>
+  node !== undefined &&
+  !isReady(node) &&
+  Boolean(node.spec?.taints?.some(({ key }) => key === outOfServiceTaint))
+
+function abandonmentProblem(pod: Pod, view: View, atMs: number): Problem {
+  if (nodeOf(pod) === '') return unless(!isLive(pod), 'was collected, although it can still be scheduled')
+  const states = view.states(nodes, undefined, nodeOf(pod))
+  if (!isLive(pod) && states.some(isShutDown)) return undefined
+  // The quarantine cannot begin before a pod names the node.
+  const first = view.objects.changesOf(pods).find(({ after }) => after && nodeOf(after) === nodeOf(pod))
+  return (
+    unless(states.includes(undefined), 'was collected, although its node exists') ??
+    unless(atMs - (first?.atMs ?? atMs) >= quarantineMs, 'was collected during the quarantine of its node')
+  )
+}
+
 export const podCollectorInvariant: Invariant = {
   safety: [
-    on(pods, ({ before }, view) => {
-      if (!before) return undefined
-      const isAbandoned =
-        nodeOf(before) === ''
-          ? !isLive(before)
-          : view.states(nodes, undefined, nodeOf(before)).includes(undefined)
-      return unless(isAbandoned, 'was collected, although its node exists')
+    on(pods, ({ before, atMs }, view) => before && abandonmentProblem(before, view, atMs)),
+    on(pods, (change) => {
+      const { before, after } = change
+      const isDeleted = !after || beginsDeletion(change)
+      return unless(
+        !before || !isDeleted || isPodTerminal(before),
+        'was collected before it was marked Failed',
+      )
     }),
   ],
   findWork: (objects) =>
-    firstProblem(objects.list(pods), (pod) =>
-      unless(nodeOf(pod) === '' || objects.get(nodes, nodeOf(pod)), 'is on a missing node'),
-    ),
+    firstProblem(objects.list(pods), (pod) => {
+      const node = objects.get(nodes, nodeOf(pod))
+      return (
+        unless(nodeOf(pod) === '' || node, 'is on a missing node') ??
+        unless(isLive(pod) || !isShutDown(node), 'is terminating on a node that is out of service')
+      )
+    }),
 }
 
 export const nodeIpamInvariant: Invariant = {

@@ -14,7 +14,7 @@ import { controllerOf } from '../../api/meta/owner.ts'
 import { matchesLabels, selectorFromLabels } from '../../api/meta/selector.ts'
 import type { Persisted } from '../../api/persisted.ts'
 import type { DaemonSet, Node, Pod, PodTemplateSpec, ReplicaSet, StatefulSet } from '../../api/types.ts'
-import type { ApiObject } from '../../client/index.ts'
+import { type ApiObject, keyOf, objectKey } from '../../client/index.ts'
 import type { ObjectChange, ObjectLog } from '../objects/object-log.ts'
 import {
   beginsDeletion,
@@ -85,6 +85,27 @@ export function surplusProblem(
   )
 }
 
+/** An adoption follows a live read of the owner, so the owner was live after the pod became an orphan. */
+function adoptionProblem<T extends ApiObject>(
+  kind: Kind<T>,
+  pod: Persisted<Pod>,
+  objects: ObjectLog,
+): Problem {
+  const owner = controllerOf(pod)
+  const orphaning = objects
+    .history(pods, keyOf(pod))
+    .find(({ after }) => after?.metadata.uid === pod.metadata.uid && !controllerOf(after))
+  const states = objects.states(
+    kind,
+    objectKey(pod.metadata.namespace, owner?.name ?? ''),
+    orphaning?.revision ?? 0,
+  )
+  return unless(
+    !owner || states.some((state) => isLive(state) && state?.metadata.uid === owner.uid),
+    'was adopted by an owner that was deleted before',
+  )
+}
+
 /** What holds for every controller that adopts and releases pods. */
 export function ownershipRules<T extends ApiObject & Templated>(kind: Kind<T>): readonly Rule[] {
   return [
@@ -104,9 +125,11 @@ export function ownershipRules<T extends ApiObject & Templated>(kind: Kind<T>): 
       const isRight = view
         .versionsOf(pods, after)
         .some((pod) => owners.some((owner) => selects(owner, pod) === Boolean(has)))
-      return unless(
-        isRight && !(had && has),
-        `was ${has ? 'adopted' : 'released'} against its owner's selector or state`,
+      return (
+        unless(
+          isRight && !(had && has),
+          `was ${has ? 'adopted' : 'released'} against its owner's selector or state`,
+        ) ?? adoptionProblem(kind, after, view.objects)
       )
     }),
     onUpdate(kind, (before, after, view) => {

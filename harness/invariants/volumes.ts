@@ -107,7 +107,9 @@ export const volumeProtectionInvariant: Invariant = {
   ],
   findWork: (objects) =>
     firstProblem(objects.list(persistentVolumes), (volume) =>
-      unless(isLive(volume) || volume.status?.phase === 'Bound', 'is terminating'),
+      isLive(volume)
+        ? unless(volume.metadata.finalizers?.includes(volumeProtection), 'is not protected')
+        : unless(volume.status?.phase === 'Bound', 'is terminating'),
     ),
 }
 
@@ -141,7 +143,12 @@ export const claimProtectionInvariant: Invariant = {
   ],
   findWork: (objects) =>
     firstProblem(objects.list(persistentVolumeClaims), (claim) =>
-      unless(isLive(claim) || objects.list(pods).some((pod) => uses(pod, claim)), 'is terminating'),
+      isLive(claim)
+        ? unless(claim.metadata.finalizers?.includes(claimProtection), 'is not protected')
+        : unless(
+            objects.list(pods).some((pod) => uses(pod, claim)),
+            'is terminating',
+          ),
     ),
 }
 

@@ -22,6 +22,7 @@ export const triggers = {
   'installing-snapshot': 'a member is installing a snapshot',
   'membership-changed': 'a member has applied a membership change',
   'api-write': 'a controller-manager or scheduler has sent a write',
+  'creating-container': 'a kubelet has created a container and not started it yet',
 } as const
 
 export type Trigger = keyof typeof triggers

@@ -70,6 +70,11 @@ export const replicaSetsWorkload: Workload = {
     'delete-pod': deletePod,
     'kill-container': killContainer,
     'create-pod': verb({ app: names }, (user, { app }) => user.create(pods, '', { ...templateOf(app) })),
+    // The new pod is an orphan, which a controller with a stale cache would adopt for the deleted owner.
+    abandon: verb({ name: names, propagationPolicy: policies }, async (user, { name, propagationPolicy }) => {
+      await user.delete(replicaSets, name, { propagationPolicy })
+      await user.create(pods, '', { ...templateOf(name) })
+    }),
     relabel,
   },
 }
@@ -232,6 +237,11 @@ export const jobsWorkload: Workload = {
     'set-ttl': verb({ index: indexes, ttlSecondsAfterFinished: [0, 2, 3600] }, (user, { index, ...spec }) =>
       user.withOne(jobs, index, ({ metadata }) => user.patch(jobs, metadata.name, { spec })),
     ),
+    'create-external': verb({ suspend: flag }, (user, { suspend }) =>
+      user.create(jobs, 'external', {
+        spec: { suspend, managedBy: 'example.com/queue', template: taskOf('true') },
+      }),
+    ),
     delete: remove(jobs),
     'delete-pod': deletePod,
   },
@@ -257,6 +267,10 @@ export const cronJobsWorkload: Workload = {
     ),
     suspend: verb({ name: names, suspend: rarely }, (user, { name, suspend }) =>
       user.patch(cronJobs, name, { spec: { suspend } }),
+    ),
+    delete: verb(
+      { name: ['b', 'c'], propagationPolicy: ['Background', 'Foreground'] },
+      (user, { name, propagationPolicy }) => user.delete(cronJobs, name, { propagationPolicy }),
     ),
     'delete-job': verb({ index: indexes }, (user, { index }) =>
       user.withOne(jobs, index, ({ metadata }) =>

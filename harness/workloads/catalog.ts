@@ -17,6 +17,7 @@ import {
   schedulingWorkload,
   volumesWorkload,
 } from './infrastructure.ts'
+import { outagesWorkload } from './outages.ts'
 import {
   credentialsWorkload,
   disruptionWorkload,
@@ -67,7 +68,7 @@ export const clusterWorkloads: readonly Workload[] = [
   certificatesWorkload,
 ]
 
-/** For a cluster on the model API, which also has a CSI driver. */
-export const modelWorkloads: readonly Workload[] = [...clusterWorkloads, csiWorkload]
+/** For a cluster on the model API, which also has a CSI driver and in which minutes pass quickly. */
+export const modelWorkloads: readonly Workload[] = [...clusterWorkloads, csiWorkload, outagesWorkload]
 
 export const workloads: readonly Workload[] = [...requestWorkloads, ...modelWorkloads]

@@ -101,6 +101,17 @@ export const containersWorkload: Workload = {
     'force-delete': verb({ name: names }, (user, { name }) =>
       user.delete(pods, name, { gracePeriodSeconds: 0 }),
     ),
+    // The kubelet's report of the exit races with a new pod of the same name.
+    replace: verb({ index: indexes }, (user, { index }) =>
+      user.withOne(pods, index, async (pod) => {
+        const { name } = pod.metadata
+        await user.delete(pods, name, { gracePeriodSeconds: 0 })
+        await Promise.all([
+          user.create(pods, name, { ...templateOf(name) }),
+          user.context.nodes?.killContainer(pod),
+        ])
+      }),
+    ),
     'set-image': verb({ name: names, version: versions }, (user, { name, version }) =>
       user
         .of(pods)

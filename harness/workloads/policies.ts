@@ -49,6 +49,18 @@ export const ownershipWorkload: Workload = {
     'set-owners': verb({ name: names, owners: ownerLists, blocks: flag }, (user, { name, owners, blocks }) =>
       user.patch(configMaps, name, { metadata: { ownerReferences: ownersOf(user, owners, name, blocks) } }),
     ),
+    // The finalizer selects the policy of a later deletion by the garbage collector.
+    'set-policy': verb(
+      { name: names, finalizer: ['orphan', 'foregroundDeletion'] },
+      (user, { name, finalizer }) =>
+        user.of(configMaps).patch(name, { metadata: { finalizers: [finalizer] } }, { type: 'strategic' }),
+    ),
+    'create-with-unknown-owner': verb({ hasMissingOwner: flag }, (user, { hasMissingOwner }) => {
+      const unknown = { apiVersion: 'unknown.example.com/v1', kind: 'Unknown', name: 'a', uid: 'unknown' }
+      const missing = { apiVersion: 'v1', kind: 'ConfigMap', name: 'missing', uid: 'missing' }
+      const ownerReferences = hasMissingOwner ? [missing, unknown] : [unknown]
+      return user.create(configMaps, '', { metadata: { ownerReferences } })
+    }),
     delete: verb(
       { name: ['a', ...names], propagationPolicy: ['Background', 'Foreground', 'Orphan'], isReplaced: flag },
       async (user, { name, propagationPolicy, isReplaced }) => {
@@ -112,6 +124,18 @@ export const quotaWorkload: Workload = {
     'set-limit': verb({ pods: ['3', '2', '5'] }, (user, hard) =>
       user.patch(resourceQuotas, 'q', { spec: { hard } }),
     ),
+    // This quota comes and goes, so objects can predate it.
+    'toggle-quota': verb({ isReplaced: flag }, async (user, { isReplaced }) => {
+      const exists = user.all(resourceQuotas).some(({ metadata }) => metadata.name === 'secrets')
+      if (exists) await user.delete(resourceQuotas, 'secrets')
+      if (!exists || isReplaced)
+        await user.create(resourceQuotas, 'secrets', { spec: { hard: { secrets: '2' } } })
+    }),
+    'toggle-secret': verb({ name: names }, (user, { name }) =>
+      user.all(secrets).some(({ metadata }) => metadata.name === name)
+        ? user.delete(secrets, name)
+        : user.create(secrets, name),
+    ),
   },
 }
 
@@ -121,6 +145,8 @@ const budgets = {
   'all but one': { maxUnavailable: 1 },
 }
 
+const budgetSelector = { matchExpressions: [{ key: 'app', operator: 'In', values: ['a', 'single'] }] }
+
 export const disruptionWorkload: Workload = {
   name: 'disruption',
   controllers: ['disruption-controller', 'replicaset-controller'],
@@ -128,7 +154,27 @@ export const disruptionWorkload: Workload = {
   verbs: {
     create: verb({ keep: ['two', 'most', 'all but one'] }, (user, { keep }) =>
       user.create(podDisruptionBudgets, 'budget', {
-        spec: { ...budgets[keep], selector: { matchLabels: { app: 'a' } } },
+        spec: { ...budgets[keep], selector: budgetSelector },
+      }),
+    ),
+    delete: verb({}, (user) => user.delete(podDisruptionBudgets, 'budget')),
+    'create-pod': verb({ hasMissingOwner: rarely }, (user, { hasMissingOwner }) => {
+      const { metadata, spec } = templateOf('single')
+      const missing = {
+        apiVersion: 'apps/v1',
+        kind: 'ReplicaSet',
+        name: 'b',
+        uid: 'missing',
+        controller: true,
+      }
+      const ownerReferences = hasMissingOwner ? [missing] : undefined
+      return user.create(pods, '', { metadata: { ...metadata, ownerReferences }, spec })
+    }),
+    // An eviction was charged almost two minutes ago, and its apiserver crashed before it deleted the pod.
+    'fail-eviction': verb({ index: indexes }, (user, { index }) =>
+      user.withOne(pods, index, ({ metadata }) => {
+        const disruptedPods = { [metadata.name]: formatTime(user.context.platform.clock.wallMs() - 115_000) }
+        return user.patch(podDisruptionBudgets, 'budget', { status: { disruptedPods } }, 'status')
       }),
     ),
     drain: verb({ index: indexes, count: [1, 3] }, (user, { index, count }) =>

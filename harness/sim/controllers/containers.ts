@@ -32,6 +32,11 @@ export class Containers {
       })
       const host = createFakeNodeHost(hardware.platform, { podCidr: podCidrOf(name), terminateMs })
       this.hosts.set(name, host)
+      const create = host.runtime.create.bind(host.runtime)
+      host.runtime.create = (spec) => {
+        simulation.fire('creating-container', name)
+        return create(spec)
+      }
       host.runtime.subscribe((podUid) => this.#check(this.#checkStarts(name, host, podUid)))
     }
     objects.onChangeOf(pods, (change) => this.#check(this.#checkEnd(change)))

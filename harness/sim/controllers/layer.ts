@@ -35,6 +35,8 @@ export type ControllersScenario = ActionScenario<typeof choices>
 const serverName = 'a1'
 /** By then the nodes are ready. */
 const startMs = 500
+/** A simulation begins at 00:00:52. */
+const firstMinuteMs = 8000
 
 export const controllersLayer: Layer<ControllersScenario> = {
   ...actionLayer('controllers', choices),
@@ -60,12 +62,11 @@ function scenarioOf(seed: bigint): ControllersScenario {
     'everything',
     'takeover',
   ] as const)
+  const names = workloads.map(({ name }) => name)
   const schedule = [
     ...scheduleOf(profile, random, actionsEndMs),
-    ...outageOf(
-      random,
-      workloads.map(({ name }) => name),
-    ),
+    ...outageOf(random, names),
+    ...cronCrashOf(random, names),
   ]
   return {
     scope: 'controllers',
@@ -92,7 +93,7 @@ function scheduleOf(
     members: others,
     apiservers: [serverName],
     others,
-    triggers: ['api-write'],
+    triggers: ['api-write', 'creating-container'],
     startMs,
     endMs,
   } as const
@@ -108,6 +109,7 @@ function scheduleOf(
       kinds: ['isolate', 'pause'],
       members: ['lease-holders'],
       others: ['lease-holders'],
+      triggers: ['api-write'],
       countMax: 3,
       durationsMs: [5500],
     },
@@ -118,18 +120,18 @@ function scheduleOf(
   )
 }
 
-/** A node that is unreachable for longer than its grace period. */
+/** One node, or every node, is unreachable for longer than its grace period. */
 function outageOf(random: Random, workloads: readonly string[]): Schedule {
   if (random.int(workloads.includes('nodes') ? 2 : 20) > 0) return []
-  return [
-    {
-      kind: 'isolate',
-      direction: 'both',
-      target: pick(random, planeNames.nodes),
-      atMs: 2000 + random.int(5000),
-      durationMs: 68_000,
-    },
-  ]
+  const targets = random.int(3) === 0 ? planeNames.nodes : [pick(random, planeNames.nodes)]
+  const atMs = 2000 + random.int(5000)
+  return targets.map((target) => ({ kind: 'isolate', direction: 'both', target, atMs, durationMs: 68_000 }))
+}
+
+/** A CronJob's writes all follow the full minute, which a fault at a random time rarely hits. */
+function cronCrashOf(random: Random, workloads: readonly string[]): Schedule {
+  if (!workloads.includes('cronjobs') || random.int(2) > 0) return []
+  return [{ kind: 'kill', target: 'trigger', when: 'api-write', atMs: firstMinuteMs, durationMs: 5 }]
 }
 
 async function run(

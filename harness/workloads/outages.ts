@@ -1,0 +1,56 @@
+/** Nodes that register and never send a heartbeat, with pods that no kubelet will finish. */
+import { nodes } from '../../api/core/node.ts'
+import { pods } from '../../api/core/pod.ts'
+import { deletePod } from './applications.ts'
+import { templateOf } from './manifests.ts'
+import { verb, type Workload } from './workload.ts'
+
+export const zoneLabel = 'topology.kubernetes.io/zone'
+/** With at most three nodes a zone is never partially disrupted, so its eviction rate is constant. */
+export const silentZone = 'silent'
+export const outOfServiceTaint = 'node.kubernetes.io/out-of-service'
+
+const names = ['silent-1', 'silent-2', 'silent-3']
+/** Keeps the pods of other workloads away. */
+const reserved = { key: 'example.com/reserved', effect: 'NoSchedule' }
+const tolerationSeconds = { never: 0, briefly: 3, always: undefined }
+
+export const outagesWorkload: Workload = {
+  name: 'outages',
+  controllers: ['taint-eviction-controller', 'pod-garbage-collector-controller'],
+  verbs: {
+    register: verb({ count: [1, 3], ready: ['True', 'True', 'False', ''] }, (user, { count, ready }) =>
+      Promise.all(
+        names.slice(0, count).map((name) =>
+          user.ensure(nodes, name, {
+            metadata: { labels: { [zoneLabel]: silentZone } },
+            spec: { taints: [reserved] },
+            status: { conditions: ready === '' ? undefined : [{ type: 'Ready', status: ready }] },
+          }),
+        ),
+      ),
+    ),
+    'strand-pod': verb(
+      { nodeName: names, tolerates: ['always', 'briefly', 'never'] },
+      async (user, { nodeName, tolerates }) => {
+        const tolerations = [
+          { operator: 'Exists', effect: 'NoExecute', tolerationSeconds: tolerationSeconds[tolerates] },
+        ]
+        const pod = templateOf('stranded', 1, { nodeName, tolerations })
+        const { metadata } = await user.create(pods, '', { ...pod })
+        const status = { phase: 'Running', conditions: [{ type: 'Ready', status: 'True' }] }
+        await user.patch(pods, metadata.name, { status }, 'status')
+      },
+    ),
+    'shut-down': verb({ node: names }, async (user, { node }) => {
+      const { metadata, spec } = await user.api.resource(nodes).get(node)
+      const others = (spec?.taints ?? []).filter(({ key }) => key !== outOfServiceTaint)
+      await user.patch(nodes, node, {
+        metadata: { resourceVersion: metadata.resourceVersion },
+        spec: { taints: [...others, { key: outOfServiceTaint, effect: 'NoExecute' }] },
+      })
+    }),
+    unregister: verb({ node: names }, (user, { node }) => user.delete(nodes, node)),
+    'delete-pod': deletePod,
+  },
+}
