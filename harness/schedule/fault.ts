@@ -19,6 +19,7 @@ export const triggers = {
   acknowledged: 'a follower has acknowledged entries',
   committed: 'a leader has committed entries',
   'sending-snapshot': 'a member is sending a snapshot',
+  'streaming-snapshot': 'a member is in the middle of sending a snapshot',
   'installing-snapshot': 'a member is installing a snapshot',
   'membership-changed': 'a member has applied a membership change',
   'api-write': 'a controller-manager or scheduler has sent a write',

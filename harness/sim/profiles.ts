@@ -6,11 +6,13 @@
 import { defined } from '../../platform/assert.ts'
 import type { RaftTuning } from '../../raft/index.ts'
 import type { ScheduleOptions } from '../schedule/arbitraries.ts'
-import type { FaultKind, Trigger } from '../schedule/fault.ts'
+import type { FaultKind, Schedule, Trigger } from '../schedule/fault.ts'
 import { planeNames, type Scope, type Settings } from './scenario.ts'
 
 interface Profile {
   readonly faults: Omit<ScheduleOptions, 'members' | 'endMs'>
+  /** Faults that precede the generated ones in every seed. */
+  readonly fixed?: Schedule
   readonly members: readonly number[]
   /** Across all clients. */
   readonly turnEveryMs: readonly number[]
@@ -135,9 +137,10 @@ const recovery: Profile = {
     countMax: 24,
     durationsMs: [5, 30, 150, 400],
   },
+  fixed: [{ kind: 'reset', target: 'trigger', when: 'streaming-snapshot', atMs: 0, durationMs: 5 }],
   members: [1, 3, 3, 3, 3],
   turnEveryMs: [8, 15],
-  tuning: { snapshotEntries: 8, catchUpEntries: 1, walSegmentBytes: 4096 },
+  tuning: { snapshotEntries: 8, catchUpEntries: 1, walSegmentBytes: 4096, snapshotBytesPerSecond: 50_000 },
   settings: { faultsEndMs: 3000, compactEveryMs: 300 },
 }
 

@@ -30,13 +30,16 @@ export function scenarioOf(
     ...(schedule ?? []).map(({ atMs, durationMs }) => atMs + durationMs),
   )
   const settings = { ...drawn, faultsEndMs, ...chosen }
-  const { faults } = profileOf(scope, seed)
+  const { faults, fixed = [] } = profileOf(scope, seed)
   const members = memberNames(settings.members)
   return {
     scope,
     seed: String(seed),
     settings,
-    schedule: schedule ?? drawSchedule(seed, { ...faults, members, endMs: settings.faultsEndMs }),
+    schedule: schedule ?? [
+      ...fixed,
+      ...drawSchedule(seed, { ...faults, members, endMs: settings.faultsEndMs }),
+    ],
   }
 }
 

@@ -25,6 +25,8 @@ import { withSlowReaders } from './slow-readers.ts'
 const dataDir = '/data'
 /** On average. A read costs a round of heartbeats. */
 const readEveryMs = 400
+/** By then the first frame of a snapshot has arrived. */
+const snapshotArrivalMs = 5
 
 interface MemberOptions {
   readonly config: Omit<StoreMemberConfig, 'backend' | 'dataDir'>
@@ -151,7 +153,10 @@ export class SimMember {
       },
       // A new leader's empty entry is delayed too, for faults that its election triggers.
       holdsBack: ({ kind }) => kind === 'empty' || this.#simulation.fire('appending', this.name),
-      onSnapshotFrame: () => this.#simulation.fire('sending-snapshot', this.name),
+      onSnapshotFrame: (ageMs) => {
+        this.#simulation.fire('sending-snapshot', this.name)
+        if (ageMs > snapshotArrivalMs) this.#simulation.fire('streaming-snapshot', this.name)
+      },
     })
     const member = await startStoreMember(
       { ...platform, network: withSlowReaders(network, platform.clock) },

@@ -25,7 +25,8 @@ interface TapOptions {
    * Whether to delay the frame with `entry` and later frames of this instant, so that a fault can hit them.
    */
   readonly holdsBack: (entry: Entry) => boolean
-  readonly onSnapshotFrame: () => void
+  /** `ageMs` counts from the first frame on the connection. */
+  readonly onSnapshotFrame: (ageMs: number) => void
 }
 
 /** From "after the next frame" to "after the next election". */
@@ -60,9 +61,11 @@ export function tapPeers({ network, clock, random: parent }: Platform, options: 
       if (isLate || isRepeated) clock.setTimer(random.float() * pick(random, latenessesMs), () => send(frame))
     }
     let hello: Hello | undefined
+    let firstFrameMs: number | undefined
     connection.send = (frame) => {
       if (hello?.channel === 'raft') return sendMessages(frame, hello)
-      if (hello) options.onSnapshotFrame()
+      firstFrameMs ??= clock.monotonicMs()
+      if (hello) options.onSnapshotFrame(clock.monotonicMs() - firstFrameMs)
       else if (!isDiscoveryRequest(frame)) hello = decodeHello(frame)
       send(frame)
     }
