@@ -255,9 +255,10 @@ function metadataProblems({ kind, options }: Write, given: ObjectMeta, before: O
   const isAdded = (finalizer: string): boolean => !before.finalizers?.includes(finalizer)
   const isChanged = (field: 'creationTimestamp' | 'deletionTimestamp'): boolean =>
     Boolean(given[field]) && given[field] !== before[field]
+  const hasBothPolicies = ['orphan', 'foregroundDeletion'].every((name) => given.finalizers?.includes(name))
   const refused = {
     resourceVersion: !given.resourceVersion && !kind.updatesUnconditionally && options.type !== 'apply',
-    finalizers: before.deletionTimestamp !== undefined && given.finalizers?.some(isAdded),
+    finalizers: hasBothPolicies || (before.deletionTimestamp !== undefined && given.finalizers?.some(isAdded)),
     creationTimestamp: isChanged('creationTimestamp'),
     deletionTimestamp: isChanged('deletionTimestamp'),
   }
