@@ -258,7 +258,8 @@ function metadataProblems({ kind, options }: Write, given: ObjectMeta, before: O
   const hasBothPolicies = ['orphan', 'foregroundDeletion'].every((name) => given.finalizers?.includes(name))
   const refused = {
     resourceVersion: !given.resourceVersion && !kind.updatesUnconditionally && options.type !== 'apply',
-    finalizers: hasBothPolicies || (before.deletionTimestamp !== undefined && given.finalizers?.some(isAdded)),
+    finalizers:
+      hasBothPolicies || (before.deletionTimestamp !== undefined && given.finalizers?.some(isAdded)),
     creationTimestamp: isChanged('creationTimestamp'),
     deletionTimestamp: isChanged('deletionTimestamp'),
   }

@@ -46,8 +46,15 @@ export function modelBackend(
       if (error instanceof NetworkError) faults.noteDelay(reconnectMs)
       throw error
     })
+  const raceWithDeletion = (collection: Collection, name: string, oneIn: number): void => {
+    if (faults.strikes('refuse') && faults.random.int(oneIn) === 0) api.deleteNow(collection, name)
+  }
   return {
-    get: (collection, name, options) => call(options, () => api.get(collection, name, options.subresource)),
+    get: (collection, name, options) =>
+      call(options, () => {
+        raceWithDeletion(collection, name, 2)
+        return api.get(collection, name, options.subresource)
+      }),
     list: (collection, options) => reflecting(call(options, () => api.list(collection, options))),
     watch: async (collection, options) => {
       assert(Number(options.resourceVersion) > 0, 'the model API only resumes watches')
@@ -60,6 +67,9 @@ export function modelBackend(
     },
     write: (write) =>
       call(write.options, () => {
+        // Status writes are so frequent that few objects would last.
+        if (write.verb !== 'create')
+          raceWithDeletion(write, write.name, write.subresource === 'status' ? 12 : 2)
         if (faults.strikes('refuse')) {
           if (faults.random.int(2) === 0) throw serviceUnavailable('the store has no quorum')
           api.touch(write)

@@ -17,7 +17,7 @@ export interface RequestFaultRates {
   readonly lag: number
   /** A watch breaks, or its history expires. */
   readonly expire: number
-  /** The server refuses the request, or another writer gets there first. */
+  /** The server refuses the request, or another writer changes or deletes the object first. */
   readonly refuse: number
 }
 
