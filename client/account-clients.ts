@@ -10,6 +10,7 @@ import { serviceAccounts } from '../api/core/service-account.ts'
 import { fieldOf } from '../api/meta/json.ts'
 import { internalError, isAlreadyExists, isNotFound } from '../api/meta/status.ts'
 import type { Clock } from '../platform/clock.ts'
+import { untilAborted } from '../platform/signals.ts'
 import type { ApiClient, ClientPlatform } from './api-client.ts'
 import { createApiClient } from './create-client.ts'
 
@@ -56,7 +57,7 @@ export function createAccountClients(
         http,
         inFlightMax,
         userAgent: `${userAgent}/${account}`,
-        bearerToken: () => token.get(),
+        bearerToken: (signal) => token.get(signal),
         onUnauthorized: () => token.forget(),
       })
       clients.set(account, client)
@@ -69,12 +70,18 @@ export function createAccountClients(
   }
 }
 
+interface PendingToken {
+  readonly text: Promise<string>
+  readonly abort: AbortController
+  waiterCount: number
+}
+
 class AccountToken {
   readonly #clock: Clock
   readonly #root: ApiClient
   readonly #account: { readonly namespace: string; readonly name: string }
   #known: { readonly text: string; readonly renewAtMs: number } | undefined
-  #pending: Promise<string> | undefined
+  #pending: PendingToken | undefined
 
   constructor(clock: Clock, root: ApiClient, account: { namespace: string; name: string }) {
     this.#clock = clock
@@ -83,26 +90,40 @@ class AccountToken {
   }
 
   /** @throws ApiError, NetworkError */
-  get(): string | Promise<string> {
+  get(signal: AbortSignal | undefined): string | Promise<string> {
     if (this.#known && this.#clock.monotonicMs() < this.#known.renewAtMs) return this.#known.text
-    this.#pending ??= this.#fetch().finally(() => {
-      this.#pending = undefined
-    })
-    return this.#pending
+    return this.#wait(signal)
   }
 
   forget(): void {
     this.#known = undefined
   }
 
-  async #fetch(): Promise<string> {
+  /** Callers share one request. It ends with the last of them, so that a former leader writes nothing. */
+  async #wait(signal: AbortSignal | undefined): Promise<string> {
+    signal?.throwIfAborted()
+    const abort = new AbortController()
+    const pending = (this.#pending ??= { text: this.#fetch(abort.signal), abort, waiterCount: 0 })
+    pending.waiterCount += 1
+    try {
+      return await untilAborted(pending.text, signal)
+    } finally {
+      pending.waiterCount -= 1
+      if (pending.waiterCount === 0) {
+        this.#pending = undefined
+        pending.abort.abort()
+      }
+    }
+  }
+
+  async #fetch(signal: AbortSignal): Promise<string> {
     const requestedMs = this.#clock.monotonicMs()
-    const text = await this.#request()
+    const text = await this.#request(signal)
     this.#known = { text, renewAtMs: requestedMs + tokenSeconds * 1000 * renewAfterShare }
     return text
   }
 
-  async #request(): Promise<string> {
+  async #request(signal: AbortSignal): Promise<string> {
     const { namespace, name } = this.#account
     const accounts = this.#root.resource(serviceAccounts, namespace)
     const body = {
@@ -111,16 +132,19 @@ class AccountToken {
       spec: { audiences: [], expirationSeconds: tokenSeconds },
     }
     try {
-      return tokenOf(await accounts.createSubresource(name, 'token', body))
+      return tokenOf(await accounts.createSubresource(name, 'token', body, { signal }))
     } catch (error) {
       if (!isNotFound(error)) throw error
     }
     try {
-      await accounts.create({ apiVersion: 'v1', kind: 'ServiceAccount', metadata: { name, namespace } })
+      await accounts.create(
+        { apiVersion: 'v1', kind: 'ServiceAccount', metadata: { name, namespace } },
+        { signal },
+      )
     } catch (error) {
       if (!isAlreadyExists(error)) throw error
     }
-    return tokenOf(await accounts.createSubresource(name, 'token', body))
+    return tokenOf(await accounts.createSubresource(name, 'token', body, { signal }))
   }
 }
 

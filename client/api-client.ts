@@ -161,7 +161,7 @@ export interface ApiClientConfig {
   /** A shared connection pool, used instead of `tls`. Its creator closes it. */
   readonly http?: HttpClient | undefined
   /** Called for every request, so tokens can rotate. If it throws, the request fails. */
-  readonly bearerToken?: (() => string | Promise<string>) | undefined
+  readonly bearerToken?: ((signal?: AbortSignal) => string | Promise<string>) | undefined
   /** Called on a 401, to invalidate a cached token. The request is not retried. */
   readonly onUnauthorized?: (() => void) | undefined
   readonly userAgent: string

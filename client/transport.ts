@@ -183,7 +183,7 @@ export class Transport {
     use: (response: HttpClientResponse, signal: AbortSignal, server: string) => Promise<R>,
   ): Promise<R> {
     const attemptsMax = this.#pool.servers.length + 1
-    const token = this.#config.bearerToken && (await this.#config.bearerToken())
+    const token = this.#config.bearerToken && (await this.#config.bearerToken(request.signal))
     for (let attempt = 1; ; attempt += 1) {
       if (this.#closed.signal.aborted) throw this.#closed.signal.reason
       if (request.signal?.aborted) throw request.signal.reason
