@@ -42,7 +42,6 @@ interface MutableNode {
   isVirtual: boolean
   isDeleting: boolean
   isWaiting: boolean
-  isOrphaning: boolean
 }
 
 /** The uids to enqueue after a change to the graph. */
@@ -85,12 +84,12 @@ export class OwnerGraph {
     const isDeleting = deletionTimestamp !== undefined
     const isWaiting = isDeleting && finalizers.includes(foregroundFinalizer)
     const isOrphaning = isDeleting && finalizers.includes(orphanFinalizer)
-    if (isWaiting && !node.isWaiting) toDelete.push(...node.dependents, uid)
-    if (isOrphaning && !node.isOrphaning) toOrphan.push(uid)
+    // On every update: a new list can hide that the finalizer was removed and another deletion added it again.
+    if (isWaiting) toDelete.push(...node.dependents, uid)
+    if (isOrphaning) toOrphan.push(uid)
     if (isDeleting && !node.isDeleting) toDelete.push(...this.#waitingOwners(node))
     node.isDeleting = isDeleting
     node.isWaiting = isWaiting
-    node.isOrphaning = isOrphaning
     return { toDelete, toOrphan }
   }
 
@@ -112,7 +111,6 @@ export class OwnerGraph {
       isVirtual: true,
       isDeleting: false,
       isWaiting: false,
-      isOrphaning: false,
     }
     this.#nodes.set(identity.uid, node)
     return node
@@ -137,7 +135,7 @@ export class OwnerGraph {
       const ownerNode = known ?? this.#insert(ownerIdentity(owner, node.identity.namespace))
       ownerNode.dependents.add(uid)
       if (!known) syncContext.push(ownerUid)
-      else if (known.isWaiting && !before.has(ownerUid)) syncContext.push(uid)
+      else if (known.isWaiting) syncContext.push(uid)
     }
     node.owners = owners
     return syncContext
