@@ -1,10 +1,11 @@
 import t from 'tap'
+import { deployments } from '../../api/apps/deployment.ts'
 import { pods } from '../../api/core/pod.ts'
 import { findCondition } from '../../api/meta/conditions.ts'
 import { podDisruptionBudgets } from '../../api/policy/pod-disruption-budget.ts'
 import type { Pod } from '../../api/types.ts'
 import { ClusterWorld } from '../testing/cluster-world.ts'
-import { podOf } from '../testing/objects.ts'
+import { deploymentOf, podOf } from '../testing/objects.ts'
 
 const controllers = ['disruption-controller']
 
@@ -35,6 +36,28 @@ t.test("a PDB uses a custom resource's scale, and notices when a pod stops match
   world.cluster.set(pods, member('b', 'other'))
   await world.base.world.run(1000)
   t.match(status(), { currentHealthy: 1, disruptionsAllowed: 0 })
+})
+
+t.test('a PDB allows no disruption once the owner of its pods is deleted', async (t) => {
+  const world = await ClusterWorld.start(1n, { controllers })
+  const ownerReferences = [
+    { apiVersion: 'apps/v1', kind: 'Deployment', name: 'web', uid: 'uid-web', controller: true },
+  ]
+  const pod = podOf({ name: 'a', nodeName: 'n1' })
+  world.cluster.set(deployments, deploymentOf('web', { replicas: 1 }))
+  world.cluster.set(pods, { ...pod, metadata: { ...pod.metadata, ownerReferences } })
+  world.cluster.set(podDisruptionBudgets, {
+    apiVersion: 'policy/v1',
+    kind: 'PodDisruptionBudget',
+    metadata: { name: 'b', namespace: 'default' },
+    spec: { maxUnavailable: 1, selector: {} },
+  })
+  const status = () => world.cluster.get(podDisruptionBudgets, 'default', 'b')?.status
+  await world.base.world.run(3000)
+  t.equal(status()?.disruptionsAllowed, 1)
+  world.cluster.remove(deployments, 'default', 'web')
+  await world.until(() => status()?.disruptionsAllowed === 0, 'the PDB to close')
+  t.match(status()?.conditions, [{ reason: 'SyncFailed' }])
 })
 
 t.test('a stale DisruptionTarget condition is reset', async (t) => {

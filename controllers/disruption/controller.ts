@@ -5,7 +5,7 @@ import { controllerOf } from '../../api/meta/owner.ts'
 import { labelSelectorFrom, matchesLabels } from '../../api/meta/selector.ts'
 import { podDisruptionBudgets } from '../../api/policy/pod-disruption-budget.ts'
 import type { Pod, PodDisruptionBudget } from '../../api/persisted.ts'
-import { keyOf, splitKey } from '../../client/index.ts'
+import { type ApiObject, keyOf, splitKey } from '../../client/index.ts'
 import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
 import { ownerScale, workloadInformers } from './owner-scale.ts'
@@ -31,12 +31,15 @@ export const disruptionController: Controller = {
         if (versions.some((pod) => selects(budget, pod))) queue.add(keyOf(budget))
     }
     context.informer(podResource).onChange({ add: syncContext, update: syncContext, delete: syncContext })
+    const enqueueNamespace = ({ metadata }: ApiObject): void => {
+      for (const budget of budgets.list(metadata.namespace)) queue.add(keyOf(budget))
+    }
     for (const workloads of workloadInformers(context).values()) {
       workloads.onChange({
-        update: (previous, { metadata, spec }) => {
-          if (previous.spec?.replicas === spec?.replicas) return
-          for (const budget of budgets.list(metadata.namespace)) queue.add(keyOf(budget))
+        update: (previous, next) => {
+          if (previous.spec?.replicas !== next.spec?.replicas) enqueueNamespace(next)
         },
+        delete: enqueueNamespace,
       })
     }
     resetStaleTargets(context)
