@@ -73,7 +73,7 @@ export const replicaSetsWorkload: Workload = {
     // The new pod is an orphan, which a controller with a stale cache would adopt for the deleted owner.
     abandon: verb({ name: names, propagationPolicy: policies }, async (user, { name, propagationPolicy }) => {
       await user.delete(replicaSets, name, { propagationPolicy })
-      await user.create(pods, '', { ...templateOf(name) })
+      await user.create(pods, `abandoned-${user.serial}`, { ...templateOf(name) })
     }),
     relabel,
   },

@@ -59,7 +59,7 @@ export const ownershipWorkload: Workload = {
       const unknown = { apiVersion: 'unknown.example.com/v1', kind: 'Unknown', name: 'a', uid: 'unknown' }
       const missing = { apiVersion: 'v1', kind: 'ConfigMap', name: 'missing', uid: 'missing' }
       const ownerReferences = hasMissingOwner ? [missing, unknown] : [unknown]
-      return user.create(configMaps, '', { metadata: { ownerReferences } })
+      return user.create(configMaps, `foreign-${user.serial}`, { metadata: { ownerReferences } })
     }),
     delete: verb(
       { name: ['a', ...names], propagationPolicy: ['Background', 'Foreground', 'Orphan'], isReplaced: flag },
