@@ -164,9 +164,15 @@ function replicaInvariant(kind: Kind<ReplicaSet>): Invariant {
           view.versionsOf(pods, pod).some((version) => controllerOf(version)?.uid !== controllerOf(pod)?.uid)
         )
           return undefined
+        // Controllers share a leader, but learn of each other's writes only from the cache.
+        const author = change.causes[0]?.origin.author
+        const isKnown = (each: ObjectChange<Pod>): boolean =>
+          each.causes[0]?.origin.author === author
+            ? view.isKnown(each, termOf(change))
+            : each.revision <= view.horizon
         const deleted = view.objects
           .changesOf(pods)
-          .filter((each) => each === change || (beginsDeletion(each) && view.isKnown(each, termOf(change))))
+          .filter((each) => each === change || (beginsDeletion(each) && isKnown(each)))
           .map(({ before }) => before?.metadata.uid)
         const seen = ownedBy(view.all(pods, pod.metadata.namespace), controllerOf(pod)?.uid).filter(
           isPodActive,
