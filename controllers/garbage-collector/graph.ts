@@ -84,7 +84,7 @@ export class OwnerGraph {
     const isDeleting = deletionTimestamp !== undefined
     const isWaiting = isDeleting && finalizers.includes(foregroundFinalizer)
     const isOrphaning = isDeleting && finalizers.includes(orphanFinalizer)
-    // On every update: a new list can hide that the finalizer was removed and another deletion added it again.
+    // On every update: a new list can hide that the finalizer was removed and added again.
     if (isWaiting) toDelete.push(...node.dependents, uid)
     if (isOrphaning) toOrphan.push(uid)
     if (isDeleting && !node.isDeleting) toDelete.push(...this.#waitingOwners(node))
