@@ -1,9 +1,9 @@
 /**
  * Writes pod statuses to the apiserver, and completes the deletion of terminated pods.
  *
- * As upstream, one write is in flight at a time, with the newest status of its pod. A slow apiserver therefore
- * gets fewer writes. An unchanged status is skipped. Writes are conditional on the resourceVersion and
- * preserve other writers' conditions. They are retried while the apiserver is unreachable.
+ * As upstream, one write is in flight at a time, with the newest status of its pod. A slow apiserver
+ * therefore gets fewer writes. An unchanged status is skipped. Writes are conditional on the resourceVersion
+ * and preserve other writers' conditions. They are retried while the apiserver is unreachable.
  */
 import { pods } from '../api/core/pod.ts'
 import { isPodReady } from '../api/core/pod-conditions.ts'
