@@ -90,4 +90,18 @@ for (const kind of [anyKind(statefulSets), anyKind(daemonSets)]) {
     await world.until(() => owners().length > 0, 'a new revision')
     t.same(owners(), ['second'])
   })
+
+  t.test(`a ${kind.kind} that is being deleted does not create its revision again`, async (t) => {
+    const world = await ClusterWorld.start(1n, { controllers: [`${kind.kind.toLowerCase()}-controller`] })
+    const { metadata, spec } = statefulSetOf('web')
+    const deletion = { deletionTimestamp: '2026-01-01T00:00:00Z', finalizers: ['foregroundDeletion'] }
+    world.cluster.set(kind, {
+      apiVersion: 'apps/v1',
+      kind: kind.kind,
+      metadata: { ...metadata, ...deletion },
+      spec,
+    })
+    await world.until(() => world.cluster.get(kind, 'default', 'web')?.['status'] !== undefined, 'a status')
+    t.same(world.cluster.all(controllerRevisions), [])
+  })
 }

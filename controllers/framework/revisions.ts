@@ -29,6 +29,8 @@ import { templateOf, templatePatch } from './template-patch.ts'
 /** The label that records a pod's revision. */
 export const revisionHashLabel = 'controller-revision-hash'
 
+const recreateAfterMs = 1000
+
 export interface HistoryOptions<O extends ApiObject> {
   readonly owner: Persisted<O>
   readonly resource: Resource<O>
@@ -44,6 +46,8 @@ export type HistoryPlan =
   /** The revision exists but is not the latest, as after a rollback. */
   | { readonly type: 'renumber'; readonly revision: ControllerRevision }
   | { readonly type: 'create'; readonly revision: Named<Unsaved<ControllerRevision>> }
+  /** The owner is being deleted, so the garbage collector would delete a new revision at once. */
+  | { readonly type: 'skip'; readonly revision: Named<Unsaved<ControllerRevision>> }
 
 /**
  * Returns the owner's revisions, adopting matching orphans.
@@ -70,7 +74,8 @@ export function planHistory<O extends ApiObject>(options: HistoryOptions<O>): Hi
   const sorted = sortRevisions(options.revisions)
   const wanted = newRevision(options, (sorted.at(-1)?.revision ?? 0) + 1)
   const equal = sorted.findLast((revision) => isSameData(revision, wanted))
-  if (!equal) return { type: 'create', revision: wanted }
+  const isTerminating = options.owner.metadata.deletionTimestamp !== undefined
+  if (!equal) return { type: isTerminating ? 'skip' : 'create', revision: wanted }
   if (equal === sorted.at(-1)) return { type: 'keep', revision: equal }
   return { type: 'renumber', revision: { ...equal, revision: wanted.revision } }
 }
@@ -130,9 +135,9 @@ export async function syncHistory(
   client: ApiClient,
   plan: HistoryPlan,
   signal: AbortSignal,
-): Promise<ControllerRevision | undefined> {
+): Promise<Named<Unsaved<ControllerRevision>> | undefined> {
   const resource = client.resource(controllerRevisions, plan.revision.metadata.namespace)
-  if (plan.type === 'keep') return plan.revision
+  if (plan.type === 'keep' || plan.type === 'skip') return plan.revision
   if (plan.type === 'renumber') return resource.update(plan.revision, { signal })
   try {
     return await resource.create(plan.revision, { signal })
@@ -165,13 +170,15 @@ export async function cleanHistory(
 
 /**
  * An owner that replaces one of the same name finds its revision's name taken until the garbage collector
- * deletes that revision. It must then create its own.
+ * deletes that revision. It must then create its own. The delay slows a fight with the collector while the
+ * cache still shows a deleted owner.
  */
 export function requeueOnRevisionDeletion(context: ControllerContext, kind: string, queue: WorkQueue): void {
   context.informer(controllerRevisions).onChange({
     delete: (revision) => {
       const owner = controllerOf(revision)
-      if (owner?.kind === kind) queue.add(objectKey(revision.metadata.namespace, owner.name))
+      if (owner?.kind === kind)
+        queue.addAfter(objectKey(revision.metadata.namespace, owner.name), recreateAfterMs)
     },
   })
 }

@@ -1,4 +1,5 @@
 /** The invariants of ReplicaSets, ReplicationControllers, StatefulSets and DaemonSets. */
+import { controllerRevisions } from '../../api/apps/controller-revision.ts'
 import { daemonSets } from '../../api/apps/daemon-set.ts'
 import { replicaSets } from '../../api/apps/replica-set.ts'
 import { statefulSets } from '../../api/apps/stateful-set.ts'
@@ -111,6 +112,9 @@ export function ownershipRules<T extends ApiObject & Templated>(kind: Kind<T>): 
   return [
     onCreate(pods, (pod, view) =>
       unless(view.owners(kind, pod).some(isLive), 'was created for an owner that is being deleted'),
+    ),
+    onCreate(controllerRevisions, (revision, view) =>
+      unless(view.owners(kind, revision).some(isLive), 'was created for an owner that is being deleted'),
     ),
     onDelete(pods, (pod, view) =>
       unless(

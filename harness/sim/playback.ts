@@ -18,6 +18,9 @@ import type { Problem, Simulation } from './simulation.ts'
 /** A controller that has missed both the creation and the deletion of a pod waits five minutes for it. */
 const convergeWithinMs = 400_000
 
+/** Components that undo each other's writes would take hours of CPU time to reach a virtual deadline. */
+const changesPerNameMax = 5000
+
 const loggedChangesMax = 200
 
 /** The namespaces of workloads begin with it. */
@@ -50,6 +53,10 @@ export class Playback {
     this.#options = options
     this.#users = new Users({ ...options, platform, check, prefix: namespacePrefix, signal })
     simulation.onViolation.push(() => logChanges(simulation, options.objects))
+    options.objects.onChange(({ kind, key }) => {
+      if (options.objects.history(kind, key).length === changesPerNameMax)
+        violate('liveness', `${kind.kind} ${key} has changed ${changesPerNameMax} times`)
+    })
     monitorInvariants({ ...options, violate, wallMs: () => platform.clock.wallMs() })
   }
 
