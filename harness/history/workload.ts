@@ -167,7 +167,9 @@ export class Workload {
     const { revision } = this.#recorder
     const everything: Request = { type: 'local-read', get: { type: 'get', ...allKeys }, revision }
     for (const [name, witness] of this.#witnesses) {
-      if (name !== undefined && !members.includes(name)) continue
+      // A client cannot find a cluster from which all of its endpoints have been removed.
+      const endpoints = name === undefined ? this.#options.members : [name]
+      if (!endpoints.some((each) => members.includes(each))) continue
       const member = name ?? 'any member'
       await expect(`${member} did not reach revision ${revision}`, () =>
         this.#send(witness.session, everything),
