@@ -4,6 +4,7 @@
  */
 import { pick, seededRandom } from '../../../platform/random.ts'
 import type { Strike } from '../../history/run.ts'
+import type { ApiBackend } from '../../objects/api-backend.ts'
 import { ObjectLog } from '../../objects/object-log.ts'
 import { type Action, sampleActions } from '../../workloads/actions.ts'
 import { clusterWorkloads } from '../../workloads/catalog.ts'
@@ -41,6 +42,25 @@ export function actionsOf({ seed, settings, actions }: Scenario): readonly Actio
     { workloads: [...new Set(drawn)], startMs, endMs, bursts: 12, burstMax: 3 },
     random.int(2 ** 31),
   )
+}
+
+/**
+ * With a small queue or window, the apiserver ends watches without any fault, and a cache falls behind while
+ * that repeats. The renewals of Leases never stop, and no invariant needs them promptly.
+ */
+function notingBrokenWatches(backend: ApiBackend, faults: RequestFaults): ApiBackend {
+  return {
+    ...backend,
+    watch: async (collection, options) => {
+      const stream = await backend.watch(collection, options)
+      if (collection.kind.kind === 'Lease') return stream
+      const cancel = (): void => {
+        if (!options.signal?.aborted) faults.noteDelay(0)
+        stream.cancel()
+      }
+      return { read: () => stream.read(), cancel }
+    },
+  }
 }
 
 export class Plane {
@@ -81,7 +101,8 @@ export class Plane {
       objects,
       actions: actionsOf(scenario),
       userClients: userClients(simulation, audit, (backend) => withClientLimits(backend, limits)),
-      connect: (_process, client, originOf) => audit.client(client, originOf),
+      connect: (_process, client, originOf) =>
+        audit.client(client, originOf, (backend) => notingBrokenWatches(backend, faults)),
       faults,
       terminateMs: 50,
       // The real apiserver mounts the CA's ConfigMap into every pod.
