@@ -146,6 +146,13 @@ async function untilBound(handle: Handle, wait: Wait, signal: AbortSignal): Prom
 function areBound(handle: Handle, { pod, nodeName, assumed }: Wait): boolean {
   const { claims, volumes } = handle.listers.storage.informers
   if (handle.podNow(pod) === undefined) throw new Error('pod does not exist any more')
+  for (const { metadata, spec } of assumed.volumes) {
+    const volume = volumes.get(undefined, metadata.name)
+    if (volume === undefined) throw new Error(`persistentvolume "${metadata.name}" not found`)
+    const isSeen = volume.metadata.resourceVersion !== metadata.resourceVersion
+    if (isSeen && volume.spec?.claimRef?.uid !== spec?.claimRef?.uid)
+      throw new Error(`ClaimRef got reset for pv "${metadata.name}"`)
+  }
   return assumed.names.every((claimName) => {
     const claim = claims.get(pod.namespace, claimName)
     if (claim === undefined) throw new Error(`persistentvolumeclaim "${claimName}" not found`)

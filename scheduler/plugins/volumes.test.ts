@@ -247,3 +247,22 @@ void t.test('a claim counts as bound only when the claim itself records the bind
     t.equal(cluster.nodeOf('web'), 'n1')
   })
 })
+
+for (const loss of ['deleted', 'released']) {
+  void t.test(`a pod gets another volume if the reserved one is ${loss} before it is bound`, async (t) => {
+    await withCluster(1, async (cluster) => {
+      const { claims, volumes, classes } = cluster.storage
+      const spec = { storageClassName: 'local' }
+      cluster.put(classes, classOf('local', 'kubernetes.io/no-provisioner'))
+      cluster.put(claims, claimOf('data', spec))
+      cluster.put(volumes, volumeOf('v1', spec))
+      cluster.setPod(using('web', 'data'))
+      await cluster.run(50)
+      if (loss === 'deleted') volumes.apply({ type: 'DELETED', object: volumeOf('v1', spec) })
+      else cluster.put(volumes, volumeOf('v1', { storageClassName: 'other' }))
+      cluster.put(volumes, volumeOf('v2', spec))
+      await cluster.run(15_000)
+      t.equal(volumes.get(undefined, 'v2')?.spec?.claimRef?.name, 'data')
+    })
+  })
+}
