@@ -142,6 +142,10 @@ async function reconcile(
     return undefined
   const mayAct = expectations.isSatisfied(key)
   const candidates = candidatesFor(context.informer(podResource), job)
+  // Read together with the pods: during the await, the cache can catch up and `released` forget a pod.
+  const releasedUids = new Set(
+    candidates.map(({ metadata }) => metadata.uid).filter((uid) => released.has(uid)),
+  )
   const pods = await adoptAndRelease({
     client: context.client,
     owner: job,
@@ -156,7 +160,7 @@ async function reconcile(
     job,
     pods,
     mayAct: mayAct && job.metadata.deletionTimestamp === undefined,
-    isReleased: (uid) => released.has(uid),
+    isReleased: (uid) => releasedUids.has(uid),
     nowMs: context.nowMs(),
   })
   await execute(state, { key, job, plan, signal })
