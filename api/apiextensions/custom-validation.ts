@@ -68,7 +68,7 @@ function partProblems(
 ): readonly FieldError[] {
   const own = ownProperty(schema, part)
   if (own === undefined || next[part] === undefined) return []
-  return valueProblems(next[part], own, part, part in previous ? { value: previous[part] } : undefined)
+  return valueProblems(next[part], own, part, { value: previous[part] ?? null })
 }
 
 /** Error types that prevent CEL rules from running, because rules assume a well-formed value. */

@@ -3,7 +3,7 @@
  *
  * Source: kubernetes pkg/apis/apps/v1/defaults.go, validation, pkg/registry/apps/statefulset/strategy.go.
  */
-import { setClaimDefaults } from '../core/claim-defaults.ts'
+import { setClaimDefaults, withMirroredDataSource } from '../core/claim-defaults.ts'
 import { setPodTemplateDefaults } from '../core/pod-spec-defaults.ts'
 import { fractionWarnings } from '../core/resource-validation.ts'
 import { ageColumn, column, nameColumn, workloadColumns } from '../meta/columns.ts'
@@ -42,10 +42,12 @@ function setDefaults(statefulSet: StatefulSet): StatefulSet {
         whenDeleted: 'Retain',
         whenScaled: 'Retain',
       }),
+      ordinals: spec.ordinals && withDefaults(spec.ordinals, { start: 0 }),
       template: setPodTemplateDefaults(spec.template),
       volumeClaimTemplates: mapList(spec.volumeClaimTemplates, (claim) => ({
-        ...withDefaults(claim, { apiVersion: 'v1', kind: 'PersistentVolumeClaim' }),
-        spec: withDefaults(claim.spec ?? {}, { volumeMode: 'Filesystem' }),
+        ...setClaimDefaults(claim),
+        apiVersion: 'v1',
+        kind: 'PersistentVolumeClaim',
         status: { phase: 'Pending', ...claim.status },
       })),
     }),
@@ -111,7 +113,11 @@ function validateUpdate(next: StatefulSet, previous: StatefulSet): readonly Fiel
   if (next.spec === undefined || previous.spec === undefined) return []
   // Up to 0.2.0, templates were stored with all the defaults of a claim.
   const comparable = (spec: StatefulSetSpec): StatefulSetSpec =>
-    withFields(spec, { volumeClaimTemplates: mapList(spec.volumeClaimTemplates, setClaimDefaults) })
+    withFields(spec, {
+      volumeClaimTemplates: mapList(spec.volumeClaimTemplates, (claim) =>
+        withMirroredDataSource(setClaimDefaults(claim)),
+      ),
+    })
   const isSame = deepEqual(
     comparable(withMutableFieldsOf(next.spec, previous.spec)),
     comparable(previous.spec),

@@ -63,6 +63,7 @@ export function validateScalingRules(at: string, rules: HPAScalingRules | undefi
   return collect(
     checkRange(`${at}.stabilizationWindowSeconds`, rules?.stabilizationWindowSeconds, 0, 3600),
     checkEnum(`${at}.selectPolicy`, rules?.selectPolicy, ['Disabled', 'Max', 'Min']),
+    rules?.policies?.length === 0 && required(`${at}.policies`, 'must specify at least one Policy'),
     checkEach(`${at}.policies`, rules?.policies, (field, { type, value, periodSeconds }) =>
       collect(
         requireEnum(`${field}.type`, type, ['Percent', 'Pods']),
@@ -82,8 +83,8 @@ function targetProblems(at: string, source: Source, target: Partial<MetricTarget
     given.length > 1 &&
       source !== 'object' &&
       forbiddenField(`${at}.${targetFields[1]}`, `may not set both ${targetFields.join(' and ')}`),
-    given
-      .filter((name) => (tryParseQuantity(target[name])?.nano ?? 0n) <= 0n)
+    (['averageUtilization', 'averageValue', 'value'] as const)
+      .filter((name) => target[name] !== undefined && (tryParseQuantity(target[name])?.nano ?? 0n) <= 0n)
       .map((name) => invalidValue(`${at}.${name}`, target[name], 'must be positive')),
   )
 }

@@ -9,6 +9,7 @@ import { validatePodTemplate } from '../core/pod-spec-validation.ts'
 import type { FieldError } from '../meta/field-error.ts'
 import { invalidValue, notSupported, required, tooLong } from '../meta/field-error.ts'
 import { mapList, withDefaults, withFields } from '../meta/json.ts'
+import { domainPathProblems } from '../meta/names.ts'
 import type { JobSpec, PodFailurePolicy } from '../types.ts'
 import { policyProblems } from './job-policies.ts'
 
@@ -43,7 +44,7 @@ export function setJobTemplateDefaults(base: JobSpec = { template: {} }): JobSpe
 function setPolicyDefaults(policy: PodFailurePolicy): PodFailurePolicy {
   const rules = mapList(policy.rules, (rule) => {
     const onPodConditions = mapList(rule.onPodConditions, (pattern) =>
-      withDefaults(pattern, { status: 'True' }),
+      withFields(pattern, { status: pattern.status || 'True' }),
     )
     return withFields(rule, { onPodConditions })
   })
@@ -52,10 +53,7 @@ function setPolicyDefaults(policy: PodFailurePolicy): PodFailurePolicy {
 
 /** Validates `managedBy`, a domain-prefixed path such as `example.com/controller`. */
 function managerProblems(name: string, field: string): FieldError[] {
-  const problems: FieldError[] = []
-  if (!/^[^/]+\/.+$/.test(name)) {
-    problems.push(invalidValue(field, name, 'must be a domain-prefixed path (such as "acme.io/foo")'))
-  }
+  const problems = domainPathProblems(name).map((text) => invalidValue(field, name, text))
   if (name.length > managedByMax) problems.push(tooLong(field, managedByMax))
   return problems
 }

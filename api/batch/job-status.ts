@@ -34,6 +34,7 @@ export function validateJobStatus(job: Job, previous: Job): Problems {
     checkEach('status.uncountedTerminatedPods.failed', failed, uidProblems),
     spec && indexProblems(spec, status),
     endProblems(job),
+    timeChangeProblems(job, previous),
     // Scaling an Indexed Job down discards the successes of the removed indexes.
     (spec?.completionMode === 'Indexed' && spec.completions === spec.parallelism
       ? (['failed'] as const)
@@ -49,8 +50,25 @@ export function validateJobStatus(job: Job, previous: Job): Problems {
   )
 }
 
+function timeChangeProblems({ spec, status }: Job, { status: before }: Job): Problems {
+  const isChanged = (field: 'startTime' | 'completionTime') =>
+    before?.[field] !== undefined && before[field] !== status?.[field]
+  const isSuspended = spec?.suspend || isConditionTrue(before?.conditions, 'Suspended')
+  return collect(
+    isChanged('startTime') &&
+      !isSuspended &&
+      required('status.startTime', 'startTime cannot be removed for unsuspended job'),
+    isChanged('completionTime') &&
+      invalidValue(
+        'status.completionTime',
+        status?.completionTime ?? null,
+        'completionTime cannot be mutated',
+      ),
+  )
+}
+
 function endProblems({ spec, status = {} }: Job): Problems {
-  const { startTime, completionTime, active = 0 } = status
+  const { startTime, completionTime, active = 0, terminating = 0 } = status
   const has = (type: string): boolean => isConditionTrue(status.conditions, type)
   const isFinished = has('Complete') || has('Failed')
   const without = (type: string, needed: string): FieldError | false =>
@@ -76,6 +94,9 @@ function endProblems({ spec, status = {} }: Job): Problems {
       !spec?.suspend &&
       required('status.startTime', 'startTime is required for finished job'),
     isFinished && active > 0 && invalidValue('status.active', active, 'active>0 is invalid for finished job'),
+    isFinished &&
+      terminating > 0 &&
+      invalidValue('status.terminating', terminating, 'terminating>0 is invalid for finished job'),
     has('Complete') &&
       !completionTime &&
       required('status.completionTime', 'completionTime is required for Complete jobs'),
@@ -88,7 +109,7 @@ function endProblems({ spec, status = {} }: Job): Problems {
 
 function indexProblems(
   { completionMode, completions = 0, backoffLimitPerIndex }: JobSpec,
-  { completedIndexes = '', failedIndexes = '' }: JobStatus,
+  { completedIndexes = '', failedIndexes }: JobStatus,
 ): Problems {
   if (completedIndexes && completionMode !== 'Indexed')
     return [
@@ -98,7 +119,7 @@ function indexProblems(
         'cannot set non-empty completedIndexes when non-indexed completion mode',
       ),
     ]
-  if (failedIndexes && backoffLimitPerIndex === undefined)
+  if (failedIndexes !== undefined && backoffLimitPerIndex === undefined)
     return [
       invalidValue(
         'status.failedIndexes',
@@ -106,7 +127,7 @@ function indexProblems(
         'cannot set non-null failedIndexes when backoffLimitPerIndex is null',
       ),
     ]
-  const [completed, failed] = [completedIndexes, failedIndexes].map((text) =>
+  const [completed, failed] = [completedIndexes, failedIndexes ?? ''].map((text) =>
     parseIndexRanges(text, completions),
   )
   const form = 'must be ascending indexes or ranges below completions'

@@ -30,22 +30,19 @@ function setDefaults(job: Job): Job {
   return withFields(job, { spec, metadata: withDefaults(job.metadata, { labels }) })
 }
 
+function generatedLabels({ metadata: { uid = '', name = '' } }: Job): Readonly<Record<string, string>> {
+  return { [controllerUidLabel]: uid, 'controller-uid': uid, [jobNameLabel]: name, 'job-name': name }
+}
+
 /** Generates the selector and pod labels, unless the Job uses a manual selector. */
-function withGeneratedSelector(job: Pick<Job, 'metadata'>, spec: JobSpec): JobSpec {
+function withGeneratedSelector(job: Job, spec: JobSpec): JobSpec {
   if (spec.manualSelector === true) return spec
-  const uid = job.metadata.uid ?? ''
-  const name = job.metadata.name ?? ''
   const template = spec.template ?? {}
-  const labels = {
-    ...template.metadata?.labels,
-    [controllerUidLabel]: uid,
-    'controller-uid': uid,
-    [jobNameLabel]: name,
-    'job-name': name,
-  }
+  const labels = withDefaults(template.metadata?.labels ?? {}, generatedLabels(job))
+  const matchLabels = { [controllerUidLabel]: job.metadata.uid ?? '', ...spec.selector?.matchLabels }
   return {
     ...spec,
-    selector: { ...spec.selector, matchLabels: { ...spec.selector?.matchLabels, [controllerUidLabel]: uid } },
+    selector: { ...spec.selector, matchLabels },
     template: { ...template, metadata: { ...template.metadata, labels } },
   }
 }
@@ -54,7 +51,8 @@ function prepareForCreate(job: Job): Job {
   return { ...job, status: {}, spec: withGeneratedSelector(job, job.spec ?? { template: {} }) }
 }
 
-function validate({ spec }: Job): readonly FieldError[] {
+function validate(job: Job): readonly FieldError[] {
+  const { spec } = job
   if (spec === undefined) return [required('spec.template')]
   const problems = validateJobSpec(spec, 'spec')
   if (spec.selector === undefined) problems.push(required('spec.selector'))
@@ -65,7 +63,19 @@ function validate({ spec }: Job): readonly FieldError[] {
     const text = '`selector` does not match template `labels`'
     problems.push(invalidValue('spec.template.metadata.labels', labels, text))
   }
-  return problems
+  if (spec.manualSelector) return problems
+  const generated = generatedLabels(job)
+  return collect(
+    problems,
+    Object.entries(generated)
+      .filter(([key, value]) => labels?.[key] !== value)
+      .map(([key, value]) =>
+        invalidValue(`spec.template.metadata.labels[${key}]`, labels?.[key] ?? '', `must be '${value}'`),
+      ),
+    selector &&
+      !matchesLabels(selector, generated) &&
+      invalidValue('spec.selector', spec.selector, '`selector` not auto-generated'),
+  )
 }
 
 function validateUpdate(next: Job, previous: Job): readonly FieldError[] {
@@ -98,7 +108,10 @@ function withSchedulingOf(
   other: PodTemplateSpec | undefined,
 ): PodTemplateSpec | undefined {
   if (template?.spec === undefined || other?.spec === undefined) return template
-  const { affinity, nodeSelector, schedulingGates, tolerations } = other.spec
+  const { nodeSelector, schedulingGates, tolerations } = other.spec
+  // Of the affinities, only the node affinity can change.
+  const kept = withFields(template.spec.affinity ?? {}, { nodeAffinity: other.spec.affinity?.nodeAffinity })
+  const affinity = other.spec.affinity || Object.keys(kept).length > 0 ? kept : undefined
   const { annotations, labels } = other.metadata ?? {}
   const metadata = withFields(template.metadata ?? {}, { annotations, labels })
   return {
@@ -134,20 +147,15 @@ function durationText({ status }: Job, nowMs: number): string {
 
 function validateCreate({ metadata, spec }: Job): Problems {
   const lastHostname = `${metadata.name}-${(spec?.completions ?? 0) - 1}`
-  const generated = withGeneratedSelector({ metadata }, { template: {} }).template.metadata?.labels
-  const selector = tryLabelSelectorFrom(spec?.selector)
   return collect(
     spec?.completionMode === 'Indexed' &&
+      (spec.completions ?? 0) > 0 &&
       dns1123LabelProblems(lastHostname).length > 0 &&
       invalidValue(
         'metadata.name',
         metadata.name,
         `will not able to create pod with invalid DNS label: ${lastHostname}`,
       ),
-    !spec?.manualSelector &&
-      selector &&
-      !matchesLabels(selector, generated) &&
-      invalidValue('spec.selector', spec?.selector, '`selector` not auto-generated'),
   )
 }
 

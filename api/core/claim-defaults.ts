@@ -3,13 +3,13 @@ import { withDefaults, withFields } from '../meta/json.ts'
 import type { PersistentVolumeClaim } from '../types.ts'
 
 export function setClaimDefaults(claim: PersistentVolumeClaim): PersistentVolumeClaim {
-  const spec = withDefaults(claim.spec ?? {}, { volumeMode: 'Filesystem' })
-  // dataSource and dataSourceRef mirror each other unless the reference is cross-namespace.
-  const mirrored = withDefaults(spec, {
-    dataSourceRef: spec.dataSource,
-    ...(spec.dataSourceRef !== undefined && spec.dataSourceRef.namespace === undefined
-      ? { dataSource: spec.dataSourceRef }
-      : {}),
-  })
-  return withFields(claim, { spec: mirrored })
+  return withFields(claim, { spec: withDefaults(claim.spec ?? {}, { volumeMode: 'Filesystem' }) })
+}
+
+/** `dataSource` and `dataSourceRef` mirror each other unless the reference is cross-namespace. */
+export function withMirroredDataSource(claim: PersistentVolumeClaim): PersistentVolumeClaim {
+  const { spec } = claim
+  if (spec === undefined) return claim
+  const dataSource = spec.dataSourceRef?.namespace === undefined ? spec.dataSourceRef : undefined
+  return withFields(claim, { spec: withDefaults(spec, { dataSource, dataSourceRef: spec.dataSource }) })
 }

@@ -5,6 +5,7 @@
  */
 import { checkText, collect, type Problems, requireText } from '../meta/field-checks.ts'
 import { type FieldError, invalidValue, notSupported, required } from '../meta/field-error.ts'
+import { deepEqual } from '../meta/json.ts'
 import { validateLabelSelector } from '../meta/label-selector-validation.ts'
 import { dns1123SubdomainProblems } from '../meta/names.ts'
 import { tryParseQuantity } from '../meta/quantity.ts'
@@ -39,6 +40,9 @@ export function validateClaimSpec(
     ...classNameProblems(spec.storageClassName, `${field}.storageClassName`),
     ...volumeModeProblems(spec.volumeMode, `${field}.volumeMode`),
   ]
+  const { dataSource, dataSourceRef } = spec
+  if (dataSource && dataSourceRef && !deepEqual(dataSource, dataSourceRef))
+    problems.push(invalidValue(field, `${field}.dataSource`, 'must match dataSourceRef'))
   if (storage === undefined) problems.push(required(`${field}.resources[storage]`))
   else if (quantity === undefined || quantity.nano <= 0n)
     problems.push(invalidValue(`${field}.resources[storage]`, String(storage), 'must be greater than zero'))

@@ -109,6 +109,7 @@ export const events = defineKind<Event>({
   createsOnUpdate: true,
   // An event is named after its object, whose name may be any path segment.
   nameFormat: 'path-segment',
+  hasStrictFinalizers: false,
   shortNames: ['ev'],
   ttlSeconds: eventTtlSeconds,
   validate,

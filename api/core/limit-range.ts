@@ -17,6 +17,7 @@ import {
   tryParseQuantity,
 } from '../meta/quantity.ts'
 import type { LimitRange, LimitRangeItem } from '../types.ts'
+import { subjectOf } from './quota/usage.ts'
 import { isOvercommitAllowed, resourceNameProblems } from './resource-validation.ts'
 
 const limitTypes = ['Pod', 'Container', 'PersistentVolumeClaim']
@@ -92,6 +93,11 @@ function typeProblems(type: string, field: string): FieldError[] {
   return [invalidValue(field, type, 'must be a standard limit type or fully qualified')]
 }
 
+function anyResourceNameProblems(name: string): readonly string[] {
+  if (name === 'storage' || name.includes('/') || subjectOf(name)) return qualifiedNameProblems(name)
+  return ['must be a standard resource type or fully qualified']
+}
+
 function validateItem(item: LimitRangeItem, at: string): FieldError[] {
   const { type } = item
   const problems = typeProblems(type ?? '', `${at}.type`)
@@ -107,10 +113,11 @@ function validateItem(item: LimitRangeItem, at: string): FieldError[] {
   }
   const fields = fieldsOfItem.filter((field) => !banned.some((name) => name === field))
   const names = new Set(fields.flatMap((field) => Object.keys(item[field] ?? {})))
+  const nameRule = type === 'Pod' || type === 'Container' ? resourceNameProblems : anyResourceNameProblems
   for (const name of names) {
     for (const field of fields) {
       if (item[field]?.[name] !== undefined)
-        problems.push(...checkText(`${at}.${field}[${name}]`, name, resourceNameProblems))
+        problems.push(...checkText(`${at}.${field}[${name}]`, name, nameRule))
     }
     const quantity = (field: (typeof fieldsOfItem)[number]) =>
       fields.includes(field) ? tryParseQuantity(item[field]?.[name]) : undefined

@@ -8,17 +8,24 @@ import type { Column } from '../kind.ts'
 import { ageColumn, column, nameColumn, unset } from '../meta/columns.ts'
 import { checkEnum, checkText, collect, type Problems } from '../meta/field-checks.ts'
 import { type FieldError, forbiddenField } from '../meta/field-error.ts'
-import { deepEqual, withFields } from '../meta/json.ts'
+import { deepEqual, withFields, withValueAt } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
+import { qualifiedNameProblems } from '../meta/names.ts'
 import { compareQuantities } from '../meta/quantity.ts'
-import type { PersistentVolumeClaim, PersistentVolumeClaimSpec } from '../types.ts'
+import type {
+  PersistentVolumeClaim,
+  PersistentVolumeClaimSpec,
+  PersistentVolumeClaimStatus,
+} from '../types.ts'
 import { accessModesText } from './access-modes.ts'
-import { setClaimDefaults } from './claim-defaults.ts'
+import { setClaimDefaults, withMirroredDataSource } from './claim-defaults.ts'
 import { validateClaimSpec } from './claim-validation.ts'
-import { fractionWarnings, validateAmounts } from './resource-validation.ts'
+import { amountProblems, fractionWarnings, isExtended } from './resource-validation.ts'
 import { storageOf } from './volume-binding.ts'
 
 const classAnnotation = 'volume.beta.kubernetes.io/storage-class'
+
+const knownSources = ['/PersistentVolumeClaim', 'snapshot.storage.k8s.io/VolumeSnapshot']
 
 const resizeStates = [
   'ControllerResizeInProgress',
@@ -31,6 +38,18 @@ const resizeStates = [
 function setDefaults(claim: PersistentVolumeClaim): PersistentVolumeClaim {
   const base = setClaimDefaults(claim)
   return base.status?.phase === undefined ? { ...base, status: { phase: 'Pending', ...base.status } } : base
+}
+
+/** Only `dataSourceRef` accepts any kind. A `dataSource` other than a claim or snapshot is ignored (KEP-1495). */
+function withDataSource(
+  claim: PersistentVolumeClaim,
+  previous?: PersistentVolumeClaim,
+): PersistentVolumeClaim {
+  const { dataSource, dataSourceRef } = claim.spec ?? {}
+  const isKnown = knownSources.includes(`${dataSource?.apiGroup ?? ''}/${dataSource?.kind}`)
+  if (!dataSource || isKnown || dataSourceRef || previous?.spec?.dataSource || previous?.spec?.dataSourceRef)
+    return withMirroredDataSource(claim)
+  return withValueAt(claim, ['spec', 'dataSource'], undefined)
 }
 
 /** Copies the mutable fields from another spec. The storage request is mutable only for a bound claim. */
@@ -69,6 +88,16 @@ function validateUpdate(next: PersistentVolumeClaim, previous: PersistentVolumeC
   )
 }
 
+/** A class in the deprecated annotation can move to `storageClassName`, but cannot change. */
+function classProblems(next: PersistentVolumeClaim, previous: PersistentVolumeClaim): Problems {
+  const [after, before] = [next, previous].map(({ metadata }) => metadata.annotations?.[classAnnotation])
+  const added = previous.spec?.storageClassName === undefined ? next.spec?.storageClassName : undefined
+  return collect(
+    immutableProblems(after ?? (before && added), before, `metadata.annotations[${classAnnotation}]`),
+    before !== undefined && immutableProblems(added ?? before, before, 'spec.storageClassName'),
+  )
+}
+
 function phaseText({ metadata, status }: PersistentVolumeClaim): string {
   return metadata?.deletionTimestamp === undefined ? (status?.phase ?? '') : 'Terminating'
 }
@@ -98,13 +127,22 @@ const columns: readonly Column<PersistentVolumeClaim>[] = [
 ]
 
 function resourceKeyProblems(name: string): readonly string[] {
-  return name === 'storage' || name.includes('/') ? [] : ['must be "storage" or a qualified name']
+  if (name === 'storage' || isExtended(name)) return qualifiedNameProblems(name)
+  return ['must be "storage" or a qualified name outside kubernetes.io']
+}
+
+/** Whatever its name, each amount is a size, which may be fractional. */
+function sizeProblems(field: string, sizes: PersistentVolumeClaimStatus['capacity'] = {}): Problems {
+  return Object.entries(sizes).flatMap(([name, size]) => amountProblems(`${field}[${name}]`, 'storage', size))
 }
 
 function validateStatusUpdate({ status = {} }: PersistentVolumeClaim): Problems {
   return collect(
-    validateAmounts('status.capacity', status.capacity),
-    validateAmounts('status.allocatedResources', status.allocatedResources, resourceKeyProblems),
+    sizeProblems('status.capacity', status.capacity),
+    sizeProblems('status.allocatedResources', status.allocatedResources),
+    Object.keys(status.allocatedResources ?? {}).flatMap((name) =>
+      checkText('status.allocatedResources', name, resourceKeyProblems),
+    ),
     Object.keys(status.allocatedResourceStatuses ?? {}).flatMap((name) =>
       checkText('status.allocatedResourceStatuses', name, resourceKeyProblems),
     ),
@@ -133,17 +171,10 @@ export const persistentVolumeClaims = defineKind<PersistentVolumeClaim>({
   shortNames: ['pvc'],
   hasStatus: true,
   setDefaults,
-  prepareForCreate: (claim) => ({ ...claim, status: { phase: 'Pending' } }),
+  prepareForCreate: (claim) => withDataSource({ ...claim, status: { phase: 'Pending' } }),
+  prepareForUpdate: withDataSource,
   validate: ({ spec }) => validateClaimSpec(spec, 'spec'),
-  validateUpdate: (next, previous) =>
-    collect(
-      validateUpdate(next, previous),
-      immutableProblems(
-        next.metadata.annotations?.[classAnnotation],
-        previous.metadata.annotations?.[classAnnotation],
-        `metadata.annotations[${classAnnotation}]`,
-      ),
-    ),
+  validateUpdate: (next, previous) => collect(validateUpdate(next, previous), classProblems(next, previous)),
   validateStatusUpdate,
   warnings,
   columns,

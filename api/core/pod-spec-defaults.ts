@@ -80,7 +80,8 @@ function setContainerDefaults<C extends Container | EphemeralContainer>(
   isHostNetwork: boolean,
 ): C {
   const { image = '' } = container
-  const isReference = /^\w[\w.:/@[\]-]{0,254}$/.test(image)
+  // 64 hexadecimal digits are an image ID.
+  const isReference = /^\w[\w.:/@[\]-]{0,254}$/.test(image) && !/^[\da-f]{64}$/.test(image)
   const imagePullPolicy = isReference && imageTag(image) === 'latest' ? 'Always' : 'IfNotPresent'
   const base = withDefaults<C, Container | EphemeralContainer>(container, {
     resources: {},
@@ -98,8 +99,9 @@ function setContainerDefaults<C extends Container | EphemeralContainer>(
   })
 }
 
-export function setPodSpecDefaults(spec: PodSpec): PodSpec {
-  const isHostNetwork = spec.hostNetwork === true
+/** Host ports are defaulted only in pods, so that a template can turn `hostNetwork` off again. */
+export function setPodSpecDefaults(spec: PodSpec, { isTemplate = false } = {}): PodSpec {
+  const isHostNetwork = spec.hostNetwork === true && !isTemplate
   const account = spec.serviceAccountName ?? spec.serviceAccount
   const base = withDefaults(spec, {
     dnsPolicy: 'ClusterFirst',
@@ -125,5 +127,7 @@ export function setPodSpecDefaults(spec: PodSpec): PodSpec {
 
 export function setPodTemplateDefaults(template: PodTemplateSpec | undefined): PodTemplateSpec {
   const base = withDefaults<PodTemplateSpec>(template ?? {}, { metadata: {} })
-  return base.spec === undefined ? base : withFields(base, { spec: setPodSpecDefaults(base.spec) })
+  return base.spec === undefined
+    ? base
+    : withFields(base, { spec: setPodSpecDefaults(base.spec, { isTemplate: true }) })
 }

@@ -3,7 +3,7 @@
  *
  * Source: kubernetes pkg/apis/core/validation/validation.go (ValidatePodSpec, ValidatePodTemplateSpec).
  */
-import { checkEnum, forbidFields } from '../meta/field-checks.ts'
+import { checkEnum, checkText, forbidFields } from '../meta/field-checks.ts'
 import { duplicate, type FieldError, invalidValue, notSupported, required } from '../meta/field-error.ts'
 import { annotationProblems, labelProblems } from '../meta/labels.ts'
 import { dns1123LabelProblems, dns1123SubdomainProblems, qualifiedNameProblems } from '../meta/names.ts'
@@ -155,7 +155,7 @@ export function validatePodSpec(spec: PodSpec | undefined, field: string): Field
     ...nameIn(spec.hostname, `${field}.hostname`, dns1123LabelProblems),
     ...nameIn(spec.subdomain, `${field}.subdomain`, dns1123LabelProblems),
     ...nameIn(spec.priorityClassName, `${field}.priorityClassName`, dns1123SubdomainProblems),
-    ...nameIn(spec.runtimeClassName, `${field}.runtimeClassName`, dns1123SubdomainProblems),
+    ...checkText(`${field}.runtimeClassName`, spec.runtimeClassName, dns1123SubdomainProblems),
     ...checkEnum(`${field}.preemptionPolicy`, spec.preemptionPolicy, ['Never', 'PreemptLowerPriority']),
     ...validateAmounts(`${field}.overhead`, spec.overhead, resourceNameProblems),
     ...validateAffinity(spec.affinity, `${field}.affinity`),

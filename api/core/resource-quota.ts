@@ -37,9 +37,14 @@ function quotaNameProblems(name: string): readonly string[] {
 
 /** Whether a scope can track a resource. For example, BestEffort pods have no compute resources to track. */
 function isForScope(name: string, scope: string): boolean {
-  const subject = subjectOf(name)
-  if (scope === 'VolumeAttributesClass') return subject?.resource === 'persistentvolumeclaims'
-  return subject?.resource === 'pods' && (scope !== 'BestEffort' || name === 'pods')
+  if (name.includes('/')) return true
+  if (scope === 'VolumeAttributesClass')
+    return name === 'persistentvolumeclaims' || name === 'requests.storage'
+  return name === 'pods' || (scope !== 'BestEffort' && /^(requests\.|limits\.)?(cpu|memory)$/.test(name))
+}
+
+function hasOpposites(scopes: readonly string[]): boolean {
+  return opposites.some((pair) => pair.every((scope) => scopes.includes(scope)))
 }
 
 function validateScopes(spec: ResourceQuotaSpec | undefined): FieldError[] {
@@ -53,6 +58,8 @@ function validateScopes(spec: ResourceQuotaSpec | undefined): FieldError[] {
     const at = `spec.scopeSelector.matchExpressions[${index}]`
     if (!scopeNames.includes(scopeName)) problems.push(notSupported(`${at}.scopeName`, scopeName, scopeNames))
     if (!operators.includes(operator)) problems.push(notSupported(`${at}.operator`, operator, operators))
+    else if (operator !== 'Exists' && !scopeName?.endsWith('Class'))
+      problems.push(invalidValue(`${at}.operator`, operator, `must be 'Exists' when scope is ${scopeName}`))
     const needsValues = operator === 'In' || operator === 'NotIn'
     if (!needsValues && values.length > 0)
       problems.push(
@@ -71,7 +78,7 @@ function validateScopes(spec: ResourceQuotaSpec | undefined): FieldError[] {
       )
     }
   })
-  if (opposites.some((pair) => pair.every((scope) => all.includes(scope)))) {
+  if ([scopes, expressions.map(({ scopeName }) => scopeName)].some(hasOpposites)) {
     problems.push(invalidValue('spec.scopes', scopes, 'conflicting scopes'))
   }
   const hasUnsupportedScope = Object.keys(spec?.hard ?? {}).some((name) =>
@@ -89,7 +96,7 @@ function validate({ spec }: ResourceQuota): readonly FieldError[] {
 
 function validateUpdate(next: ResourceQuota, previous: ResourceQuota): readonly FieldError[] {
   const [scopes, before] = [next.spec?.scopes ?? [], previous.spec?.scopes ?? []]
-  if (deepEqual([...scopes].sort(), [...before].sort())) return []
+  if (deepEqual([...new Set(scopes)].sort(), [...new Set(before)].sort())) return []
   return [invalidValue('spec.scopes', scopes, 'field is immutable')]
 }
 

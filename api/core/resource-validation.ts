@@ -11,13 +11,13 @@ import type { ResourceRequirements } from '../types.ts'
 
 type Amounts = Readonly<Record<string, string | number>>
 
-const standardResources = /^(cpu|memory|ephemeral-storage|storage)$|^(hugepages|attachable-volumes)-/
+const containerResources = /^(cpu|memory|ephemeral-storage)$|^hugepages-/
 const countedResources =
   /^(pods|resourcequotas|services(\.\w+)?|replicationcontrollers|secrets|configmaps|persistentvolumeclaims)$/
 const hugePages = 'hugepages-'
 const nanoPerUnit = 1_000_000_000n
 
-function isExtended(name: string): boolean {
+export function isExtended(name: string): boolean {
   return name.includes('/') && !name.includes('kubernetes.io/')
 }
 
@@ -26,13 +26,15 @@ export function isOvercommitAllowed(name: string): boolean {
   return !isExtended(name) && !name.startsWith(hugePages)
 }
 
+/** For the resources of a container or a pod. */
 export function resourceNameProblems(name: string): readonly string[] {
   const problems = qualifiedNameProblems(name)
   if (problems.length > 0) return problems
   if (isExtended(name) && name.startsWith('requests.'))
     return ["doesn't follow extended resource name standard"]
-  return name.includes('/') || standardResources.test(name)
-    ? []
+  if (name.includes('/') || containerResources.test(name)) return []
+  return name === 'storage'
+    ? ['must be a standard resource for containers']
     : ['must be a standard resource type or fully qualified']
 }
 

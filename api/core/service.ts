@@ -55,21 +55,19 @@ function hasClusterAddress(spec: ServiceSpec): boolean {
   return spec.type !== 'ExternalName'
 }
 
-function hasNodePorts({ type }: ServiceSpec): boolean {
-  return type === 'NodePort' || type === 'LoadBalancer'
+function allocatesNodePorts({ type, allocateLoadBalancerNodePorts }: ServiceSpec): boolean {
+  return type === 'NodePort' || (type === 'LoadBalancer' && allocateLoadBalancerNodePorts !== false)
 }
 
+/** A port keeps its node port by name, so that its number can change. */
 function keepNodePorts(next: ServiceSpec, previous: ServiceSpec): ServiceSpec {
-  if (next.allocateLoadBalancerNodePorts === false || !hasNodePorts(next) || !hasNodePorts(previous))
-    return next
-  const known = new Map(
-    (previous.ports ?? []).map((port) => [`${port.protocol}/${port.port}`, port.nodePort]),
-  )
+  if (!allocatesNodePorts(next) || !allocatesNodePorts(previous)) return next
+  const known = new Map((previous.ports ?? []).map((port) => [port.name, port.nodePort]))
   const taken = new Set((next.ports ?? []).map((port) => port.nodePort))
   return withFields(next, {
     ports: mapList(next.ports, (port) => {
-      const nodePort = known.get(`${port.protocol}/${port.port}`)
-      return (port.nodePort ?? 0) !== 0 || taken.has(nodePort) ? port : withFields(port, { nodePort })
+      const nodePort = known.get(port.name)
+      return port.nodePort || taken.has(nodePort) ? port : withFields(port, { nodePort })
     }),
   })
 }
@@ -78,18 +76,18 @@ function keepNodePorts(next: ServiceSpec, previous: ServiceSpec): ServiceSpec {
 function prepareForUpdate(next: Service, previous: Service): Service {
   if (next.spec === undefined || previous.spec === undefined) return next
   if (!hasClusterAddress(next.spec) || !hasClusterAddress(previous.spec)) return next
-  const isUnset = (next.spec.clusterIP ?? '') === '' && (next.spec.clusterIPs ?? []).length === 0
-  const spec = isUnset
-    ? withFields(next.spec, { clusterIP: previous.spec.clusterIP, clusterIPs: previous.spec.clusterIPs })
-    : withDefaults(next.spec, {
-        clusterIP: previous.spec.clusterIP,
-        clusterIPs: next.spec.clusterIP === previous.spec.clusterIP ? previous.spec.clusterIPs : undefined,
-      })
+  const { clusterIP, clusterIPs } = previous.spec
+  const spec = withDefaults(next.spec, { clusterIP, clusterIPs })
   const families = withDefaults(spec, {
     ipFamilies: previous.spec.ipFamilies,
     ipFamilyPolicy: previous.spec.ipFamilyPolicy,
   })
   return withFields(next, { spec: keepNodePorts(families, previous.spec) })
+}
+
+function withoutStaleBalancer(service: Service): Service {
+  if (service.spec?.type === 'LoadBalancer' || !service.status?.loadBalancer?.ingress) return service
+  return { ...service, status: { ...service.status, loadBalancer: {} } }
 }
 
 function externalText({ spec, status }: Service): string {
@@ -183,7 +181,7 @@ export const services = defineKind<Service>({
   ],
   setDefaults,
   prepareForCreate: (service) => ({ ...service, status: { loadBalancer: {} } }),
-  prepareForUpdate,
+  prepareForUpdate: (next, previous) => withoutStaleBalancer(prepareForUpdate(next, previous)),
   validate: validateService,
   validateUpdate: validateServiceUpdate,
   warnings,

@@ -12,7 +12,7 @@ import { parseIpAddress } from '../meta/ip-address.ts'
 import { nonSpecialIpProblems } from '../meta/ip-validation.ts'
 import { mapList, withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
-import { labelValueProblems } from '../meta/names.ts'
+import { dns1123LabelProblems, dns1123SubdomainProblems, labelValueProblems } from '../meta/names.ts'
 import type { Endpoint, EndpointSlice } from '../types.ts'
 
 const addressTypes = ['FQDN', 'IPv4', 'IPv6']
@@ -20,6 +20,7 @@ const addressTypes = ['FQDN', 'IPv4', 'IPv6']
 const endpointsMax = 1000
 const portsMax = 20_000
 const addressesMax = 100
+const zoneHintsMax = 8
 const shownMax = 3
 
 function setDefaults(slice: EndpointSlice): EndpointSlice {
@@ -44,9 +45,10 @@ function validate(slice: EndpointSlice): readonly FieldError[] {
     if (addresses.length === 0) problems.push(required(at, 'must contain at least 1 address'))
     if (addresses.length > addressesMax) problems.push(tooMany(at, addresses.length, addressesMax))
     addresses.forEach((address, addressIndex) => {
-      if (type === 'FQDN') return
       const field = `${at}[${addressIndex}]`
-      if (parseIpAddress(address)?.family === type) problems.push(...nonSpecialIpProblems(field, address))
+      if (type === 'FQDN') problems.push(...checkText(field, address, domainNameProblems))
+      else if (parseIpAddress(address)?.family === type)
+        problems.push(...nonSpecialIpProblems(field, address))
       else problems.push(invalidValue(field, address, `must be an ${type} address`))
     })
   })
@@ -59,6 +61,15 @@ function validate(slice: EndpointSlice): readonly FieldError[] {
     checkEach('endpoints', endpoints, endpointNameProblems),
     checkEach('endpoints', endpoints, hintProblems),
   )
+}
+
+function domainNameProblems(address: string): readonly string[] {
+  const labels = address.replace(/\.$/, '').split('.')
+  if (labels.length < 2) return ['should be a domain with at least two segments separated by dots']
+  return [
+    ...dns1123SubdomainProblems(labels.join('.')),
+    ...labels.flatMap((label) => dns1123LabelProblems(label)),
+  ]
 }
 
 function listText(texts: readonly string[]): string {
@@ -81,7 +92,9 @@ const columns: readonly Column<EndpointSlice>[] = [
 
 function hintProblems(at: string, { hints }: Endpoint): Problems {
   const field = `${at}.hints.forZones`
+  const zones = hints?.forZones?.length ?? 0
   return collect(
+    zones > zoneHintsMax && tooMany(field, zones, zoneHintsMax),
     checkUnique(field, hints?.forZones, 'name'),
     checkEach(field, hints?.forZones, (itemPath, { name }) =>
       checkText(`${itemPath}.name`, name, labelValueProblems),

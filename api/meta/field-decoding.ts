@@ -293,11 +293,15 @@ function contains(tree: unknown, leaf: unknown): boolean {
     : tree === leaf
 }
 
+/** Types in which an empty list differs from a missing one: a manager owns it, or it prevents a default. */
+const keepsEmptyLists = /\.(Role|ClusterRole|EndpointSlice|HPAScalingRules)$/
+
 /** Whether Go would omit the value when serializing. */
-function isAbsent(value: unknown, field: FieldSchema): boolean {
+function isAbsent(value: unknown, field: FieldSchema, owner: Definition): boolean {
   if (field.zeroIsAbsent) return value === '' || value === 0 || value === false
   if (field.isRequired) return false
-  if (field.type.kind === 'list') return isArray(value) && value.length === 0
+  if (field.type.kind === 'list')
+    return isArray(value) && value.length === 0 && !keepsEmptyLists.test(owner.name)
   if (field.type.kind !== 'map' || !isObject(value)) return false
   for (const _ in value) return false
   return true
@@ -323,7 +327,7 @@ function decodeStruct(
       continue
     }
     const decoded = decodeValue(value, field.type, fieldLocation, context)
-    if (isAbsent(decoded, field)) delete object[name]
+    if (isAbsent(decoded, field, definition)) delete object[name]
     else if (decoded !== value) object[name] = decoded
   }
 }

@@ -11,14 +11,22 @@ const exceptions = new Map<string, unknown>([
   HorizontalPodAutoscalerStatus.currentMetrics ProjectedVolumeSource.sources ResourcePolicyRule.namespaces
   Role.rules TypedLocalObjectReference.apiGroup TypedObjectReference.apiGroup HTTPIngressPath.pathType
   IngressClassParametersReference.scope AzureFilePersistentVolumeSource.secretNamespace ControllerRevision.data
-  ObjectMeta.creationTimestamp Event.eventTime`
+  ObjectMeta.creationTimestamp Event.eventTime EventSeries.lastObservedTime`
     .split(/\s+/)
     .map((name) => [name, null] as const),
   ['ResourceFieldSelector.divisor', '0'],
   ['ServicePort.targetPort', 0],
   ['StatefulSetSpec.serviceName', ''],
+  ['StatefulSetStatus.availableReplicas', 0],
   ['Event.reportingComponent', ''],
+  ['Event.reportingInstance', ''],
   ['NodeRuntimeHandler.name', ''],
+])
+/** By type, a field that Skedia stores as '' and Go omits. */
+const omittedIfBlank = new Map([
+  ['io.k8s.api.core.v1.EndpointPort', 'name'],
+  ['io.k8s.api.core.v1.EnvVar', 'value'],
+  ['io.k8s.api.core.v1.PersistentVolumeSpec', 'storageClassName'],
 ])
 const plainTimes = /(Condition|ContainerState\w+|Event|VolumeError)$/
 
@@ -47,12 +55,19 @@ function zerosOf(definition: Definition): JsonObject {
 /** Fills in the always-serialized fields of one struct. Other values are returned unchanged. */
 export function withGoZeros(value: unknown, type: TypeSchema | undefined): unknown {
   const definition = type?.kind === 'struct' ? findDefinition(type.name) : undefined
-  return definition && isObject(value) ? withDefaults(value, zerosOf(definition)) : value
+  if (!definition || !isObject(value)) return value
+  const filled = withDefaults(value, zerosOf(definition))
+  const omitted = omittedIfBlank.get(definition.name)
+  return omitted && filled[omitted] === '' ? withFields(filled, { [omitted]: undefined }) : filled
 }
 
-/** Applies `withGoZeros` recursively. The result shares structure with its input and with other results. */
+/**
+ * A stored object as kube-apiserver reads it: `withGoZeros` applied recursively, and empty lists as null,
+ * because protobuf storage does not record them. The result shares structure with its input.
+ */
 export function inGoForm(value: unknown, type: TypeSchema | undefined): unknown {
-  if (type?.kind === 'list' && isArray(value)) return mapList(value, (item) => inGoForm(item, type.item))
+  if (type?.kind === 'list' && isArray(value))
+    return value.length === 0 ? null : mapList(value, (item) => inGoForm(item, type.item))
   const filled = withGoZeros(value, type)
   if (type?.kind !== 'struct' || !isObject(filled)) return value
   const fields = findDefinition(type.name)?.fields

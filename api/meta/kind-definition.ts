@@ -58,9 +58,7 @@ export function defineKind<T>({
     subresources: [],
     updatesUnconditionally: true,
     hasStrictFinalizers:
-      !/^(admissionregistration|apiextensions|apiregistration|coordination|events|node|policy)\b/.test(
-        given.group,
-      ),
+      !/^(admissionregistration|apiextensions|apiregistration|coordination|node|policy)\b/.test(given.group),
     prepareForCreate: given.hasStatus === true ? withoutStatus : same,
     prepareForUpdate: same,
     validate: noProblems,

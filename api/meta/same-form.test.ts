@@ -23,3 +23,23 @@ void t.test('setting a pointer field to zero or clearing a value counts as a cha
   const next = podWith({ value: '' }, { automountServiceAccountToken: false, affinity: {} })
   t.strictSame(inFormOf(pod, next, podWith({ value: 'a' })), next)
 })
+
+void t.test('a template keeps the form in which an earlier release stored it', async (t) => {
+  const templateWith = (hostNetwork: boolean, port: object, csi: object): KubeObject => ({
+    apiVersion: 'v1',
+    kind: 'PodTemplate',
+    metadata: {},
+    template: {
+      spec: {
+        hostNetwork,
+        containers: [{ name: 'c', ports: [{ containerPort: 80, ...port }] }],
+        volumes: [{ name: 'v', csi: { driver: 'a.test', ...csi } }],
+      },
+    },
+  })
+  const definition = 'io.k8s.api.core.v1.PodTemplate'
+  const stored = templateWith(true, { hostPort: 80 }, {})
+  t.strictSame(inFormOf(definition, templateWith(true, {}, { readOnly: false }), stored), stored)
+  const unpublished = templateWith(false, {}, {})
+  t.strictSame(inFormOf(definition, unpublished, templateWith(false, { hostPort: 80 }, {})), unpublished)
+})

@@ -7,17 +7,33 @@
  * in a different form.
  */
 import type { KubeObject } from '../kind.ts'
+import type { PodSpec } from '../types.ts'
 import { Int64 } from './int64.ts'
-import { deepEqual, fieldOf, isArray, isObject, type JsonObject, mapList, withFields } from './json.ts'
+import {
+  deepEqual,
+  fieldOf,
+  isArray,
+  isObject,
+  type JsonObject,
+  mapList,
+  trusted,
+  withDefaults,
+  withFields,
+} from './json.ts'
 import { isLegacyFormOf } from './quantity.ts'
 import { type FieldSchema, findDefinition, type TypeSchema } from './schema.ts'
 
-/** Non-pointer fields that the schema does not mark as such. */
-const plainZeros: ReadonlyMap<string, string> = new Map([
+/** Zero values that the schema does not mark as equivalent to a missing field. */
+const plainZeros: ReadonlyMap<string, unknown> = new Map<string, unknown>([
   ['io.k8s.api.core.v1.EnvVar.value', ''],
   ['io.k8s.api.core.v1.EndpointPort.name', ''],
   ['io.k8s.api.core.v1.PersistentVolumeSpec.storageClassName', ''],
   ['io.k8s.api.core.v1.ResourceFieldSelector.divisor', '0'],
+  // These are pointers in Go, but earlier releases stored objects without their zero values.
+  ['io.k8s.api.core.v1.CSIVolumeSource.fsType', ''],
+  ['io.k8s.api.core.v1.CSIVolumeSource.readOnly', false],
+  ['io.k8s.api.core.v1.LocalVolumeSource.fsType', ''],
+  ['io.k8s.api.core.v1.PodDNSConfigOption.value', ''],
 ])
 
 /**
@@ -46,8 +62,13 @@ function structInFormOf<T extends JsonObject>(definition: string, next: T, previ
 }
 
 function valueInFormOf(type: TypeSchema, next: unknown, previous: unknown): unknown {
-  if (type.kind === 'struct' && isObject(next) && isObject(previous))
-    return structInFormOf(type.name, next, previous)
+  if (type.kind === 'struct' && isObject(next) && isObject(previous)) {
+    const isHostNetwork = next['hostNetwork'] === true && previous['hostNetwork'] === true
+    const given = isHostNetwork
+      ? trusted<JsonObject>(withHostPortsOf(trusted(next), trusted(previous)))
+      : next
+    return structInFormOf(type.name, given, previous)
+  }
   if (type.kind === 'quantity' && typeof next === 'string' && typeof previous === 'string')
     return next === previous || isLegacyFormOf(previous, next) ? previous : next
   if (next instanceof Int64) return next.valueOf() === previous ? previous : next
@@ -60,6 +81,24 @@ function valueInFormOf(type: TypeSchema, next: unknown, previous: unknown): unkn
   }
   if (type.kind !== 'list' || !isArray(next) || !isArray(previous)) return next
   return mapList(next, (item, index) => valueInFormOf(type.item, item, previous[index]))
+}
+
+/** On the host network `hostPort` is implied. Earlier releases stored it in templates too. */
+function withHostPortsOf(next: PodSpec, previous: PodSpec): PodSpec {
+  const listOf = (list: 'containers' | 'initContainers') =>
+    mapList(next[list], (container, index) => {
+      const known = previous[list]?.[index]?.ports
+      const ports = mapList(container.ports, (port, at) =>
+        known?.[at]?.hostPort === port.containerPort
+          ? withDefaults(port, { hostPort: port.containerPort })
+          : port,
+      )
+      return withFields(container, { ports })
+    })
+  return withFields(next, {
+    containers: listOf('containers') ?? [],
+    initContainers: listOf('initContainers'),
+  })
 }
 
 function isZero(definition: string, field: FieldSchema, value: unknown): boolean {

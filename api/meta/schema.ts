@@ -50,7 +50,8 @@ export interface FieldSchema {
   /** Any of 'merge', 'replace' and 'retainKeys'. */
   readonly patchStrategies: readonly string[]
   readonly mergeKey: string | undefined
-  readonly isAtomicMap: boolean
+  /** Overrides the granularity of the field's type. */
+  readonly mapType: 'atomic' | 'granular' | undefined
   readonly format: string | undefined
   /** The OpenAPI default. `{}`, `''`, `0` and `false` only indicate a non-pointer field. */
   readonly default: unknown
@@ -85,7 +86,7 @@ interface FieldExtras {
   readonly k?: readonly string[]
   readonly s?: string
   readonly m?: string
-  readonly a?: 1
+  readonly a?: 'atomic' | 'granular'
   readonly f?: string
   readonly d?: unknown
 }
@@ -186,7 +187,7 @@ function fieldOfRow(
     listMapKeys: extras?.k ?? [],
     patchStrategies: extras?.s?.split(',') ?? [],
     mergeKey: extras?.m,
-    isAtomicMap: extras?.a === 1,
+    mapType: extras?.a,
     format: extras?.f,
     default: extras?.d,
   }

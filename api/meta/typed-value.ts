@@ -75,8 +75,8 @@ function shapeOf(value: unknown, typed: Typed): Shape {
   if (custom !== undefined) return customShape(value, custom)
   if (type === undefined) return isObject(value) ? granular : atomic
   if (isArray(value)) return type.kind === 'list' ? shapeOfList(field, type) : atomic
-  if (!isObject(value) || field?.isAtomicMap === true) return atomic
-  if (type.kind === 'map') return granular
+  if (!isObject(value) || field?.mapType === 'atomic') return atomic
+  if (type.kind === 'map' || field?.mapType === 'granular') return granular
   if (type.kind !== 'struct') return atomic
   return findDefinition(type.name)?.isAtomic === true ? atomic : granular
 }
@@ -101,7 +101,7 @@ function itemElement(value: unknown, keys: readonly string[], item: Typed): stri
   const key: Record<string, unknown> = {}
   for (const name of keys) {
     const own = isObject(value) ? value[name] : undefined
-    const found = own ?? keyDefault(item, name)
+    const found = own === undefined ? keyDefault(item, name) : own
     if (found !== undefined) key[name] = found
   }
   return `k:${canonicalJson(key)}`
@@ -157,6 +157,8 @@ function omittedKey(item: unknown, shape: Shape): string | undefined {
 function itemProblems(list: readonly unknown[], shape: Shape, path: readonly string[]): string[] {
   const seen = new Set<string>()
   return list.flatMap((item, index) => {
+    if (item === null)
+      return [`${formatPath(path)}: element ${index}: associative list may not have a null element`]
     const omitted = omittedKey(item, shape)
     const element = elementOf(item, shape)
     const isDuplicate = seen.has(element)
@@ -169,7 +171,7 @@ function itemProblems(list: readonly unknown[], shape: Shape, path: readonly str
   })
 }
 
-/** Reports list items with missing or duplicate keys, which cannot be applied. */
+/** Reports null list items and those with missing or duplicate keys, which cannot be applied. */
 export function ambiguities(value: unknown, typed: Typed, path: readonly string[] = []): readonly string[] {
   const shape = shapeOf(value, typed)
   if (shape.kind === 'atomic') return []
@@ -337,10 +339,10 @@ export function removeFields(
   const rest = (element: string, part: unknown, partType: Typed): unknown => {
     const [own, held] = [released.children.get(element), kept?.children.get(element)]
     if (!own) return part
-    const isGone = isDeclared(typed, element) ? !held : own.isMember && !held?.isMember
-    return isGone && !isEmptySet(fieldsOf(part, partType))
-      ? undefined
-      : removeFields(part, own, held, partType)
+    const isGone = isDeclared(typed, element)
+      ? !held && !isEmptySet(fieldsOf(part, partType))
+      : own.isMember && !held?.isMember
+    return isGone ? undefined : removeFields(part, own, held, partType)
   }
   if (isArray(value)) {
     const itemType = shape.kind === 'list' ? shape.item : setItem

@@ -28,7 +28,10 @@ export const runtimeClasses = defineKind<RuntimeClass>({
       validateAmounts('overhead.podFixed', overhead?.podFixed, resourceNameProblems),
       labelProblems(scheduling?.nodeSelector, 'scheduling.nodeSelector'),
       validateTolerations(scheduling?.tolerations, 'scheduling.tolerations'),
-      checkUnique('scheduling.tolerations', scheduling?.tolerations),
+      checkUnique(
+        'scheduling.tolerations',
+        scheduling?.tolerations?.map(({ tolerationSeconds: _seconds, ...rest }) => rest),
+      ),
     ),
   validateUpdate: (next, previous) => immutableProblems(next.handler, previous.handler, 'handler'),
   columns: [

@@ -49,7 +49,7 @@ function validate({
 }: StorageClass): Problems {
   return collect(
     requireText('provisioner', provisioner, (name) => qualifiedNameProblems(name.toLowerCase())),
-    checkEnum('reclaimPolicy', reclaimPolicy, reclaimPolicies),
+    checkEnum('reclaimPolicy', reclaimPolicy || undefined, reclaimPolicies),
     checkEnum('volumeBindingMode', volumeBindingMode, bindingModes),
     checkUnique('allowedTopologies', allowedTopologies),
     checkEach('allowedTopologies', allowedTopologies, topologyProblems),

@@ -15,7 +15,7 @@ function validate({ spec }: VolumeAttachment): Problems {
   return collect(
     driverNameProblems('spec.attacher', spec?.attacher),
     requireText('spec.nodeName', spec?.nodeName, dns1123SubdomainProblems),
-    !persistentVolumeName === !inlineVolumeSpec &&
+    (persistentVolumeName === undefined) === !inlineVolumeSpec &&
       required('spec.source', 'must specify exactly one of inlineVolumeSpec and persistentVolumeName'),
     checkText('spec.source.persistentVolumeName', persistentVolumeName, dns1123SubdomainProblems),
     inlineVolumeSpec && inlineVolumeProblems(inlineVolumeSpec),

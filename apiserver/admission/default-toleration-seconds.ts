@@ -16,7 +16,7 @@ export function defaultTolerationSeconds(): AdmissionPlugin {
     name: 'DefaultTolerationSeconds',
     async mutate(attributes, object) {
       const isPod = isCore(attributes, 'pods') && attributes.subresource === ''
-      return isPod && attributes.operation === 'CREATE' ? withTolerations(object) : object
+      return isPod ? withTolerations(object) : object
     },
   }
 }

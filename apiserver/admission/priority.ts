@@ -4,6 +4,7 @@
  * Source: k8s.io/kubernetes plugin/pkg/admission/priority.
  */
 import { asKind } from '../../api/meta/as-kind.ts'
+import { withDefaults, withFields } from '../../api/meta/json.ts'
 import { forbidden } from '../../api/meta/status.ts'
 import type { Persisted } from '../../api/persisted.ts'
 import { priorityClasses } from '../../api/scheduling/priority-class.ts'
@@ -25,9 +26,10 @@ export function priority(lookup: Lookup): AdmissionPlugin {
     name: 'Priority',
     async mutate(attributes, object) {
       const isPod = isCore(attributes, 'pods') && attributes.subresource === ''
-      return isPod && attributes.operation === 'CREATE'
-        ? await withPriority(lookup, attributes, object)
-        : object
+      if (!isPod) return object
+      return attributes.oldObject
+        ? keepPriority(object, attributes.oldObject)
+        : await withPriority(lookup, attributes, object)
     },
     async validate(attributes) {
       const isClass =
@@ -36,6 +38,13 @@ export function priority(lookup: Lookup): AdmissionPlugin {
         await refuseSecondDefault(lookup, attributes, asKind('PriorityClass', attributes.object))
     },
   }
+}
+
+/** An update may omit the fields that this plugin set on create. */
+function keepPriority(object: KubeObject, oldObject: KubeObject): KubeObject {
+  const { spec } = asKind('Pod', object)
+  const { priority, preemptionPolicy } = asKind('Pod', oldObject).spec ?? {}
+  return withFields(object, { spec: spec && withDefaults(spec, { priority, preemptionPolicy }) })
 }
 
 async function withPriority(lookup: Lookup, attributes: Attributes, object: KubeObject): Promise<KubeObject> {

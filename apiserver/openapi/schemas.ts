@@ -106,7 +106,7 @@ function fieldSchema(field: FieldSchema, dialect: SchemaDialect): Json {
       ? {}
       : { 'x-kubernetes-patch-strategy': field.patchStrategies.join(',') }),
     ...(field.mergeKey === undefined ? {} : { 'x-kubernetes-patch-merge-key': field.mergeKey }),
-    ...(field.isAtomicMap ? { 'x-kubernetes-map-type': 'atomic' } : {}),
+    ...(field.mapType ? { 'x-kubernetes-map-type': field.mapType } : {}),
   }
 }
 

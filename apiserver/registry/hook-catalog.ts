@@ -6,6 +6,7 @@ import type { ResourceHook, ResourceHooks } from './hooks.ts'
 import { definitionHook } from '../custom-resources/definition-hook.ts'
 import { certificateSigningRequestHook } from './csr-hook.ts'
 import { namespaceHook } from './namespace-hook.ts'
+import { nodeHook } from './node-hook.ts'
 import { persistentVolumeHook } from './persistent-volume-hook.ts'
 import { podHook } from './pod-hook.ts'
 import { serviceHook } from './service-hook.ts'
@@ -23,6 +24,7 @@ export function createHooks(parts: HookParts): ResourceHooks {
     ['certificatesigningrequests.certificates.k8s.io', certificateSigningRequestHook(parts)],
     ['customresourcedefinitions.apiextensions.k8s.io', definitionHook(parts.clock)],
     ['namespaces', namespaceHook()],
+    ['nodes', nodeHook],
     ['persistentvolumes', persistentVolumeHook(parts.clock)],
     ['pods', podHook(parts.clock)],
     ['services', serviceHook(parts)],

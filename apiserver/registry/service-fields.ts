@@ -11,7 +11,9 @@ import type { ServiceSpec } from '../../api/types.ts'
 const needsAddress = (spec: ServiceSpec) => spec.type !== 'ExternalName'
 const needsNodePorts = (spec: ServiceSpec) => spec.type === 'NodePort' || spec.type === 'LoadBalancer'
 const needsTrafficPolicy = (spec: ServiceSpec) =>
-  spec.type === 'NodePort' || spec.type === 'LoadBalancer' || (spec.externalIPs ?? []).length > 0
+  spec.type === 'NodePort' ||
+  spec.type === 'LoadBalancer' ||
+  (spec.type === 'ClusterIP' && (spec.externalIPs ?? []).length > 0)
 const needsHealthPort = (spec: ServiceSpec) =>
   spec.type === 'LoadBalancer' && spec.externalTrafficPolicy === 'Local'
 const isBalanced = (spec: ServiceSpec) => spec.type === 'LoadBalancer'
@@ -37,13 +39,12 @@ export function dropTypeDependentFields(next: KubeObject, previous: KubeObject):
     if (!rule.applies(before) || rule.applies(after)) continue
     for (const field of rule.fields) if (deepEqual(after[field], before[field])) delete spec[field]
   }
-  if (needsNodePorts(before) && !needsNodePorts(after) && hasSamePorts(after, before))
-    spec.ports = (after.ports ?? []).map(({ nodePort: _nodePort, ...port }) => port)
+  if (needsNodePorts(before) && !needsNodePorts(after) && !addsNodePorts(after, before))
+    spec.ports = after.ports?.map(({ nodePort: _nodePort, ...port }) => port)
   return { ...next, spec }
 }
 
-function hasSamePorts(a: ServiceSpec, b: ServiceSpec): boolean {
-  const numbers = (spec: ServiceSpec) =>
-    (spec.ports ?? []).map((port) => port.nodePort ?? 0).sort((x, y) => x - y)
-  return deepEqual(numbers(a), numbers(b))
+function addsNodePorts(after: ServiceSpec, before: ServiceSpec): boolean {
+  const known = new Set(before.ports?.map(({ nodePort }) => nodePort))
+  return (after.ports ?? []).some(({ nodePort }) => nodePort && !known.has(nodePort))
 }

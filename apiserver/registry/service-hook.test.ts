@@ -65,6 +65,20 @@ void t.test('a LoadBalancer has a health check port only while externalTrafficPo
   await world.close()
 })
 
+void t.test('a node port stays with the name of its port, not with its number', async (t) => {
+  const world = await started('10.96.0.0/16')
+  const spec = { type: 'NodePort', ports: [{ name: 'a', port: 80, nodePort: 30_080 }] }
+  await world.call('POST', path, serviceOf('web', spec))
+  const ports = [
+    { name: 'b', port: 80 },
+    { name: 'a', port: 81 },
+  ]
+  const { json } = await world.call('PATCH', `${path}/web`, { spec: { ports } }, merge)
+  t.equal(json['spec']?.['ports']?.['1']?.['nodePort'], 30_080)
+  t.match(String(json['spec']?.['ports']?.['0']?.['nodePort']), /^(?!30080)3\d{4}$/)
+  await world.close()
+})
+
 void t.test('IP families depend on the Service spec and the cluster configuration', async (t) => {
   const of = (spec: Partial<ServiceSpec>, configured: readonly IpFamily[], before?: ServiceSpec) => {
     const settled = familiesOf({ ...spec }, before, configured)

@@ -11,6 +11,7 @@
 import { services } from '../../api/core/service.ts'
 import { asKind } from '../../api/meta/as-kind.ts'
 import { formatIpAddress, type IpFamily, parseIpAddress } from '../../api/meta/ip-address.ts'
+import { withFields } from '../../api/meta/json.ts'
 import { internalError, invalid } from '../../api/meta/status.ts'
 import { type FieldError, invalidValue } from '../../api/meta/field-error.ts'
 import type { KubeObject } from '../../api/kind.ts'
@@ -126,7 +127,7 @@ async function withAddresses(
 ): Promise<ServiceSpec> {
   if (spec.type === 'ExternalName') {
     const { clusterIP: _ip, clusterIPs: _ips, ipFamilies: _families, ipFamilyPolicy: _policy, ...rest } = spec
-    return rest
+    return withFields(rest, { internalTrafficPolicy: undefined })
   }
   const past = before && before.type !== 'ExternalName' ? before : undefined
   const settled = familiesOf(
@@ -279,7 +280,7 @@ async function withPorts(
       const field = `spec.ports[${index}].nodePort`
       await takePort(allocators, ledger, { held, item: portItem(port, nodePort), nodePort, field })
       ports.push(port)
-    } else if (wantsPorts(spec)) ports.push(await allocateRandomPort(allocators, ledger, before, port, ports))
+    } else if (wantsPorts(spec)) ports.push(await allocateRandomPort(allocators, ledger, port, ports))
     else ports.push(port)
   }
   if (!wantsPorts(spec) && spec.type !== 'LoadBalancer') {
@@ -313,14 +314,9 @@ async function takePort(
 async function allocateRandomPort(
   allocators: Allocators,
   ledger: Ledger,
-  before: ServiceSpec | undefined,
   port: ServicePort,
   done: readonly ServicePort[],
 ): Promise<ServicePort> {
-  const kept = (before?.ports ?? []).find(
-    (old) => old.nodePort && old.port === port.port && (old.protocol ?? 'TCP') === (port.protocol ?? 'TCP'),
-  )
-  if (kept?.nodePort) return { ...port, nodePort: kept.nodePort }
   const sibling = done.find((other) => other.port === port.port && other.nodePort)?.nodePort
   return {
     ...port,

@@ -34,12 +34,12 @@ export function applyIntent(
     definition: scope.kind.definition,
     schema: scope.kind.schema,
     force: options.force,
-    ignoredFields: ignoredFields(scope, intent),
+    ignoredFields: ignoredFields(scope, { ...live, ...intent }),
   })
 }
 
 /** A status endpoint applies only status and metadata. Other endpoints ignore the status. */
-function ignoredFields({ kind, subresource }: WriteScope, intent: KubeObject): readonly string[] {
+function ignoredFields({ kind, subresource }: WriteScope, object: KubeObject): readonly string[] {
   if (subresource !== 'status' && subresource !== 'approval') return kind.hasStatus ? ['status'] : []
-  return Object.keys(intent).filter((field) => !['apiVersion', 'kind', 'metadata', 'status'].includes(field))
+  return Object.keys(object).filter((field) => !['apiVersion', 'kind', 'metadata', 'status'].includes(field))
 }

@@ -8,7 +8,7 @@ import { decodeValue, mediaTypeOf, parseJson } from '../../api/meta/codec.ts'
 import { FieldTypeError } from '../../api/meta/field-decoding.ts'
 import { invalidValue } from '../../api/meta/field-error.ts'
 import { inGoForm } from '../../api/meta/go-form.ts'
-import { deepClone } from '../../api/meta/json.ts'
+import { deepClone, deepEqual } from '../../api/meta/json.ts'
 import { applyJsonPatch } from '../../api/meta/patch/json-patch.ts'
 import { applyMergePatch } from '../../api/meta/patch/merge-patch.ts'
 import { applyStrategicMergePatch } from '../../api/meta/patch/strategic-merge-patch.ts'
@@ -75,7 +75,12 @@ function replacement(request: ResourceExchange, call: WriteCall, bytes: Uint8Arr
 function patcherOf({ kind, http }: ResourceExchange, patch: unknown): (current: KubeObject) => unknown {
   switch (mediaTypeOf(http.headers['content-type'] ?? '')) {
     case jsonPatchType:
-      return (current) => applyJsonPatch(inGoForm(current, { kind: 'struct', name: kind.definition }), patch)
+      return (current) => {
+        const document = inGoForm(current, { kind: 'struct', name: kind.definition })
+        const patched = applyJsonPatch(document, patch)
+        // The zero values of the Go form must not turn a no-op into a write.
+        return deepEqual(patched, document) ? current : patched
+      }
     case mergePatchType:
       return (current) => applyMergePatch(current, patch)
     case strategicPatchType: {

@@ -1,4 +1,5 @@
 /** The differences from kube-apiserver 1.33 that Skedia keeps on purpose. */
+import { deepEqual } from '../../api/meta/json.ts'
 import type { Step } from './sequence.ts'
 
 /** One path at which the outcomes of a step differ. */
@@ -12,6 +13,10 @@ export interface Mismatch {
   readonly upstreamHasManagers: boolean
   /** The step changed no value upstream, and did not change `path` on Skedia. */
   readonly isNoOp: boolean
+  /** The paths at which the step changed the object on Skedia. */
+  readonly changedOnSkedia: readonly string[]
+  /** The step is a watch, and differs only by upstream events that repeat the previous state. */
+  readonly hasOnlyRepeats: boolean
 }
 
 /** By what Skedia does. */
@@ -43,11 +48,35 @@ export const deliberate: Readonly<Record<string, (mismatch: Mismatch) => boolean
     kind === 'HorizontalPodAutoscaler' &&
     path.includes('.annotations') &&
     step.suffix?.startsWith('/status') === true,
-  "refuses a claim's unknown dataSource, which upstream drops": ({ kind, upstream, skedia }) =>
-    kind === 'PersistentVolumeClaim' && upstream.startsWith('2') && /^422.*spec\.dataSource:/.test(skedia),
+  'keeps the owners of an atomic list when only an empty value is written into it': writesEmptyIntoAtomic,
+  'sends no watch event for a write that changes nothing': ({ hasOnlyRepeats }) => hasOnlyRepeats,
+  'does not create a missing Service through /status': ({ kind, step, skedia }) =>
+    kind === 'Service' &&
+    /^(update|apply) \/status/.test(`${step.verb} ${step.suffix}`) &&
+    skedia.startsWith('404'),
+  'accepts an empty map for an immutable map that is absent': ({ upstream, skedia, changedOnSkedia }) =>
+    /invalid: (parameters|data|binaryData): Forbidden/.test(upstream) &&
+    skedia.startsWith('200') &&
+    !changedOnSkedia.some((path) => /^\.(parameters|data|binaryData)\./.test(path)),
+  'refuses a PersistentVolume that has flexVolume and another source': ({ kind, upstream, skedia }) =>
+    kind === 'PersistentVolume' &&
+    upstream.startsWith('201') &&
+    /invalid: spec\.flexVolume: Forbidden: may not specify more than 1/.test(skedia),
   'sets no legacy AppArmor annotations': ({ path, upstream }) =>
     (path + upstream).includes('container.apparmor.'),
   "rounds a RuntimeClass's overhead like a pod's": ({ path }) => /^\S*\.podFixed\./.test(path),
   'deletes an unscheduled pod in one write': ({ kind, step, path }) =>
     kind === 'Pod' && step.verb === 'watch' && /^\d+\.(MODIFIED|DELETED)/.test(path),
+}
+
+/** kube-apiserver compares the items of an atomic list as Go structs, where empty and nil differ. */
+function writesEmptyIntoAtomic({ path, step, changedOnSkedia }: Mismatch): boolean {
+  const [, owned] = /^\.metadata\.managedFields \S+ (\S+)$/.exec(path) ?? []
+  const isInside = (field: string) => field.startsWith(`${owned}.`)
+  const isEmpty = (value: unknown) => deepEqual(value, []) || deepEqual(value, {})
+  return (
+    step.verb !== 'apply' &&
+    (step.edits ?? []).some((edit) => isEmpty(edit.value) && isInside(`.${edit.path.join('.')}`)) &&
+    !changedOnSkedia.some(isInside)
+  )
 }

@@ -1,7 +1,7 @@
 /** What is compared of a response: its status code, and every value and owner in the returned objects. */
 import { formatPath, parseFieldSet, pathsOf } from '../../api/meta/field-set.ts'
 import { parseJsonText } from '../../api/meta/json-text.ts'
-import { canonicalJson, fieldOf, isArray, isObject } from '../../api/meta/json.ts'
+import { canonicalJson, deepEqual, fieldOf, isArray, isObject } from '../../api/meta/json.ts'
 import { findDefinition, type TypeSchema } from '../../api/meta/schema.ts'
 import type { Reply } from '../upstream/trials.ts'
 
@@ -19,6 +19,22 @@ export function observe({ status, body }: Reply, type: TypeSchema | undefined): 
   const code = String(status)
   if (status === 0 || status >= 300 || fieldOf(body, 'kind') === 'Status') return { code }
   return { code, ...Object.fromEntries(bodyEntries(body, type)) }
+}
+
+/** The events of a watch that began at `first`, without those that repeat the state before them. */
+export function changesOf(watch: Observation, first: Observation): readonly string[] {
+  const events: { readonly type: string; readonly values: Record<string, string> }[] = []
+  for (const [path, value] of Object.entries(watch)) {
+    const [, index, type, field] = /^(\d+)\.([A-Z]+)(.*)$/s.exec(path) ?? []
+    if (type === undefined || field === undefined) continue
+    const event = (events[Number(index)] ??= { type, values: { code: '200' } })
+    event.values[field] = value
+  }
+  return events
+    .filter(
+      ({ type, values }, at) => type !== 'MODIFIED' || !deepEqual(values, events[at - 1]?.values ?? first),
+    )
+    .map(canonicalJson)
 }
 
 function* bodyEntries(body: unknown, type: TypeSchema | undefined): Entries {

@@ -1,9 +1,10 @@
 /** Sends generated sequences to both servers, and shrinks each one on which they differ. */
 import fc from 'fast-check'
-import { startSkedia, startUpstream } from '../upstream/servers.ts'
+import { deepEqual, withValueAt } from '../../api/meta/json.ts'
+import { type Server, startSkedia, startUpstream } from '../upstream/servers.ts'
 import { customSubject } from './custom-subjects.ts'
 import { deliberate } from './deliberate.ts'
-import type { Observation } from './observation.ts'
+import { changesOf, type Observation } from './observation.ts'
 import { type Outcome, Player } from './player.ts'
 import type { Sequence } from './sequence.ts'
 import { sequencesOf } from './sequences.ts'
@@ -29,6 +30,7 @@ export async function* findDifferences(
 ): AsyncGenerator<Difference> {
   await using upstream = await startUpstream()
   await using skedia = await startSkedia()
+  await copyDefaultClass(skedia, upstream)
   const players = [new Player(upstream), new Player(skedia)] as const
   const customs = fc.sample(customSubject, {
     seed,
@@ -63,6 +65,18 @@ export async function* findDifferences(
   }
 }
 
+/** Only Skedia starts with a default StorageClass. */
+async function copyDefaultClass(from: Server, to: Server): Promise<void> {
+  const collection = '/apis/storage.k8s.io/v1/storageclasses'
+  const { body } = await from.send('GET', `${collection}/standard`)
+  const { status } = await to.send(
+    'POST',
+    collection,
+    withValueAt(body, ['metadata', 'resourceVersion'], undefined),
+  )
+  if (status !== 201) throw new Error(`creating the default StorageClass upstream failed with ${status}`)
+}
+
 /** The first difference that is not deliberate. The deliberate ones are added to `excuses`. */
 function compare(
   { subject, steps }: Sequence,
@@ -76,8 +90,17 @@ function compare(
     if (!wanted || !found) break
     const all = differingPaths(wanted.observation, found.observation)
     const upstreamHasManagers = Object.keys(wanted.observation).some((path) => path.includes('managedFields'))
-    const facts = { kind, step, upstream: summaryOf(wanted), skedia: summaryOf(found), upstreamHasManagers }
     const [wantedBefore, foundBefore] = [objectBefore(upstream, index), objectBefore(skedia, index)]
+    const facts = {
+      kind,
+      step,
+      upstream: summaryOf(wanted),
+      skedia: summaryOf(found),
+      upstreamHasManagers,
+      changedOnSkedia: differingPaths(foundBefore, found.observation),
+      hasOnlyRepeats:
+        step.verb === 'watch' && hasOnlyRepeats(upstream, wanted.observation, found.observation),
+    }
     const hasSameValues = differingPaths(wantedBefore, wanted.observation).every((path) =>
       bookkeeping.test(path),
     )
@@ -105,9 +128,24 @@ function compare(
   return undefined
 }
 
+/** Whether upstream's watch is Skedia's plus events that change nothing. */
+function hasOnlyRepeats(upstream: readonly Outcome[], wanted: Observation, found: Observation): boolean {
+  const first = objectBefore(upstream, upstream.findIndex(hasObject) + 1)
+  const isLonger = Object.keys(wanted).length > Object.keys(found).length
+  return (
+    isLonger &&
+    wanted['code'] === found['code'] &&
+    deepEqual(changesOf(wanted, first), changesOf(found, first))
+  )
+}
+
+function hasObject({ observation }: Outcome): boolean {
+  return '.metadata.name' in observation
+}
+
 /** The last object that a step before `index` returned, as if a successful update had returned it. */
 function objectBefore(outcomes: readonly Outcome[], index: number): Observation {
-  const last = outcomes.slice(0, index).findLast(({ observation }) => '.metadata.name' in observation)
+  const last = outcomes.slice(0, index).findLast(hasObject)
   return { ...last?.observation, code: '200' }
 }
 

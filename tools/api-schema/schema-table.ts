@@ -37,12 +37,15 @@ const plainScalars = new Set(
   ISCSIVolumeSource.chapAuthDiscovery ISCSIVolumeSource.chapAuthSession
   ISCSIPersistentVolumeSource.chapAuthDiscovery ISCSIPersistentVolumeSource.chapAuthSession`.split(/\s+/),
 )
-/** Status fields for which zero differs from absent. */
+/** Exceptions to the list above, and status fields for which zero differs from absent. */
 const pointerScalars = new Set([
+  'CSIVolumeSource.readOnly',
   'ContainerStatus.started',
   'DaemonSetStatus.collisionCount',
   'DeploymentStatus.collisionCount',
   'HorizontalPodAutoscalerStatus.currentCPUUtilizationPercentage',
+  'HorizontalPodAutoscalerStatus.observedGeneration',
+  'NodeSwapStatus.capacity',
   'MetricValueStatus.averageUtilization',
   'StatefulSetStatus.availableReplicas',
   'StatefulSetStatus.collisionCount',
@@ -68,7 +71,9 @@ const emptyTexts = new Set(
   *.recursiveReadOnly *.mountPropagation *.initiatorName AzureDiskVolumeSource.kind *.cachingMode *.volumeMode
   *.volumeBindingMode *.fsGroupPolicy *.persistentVolumeName *.managedBy *.podReplacementPolicy
   *.completionMode *.succeededIndexes PodFailurePolicyOnExitCodesRequirement.containerName *.timeZone
-  *.unhealthyPodEvictionPolicy *.selectPolicy`.split(/\s+/),
+  *.unhealthyPodEvictionPolicy *.selectPolicy JobStatus.failedIndexes
+  LocalVolumeSource.fsType CSIVolumeSource.fsType PodDNSConfigOption.value PortStatus.error
+  IngressPortStatus.error Endpoint.zone StorageClass.reclaimPolicy`.split(/\s+/),
 )
 /** Go's embedded structs, by their protobuf field. */
 const embedded = new Set(
@@ -169,8 +174,8 @@ function zeroIsAbsent(type: string, field: string, letter: string, isRequired: b
   if (isRequired) return false
   if (letter === 's' || letter === 'y') return !listed(emptyTexts, type, field)
   if (!'ildb'.includes(letter)) return false
-  if (type.endsWith('Status') && !listed(pointerScalars, type, field)) return true
-  return listed(plainScalars, type, field)
+  if (listed(pointerScalars, type, field)) return false
+  return type.endsWith('Status') || listed(plainScalars, type, field)
 }
 
 function extrasOf(schema: Schema): Extras | undefined {
@@ -180,7 +185,7 @@ function extrasOf(schema: Schema): Extras | undefined {
   if (schema['x-kubernetes-patch-strategy'] !== undefined) extras['s'] = schema['x-kubernetes-patch-strategy']
   if (schema['x-kubernetes-patch-merge-key'] !== undefined)
     extras['m'] = schema['x-kubernetes-patch-merge-key']
-  if (schema['x-kubernetes-map-type'] === 'atomic') extras['a'] = 1
+  if (schema['x-kubernetes-map-type'] !== undefined) extras['a'] = schema['x-kubernetes-map-type']
   if (schema.format !== undefined && !['int32', 'int64', 'double', 'byte'].includes(schema.format)) {
     extras['f'] = schema.format
   }

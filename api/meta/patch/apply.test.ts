@@ -333,6 +333,11 @@ void t.test('list items with duplicate or missing keys are rejected', (t) => {
     message:
       'failed to create typed patch object (default/web; apps/v1, Kind=Deployment): errors:\n  .spec.template.spec.containers: duplicate entries for key [name="web"]',
   })
+  const withNull = trusted<KubeObject>({ ...twice, spec: {}, metadata: { name: 'web', finalizers: [null] } })
+  t.throws(() => apply(withNull), {
+    code: 400,
+    message: /\.metadata\.finalizers: element 0: .* null element/,
+  })
   const account = trusted<KubeObject>({
     apiVersion: 'v1',
     kind: 'ServiceAccount',

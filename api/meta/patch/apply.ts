@@ -185,7 +185,8 @@ function withLastApplied(options: ApplyOptions, next: KubeObject): KubeObject {
 function managersBefore(options: ApplyOptions, live: KubeObject): readonly Manager[] {
   const named = managersOf(live)
   if (named.length > 0) return named
-  const next = withoutIgnored(live, options.ignoredFields ?? [])
+  const stored = trusted<KubeObject>(inGoForm(live, typedRoot(options.definition, options.schema).type))
+  const next = withoutIgnored(stored, options.ignoredFields ?? [])
   return managersOf(updateManagedFields({ ...options, manager: 'before-first-apply', live: undefined, next }))
 }
 

@@ -7,7 +7,7 @@
  * Source: k8s.io/apimachinery pkg/util/strategicpatch/patch.go.
  */
 import type { JsonObject } from '../json.ts'
-import { deepEqual, fieldOf, isArray, isObject, setField, trusted } from '../json.ts'
+import { canonicalJson, deepEqual, fieldOf, isArray, isObject, setField, trusted } from '../json.ts'
 import type { Definition, FieldSchema, TypeSchema } from '../schema.ts'
 import { findDefinition } from '../schema.ts'
 import { badRequest } from '../status.ts'
@@ -176,13 +176,12 @@ function mergePrimitives(
   patch: readonly unknown[],
   order: unknown,
 ): readonly unknown[] {
-  const merged = [...original]
-  for (const item of patch) if (indexIn(merged, item, undefined) < 0) merged.push(item)
+  const merged = [...new Map([...original, ...patch].map((item) => [canonicalJson(item), item])).values()]
   return ordered(merged, isArray(order) ? order : patch, original, undefined)
 }
 
 function requireKey(item: JsonObject, mergeKey: string): void {
-  if (item[mergeKey] === undefined || item[mergeKey] === null) {
+  if (item[mergeKey] === undefined) {
     throw badRequest(`map: ${JSON.stringify(item)} does not contain declared merge key: ${mergeKey}`)
   }
 }
@@ -199,7 +198,7 @@ function mergeItems(
     const index = indexIn(merged, item, mergeKey)
     const known = merged[index]
     if (isObject(known)) merged[index] = mergeObject(known, item, itemType)
-    else merged.push(mergeObject({}, item, itemType))
+    else merged.push({ ...mergeObject({}, item, itemType), [mergeKey]: item[mergeKey] })
   }
   return merged
 }
