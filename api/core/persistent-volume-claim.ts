@@ -40,7 +40,7 @@ function setDefaults(claim: PersistentVolumeClaim): PersistentVolumeClaim {
   return base.status?.phase === undefined ? { ...base, status: { phase: 'Pending', ...base.status } } : base
 }
 
-/** Only `dataSourceRef` accepts any kind. A `dataSource` other than a claim or snapshot is ignored (KEP-1495). */
+/** A `dataSource` other than a claim or a snapshot is ignored; others need `dataSourceRef` (KEP-1495). */
 function withDataSource(
   claim: PersistentVolumeClaim,
   previous?: PersistentVolumeClaim,

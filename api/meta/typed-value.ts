@@ -174,9 +174,15 @@ function itemProblems(list: readonly unknown[], shape: Shape, path: readonly str
 /** Reports null list items and those with missing or duplicate keys, which cannot be applied. */
 export function ambiguities(value: unknown, typed: Typed, path: readonly string[] = []): readonly string[] {
   const shape = shapeOf(value, typed)
-  if (shape.kind === 'atomic') return []
-  const own = shape.kind !== 'map' && isArray(value) ? itemProblems(value, shape, path) : []
-  const inner = [...childrenOf(value, typed, shape).values()].flatMap((child) =>
+  const { type, custom } = typed
+  if (custom === undefined && !['struct', 'map', 'list'].includes(type?.kind ?? '')) return []
+  // The lists inside an atomic value are checked too.
+  if (shape.kind === 'atomic' && isArray(value)) {
+    const item = type?.kind === 'list' ? { type: type.item, field: undefined } : customType(custom?.items)
+    return value.flatMap((one, index) => ambiguities(one, item, [...path, `i:${index}`]))
+  }
+  const own = isArray(value) ? itemProblems(value, shape, path) : []
+  const inner = [...childrenOf(value, typed, isArray(value) ? shape : granular).values()].flatMap((child) =>
     ambiguities(child.value, child.typed, [...path, child.element]),
   )
   return [...own, ...inner]

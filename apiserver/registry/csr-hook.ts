@@ -32,7 +32,7 @@ export function certificateSigningRequestHook(parts: { readonly clock: Clock }):
         const known = decisions.has(condition.type) && before.find(({ type }) => type === condition.type)
         return known || condition
       })
-      return { ...next, status: { ...status, ...(conditions.length === 0 ? {} : { conditions }) } }
+      return { ...next, status: { ...status, conditions: conditions.length === 0 ? undefined : conditions } }
     },
   }
 }

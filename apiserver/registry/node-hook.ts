@@ -1,4 +1,4 @@
-/** Drops a Node's `status.config`, unless it has one. Kubernetes 1.24 removed dynamic kubelet configuration. */
+/** Drops a new `status.config` of a Node. Kubernetes 1.24 removed dynamic kubelet configuration. */
 import { valueAt, withValueAt } from '../../api/meta/json.ts'
 import type { ResourceHook } from './hooks.ts'
 

@@ -6,8 +6,8 @@ import { findKubeApiserver } from '../e2e/kube-apiserver.ts'
 import { findDifferences } from './search.ts'
 
 const sequences = 1_000
-/** Rare differences remain, so this bounds their rate. Lower it as they are fixed. */
-const differencesMax = 15
+/** Rare differences remain. At the rate in the README, chance exceeds this bound in 1 of 1,700 runs. */
+const differencesMax = 5
 const timeout = 900_000
 
 t.setTimeout(timeout)

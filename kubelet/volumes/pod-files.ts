@@ -119,10 +119,7 @@ export function resolvConf(options: ResolvConfOptions): string {
   const searches = unique([...base.searches, ...(own?.searches ?? [])]).slice(0, 32)
   const named = new Map(base.settings.map((setting) => [setting.split(':')[0] ?? '', setting]))
   for (const option of own?.options ?? []) {
-    named.set(
-      option.name ?? '',
-      option.value === undefined ? (option.name ?? '') : `${option.name}:${option.value}`,
-    )
+    named.set(option.name ?? '', option.value ? `${option.name}:${option.value}` : (option.name ?? ''))
   }
   const settings = [...named.values()]
   return [

@@ -8,7 +8,7 @@ import { managersOf, updateManagedFields, updateManagersMax } from '../managed-f
 import { definitionArbitrary } from '../../testing/schema-arbitrary.ts'
 import { definitionOf } from '../schema.ts'
 import { ApiError } from '../status.ts'
-import { mergeValues, typedRoot } from '../typed-value.ts'
+import { ambiguities, mergeValues, typedRoot } from '../typed-value.ts'
 import { applyServerSide } from './apply.ts'
 
 const definition = 'io.k8s.api.apps.v1.Deployment'
@@ -333,6 +333,10 @@ void t.test('list items with duplicate or missing keys are rejected', (t) => {
     message:
       'failed to create typed patch object (default/web; apps/v1, Kind=Deployment): errors:\n  .spec.template.spec.containers: duplicate entries for key [name="web"]',
   })
+  const slice = { addressType: 'IPv4', endpoints: [{ addresses: ['10.0.0.1', '10.0.0.1'] }] }
+  t.match(ambiguities(slice, typedRoot('io.k8s.api.discovery.v1.EndpointSlice')), [
+    '.endpoints[0].addresses: duplicate entries',
+  ])
   const withNull = trusted<KubeObject>({ ...twice, spec: {}, metadata: { name: 'web', finalizers: [null] } })
   t.throws(() => apply(withNull), {
     code: 400,

@@ -83,9 +83,10 @@ function retainKeys(original: JsonObject, patch: JsonObject): JsonObject {
 function mergeField(original: unknown, patch: unknown, rules: Rules, order: unknown): unknown {
   if (isObject(patch) && isObject(original) && !replaces(rules))
     return mergeObject(original, patch, rules.type)
-  if (isArray(patch) && isArray(original) && mergesList(rules))
-    return mergeList(original, patch, rules, order)
-  return withoutDirectives(patch, rules)
+  if (!isArray(patch) || !isArray(original)) return withoutDirectives(patch, rules)
+  if (mergesList(rules)) return mergeList(original, patch, rules, order)
+  // In a list that replaces another, a null is a value and not a deletion.
+  return patch.filter((item) => fieldOf(item, patchDirective) === undefined)
 }
 
 function applyListDirectives(
