@@ -260,6 +260,7 @@ function metadataProblems({ kind, options }: Write, given: ObjectMeta, before: O
     resourceVersion: !given.resourceVersion && !kind.updatesUnconditionally && options.type !== 'apply',
     finalizers:
       hasBothPolicies || (before.deletionTimestamp !== undefined && given.finalizers?.some(isAdded)),
+    ownerReferences: (given.ownerReferences ?? []).filter(({ controller }) => controller).length > 1,
     creationTimestamp: isChanged('creationTimestamp'),
     deletionTimestamp: isChanged('deletionTimestamp'),
   }
