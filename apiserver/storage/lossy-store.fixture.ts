@@ -21,6 +21,8 @@ export class LossyStore implements StoreClient {
   /** Called before every transaction. It may write to the store. */
   beforeTxn: (() => Promise<void>) | undefined
   txnCount = 0
+  /** Delivers the last request that was dropped. */
+  deliverLate: (() => Promise<unknown>) | undefined
 
   constructor(store: StoreClient) {
     this.#store = store
@@ -31,7 +33,10 @@ export class LossyStore implements StoreClient {
     await this.beforeTxn?.()
     const fault = this.faults.shift()
     if (fault === 'no-leader') throw new StoreError('no-leader', 'no leader')
-    if (fault === 'lose-before') throw new StoreError('unknown-outcome', 'the response was lost')
+    if (fault === 'lose-before') {
+      this.deliverLate = () => this.#store.txn(request)
+      throw new StoreError('unknown-outcome', 'the response was lost')
+    }
     const response = await this.#store.txn(request, options)
     if (fault === 'lose-after') throw new StoreError('unknown-outcome', 'the response was lost')
     return response

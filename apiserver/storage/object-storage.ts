@@ -156,7 +156,31 @@ export class ObjectStorage {
     if (movedBy === 'another' && found?.modRevision !== expectedRevision)
       throw new OutcomeUnknown(`write of ${key}`)
     if ((found?.modRevision ?? 0) === expectedRevision) return undefined
+    // A revision never recurs, but absence does: a delayed create could still apply after a deletion.
+    const revision = hadUnknown && expectedRevision === 0 ? await this.#cancel(key, fence) : undefined
+    if (revision !== undefined) return { outcome: 'written', object: new StoredObject(key, revision, value) }
     return { outcome: 'stale', found: await this.#read(found) }
+  }
+
+  /**
+   * Prevents any delayed attempt of a write from succeeding.
+   * @returns the revision of an attempt that has succeeded meanwhile
+   * @throws OutcomeUnknown
+   */
+  async #cancel(key: string, fence: Fence): Promise<number | undefined> {
+    const attempted = `write of ${key}`
+    const { response } = await this.#attempt(attempted, (timeoutMs) =>
+      this.#store.txn(
+        { compare: [fence.compare], success: [fence.cancel], failure: [fence.read] },
+        { timeoutMs },
+      ),
+    ).catch((error: unknown) => {
+      throw new OutcomeUnknown(attempted, error)
+    })
+    if (response.succeeded) return undefined
+    const found = rangeResult(response, 0)
+    if (fence.movedBy(found) === 'this write') return found?.modRevision
+    throw new OutcomeUnknown(attempted)
   }
 
   /** Deletes the key if it is at `expectedRevision`. @throws StoreError; OutcomeUnknown */

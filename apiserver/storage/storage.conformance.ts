@@ -101,6 +101,28 @@ function objects(test: Declare): void {
 }
 
 function fencedCreates(test: Declare): void {
+  test('a create that was refused cannot take effect later', async (t, { store, storage, key }) => {
+    await store.put(key, 'theirs')
+    store.faults.push('lose-before')
+    t.equal((await storage.put(key, bytes('mine'), 0)).outcome, 'stale')
+    await store.remove(key)
+    await store.deliverLate?.()
+    t.equal(await storage.get(key), undefined)
+  })
+
+  test('a delayed create that arrives just before its refusal is reported as written', async (t, world) => {
+    const { store, storage, key } = world
+    await store.put(key, 'theirs')
+    store.faults.push('lose-before')
+    store.beforeTxn = async () => {
+      if (store.txnCount !== 3) return
+      await store.remove(key)
+      await store.deliverLate?.()
+    }
+    const result = await storage.put(key, bytes('mine'), 0)
+    t.match(result, { outcome: 'written', object: { revision: (await storage.get(key))?.revision } })
+  })
+
   test('a retried create does not resurrect a deleted object', async (t, world) => {
     const { store, storage, key } = world
     store.faults.push('lose-after')

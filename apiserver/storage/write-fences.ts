@@ -13,11 +13,15 @@ export interface Fence {
   readonly compare: Compare
   /** For the success branch. */
   readonly put: Operation
+  /** Moves the fence without this write's token, so that no delayed attempt can succeed. */
+  readonly cancel: Operation
   /** For the failure branch. */
   readonly read: Operation
   /** Who has written the fence since the write began, given the result of `read`. */
   movedBy(found: KeyValue | undefined): 'nobody' | 'this write' | 'another'
 }
+
+const cancelled = keyBytes('cancelled')
 
 export class WriteFences {
   readonly #owner: string
@@ -48,6 +52,7 @@ export class WriteFences {
       return await write({
         compare: { key, target: 'mod', operator: '<', value: revision + 1 },
         put: { type: 'put', key, value: keyBytes(token) },
+        cancel: { type: 'put', key, value: cancelled },
         read: { type: 'range', key, limit: 1 },
         movedBy: (found) => {
           if (found === undefined || found.modRevision <= revision) return 'nobody'
