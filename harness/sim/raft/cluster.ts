@@ -99,8 +99,9 @@ export class CoreCluster implements Administration {
 
   /** Reports a problem unless all members follow a leader, have applied its log and have served all reads. */
   findLag(): Problem {
-    const leader = this.leader?.status
-    if (!leader || !this.names.includes(leader.id)) return 'there is no leader'
+    // A removed member can be left in a higher term than the leader's.
+    const leader = this.members.get(rankMembers(this.names, this.members)[0] ?? '')?.status
+    if (leader?.role !== 'leader') return 'there is no leader'
     if (leader.confState.autoLeave) return 'the joint configuration has not been left'
     for (const id of this.names) {
       const running = this.members.get(id)?.running
