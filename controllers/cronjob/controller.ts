@@ -14,7 +14,12 @@ import { keyOf, referenceTo, splitKey } from '../../client/index.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { sometimes } from '../../platform/coverage.ts'
 import { addOwnerIndexes, controllerIndex } from '../framework/adoption.ts'
-import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
+import {
+  afterCreate,
+  type Controller,
+  type ControllerContext,
+  type ReconcileResult,
+} from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
 import { ownerKeyIn } from '../framework/owned.ts'
 import { isSameStatus } from '../framework/status.ts'
@@ -71,13 +76,17 @@ async function plan(context: ControllerContext, cronJob: CronJob, signal: AbortS
   const { uid, namespace } = cronJob.metadata
   const jobs = context.informer(jobResource).byIndex(controllerIndex, uid)
   const missing = new Set<string>()
+  let hasUncached = false
   // A Job that was just created may not be in the cache yet.
   for (const { name = '', uid: active = '' } of cronJob.status?.active ?? []) {
     if (jobs.some(({ metadata }) => metadata.uid === active)) continue
     const live = await ignoreNotFound(context.client.resource(jobResource, namespace).get(name, { signal }))
-    if (live?.metadata.uid !== active) missing.add(active)
+    if (live?.metadata.uid === active) hasUncached = true
+    else missing.add(active)
   }
-  return planCronJob({ cronJob, jobs, missing, nowMs: context.nowMs() })
+  const planned = planCronJob({ cronJob, jobs, missing, nowMs: context.nowMs() })
+  const delaysMs = [planned, afterCreate].flatMap(({ requeueAfterMs }) => requeueAfterMs ?? [])
+  return hasUncached ? { ...planned, requeueAfterMs: Math.min(...delaysMs) } : planned
 }
 
 interface Performing {
