@@ -152,3 +152,8 @@ t.test('a status that waits behind a slow write is replaced by a newer one', asy
   await world.run(5_000)
   t.same(sent, ['other Running', 'web Running'])
 })
+
+t.test('a failed pod keeps a reason that a restarted kubelet no longer knows', async (t) => {
+  const status = { phase: 'Failed', reason: 'Evicted', message: 'The node was low on memory.' }
+  t.match(withStatus({ ...podOf(), status }, { phase: 'Failed' }).status, status)
+})

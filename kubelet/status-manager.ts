@@ -6,7 +6,7 @@
  * and preserve other writers' conditions. They are retried while the apiserver is unreachable.
  */
 import { pods } from '../api/core/pod.ts'
-import { isPodReady } from '../api/core/pod-conditions.ts'
+import { isPodReady, isPodTerminal } from '../api/core/pod-conditions.ts'
 import { deepEqual } from '../api/meta/json.ts'
 import { ApiError, isConflict, isNotFound } from '../api/meta/status.ts'
 import type { PodCondition, PodStatus } from '../api/types.ts'
@@ -221,12 +221,16 @@ export function withStatus(pod: Pod, status: PodStatus): Pod {
       const { type, lastTransitionTime } = condition
       return isUnscheduled(condition) ? { type, status: 'True', lastTransitionTime } : condition
     })
-  // After a restart, a pod's checkpoint can predate its start time and its address. The sandbox of a
-  // finished pod is gone by then.
-  const { podIP, podIPs } = pod.status ?? {}
+  // After a restart, a pod's checkpoint can predate its start time, its address and the reason why it
+  // failed. The sandbox of a finished pod is gone by then.
+  const { podIP, podIPs, reason, message } = pod.status ?? {}
+  const cause = isPodTerminal(pod) && reason ? { reason, message } : {}
   const isFinished = status.phase === 'Succeeded' || status.phase === 'Failed'
   const addresses = isFinished && podIP !== undefined ? { podIP, podIPs } : {}
   const conditions = [...(status.conditions ?? []), ...others]
   const startTime = pod.status?.startTime ?? status.startTime
-  return { ...pod, status: { ...addresses, ...status, ...(startTime && { startTime }), conditions } }
+  return {
+    ...pod,
+    status: { ...addresses, ...status, ...cause, ...(startTime && { startTime }), conditions },
+  }
 }
