@@ -157,3 +157,23 @@ t.test('a failed pod keeps a reason that a restarted kubelet no longer knows', a
   const status = { phase: 'Failed', reason: 'Evicted', message: 'The node was low on memory.' }
   t.match(withStatus({ ...podOf(), status }, { phase: 'Failed' }).status, status)
 })
+
+t.test('a change that overtakes the response to a write is corrected', async (t) => {
+  const { world, api, manager, client, pod } = await setUp()
+  const resource = api.resource.bind(api)
+  api.resource = (kind, namespace) => {
+    api.resource = resource
+    return {
+      ...resource(kind, namespace),
+      updateStatus: async (object) => {
+        const response = await resource(kind, namespace).updateStatus(object)
+        const status = { phase: 'Running', conditions: [{ type: 'Ready', status: 'False' }] }
+        manager.set(await client.updateStatus({ ...(await client.get('web')), status }), running, false)
+        return response
+      },
+    }
+  }
+  manager.set(pod, running, false)
+  await world.run(1_000)
+  t.match((await client.get('web')).status, running)
+})

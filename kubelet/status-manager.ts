@@ -158,7 +158,12 @@ export class StatusManager {
       try {
         const next = withStatus(entry.pod, status)
         // After a kubelet restart, most statuses are already up to date.
-        if (!deepEqual(next.status, entry.pod.status)) entry.pod = await client.updateStatus(next, { signal })
+        if (!deepEqual(next.status, entry.pod.status)) {
+          const stored = await client.updateStatus(next, { signal })
+          // The watch was faster and shows a later write, which may have undone this one.
+          if (versionOf(stored) < versionOf(entry.pod)) return
+          entry.pod = stored
+        }
         entry.written = status
         return
       } catch (error) {
