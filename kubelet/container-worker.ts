@@ -17,7 +17,14 @@ import { podGroup } from './control-groups.ts'
 import { ensureImage } from './image-puller.ts'
 import type { Sandbox } from './network/pod-network.ts'
 import { referenceTo } from './pod-events.ts'
-import type { ContainerOperation, ContainerWork, Failure, ProbeState, Waiting } from './pod-model.ts'
+import type {
+  ContainerOperation,
+  ContainerWork,
+  Failure,
+  ProbeState,
+  Replaced,
+  Waiting,
+} from './pod-model.ts'
 import type { PodAction } from './pod-plan.ts'
 import type { Pod } from './pod.ts'
 import { ContainerProbes } from './probes/container-probes.ts'
@@ -67,6 +74,7 @@ export class ContainerWorker implements ContainerWork {
   /** The image and resources that the backoffs apply to. */
   #backoffKey: Pick<ContainerRecord, 'image' | 'resources'> | undefined
   #failure: Failure | undefined
+  #replaced: Replaced | undefined
 
   constructor(parent: PodWorkerHandle) {
     this.#parent = parent
@@ -95,6 +103,10 @@ export class ContainerWorker implements ContainerWork {
 
   get failure(): Failure | undefined {
     return this.#failure
+  }
+
+  get replaced(): Replaced | undefined {
+    return this.#replaced
   }
 
   /** Restores the crash backoff from a container that an earlier kubelet created. */
@@ -136,6 +148,7 @@ export class ContainerWorker implements ContainerWork {
 
   /** The pod is terminating: cancels the postStart hook and shortens any running grace period. */
   terminateBy(deadlineMs: number): void {
+    this.#replaced = undefined
     this.#hook?.abort()
     this.#grace?.shorten(deadlineMs)
   }
@@ -167,6 +180,7 @@ export class ContainerWorker implements ContainerWork {
       try {
         await work(signal)
       } catch (error) {
+        this.#replaced = undefined
         // The plan repeats the action immediately, which would be a hot loop while the runtime is down.
         await sleep(this.#parent.context.platform.clock, quickBackoff.initialMs, signal)
         throw error
@@ -217,6 +231,7 @@ export class ContainerWorker implements ContainerWork {
       return
     }
     this.#failure = undefined
+    this.#replaced = undefined
     this.#hookFailure = result.hookFailure
     if (attempt > 0) this.#crashBackoff = nextBackoff(this.#crashBackoff, context.platform.clock.wallMs())
   }
@@ -248,6 +263,8 @@ export class ContainerWorker implements ContainerWork {
     const { context } = this.#parent
     const grace = new GracePeriod(context.platform.clock, deadlineMs)
     this.#grace = grace
+    if (reason === 'SpecChanged' || reason === 'Resized')
+      this.#replaced = { record, probeState: this.probeState }
     const probe = this.probeState?.failure?.probe ?? 'liveness'
     const messages: Readonly<Record<string, string>> = {
       Unhealthy:
@@ -274,6 +291,7 @@ export class ContainerWorker implements ContainerWork {
 
   #fail(waiting: Waiting, limits: BackoffLimits): void {
     const nowMs = this.#parent.context.platform.clock.wallMs()
+    this.#replaced = undefined
     this.#failure = { atMs: nowMs, backoff: nextBackoff(this.#failure?.backoff, nowMs, limits), waiting }
   }
 

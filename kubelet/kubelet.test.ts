@@ -4,6 +4,7 @@ import { leases } from '../api/coordination/lease.ts'
 import { events } from '../api/core/event.ts'
 import { pods } from '../api/core/pod.ts'
 import { isPodReady } from '../api/core/pod-conditions.ts'
+import type { Container, PodSpec } from '../api/types.ts'
 import { defined } from '../platform/assert.ts'
 import { containerOf, podOf } from './testing/pod-fixtures.ts'
 import { SimulatedNode } from './testing/simulated-node.ts'
@@ -388,6 +389,57 @@ t.test(
     t.match((await api.get('crash')).status?.containerStatuses, [{ image }])
   },
 )
+
+/** Changes the image of every container of the pod `web`, and returns the statuses that follow. */
+async function statusesAfterNewImage(spec: Partial<PodSpec>, image = 'skedia.local/web:2') {
+  const node = await nodeWith()
+  await node.create('web', spec)
+  await node.run(15_000)
+  const api = node.api.resource(pods, 'default')
+  const pod = await api.get('web')
+  const changed = (containers: readonly Container[] = []) => containers.map((one) => ({ ...one, image }))
+  const containers = changed(pod.spec?.containers)
+  const initContainers = changed(pod.spec?.initContainers)
+  await api.update({ ...pod, spec: { ...pod.spec, containers, initContainers } })
+  const seen = []
+  for (let step = 0; step < 400; step++) {
+    await node.run(step < 200 ? 1 : 100)
+    seen.push(await api.get('web'))
+  }
+  return { seen, last: seen.at(-1)?.status }
+}
+
+for (const restartPolicy of ['Always', 'OnFailure', 'Never']) {
+  t.test(
+    `a new image restarts a container with restartPolicy ${restartPolicy}, and the pod stays Ready`,
+    async (t) => {
+      const { seen, last } = await statusesAfterNewImage({ restartPolicy })
+      t.match(last, {
+        phase: 'Running',
+        containerStatuses: [{ image: 'skedia.local/web:2', restartCount: 1 }],
+      })
+      t.equal(seen.filter((pod) => !isPodReady(pod)).length, 0)
+    },
+  )
+}
+
+t.test('a readiness probe makes the pod unready while a new image replaces its container', async (t) => {
+  const readinessProbe = { exec: { command: ['true'] }, initialDelaySeconds: 2 }
+  const { seen, last } = await statusesAfterNewImage({ containers: [containerOf('c', { readinessProbe })] })
+  t.ok(seen.some((pod) => !isPodReady(pod)))
+  t.match(last?.containerStatuses, [{ restartCount: 1, ready: true }])
+})
+
+t.test('a new image that cannot be pulled is reported', async (t) => {
+  const { last } = await statusesAfterNewImage({}, 'example.com/missing:1')
+  t.match(last?.containerStatuses, [{ ready: false, state: { waiting: { reason: /Image/ } } }])
+})
+
+t.test('a new image does not interrupt an init container', async (t) => {
+  const initContainers = [containerOf('init', { command: ['sleep', '25'] })]
+  const { last } = await statusesAfterNewImage({ restartPolicy: 'Never', initContainers })
+  t.match(last, { phase: 'Running', initContainerStatuses: [{ restartCount: 0 }] })
+})
 
 t.test('a pod with a long grace period does not suspend eviction', async (t) => {
   const node = await nodeWith()

@@ -47,6 +47,12 @@ export interface Failure {
   readonly waiting: Waiting
 }
 
+/** A container that the kubelet stops because its image or resources changed, as it was at that moment. */
+export interface Replaced {
+  readonly record: ContainerRecord
+  readonly probeState: ProbeState | undefined
+}
+
 /** A container's in-memory state. */
 export interface ContainerWork {
   /** The operation in flight. The plan starts no other until it completes. */
@@ -58,6 +64,8 @@ export interface ContainerWork {
   readonly crashBackoff?: Backoff | undefined
   /** The last pull, start or resize failure. Cleared on success. */
   readonly failure?: Failure | undefined
+  /** Set until the new container has started, or failed to. It is started whatever the restartPolicy. */
+  readonly replaced?: Replaced | undefined
 }
 
 export interface PodObservation {

@@ -94,7 +94,8 @@ export function isPodDone(pod: Pod, observed: PodObservation): boolean {
   if (hasFailedInit) return true
   return mainContainersOf(pod).every((container) => {
     const record = latestRecord(observed, container.name)
-    return record?.state === 'exited' && !shouldRestart(pod, container, 'main', record.exitCode)
+    if (record?.state !== 'exited' || observed.work.get(container.name)?.replaced !== undefined) return false
+    return !shouldRestart(pod, container, 'main', record.exitCode)
   })
 }
 
@@ -238,7 +239,8 @@ class Planning {
       return
     }
     if (record.state === 'running') {
-      this.#keepRunning(container, record)
+      // An ordinary init container runs to completion, even if its image changes.
+      if (type !== 'init' || isSidecar(container)) this.#keepRunning(container, record)
       return
     }
     if (record.state === 'created') {
@@ -249,11 +251,10 @@ class Planning {
     }
     const isOfOldSandbox = record.sandboxId !== this.#observed.sandbox?.id
     const isInitAgain = type === 'init' && isOfOldSandbox
-    if (!isInitAgain && !shouldRestart(this.#pod, container, type, record.exitCode)) return
-    const restartAtMs = retryAtMs(
-      this.#observed.work.get(container.name)?.crashBackoff,
-      record.finishedAtMs ?? this.#nowMs,
-    )
+    const work = this.#observed.work.get(container.name)
+    const mustRestart = isInitAgain || work?.replaced !== undefined
+    if (!mustRestart && !shouldRestart(this.#pod, container, type, record.exitCode)) return
+    const restartAtMs = retryAtMs(work?.crashBackoff, record.finishedAtMs ?? this.#nowMs)
     if (!isOfOldSandbox && restartAtMs > this.#nowMs) {
       this.#wakeAt(restartAtMs)
       return

@@ -11,6 +11,7 @@ import type { PodCondition, PodStatus } from '../api/types.ts'
 import { formatTime } from '../platform/clock.ts'
 import { containerStatusOf } from './container-status.ts'
 import {
+  allContainersOf,
   ephemeralContainersOf,
   initContainersOf,
   isAlive,
@@ -53,7 +54,8 @@ export const ownConditions = [
   'PodResizeInProgress',
 ] as const
 
-export function podStatusOf(input: PodStatusInput): PodStatus {
+export function podStatusOf(actual: PodStatusInput): PodStatus {
+  const input = { ...actual, observed: withoutReplacementGaps(actual) }
   const { pod, observed, previous } = input
   const phase = phaseOf(input)
   const withRecords = { ...input, phase }
@@ -81,6 +83,30 @@ export function podStatusOf(input: PodStatusInput): PodStatus {
     ),
     ...(ephemeral.length === 0 ? {} : { ephemeralContainerStatuses: ephemeral }),
   }
+}
+
+/**
+ * Kubernetes' kubelet stops a changed container and starts the new one within one sync, so it never reports
+ * the time between them. Only a readiness probe notices that the old container is gone.
+ */
+function withoutReplacementGaps({ pod, observed }: PodStatusInput): PodObservation {
+  if (observed.sandbox?.isReady !== true) return observed
+  let result = observed
+  for (const { name, readinessProbe } of allContainersOf(pod)) {
+    const { replaced, probeState: live } = observed.work.get(name) ?? {}
+    if (replaced?.record.sandboxId !== observed.sandbox.id) continue
+    const { record, probeState: last } = replaced
+    const others = result.containers.filter(
+      (one) => one.containerName !== name || one.attempt < record.attempt,
+    )
+    const probeState = live ?? (last && { ...last, isReady: last.isReady && readinessProbe === undefined })
+    result = {
+      ...result,
+      containers: [...others, record],
+      work: new Map([...result.work, [name, { probeState }]]),
+    }
+  }
+  return result
 }
 
 function podIpOf({ pod, observed, previous, hostIP }: PodStatusInput): string {
