@@ -177,3 +177,21 @@ t.test('a change that overtakes the response to a write is corrected', async (t)
   await world.run(1_000)
   t.match((await client.get('web')).status, running)
 })
+
+t.test('a container that runs again against its restartPolicy keeps its final status', async (t) => {
+  const done = {
+    name: 'init',
+    image: '',
+    imageID: '',
+    ready: true,
+    restartCount: 0,
+    state: { terminated: { exitCode: 0 } },
+  }
+  const pod = { ...podOf({ restartPolicy: 'Never' }), status: { initContainerStatuses: [done] } }
+  const next = withStatus(pod, {
+    podIP: '10.0.0.9',
+    initContainerStatuses: [{ ...done, state: { running: {} } }],
+  })
+  t.match(next.status, { podIP: '10.0.0.9', initContainerStatuses: [done] })
+  t.same(pods.validateStatusUpdate?.(next, pod), [])
+})

@@ -5,6 +5,7 @@
  * therefore gets fewer writes. An unchanged status is skipped. Writes are conditional on the resourceVersion
  * and preserve other writers' conditions. They are retried while the apiserver is unreachable.
  */
+import { containerStatusLists, finalStatusUndoneBy } from '../api/core/container-status-validation.ts'
 import { pods } from '../api/core/pod.ts'
 import { isPodReady, isPodTerminal } from '../api/core/pod-conditions.ts'
 import { deepEqual } from '../api/meta/json.ts'
@@ -236,6 +237,25 @@ export function withStatus(pod: Pod, status: PodStatus): Pod {
   const startTime = pod.status?.startTime ?? status.startTime
   return {
     ...pod,
-    status: { ...addresses, ...status, ...cause, ...(startTime && { startTime }), conditions },
+    status: {
+      ...addresses,
+      ...withFinalStatuses(pod, status),
+      ...cause,
+      ...(startTime && { startTime }),
+      conditions,
+    },
   }
+}
+
+/**
+ * An init container runs again in a new sandbox, and so does any container whose records were lost. The
+ * apiserver refuses to show that for a container that restartPolicy does not restart.
+ */
+function withFinalStatuses(pod: Pod, status: PodStatus): PodStatus {
+  let result = status
+  for (const list of containerStatusLists) {
+    if (!status[list]?.some((one) => finalStatusUndoneBy(one, list, pod))) continue
+    result = { ...result, [list]: status[list].map((one) => finalStatusUndoneBy(one, list, pod) ?? one) }
+  }
+  return result
 }

@@ -174,12 +174,9 @@ function containerProblems(container: Container | EphemeralContainer, at: string
 function contextProblems(context: SecurityContext, at: string): readonly FieldError[] {
   const forbidsEscalation = context.allowPrivilegeEscalation === false
   const hasAdmin = context.capabilities?.add?.includes('CAP_SYS_ADMIN')
-  const ids = (['runAsUser', 'runAsGroup'] as const).flatMap((name) => {
-    const id = context[name]
-    return id === undefined || (id >= 0 && id <= userIdMax)
-      ? []
-      : [invalidValue(`${at}.${name}`, id, `must be between 0 and ${userIdMax}, inclusive`)]
-  })
+  const ids = (['runAsUser', 'runAsGroup'] as const).flatMap((name) =>
+    userIdProblems(`${at}.${name}`, context[name]),
+  )
   return [
     ...ids,
     ...checkEnum(`${at}.procMount`, context.procMount, procMounts),
@@ -215,4 +212,10 @@ function sysctlProblems({ securityContext, hostNetwork, hostIPC }: PodSpec, fiel
     checkUnique(field, sysctls, 'name'),
     checkEach(field, sysctls, (at, { name }) => requireText(`${at}.name`, name, rule)),
   )
+}
+
+/** Checks a user or group id. */
+export function userIdProblems(at: string, id: number | undefined): FieldError[] {
+  if (id === undefined || (id >= 0 && id <= userIdMax)) return []
+  return [invalidValue(at, id, `must be between 0 and ${userIdMax}, inclusive`)]
 }

@@ -3,7 +3,7 @@
  *
  * Source: kubernetes pkg/apis/core/validation/validation.go (ValidatePodSpec, ValidatePodTemplateSpec).
  */
-import { checkEnum, checkText, forbidFields } from '../meta/field-checks.ts'
+import { checkEach, checkEnum, checkText, forbidFields } from '../meta/field-checks.ts'
 import { duplicate, type FieldError, invalidValue, notSupported, required } from '../meta/field-error.ts'
 import { annotationProblems, labelProblems } from '../meta/labels.ts'
 import { dns1123LabelProblems, dns1123SubdomainProblems, qualifiedNameProblems } from '../meta/names.ts'
@@ -11,7 +11,7 @@ import { matchesLabels, tryLabelSelectorFrom } from '../meta/selector.ts'
 import type { Container, LabelSelector, PodSpec, PodTemplateSpec } from '../types.ts'
 import { validateContainer, validateHostPorts } from './container-validation.ts'
 import { podAnnotationProblems } from './pod-annotations.ts'
-import { podSafetyProblems } from './pod-safety-validation.ts'
+import { podSafetyProblems, userIdProblems } from './pod-safety-validation.ts'
 import { resourceNameProblems, validateAmounts, validateResources } from './resource-validation.ts'
 import { validateAffinity, validateTolerations, validateTopologySpread } from './scheduling-validation.ts'
 import { validateVolumes } from './volume-validation.ts'
@@ -87,31 +87,13 @@ function validateNumbers(spec: PodSpec, field: string): FieldError[] {
 
 function validateSecurity(spec: PodSpec, field: string): FieldError[] {
   const context = spec.securityContext ?? {}
-  const problems: FieldError[] = []
-  for (const name of ['runAsUser', 'runAsGroup', 'fsGroup'] as const) {
-    const id = context[name]
-    if (id !== undefined && (id < 0 || id > deadlineMax)) {
-      problems.push(
-        invalidValue(
-          `${field}.securityContext.${name}`,
-          id,
-          `must be between 0 and ${deadlineMax}, inclusive`,
-        ),
-      )
-    }
-  }
-  ;(context.supplementalGroups ?? []).forEach((id, index) => {
-    if (id < 0 || id > deadlineMax) {
-      problems.push(
-        invalidValue(
-          `${field}.securityContext.supplementalGroups[${index}]`,
-          id,
-          `must be between 0 and ${deadlineMax}, inclusive`,
-        ),
-      )
-    }
-  })
-  return problems
+  const at = `${field}.securityContext`
+  return [
+    ...(['runAsUser', 'runAsGroup', 'fsGroup'] as const).flatMap((name) =>
+      userIdProblems(`${at}.${name}`, context[name]),
+    ),
+    ...checkEach(`${at}.supplementalGroups`, context.supplementalGroups, userIdProblems),
+  ]
 }
 
 function validateGates(spec: PodSpec, field: string): FieldError[] {

@@ -11,6 +11,7 @@ import { dualStackProblems, ipAddressProblems } from '../meta/ip-validation.ts'
 import { deepEqual, mapList, withFields } from '../meta/json.ts'
 import { dns1123SubdomainProblems, qualifiedNameProblems } from '../meta/names.ts'
 import type { Affinity, Container, NodeSelectorTerm, Pod, PodSpec } from '../types.ts'
+import { validateContainerStatuses } from './container-status-validation.ts'
 import { mirrorAnnotation } from './pod-conditions.ts'
 import { qosClass } from './pod-resources.ts'
 
@@ -101,6 +102,7 @@ export function validatePodStatusUpdate(next: Pod, previous: Pod): Problems {
   const [host] = status.hostIPs ?? []
   return collect(
     validateMirrorAnnotation(next, previous),
+    validateContainerStatuses(next, previous),
     checkEach('status.conditions', status.conditions, (at, { type }) =>
       requireText(`${at}.type`, type, qualifiedNameProblems),
     ),

@@ -287,3 +287,39 @@ void t.test('the QoS class is derived from requests and limits', (t) => {
   )
   t.end()
 })
+
+void t.test('a terminated container may run again only if it can be restarted', (t) => {
+  const initContainers = [{ name: 'init' }, { name: 'side', restartPolicy: 'Always' }]
+  const cases = [
+    ['Always', 'containerStatuses', 'c', 0, true],
+    ['OnFailure', 'containerStatuses', 'c', 1, true],
+    ['OnFailure', 'containerStatuses', 'c', 0, false],
+    ['Never', 'containerStatuses', 'c', 1, false],
+    ['Never', 'initContainerStatuses', 'init', 0, false],
+    ['Never', 'initContainerStatuses', 'side', 0, true],
+    ['Always', 'ephemeralContainerStatuses', 'debug', 1, false],
+  ] as const
+  for (const [restartPolicy, list, name, exitCode, isAllowed] of cases) {
+    const inState = (state: object) =>
+      podOf({ ...small, initContainers, restartPolicy }, { [list]: [{ name, state }] })
+    const problems = pods.validateStatusUpdate?.(
+      inState({ running: {} }),
+      inState({ terminated: { exitCode } }),
+    )
+    t.same(
+      problems?.map(({ field }) => field),
+      isAllowed ? [] : [`status.${list}[0].state`],
+      `${restartPolicy} ${name} ${exitCode}`,
+    )
+  }
+  t.end()
+})
+
+void t.test('a container status with a negative user id is refused', (t) => {
+  const pod = podOf(small, { containerStatuses: [{ name: 'c', user: { linux: { uid: -1, gid: 0 } } }] })
+  t.same(
+    pods.validateStatusUpdate?.(pod, podOf(small))?.map(({ field }) => field),
+    ['status.containerStatuses[0].user.linux.uid'],
+  )
+  t.end()
+})

@@ -2,6 +2,7 @@
  * RuntimeClass applies the overhead and scheduling constraints of a pod's runtime class.
  * Source: k8s.io/kubernetes plugin/pkg/admission/runtimeclass.
  */
+import type { KubeObject } from '../../api/kind.ts'
 import { asKind } from '../../api/meta/as-kind.ts'
 import { deepEqual, fieldOf } from '../../api/meta/json.ts'
 import { forbidden } from '../../api/meta/status.ts'
@@ -10,43 +11,49 @@ import type { PodSpec, RuntimeClass } from '../../api/types.ts'
 import { findObject, type Lookup } from './lookup.ts'
 import { type AdmissionPlugin, type Attributes, isCore } from './plugin.ts'
 
+const overheadMismatch = "pod rejected: Pod's Overhead doesn't match RuntimeClass's defined Overhead"
+
 export function runtimeClass(lookup: Lookup): AdmissionPlugin {
   return {
     name: 'RuntimeClass',
     async mutate(attributes, object) {
-      const isPod = isCore(attributes, 'pods') && attributes.subresource === ''
-      if (!isPod || attributes.operation !== 'CREATE') return object
-      const pod = asKind('Pod', object)
-      if (!pod.spec) return object
-      const name = pod.spec.runtimeClassName
-      if (!name && pod.spec.overhead)
-        throw forbidden(
-          attributes.kind,
-          attributes.name,
-          'pod rejected: Pod Overhead set without corresponding RuntimeClass defined Overhead',
-        )
-      if (!name) return object
-      const found = await findObject(lookup, runtimeClasses, '', name)
-      if (!found)
-        throw forbidden(
-          attributes.kind,
-          attributes.name,
-          `pod rejected: RuntimeClass ${JSON.stringify(name)} not found`,
-        )
-      const spec = withClass(attributes, pod.spec, found)
-      return { ...pod, spec }
+      const spec = newPodSpec(attributes, object)
+      if (!spec?.runtimeClassName) return object
+      return {
+        ...object,
+        spec: withClass(attributes, spec, await classOf(lookup, attributes, spec.runtimeClassName)),
+      }
+    },
+    // A webhook may have changed the overhead since.
+    async validate(attributes) {
+      const { runtimeClassName: name, overhead } = newPodSpec(attributes, attributes.object) ?? {}
+      const expected = name ? (await classOf(lookup, attributes, name)).overhead : undefined
+      if (deepEqual(overhead ?? {}, expected?.podFixed ?? {})) return
+      const missing = 'pod rejected: Pod Overhead set without corresponding RuntimeClass defined Overhead'
+      throw forbidden(attributes.kind, attributes.name, expected ? overheadMismatch : missing)
     },
   }
 }
 
+function newPodSpec(attributes: Attributes, object: KubeObject | undefined): PodSpec | undefined {
+  const isPod = isCore(attributes, 'pods') && attributes.subresource === ''
+  return isPod && attributes.operation === 'CREATE' && object ? asKind('Pod', object).spec : undefined
+}
+
+async function classOf(lookup: Lookup, attributes: Attributes, name: string): Promise<RuntimeClass> {
+  const found = await findObject(lookup, runtimeClasses, '', name)
+  if (found) return found
+  throw forbidden(
+    attributes.kind,
+    attributes.name,
+    `pod rejected: RuntimeClass ${JSON.stringify(name)} not found`,
+  )
+}
+
 function withClass(attributes: Attributes, spec: PodSpec, found: RuntimeClass): PodSpec {
   const overhead = found.overhead?.podFixed
-  if (spec.overhead !== undefined && !deepEqual(spec.overhead, overhead ?? {}))
-    throw forbidden(
-      attributes.kind,
-      attributes.name,
-      "pod rejected: Pod's Overhead doesn't match RuntimeClass's defined Overhead",
-    )
+  if (found.overhead && Object.keys(spec.overhead ?? {}).length > 0 && !deepEqual(spec.overhead, overhead))
+    throw forbidden(attributes.kind, attributes.name, overheadMismatch)
   for (const [key, value] of Object.entries(found.scheduling?.nodeSelector ?? {})) {
     const own = fieldOf(spec.nodeSelector, key)
     if (typeof own !== 'string' || own === value) continue

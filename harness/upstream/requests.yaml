@@ -176,6 +176,15 @@ admitting:
     send: POST /api/v1/~/pods
     body: {metadata: {name: a}, spec: {<<: *pod, runtimeClassName: heavy}}
     show: [spec.priority, spec.priorityClassName, spec.overhead, spec.nodeSelector, spec.tolerations]
+  another overhead: {send: POST /api/v1/~/pods, body: {metadata: {name: b}, spec: {<<: *pod, runtimeClassName: heavy, overhead: {cpu: 1}}}}
+  an invalid overhead without a class: {send: POST /api/v1/~/pods, body: {metadata: {name: b}, spec: {<<: *pod, overhead: {cpu: -1}}}}
+  a pod that never restarts: {send: POST /api/v1/~/pods, body: {metadata: {name: once}, spec: {<<: *pod, restartPolicy: Never}}}
+  its container exits:
+    send: PUT /api/v1/~/pods/once/status
+    body: {metadata: {name: once}, status: {containerStatuses: [{name: c, state: {terminated: {exitCode: 1}}}]}}
+  and runs again:
+    send: PUT /api/v1/~/pods/once/status
+    body: {metadata: {name: once}, status: {containerStatuses: [{name: c, state: {running: {}}}]}}
   the priority goes: {send: DELETE /apis/scheduling.k8s.io/v1/priorityclasses/usual}
   a storage class: {send: POST /apis/storage.k8s.io/v1/storageclasses, body: {metadata: {name: fixed}, provisioner: example.test/a}}
   a claim:
