@@ -70,6 +70,12 @@ export const planeBugs: readonly Patch[] = [
     replace: 'true',
   },
   {
+    name: 'a-controller-reacts-to-its-own-write-forever',
+    file: 'controllers/endpoints/endpoints-plan.ts',
+    find: 'existing?.metadata.annotations ?? {}',
+    replace: "{ seen: existing?.metadata.resourceVersion ?? '' }",
+  },
+  {
     name: 'the-collector-finds-owners-by-name',
     file: 'controllers/garbage-collector/controller.ts',
     find: 'live.metadata.uid === identity.uid ? live : undefined',
