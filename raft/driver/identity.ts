@@ -19,6 +19,8 @@ interface IdentityFile {
   /** Set once the first WAL frame is durable. From then on, a missing WAL means data loss. */
   readonly isInitialised: boolean
   readonly peers: Readonly<Record<string, string>>
+  /** The voters before the first log entry. Absent in the directories of 0.2.0. */
+  readonly initialVoters?: readonly MemberId[]
 }
 
 export class Identity {
@@ -80,6 +82,16 @@ export class Identity {
     if (!this.#file.isInitialised) this.#write({ ...this.#file, isInitialised: true })
   }
 
+  /**
+   * Returns the voters that the log starts from. `given` counts only while the member has not taken part in a
+   * term: after that, other voters could form a second quorum.
+   */
+  settleVoters(given: readonly MemberId[], { hasTerm }: { readonly hasTerm: boolean }): readonly MemberId[] {
+    if (!hasTerm && String(given) !== String(this.#file.initialVoters))
+      this.#write({ ...this.#file, initialVoters: given })
+    return this.#file.initialVoters ?? given
+  }
+
   /** Returns the store UUID recorded for `id`. On first contact, durably records `storeUuid`. */
   rememberStore(id: MemberId, storeUuid: string): string {
     const known = this.#file.peers[id]
@@ -126,7 +138,17 @@ function parse(bytes: Uint8Array): IdentityFile | undefined {
   const peers: Record<string, string> = {}
   for (const [id, store] of Object.entries(value['peers'])) if (typeof store === 'string') peers[id] = store
   const isInitialised = value['isInitialised'] === true
-  return { version: 1, clusterId, memberId: toMemberId(memberId), storeUuid, isInitialised, peers }
+  const voters = value['initialVoters']
+  const initial = Array.isArray(voters) ? { initialVoters: voters.map((id) => toMemberId(String(id))) } : {}
+  return {
+    version: 1,
+    clusterId,
+    memberId: toMemberId(memberId),
+    storeUuid,
+    isInitialised,
+    peers,
+    ...initial,
+  }
 }
 
 function isRecord(value: unknown): value is Record<string, unknown> {

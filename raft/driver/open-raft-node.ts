@@ -77,7 +77,7 @@ export async function openRaftNode(options: RaftNodeOptions): Promise<RaftNode> 
       onError: (error) => (driver ? driver.walFailed(error) : walFailure.resolve(error)),
     })
     if (identity.isInitialised && !wal.recovered) throw missingWal(directory)
-    const found = restore(options, wal, directory)
+    const found = restore(options, { wal, identity, directory })
     const restored = await Promise.race([walFailure.promise, prepare(options, { wal, identity, found })])
     if (restored instanceof Error) throw restored
     driver = createDriver(options, { tuning, wal, identity, restored, release: () => lock.release() })
@@ -110,8 +110,16 @@ function openWal(
 }
 
 /** Derives the core's initial state from the WAL and the state machine. */
-function restore(options: RaftNodeOptions, wal: Wal, directory: string): Restored {
-  const voters = options.initialVoters ?? options.members.map((member) => member.id)
+function restore(
+  options: RaftNodeOptions,
+  {
+    wal,
+    identity,
+    directory,
+  }: { readonly wal: Wal; readonly identity: Identity; readonly directory: string },
+): Restored {
+  const given = options.initialVoters ?? options.members.map((member) => member.id)
+  const voters = identity.settleVoters(given, { hasTerm: (wal.recovered?.hardState.term ?? 0) > 0 })
   const applied = options.stateMachine.applied()
   const restored = reconcile({ recovered: wal.recovered, applied, voters, directory })
   const { index, term } = restored.entries.at(-1) ?? restored.offset
