@@ -56,6 +56,8 @@ export interface LinkOptions {
 export class PeerLink {
   readonly #options: LinkOptions
   #peer: LinkPeer
+  /** The address in the peer's latest hello. */
+  #announced: Address | undefined
   #connectedSinceMs = 0
   #connection: FrameConnection | undefined
   /** When the oldest unanswered frame was sent; undefined if there is none. */
@@ -80,7 +82,11 @@ export class PeerLink {
   /** The peer, with the address currently being dialed. */
   get peer(): LinkPeer {
     const { address, others = [] } = this.#peer
-    return { ...this.#peer, address: [address, ...others][this.#turn % (1 + others.length)] ?? address }
+    const addresses = [address, ...others]
+    const announced = this.#announced
+    if (announced && !addresses.map(formatAddress).includes(formatAddress(announced)))
+      addresses.push(announced)
+    return { ...this.#peer, address: addresses[this.#turn % addresses.length] ?? address }
   }
 
   /** The age of the connection; undefined while disconnected. */
@@ -95,6 +101,11 @@ export class PeerLink {
     if (formatAddress(peer.address) === before) return
     this.#turn = 0
     this.#disconnect()
+  }
+
+  /** Adds a last fallback. A member that missed the leader's move can learn of it only by responding to it. */
+  recordAnnouncement(address: Address): void {
+    this.#announced = address
   }
 
   #disconnect(): void {

@@ -235,7 +235,9 @@ export class Transport {
    * applied its addition, and it must get responses (dissertation 4.1).
    */
   #dialBack({ from: id, address }: Hello): void {
-    if (this.#links.has(id) || !address || this.#unknownPeers.size >= unknownPeersMax) return
+    if (!address) return
+    this.#links.get(id)?.link.recordAnnouncement(address)
+    if (this.#links.has(id) || this.#unknownPeers.size >= unknownPeersMax) return
     this.#unknownPeers.add(id)
     this.#link({ id, name: id, address })
   }

@@ -250,6 +250,46 @@ void t.test('a member that moves is dialled at its new address', async (t) => {
   world.check(t)
 })
 
+void t.test('a restart with another initial cluster does not change the voters', async (t) => {
+  const world = new MembershipWorld({ seed: 11n, members: 3 })
+  const { cluster } = world
+  await world.start()
+  const m1 = world.at('m1')
+  cluster.cutPower(m1, 1n)
+  m1.config = { initialCluster: [{ name: 'm1', address: { host: 'm1', port: 2380 } }] }
+  await cluster.restart(m1)
+  t.equal(m1.member?.inspect.raft.status().confState.voters.length, 3)
+  await world.put('a', '1')
+  await cluster.world.run(2000)
+  t.equal(new Set(cluster.members.map(({ member }) => member?.status().revision)).size, 1)
+  world.check(t)
+})
+
+void t.test('a member that was down while the others moved catches up', async (t) => {
+  const world = new MembershipWorld({ seed: 11n, members: 3 })
+  const { cluster } = world
+  await world.start()
+  await world.untilHealthy()
+  const behind = world.at('m3')
+  cluster.kill(behind)
+  for (const moving of [world.at('m1'), world.at('m2')]) {
+    const address = { host: moving.name, port: 7777 }
+    await cluster.waitForLeader()
+    await world.change((service, respond) =>
+      service.members.update(world.idOf(moving), [`https://${moving.name}:7777`], respond),
+    )
+    cluster.kill(moving)
+    moving.config = { listenPeer: address, initialCluster: [{ name: moving.name, address }] }
+    await cluster.restart(moving)
+  }
+  const leader = await cluster.waitForLeader()
+  await world.put('a', '1')
+  await cluster.restart(behind)
+  await cluster.world.run(2000)
+  t.equal(behind.member?.status().revision, leader.member?.status().revision)
+  world.check(t)
+})
+
 void t.test(
   'a member is reached at any of its peer URLs, or at its configured address if the log is outdated',
   async (t) => {
