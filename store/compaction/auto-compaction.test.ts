@@ -45,3 +45,10 @@ void t.test('only the leader compacts, and a new leader uses the samples it took
   )
   t.end()
 })
+
+void t.test('a compaction is proposed again while the store is idle', (t) => {
+  const compactor = new AutoCompactor({ mode: 'revision', retention: 100 }, 0)
+  const at = (minute: number) => compactor.tick({ atMs: minute * minuteMs, revision: 500, isLeader: true })
+  t.same([at(5), at(10)], [400, 400])
+  t.end()
+})

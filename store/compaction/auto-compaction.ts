@@ -27,24 +27,23 @@ export class AutoCompactor {
   #samples: Sample[] = []
   #lastSampleMs = Number.NEGATIVE_INFINITY
   #lastCompactionMs: number
-  #lastRevision = 0
 
   constructor(options: AutoCompaction, nowMs: number) {
     this.#options = options
     this.#lastCompactionMs = nowMs
   }
 
-  /** Returns the revision to compact now, if any. Call about once a second on every member. */
+  /**
+   * Returns the revision to compact now, if any. Call about once a second on every member. An idle store gets
+   * the same revision again, because the proposal may have been lost.
+   */
   tick(now: {
     readonly atMs: number
     readonly revision: number
     readonly isLeader: boolean
   }): number | undefined {
     const revision = this.#options.mode === 'revision' ? this.#byRevision(now) : this.#byPeriod(now)
-    if (revision === undefined || !now.isLeader || revision <= Math.max(1, this.#lastRevision))
-      return undefined
-    this.#lastRevision = revision
-    return revision
+    return revision !== undefined && revision > 1 && now.isLeader ? revision : undefined
   }
 
   #byRevision({ atMs, revision }: Sample): number | undefined {
