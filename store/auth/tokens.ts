@@ -3,7 +3,7 @@
  * entry as `<random>.<log index>`, so every member learns it.
  *
  * Tokens are kept only in memory and expire independently on each member. After a restart or a snapshot
- * install, a member may not know a token, and the client must authenticate again.
+ * install, a member knows no earlier token, and the client must authenticate again.
  *
  * Source: etcd server/auth/simple_token.go.
  */
@@ -41,6 +41,10 @@ export class SimpleTokens {
     else if (action.type === 'disable') this.#tokens.clear()
     else if (action.type === 'user-change-password' || action.type === 'user-delete')
       for (const [token, { user }] of this.#tokens) if (user === action.user) this.#tokens.delete(token)
+  }
+
+  clear(): void {
+    this.#tokens.clear()
   }
 
   #issue(token: string, user: string): void {

@@ -17,7 +17,9 @@ class World {
   constructor(seed: bigint) {
     this.cluster = new ClusterFixture({
       seed,
-      config: { raftTuning: { snapshotEntries: 20, catchUpEntries: 5, walSegmentBytes: 4096 } },
+      config: {
+        raftTuning: { snapshotEntries: 20, catchUpEntries: 5, walSegmentBytes: 4096, maxInflightMessages: 4 },
+      },
     })
   }
 
@@ -131,6 +133,32 @@ void t.test('after a snapshot install, a member has the users and can issue and 
   t.match(await world.callerOf(behind, root), { code: 'invalid-auth-token' })
   const joe = await world.tokenOf(behind, 'joe', 'j')
   for (const at of cluster.members) t.match(await world.callerOf(at, joe), { caller: { user: 'joe' } })
+})
+
+void t.test('a member that catches up by snapshot refuses a token that was revoked meanwhile', async (t) => {
+  const world = new World(4n)
+  await world.start()
+  const { cluster } = world
+  const leader = await cluster.waitForLeader()
+  const behind = defined(
+    cluster.members.find((at) => at !== leader),
+    'follower',
+  )
+  await world.addUsers(leader)
+  await world.on(leader, (auth, done) => auth.enable(undefined, done))
+  const joe = await world.tokenOf(leader, 'joe', 'j')
+  t.match(await world.callerOf(behind, joe), { caller: { user: 'joe' } })
+  cluster.world.network.links.cut(leader.name, behind.name)
+  const root = () => serviceOf(leader).auth.callerOfCertificate('root')
+  const change = { user: 'joe', password: 'k' }
+  // The first appends are delivered late, so the change comes after them.
+  for (let index = 0; index < 100; index += 1) {
+    if (index === 10) await world.on(leader, (auth, done) => auth.userChangePassword(change, root(), done))
+    await world.invoke((respond) => serviceOf(leader).operationsFor(root()).kv.txn(putOf('k', 'v'), respond))
+  }
+  cluster.world.network.links.healAll()
+  await world.converge()
+  t.match(await world.callerOf(behind, joe), { code: 'invalid-auth-token' })
 })
 
 void t.test(

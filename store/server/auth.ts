@@ -90,6 +90,11 @@ export class AuthOperations {
       for (const action of authActions) this.#tokens.applied(action, index)
   }
 
+  /** A snapshot replaced the state. The entries that it skipped may have revoked any token. */
+  replaced(): void {
+    this.#tokens.clear()
+  }
+
   get #state() {
     return this.#replica.machine.state
   }

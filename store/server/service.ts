@@ -124,6 +124,7 @@ function listenerOf({ replica, watches, auth }: StoreService): MachineListener {
       replica.applied(outcomes)
     },
     onReplaced: () => {
+      auth.replaced()
       watches.hub.restart()
       replica.replaced()
     },
