@@ -55,7 +55,13 @@ export type FaultEffect =
   | { readonly kind: 'clock-drift'; readonly ratePercent: number }
   /** Administrative operations, which are not undone. */
   | {
-      readonly kind: 'transfer-leadership' | 'defragment' | 'add-member' | 'remove-member' | 'replace-member'
+      readonly kind:
+        | 'transfer-leadership'
+        | 'defragment'
+        | 'add-member'
+        | 'remove-member'
+        | 'replace-member'
+        | 'move-member'
     }
   /** An apiserver's store watches stall, while its reads and writes continue. */
   | { readonly kind: 'stale-apiserver' }

@@ -53,6 +53,7 @@ export const storeKinds: readonly FaultKind[] = [
   'clock-drift',
   'transfer-leadership',
   'defragment',
+  'move-member',
 ]
 const frequentTriggers: readonly Trigger[] = [
   'became-leader',
@@ -150,6 +151,7 @@ const membership: Profile = {
       ...memberKinds,
       ...memberKinds,
       'replace-member',
+      'move-member',
       'isolate',
       'partition',
       'power-cut',

@@ -5,6 +5,7 @@
  *                                   └ faultsEndMs                 convergence (plane)  │
  *     the oracles check every event, and the first violation ends the run ─────────────┘
  */
+import { unreachable } from '../../platform/assert.ts'
 import type { Clock } from '../../platform/clock.ts'
 import type { StoreClient } from '../../store/client/index.ts'
 import { checkHistory } from '../checkers/check-history.ts'
@@ -13,16 +14,19 @@ import { Workload } from '../history/workload.ts'
 import { Nemesis } from './faults/nemesis.ts'
 import type { LayerRunOptions, SimResult } from './layer.ts'
 import type { Plane } from './plane/plane.ts'
-import type { Scenario, Settings } from './scenario.ts'
+import type { Scenario } from './scenario.ts'
 import { type Observations, Simulation } from './simulation.ts'
 import { BackupClient } from './store/backup-client.ts'
 import { StoreCluster } from './store/cluster.ts'
 import { ElectionClient } from './store/election-client.ts'
 import { playEnding } from './store/endings.ts'
 import { FeatureClient } from './store/feature-client.ts'
+import { throughGateway } from './store/gateway-network.ts'
 import { keepLease } from './store/lease-keeper.ts'
 import { contendForLock } from './store/lock-client.ts'
 import { Operator } from './store/operator.ts'
+import { checkRetention } from './store/retention-client.ts'
+import { TokenClient } from './store/token-client.ts'
 
 const firstCheckMs = 750
 const recoverWithinMs = 30_000
@@ -73,6 +77,7 @@ async function assemble(scenario: Scenario, { task }: RunOptions): Promise<Parts
   const nemesis: Nemesis = new Nemesis({ simulation, store, operator, watchGates: plane?.watchGates })
   const workload = new Workload({
     ...settings,
+    ...(settings.extraClients === 'retention' && { compactEveryMs: undefined }),
     clock: outside.clock,
     random: outside.random.fork('workload'),
     members: store.names,
@@ -95,7 +100,7 @@ async function play(scenario: Scenario, parts: Parts, { task }: RunOptions): Pro
   workload.addMember(undefined)
   simulation.background('leases', keepLease(simulation, store, clockRateMaxOf(scenario)))
   await Promise.all([
-    ...startExtraClients(scenario.settings, parts),
+    ...startExtraClients(scenario, parts),
     nemesis.run(scenario.schedule, faultsEndMs),
     task?.({ store: store.nativeClient(simulation.outside), clock: simulation.outside.clock }),
   ])
@@ -110,17 +115,32 @@ async function play(scenario: Scenario, parts: Parts, { task }: RunOptions): Pro
 }
 
 /** Two of the kind, so that they race. */
-function startExtraClients({ extraClients, faultsEndMs }: Settings, parts: Parts): readonly Promise<void>[] {
+function startExtraClients(scenario: Scenario, parts: Parts): readonly Promise<void>[] {
+  const { extraClients, faultsEndMs: untilMs } = scenario.settings
   const { simulation, store } = parts
   const { outside } = simulation
   if (extraClients === undefined) return []
   return [0, 1].map((index) => {
     const random = outside.random.fork(`extra client ${index}`)
-    if (extraClients === 'locks') return contendForLock(parts, random, faultsEndMs)
-    if (extraClients === 'elections') return new ElectionClient(simulation, store, random).run(faultsEndMs)
-    if (extraClients === 'backups') return new BackupClient(simulation, store, random).run(faultsEndMs)
-    const client = index === 0 ? store.nativeClient(outside) : store.etcdClient(outside, store.names)
-    return new FeatureClient(simulation, client, random).run(faultsEndMs)
+    const useFeatures = (client: StoreClient) => new FeatureClient(simulation, client, random).run(untilMs)
+    switch (extraClients) {
+      case 'locks':
+        return contendForLock(parts, random, untilMs)
+      case 'elections':
+        return new ElectionClient(simulation, store, random).run(untilMs)
+      case 'backups':
+        return new BackupClient(simulation, store, random).run(untilMs)
+      case 'tokens':
+        return new TokenClient(simulation, store, random, `user${index}`).run(untilMs)
+      case 'retention':
+        return checkRetention(simulation, store, { random, untilMs, clockRateMax: clockRateMaxOf(scenario) })
+      case 'gateway':
+        return useFeatures(store.etcdClient({ ...outside, network: throughGateway(outside) }, store.names))
+      case 'features':
+        return useFeatures(index === 0 ? store.nativeClient(outside) : store.etcdClient(outside, store.names))
+      default:
+        return unreachable(extraClients)
+    }
   })
 }
 

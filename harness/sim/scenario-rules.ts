@@ -69,6 +69,7 @@ const effects: Readonly<Record<FaultKind, Readonly<Record<string, Rule>>>> = {
   'remove-member': {},
   reorder: { percent },
   'replace-member': {},
+  'move-member': {},
   reset: {},
   ring: {},
   'slow-disk': { delayMs: time },

@@ -15,7 +15,15 @@ export const endings = {
   blackout: { kind: 'power-cut', target: 'members' },
 } as const satisfies Record<string, FaultEffect & { target: Target }>
 
-export const extraClientKinds = ['features', 'locks', 'elections', 'backups'] as const
+export const extraClientKinds = [
+  'features',
+  'locks',
+  'elections',
+  'backups',
+  'tokens',
+  'retention',
+  'gateway',
+] as const
 
 export type Ending = keyof typeof endings
 

@@ -26,6 +26,7 @@ export interface Administration {
   removeMember(name: string): boolean
   replaceMember(name: string): boolean
   transferLeadership(name: string): boolean
+  moveMember?(name: string): boolean
   defragment?(name: string): boolean
 }
 
@@ -109,6 +110,8 @@ function begin(fault: FaultEffect, aim: Aim): Undo {
       return lasting(operator?.removeMember(name))
     case 'replace-member':
       return lasting(operator?.replaceMember(name))
+    case 'move-member':
+      return lasting(operator?.moveMember?.(name))
     case 'stale-apiserver': {
       const gate = aim.watchGates?.get(name)
       return gate && overrides.set(gate, 'isClosed', true)

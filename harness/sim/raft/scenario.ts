@@ -42,6 +42,7 @@ const unsupported: readonly FaultKind[] = [
   'bit-flip',
   'reset',
   'defragment',
+  'move-member',
   'clock-jump',
 ]
 

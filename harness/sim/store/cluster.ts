@@ -12,9 +12,14 @@ import { memberNames, type Settings } from '../scenario.ts'
 import type { Problem, Simulation } from '../simulation.ts'
 import { SimMember } from './member.ts'
 
-const tls = simIdentity('store-ca', 'simulation')
+/** The common name in the certificate of all clients. */
+export const clientName = 'simulation'
+/** Of automatic compaction, in the scenarios that use it. */
+export const retentionMs = 800
 
-export const peerAddress = (host: string): Address => ({ host, port: 2380 })
+const tls = simIdentity('store-ca', clientName)
+
+export const peerAddress = (host: string, port = 2380): Address => ({ host, port })
 const clientAddress = (host: string): Address => ({ host, port: 2379 })
 
 export class StoreCluster {
@@ -119,11 +124,14 @@ export class StoreCluster {
 
   #add(name: string, initialClusterState: 'new' | 'existing'): void {
     const { slots } = this.#simulation
-    const { tuning, checkpointMs, syncUs } = this.#settings
+    const { tuning, checkpointMs, syncUs, extraClients } = this.#settings
     const member = new SimMember(this.#simulation, {
       config: {
         name,
-        initialCluster: this.names.map((each) => ({ name: each, address: peerAddress(each) })),
+        initialCluster: this.names.map((each) => ({
+          name: each,
+          address: this.members.get(each)?.peerAddress ?? peerAddress(each),
+        })),
         initialClusterState,
         initialClusterToken: 'simulation',
         listenPeer: peerAddress(name),
@@ -132,6 +140,7 @@ export class StoreCluster {
         peerTls: tls,
         raftTuning: tuning,
         progressEveryMs: 1000,
+        ...(extraClients === 'retention' && { autoCompaction: { mode: 'periodic', retentionMs } }),
         // The check requires five stable seconds before a change, and safety must not depend on it.
         strictReconfigCheck: false,
       },
@@ -145,7 +154,7 @@ export class StoreCluster {
     member.slot.start()
   }
 
-  /** Starts the members that have been added to the cluster. */
+  /** Starts the members that have been added to the cluster, and moves those whose address has changed. */
   #follow(member: SimMember, { after: { appliedIndex } }: Step): void {
     if (!member.running || appliedIndex <= (this.#membership?.index ?? 0)) return
     const { members } = member.running.inspect.machine.peers()
@@ -155,6 +164,7 @@ export class StoreCluster {
       index: appliedIndex,
       ids: new Map(members.map(({ id, peerAddress: { host } }) => [host, id])),
     }
+    for (const { peerAddress: address } of members) this.members.get(address.host)?.moveTo(address)
     for (const joined of this.#membership.ids.keys()) {
       if (this.members.has(joined)) continue
       this.#add(joined, 'existing')

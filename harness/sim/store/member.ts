@@ -3,6 +3,8 @@
  */
 import { defined, messageOf } from '../../../platform/assert.ts'
 import type { Clock } from '../../../platform/clock.ts'
+import { sometimes } from '../../../platform/coverage.ts'
+import type { Address } from '../../../platform/network.ts'
 import type { SimProcess } from '../../../platform/sim/index.ts'
 import { type RaftStatus, WalError } from '../../../raft/index.ts'
 import type { WireMessage } from '../../../raft/message.ts'
@@ -27,6 +29,7 @@ const dataDir = '/data'
 const readEveryMs = 400
 /** By then the first frame of a snapshot has arrived. */
 const snapshotArrivalMs = 5
+const moveDelayMs = 20
 
 interface MemberOptions {
   readonly config: Omit<StoreMemberConfig, 'backend' | 'dataDir'>
@@ -50,12 +53,14 @@ export class SimMember {
   #sent: WireMessage[] = []
   #diskRequests = 0
   #isDamaged = false
+  #peerAddress: Address
 
   constructor(simulation: Simulation, options: MemberOptions) {
     const { world } = simulation
     this.#simulation = simulation
     this.#options = options
     this.name = options.config.name
+    this.#peerAddress = options.config.listenPeer
     const random = world.random.fork(`backend ${this.name}`)
     // The backend outlives processes, but its callbacks run as events of the calling process.
     const setTimer: Clock['setTimer'] = (delayMs, callback) =>
@@ -88,6 +93,18 @@ export class SimMember {
   /** As of its last event; undefined while it is down or starting. */
   get status(): RaftStatus | undefined {
     return this.slot.isAlive ? this.#running?.status : undefined
+  }
+
+  get peerAddress(): Address {
+    return this.#peerAddress
+  }
+
+  /** Restarts it with a new peer address, as an operator does after `MemberUpdate`. */
+  moveTo(address: Address): void {
+    if (address.port === this.#peerAddress.port) return
+    sometimes('store: a member moves to another address')
+    this.#peerAddress = address
+    this.#simulation.outside.clock.setTimer(moveDelayMs, () => this.slot.takeDown('kill')())
   }
 
   frameFaultsTo(host: string): FrameFaults {
@@ -158,9 +175,14 @@ export class SimMember {
         if (ageMs > snapshotArrivalMs) this.#simulation.fire('streaming-snapshot', this.name)
       },
     })
+    const { config } = this.#options
+    const listenPeer = this.#peerAddress
+    const initialCluster = config.initialCluster.map((each) =>
+      each.name === this.name ? { ...each, address: listenPeer } : each,
+    )
     const member = await startStoreMember(
       { ...platform, network: withSlowReaders(network, platform.clock) },
-      { ...this.#options.config, dataDir, backend: this.backend },
+      { ...config, listenPeer, initialCluster, dataDir, backend: this.backend },
     )
     this.#running = { member, status: undefined }
     this.#simulation.background(

@@ -2,7 +2,11 @@
 import { type GrpcChannel, GrpcError } from '../../../platform/grpc.ts'
 import { formatAddress } from '../../../platform/network.ts'
 import { pick, type Random } from '../../../platform/random.ts'
-import { MemberAddRequest, MemberIdRequest } from '../../../store/etcd-protocol/cluster.ts'
+import {
+  MemberAddRequest,
+  MemberIdRequest,
+  MemberUpdateRequest,
+} from '../../../store/etcd-protocol/cluster.ts'
 import { replaceMember } from '../../../store/index.ts'
 import type { Administration } from '../faults/injectors.ts'
 import type { Simulation } from '../simulation.ts'
@@ -55,6 +59,14 @@ export class Operator implements Administration {
     return this.#call(this.#anyMember(), (channel) =>
       replaceMember(channel, { user: undefined, remove, peerUrls }),
     )
+  }
+
+  /** Gives a running member the next peer port. */
+  moveMember(name: string): boolean {
+    const [id, member] = [this.#store.idOf(name), this.#store.members.get(name)]
+    if (id === undefined || !member?.running) return false
+    const peerUrls = [`https://${formatAddress(peerAddress(name, member.peerAddress.port + 1))}`]
+    return this.#send(this.#anyMember(), 'Cluster/MemberUpdate', MemberUpdateRequest.encode({ id, peerUrls }))
   }
 
   /** Moves leadership to the named member, or away from it when it leads. */
