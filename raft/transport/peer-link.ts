@@ -103,7 +103,7 @@ export class PeerLink {
     this.#disconnect()
   }
 
-  /** Adds a last fallback. A member that missed the leader's move can learn of it only by responding to it. */
+  /** Adds a last fallback. A member that missed the leader's move must respond to learn of it. */
   recordAnnouncement(address: Address): void {
     this.#announced = address
   }

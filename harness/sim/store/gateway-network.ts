@@ -1,4 +1,4 @@
-/** Sends the unary calls of a gRPC client through the store's JSON gateway instead. Streams still use gRPC. */
+/** Sends a gRPC client's unary calls through the store's JSON gateway. Streams still use gRPC. */
 import { defined, messageOf } from '../../../platform/assert.ts'
 import { withDeadline } from '../../../platform/clock.ts'
 import { sometimes } from '../../../platform/coverage.ts'

@@ -1,6 +1,6 @@
 /**
- * Enables auth during the faults, and then keeps adding users who log in. A new token must work on all members.
- * Once a user is deleted or has a new password, no member may accept the earlier token or password.
+ * Enables auth during the faults, and then keeps adding users who log in. A new token must work on all
+ * members. Once a user is deleted or has a new password, no member may accept the old token or password.
  */
 import { sometimes } from '../../../platform/coverage.ts'
 import { GrpcError, grpcCodes } from '../../../platform/grpc.ts'
