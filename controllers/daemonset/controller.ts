@@ -21,7 +21,7 @@ import {
   planHistory,
   revisionHashLabel,
   syncHistory,
-  requeueOnRevisionDeletion,
+  requeueOnRevisionChange,
 } from '../framework/revisions.ts'
 import { isSameStatus } from '../framework/status.ts'
 import { daemonPod, fitOf } from './node-fit.ts'
@@ -61,7 +61,7 @@ export const daemonSetController: Controller = {
       },
       delete: enqueueAll,
     })
-    requeueOnRevisionDeletion(context, 'DaemonSet', queue)
+    requeueOnRevisionChange(context, 'DaemonSet', queue)
     handleOwned({
       owners: sets,
       kind: 'DaemonSet',

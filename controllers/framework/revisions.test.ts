@@ -6,9 +6,11 @@ import type { ControllerRevision, DaemonSet, StatefulSet } from '../../api/persi
 import { controllerOf } from '../../api/meta/owner.ts'
 import { anyKind } from '../../api/meta/kind-definition.ts'
 import { persisted, persistedMeta } from '../../api/testing/persisted-meta.ts'
+import { defined } from '../../platform/assert.ts'
 import { ClusterWorld } from '../testing/cluster-world.ts'
 import { statefulSetOf } from '../testing/objects.ts'
 import { hashOfRevision, planHistory } from './revisions.ts'
+import { templatePatch } from './template-patch.ts'
 
 const owner: DaemonSet = {
   apiVersion: 'apps/v1',
@@ -89,6 +91,23 @@ for (const kind of [anyKind(statefulSets), anyKind(daemonSets)]) {
     cluster.remove(controllerRevisions, 'default', cluster.all(controllerRevisions)[0]?.metadata.name ?? '')
     await world.until(() => owners().length > 0, 'a new revision')
     t.same(owners(), ['second'])
+  })
+
+  t.test(`a ${kind.kind} keeps its revision the latest after a late write of another`, async (t) => {
+    const world = await ClusterWorld.start(1n, {
+      nodes: 0,
+      controllers: [`${kind.kind.toLowerCase()}-controller`],
+    })
+    const { cluster } = world
+    const { metadata, spec } = statefulSetOf('web')
+    cluster.set(kind, { apiVersion: 'apps/v1', kind: kind.kind, metadata, spec: { ...spec, replicas: 0 } })
+    await world.base.world.run(5000)
+    const current = defined(cluster.all(controllerRevisions)[0], 'a revision')
+    const late = { ...current.metadata, name: 'web-late', uid: 'late' }
+    const data = templatePatch(template('other'))
+    cluster.set(controllerRevisions, { ...current, metadata: late, data, revision: 2 })
+    await world.base.world.run(5000)
+    t.equal(cluster.all(controllerRevisions).find((each) => each.metadata.name !== late.name)?.revision, 3)
   })
 
   t.test(`a ${kind.kind} that is being deleted does not create its revision again`, async (t) => {

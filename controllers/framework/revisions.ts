@@ -29,7 +29,7 @@ import { templateOf, templatePatch } from './template-patch.ts'
 /** The label that records a pod's revision. */
 export const revisionHashLabel = 'controller-revision-hash'
 
-const recreateAfterMs = 1000
+const requeueAfterMs = 1000
 
 export interface HistoryOptions<O extends ApiObject> {
   readonly owner: Persisted<O>
@@ -169,16 +169,17 @@ export async function cleanHistory(
 }
 
 /**
- * An owner that replaces one of the same name finds its revision's name taken until the garbage collector
- * deletes that revision. It must then create its own. The delay slows a fight with the collector while the
- * cache still shows a deleted owner.
+ * A delayed write of a former leader can add or renumber a revision. And an owner that replaces one of the
+ * same name finds its revision's name taken until the garbage collector deletes that revision. It must then
+ * create its own. The delay slows a fight with the collector while the cache still shows a deleted owner.
  */
-export function requeueOnRevisionDeletion(context: ControllerContext, kind: string, queue: WorkQueue): void {
-  context.informer(controllerRevisions).onChange({
-    delete: (revision) => {
-      const owner = controllerOf(revision)
-      if (owner?.kind === kind)
-        queue.addAfter(objectKey(revision.metadata.namespace, owner.name), recreateAfterMs)
-    },
-  })
+export function requeueOnRevisionChange(context: ControllerContext, kind: string, queue: WorkQueue): void {
+  const requeue = (revision: ControllerRevision): void => {
+    const owner = controllerOf(revision)
+    if (owner?.kind === kind)
+      queue.addAfter(objectKey(revision.metadata.namespace, owner.name), requeueAfterMs)
+  }
+  context
+    .informer(controllerRevisions)
+    .onChange({ add: requeue, update: (_, next) => requeue(next), delete: requeue })
 }

@@ -29,7 +29,7 @@ import {
   planHistory,
   revisionHashLabel,
   syncHistory,
-  requeueOnRevisionDeletion,
+  requeueOnRevisionChange,
 } from '../framework/revisions.ts'
 import { templateOf } from '../framework/template-patch.ts'
 import { isSameStatus } from '../framework/status.ts'
@@ -51,7 +51,7 @@ export const statefulSetController: Controller = {
       reconcile: (key, signal) => reconcile(context, key, signal),
     })
     sets.onChange({ add: (set) => queue.add(keyOf(set)), update: (_, set) => queue.add(keyOf(set)) })
-    requeueOnRevisionDeletion(context, 'StatefulSet', queue)
+    requeueOnRevisionChange(context, 'StatefulSet', queue)
     handleOwned({
       owners: sets,
       kind: 'StatefulSet',
