@@ -41,7 +41,12 @@ function validate({ metadata, spec }: APIService): readonly FieldError[] {
   return [
     ...problems,
     ...requireText('spec.version', spec?.version, dns1035LabelProblems),
-    ...checkText('spec.group', spec?.group, dns1123SubdomainProblems),
+    // Only the core API has no group.
+    ...(spec?.version === 'v1' ? checkText : requireText)(
+      'spec.group',
+      spec?.group,
+      dns1123SubdomainProblems,
+    ),
     ...(spec ? serverProblems(spec) : []),
     ...rangeProblems(spec?.groupPriorityMinimum, groupPriorityMax, 'spec.groupPriorityMinimum'),
     ...rangeProblems(spec?.versionPriority, versionPriorityMax, 'spec.versionPriority'),

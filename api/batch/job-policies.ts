@@ -12,6 +12,8 @@ import { parseIndexRanges } from './index-ranges.ts'
 const rulesMax = 20
 const valuesMax = 255
 const indexesMax = 100_000
+/** Bounds the size of the index lists in the status of a Job with more than `indexesMax` completions. */
+const largeJobIndexesMax = 10_000
 const actions = ['Count', 'FailIndex', 'FailJob', 'Ignore']
 const operators = ['In', 'NotIn']
 const conditionStatuses = ['False', 'True', 'Unknown']
@@ -37,6 +39,15 @@ function indexLimitProblems(spec: JobSpec, field: string): FieldError[] {
   if (parallelism > indexesMax) {
     const text = `must be less than or equal to ${indexesMax} when completion mode is Indexed`
     problems.push(invalidValue(`${field}.parallelism`, parallelism, text))
+  }
+  if (completions > indexesMax && backoffLimitPerIndex !== undefined) {
+    const when = `when completions are above ${indexesMax} and used with backoff limit per index`
+    if (maxFailedIndexes === undefined)
+      problems.push(required(`${field}.maxFailedIndexes`, `must be specified ${when}`))
+    for (const [name, value = 0] of Object.entries({ parallelism, maxFailedIndexes })) {
+      const text = `must be less than or equal to ${largeJobIndexesMax} ${when}`
+      if (value > largeJobIndexesMax) problems.push(invalidValue(`${field}.${name}`, value, text))
+    }
   }
   if (maxFailedIndexes === undefined) return problems
   if (backoffLimitPerIndex === undefined)

@@ -68,7 +68,13 @@ function timeChangeProblems({ spec, status }: Job, { status: before }: Job): Pro
 }
 
 function endProblems({ spec, status = {} }: Job): Problems {
-  const { startTime, completionTime, active = 0, terminating = 0 } = status
+  const {
+    startTime,
+    completionTime,
+    active = 0,
+    terminating = 0,
+    uncountedTerminatedPods: uncounted,
+  } = status
   const has = (type: string): boolean => isConditionTrue(status.conditions, type)
   const isFinished = has('Complete') || has('Failed')
   const without = (type: string, needed: string): FieldError | false =>
@@ -82,12 +88,17 @@ function endProblems({ spec, status = {} }: Job): Problems {
   return collect(
     without('Failed', 'FailureTarget'),
     without('Complete', 'SuccessCriteriaMet'),
-    has('Complete') &&
-      has('FailureTarget') &&
+    ['Complete', 'SuccessCriteriaMet']
+      .filter((type) => has(type) && has('FailureTarget'))
+      .map((type) =>
+        invalidValue('status.conditions', type, `cannot set ${type}=True and FailureTarget=true conditions`),
+      ),
+    isFinished &&
+      (uncounted?.failed ?? []).length + (uncounted?.succeeded ?? []).length > 0 &&
       invalidValue(
-        'status.conditions',
-        'Complete',
-        'cannot set Complete=True and FailureTarget=true conditions',
+        'status.uncountedTerminatedPods',
+        uncounted,
+        'uncountedTerminatedPods needs to be empty for finished job',
       ),
     isFinished &&
       !startTime &&

@@ -4,10 +4,11 @@
  * Source: kubernetes pkg/apis/core/validation/validation.go (ValidatePodSpecificAnnotations),
  * pkg/registry/core/pod/strategy.go.
  */
-import type { Problems } from '../meta/field-checks.ts'
+import { collect, type Problems } from '../meta/field-checks.ts'
 import { forbiddenField, invalidValue } from '../meta/field-error.ts'
 import { deepEqual, withFields } from '../meta/json.ts'
 import type { AppArmorProfile, Container, ObjectMeta, Pod, PodSpec, PodTemplateSpec } from '../types.ts'
+import { mirrorAnnotation } from './pod-conditions.ts'
 import { containersByField } from './pod-containers.ts'
 
 export const appArmorPrefix = 'container.apparmor.security.beta.kubernetes.io/'
@@ -19,6 +20,39 @@ export function podAnnotationProblems(field: string, { metadata, spec }: PodTemp
     const problem = spec && problemOf(key, value, spec)
     return problem ? [invalidValue(`${field}[${key}]`, value, problem)] : []
   })
+}
+
+/** A new pod's profile annotations must agree with the fields that replaced them. */
+export function profileMismatchProblems({ metadata: { annotations }, spec }: Pod): Problems {
+  if (annotations === undefined || spec === undefined) return []
+  const compare = (at: string, sort: string, key: string, profile: AppArmorProfile | undefined): Problems => {
+    const text = annotations[key]
+    if (text === undefined || profile === undefined) return []
+    const annotated = profileOf(text === 'docker/default' ? 'runtime/default' : text)
+    const mismatch = (field: string, what: string) => [
+      forbiddenField(`${at}.${field}`, `${sort} ${what} in annotation and field must match`),
+    ]
+    if (annotated?.type !== profile.type) return mismatch('type', 'type')
+    return annotated.localhostProfile === profile.localhostProfile
+      ? []
+      : mismatch('localhostProfile', 'profile')
+  }
+  const { seccompProfile, appArmorProfile } = spec.securityContext ?? {}
+  return collect(
+    compare('spec.securityContext.seccompProfile', 'seccomp', seccompPod, seccompProfile),
+    containersByField(spec).flatMap(([field, { name, securityContext: own }]) => {
+      const at = `spec.${field}.securityContext`
+      return collect(
+        compare(`${at}.seccompProfile`, 'seccomp', seccompContainer + name, own?.seccompProfile),
+        compare(
+          `${at}.appArmorProfile`,
+          'apparmor',
+          appArmorPrefix + name,
+          own?.appArmorProfile ?? appArmorProfile,
+        ),
+      )
+    }),
+  )
 }
 
 /** AppArmor annotations are immutable, like the corresponding fields. */
@@ -60,6 +94,8 @@ function profileOf(text: string): AppArmorProfile | undefined {
 function problemOf(key: string, value: string, spec: PodSpec): string | undefined {
   if (key === 'controller.kubernetes.io/pod-deletion-cost')
     return String(Number(value) | 0) === value ? undefined : 'must be a 32bit integer'
+  if (key === mirrorAnnotation)
+    return spec.nodeName ? undefined : 'must set spec.nodeName if mirror pod annotation is set'
   if (key === seccompPod || key.startsWith(seccompContainer))
     return value === 'docker/default' || profileOf(value) ? undefined : 'must be a valid seccomp profile'
   if (!key.startsWith(appArmorPrefix)) return undefined

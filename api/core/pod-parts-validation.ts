@@ -15,6 +15,7 @@ import { qosClass } from './pod-resources.ts'
 /** Validates an in-place resize. */
 export function resizeProblems(next: Pod, previous: Pod): readonly FieldError[] {
   if (isMirrorPod(previous)) return [forbiddenField('', 'static pods cannot be resized')]
+  if (previous.spec?.os?.name === 'windows') return [forbiddenField('', 'windows pods cannot be resized')]
   const containers = { next: next.spec?.containers ?? [], previous: previous.spec?.containers ?? [] }
   const inits = { next: next.spec?.initContainers ?? [], previous: previous.spec?.initContainers ?? [] }
   const order = [

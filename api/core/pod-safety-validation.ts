@@ -24,6 +24,8 @@ import { operatingSystemProblems } from './pod-os-validation.ts'
 
 const nameserversMax = 3
 const searchesMax = 32
+const searchCharactersMax = 2048
+const profileNameLengthMax = 4095
 const userIdMax = 2_147_483_647
 const profileTypes = ['Localhost', 'RuntimeDefault', 'Unconfined'] as const
 const procMounts = ['Default', 'Unmasked'] as const
@@ -73,7 +75,16 @@ function profileProblems(
   }
   if ((localhostProfile ?? '') === '')
     return [required(profileField, `must be set when ${sort} type is Localhost`)]
-  return sort === 'seccomp' ? checkText(profileField, localhostProfile, localPathProblems) : []
+  return checkText(
+    profileField,
+    localhostProfile,
+    sort === 'seccomp' ? localPathProblems : appArmorNameProblems,
+  )
+}
+
+function appArmorNameProblems(name: string): readonly string[] {
+  if (name !== name.trim()) return ['must not be padded with whitespace']
+  return name.length > profileNameLengthMax ? [`may not be more than ${profileNameLengthMax} bytes`] : []
 }
 
 function namespaceProblems(spec: PodSpec, field: string): Problems {
@@ -118,6 +129,12 @@ function dnsProblems({ dnsConfig, dnsPolicy }: PodSpec, field: string): Problems
       invalidValue(`${at}.nameservers`, nameservers, `must not have more than ${nameserversMax} nameservers`),
     searches.length > searchesMax &&
       invalidValue(`${at}.searches`, searches, `must not have more than ${searchesMax} search paths`),
+    searches.join(' ').length > searchCharactersMax &&
+      invalidValue(
+        `${at}.searches`,
+        searches,
+        `must not have more than ${searchCharactersMax} characters (including spaces) in the search list`,
+      ),
     checkEach(`${at}.nameservers`, nameservers, ipAddressProblems),
     checkEach(`${at}.searches`, searches, (itemPath, name) => checkText(itemPath, name, searchProblems)),
     checkEach(`${at}.options`, options, (itemPath, { name }) => requireText(itemPath, name)),

@@ -12,6 +12,7 @@ import { deepEqual, mapList, withFields } from '../meta/json.ts'
 import { dns1123SubdomainProblems, qualifiedNameProblems } from '../meta/names.ts'
 import type { Affinity, Container, NodeSelectorTerm, Pod, PodSpec } from '../types.ts'
 import { validateContainerStatuses } from './container-status-validation.ts'
+import { appArmorChangeProblems, podAnnotationProblems } from './pod-annotations.ts'
 import { mirrorAnnotation } from './pod-conditions.ts'
 import { qosClass } from './pod-resources.ts'
 
@@ -102,6 +103,8 @@ export function validatePodStatusUpdate(next: Pod, previous: Pod): Problems {
   const [host] = status.hostIPs ?? []
   return collect(
     validateMirrorAnnotation(next, previous),
+    appArmorChangeProblems(next, previous),
+    podAnnotationProblems('metadata.annotations', next),
     validateContainerStatuses(next, previous),
     checkEach('status.conditions', status.conditions, (at, { type }) =>
       requireText(`${at}.type`, type, qualifiedNameProblems),

@@ -8,7 +8,12 @@ import type { FieldError } from '../meta/field-error.ts'
 import { mapList, withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import type { Container, Pod, PodCondition, PodSpec, PodStatus } from '../types.ts'
-import { appArmorChangeProblems, podAnnotationProblems, withAnnotatedProfiles } from './pod-annotations.ts'
+import {
+  appArmorChangeProblems,
+  podAnnotationProblems,
+  profileMismatchProblems,
+  withAnnotatedProfiles,
+} from './pod-annotations.ts'
 import { podColumns } from './pod-columns.ts'
 import { qosClass } from './pod-resources.ts'
 import { setPodSpecDefaults } from './pod-spec-defaults.ts'
@@ -71,8 +76,10 @@ function validate(pod: Pod): readonly FieldError[] {
   return collect(podAnnotationProblems('metadata.annotations', pod), validatePodSpec(pod.spec, 'spec'))
 }
 
-function validateCreate({ spec }: Pod): Problems {
+function validateCreate(pod: Pod): Problems {
+  const { spec } = pod
   return collect(
+    profileMismatchProblems(pod),
     forbidFields('spec', spec, ['ephemeralContainers'], 'cannot be set on create'),
     spec?.schedulingGates &&
       forbidFields('spec', spec, ['nodeName'], 'cannot be set until all schedulingGates have been cleared'),

@@ -73,6 +73,7 @@ export function validateStorageSource(at: string, volumeName: string, sources: S
     quobyte,
     storageos,
   } = sources
+  const endpointsNamespace = fieldOf(sources.glusterfs, 'endpointsNamespace')
   return collect(
     Object.entries(sources).flatMap(([type, source]) =>
       (requiredFields[type] ?? []).flatMap((name) =>
@@ -101,6 +102,17 @@ export function validateStorageSource(at: string, volumeName: string, sources: S
         ? []
         : ['must be a host:port pair or multiple pairs separated by commas'],
     ),
+    Object.keys(sources.flexVolume?.options ?? {})
+      .filter((key) => /^([^/]*\.)?(kubernetes|k8s)\.io(\/|$)/i.test(key))
+      .map((key) =>
+        invalidValue(
+          `${at}.flexVolume.options[${key}]`,
+          key,
+          'kubernetes.io and k8s.io namespaces are reserved',
+        ),
+      ),
+    typeof endpointsNamespace === 'string' &&
+      requireText(`${at}.glusterfs.endpointsNamespace`, endpointsNamespace, dns1123LabelProblems),
     checkLength(`${at}.quobyte.tenant`, quobyte?.tenant, 64),
     checkText(`${at}.storageos.volumeName`, storageos?.volumeName, dns1123LabelProblems),
     checkText(`${at}.storageos.volumeNamespace`, storageos?.volumeNamespace, dns1123LabelProblems),

@@ -537,3 +537,317 @@ ordering:
     send: apply /api/v1/~/configmaps/a?fieldManager=a
     body: {apiVersion: v1, kind: ConfigMap, metadata: {name: a, labels: {}}, data: {a: b}}
     show: [metadata.managedFields.*.fieldsV1]
+# Rules that a change of one field does not reach.
+related-fields:
+  a mirror pod without a node:
+    send: POST /api/v1/~/pods?dryRun=All
+    body: {metadata: {name: a, annotations: {kubernetes.io/config.mirror: a}}, spec: {<<: *pod}}
+  both kinds of fibre channel ids:
+    send: POST /api/v1/~/pods?dryRun=All
+    body: {metadata: {name: a}, spec: {<<: *pod, volumes: [{name: v, fc: {targetWWNs: [a], lun: 0, wwids: [b]}}]}}
+  a long quobyte tenant:
+    send: POST /api/v1/~/pods?dryRun=All
+    body: {metadata: {name: a}, spec: {<<: *pod, volumes: [{name: v, quobyte: {registry: 'a:1', volume: v, tenant: aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa}}]}}
+  both flocker ids:
+    send: POST /api/v1/~/pods?dryRun=All
+    body: {metadata: {name: a}, spec: {<<: *pod, volumes: [{name: v, flocker: {datasetName: a, datasetUUID: b}}]}}
+  both downward references:
+    send: POST /api/v1/~/pods?dryRun=All
+    body: {metadata: {name: a}, spec: {<<: *pod, volumes: [{name: v, downwardAPI: {items: [{path: a, fieldRef: {fieldPath: metadata.name}, resourceFieldRef: {containerName: c, resource: limits.cpu}}]}}]}}
+  a reserved flex option:
+    send: POST /api/v1/~/pods?dryRun=All
+    body: {metadata: {name: a}, spec: {<<: *pod, volumes: [{name: v, flexVolume: {driver: a/b, options: {kubernetes.io/a: b}}}]}}
+  a cpu divisor:
+    send: POST /api/v1/~/pods?dryRun=All
+    body: {metadata: {name: a}, spec: {containers: [{name: c, image: x, env: [{name: A, valueFrom: {resourceFieldRef: {resource: limits.cpu, divisor: 1Mi}}}]}]}}
+  a memory divisor:
+    send: POST /api/v1/~/pods?dryRun=All
+    body: {metadata: {name: a}, spec: {containers: [{name: c, image: x, env: [{name: A, valueFrom: {resourceFieldRef: {resource: limits.memory, divisor: 3}}}]}]}}
+  a device at a mount path:
+    send: POST /api/v1/~/pods?dryRun=All
+    body: {metadata: {name: a}, spec: {containers: [{name: c, image: x, volumeDevices: [{name: v, devicePath: /a}], volumeMounts: [{name: w, mountPath: /a}]}], volumes: [{name: v, persistentVolumeClaim: {claimName: v}}, {name: w, emptyDir: {}}]}}
+  a volume as device and mount:
+    send: POST /api/v1/~/pods?dryRun=All
+    body: {metadata: {name: a}, spec: {containers: [{name: c, image: x, volumeDevices: [{name: v, devicePath: /a}], volumeMounts: [{name: v, mountPath: /b}]}], volumes: [{name: v, persistentVolumeClaim: {claimName: v}}, {name: w, emptyDir: {}}]}}
+  a device path with a backstep:
+    send: POST /api/v1/~/pods?dryRun=All
+    body: {metadata: {name: a}, spec: {containers: [{name: c, image: x, volumeDevices: [{name: v, devicePath: /a/../b}]}], volumes: [{name: v, persistentVolumeClaim: {claimName: v}}, {name: w, emptyDir: {}}]}}
+  a resize policy on an init container:
+    send: POST /api/v1/~/pods?dryRun=All
+    body: {metadata: {name: a}, spec: {<<: *pod, initContainers: [{name: i, image: x, resizePolicy: [{resourceName: cpu, restartPolicy: NotRequired}]}]}}
+  a user namespace with hostNetwork:
+    send: POST /api/v1/~/pods?dryRun=All
+    body: {metadata: {name: a}, spec: {<<: *pod, hostUsers: false, hostNetwork: true}}
+  a user namespace with hostPID:
+    send: POST /api/v1/~/pods?dryRun=All
+    body: {metadata: {name: a}, spec: {<<: *pod, hostUsers: false, hostPID: true}}
+  a user namespace with hostIPC:
+    send: POST /api/v1/~/pods?dryRun=All
+    body: {metadata: {name: a}, spec: {<<: *pod, hostUsers: false, hostIPC: true}}
+  no DNS at all:
+    send: POST /api/v1/~/pods?dryRun=All
+    body: {metadata: {name: a}, spec: {<<: *pod, dnsPolicy: None}}
+  a search list of 2100 characters:
+    send: POST /api/v1/~/pods?dryRun=All
+    body: {metadata: {name: a}, spec: {<<: *pod, dnsConfig: {searches: [aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa.a.a.a.a.a0, aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa.a.a.a.a.a1, aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa.a.a.a.a.a2, aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa.a.a.a.a.a3, aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa.a.a.a.a.a4, aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa.a.a.a.a.a5, aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa.a.a.a.a.a6, aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa.a.a.a.a.a7, aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa.a.a.a.a.a8, aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa.a.a.a.a.a9, aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa.a.a.a.a.a10, aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa.a.a.a.a.a11, aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa.a.a.a.a.a12, aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa.a.a.a.a.a13, aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa.a.a.a.a.a14, aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa.a.a.a.a.a15, aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa.a.a.a.a.a16, aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa.a.a.a.a.a17, aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa.a.a.a.a.a18, aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa.a.a.a.a.a19, aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa.a.a.a.a.a20, aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa.a.a.a.a.a21, aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa.a.a.a.a.a22, aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa.a.a.a.a.a23, aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa.a.a.a.a.a24, aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa.a.a.a.a.a25, aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa.a.a.a.a.a26, aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa.a.a.a.a.a27, aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa.a.a.a.a.a28, aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa.a.a.a.a.a29]}}}
+  a seccomp annotation against its field:
+    send: POST /api/v1/~/pods?dryRun=All
+    body: {metadata: {name: a, annotations: {seccomp.security.alpha.kubernetes.io/pod: unconfined}}, spec: {<<: *pod, securityContext: {seccompProfile: {type: RuntimeDefault}}}}
+  a container's seccomp annotation against its field:
+    send: POST /api/v1/~/pods?dryRun=All
+    body: {metadata: {name: a, annotations: {container.seccomp.security.alpha.kubernetes.io/c: localhost/b}}, spec: {containers: [{name: c, image: x, securityContext: {seccompProfile: {type: Localhost, localhostProfile: a}}}]}}
+  an AppArmor annotation against its field:
+    send: POST /api/v1/~/pods?dryRun=All
+    body: {metadata: {name: a, annotations: {container.apparmor.security.beta.kubernetes.io/c: unconfined}}, spec: {containers: [{name: c, image: x, securityContext: {appArmorProfile: {type: RuntimeDefault}}}]}}
+  an AppArmor annotation against the pod's field:
+    send: POST /api/v1/~/pods?dryRun=All
+    body: {metadata: {name: a, annotations: {container.apparmor.security.beta.kubernetes.io/c: unconfined}}, spec: {<<: *pod, securityContext: {appArmorProfile: {type: RuntimeDefault}}}}
+  a padded AppArmor profile:
+    send: POST /api/v1/~/pods?dryRun=All
+    body: {metadata: {name: a}, spec: {<<: *pod, securityContext: {appArmorProfile: {type: Localhost, localhostProfile: ' a'}}}}
+  a pod with an AppArmor annotation:
+    send: POST /api/v1/~/pods
+    body: {metadata: {name: armor, annotations: {container.apparmor.security.beta.kubernetes.io/c: unconfined}}, spec: {<<: *pod}}
+  loses it:
+    send: merge /api/v1/~/pods/armor
+    body: {metadata: {annotations: {container.apparmor.security.beta.kubernetes.io/c: null}}}
+  a pod without one:
+    send: POST /api/v1/~/pods
+    body: {metadata: {name: plain}, spec: {<<: *pod}}
+  gains one:
+    send: merge /api/v1/~/pods/plain
+    body: {metadata: {annotations: {container.apparmor.security.beta.kubernetes.io/c: unconfined}}}
+  a bad deletion cost through its status:
+    send: merge /api/v1/~/pods/plain/status
+    body: {metadata: {annotations: {controller.kubernetes.io/pod-deletion-cost: x}}}
+  a key to match and to mismatch:
+    send: POST /api/v1/~/pods?dryRun=All
+    body: {metadata: {name: a}, spec: {<<: *pod, affinity: {podAffinity: {requiredDuringSchedulingIgnoredDuringExecution: [{topologyKey: a, labelSelector: {matchLabels: {a: b}}, matchLabelKeys: [c], mismatchLabelKeys: [c]}]}}}}
+  a spread key that is also selected:
+    send: POST /api/v1/~/pods?dryRun=All
+    body: {metadata: {name: a}, spec: {<<: *pod, topologySpreadConstraints: [{topologyKey: a, labelSelector: {matchLabels: {a: b}}, maxSkew: 1, whenUnsatisfiable: DoNotSchedule, matchLabelKeys: [a]}]}}
+  a pod to resize:
+    send: POST /api/v1/~/pods
+    body: {metadata: {name: sized}, spec: {containers: [{name: c, image: x, resources: {requests: {cpu: 1, memory: 1Gi}, limits: {memory: 2Gi}}}], initContainers: [{name: i, image: x, resources: {requests: {cpu: 1, memory: 1Gi}, limits: {memory: 2Gi}}}, {name: s, image: x, restartPolicy: Always, resources: {requests: {cpu: 1, memory: 1Gi}, limits: {memory: 2Gi}}}]}}
+  its init container:
+    send: strategic /api/v1/~/pods/sized/resize
+    body: {spec: {initContainers: [{name: i, resources: {requests: {cpu: 2}}}]}}
+  its sidecar:
+    send: strategic /api/v1/~/pods/sized/resize
+    body: {spec: {initContainers: [{name: s, resources: {requests: {cpu: 2}}}]}}
+  without its request:
+    send: strategic /api/v1/~/pods/sized/resize
+    body: {spec: {containers: [{name: c, resources: {requests: {cpu: null}}}]}}
+  without its limit:
+    send: strategic /api/v1/~/pods/sized/resize
+    body: {spec: {containers: [{name: c, resources: {limits: {memory: null}}}]}}
+  with less memory:
+    send: strategic /api/v1/~/pods/sized/resize
+    body: {spec: {containers: [{name: c, resources: {limits: {memory: 1500Mi}}}]}}
+  with storage:
+    send: strategic /api/v1/~/pods/sized/resize
+    body: {spec: {containers: [{name: c, resources: {requests: {ephemeral-storage: 1Gi}}}]}}
+  with another init container:
+    send: strategic /api/v1/~/pods/sized/resize
+    body: {spec: {initContainers: [{name: j, image: x}]}}
+  a Windows pod:
+    send: POST /api/v1/~/pods
+    body: {metadata: {name: windows}, spec: {containers: [{name: c, image: x, resources: {requests: {cpu: 1, memory: 1Gi}, limits: {memory: 2Gi}}}], os: {name: windows}}}
+  is resized:
+    send: strategic /api/v1/~/pods/windows/resize
+    body: {spec: {containers: [{name: c, resources: {requests: {cpu: 2}}}]}}
+  a headless load balancer:
+    send: POST /api/v1/~/services?dryRun=All
+    body: {metadata: {name: a}, spec: {ports: [{port: 80}], type: LoadBalancer, clusterIP: None}}
+  a headless node port:
+    send: POST /api/v1/~/services?dryRun=All
+    body: {metadata: {name: a}, spec: {ports: [{port: 80}], type: NodePort, clusterIP: None}}
+  a node with two IPv4 ranges:
+    send: POST /api/v1/nodes?dryRun=All
+    body: {metadata: {name: a}, spec: {podCIDRs: [10.1.0.0/24, 10.2.0.0/24]}}
+  a ratio above the range:
+    send: POST /api/v1/~/limitranges?dryRun=All
+    body: {metadata: {name: a}, spec: {limits: [{type: Container, min: {cpu: 1}, max: {cpu: 2}, maxLimitRequestRatio: {cpu: 3}}]}}
+  a default request above the default:
+    send: POST /api/v1/~/limitranges?dryRun=All
+    body: {metadata: {name: a}, spec: {limits: [{type: Container, default: {cpu: 1}, defaultRequest: {cpu: 2}}]}}
+  a revision that is a list:
+    send: POST /apis/apps/v1/~/controllerrevisions?dryRun=All
+    body: {metadata: {name: a}, revision: 1, data: [1]}
+  deployments with a deadline:
+    send: POST /apis/apps/v1/~/deployments?dryRun=All
+    body: {metadata: {name: a}, spec: {selector: {matchLabels: {a: b}}, template: {metadata: {labels: {a: b}}, spec: {<<: *pod, activeDeadlineSeconds: 5}}}}
+  replicasets with a deadline:
+    send: POST /apis/apps/v1/~/replicasets?dryRun=All
+    body: {metadata: {name: a}, spec: {selector: {matchLabels: {a: b}}, template: {metadata: {labels: {a: b}}, spec: {<<: *pod, activeDeadlineSeconds: 5}}}}
+  daemonsets with a deadline:
+    send: POST /apis/apps/v1/~/daemonsets?dryRun=All
+    body: {metadata: {name: a}, spec: {selector: {matchLabels: {a: b}}, template: {metadata: {labels: {a: b}}, spec: {<<: *pod, activeDeadlineSeconds: 5}}}}
+  statefulsets with a deadline:
+    send: POST /apis/apps/v1/~/statefulsets?dryRun=All
+    body: {metadata: {name: a}, spec: {selector: {matchLabels: {a: b}}, template: {metadata: {labels: {a: b}}, spec: {<<: *pod, activeDeadlineSeconds: 5}}}}
+  many indexes without a failure limit:
+    send: POST /apis/batch/v1/~/jobs?dryRun=All
+    body: {metadata: {name: a}, spec: {completionMode: Indexed, completions: 200000, backoffLimitPerIndex: 1, template: {spec: {<<: *pod, restartPolicy: Never}}}}
+  many indexes with a high one:
+    send: POST /apis/batch/v1/~/jobs?dryRun=All
+    body: {metadata: {name: a}, spec: {completionMode: Indexed, completions: 200000, maxFailedIndexes: 20000, backoffLimitPerIndex: 1, template: {spec: {<<: *pod, restartPolicy: Never}}}}
+  a job:
+    send: POST /apis/batch/v1/~/jobs
+    body: {metadata: {name: a}, spec: {template: {spec: {<<: *pod, restartPolicy: Never}}}}
+  failed without a target:
+    send: merge /apis/batch/v1/~/jobs/a/status?dryRun=All
+    body: {status: {startTime: '2025-01-01T00:00:00Z', conditions: [{type: Failed, status: 'True'}]}}
+  both targets:
+    send: merge /apis/batch/v1/~/jobs/a/status?dryRun=All
+    body: {status: {startTime: '2025-01-01T00:00:00Z', conditions: [{type: FailureTarget, status: 'True'}, {type: SuccessCriteriaMet, status: 'True'}]}}
+  complete without its criteria:
+    send: merge /apis/batch/v1/~/jobs/a/status?dryRun=All
+    body: {status: {startTime: '2025-01-01T00:00:00Z', conditions: [{type: Complete, status: 'True'}], completionTime: '2025-01-02T00:00:00Z'}}
+  more ready than active:
+    send: merge /apis/batch/v1/~/jobs/a/status?dryRun=All
+    body: {status: {startTime: '2025-01-01T00:00:00Z', ready: 2, active: 1}}
+  finished with uncounted pods:
+    send: merge /apis/batch/v1/~/jobs/a/status?dryRun=All
+    body: {status: {startTime: '2025-01-01T00:00:00Z', conditions: [{type: FailureTarget, status: 'True'}, {type: Failed, status: 'True'}], uncountedTerminatedPods: {failed: [a]}}}
+  a long CronJob name:
+    send: POST /apis/batch/v1/~/cronjobs?dryRun=All
+    body: {metadata: {name: aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa}, spec: {schedule: '@daily', jobTemplate: {spec: {template: {spec: {<<: *pod, restartPolicy: Never}}}}}}
+  a range from a named port:
+    send: POST /apis/networking.k8s.io/v1/~/networkpolicies?dryRun=All
+    body: {metadata: {name: a}, spec: {ingress: [{ports: [{port: a, endPort: 90}]}]}}
+  a range without a start:
+    send: POST /apis/networking.k8s.io/v1/~/networkpolicies?dryRun=All
+    body: {metadata: {name: a}, spec: {ingress: [{ports: [{endPort: 90}]}]}}
+  two IPv4 service ranges:
+    send: POST /apis/networking.k8s.io/v1/servicecidrs?dryRun=All
+    body: {metadata: {name: a}, spec: {cidrs: [10.1.0.0/24, 10.2.0.0/24]}}
+  an external value and average:
+    send: POST /apis/autoscaling/v2/~/horizontalpodautoscalers?dryRun=All
+    body: {metadata: {name: a}, spec: {maxReplicas: 2, scaleTargetRef: {kind: a, name: a}, metrics: [{type: External, external: {metric: {name: a}, target: {type: Value, value: 1, averageValue: 1}}}]}}
+  a utilization and average:
+    send: POST /apis/autoscaling/v2/~/horizontalpodautoscalers?dryRun=All
+    body: {metadata: {name: a}, spec: {maxReplicas: 2, scaleTargetRef: {kind: a, name: a}, metrics: [{type: Resource, resource: {name: cpu, target: {type: Utilization, averageUtilization: 1, averageValue: 1}}}]}}
+  a slice with the wrong family:
+    send: POST /apis/discovery.k8s.io/v1/~/endpointslices?dryRun=All
+    body: {metadata: {name: a}, addressType: IPv6, endpoints: [{addresses: [10.0.0.1]}]}
+  an empty glusterfs namespace:
+    send: POST /api/v1/persistentvolumes?dryRun=All
+    body: {metadata: {name: a}, spec: {capacity: {storage: 1}, accessModes: [ReadWriteOnce], glusterfs: {endpoints: a, path: a, endpointsNamespace: ''}}}
+  a namespace that claims to terminate:
+    send: merge /api/v1/namespaces/default/status?dryRun=All
+    body: {status: {phase: Terminating}}
+  a definition:
+    send: POST /apis/apiextensions.k8s.io/v1/customresourcedefinitions?dryRun=All
+    body: {metadata: {name: ps.related.test}, spec: {<<: &related {group: related.test, scope: Cluster, names: {plural: ps, kind: P}}, versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]}}
+  a map type on a string:
+    send: POST /apis/apiextensions.k8s.io/v1/customresourcedefinitions?dryRun=All
+    body: {metadata: {name: ps.related.test}, spec: {<<: *related, versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, properties: {a: {type: string, x-kubernetes-map-type: atomic}}}}}]}}
+  a list type on a string:
+    send: POST /apis/apiextensions.k8s.io/v1/customresourcedefinitions?dryRun=All
+    body: {metadata: {name: ps.related.test}, spec: {<<: *related, versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, properties: {a: {type: string, x-kubernetes-list-type: set}}}}}]}}
+  a set of granular objects:
+    send: POST /apis/apiextensions.k8s.io/v1/customresourcedefinitions?dryRun=All
+    body: {metadata: {name: ps.related.test}, spec: {<<: *related, versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, properties: {a: {type: array, x-kubernetes-list-type: set, items: {type: object}}}}}}]}}
+  a set of sets:
+    send: POST /apis/apiextensions.k8s.io/v1/customresourcedefinitions?dryRun=All
+    body: {metadata: {name: ps.related.test}, spec: {<<: *related, versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, properties: {a: {type: array, x-kubernetes-list-type: set, items: {type: array, x-kubernetes-list-type: set, items: {type: string}}}}}}}]}}
+  a set of nullable items:
+    send: POST /apis/apiextensions.k8s.io/v1/customresourcedefinitions?dryRun=All
+    body: {metadata: {name: ps.related.test}, spec: {<<: *related, versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, properties: {a: {type: array, x-kubernetes-list-type: set, items: {type: string, nullable: true}}}}}}]}}
+  keys without a map:
+    send: POST /apis/apiextensions.k8s.io/v1/customresourcedefinitions?dryRun=All
+    body: {metadata: {name: ps.related.test}, spec: {<<: *related, versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, properties: {a: {type: array, x-kubernetes-list-map-keys: [k], items: {type: object, required: [k], properties: {k: {type: string}}}}}}}}]}}
+  a map of strings:
+    send: POST /apis/apiextensions.k8s.io/v1/customresourcedefinitions?dryRun=All
+    body: {metadata: {name: ps.related.test}, spec: {<<: *related, versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, properties: {a: {type: array, x-kubernetes-list-type: map, x-kubernetes-list-map-keys: [k], items: {type: string}}}}}}]}}
+  a key that is an object:
+    send: POST /apis/apiextensions.k8s.io/v1/customresourcedefinitions?dryRun=All
+    body: {metadata: {name: ps.related.test}, spec: {<<: *related, versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, properties: {a: {type: array, x-kubernetes-list-type: map, x-kubernetes-list-map-keys: [k], items: {type: object, required: [k], properties: {k: {type: object}}}}}}}}]}}
+  an optional key:
+    send: POST /apis/apiextensions.k8s.io/v1/customresourcedefinitions?dryRun=All
+    body: {metadata: {name: ps.related.test}, spec: {<<: *related, versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, properties: {a: {type: array, x-kubernetes-list-type: map, x-kubernetes-list-map-keys: [k], items: {type: object, properties: {k: {type: string}}}}}}}}]}}
+  a nullable key:
+    send: POST /apis/apiextensions.k8s.io/v1/customresourcedefinitions?dryRun=All
+    body: {metadata: {name: ps.related.test}, spec: {<<: *related, versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, properties: {a: {type: array, x-kubernetes-list-type: map, x-kubernetes-list-map-keys: [k], items: {type: object, required: [k], properties: {k: {type: string, nullable: true}}}}}}}}]}}
+  a repeated key:
+    send: POST /apis/apiextensions.k8s.io/v1/customresourcedefinitions?dryRun=All
+    body: {metadata: {name: ps.related.test}, spec: {<<: *related, versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, properties: {a: {type: array, x-kubernetes-list-type: map, x-kubernetes-list-map-keys: [k, k], items: {type: object, required: [k], properties: {k: {type: string}}}}}}}}]}}
+  a kind that is a number:
+    send: POST /apis/apiextensions.k8s.io/v1/customresourcedefinitions?dryRun=All
+    body: {metadata: {name: ps.related.test}, spec: {<<: *related, versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, properties: {kind: {type: integer}}}}}]}}
+  an embedded kind that is a number:
+    send: POST /apis/apiextensions.k8s.io/v1/customresourcedefinitions?dryRun=All
+    body: {metadata: {name: ps.related.test}, spec: {<<: *related, versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, properties: {a: {type: object, x-kubernetes-embedded-resource: true, properties: {kind: {type: integer}}}}}}}]}}
+  a default with bad metadata:
+    send: POST /apis/apiextensions.k8s.io/v1/customresourcedefinitions?dryRun=All
+    body: {metadata: {name: ps.related.test}, spec: {<<: *related, versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, properties: {a: {type: object, x-kubernetes-embedded-resource: true, x-kubernetes-preserve-unknown-fields: true, default: {apiVersion: v1, kind: A, metadata: {name: a/b}}}}}}}]}}
+  a default label that is a number:
+    send: POST /apis/apiextensions.k8s.io/v1/customresourcedefinitions?dryRun=All
+    body: {metadata: {name: ps.related.test}, spec: {<<: *related, versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, properties: {a: {type: object, x-kubernetes-embedded-resource: true, properties: {metadata: {type: object, properties: {labels: {type: integer, default: 1}}}}}}}}}]}}
+  a default with an unknown field:
+    send: POST /apis/apiextensions.k8s.io/v1/customresourcedefinitions?dryRun=All
+    body: {metadata: {name: ps.related.test}, spec: {<<: *related, versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, properties: {a: {type: object, default: {b: 1}}}}}}]}}
+  a default for the name:
+    send: POST /apis/apiextensions.k8s.io/v1/customresourcedefinitions?dryRun=All
+    body: {metadata: {name: ps.related.test}, spec: {<<: *related, versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, properties: {metadata: {type: object, properties: {name: {type: string, default: a}}}}}}}]}}
+  properties and additional ones:
+    send: POST /apis/apiextensions.k8s.io/v1/customresourcedefinitions?dryRun=All
+    body: {metadata: {name: ps.related.test}, spec: {<<: *related, versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, properties: {a: {type: object, properties: {b: {type: string}}, additionalProperties: {type: string}}}}}}]}}
+  a scale path in brackets:
+    send: POST /apis/apiextensions.k8s.io/v1/customresourcedefinitions?dryRun=All
+    body: {metadata: {name: ps.related.test}, spec: {<<: *related, versions: [{name: v1, served: true, storage: true, subresources: {scale: {specReplicasPath: 'spec[0]', statusReplicasPath: .status.a}}, schema: {openAPIV3Schema: {type: object, properties: {spec: {type: object}}}}}]}}
+  a selectable object:
+    send: POST /apis/apiextensions.k8s.io/v1/customresourcedefinitions?dryRun=All
+    body: {metadata: {name: ps.related.test}, spec: {<<: *related, versions: [{name: v1, served: true, storage: true, selectableFields: [{jsonPath: .a}], schema: {openAPIV3Schema: {type: object, properties: {a: {type: object}}}}}]}}
+  a rule with a missing field path:
+    send: POST /apis/apiextensions.k8s.io/v1/customresourcedefinitions?dryRun=All
+    body: {metadata: {name: ps.related.test}, spec: {<<: *related, versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, properties: {a: {type: object, x-kubernetes-validations: [{rule: 'true', fieldPath: .b}]}}}}}]}}
+  an optional old value that is unused:
+    send: POST /apis/apiextensions.k8s.io/v1/customresourcedefinitions?dryRun=All
+    body: {metadata: {name: ps.related.test}, spec: {<<: *related, versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, properties: {a: {type: string, x-kubernetes-validations: [{rule: 'true', optionalOldSelf: true}]}}}}}]}}
+  a transition rule in an atomic list:
+    send: POST /apis/apiextensions.k8s.io/v1/customresourcedefinitions?dryRun=All
+    body: {metadata: {name: ps.related.test}, spec: {<<: *related, versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, properties: {a: {type: array, maxItems: 2, items: {type: integer, x-kubernetes-validations: [{rule: self == oldSelf}]}}}}}}]}}
+  a warning without deprecation:
+    send: POST /apis/apiextensions.k8s.io/v1/customresourcedefinitions?dryRun=All
+    body: {metadata: {name: ps.related.test}, spec: {<<: *related, versions: [{name: v1, served: true, storage: true, deprecationWarning: a, schema: {openAPIV3Schema: {type: object, properties: {}}}}]}}
+  all groups and one more:
+    send: POST /apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations?dryRun=All
+    body: {metadata: {name: a}, webhooks: [{name: a.b.test, admissionReviewVersions: [v1], sideEffects: None, clientConfig: {url: 'https://127.0.0.1:1'}, rules: [{apiGroups: ['*', a], apiVersions: [a], operations: [CREATE], resources: [a]}]}]}
+  all versions and one more:
+    send: POST /apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations?dryRun=All
+    body: {metadata: {name: a}, webhooks: [{name: a.b.test, admissionReviewVersions: [v1], sideEffects: None, clientConfig: {url: 'https://127.0.0.1:1'}, rules: [{apiGroups: [a], apiVersions: ['*', a], operations: [CREATE], resources: [a]}]}]}
+  all operations and one more:
+    send: POST /apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations?dryRun=All
+    body: {metadata: {name: a}, webhooks: [{name: a.b.test, admissionReviewVersions: [v1], sideEffects: None, clientConfig: {url: 'https://127.0.0.1:1'}, rules: [{apiGroups: [a], apiVersions: [a], operations: ['*', CREATE], resources: [a]}]}]}
+  all subresources and one more:
+    send: POST /apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations?dryRun=All
+    body: {metadata: {name: a}, webhooks: [{name: a.b.test, admissionReviewVersions: [v1], sideEffects: None, clientConfig: {url: 'https://127.0.0.1:1'}, rules: [{apiGroups: [a], apiVersions: [a], operations: [CREATE], resources: ['a/*', a/b]}]}]}
+  everything and one more:
+    send: POST /apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations?dryRun=All
+    body: {metadata: {name: a}, webhooks: [{name: a.b.test, admissionReviewVersions: [v1], sideEffects: None, clientConfig: {url: 'https://127.0.0.1:1'}, rules: [{apiGroups: [a], apiVersions: [a], operations: [CREATE], resources: ['*/*', a]}]}]}
+  a user with a group:
+    send: POST /apis/flowcontrol.apiserver.k8s.io/v1/flowschemas?dryRun=All
+    body: {metadata: {name: a}, spec: {priorityLevelConfiguration: {name: a}, rules: [{subjects: [{kind: User, user: {name: a}, group: {name: a}}], nonResourceRules: [{verbs: [get], nonResourceURLs: [/a]}]}]}}
+  all paths and one more:
+    send: POST /apis/flowcontrol.apiserver.k8s.io/v1/flowschemas?dryRun=All
+    body: {metadata: {name: a}, spec: {priorityLevelConfiguration: {name: a}, rules: [{subjects: [{kind: User, user: {name: a}}], nonResourceRules: [{verbs: [get], nonResourceURLs: ['*', /a]}]}]}}
+  all namespaces and one more:
+    send: POST /apis/flowcontrol.apiserver.k8s.io/v1/flowschemas?dryRun=All
+    body: {metadata: {name: a}, spec: {priorityLevelConfiguration: {name: a}, rules: [{subjects: [{kind: User, user: {name: a}}], resourceRules: [{verbs: [get], apiGroups: [a], resources: [a], namespaces: ['*', a]}]}]}}
+  the catch-all level changes:
+    send: merge /apis/flowcontrol.apiserver.k8s.io/v1/prioritylevelconfigurations/catch-all?dryRun=All
+    body: {spec: {limited: {nominalConcurrencyShares: 50}}}
+  a review with two forms of a selector:
+    send: POST /apis/authorization.k8s.io/v1/selfsubjectaccessreviews
+    body: {spec: {resourceAttributes: {verb: list, resource: pods, labelSelector: {rawSelector: a, requirements: [{key: a, operator: Exists}]}}}}
+  a review with an empty selector:
+    send: POST /apis/authorization.k8s.io/v1/selfsubjectaccessreviews
+    body: {spec: {resourceAttributes: {verb: list, resource: pods, fieldSelector: {}}}}
+  two ways to orphan:
+    send: DELETE /api/v1/~/pods/plain
+    body: {orphanDependents: true, propagationPolicy: Orphan}
+  an API service without a group:
+    send: POST /apis/apiregistration.k8s.io/v1/apiservices?dryRun=All
+    body: {metadata: {name: v2.}, spec: {version: v2, groupPriorityMinimum: 1, versionPriority: 1}}
