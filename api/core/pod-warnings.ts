@@ -82,6 +82,7 @@ export function podWarnings({ path, metadata, spec }: PodInObject): readonly str
       name ? [] : [`${at}.imagePullSecrets[${index}].name: invalid empty name ""`],
     ),
     ...portWarnings(spec, at),
+    ...portNameWarnings(spec, at),
     ...fractionWarnings(spec.overhead, `${at}.overhead`),
     ...containersByField(spec).flatMap(([field, container]) =>
       containerWarnings(container, `${at}.${field}`),
@@ -207,6 +208,18 @@ function portWarnings(spec: PodSpec, at: string): readonly string[] {
       return other && (hostPort === 0 || other.host.endsWith(':0'))
         ? [`${own.field}: overlapping port definition with ${other.field}`]
         : []
+    }),
+  )
+}
+
+function portNameWarnings(spec: PodSpec, at: string): readonly string[] {
+  const seen = new Map<string, string>()
+  return containersByField(spec).flatMap(([container, { ports = [] }]) =>
+    ports.flatMap(({ name = '' }, index) => {
+      const [field, first] = [`${at}.${container}.ports[${index}]`, seen.get(name)]
+      if (name !== '' && first === undefined) seen.set(name, field)
+      const effect = `services and probes that select ports by name will use ${first}`
+      return first === undefined ? [] : [`${field}: duplicate port name "${name}" with ${first}, ${effect}`]
     }),
   )
 }

@@ -136,10 +136,13 @@ function withIpModes(service: Service): Service {
     : { ...service, status: { ...service.status, loadBalancer: { ingress } } }
 }
 
-function warnings({ spec = {} }: Service): readonly string[] {
+function warnings({ metadata, spec = {} }: Service): readonly string[] {
   const texts = (spec.loadBalancerSourceRanges ?? []).flatMap((range, index) =>
     ipBlockWarnings(`spec.loadBalancerSourceRanges[${index}]`, range),
   )
+  const hints = 'service.kubernetes.io/topology-aware-hints'
+  if (metadata.annotations?.[hints] !== undefined)
+    texts.push(`annotation ${hints} is deprecated, please use service.kubernetes.io/topology-mode instead`)
   if (spec.type === 'ExternalName' && spec.externalIPs)
     texts.push('spec.externalIPs is ignored when spec.type is "ExternalName"')
   if (spec.type !== 'ExternalName' && spec.externalName)

@@ -167,5 +167,10 @@ export const ingresses = defineKind<Ingress>({
   hasGeneration: true,
   validate,
   validateCreate,
+  warnings: ({ metadata, spec }) =>
+    metadata.annotations?.['kubernetes.io/ingress.class'] !== undefined &&
+    spec?.ingressClassName === undefined
+      ? [`annotation "kubernetes.io/ingress.class" is deprecated, please use 'spec.ingressClassName' instead`]
+      : [],
   columns,
 })

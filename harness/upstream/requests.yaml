@@ -851,3 +851,12 @@ related-fields:
   an API service without a group:
     send: POST /apis/apiregistration.k8s.io/v1/apiservices?dryRun=All
     body: {metadata: {name: v2.}, spec: {version: v2, groupPriorityMinimum: 1, versionPriority: 1}}
+  one port name in two containers:
+    send: POST /api/v1/~/pods?dryRun=All
+    body: {metadata: {name: a}, spec: {containers: [{name: a, image: x, ports: [{name: p, containerPort: 1}]}, {name: b, image: x, ports: [{name: p, containerPort: 2}]}]}}
+  an ingress class only as an annotation:
+    send: POST /apis/networking.k8s.io/v1/~/ingresses?dryRun=All
+    body: {metadata: {name: a, annotations: {kubernetes.io/ingress.class: a}}, spec: {rules: [{host: a.test}]}}
+  the old annotation for topology hints:
+    send: POST /api/v1/~/services?dryRun=All
+    body: {metadata: {name: a, annotations: {service.kubernetes.io/topology-aware-hints: auto}}, spec: {ports: [{port: 80}]}}
