@@ -140,6 +140,7 @@ export const namespaceInvariant: Invariant = {
     on(namespaces, ({ key, before, after }, view) => {
       const conditions = (after ?? before)?.status?.conditions ?? []
       const reported = conditions.filter(({ status }) => status === 'True').map(({ type }) => type)
+      if (conditions.length === 0) return 'was changed without a report on its content'
       if (!after?.spec?.finalizers?.length)
         return unless(reported.length === 0, `was finalized despite ${reported}`)
       const isExplained = ['NamespaceContentRemaining', 'NamespaceDeletionContentFailure'].some((type) =>
@@ -259,11 +260,13 @@ export const disruptionInvariant: Invariant = {
         disruptedPods = {},
       } = after.status ?? {}
       const { namespace } = after.metadata
-      const healthy = view
-        .all(pods, namespace)
-        .filter((pod) => isHealthyIn(after, pod) && !disruptedPods[pod.metadata.name])
       const isPending = (name: string): boolean =>
         (parseTime(before.status?.disruptedPods?.[name]) ?? 0) > view.wallMs - 110_000
+      // A pod whose eviction is pending counts in no cache: it is either listed or seen to terminate.
+      const healthy = view
+        .all(pods, namespace)
+        .filter((pod) => isHealthyIn(after, pod))
+        .filter(({ metadata: { name } }) => !disruptedPods[name] && !isPending(name))
       const forgotten = view
         .lasting(pods, namespace, isLive)
         .find(({ metadata: { name } }) => isPending(name) && !disruptedPods[name])

@@ -171,9 +171,9 @@ export const disruptionWorkload: Workload = {
       return user.create(pods, '', { metadata: { ...metadata, ownerReferences }, spec })
     }),
     // An eviction was charged almost two minutes ago, and its apiserver crashed before it deleted the pod.
-    'fail-eviction': verb({ index: indexes }, (user, { index }) =>
+    'fail-eviction': verb({ index: indexes, ageMs: [100_000, 115_000] }, (user, { index, ageMs }) =>
       user.withOne(pods, index, ({ metadata }) => {
-        const disruptedPods = { [metadata.name]: formatTime(user.context.platform.clock.wallMs() - 115_000) }
+        const disruptedPods = { [metadata.name]: formatTime(user.context.platform.clock.wallMs() - ageMs) }
         return user.patch(podDisruptionBudgets, 'budget', { status: { disruptedPods } }, 'status')
       }),
     ),
