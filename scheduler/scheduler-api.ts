@@ -5,6 +5,7 @@
 import { persistentVolumeClaims } from '../api/core/persistent-volume-claim.ts'
 import { persistentVolumes } from '../api/core/persistent-volume.ts'
 import { pods } from '../api/core/pod.ts'
+import { isConflict } from '../api/meta/status.ts'
 import type { PersistentVolume, PersistentVolumeClaim, Pod } from '../api/persisted.ts'
 import type { PodCondition } from '../api/types.ts'
 import type { ApiClient } from '../client/index.ts'
@@ -45,6 +46,7 @@ export interface SchedulerApi {
 
 /** After this timeout, the scheduler reads the pod to find out whether the request succeeded. */
 export const requestTimeoutMs = 10_000
+const conflictsMax = 5
 
 export function createSchedulerApi(
   client: ApiClient,
@@ -63,19 +65,7 @@ export function createSchedulerApi(
     },
     get: (pod, signal) =>
       client.resource(pods, pod.namespace).get(pod.name, { signal, timeoutMs: requestTimeoutMs }),
-    async patchStatus(pod, change, signal) {
-      const status: Record<string, unknown> = {}
-      if (change.condition) status.conditions = [change.condition]
-      // In a merge, null removes the field.
-      if (change.nominatedNodeName !== undefined) status.nominatedNodeName = change.nominatedNodeName || null
-      const patch = { metadata: { uid: pod.uid }, status }
-      await client.resource(pods, pod.namespace).patch(pod.name, patch, {
-        type: 'strategic',
-        subresource: 'status',
-        signal,
-        timeoutMs: requestTimeoutMs,
-      })
-    },
+    patchStatus: (pod, change, signal) => patchStatus(client, pod, change, signal),
     async remove(pod, signal) {
       const options = { preconditions: { uid: pod.uid }, signal, timeoutMs: requestTimeoutMs }
       await client.resource(pods, pod.namespace).delete(pod.name, options)
@@ -88,5 +78,41 @@ export function createSchedulerApi(
       await client.resource(persistentVolumeClaims, claim.metadata.namespace).update(claim, options)
     },
     event: (pod, event) => recordEvent(pod.pod, event),
+  }
+}
+
+/**
+ * The result of an attempt is conditional on the pod's resourceVersion. Otherwise a request that timed out
+ * could arrive later, and overwrite a newer result or the binding.
+ */
+async function patchStatus(
+  client: ApiClient,
+  pod: PodInfo,
+  change: StatusChange,
+  signal: AbortSignal,
+): Promise<void> {
+  const status: Record<string, unknown> = {}
+  if (change.condition) status.conditions = [change.condition]
+  // In a merge, null removes the field.
+  if (change.nominatedNodeName !== undefined) status.nominatedNodeName = change.nominatedNodeName || null
+  const resource = client.resource(pods, pod.namespace)
+  const options = { signal, timeoutMs: requestTimeoutMs }
+  const isResult = change.condition?.type === 'PodScheduled'
+  let { resourceVersion } = pod.pod.metadata
+  for (let attempt = 1; ; attempt += 1) {
+    const metadata = { uid: pod.uid, ...(isResult && { resourceVersion }) }
+    try {
+      await resource.patch(
+        pod.name,
+        { metadata, status },
+        { ...options, type: 'strategic', subresource: 'status' },
+      )
+      return
+    } catch (error) {
+      if (!isResult || !isConflict(error) || attempt === conflictsMax) throw error
+    }
+    const current = await resource.get(pod.name, options)
+    if (current.metadata.uid !== pod.uid || current.spec?.nodeName) return
+    resourceVersion = current.metadata.resourceVersion
   }
 }

@@ -34,16 +34,13 @@ export class StatusWriter {
 
   async #send(pod: PodInfo, signal: AbortSignal): Promise<void> {
     try {
-      for (;;) {
-        const change = this.#next.get(pod.uid)
-        if (change === undefined) return
+      for (let change = this.#next.get(pod.uid); change !== undefined; change = this.#next.get(pod.uid)) {
         this.#next.set(pod.uid, undefined)
-        await this.#api.patchStatus(pod, change, signal)
-      }
-    } catch (error) {
-      signal.throwIfAborted()
-      if (!isNotFound(error)) {
-        this.#log.warn(`could not write the status of pod ${pod.key}`, { error: messageOf(error) })
+        await this.#api.patchStatus(pod, change, signal).catch((error: unknown) => {
+          signal.throwIfAborted()
+          if (!isNotFound(error))
+            this.#log.warn(`could not write the status of pod ${pod.key}`, { error: messageOf(error) })
+        })
       }
     } finally {
       this.#next.delete(pod.uid)
