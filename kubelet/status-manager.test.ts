@@ -158,6 +158,12 @@ t.test('a failed pod keeps a reason that a restarted kubelet no longer knows', a
   t.match(withStatus({ ...podOf(), status }, { phase: 'Failed' }).status, status)
 })
 
+t.test('a finished pod keeps its last address when a restarted kubelet knows an earlier one', async (t) => {
+  const status = { phase: 'Failed', podIP: '10.0.0.2', podIPs: [{ ip: '10.0.0.2' }] }
+  const earlier = { phase: 'Failed', podIP: '10.0.0.1', podIPs: [{ ip: '10.0.0.1' }] }
+  t.match(withStatus({ ...podOf(), status }, earlier).status, status)
+})
+
 t.test('a change that overtakes the response to a write is corrected', async (t) => {
   const { world, api, manager, client, pod } = await setUp()
   const resource = api.resource.bind(api)

@@ -230,9 +230,9 @@ export function withStatus(pod: Pod, status: PodStatus): Pod {
   // After a restart, a pod's checkpoint can predate its start time, its address and the reason why it
   // failed. The sandbox of a finished pod is gone by then.
   const { podIP, podIPs, reason, message } = pod.status ?? {}
-  const cause = isPodTerminal(pod) && reason ? { reason, message } : {}
   const isFinished = status.phase === 'Succeeded' || status.phase === 'Failed'
   const addresses = isFinished && podIP !== undefined ? { podIP, podIPs } : {}
+  const final = isPodTerminal(pod) ? { ...addresses, ...(reason && { reason, message }) } : {}
   const conditions = [...(status.conditions ?? []), ...others]
   const startTime = pod.status?.startTime ?? status.startTime
   return {
@@ -240,7 +240,7 @@ export function withStatus(pod: Pod, status: PodStatus): Pod {
     status: {
       ...addresses,
       ...withFinalStatuses(pod, status),
-      ...cause,
+      ...final,
       ...(startTime && { startTime }),
       conditions,
     },
