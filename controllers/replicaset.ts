@@ -193,7 +193,7 @@ async function observe<O extends ApiObject>(
 ): Promise<ObservedReplicaSet> {
   const pods = context.informer(podResource)
   const replicaSet = kind.asReplicaSet(object)
-  const owned = await adoptAndRelease({
+  const claimed = await adoptAndRelease({
     client: context.client,
     owner: object,
     ownerResource: kind.resource,
@@ -202,6 +202,8 @@ async function observe<O extends ApiObject>(
     candidates: candidatesFor(pods, object).filter(isPodActive),
     signal,
   })
+  // An adoption returns the pod's current state, which can be newer than the cache's.
+  const owned = claimed.filter(isPodActive)
   // All ReplicaSets of the same Deployment, including this one.
   const owner = controllerOf(object)
   const sets = owner ? context.informer(kind.resource).byIndex(controllerIndex, owner.uid) : [object]

@@ -98,7 +98,7 @@ export async function adoptAndRelease<O extends ApiObject, T extends ApiObject>(
         objects.patch(orphan.metadata.name, adoptPatch(options, orphan), { type: 'strategic', signal }),
       )
       sometimes('controllers: an orphan is adopted', adopted !== undefined)
-      if (adopted) owned.push(adopted)
+      if (adopted && matchesLabels(selector, adopted.metadata.labels)) owned.push(adopted)
     }
   }
   for (const object of plan.release) {
