@@ -14,6 +14,10 @@ export const equivalents: Readonly<Record<string, string>> = {
   'remove store/watch/change-log.ts: if (this.#first !== 0 && this.#last + 1 !== revision)':
     'an assertion that the only caller cannot fail',
   'remove store/txn/txn.ts: if (run.wantsResults)': 'the caller discards results that it has not requested',
+  'remove store/txn/txn.ts: if (run.wantsResults) #2':
+    'the caller discards results that it has not requested',
+  'remove apiserver/registry/deletion.ts: if (object.metadata.deletionTimestamp === undefined)':
+    'an object that is not being deleted has no grace period to shorten',
   'remove apiserver/cacher/event-ring.ts: if (!first)':
     'an empty window is within both limits, so the loop ends',
 }
