@@ -5,7 +5,7 @@ import { ServerWorld } from '../server.fixture.ts'
 const pods = '/api/v1/namespaces/default/pods'
 const strategic = { headers: { 'content-type': 'application/strategic-merge-patch+json' } }
 
-async function withPod(metadata: object = {}): Promise<ServerWorld> {
+async function withPod(metadata: object = {}, nodeName?: string): Promise<ServerWorld> {
   const simulation = { world: new SimWorld(32n), identity: simIdentity, tokenKey: simTokenKey }
   const world = await new ServerWorld(simulation).start()
   const account = { apiVersion: 'v1', kind: 'ServiceAccount', metadata: { name: 'default' } }
@@ -15,7 +15,12 @@ async function withPod(metadata: object = {}): Promise<ServerWorld> {
     { name: 'a', image: 'x', resources },
     { name: 'b', image: 'x', resources: { requests: { cpu: '1' } } },
   ]
-  const body = { apiVersion: 'v1', kind: 'Pod', metadata: { name: 'p', ...metadata }, spec: { containers } }
+  const body = {
+    apiVersion: 'v1',
+    kind: 'Pod',
+    metadata: { name: 'p', ...metadata },
+    spec: { containers, nodeName },
+  }
   t.equal((await world.call('POST', pods, body)).status, 201)
   return world
 }
@@ -86,7 +91,7 @@ void t.test('ephemeral containers can be added but not changed or removed', asyn
 })
 
 void t.test('static pods cannot be changed through these subresources', async (t) => {
-  const world = await withPod({ annotations: { 'kubernetes.io/config.mirror': 'x' } })
+  const world = await withPod({ annotations: { 'kubernetes.io/config.mirror': 'x' } }, 'n1')
   const spec = { containers: [{ name: 'a', resources: { requests: { cpu: '150m' } } }] }
   t.equal((await world.call('PATCH', `${pods}/p/resize`, { spec }, strategic)).status, 422)
   await world.close()

@@ -254,6 +254,8 @@ const intent = fc
   .map(({ replicas, paused, containers, labels }) =>
     deployment(
       {
+        // As in Kubernetes, an apply that empties a map leaves null, and the next one makes it `{}`.
+        minReadySeconds: 1,
         ...(replicas === undefined ? {} : { replicas }),
         ...(paused === undefined ? {} : { paused }),
         ...(containers === undefined || containers.length === 0 ? {} : template(containers)),

@@ -304,9 +304,11 @@ void t.test('a strategic merge patch is idempotent', (t) => {
 
 function hasRepeatedMergeKey(value: unknown, definition: Definition): boolean {
   if (!isObject(value)) return false
-  return [...definition.fields.values()].some(({ name, type, mergeKey }) => {
+  return [...definition.fields.values()].some(({ name, type, mergeKey, patchStrategies }) => {
     const items: readonly unknown[] = [value[name] ?? []].flat()
-    const keys = items.map((item) => (mergeKey !== undefined && isObject(item) ? item[mergeKey] : {}))
+    // In a merged list of scalars, each item is its own key.
+    const keyOf = (item: unknown) => (mergeKey !== undefined && isObject(item) ? item[mergeKey] : item)
+    const keys = patchStrategies.includes('merge') ? items.map(keyOf) : []
     if (new Set(keys).size < keys.length) return true
     const itemType = type.kind === 'list' ? type.item : type
     return (
