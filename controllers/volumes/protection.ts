@@ -14,9 +14,11 @@ import type { PersistentVolume, PersistentVolumeClaim, Pod } from '../../api/per
 import type { ObjectMeta, Volume } from '../../api/types.ts'
 import { keyOf, listAll, splitKey } from '../../client/index.ts'
 import { sometimes } from '../../platform/coverage.ts'
-import type { Controller, ControllerContext } from '../framework/controller.ts'
+import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
 import { addClaimIndex, claimKeysOf, podsUsing } from './claim-pods.ts'
+
+const uncachedPodRetryMs = 5000
 
 /** The desired finalizers, or undefined if they are unchanged. Pure. */
 export function planProtection(
@@ -65,13 +67,17 @@ export const claimProtectionController: Controller = {
   },
 }
 
-async function reconcileClaim(context: ControllerContext, key: string, signal: AbortSignal): Promise<void> {
+async function reconcileClaim(
+  context: ControllerContext,
+  key: string,
+  signal: AbortSignal,
+): Promise<ReconcileResult | undefined> {
   const { namespace, name } = splitKey(key)
   const claim = context.informer(persistentVolumeClaims).get(namespace, name)
-  if (claim === undefined) return
+  if (claim === undefined) return undefined
   const isUser = (pod: Pod) => usesClaim(pod, name)
   const isUsed = podsUsing(context.informer(podResource), key).some(isUser)
-  if (planProtection(claim.metadata, claimProtection, isUsed) === undefined) return
+  if (planProtection(claim.metadata, claimProtection, isUsed) === undefined) return undefined
   // A mistake here loses data, so a live list checks for pods that the cache does not show yet.
   const isLeaving = claim.metadata.deletionTimestamp !== undefined
   const live = isLeaving
@@ -79,9 +85,11 @@ async function reconcileClaim(context: ControllerContext, key: string, signal: A
     : undefined
   const finalizers = planProtection(claim.metadata, claimProtection, live?.items.some(isUser) ?? false)
   sometimes('volumes: a claim in use is being deleted', isLeaving)
-  if (finalizers === undefined) return
+  // If the pod is gone before a broken watch resumes, no event reports its deletion.
+  if (finalizers === undefined) return { requeueAfterMs: uncachedPodRetryMs }
   const next = { ...claim, metadata: { ...claim.metadata, finalizers } }
   await ignoreNotFound(context.client.resource(persistentVolumeClaims, namespace).update(next, { signal }))
+  return undefined
 }
 
 /** Removes the finalizer from terminating PVs that are not bound. */
