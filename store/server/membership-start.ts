@@ -59,12 +59,21 @@ export function initialRecords(
   platform: Pick<Platform, 'crypto'>,
   { config, identity }: { readonly config: MembershipConfig; readonly identity: Identity },
 ): readonly MemberRecord[] {
-  if (identity.joined) return identity.joined.members
   const { initialClusterToken: clusterToken, peerTls } = config
+  const urlOf = (address: Address): string => formatUrl({ address, isTls: peerTls !== undefined })
+  if (identity.joined) {
+    // The flags can be newer than the list from the time of joining, and than the applied log.
+    return identity.joined.members.map((record) => {
+      const given = config.initialCluster.find(({ name }) => name === record.name)
+      return given
+        ? { ...record, peerUrls: [...new Set([urlOf(given.address), ...record.peerUrls])] }
+        : record
+    })
+  }
   return config.initialCluster.map(({ name, address }) => ({
     id: memberIdOf(platform.crypto, { clusterToken, name }),
     name,
-    peerUrls: [formatUrl({ address, isTls: peerTls !== undefined })],
+    peerUrls: [urlOf(address)],
     clientUrls: [],
   }))
 }

@@ -265,6 +265,27 @@ void t.test('a restart with another initial cluster does not change the voters',
   world.check(t)
 })
 
+void t.test('a member that joined finds a moved member through its flags', async (t) => {
+  const world = new MembershipWorld({ seed: 13n, members: 1 })
+  const { cluster } = world
+  await world.start()
+  await world.untilHealthy()
+  await world.change((service, respond) =>
+    service.members.add({ peerUrls: ['https://m2:2380'], isLearner: false }, respond),
+  )
+  await world.startJoining('m2')
+  await world.put('a', '1')
+  for (const member of cluster.members) cluster.kill(member)
+  const addressOf = (name: string) => ({ host: name, port: 7777 })
+  const initialCluster = ['m1', 'm2'].map((name) => ({ name, address: addressOf(name) }))
+  world.at('m1').config = { initialCluster: initialCluster.slice(0, 1), listenPeer: addressOf('m1') }
+  world.at('m2').config = { ...world.at('m2').config, initialCluster, listenPeer: addressOf('m2') }
+  for (const member of cluster.members) await cluster.restart(member)
+  await cluster.waitForLeader()
+  await world.put('a', '2')
+  world.check(t)
+})
+
 void t.test('a member that was down while the others moved catches up', async (t) => {
   const world = new MembershipWorld({ seed: 11n, members: 3 })
   const { cluster } = world

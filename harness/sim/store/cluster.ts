@@ -125,13 +125,11 @@ export class StoreCluster {
   #add(name: string, initialClusterState: 'new' | 'existing'): void {
     const { slots } = this.#simulation
     const { tuning, checkpointMs, syncUs, extraClients } = this.#settings
+    const addressOf = (each: string): Address => this.members.get(each)?.peerAddress ?? peerAddress(each)
     const member = new SimMember(this.#simulation, {
       config: {
         name,
-        initialCluster: this.names.map((each) => ({
-          name: each,
-          address: this.members.get(each)?.peerAddress ?? peerAddress(each),
-        })),
+        initialCluster: this.names.map((each) => ({ name: each, address: addressOf(each) })),
         initialClusterState,
         initialClusterToken: 'simulation',
         listenPeer: peerAddress(name),
@@ -144,6 +142,7 @@ export class StoreCluster {
         // The check requires five stable seconds before a change, and safety must not depend on it.
         strictReconfigCheck: false,
       },
+      addressOf,
       checkpointMs,
       observer: this.observer,
       replicas: this.replicas,

@@ -33,6 +33,8 @@ const moveDelayMs = 20
 
 interface MemberOptions {
   readonly config: Omit<StoreMemberConfig, 'backend' | 'dataDir'>
+  /** A member's current peer address. */
+  readonly addressOf: (name: string) => Address
   readonly checkpointMs: number
   readonly observer: RaftObserver
   readonly replicas: Replicas
@@ -177,9 +179,11 @@ export class SimMember {
     })
     const { config } = this.#options
     const listenPeer = this.#peerAddress
-    const initialCluster = config.initialCluster.map((each) =>
-      each.name === this.name ? { ...each, address: listenPeer } : each,
-    )
+    // After a crash the applied log can lack the latest moves, so the operator keeps the flags current.
+    const initialCluster = config.initialCluster.map(({ name }) => ({
+      name,
+      address: this.#options.addressOf(name),
+    }))
     const member = await startStoreMember(
       { ...platform, network: withSlowReaders(network, platform.clock) },
       { ...config, listenPeer, initialCluster, dataDir, backend: this.backend },
