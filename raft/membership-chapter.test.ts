@@ -209,6 +209,19 @@ void t.test(
   },
 )
 
+void t.test('4.2.2: a removed leader starts no further change', async (t) => {
+  const c = new Cluster(1, 2, 3).elect(1)
+  c.change(1, auto(gone(1)))
+  // The others receive the entry, but not its commit.
+  for (const senders of [[1], [2, 3]]) {
+    for (const n of senders) while (c.raw.process(c.at(n)) || c.raw.sync(c.at(n)));
+    for (const message of c.raw.network.splice(0)) c.raw.deliver(message)
+  }
+  while (c.raw.process(c.at(1)));
+  t.same([c.role(1), c.conf(1).voters], ['leader', [id(2), id(3)]])
+  t.equal(c.change(1, auto(gone(2))), 'the leader has been removed')
+})
+
 void t.test('4.2.3: a member unaware of its removal cannot depose the leader', async (t) => {
   const c = new Cluster(1, 2, 3, 4).elect(1)
   c.cut(4)

@@ -146,12 +146,14 @@ export class CoreContract {
 
   /** An invalid change is refused, and a refusal is final only if the change is invalid. */
   change(core: RawNode, change: ConfChange): void {
-    const isValid = changed(core.status().confState, change) !== undefined
+    const { confState } = core.status()
+    const isValid = changed(confState, change) !== undefined
     const result = core.proposeConfChange(change)
     if (result.accepted) this.#requested.add(`${result.index}/${result.term}`)
     if (result.accepted)
       this.#simulation.world.log(core.id, 'info', 'proposed a change', { ...change, ...result })
-    if (result.accepted ? !isValid : isValid && result.isFinal)
+    const mayAccept = isValid && isVoter(confState, core.id)
+    if (result.accepted ? !mayAccept : isValid && result.isFinal)
       this.#simulation.violate(
         'membership',
         `${core.id} responded to ${JSON.stringify(change)} with ${JSON.stringify(result)}`,
