@@ -4,7 +4,7 @@
 // The `skedia` command. It checks the Node version, then passes arguments, environment, output and signals to
 // `cli/main` as one object. It runs the bundle, or the compiled files in SKEDIA_DIST if that is set.
 //
-// Line 2 is both shell and JavaScript. It starts Node with the settings in cluster/memory-settings.ts, which
+// Line 2 is both shell and JavaScript. It starts Node with the settings in cluster/definition/memory-settings.ts, which
 // `env -S` cannot do under BusyBox or pnpm.
 import { setMaxListeners } from 'node:events'
 import { dirname } from 'node:path'

@@ -1,6 +1,6 @@
 /** Builds a command's parser, which also provides its help and completion. */
 import { Command } from 'commander'
-import type { Output } from '../cluster/shell.ts'
+import type { Output } from '../cluster/host/shell.ts'
 import { examples } from './examples.ts'
 import type { Run, SubcommandEntry } from './subcommand.ts'
 

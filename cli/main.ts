@@ -1,11 +1,11 @@
 /**
  * The entry point of `skedia`: loads one command, parses its flags and runs it. All errors are printed here,
- * in the format of `cluster/cli-error.ts`.
+ * in the format of `cluster/messages/cli-error.ts`.
  */
 import { type Command, CommanderError } from 'commander'
-import { CliError, errorObject, exitCodes, formatError } from '../cluster/cli-error.ts'
-import { forSameCluster } from '../cluster/hints.ts'
-import type { Shell } from '../cluster/shell.ts'
+import { CliError, errorObject, exitCodes, formatError } from '../cluster/messages/cli-error.ts'
+import { forSameCluster } from '../cluster/messages/hints.ts'
+import type { Shell } from '../cluster/host/shell.ts'
 import { version } from '../cluster/version.ts'
 import { messageOf } from '../platform/assert.ts'
 import { catalog } from './catalog.ts'

@@ -1,6 +1,6 @@
 /** The interface of a `skedia` command. Each has one file in `commands/` or `components/`. */
 import type { Command } from 'commander'
-import type { Shell } from '../cluster/shell.ts'
+import type { Shell } from '../cluster/host/shell.ts'
 
 /** Runs the parsed command and returns its exit code. @throws CliError */
 export type Run = (shell: Shell) => Promise<number>

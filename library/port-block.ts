@@ -3,8 +3,8 @@
  * uses one of them is down. The lock is a listener on the port before the block, so it is released when its
  * holder exits.
  */
-import { portBlockSize } from '../cluster/cluster-plan.ts'
-import { busyPorts, holdPort } from '../cluster/ports.ts'
+import { portBlockSize } from '../cluster/definition/cluster-plan.ts'
+import { busyPorts, holdPort } from '../cluster/host/ports.ts'
 import { sleep } from '../platform/clock.ts'
 import type { Platform } from '../platform/platform.ts'
 

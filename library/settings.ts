@@ -1,5 +1,5 @@
 /** Applies defaults to the options of `startCluster()`, and validates them for JavaScript callers. */
-import { apiserversMax, nodesMax } from '../cluster/cluster-plan.ts'
+import { apiserversMax, nodesMax } from '../cluster/definition/cluster-plan.ts'
 import type { ClusterOptions } from './types.ts'
 
 export type Settings = Required<Omit<ClusterOptions, 'signal'>> & {

@@ -1,7 +1,7 @@
 /** `skedia backup FILE`: saves a running cluster for `skedia up --restore`. */
 import { takeBackup } from '../../cluster/backup/backup.ts'
-import { exitCodes } from '../../cluster/cli-error.ts'
-import { absolute } from '../../cluster/location.ts'
+import { exitCodes } from '../../cluster/messages/cli-error.ts'
+import { absolute } from '../../cluster/directory/location.ts'
 import { requireControl } from '../../cluster/supervisor/control-client.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { openCluster } from './cluster-flags.ts'

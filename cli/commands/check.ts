@@ -2,9 +2,9 @@
  * `skedia check`: runs clients and faults on real processes, then checks the history. See `docs/checking.md`.
  */
 import { InvalidArgumentError, Option } from 'commander'
-import { CliError, exitCodes } from '../../cluster/cli-error.ts'
-import { absolute } from '../../cluster/location.ts'
-import type { Shell } from '../../cluster/shell.ts'
+import { CliError, exitCodes } from '../../cluster/messages/cli-error.ts'
+import { absolute } from '../../cluster/directory/location.ts'
+import type { Shell } from '../../cluster/host/shell.ts'
 import { type FaultFamily, faultFamilies, timeMsMin } from '../../harness/jepsen/index.ts'
 import { describeStrike, Progress, type Run, timedLine, writeRun } from '../../harness/report/index.ts'
 import { formatTime } from '../../platform/clock.ts'

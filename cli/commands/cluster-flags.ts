@@ -1,9 +1,9 @@
 /** The flags that select a cluster. */
 import type { Command } from 'commander'
-import { CliError } from '../../cluster/cli-error.ts'
-import { isWorker } from '../../cluster/cluster-file.ts'
-import { findCluster, type FoundCluster } from '../../cluster/location.ts'
-import type { Shell } from '../../cluster/shell.ts'
+import { CliError } from '../../cluster/messages/cli-error.ts'
+import { isWorker } from '../../cluster/definition/cluster-file.ts'
+import { findCluster, type FoundCluster } from '../../cluster/directory/location.ts'
+import type { Shell } from '../../cluster/host/shell.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import type { Platform } from '../../platform/platform.ts'
 

@@ -3,9 +3,9 @@
  * candidates come from the command definitions. If there are none, the shell completes file names.
  */
 import type { Command } from 'commander'
-import { exitCodes } from '../../cluster/cli-error.ts'
-import { allClusters } from '../../cluster/location.ts'
-import type { Shell } from '../../cluster/shell.ts'
+import { exitCodes } from '../../cluster/messages/cli-error.ts'
+import { allClusters } from '../../cluster/directory/location.ts'
+import type { Shell } from '../../cluster/host/shell.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
 import { commandOf } from '../command-line.ts'
 import type { Subcommand, SubcommandEntry } from '../subcommand.ts'

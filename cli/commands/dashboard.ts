@@ -1,6 +1,6 @@
 /** `skedia dashboard`: prints the dashboard URL of a running cluster. */
-import { exitCodes } from '../../cluster/cli-error.ts'
-import { clusterPaths } from '../../cluster/cluster-file.ts'
+import { exitCodes } from '../../cluster/messages/cli-error.ts'
+import { clusterPaths } from '../../cluster/definition/cluster-file.ts'
 import { notRunning } from '../../cluster/supervisor/control-client.ts'
 import { dashboardLink, readControlFile } from '../../cluster/supervisor/control-file.ts'
 import type { Subcommand } from '../subcommand.ts'

@@ -1,7 +1,7 @@
 /** `skedia doctor`: checks this machine and prints a fix for each problem. Exits with 1 if a check fails. */
-import { exitCodes } from '../../cluster/cli-error.ts'
-import { findStaticBusybox } from '../../cluster/machine.ts'
-import type { Shell } from '../../cluster/shell.ts'
+import { exitCodes } from '../../cluster/messages/cli-error.ts'
+import { findStaticBusybox } from '../../cluster/host/prerequisites.ts'
+import type { Shell } from '../../cluster/host/shell.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import { canRunContainers, checkMachine, renderFindings } from '../diagnosis/machine-checks.ts'
 import { runTrial } from '../diagnosis/trial-cluster.ts'

@@ -3,10 +3,10 @@
  * routes and files.
  */
 
-import { exitCodes } from '../../cluster/cli-error.ts'
-import { allClusters, type FoundCluster, requireAccess } from '../../cluster/location.ts'
-import type { Shell } from '../../cluster/shell.ts'
-import { purge, stopCluster } from '../../cluster/teardown.ts'
+import { exitCodes } from '../../cluster/messages/cli-error.ts'
+import { allClusters, type FoundCluster, requireAccess } from '../../cluster/directory/location.ts'
+import type { Shell } from '../../cluster/host/shell.ts'
+import { purge, stopCluster } from '../../cluster/directory/teardown.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { addClusterFlags, type ClusterFlags, openCluster } from './cluster-flags.ts'

@@ -3,8 +3,8 @@
  * `kube-apiserver` and `etcd` are wrappers around Skedia; `kubectl` is the installed one.
  */
 
-import { exitCodes } from '../../cluster/cli-error.ts'
-import type { Shell } from '../../cluster/shell.ts'
+import { exitCodes } from '../../cluster/messages/cli-error.ts'
+import type { Shell } from '../../cluster/host/shell.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
 import type { Subcommand } from '../subcommand.ts'
 

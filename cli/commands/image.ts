@@ -1,10 +1,10 @@
 /** `skedia image load`, `import` and `ls`: the images that a cluster's nodes share. */
 
-import { CliError, exitCodes } from '../../cluster/cli-error.ts'
-import { clusterPaths } from '../../cluster/cluster-file.ts'
-import { loadClusterImages, ociArchitecture } from '../../cluster/image-directory.ts'
-import { importImage } from '../../cluster/image-import.ts'
-import type { Shell } from '../../cluster/shell.ts'
+import { CliError, exitCodes } from '../../cluster/messages/cli-error.ts'
+import { clusterPaths } from '../../cluster/definition/cluster-file.ts'
+import { loadClusterImages, ociArchitecture } from '../../cluster/directory/image-directory.ts'
+import { importImage } from '../../cluster/directory/image-import.ts'
+import type { Shell } from '../../cluster/host/shell.ts'
 import { openImageStore } from '../../kubelet/images/index.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { renderTable } from '../output/table.ts'

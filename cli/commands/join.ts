@@ -1,9 +1,9 @@
 /** `skedia join`: adds this machine to a cluster, then continues as `skedia up`. */
 import { Option } from 'commander'
-import { machineApiPort } from '../../cluster/cluster-plan.ts'
-import { defaultName, dirForUp, requireAccess } from '../../cluster/location.ts'
+import { machineApiPort } from '../../cluster/definition/cluster-plan.ts'
+import { defaultName, dirForUp, requireAccess } from '../../cluster/directory/location.ts'
 import { enroll } from '../../cluster/machines/join.ts'
-import { defaultBasePort } from '../../cluster/ports.ts'
+import { defaultBasePort } from '../../cluster/host/ports.ts'
 import type { Address } from '../../platform/network.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import { parseAddress } from '../components/component-flags.ts'

@@ -1,7 +1,7 @@
 /** `skedia kubeconfig`: prints the path or the contents of the cluster's kubeconfig. */
 
-import { exitCodes } from '../../cluster/cli-error.ts'
-import { clusterPaths } from '../../cluster/cluster-file.ts'
+import { exitCodes } from '../../cluster/messages/cli-error.ts'
+import { clusterPaths } from '../../cluster/definition/cluster-file.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { addClusterFlags, type ClusterFlags, openCluster } from './cluster-flags.ts'
 

@@ -1,9 +1,9 @@
 /** `skedia logs [-f] [process]`: prints process logs, merged by time. */
 
-import { exitCodes } from '../../cluster/cli-error.ts'
-import { clusterPaths, processNamed } from '../../cluster/cluster-file.ts'
-import type { FoundCluster } from '../../cluster/location.ts'
-import type { Shell } from '../../cluster/shell.ts'
+import { exitCodes } from '../../cluster/messages/cli-error.ts'
+import { clusterPaths, processNamed } from '../../cluster/definition/cluster-file.ts'
+import type { FoundCluster } from '../../cluster/directory/location.ts'
+import type { Shell } from '../../cluster/host/shell.ts'
 import { lastLines, parseLogLine, renderLogLine } from '../../cluster/supervisor/log-files.ts'
 import { sleep } from '../../platform/clock.ts'
 import type { Platform } from '../../platform/platform.ts'

@@ -1,9 +1,9 @@
 /** `skedia ls`: lists the clusters on this machine. */
 import { Option } from 'commander'
-import { exitCodes } from '../../cluster/cli-error.ts'
-import { clusterPaths } from '../../cluster/cluster-file.ts'
-import { endpointOf } from '../../cluster/configuration.ts'
-import { allClusters, type FoundCluster } from '../../cluster/location.ts'
+import { exitCodes } from '../../cluster/messages/cli-error.ts'
+import { clusterPaths } from '../../cluster/definition/cluster-file.ts'
+import { endpointOf } from '../../cluster/definition/configuration.ts'
+import { allClusters, type FoundCluster } from '../../cluster/directory/location.ts'
 import { readControlFile } from '../../cluster/supervisor/control-file.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import type { Platform } from '../../platform/platform.ts'

@@ -1,7 +1,7 @@
 /** `skedia member list|add|remove|replace`: the store members of a running cluster. */
 
-import { CliError, exitCodes } from '../../cluster/cli-error.ts'
-import type { Shell } from '../../cluster/shell.ts'
+import { CliError, exitCodes } from '../../cluster/messages/cli-error.ts'
+import type { Shell } from '../../cluster/host/shell.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { GrpcError } from '../../platform/grpc.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'

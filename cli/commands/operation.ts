@@ -1,8 +1,8 @@
 /** Requests an operation from the supervisor and prints the outcome. */
 import type { Command } from 'commander'
-import { exitCodes } from '../../cluster/cli-error.ts'
+import { exitCodes } from '../../cluster/messages/cli-error.ts'
 import type { OperationRequest } from '../../cluster/operations/protocol.ts'
-import type { Shell } from '../../cluster/shell.ts'
+import type { Shell } from '../../cluster/host/shell.ts'
 import { type ControlClient, requireControl } from '../../cluster/supervisor/control-client.ts'
 import type { Run } from '../subcommand.ts'
 import { addClusterFlags, type ClusterFlags, openCluster } from './cluster-flags.ts'

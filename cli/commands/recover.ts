@@ -1,7 +1,7 @@
 /** `skedia recover`: shows what a recovery from quorum loss would keep, and runs it after confirmation. */
-import { CliError } from '../../cluster/cli-error.ts'
+import { CliError } from '../../cluster/messages/cli-error.ts'
 import type { RecoveryPlan } from '../../cluster/operations/protocol.ts'
-import type { Shell } from '../../cluster/shell.ts'
+import type { Shell } from '../../cluster/host/shell.ts'
 import { readTerminalLine } from '../../platform/node/prompt.ts'
 import { renderTable } from '../output/table.ts'
 import type { Subcommand } from '../subcommand.ts'

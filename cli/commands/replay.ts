@@ -1,8 +1,8 @@
 /** `skedia replay`: replays a saved run step by step. See `docs/checking.md`. */
 
-import { CliError } from '../../cluster/cli-error.ts'
-import { absolute } from '../../cluster/location.ts'
-import type { Shell } from '../../cluster/shell.ts'
+import { CliError } from '../../cluster/messages/cli-error.ts'
+import { absolute } from '../../cluster/directory/location.ts'
+import type { Shell } from '../../cluster/host/shell.ts'
 import { RunDirectoryError, readRun, replayRun, stepsText } from '../../harness/report/index.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
 import { installFatalHandlers } from '../../platform/node/platform.ts'

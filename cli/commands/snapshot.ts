@@ -1,7 +1,7 @@
 /** `skedia snapshot save|status|restore`: store snapshots in the format of etcd's tools. */
 import { type Command, Option } from 'commander'
-import { CliError, exitCodes, type Fix } from '../../cluster/cli-error.ts'
-import type { Shell } from '../../cluster/shell.ts'
+import { CliError, exitCodes, type Fix } from '../../cluster/messages/cli-error.ts'
+import type { Shell } from '../../cluster/host/shell.ts'
 import { messageOf } from '../../platform/assert.ts'
 import type { DiskFile } from '../../platform/disk.ts'
 import { GrpcError } from '../../platform/grpc.ts'

@@ -1,9 +1,9 @@
 /** `skedia status`. Exits with 69 if there is no quorum or the cluster is stopped. */
 import { Option } from 'commander'
-import { CliError, exitCodes } from '../../cluster/cli-error.ts'
-import { clusterPaths } from '../../cluster/cluster-file.ts'
-import { nameFlag } from '../../cluster/hints.ts'
-import { limitationsOf } from '../../cluster/limitations.ts'
+import { CliError, exitCodes } from '../../cluster/messages/cli-error.ts'
+import { clusterPaths } from '../../cluster/definition/cluster-file.ts'
+import { nameFlag } from '../../cluster/messages/hints.ts'
+import { limitationsOf } from '../../cluster/messages/limitations.ts'
 import { connectControl, notRunning } from '../../cluster/supervisor/control-client.ts'
 import { renderStatus } from '../output/status-text.ts'
 import type { Subcommand } from '../subcommand.ts'

@@ -1,7 +1,7 @@
 /** `skedia token`: prints a `skedia join` command with a new token. */
 import { Option } from 'commander'
-import { CliError, exitCodes } from '../../cluster/cli-error.ts'
-import type { MachineRole } from '../../cluster/cluster-file.ts'
+import { CliError, exitCodes } from '../../cluster/messages/cli-error.ts'
+import type { MachineRole } from '../../cluster/definition/cluster-file.ts'
 import { defaultTokenTtlMs, joinCommand } from '../../cluster/machines/join-token.ts'
 import { parseDurationFlag } from '../components/component-flags.ts'
 import type { Subcommand } from '../subcommand.ts'

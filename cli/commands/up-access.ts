@@ -1,9 +1,9 @@
 /**
  * Gives the user of `skedia up` access to the cluster: a client copy under sudo, and a kubeconfig context.
  */
-import { clusterPaths } from '../../cluster/cluster-file.ts'
-import type { FoundCluster } from '../../cluster/location.ts'
-import type { Shell } from '../../cluster/shell.ts'
+import { clusterPaths } from '../../cluster/definition/cluster-file.ts'
+import type { FoundCluster } from '../../cluster/directory/location.ts'
+import type { Shell } from '../../cluster/host/shell.ts'
 import { type ClientCopy, writeClientCopy } from '../../cluster/sudo/client-copy.ts'
 import { sudoUserOf, untrustedAncestorOf } from '../../cluster/sudo/sudo-user.ts'
 import { messageOf } from '../../platform/assert.ts'
@@ -26,7 +26,7 @@ export async function grantAccess(options: AccessOptions, found: FoundCluster): 
   const { mergedInto } = clusterPaths(dir)
   // A context that was requested once is updated at every start, because the port may have changed.
   if (flags.mergeKubeconfig || files.exists(mergedInto)) {
-    const { mergeContext, userKubeconfigPath } = await import('../../cluster/user-kubeconfig.ts')
+    const { mergeContext, userKubeconfigPath } = await import('../../cluster/kubeconfig/user-kubeconfig.ts')
     const path = flags.mergeKubeconfig
       ? userKubeconfigPath({ ...shell, env: { ...shell.env, HOME: home } }, files)
       : files.readText(mergedInto)

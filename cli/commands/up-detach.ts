@@ -3,10 +3,10 @@
  * Ready. Progress is read from `logs/supervisor.log`, so no pipe connects the two processes afterwards.
  */
 
-import { CliError, type ErrorCode, exitCodes, type Fix } from '../../cluster/cli-error.ts'
-import { clusterPaths } from '../../cluster/cluster-file.ts'
-import { lockDirectory, prepareDirectory } from '../../cluster/directory.ts'
-import type { Shell } from '../../cluster/shell.ts'
+import { CliError, type ErrorCode, exitCodes, type Fix } from '../../cluster/messages/cli-error.ts'
+import { clusterPaths } from '../../cluster/definition/cluster-file.ts'
+import { lockDirectory, prepareDirectory } from '../../cluster/directory/directory.ts'
+import type { Shell } from '../../cluster/host/shell.ts'
 import { type Step } from '../../cluster/supervisor/bring-up.ts'
 import { version } from '../../cluster/version.ts'
 import { sleep } from '../../platform/clock.ts'

@@ -1,11 +1,11 @@
 /** `skedia up --ephemeral`: a cluster for one test, deleted even if the test crashes. */
 import { Option } from 'commander'
-import { CliError } from '../../cluster/cli-error.ts'
-import { readClusterFile } from '../../cluster/cluster-file.ts'
-import { lockDirectory } from '../../cluster/directory.ts'
-import type { Shell } from '../../cluster/shell.ts'
+import { CliError } from '../../cluster/messages/cli-error.ts'
+import { readClusterFile } from '../../cluster/definition/cluster-file.ts'
+import { lockDirectory } from '../../cluster/directory/directory.ts'
+import type { Shell } from '../../cluster/host/shell.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
-import { purge } from '../../cluster/teardown.ts'
+import { purge } from '../../cluster/directory/teardown.ts'
 
 export function ephemeralOption(): Option {
   const description = 'create a temporary cluster that is deleted when it stops or standard input closes'

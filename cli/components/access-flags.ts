@@ -11,8 +11,8 @@ import {
   type WebhookConfig,
 } from '../../apiserver/index.ts'
 import { KubeconfigError } from '../../client/index.ts'
-import { CliError } from '../../cluster/cli-error.ts'
-import { readFlagFile } from '../../cluster/flag-file.ts'
+import { CliError } from '../../cluster/messages/cli-error.ts'
+import { readFlagFile } from '../../cluster/definition/flag-file.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { type SignMethod, signMethods } from '../../platform/crypto.ts'
 import type { Files } from '../../platform/files.ts'

@@ -1,6 +1,6 @@
 import { Command } from 'commander'
 import t from 'tap'
-import { CliError } from '../../cluster/cli-error.ts'
+import { CliError } from '../../cluster/messages/cli-error.ts'
 import { FakeFiles } from '../../cluster/testing/fakes.ts'
 import { type AdmissionFlags, addAdmissionFlags, readAdmission } from './admission-flags.ts'
 

@@ -5,7 +5,7 @@ import {
   admissionPluginNames,
   parseAdmissionConfiguration,
 } from '../../apiserver/index.ts'
-import { pathRelativeTo, readFlagFile } from '../../cluster/flag-file.ts'
+import { pathRelativeTo, readFlagFile } from '../../cluster/definition/flag-file.ts'
 import type { Files } from '../../platform/files.ts'
 import { parsed } from './access-flags.ts'
 import { invalidFlag } from './component-flags.ts'

@@ -12,8 +12,8 @@ import {
   parseKubeconfig,
   type RateLimit,
 } from '../../client/index.ts'
-import { CliError } from '../../cluster/cli-error.ts'
-import { pathRelativeTo, readFlagFile } from '../../cluster/flag-file.ts'
+import { CliError } from '../../cluster/messages/cli-error.ts'
+import { pathRelativeTo, readFlagFile } from '../../cluster/definition/flag-file.ts'
 import type { Files } from '../../platform/files.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
 import type { Platform } from '../../platform/platform.ts'

@@ -1,8 +1,8 @@
 /** kube-controller-manager's `--cloud-provider` and `--cloud-config`. */
 import { type Command, Option } from 'commander'
 import { type CloudController, cloudControllers, createLocalCloud } from '../../cloud/index.ts'
-import { CliError } from '../../cluster/cli-error.ts'
-import { readFlagFile } from '../../cluster/flag-file.ts'
+import { CliError } from '../../cluster/messages/cli-error.ts'
+import { readFlagFile } from '../../cluster/definition/flag-file.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
 import type { Platform } from '../../platform/platform.ts'
 

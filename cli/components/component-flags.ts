@@ -1,6 +1,6 @@
 /** Flags shared by all components, and parsers for common flag values. */
 import { type Command, InvalidArgumentError, Option } from 'commander'
-import { CliError } from '../../cluster/cli-error.ts'
+import { CliError } from '../../cluster/messages/cli-error.ts'
 import type { Address } from '../../platform/network.ts'
 import type { LogLevel } from '../../platform/node/log.ts'
 import { parseDuration } from '../../platform/duration.ts'

@@ -1,7 +1,7 @@
 /** `skedia controller-manager`: one controller manager, with kube-controller-manager's flags. */
 import { parseIpBlock, sizeOfBlock } from '../../api/meta/ip-address.ts'
 import { createAccountClients } from '../../client/index.ts'
-import { readFlagFile } from '../../cluster/flag-file.ts'
+import { readFlagFile } from '../../cluster/definition/flag-file.ts'
 import { startControllerManager } from '../../controllers/index.ts'
 import type { Platform } from '../../platform/platform.ts'
 import type { Subcommand } from '../subcommand.ts'

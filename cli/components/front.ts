@@ -3,8 +3,8 @@
  * (`--kubeconfig`) and a DNS relay (`--dns-relay`). Each part is optional.
  */
 
-import { CliError } from '../../cluster/cli-error.ts'
-import { readFlagFile } from '../../cluster/flag-file.ts'
+import { CliError } from '../../cluster/messages/cli-error.ts'
+import { readFlagFile } from '../../cluster/definition/flag-file.ts'
 import {
   type LoadBalancer,
   type LoadBalancerConfig,

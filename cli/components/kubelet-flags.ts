@@ -1,8 +1,8 @@
 /** The flags of `skedia kubelet`, and how they are merged with `--config`. */
 import { type Command, InvalidArgumentError, Option } from 'commander'
-import { CliError } from '../../cluster/cli-error.ts'
-import { readFlagFile } from '../../cluster/flag-file.ts'
-import { addNodeSettingsFlags, type NodeSettings } from '../../cluster/node-settings.ts'
+import { CliError } from '../../cluster/messages/cli-error.ts'
+import { readFlagFile } from '../../cluster/definition/flag-file.ts'
+import { addNodeSettingsFlags, type NodeSettings } from '../../cluster/definition/node-settings.ts'
 import type { KubeletConfig } from '../../kubelet/index.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'

@@ -3,10 +3,10 @@
  * credentials are `<kubeconfig>/fake-<i>.kubeconfig`.
  */
 import type { ApiClient } from '../../client/index.ts'
-import { readFlagFile } from '../../cluster/flag-file.ts'
-import { readRegistryCas } from '../../cluster/node-settings.ts'
-import { readIdentity } from '../../cluster/pki.ts'
-import type { Shell } from '../../cluster/shell.ts'
+import { readFlagFile } from '../../cluster/definition/flag-file.ts'
+import { readRegistryCas } from '../../cluster/definition/node-settings.ts'
+import { readIdentity } from '../../cluster/pki/identities.ts'
+import type { Shell } from '../../cluster/host/shell.ts'
 import { kubernetesVersion } from '../../cluster/version.ts'
 import {
   createCriNodeHost,

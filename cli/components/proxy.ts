@@ -4,8 +4,8 @@
  */
 import { type Command, Option } from 'commander'
 import { createInformers } from '../../client/index.ts'
-import { CliError } from '../../cluster/cli-error.ts'
-import type { Shell } from '../../cluster/shell.ts'
+import { CliError } from '../../cluster/messages/cli-error.ts'
+import type { Shell } from '../../cluster/host/shell.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
 import { readHostname } from '../../platform/node/hostname.ts'

@@ -4,10 +4,10 @@
  * by standard input closing.
  */
 
-import { CliError, type ErrorCode, exitCodes } from '../../cluster/cli-error.ts'
+import { CliError, type ErrorCode, exitCodes } from '../../cluster/messages/cli-error.ts'
 import { type HealthAction, listenHealth, listenMetrics } from '../../cluster/health/health-server.ts'
-import type { Problem } from '../../cluster/problem.ts'
-import type { Shell } from '../../cluster/shell.ts'
+import type { Problem } from '../../cluster/messages/problem.ts'
+import type { Shell } from '../../cluster/host/shell.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { DiskError } from '../../platform/disk.ts'
 import { FilesError } from '../../platform/files.ts'
@@ -16,7 +16,7 @@ import { watchParent } from '../../platform/node/parent.ts'
 import { createNodePlatform, installFatalHandlers } from '../../platform/node/platform.ts'
 import type { Component, Platform } from '../../platform/platform.ts'
 import type { ComponentFlags } from './component-flags.ts'
-import { readFlagFile } from '../../cluster/flag-file.ts'
+import { readFlagFile } from '../../cluster/definition/flag-file.ts'
 
 /** The state that a running component reports to the health endpoint. */
 export interface RunningComponent extends Component {

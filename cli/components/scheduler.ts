@@ -1,8 +1,8 @@
 /** `skedia scheduler`, with kube-scheduler's flags. Flags override `--config`. */
 import { type Command, Option } from 'commander'
-import { CliError } from '../../cluster/cli-error.ts'
-import { schedulerConfigurationAt } from '../../cluster/scheduler-configuration.ts'
-import type { Shell } from '../../cluster/shell.ts'
+import { CliError } from '../../cluster/messages/cli-error.ts'
+import { schedulerConfigurationAt } from '../../cluster/definition/scheduler-configuration.ts'
+import type { Shell } from '../../cluster/host/shell.ts'
 import {
   defaultSettings,
   type SchedulerConfig,

@@ -5,9 +5,9 @@
  */
 import type { Command } from 'commander'
 import { DelegatedAuth } from '../../client/index.ts'
-import { CliError } from '../../cluster/cli-error.ts'
-import { readFlagFile } from '../../cluster/flag-file.ts'
-import { liveIdentity } from '../../cluster/live-identity.ts'
+import { CliError } from '../../cluster/messages/cli-error.ts'
+import { readFlagFile } from '../../cluster/definition/flag-file.ts'
+import { liveIdentity } from '../../cluster/pki/live-identity.ts'
 import type { HttpRequest, HttpResponse, TlsIdentity } from '../../platform/network.ts'
 import type { Component, Platform } from '../../platform/platform.ts'
 import { apiClientFrom } from './api-access.ts'

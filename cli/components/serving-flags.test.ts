@@ -1,6 +1,6 @@
 import { Command } from 'commander'
 import t from 'tap'
-import { CliError } from '../../cluster/cli-error.ts'
+import { CliError } from '../../cluster/messages/cli-error.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
 import { addServingFlags, readServing, type ServingFlags } from './serving-flags.ts'
 

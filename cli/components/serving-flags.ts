@@ -1,7 +1,7 @@
 /** kube-apiserver's flags for concurrency limits, timeouts and auditing. */
 import type { Command } from 'commander'
 import { type ApiserverConfig, type AuditOptions, parseAuditPolicy } from '../../apiserver/index.ts'
-import { readFlagFile } from '../../cluster/flag-file.ts'
+import { readFlagFile } from '../../cluster/definition/flag-file.ts'
 import type { Files } from '../../platform/files.ts'
 import { integer } from '../integer-flag.ts'
 import { parsed, readWebhook } from './access-flags.ts'

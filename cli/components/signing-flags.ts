@@ -1,7 +1,7 @@
 /** kube-controller-manager's flags for signing CertificateSigningRequests. */
 import type { Command } from 'commander'
-import { CliError } from '../../cluster/cli-error.ts'
-import { readFlagFile } from '../../cluster/flag-file.ts'
+import { CliError } from '../../cluster/messages/cli-error.ts'
+import { readFlagFile } from '../../cluster/definition/flag-file.ts'
 import type { CertificateSigner } from '../../platform/crypto.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
 import { parseDurationFlag } from './component-flags.ts'

@@ -1,6 +1,6 @@
 import { Command } from 'commander'
 import t from 'tap'
-import { type StoreFlags } from '../../cluster/store-connection.ts'
+import { type StoreFlags } from '../../cluster/store/store-connection.ts'
 import { addStoreFlags, describeStore, parseServers } from './store-access.ts'
 
 function flagsOf(...args: readonly string[]): StoreFlags {

@@ -8,7 +8,7 @@ import {
   type Scheme,
   type StoreFlags,
   type StoreServers,
-} from '../../cluster/store-connection.ts'
+} from '../../cluster/store/store-connection.ts'
 import { formatAddress } from '../../platform/network.ts'
 import { parseAddress } from './component-flags.ts'
 

@@ -4,14 +4,14 @@
  * environment variables.
  */
 
-import { clusterPaths } from '../../cluster/cluster-file.ts'
-import { endpointOf } from '../../cluster/configuration.ts'
+import { clusterPaths } from '../../cluster/definition/cluster-file.ts'
+import { endpointOf } from '../../cluster/definition/configuration.ts'
 import { healthUrl } from '../../cluster/health/health-client.ts'
 import { fetchText } from '../../cluster/health/http-text.ts'
-import type { FoundCluster } from '../../cluster/location.ts'
-import { clusterIdentity } from '../../cluster/pki.ts'
+import type { FoundCluster } from '../../cluster/directory/location.ts'
+import { clusterIdentity } from '../../cluster/pki/identities.ts'
 import { withNodeAccess } from '../../cluster/rootless/node-tunnel.ts'
-import type { Shell } from '../../cluster/shell.ts'
+import type { Shell } from '../../cluster/host/shell.ts'
 import { type ControlClient, connectControl } from '../../cluster/supervisor/control-client.ts'
 import { logBytesMax } from '../../cluster/supervisor/log-files.ts'
 import { messageOf } from '../../platform/assert.ts'

@@ -1,12 +1,12 @@
 /** Selects the target of `skedia check` and the faults that it supports on this machine. */
 
-import { CliError, type Fix } from '../../cluster/cli-error.ts'
-import { processesOfKind } from '../../cluster/cluster-file.ts'
-import { nameFlag } from '../../cluster/hints.ts'
-import { type FoundCluster, findCluster } from '../../cluster/location.ts'
-import { hasProgram } from '../../cluster/machine.ts'
-import { busyPorts } from '../../cluster/ports.ts'
-import type { Shell } from '../../cluster/shell.ts'
+import { CliError, type Fix } from '../../cluster/messages/cli-error.ts'
+import { processesOfKind } from '../../cluster/definition/cluster-file.ts'
+import { nameFlag } from '../../cluster/messages/hints.ts'
+import { type FoundCluster, findCluster } from '../../cluster/directory/location.ts'
+import { hasProgram } from '../../cluster/host/prerequisites.ts'
+import { busyPorts } from '../../cluster/host/ports.ts'
+import type { Shell } from '../../cluster/host/shell.ts'
 import {
   apiFamilies,
   type CheckPlan,

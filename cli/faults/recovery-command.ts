@@ -2,9 +2,9 @@
  * The implementation of `start`, `resume` and `heal`: undoes a fault and waits until the process is ready.
  */
 
-import { CliError, exitCodes } from '../../cluster/cli-error.ts'
-import { clusterPaths } from '../../cluster/cluster-file.ts'
-import { nameFlag } from '../../cluster/hints.ts'
+import { CliError, exitCodes } from '../../cluster/messages/cli-error.ts'
+import { clusterPaths } from '../../cluster/definition/cluster-file.ts'
+import { nameFlag } from '../../cluster/messages/hints.ts'
 import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
 import { requireControl } from '../../cluster/supervisor/control-client.ts'
 import { lastError } from '../../cluster/supervisor/log-files.ts'

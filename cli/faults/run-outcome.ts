@@ -1,7 +1,7 @@
 /** Reports the result of `skedia check` and `skedia replay`. */
 
-import { exitCodes } from '../../cluster/cli-error.ts'
-import type { Shell } from '../../cluster/shell.ts'
+import { exitCodes } from '../../cluster/messages/cli-error.ts'
+import type { Shell } from '../../cluster/host/shell.ts'
 import { countOutcomes, type Run, verdictText } from '../../harness/report/index.ts'
 import { FilesError } from '../../platform/files.ts'
 

@@ -5,11 +5,11 @@ import {
   type MachineRole,
   processesOfKind,
   type RuntimeChoice,
-} from '../../cluster/cluster-file.ts'
-import { endpointOf } from '../../cluster/configuration.ts'
-import { clusterFlag, quoted } from '../../cluster/hints.ts'
-import type { Problem } from '../../cluster/problem.ts'
-import { membersOf } from '../../cluster/store-members.ts'
+} from '../../cluster/definition/cluster-file.ts'
+import { endpointOf } from '../../cluster/definition/configuration.ts'
+import { clusterFlag, quoted } from '../../cluster/messages/hints.ts'
+import type { Problem } from '../../cluster/messages/problem.ts'
+import { membersOf } from '../../cluster/store/store-members.ts'
 import type { RunningCluster } from '../../cluster/supervisor/bring-up.ts'
 import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
 import { renderProblems } from './status-text.ts'

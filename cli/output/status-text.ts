@@ -1,6 +1,6 @@
 /** The text output of `skedia status`. */
 import { actorsOf, type Impairment } from '../../cluster/faults/impairment.ts'
-import type { Problem } from '../../cluster/problem.ts'
+import type { Problem } from '../../cluster/messages/problem.ts'
 import type { ClusterStatus, MemberRow, ProcessRow } from '../../cluster/supervisor/cluster-status.ts'
 import type { MachineRow } from '../../cluster/supervisor/remote-machines.ts'
 import { formatAge, renderTable } from './table.ts'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { planCluster } from '../../cluster/cluster-plan.ts'
+import { planCluster } from '../../cluster/definition/cluster-plan.ts'
 import { fakeShell } from '../../cluster/testing/fakes.ts'
 import { readyEvent, renderBanner } from './banner.ts'
 import { outputForm, renderStep } from './steps.ts'

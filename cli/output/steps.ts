@@ -2,7 +2,7 @@
  * Renders the progress of `skedia up`: in colour on a terminal, as plain lines (no terminal, `CI`,
  * `NO_COLOR`, `--plain`), or as JSON lines. Nothing is redrawn, so the output also reads well in a log.
  */
-import type { Shell } from '../../cluster/shell.ts'
+import type { Shell } from '../../cluster/host/shell.ts'
 import type { Step } from '../../cluster/supervisor/bring-up.ts'
 import { controlSequence } from './terminal.ts'
 

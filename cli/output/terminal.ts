@@ -3,7 +3,7 @@
  * sequences, so `main` passes the output of every command through `escapeOutput`. A command's own colours and
  * cursor movements carry a random marker in place of the escape character, which data cannot forge.
  */
-import type { Output } from '../../cluster/shell.ts'
+import type { Output } from '../../cluster/host/shell.ts'
 
 let marker: string | undefined
 

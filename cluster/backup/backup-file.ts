@@ -15,8 +15,8 @@ import type { DiskFile } from '../../platform/disk.ts'
 import { toHex } from '../../platform/hex.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { type ByteSource, readSnapshotStatus } from '../../store/index.ts'
-import { CliError } from '../cli-error.ts'
-import type { ClusterFile } from '../cluster-file.ts'
+import { CliError } from '../messages/cli-error.ts'
+import type { ClusterFile } from '../definition/cluster-file.ts'
 
 export interface Backup {
   readonly createdAt: string

@@ -2,18 +2,24 @@
 import { nodes } from '../../api/core/node.ts'
 import { messageOf } from '../../platform/assert.ts'
 import type { Platform } from '../../platform/platform.ts'
-import { CliError } from '../cli-error.ts'
-import { type ClusterFile, type EtcdEngine, isWorker, numberOf, numbersOfKind } from '../cluster-file.ts'
-import { planNodeNetwork } from '../cluster-plan.ts'
-import { openEtcdEngine } from '../etcd-engine.ts'
+import { CliError } from '../messages/cli-error.ts'
+import {
+  type ClusterFile,
+  type EtcdEngine,
+  isWorker,
+  numberOf,
+  numbersOfKind,
+} from '../definition/cluster-file.ts'
+import { planNodeNetwork } from '../definition/cluster-plan.ts'
+import { openEtcdEngine } from '../store/etcd-engine.ts'
 import { registryAfterReset } from '../machines/registry.ts'
 import { withApi } from '../operations/admin-clients.ts'
 import { ManagedCluster } from '../operations/managed-cluster.ts'
 import { installSnapshot, makeAsideDirectory } from '../operations/member-data.ts'
-import { registryPrefix } from '../store-connection.ts'
-import { foundedMembership } from '../store-members.ts'
+import { registryPrefix } from '../store/store-connection.ts'
+import { foundedMembership } from '../store/store-members.ts'
 import { newToken } from '../supervisor/control-file.ts'
-import type { UpOptions } from '../up-options.ts'
+import type { UpOptions } from '../definition/up-options.ts'
 import type { Backup } from './backup-file.ts'
 
 type Resolve = (requested: UpOptions, existing: ClusterFile | undefined) => Promise<ClusterFile>

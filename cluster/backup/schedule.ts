@@ -1,7 +1,7 @@
 /** Scheduled backups. The schedule follows the time in the newest file's name, so it survives restarts. */
 import { formatTime } from '../../platform/clock.ts'
 import { ManagedCluster } from '../operations/managed-cluster.ts'
-import type { Problem } from '../problem.ts'
+import type { Problem } from '../messages/problem.ts'
 
 const checkMs = 10_000
 const commandTimeoutMs = 60 * 60_000

@@ -4,7 +4,7 @@
  * a restart loses it, and until it is acknowledged, because the member may be paused.
  */
 import type { Clock, Timer } from '../../platform/clock.ts'
-import { CliError } from '../cli-error.ts'
+import { CliError } from '../messages/cli-error.ts'
 import type { FaultPortRequest } from './fault-port.ts'
 import { type ActiveImpairment, actorsOf, parseImpairment } from './impairment.ts'
 

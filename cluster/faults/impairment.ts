@@ -1,5 +1,5 @@
 /** Faults that a store member injects into itself. They need no root and end with its process. */
-import { CliError } from '../cli-error.ts'
+import { CliError } from '../messages/cli-error.ts'
 
 /** One direction between two members, by their names. Clients are not affected. */
 export type MemberLink = readonly [from: string, to: string]

@@ -3,12 +3,12 @@
  */
 import type { Platform } from '../../platform/platform.ts'
 import { createStoreClient, prefixEnd, type StoreClient } from '../../store/client/index.ts'
-import { endpointOf } from '../configuration.ts'
-import { openEtcdEngine } from '../etcd-engine.ts'
+import { endpointOf } from '../definition/configuration.ts'
+import { openEtcdEngine } from '../store/etcd-engine.ts'
 import { fetchText } from '../health/http-text.ts'
-import type { FoundCluster } from '../location.ts'
-import { clusterIdentity, renewingIdentity } from '../pki.ts'
-import { membersOf } from '../store-members.ts'
+import type { FoundCluster } from '../directory/location.ts'
+import { clusterIdentity, renewingIdentity } from '../pki/identities.ts'
+import { membersOf } from '../store/store-members.ts'
 import type { StoredWrite } from './write-record.ts'
 
 /** How long one write may take before it counts as failed. */

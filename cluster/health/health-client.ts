@@ -1,7 +1,7 @@
 /** A client of the health endpoints. An unreachable process is a result, not an error. */
 import type { Clock } from '../../platform/clock.ts'
 import { formatAddress, type HttpClient } from '../../platform/network.ts'
-import { type ProcessSpec, portOf } from '../cluster-file.ts'
+import { type ProcessSpec, portOf } from '../definition/cluster-file.ts'
 import type { HealthStatus } from './health-server.ts'
 import { fetchText } from './http-text.ts'
 

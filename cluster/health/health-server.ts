@@ -6,7 +6,7 @@
 import { messageOf } from '../../platform/assert.ts'
 import type { Metrics } from '../../platform/metrics.ts'
 import type { Address, HttpRequest, HttpResponse, Listener, Network } from '../../platform/network.ts'
-import type { Problem } from '../problem.ts'
+import type { Problem } from '../messages/problem.ts'
 import { readText } from './http-text.ts'
 
 /** Takes the parsed request body and may return a JSON response. Throws to refuse the request. */

@@ -4,11 +4,11 @@
  */
 import { defined } from '../../platform/assert.ts'
 import type { Files } from '../../platform/files.ts'
-import { planCertificates, rootCredentialFiles } from '../certificate-plan.ts'
-import type { PkiFiles } from '../certificate-store.ts'
-import { clusterPaths, type MachineRecord } from '../cluster-file.ts'
-import { type PlanOptions, replan } from '../cluster-plan.ts'
-import type { FoundCluster } from '../location.ts'
+import { planCertificates, rootCredentialFiles } from '../pki/certificate-plan.ts'
+import type { PkiFiles } from '../pki/certificate-store.ts'
+import { clusterPaths, type MachineRecord } from '../definition/cluster-file.ts'
+import { type PlanOptions, replan } from '../definition/cluster-plan.ts'
+import type { FoundCluster } from '../directory/location.ts'
 import { ManagedCluster } from '../operations/managed-cluster.ts'
 import { machineShape } from './machine-options.ts'
 

@@ -9,10 +9,10 @@ import { formatTime } from '../../platform/clock.ts'
 import type { Crypto } from '../../platform/crypto.ts'
 import { toHex } from '../../platform/hex.ts'
 import type { Platform } from '../../platform/platform.ts'
-import { CliError } from '../cli-error.ts'
-import { clusterPaths, type MachineRole } from '../cluster-file.ts'
-import { machineApiPort } from '../cluster-plan.ts'
-import type { FoundCluster } from '../location.ts'
+import { CliError } from '../messages/cli-error.ts'
+import { clusterPaths, type MachineRole } from '../definition/cluster-file.ts'
+import { machineApiPort } from '../definition/cluster-plan.ts'
+import type { FoundCluster } from '../directory/location.ts'
 
 type TokenPlatform = Pick<Platform, 'crypto' | 'files' | 'clock'>
 

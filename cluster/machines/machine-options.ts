@@ -1,6 +1,6 @@
 /** Validates `--advertise-address` and what it implies for the other options of `up`. */
 import type { Platform } from '../../platform/platform.ts'
-import { CliError } from '../cli-error.ts'
+import { CliError } from '../messages/cli-error.ts'
 import {
   type ClusterFile,
   type ClusterShape,
@@ -8,8 +8,8 @@ import {
   type MachineRole,
   numberOf,
   type RuntimeChoice,
-} from '../cluster-file.ts'
-import type { PlanOptions } from '../cluster-plan.ts'
+} from '../definition/cluster-file.ts'
+import type { PlanOptions } from '../definition/cluster-plan.ts'
 import { digestOf } from './join-token.ts'
 import { machineSecret } from './machine-client.ts'
 import { mtuAt } from './overlay.ts'

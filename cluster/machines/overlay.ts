@@ -4,8 +4,8 @@
  *
  *     n1 10.64.0.11 ── bridge 10.64.0.1 ══ UDP 4789 ══ bridge 10.64.1.2 ── n2 10.64.0.12
  */
-import type { ClusterFile } from '../cluster-file.ts'
-import { planNodeNetwork } from '../cluster-plan.ts'
+import type { ClusterFile } from '../definition/cluster-file.ts'
+import { planNodeNetwork } from '../definition/cluster-plan.ts'
 import { overlayLinkOf } from '../network/network-plan.ts'
 import { type NetworkPlatform, runIpBatch, runTool } from '../network/network-tools.ts'
 

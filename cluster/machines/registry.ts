@@ -4,8 +4,8 @@
  */
 import type { Crypto } from '../../platform/crypto.ts'
 import type { StoreClient } from '../../store/client/index.ts'
-import { CliError } from '../cli-error.ts'
-import { type ClusterFile, type MachineRecord, numberOf, type Registry } from '../cluster-file.ts'
+import { CliError } from '../messages/cli-error.ts'
+import { type ClusterFile, type MachineRecord, numberOf, type Registry } from '../definition/cluster-file.ts'
 import { digestOf } from './join-token.ts'
 
 /** A machine's number is part of its node's address, 10.64.0.(10 + number). */

@@ -5,7 +5,7 @@
  * A packet must be accepted by every nftables table that it passes, so Skedia's own table cannot override a
  * drop by Docker, ufw or firewalld. The exceptions have to go into their chains.
  */
-import type { ClusterNetwork } from '../cluster-file.ts'
+import type { ClusterNetwork } from '../definition/cluster-file.ts'
 import { firewallRules, hostRules, hostTableOf, tableRemoval } from './network-plan.ts'
 import { type NetworkPlatform, runTool, tryTool } from './network-tools.ts'
 

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { planCluster } from '../cluster-plan.ts'
+import { planCluster } from '../definition/cluster-plan.ts'
 import { hostLines, hostLinkOf, hostRules, nodeLines, overlayLinkOf, removalLines } from './network-plan.ts'
 
 const network = planCluster({

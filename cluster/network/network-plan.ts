@@ -8,7 +8,7 @@
  * Each node serves cluster DNS on its own loopback. Nodes and the host have a route to every pod range.
  * Service and NetworkPolicy rules exist only in the nodes' namespaces.
  */
-import type { ClusterNetwork, NodeNetworkSpec } from '../cluster-file.ts'
+import type { ClusterNetwork, NodeNetworkSpec } from '../definition/cluster-file.ts'
 
 const nodePrefixLength = 16
 

@@ -2,7 +2,7 @@
 import { existsSync, readdirSync } from 'node:fs'
 import t from 'tap'
 import { createNodePlatform } from '../../platform/node/platform.ts'
-import { planCluster } from '../cluster-plan.ts'
+import { planCluster } from '../definition/cluster-plan.ts'
 import { chooseNetworkIndex, ensureNodeNetwork, removeNodeNetwork } from './node-network.ts'
 
 const platform = createNodePlatform({ component: 'test', logLevel: 'silent' })

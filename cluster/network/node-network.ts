@@ -1,7 +1,7 @@
 /** Creates and removes the bridge and node namespaces of `network-plan.ts`. Both are idempotent. */
-import { CliError } from '../cli-error.ts'
-import type { ClusterNetwork, NodeNetworkSpec } from '../cluster-file.ts'
-import { networksMax } from '../cluster-plan.ts'
+import { CliError } from '../messages/cli-error.ts'
+import type { ClusterNetwork, NodeNetworkSpec } from '../definition/cluster-file.ts'
+import { networksMax } from '../definition/cluster-plan.ts'
 import { hostLines, nodeLines, nodeRules, removalLines } from './network-plan.ts'
 import { type NetworkPlatform, runIpBatch, runTool } from './network-tools.ts'
 

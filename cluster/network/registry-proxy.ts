@@ -6,8 +6,8 @@ import type { Address, Listener } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { isLoopback } from '../../platform/resolver-file.ts'
 import type { TaskGroup } from '../../platform/tasks.ts'
-import type { ClusterNetwork } from '../cluster-file.ts'
-import type { Shell } from '../shell.ts'
+import type { ClusterNetwork } from '../definition/cluster-file.ts'
+import type { Shell } from '../host/shell.ts'
 import { splice } from './splice.ts'
 
 const proxyVariables = ['HTTPS_PROXY', 'https_proxy', 'HTTP_PROXY', 'http_proxy'] as const

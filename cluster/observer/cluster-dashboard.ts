@@ -5,12 +5,18 @@ import { createApiClient } from '../../client/index.ts'
 import { createDashboard, type Dashboard, type Subject } from '../../dashboard/index.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { createEtcdClient, type StoreClient } from '../../store/client/index.ts'
-import { clusterPaths, portOf, processesOfKind, processNamed, type ProcessSpec } from '../cluster-file.ts'
-import { openEtcdEngine } from '../etcd-engine.ts'
+import {
+  clusterPaths,
+  portOf,
+  processesOfKind,
+  processNamed,
+  type ProcessSpec,
+} from '../definition/cluster-file.ts'
+import { openEtcdEngine } from '../store/etcd-engine.ts'
 import { openStoreOf } from '../faults/probe-targets.ts'
-import type { FoundCluster } from '../location.ts'
-import { clusterIdentity } from '../pki.ts'
-import { membersOf } from '../store-members.ts'
+import type { FoundCluster } from '../directory/location.ts'
+import { clusterIdentity } from '../pki/identities.ts'
+import { membersOf } from '../store/store-members.ts'
 import { lastLines, renderLogLine } from '../supervisor/log-files.ts'
 import type { Supervisor } from '../supervisor/supervisor.ts'
 import { version } from '../version.ts'

@@ -4,11 +4,11 @@ import { messageOf } from '../../platform/assert.ts'
 import type { GrpcChannel } from '../../platform/grpc.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { clusterCalls, type ListedMember } from '../../store/index.ts'
-import { endpointOf } from '../configuration.ts'
-import { etcdEndpoints } from '../etcd-engine.ts'
-import type { FoundCluster } from '../location.ts'
-import { clusterIdentity } from '../pki.ts'
-import { membersOf } from '../store-members.ts'
+import { endpointOf } from '../definition/configuration.ts'
+import { etcdEndpoints } from '../store/etcd-engine.ts'
+import type { FoundCluster } from '../directory/location.ts'
+import { clusterIdentity } from '../pki/identities.ts'
+import { membersOf } from '../store/store-members.ts'
 
 const connectTimeoutMs = 2_000
 const messageBytesMax = 16 * 1024 * 1024

@@ -1,5 +1,5 @@
 /** Removes a machine from a cluster of several, whether or not it still runs. */
-import { CliError } from '../cli-error.ts'
+import { CliError } from '../messages/cli-error.ts'
 import { ManagedCluster } from './managed-cluster.ts'
 import { checkMemberChange } from './member-safety.ts'
 import { removeFromStore } from './members.ts'

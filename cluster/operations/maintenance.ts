@@ -1,10 +1,10 @@
 /** The supervisor's background work: certificate renewal, scheduled backups and the check of disk space. */
 import { freeSpaceBytes } from '../../platform/node/free-space.ts'
 import { scheduleBackups } from '../backup/schedule.ts'
-import type { CertificateFault } from '../certificate-store.ts'
-import { writeConfiguration } from '../configuration.ts'
-import { quoted } from '../hints.ts'
-import type { Problem } from '../problem.ts'
+import type { CertificateFault } from '../pki/certificate-store.ts'
+import { writeConfiguration } from '../definition/configuration.ts'
+import { quoted } from '../messages/hints.ts'
+import type { Problem } from '../messages/problem.ts'
 import { ManagedCluster } from './managed-cluster.ts'
 
 /** Short, because the wall clock can jump, for example when a laptop wakes. */

@@ -3,8 +3,8 @@ import { messageOf } from '../../platform/assert.ts'
 import { sleep } from '../../platform/clock.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
-import { CertificateStore } from '../certificate-store.ts'
-import { CliError, describeError } from '../cli-error.ts'
+import { CertificateStore } from '../pki/certificate-store.ts'
+import { CliError, describeError } from '../messages/cli-error.ts'
 import {
   type ClusterFile,
   clusterPaths,
@@ -12,14 +12,14 @@ import {
   isWorker,
   processNamed,
   writeClusterFile,
-} from '../cluster-file.ts'
-import { hostPorts, portBlockSize } from '../cluster-plan.ts'
-import { writeConfiguration } from '../configuration.ts'
+} from '../definition/cluster-file.ts'
+import { hostPorts, portBlockSize } from '../definition/cluster-plan.ts'
+import { writeConfiguration } from '../definition/configuration.ts'
 import { certificateStoreOf } from '../machines/machine-client.ts'
 import { newerRegistry } from '../machines/registry.ts'
-import { busyPorts, holderOf, portInUse } from '../ports.ts'
-import type { Problem } from '../problem.ts'
-import type { Shell } from '../shell.ts'
+import { busyPorts, holderOf, portInUse } from '../host/ports.ts'
+import type { Problem } from '../messages/problem.ts'
+import type { Shell } from '../host/shell.ts'
 import { memberStatusOf } from '../supervisor/observation.ts'
 import { failuresMax } from '../supervisor/readiness.ts'
 import { Supervisor } from '../supervisor/supervisor.ts'

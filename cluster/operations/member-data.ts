@@ -2,8 +2,8 @@
 import type { Platform } from '../../platform/platform.ts'
 import { type ByteSource, defaultBumpRevision, restoreSnapshot } from '../../store/index.ts'
 import { fileTimestamp } from '../backup/schedule.ts'
-import { type ClusterFile, clusterPaths } from '../cluster-file.ts'
-import { foundedMembership } from '../store-members.ts'
+import { type ClusterFile, clusterPaths } from '../definition/cluster-file.ts'
+import { foundedMembership } from '../store/store-members.ts'
 
 interface DataLocation {
   readonly platform: Platform

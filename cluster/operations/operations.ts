@@ -1,8 +1,8 @@
 /** The operations that commands request through the control port. The supervisor loads them on first use. */
 import { valueAt } from '../../api/meta/json.ts'
 import { messageOf } from '../../platform/assert.ts'
-import { CliError } from '../cli-error.ts'
-import type { MachineRole } from '../cluster-file.ts'
+import { CliError } from '../messages/cli-error.ts'
+import type { MachineRole } from '../definition/cluster-file.ts'
 import { removeMachine } from './machines.ts'
 import { ManagedCluster } from './managed-cluster.ts'
 import { addMember, removeMember, replaceManagedMember } from './members.ts'

@@ -5,10 +5,10 @@
  */
 import type { DiskFile } from '../../platform/disk.ts'
 import { saveSnapshot, sourceOf } from '../backup/backup.ts'
-import { CliError } from '../cli-error.ts'
-import { processesOfKind } from '../cluster-file.ts'
+import { CliError } from '../messages/cli-error.ts'
+import { processesOfKind } from '../definition/cluster-file.ts'
 import { registryAfterReset } from '../machines/registry.ts'
-import { foundedMembership } from '../store-members.ts'
+import { foundedMembership } from '../store/store-members.ts'
 import { newToken } from '../supervisor/control-file.ts'
 import { type MemberDetail, memberStatusOf } from '../supervisor/observation.ts'
 import { ManagedCluster } from './managed-cluster.ts'

@@ -5,8 +5,8 @@
  */
 import { sleep } from '../../platform/clock.ts'
 import type { Platform } from '../../platform/platform.ts'
-import { CliError, describeError } from '../cli-error.ts'
-import type { ClusterFile, ProcessKind, ProcessSpec } from '../cluster-file.ts'
+import { CliError, describeError } from '../messages/cli-error.ts'
+import type { ClusterFile, ProcessKind, ProcessSpec } from '../definition/cluster-file.ts'
 import type { ClusterStatus, MemberRow, ProcessRow } from '../supervisor/cluster-status.ts'
 import type { ControlClient } from '../supervisor/control-client.ts'
 import { version } from '../version.ts'

@@ -6,12 +6,12 @@ import { sleep } from '../../platform/clock.ts'
 import { formatAddress } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { prefixEnd } from '../../store/client/index.ts'
-import { type ProcessKind, type ProcessSpec, portOf } from '../cluster-file.ts'
-import { endpointOf } from '../configuration.ts'
+import { type ProcessKind, type ProcessSpec, portOf } from '../definition/cluster-file.ts'
+import { endpointOf } from '../definition/configuration.ts'
 import { openStoreOf } from '../faults/probe-targets.ts'
 import { fetchText } from '../health/http-text.ts'
-import type { FoundCluster } from '../location.ts'
-import { clusterIdentity } from '../pki.ts'
+import type { FoundCluster } from '../directory/location.ts'
+import { clusterIdentity } from '../pki/identities.ts'
 
 export interface Workload {
   readonly description: string

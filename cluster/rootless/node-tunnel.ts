@@ -1,8 +1,8 @@
 /** How processes on the host reach the nodes and pods of a rootless cluster, to which it has no route. */
 import { type Tunnel, withTunnel } from '../../platform/node/network/tunnel.ts'
 import type { Platform } from '../../platform/platform.ts'
-import { clusterPaths } from '../cluster-file.ts'
-import type { FoundCluster } from '../location.ts'
+import { clusterPaths } from '../definition/cluster-file.ts'
+import type { FoundCluster } from '../directory/location.ts'
 
 /** Undefined unless the cluster is rootless. */
 export function nodeTunnelOf({ cluster: { network, runtime }, dir }: FoundCluster): Tunnel | undefined {

@@ -6,13 +6,13 @@
  *     apiservers, DNS, Internet ◀── slirp4netns ◀── tap0 ◀── NAT ◀──── bridge ◀── nodes and pods
  */
 import type { Component, Platform } from '../../platform/platform.ts'
-import { type ClusterNetwork, clusterPaths } from '../cluster-file.ts'
-import { apiserversMax, metricsRelayPortOf } from '../cluster-plan.ts'
-import { v8Flags } from '../memory-settings.ts'
+import { type ClusterNetwork, clusterPaths } from '../definition/cluster-file.ts'
+import { apiserversMax, metricsRelayPortOf } from '../definition/cluster-plan.ts'
+import { v8Flags } from '../definition/memory-settings.ts'
 import { tableReplacement } from '../network/network-plan.ts'
 import { type Command, runIpBatch, runTool } from '../network/network-tools.ts'
 import { ensureNodeNetwork } from '../network/node-network.ts'
-import type { Shell } from '../shell.ts'
+import type { Shell } from '../host/shell.ts'
 import { SupervisedProcess } from '../supervisor/supervised-process.ts'
 import { ensureVirtualHost, insideVirtualHost } from './virtual-host.ts'
 

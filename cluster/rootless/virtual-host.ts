@@ -8,8 +8,8 @@
 import { sleep } from '../../platform/clock.ts'
 import type { Files } from '../../platform/files.ts'
 import { type Processes, systemDirectories } from '../../platform/processes.ts'
-import { clusterPaths } from '../cluster-file.ts'
-import { quoted } from '../hints.ts'
+import { clusterPaths } from '../definition/cluster-file.ts'
+import { quoted } from '../messages/hints.ts'
 import { type Command, runTool, tryTool } from '../network/network-tools.ts'
 import { holdUserNamespace, type NamespacePlatform } from './user-namespace.ts'
 

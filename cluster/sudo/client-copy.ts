@@ -6,9 +6,9 @@
 import { canonicalPath } from '../../platform/canonical-path.ts'
 import type { Files } from '../../platform/files.ts'
 import { filesOfUser, homeOfUser, type UserIds } from '../../platform/node/user-files.ts'
-import { clusterPaths } from '../cluster-file.ts'
-import { type FoundCluster, originOf } from '../location.ts'
-import type { Shell } from '../shell.ts'
+import { clusterPaths } from '../definition/cluster-file.ts'
+import { type FoundCluster, originOf } from '../directory/location.ts'
+import type { Shell } from '../host/shell.ts'
 import { sudoUserOf } from './sudo-user.ts'
 
 export interface ClientCopy {

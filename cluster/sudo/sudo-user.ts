@@ -3,10 +3,10 @@
  */
 import type { Files } from '../../platform/files.ts'
 import type { UserIds } from '../../platform/node/user-files.ts'
-import { CliError } from '../cli-error.ts'
-import { clusterPaths } from '../cluster-file.ts'
-import { quoted } from '../hints.ts'
-import type { Shell } from '../shell.ts'
+import { CliError } from '../messages/cli-error.ts'
+import { clusterPaths } from '../definition/cluster-file.ts'
+import { quoted } from '../messages/hints.ts'
+import type { Shell } from '../host/shell.ts'
 
 const preservedVariables = /^((https?|no)_proxy|XDG_STATE_HOME|NODE_EXTRA_CA_CERTS)$/i
 const writableByOthers = 0o022

@@ -2,9 +2,9 @@
 import { chmodSync, chownSync, mkdirSync, mkdtempSync, symlinkSync } from 'node:fs'
 import t from 'tap'
 import { createNodeFiles } from '../../platform/node/files.ts'
-import { writeClusterFile } from '../cluster-file.ts'
-import { planCluster } from '../cluster-plan.ts'
-import { stateHome } from '../location.ts'
+import { writeClusterFile } from '../definition/cluster-file.ts'
+import { planCluster } from '../definition/cluster-plan.ts'
+import { stateHome } from '../directory/location.ts'
 import { fakeShell } from '../testing/fakes.ts'
 import { writeClientCopy } from './client-copy.ts'
 

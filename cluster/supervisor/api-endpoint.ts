@@ -4,13 +4,13 @@
  */
 import { type Address, NetworkError } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
-import { type ClusterFile, isWorker, portOf, processesOfKind } from '../cluster-file.ts'
-import { portBlockSize } from '../cluster-plan.ts'
+import { type ClusterFile, isWorker, portOf, processesOfKind } from '../definition/cluster-file.ts'
+import { portBlockSize } from '../definition/cluster-plan.ts'
 import { type LoadBalancer, startLoadBalancer } from '../load-balancer/load-balancer.ts'
-import type { FoundCluster } from '../location.ts'
+import type { FoundCluster } from '../directory/location.ts'
 import { controlPlaneOf } from '../machines/registry.ts'
-import { renewingIdentity, supervisorIdentityName } from '../pki.ts'
-import { holderOf, portInUse } from '../ports.ts'
+import { renewingIdentity, supervisorIdentityName } from '../pki/identities.ts'
+import { holderOf, portInUse } from '../host/ports.ts'
 
 const loopback = '127.0.0.1'
 

@@ -1,8 +1,8 @@
 import t from 'tap'
 import { renderStatus } from '../../cli/output/status-text.ts'
 import type { MemberStatus } from '../../store/client/index.ts'
-import { planCluster } from '../cluster-plan.ts'
-import type { EtcdEndpointView } from '../etcd-engine.ts'
+import { planCluster } from '../definition/cluster-plan.ts'
+import type { EtcdEndpointView } from '../store/etcd-engine.ts'
 import { clusterStatus } from './cluster-status.ts'
 import type { Observation } from './observation.ts'
 

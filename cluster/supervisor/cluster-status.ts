@@ -3,11 +3,11 @@
  * of `status -o json`.
  */
 import type { MemberStatus } from '../../store/client/index.ts'
-import type { ClusterFile } from '../cluster-file.ts'
-import type { EtcdEndpointView } from '../etcd-engine.ts'
+import type { ClusterFile } from '../definition/cluster-file.ts'
+import type { EtcdEndpointView } from '../store/etcd-engine.ts'
 import type { ActiveImpairment } from '../faults/impairment.ts'
-import { nameFlag, withClusterFlag } from '../hints.ts'
-import type { Problem } from '../problem.ts'
+import { nameFlag, withClusterFlag } from '../messages/hints.ts'
+import type { Problem } from '../messages/problem.ts'
 import { memberStatusOf, type Observation } from './observation.ts'
 import type { MachineRow } from './remote-machines.ts'
 import { findProblems } from './status-problems.ts'

@@ -1,11 +1,11 @@
 /** Opens the control port with a new token and records both in the control file. */
 import type { Dashboard } from '../../dashboard/index.ts'
 import type { Platform } from '../../platform/platform.ts'
-import { CliError } from '../cli-error.ts'
-import { clusterPaths, isWorker } from '../cluster-file.ts'
+import { CliError } from '../messages/cli-error.ts'
+import { clusterPaths, isWorker } from '../definition/cluster-file.ts'
 import type { ConsistencyCheckClass } from '../observer/consistency-check.ts'
 import { ManagedCluster } from '../operations/managed-cluster.ts'
-import type { Shell } from '../shell.ts'
+import type { Shell } from '../host/shell.ts'
 import { dashboardLink, newToken, writeControlFile } from './control-file.ts'
 import { listenControl } from './control-server.ts'
 

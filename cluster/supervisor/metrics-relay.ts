@@ -10,11 +10,11 @@ import type { Crypto } from '../../platform/crypto.ts'
 import { toHex } from '../../platform/hex.ts'
 import { type HttpClient, type HttpRequest, type HttpResponse, NetworkError } from '../../platform/network.ts'
 import type { Component, Platform } from '../../platform/platform.ts'
-import type { ClusterFile, ProcessSpec } from '../cluster-file.ts'
-import { metricsRelayPortOf, portBlockSize } from '../cluster-plan.ts'
+import type { ClusterFile, ProcessSpec } from '../definition/cluster-file.ts'
+import { metricsRelayPortOf, portBlockSize } from '../definition/cluster-plan.ts'
 import { healthTimeoutMs, healthUrl } from '../health/health-client.ts'
 import { fetchText } from '../health/http-text.ts'
-import { holderOf, portInUse } from '../ports.ts'
+import { holderOf, portInUse } from '../host/ports.ts'
 
 export interface RelaySource {
   /** Read at each request, because members and nodes come and go. */

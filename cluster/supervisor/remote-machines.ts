@@ -1,7 +1,7 @@
 /** A supervisor's view of the other machines of its cluster. `machines/machine-agent.ts` implements it. */
-import type { MachineRecord, MachineRole, Registry } from '../cluster-file.ts'
-import type { EtcdEndpointView } from '../etcd-engine.ts'
-import type { Problem } from '../problem.ts'
+import type { MachineRecord, MachineRole, Registry } from '../definition/cluster-file.ts'
+import type { EtcdEndpointView } from '../store/etcd-engine.ts'
+import type { Problem } from '../messages/problem.ts'
 import type { Observation } from './observation.ts'
 
 export interface MachineRow {

@@ -1,7 +1,7 @@
 /** Derives the problems of a cluster from the state of its processes. Pure. */
-import type { Fix } from '../cli-error.ts'
+import type { Fix } from '../messages/cli-error.ts'
 import type { ActiveImpairment } from '../faults/impairment.ts'
-import type { Problem } from '../problem.ts'
+import type { Problem } from '../messages/problem.ts'
 import { memberStatusOf, type Observation } from './observation.ts'
 
 interface Evidence {

@@ -5,7 +5,7 @@ import { silentMetrics } from '../../platform/metrics.ts'
 import { type ByteSource, type Network, NetworkError } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { seededRandom } from '../../platform/random.ts'
-import { planCluster } from '../cluster-plan.ts'
+import { planCluster } from '../definition/cluster-plan.ts'
 import { FakeClock, FakeFiles, FakeProcesses } from '../testing/fakes.ts'
 import { Supervisor } from './supervisor.ts'
 

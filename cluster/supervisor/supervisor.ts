@@ -5,7 +5,7 @@
 import type { HttpClient } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
 import type { StoreClient } from '../../store/client/index.ts'
-import { CliError } from '../cli-error.ts'
+import { CliError } from '../messages/cli-error.ts'
 import {
   type ClusterFile,
   clusterPaths,
@@ -14,18 +14,18 @@ import {
   type ProcessKind,
   processNamed,
   type ProcessSpec,
-} from '../cluster-file.ts'
-import { endpointOf } from '../configuration.ts'
-import { type EtcdEndpointView, openEtcdEngine } from '../etcd-engine.ts'
+} from '../definition/cluster-file.ts'
+import { endpointOf } from '../definition/configuration.ts'
+import { type EtcdEndpointView, openEtcdEngine } from '../store/etcd-engine.ts'
 import { touches } from '../faults/impairment.ts'
 import { ImpairmentBoard } from '../faults/impairment-board.ts'
 import { actOn, fetchHealth, healthTimeoutMs, healthUrl } from '../health/health-client.ts'
-import { clusterFlag } from '../hints.ts'
-import { hostProcessesOf } from '../host-processes.ts'
+import { clusterFlag } from '../messages/hints.ts'
+import { hostProcessesOf } from '../host/host-processes.ts'
 import { machineOf } from '../machines/registry.ts'
-import type { Problem } from '../problem.ts'
-import { commandLineOf } from '../process-arguments.ts'
-import { membersOf } from '../store-members.ts'
+import type { Problem } from '../messages/problem.ts'
+import { commandLineOf } from '../definition/process-arguments.ts'
+import { membersOf } from '../store/store-members.ts'
 import { clusterStatus, type ClusterStatus } from './cluster-status.ts'
 import { lastError } from './log-files.ts'
 import { metricsTokenOf } from './metrics-relay.ts'

@@ -8,7 +8,7 @@ import {
   type Processes,
   type SpawnOptions,
 } from '../../platform/processes.ts'
-import type { Shell } from '../shell.ts'
+import type { Shell } from '../host/shell.ts'
 
 /** A clock that only `advance` moves. Timers fire in deadline order. */
 export class FakeClock implements Clock {

@@ -6,7 +6,7 @@ import { execFileSync, spawnSync } from 'node:child_process'
 import { existsSync, rmSync } from 'node:fs'
 import { pods } from '../../api/core/pod.ts'
 import { services } from '../../api/core/service.ts'
-import type { MachineRole } from '../../cluster/cluster-file.ts'
+import type { MachineRole } from '../../cluster/definition/cluster-file.ts'
 import { type CommandResult, E2eCluster } from './cluster.ts'
 import { User } from './user.ts'
 

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { findCluster } from '../../cluster/location.ts'
+import { findCluster } from '../../cluster/directory/location.ts'
 import { requireControl } from '../../cluster/supervisor/control-client.ts'
 import { fakeShell } from '../../cluster/testing/fakes.ts'
 import { sleep } from '../../platform/clock.ts'

@@ -6,8 +6,8 @@
 
 import { ImpairmentBoard } from '../../cluster/faults/impairment-board.ts'
 import { actOn } from '../../cluster/health/health-client.ts'
-import { v8Flags } from '../../cluster/memory-settings.ts'
-import type { Shell } from '../../cluster/shell.ts'
+import { v8Flags } from '../../cluster/definition/memory-settings.ts'
+import type { Shell } from '../../cluster/host/shell.ts'
 import { SupervisedProcess } from '../../cluster/supervisor/supervised-process.ts'
 import { defined } from '../../platform/assert.ts'
 import { toHex } from '../../platform/hex.ts'

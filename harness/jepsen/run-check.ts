@@ -1,7 +1,7 @@
 /**
  * Runs one check on real processes: starts the clients, injects and removes faults, then runs the checkers.
  */
-import { CliError } from '../../cluster/cli-error.ts'
+import { CliError } from '../../cluster/messages/cli-error.ts'
 import { lastLines } from '../../cluster/supervisor/log-files.ts'
 import { type Clock, sleep } from '../../platform/clock.ts'
 import type { Platform } from '../../platform/platform.ts'

@@ -1,6 +1,6 @@
 /** Self-signed certificates for `--auto-tls` and `--peer-auto-tls`. They encrypt but do not authenticate. */
 import type { Files } from '../../../platform/files.ts'
-import type { IdentityFiles } from '../../../cluster/live-identity.ts'
+import type { IdentityFiles } from '../../../cluster/pki/live-identity.ts'
 
 const dayMs = 86_400_000
 const validDays = 365

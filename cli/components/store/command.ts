@@ -1,9 +1,9 @@
 /** `skedia store`: one store member, with etcd's flags. By default it serves on localhost:2379. */
 
-import { CliError } from '../../../cluster/cli-error.ts'
+import { CliError } from '../../../cluster/messages/cli-error.ts'
 import { FaultPort } from '../../../cluster/faults/fault-port.ts'
-import { readFlagFile } from '../../../cluster/flag-file.ts'
-import type { Shell } from '../../../cluster/shell.ts'
+import { readFlagFile } from '../../../cluster/definition/flag-file.ts'
+import type { Shell } from '../../../cluster/host/shell.ts'
 import {
   asServerTls,
   type FrameConnection,
@@ -20,7 +20,7 @@ import {
   startStoreMember,
 } from '../../../store/index.ts'
 import type { Subcommand } from '../../subcommand.ts'
-import { liveIdentity } from '../../../cluster/live-identity.ts'
+import { liveIdentity } from '../../../cluster/pki/live-identity.ts'
 import { runComponent } from '../run-component.ts'
 import { ensureSelfSigned } from './auto-tls.ts'
 import { defineStoreFlags, type StoreFlags, type StoreUrl } from './flags.ts'

@@ -1,6 +1,6 @@
 import { Command, CommanderError } from 'commander'
 import t from 'tap'
-import { CliError } from '../../../cluster/cli-error.ts'
+import { CliError } from '../../../cluster/messages/cli-error.ts'
 import { defineStoreFlags, type StoreFlags } from './flags.ts'
 import { type StoreSettings, settingsOf } from './settings.ts'
 

@@ -4,7 +4,7 @@
  * stopped Skedia cluster, so that the fake nodes run with the same command line on both.
  */
 import type { ChildProcess } from 'node:child_process'
-import { mallocEnvironment } from '../../../cluster/memory-settings.ts'
+import { mallocEnvironment } from '../../../cluster/definition/memory-settings.ts'
 import { end, pidOf, start, untilListening } from '../../processes/children.ts'
 import { EtcdCluster } from '../store/etcd-cluster.ts'
 

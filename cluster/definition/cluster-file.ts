@@ -1,0 +1,288 @@
+/**
+ * `cluster.json`: the definition of a cluster. A member is identified by the token and its name, so ports can
+ * change between starts.
+ */
+import type { Files } from '../../platform/files.ts'
+import { CliError } from '../messages/cli-error.ts'
+import type { NodeSettings } from './node-settings.ts'
+
+/** Any other format version is refused. */
+export const clusterFileVersion = 1
+
+export type ProcessKind =
+  | 'store'
+  | 'apiserver'
+  | 'controller-manager'
+  | 'scheduler'
+  | 'kubelet'
+  | 'proxy'
+  | 'front'
+
+/** A process of the cluster. Ports of processes in a node's network namespace are not the host's. */
+export interface ProcessSpec {
+  /** `m1`, `a1`, `c1`, `s1`, `n1`, `p1`, `f1`, or `fake` for the process that runs all fake nodes. */
+  readonly name: string
+  readonly kind: ProcessKind
+  /** Loopback or node address that it listens on. */
+  readonly host: string
+  /** By purpose: `client`, `peer`, `secure`, `health`. */
+  readonly ports: Readonly<Record<string, number>>
+  /** For kubelets and proxies: the name of the Node. */
+  readonly node?: string
+}
+
+/** A node's network namespace. */
+export interface NodeNetworkSpec {
+  readonly node: string
+  readonly namespace: string
+  readonly address: string
+  readonly podCidr: string
+  /** Set in dual-stack clusters. */
+  readonly ipv6?: { readonly address: string; readonly podCidr: string } | undefined
+}
+
+/** The network of a cluster with real containers. */
+export interface ClusterNetwork {
+  /** Selects the address ranges: 10.(64+index) for nodes and 10.(244-index) for pods. */
+  readonly index: number
+  readonly bridge: string
+  readonly bridgeAddress: string
+  readonly nodeCidr: string
+  readonly podCidr: string
+  /** The cluster DNS address: the tenth in the Service range. */
+  readonly dnsAddress: string
+  /** Addresses of load balancers: part of the nodes' subnet. */
+  readonly balancerCidr: string
+  readonly nodes: readonly NodeNetworkSpec[]
+  /** Set in dual-stack clusters. */
+  readonly ipv6?:
+    | { readonly bridgeAddress: string; readonly podCidr: string; readonly serviceCidr: string }
+    | undefined
+}
+
+/** `runc` runs containers. `fake` simulates pods, and `reason` says why. */
+export interface RuntimeChoice {
+  readonly kind: 'runc' | 'fake'
+  readonly reason?: string
+  /** Commands that would make runc available. */
+  readonly fixes?: readonly string[]
+  /** The nodes run in a user namespace; see `rootless/`. */
+  readonly rootless?: true
+}
+
+/** An external etcd that replaces the built-in store. Paths are absolute. */
+export interface EtcdEngine {
+  /** `http://` or `https://` URLs of its members. */
+  readonly servers: readonly string[]
+  readonly caFile?: string
+  readonly certificateFile?: string
+  readonly keyFile?: string
+}
+
+export interface ClusterShape {
+  /** 0 with an external etcd. */
+  readonly members: number
+  readonly apiservers: number
+  readonly nodes: number
+  readonly fakeNodes: number
+}
+
+/** The store's membership history. Absent until every founding member has started once. */
+export interface Membership {
+  /** Raft's log does not record the first members, so a founding member always starts with this list. */
+  readonly founders: readonly string[]
+  /** Members on this machine that were added or replaced later. */
+  readonly joined: readonly string[]
+  /** The added member that is not yet known to be a voter. */
+  readonly joining?: string | undefined
+}
+
+export interface BackupSchedule {
+  readonly everyMs: number
+  readonly keep: number
+  readonly directory?: string | undefined
+  /** A shell command; `$1` is the new file. */
+  readonly hook?: string | undefined
+}
+
+export type MachineRole = 'control-plane' | 'worker'
+
+/** One machine of a cluster that spans several. */
+export interface MachineRecord {
+  /** Also the number of its processes and its node. */
+  readonly number: number
+  readonly role: MachineRole
+  readonly address: string
+  /** SHA-256 of the secret with which it authenticates to the others. */
+  readonly secretDigest: string
+  /** The registry version that added it. */
+  readonly sinceVersion: number
+}
+
+export interface Registry {
+  /** Increases with every change. */
+  readonly version: number
+  readonly lastNumber: number
+  readonly machines: readonly MachineRecord[]
+}
+
+export interface ClusterFile {
+  readonly version: number
+  readonly name: string
+  /** Six hex digits, unique on this machine: names bridges, namespaces and tables. */
+  readonly id: string
+  /** The store's cluster id is derived from this. */
+  readonly token: string
+  readonly createdAt: string
+  readonly skediaVersion: string
+  readonly shape: ClusterShape
+  readonly basePort: number
+  readonly serviceCidr: string
+  readonly runtime: RuntimeChoice
+  /** Undefined with the fake runtime. */
+  readonly network?: ClusterNetwork | undefined
+  /** Undefined with the built-in store. */
+  readonly etcd?: EtcdEngine | undefined
+  /** Upstream DNS servers as `ip:port`. Default: the machine's. */
+  readonly dnsUpstreams?: readonly string[] | undefined
+  /** The absolute path of the schedulers' KubeSchedulerConfiguration. */
+  readonly schedulerConfig?: string | undefined
+  /** For the apiservers. */
+  readonly featureGates?: Readonly<Record<string, boolean>> | undefined
+  readonly nodeSettings?: NodeSettings | undefined
+  readonly membership?: Membership | undefined
+  readonly backups?: BackupSchedule | undefined
+  /** Additional names and addresses in the apiservers' certificate. */
+  readonly tlsSans?: readonly string[] | undefined
+  /** Set if the cluster spans several machines. `shape` and `processes` then describe only this one. */
+  readonly machine?: MachineRecord | undefined
+  readonly registry?: Registry | undefined
+  readonly processes: readonly ProcessSpec[]
+}
+
+/** The layout of a cluster's directory. */
+export function clusterPaths(dir: string) {
+  return {
+    dir,
+    clusterFile: `${dir}/cluster.json`,
+    kubeconfig: `${dir}/kubeconfig`,
+    pki: `${dir}/pki`,
+    data: `${dir}/data`,
+    backups: `${dir}/backups`,
+    logs: `${dir}/logs`,
+    nodes: `${dir}/nodes`,
+    manifests: `${dir}/manifests`,
+    images: `${dir}/images`,
+    run: `${dir}/run`,
+    cloudConfig: `${dir}/run/cloud.json`,
+    control: `${dir}/run/supervisor.json`,
+    /** Holds the path of the user's kubeconfig, once the cluster has a context there. */
+    mergedInto: `${dir}/run/merged-into`,
+    hostProcesses: `${dir}/run/host-processes.json`,
+    virtualHost: `${dir}/run/virtual-host.json`,
+    enterScript: `${dir}/run/enter`,
+    tunnelSocket: `${dir}/run/tunnel.sock`,
+    clientCopy: `${dir}/run/client-copy.json`,
+    /** Only in a client copy: holds the path of root's directory. */
+    origin: `${dir}/run/origin`,
+    children: `${dir}/run/processes.json`,
+    /** Exists only while systemd runs the cluster. */
+    pidFile: `${dir}/run/supervisor.pid`,
+  }
+}
+
+export type ClusterPaths = ReturnType<typeof clusterPaths>
+
+/**
+ * Undefined if `dir` contains no cluster.
+ * @throws CliError if the file is malformed or has another format version
+ */
+export function readClusterFile(files: Files, dir: string): ClusterFile | undefined {
+  const path = clusterPaths(dir).clusterFile
+  if (!files.exists(path)) return undefined
+  const refuse = (found: string) =>
+    new CliError({
+      code: 'E_CLUSTER_FILE',
+      message: `cannot use the cluster in ${dir}`,
+      found: `${path}: ${found}`,
+      fixes: [
+        { command: 'skedia up --name other', why: 'create a separate cluster' },
+        { command: `rm -r ${dir}`, why: 'only if nothing in it is needed' },
+      ],
+    })
+  let parsed: unknown
+  try {
+    parsed = JSON.parse(files.readText(path))
+  } catch (error) {
+    throw refuse(error instanceof Error ? error.message : String(error))
+  }
+  if (!isClusterFile(parsed)) throw refuse('required fields are missing')
+  if (parsed.version !== clusterFileVersion) {
+    throw refuse(`format version ${parsed.version}, this skedia reads version ${clusterFileVersion}`)
+  }
+  return parsed
+}
+
+/** Replaces `cluster.json` atomically. */
+export function writeClusterFile(files: Files, dir: string, cluster: ClusterFile): void {
+  files.write(clusterPaths(dir).clusterFile, `${JSON.stringify(cluster, undefined, 2)}\n`, { mode: 0o600 })
+}
+
+/** @throws CliError E_NO_PROCESS */
+export function processNamed(cluster: ClusterFile, name: string): ProcessSpec {
+  const found = cluster.processes.find((spec) => spec.name === name)
+  if (found !== undefined) return found
+  throw new CliError({
+    code: 'E_NO_PROCESS',
+    message: `cluster ${cluster.name} has no process "${name}"`,
+    found: `it has ${cluster.processes.map((spec) => spec.name).join(' ')}`,
+    fixes: [{ command: 'skedia status', why: 'list the processes' }],
+  })
+}
+
+/** All processes of a kind, in the order of their numbers. */
+export function processesOfKind(cluster: ClusterFile, kind: ProcessKind): readonly ProcessSpec[] {
+  return cluster.processes.filter((spec) => spec.kind === kind)
+}
+
+export function isWorker(cluster: Pick<ClusterFile, 'machine'>): boolean {
+  return cluster.machine?.role === 'worker'
+}
+
+/** 3 for `m3`. */
+export function numberOf(name: string): number {
+  return Number(name.slice(1))
+}
+
+/** Numbers can have gaps after a removal. Each node has one proxy, so `proxy` gives the nodes' numbers. */
+export function numbersOfKind(cluster: ClusterFile, kind: ProcessKind): readonly number[] {
+  return processesOfKind(cluster, kind).map(({ name }) => numberOf(name))
+}
+
+/** Returns a port that the plan always assigns to this process. */
+export function portOf(spec: ProcessSpec, purpose: string): number {
+  const port = spec.ports[purpose]
+  if (port === undefined) throw new Error(`process ${spec.name} has no ${purpose} port in cluster.json`)
+  return port
+}
+
+function isRecord(value: unknown): value is Record<string, unknown> {
+  return typeof value === 'object' && value !== null
+}
+
+/** Checks only the essential fields, because only Skedia writes the file. */
+function isClusterFile(value: unknown): value is ClusterFile {
+  return (
+    isRecord(value) &&
+    typeof value['version'] === 'number' &&
+    typeof value['name'] === 'string' &&
+    typeof value['id'] === 'string' &&
+    typeof value['token'] === 'string' &&
+    isRecord(value['shape']) &&
+    isRecord(value['runtime']) &&
+    Array.isArray(value['processes']) &&
+    value['processes'].every(
+      (spec) => isRecord(spec) && typeof spec['name'] === 'string' && isRecord(spec['ports']),
+    )
+  )
+}

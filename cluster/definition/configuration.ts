@@ -1,0 +1,79 @@
+/**
+ * Writes the files that are derived from `cluster.json`: kubeconfigs and the cloud provider's configuration.
+ */
+import type { Files } from '../../platform/files.ts'
+import { type ClusterFile, clusterPaths, isWorker, processesOfKind } from './cluster-file.ts'
+import { kubeconfigText } from '../kubeconfig/kubeconfig-file.ts'
+
+/** The URL of the API load balancer. */
+export function endpointOf(cluster: ClusterFile): string {
+  return `https://127.0.0.1:${cluster.basePort}`
+}
+
+/** The cluster's name in a kubeconfig. */
+export function contextNameOf({ name }: ClusterFile): string {
+  return name === 'skedia' ? name : `skedia-${name}`
+}
+
+/** Writes missing and changed files. The certificates must exist. */
+export function writeConfiguration(
+  files: Files,
+  options: { readonly dir: string; readonly cluster: ClusterFile },
+): void {
+  const { dir, cluster } = options
+  const paths = clusterPaths(dir)
+  const server = endpointOf(cluster)
+  const identities = [
+    ...(isWorker(cluster) ? [] : ['controller-manager', 'scheduler']),
+    ...processesOfKind(cluster, 'proxy').map((spec) => spec.name),
+    ...processesOfKind(cluster, 'kubelet').flatMap((spec) => spec.node ?? []),
+    ...Array.from({ length: cluster.shape.fakeNodes }, (_, i) => `fake-${i + 1}`),
+  ]
+  for (const name of identities) {
+    const credentials = {
+      type: 'files' as const,
+      ca: `${paths.pki}/ca.crt`,
+      certificate: `${paths.pki}/${name}.crt`,
+      key: `${paths.pki}/${name}.key`,
+    }
+    writeIfChanged(
+      files,
+      `${paths.pki}/${name}.kubeconfig`,
+      kubeconfigText({ name, server, credentials }, 'json'),
+    )
+  }
+  for (const { node } of processesOfKind(cluster, 'kubelet'))
+    if (node !== undefined) files.makeDirectory(`${paths.manifests}/${node}`, { mode: 0o700 })
+  if (!isWorker(cluster)) writeIfChanged(files, paths.kubeconfig, adminKubeconfig(files, dir, cluster))
+  writeIfChanged(files, paths.cloudConfig, `${JSON.stringify(cloudConfigOf(cluster))}\n`)
+}
+
+/** Configures the local cloud provider. With simulated pods, load balancers get RFC 5737 addresses. */
+function cloudConfigOf({ machine, id, network, runtime }: ClusterFile) {
+  if (network === undefined) return { balancerRange: '192.0.2.0/24' }
+  // Only root can add routes to the host. Pods still reach a load balancer's address.
+  if (runtime.rootless) return { balancerRange: network.balancerCidr }
+  // The provider deletes Nodes whose namespace it cannot find, so it must not look for those of other
+  // machines.
+  if (machine) return { balancerRange: network.balancerCidr, bridge: network.bridge }
+  return { balancerRange: network.balancerCidr, bridge: network.bridge, namespacePrefix: `sk-${id}-` }
+}
+
+function adminKubeconfig(files: Files, dir: string, cluster: ClusterFile): string {
+  const { pki } = clusterPaths(dir)
+  return kubeconfigText({
+    name: contextNameOf(cluster),
+    server: endpointOf(cluster),
+    credentials: {
+      type: 'embedded',
+      ca: files.readText(`${pki}/ca.crt`),
+      certificate: files.readText(`${pki}/admin.crt`),
+      key: files.readText(`${pki}/admin.key`),
+    },
+  })
+}
+
+function writeIfChanged(files: Files, path: string, text: string): void {
+  if (files.exists(path) && files.readText(path) === text) return
+  files.write(path, text, { mode: 0o600 })
+}

@@ -1,0 +1,270 @@
+/**
+ * Builds each process's command line. Pure. The flags are those of the upstream components, so the same
+ * commands work without a supervisor.
+ */
+import { formatAddress } from '../../platform/network.ts'
+import {
+  type ClusterFile,
+  type ClusterPaths,
+  type EtcdEngine,
+  type NodeNetworkSpec,
+  portOf,
+  processesOfKind,
+  type ProcessSpec,
+} from './cluster-file.ts'
+import { etcdFlags } from '../store/etcd-engine.ts'
+import { mirrorNodeOf } from '../host/host-processes.ts'
+import { componentV8Flags } from './memory-settings.ts'
+import { cgroupOf } from '../network/node-cleanup.ts'
+import { nodeSettingsFlags } from './node-settings.ts'
+import { nodeTunnelOf } from '../rootless/node-tunnel.ts'
+import { memberAddressOf, membershipFlags, membersOf } from '../store/store-members.ts'
+import type { CommandLine } from '../supervisor/supervised-process.ts'
+
+export interface ArgumentsInput {
+  readonly cluster: ClusterFile
+  readonly paths: ClusterPaths
+  readonly nodePath: string
+  readonly entry: string
+}
+
+/** Kubernetes' default. */
+const podsPerNode = 110
+
+export function commandLineOf(input: ArgumentsInput, spec: ProcessSpec): CommandLine {
+  const { nodes, fakeNodes } = input.cluster.shape
+  const args = [
+    ...componentV8Flags(spec.kind, nodes + fakeNodes),
+    input.entry,
+    spec.kind,
+    ...flagsOf(input, spec),
+  ]
+  const netns = input.cluster.network?.nodes.find((node) => node.node === spec.node)
+  const tunnel = nodeTunnelOf({ cluster: input.cluster, dir: input.paths.dir })
+  if (tunnel && (spec.kind === 'apiserver' || spec.kind === 'front'))
+    args.push(`--tunnel-socket=${tunnel.socketPath}`, `--tunnel-cidrs=${tunnel.cidrs.join(',')}`)
+  if (netns === undefined) return { command: input.nodePath, args }
+  // `ip netns exec` would also create a mount namespace, and pod mounts would vanish with the kubelet.
+  const inNode = [`--net=/run/netns/${netns.namespace}`, input.nodePath, ...args]
+  return input.cluster.runtime.rootless
+    ? { command: 'sh', args: [input.paths.enterScript, 'nsenter', ...inNode] }
+    : { command: 'nsenter', args: inNode }
+}
+
+function flagsOf(input: ArgumentsInput, spec: ProcessSpec): readonly string[] {
+  const health = [
+    `--healthz-bind-address=${formatAddress({ host: spec.host, port: portOf(spec, 'health') })}`,
+    `--profiling-token-file=${input.paths.run}/fault-token`,
+    // Pods can reach this address, so only the supervisor's address may read metrics.
+    ...(namespaceOf(input.cluster, spec)
+      ? [`--metrics-clients=${input.cluster.network?.bridgeAddress}`]
+      : []),
+  ]
+  switch (spec.kind) {
+    case 'store':
+      return [...storeFlags(input, spec), ...health]
+    case 'apiserver':
+      return [...apiserverFlags(input, spec), ...health]
+    case 'controller-manager':
+      return [...controllerManagerFlags(input, spec), ...health]
+    case 'scheduler':
+      return [
+        ...clientFlags(input, 'scheduler', apiserverUrls(input.cluster, '127.0.0.1')),
+        // There are several replicas, so leader election overrides the file.
+        ...(input.cluster.schedulerConfig
+          ? [`--config=${input.cluster.schedulerConfig}`, '--leader-elect=true']
+          : []),
+        `--identity=${spec.name}`,
+        ...health,
+      ]
+    case 'kubelet':
+      return [...kubeletFlags(input, spec), ...health]
+    case 'proxy':
+      return [...proxyFlags(input, spec), ...health]
+    case 'front':
+      return [...frontFlags(input), ...health]
+  }
+}
+
+function storeFlags({ cluster, paths }: ArgumentsInput, spec: ProcessSpec): readonly string[] {
+  const { pki } = paths
+  const { client, peerUrl } = memberAddressOf(cluster, spec.name)
+  return [
+    `--name=${spec.name}`,
+    `--data-dir=${paths.data}/${spec.name}`,
+    `--listen-client-urls=https://${formatAddress(client)}`,
+    `--listen-peer-urls=${peerUrl}`,
+    ...membershipFlags(cluster, spec.name),
+    `--cert-file=${pki}/${spec.name}-server.crt`,
+    `--key-file=${pki}/${spec.name}-server.key`,
+    `--trusted-ca-file=${pki}/store-ca.crt`,
+    `--peer-cert-file=${pki}/${spec.name}-peer.crt`,
+    `--peer-key-file=${pki}/${spec.name}-peer.key`,
+    `--peer-trusted-ca-file=${pki}/peer-ca.crt`,
+    `--fault-token-file=${paths.run}/fault-token`,
+  ]
+}
+
+function apiserverFlags({ cluster, paths }: ArgumentsInput, spec: ProcessSpec): readonly string[] {
+  const { pki } = paths
+  const bridge = cluster.network?.bridgeAddress
+  return [
+    `--name=${spec.name}`,
+    `--bind-address=${[spec.host, !cluster.runtime.rootless && bridge, cluster.machine?.address].filter(Boolean).join(',')}`,
+    `--secure-port=${portOf(spec, 'secure')}`,
+    `--advertise-address=${bridge ?? spec.host}`,
+    ...etcdFlags(cluster.etcd ?? ownStore(cluster, pki)),
+    `--client-ca-file=${pki}/ca.crt`,
+    `--tls-cert-file=${pki}/apiserver.crt`,
+    `--tls-private-key-file=${pki}/apiserver.key`,
+    `--kubelet-certificate-authority=${pki}/ca.crt`,
+    `--kubelet-client-certificate=${pki}/apiserver-kubelet.crt`,
+    `--kubelet-client-key=${pki}/apiserver-kubelet.key`,
+    `--proxy-client-cert-file=${pki}/front-proxy-client.crt`,
+    `--proxy-client-key-file=${pki}/front-proxy-client.key`,
+    `--service-account-key-file=${pki}/sa.pub`,
+    `--service-account-signing-key-file=${pki}/sa.key`,
+    '--service-account-issuer=https://kubernetes.default.svc.cluster.local',
+    `--service-cluster-ip-range=${both(cluster.serviceCidr, cluster.network?.ipv6?.serviceCidr)}`,
+    `--requestheader-client-ca-file=${pki}/front-proxy-ca.crt`,
+    '--requestheader-allowed-names=front-proxy-client',
+    '--enable-bootstrap-token-auth=true',
+    ...Object.entries(cluster.featureGates ?? {}).map(([name, isOn]) => `--feature-gates=${name}=${isOn}`),
+  ]
+}
+
+function ownStore(cluster: ClusterFile, pki: string): EtcdEngine {
+  return {
+    servers: membersOf(cluster).map(({ client }) => `skedia://${formatAddress(client)}`),
+    caFile: `${pki}/store-ca.crt`,
+    certificateFile: `${pki}/apiserver-store.crt`,
+    keyFile: `${pki}/apiserver-store.key`,
+  }
+}
+
+function controllerManagerFlags(input: ArgumentsInput, spec: ProcessSpec): readonly string[] {
+  const { cluster, paths } = input
+  return [
+    ...clientFlags(input, 'controller-manager', apiserverUrls(cluster, '127.0.0.1')),
+    `--identity=${spec.name}`,
+    `--root-ca-file=${paths.pki}/ca.crt`,
+    `--service-account-private-key-file=${paths.pki}/sa.key`,
+    `--cluster-signing-cert-file=${paths.pki}/ca.crt`,
+    `--cluster-signing-key-file=${paths.pki}/ca.key`,
+    ...(cluster.network
+      ? [`--cluster-cidr=${both(cluster.network.podCidr, cluster.network.ipv6?.podCidr)}`]
+      : []),
+    '--cloud-provider=local',
+    `--cloud-config=${paths.cloudConfig}`,
+  ]
+}
+
+function kubeletFlags(input: ArgumentsInput, spec: ProcessSpec): readonly string[] {
+  const { cluster, paths } = input
+  if (spec.node === undefined) return fakeKubeletFlags(input)
+  const network = namespaceOf(cluster, spec)
+  return [
+    ...clientFlags(input, spec.name, apiserverUrls(cluster, hostSeenFrom(cluster))),
+    `--hostname-override=${spec.node}`,
+    `--node-ip=${both(spec.host, network?.ipv6?.address)}`,
+    `--port=${portOf(spec, 'secure')}`,
+    `--root-dir=${paths.nodes}/${spec.node}`,
+    `--image-dir=${paths.images}`,
+    `--client-ca-file=${paths.pki}/ca.crt`,
+    `--tls-cert-file=${paths.pki}/${spec.node}-server.crt`,
+    `--tls-private-key-file=${paths.pki}/${spec.node}-server.key`,
+    ...(network
+      ? [
+          `--pod-cidr=${both(network.podCidr, network.ipv6?.podCidr)}`,
+          `--host-gateway=${hostSeenFrom(cluster)}`,
+          `--cgroup-root=${cgroupOf(cluster)}/${spec.node}`,
+        ]
+      : [`--pod-cidr=10.244.${Number(spec.node.slice(1)) - 1}.0/24`]),
+    ...dnsFlags(input, spec),
+    ...nodeSettingsFlags(cluster.nodeSettings),
+    `--pod-manifest-path=${paths.manifests}/${spec.node}`,
+    `--host-processes-file=${paths.hostProcesses}`,
+    // Mirror pods must not reduce the capacity for the user's pods.
+    `--max-pods=${podsPerNode + cluster.processes.filter((one) => mirrorNodeOf(cluster, one) === spec.node).length}`,
+    // The node shares the user's disk, so the default threshold of 10% would evict too early.
+    '--eviction-hard=memory.available<100Mi,nodefs.available<1%,nodefs.inodesFree<1%',
+    `--container-runtime=${cluster.runtime.kind}`,
+  ]
+}
+
+function fakeKubeletFlags(input: ArgumentsInput): readonly string[] {
+  const { cluster, paths } = input
+  return [
+    `--kubeconfig=${paths.pki}`,
+    `--master=${apiserverUrls(cluster, '127.0.0.1')}`,
+    `--fake-nodes=${cluster.shape.fakeNodes}`,
+    '--node-ip=127.0.0.1',
+    `--root-dir=${paths.nodes}`,
+    `--image-dir=${paths.images}`,
+    `--client-ca-file=${paths.pki}/ca.crt`,
+    '--container-runtime=fake',
+  ]
+}
+
+function proxyFlags(input: ArgumentsInput, spec: ProcessSpec): readonly string[] {
+  const { cluster } = input
+  return [
+    ...clientFlags(input, spec.name, apiserverUrls(cluster, hostSeenFrom(cluster))),
+    `--hostname-override=${spec.node ?? spec.name}`,
+    `--proxy-mode=${cluster.network ? 'nftables' : 'none'}`,
+    ...(cluster.network
+      ? [`--cluster-cidr=${both(cluster.network.podCidr, cluster.network.ipv6?.podCidr)}`]
+      : []),
+    ...dnsFlags(input, spec),
+  ]
+}
+
+/** The proxy serves the node's DNS, and the kubelet is its standby. */
+function dnsFlags({ cluster, paths }: ArgumentsInput, spec: ProcessSpec): readonly string[] {
+  if (cluster.network === undefined) return []
+  return [
+    `--cluster-dns=${cluster.network.dnsAddress}`,
+    '--cluster-domain=cluster.local',
+    `--dns-state-file=${paths.run}/${spec.node}-names.json`,
+    `--dns-relay=${cluster.network.bridgeAddress}`,
+    ...(cluster.dnsUpstreams ? [`--dns-upstream=${cluster.dnsUpstreams.join(',')}`] : []),
+  ]
+}
+
+/** A value per IP family, as upstream's flags take them. */
+function both(ipv4: string, ipv6: string | undefined): string {
+  return ipv6 === undefined ? ipv4 : `${ipv4},${ipv6}`
+}
+
+/** f1 connects the host to the nodes: NodePorts on loopback, and the relay to the host's DNS servers. */
+function frontFlags(input: ArgumentsInput): readonly string[] {
+  const { cluster } = input
+  const [proxy] = processesOfKind(cluster, 'proxy')
+  return [
+    ...(cluster.network && !cluster.runtime.rootless ? [`--dns-relay=${cluster.network.bridgeAddress}`] : []),
+    // A proxy's permissions are sufficient for forwarding NodePorts.
+    ...(cluster.network && proxy ? clientFlags(input, proxy.name, apiserverUrls(cluster, '127.0.0.1')) : []),
+  ]
+}
+
+function clientFlags(input: ArgumentsInput, identity: string, servers: string): readonly string[] {
+  return [`--kubeconfig=${input.paths.pki}/${identity}.kubeconfig`, `--master=${servers}`]
+}
+
+function namespaceOf(cluster: ClusterFile, spec: ProcessSpec): NodeNetworkSpec | undefined {
+  return cluster.network?.nodes.find((node) => node.node === spec.node)
+}
+
+/** The address at which processes in a node's network namespace find the apiservers. */
+function hostSeenFrom(cluster: ClusterFile): string {
+  return cluster.network?.bridgeAddress ?? '127.0.0.1'
+}
+
+/** Comma-separated. Clients fail over between them. */
+function apiserverUrls(cluster: ClusterFile, host: string): string {
+  // Machines come and go, and the supervisor's load balancer follows them.
+  if (cluster.machine) return `https://${host}:${cluster.basePort}`
+  return processesOfKind(cluster, 'apiserver')
+    .map((spec) => `https://${host}:${portOf(spec, 'secure')}`)
+    .join(',')
+}

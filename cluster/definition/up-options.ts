@@ -1,0 +1,254 @@
+/** Combines the options of `skedia up` with the existing cluster's settings. */
+
+import { formatTime, sleep } from '../../platform/clock.ts'
+import { toHex } from '../../platform/hex.ts'
+import type { Platform } from '../../platform/platform.ts'
+import { CliError } from '../messages/cli-error.ts'
+import {
+  type BackupSchedule,
+  type ClusterFile,
+  type ClusterShape,
+  type EtcdEngine,
+  isWorker,
+  type RuntimeChoice,
+} from './cluster-file.ts'
+import { hostPorts, planCluster, type PlanOptions } from './cluster-plan.ts'
+import { absolute, allClusters, type FoundCluster } from '../directory/location.ts'
+import { resolveMachine } from '../machines/machine-options.ts'
+import { chooseNetworkIndex } from '../network/node-network.ts'
+import { type NodeSettings, resolveNodeSettings } from './node-settings.ts'
+import { busyPorts, chooseBasePort, holderOf, type NamedPort, type PortHolder } from '../host/ports.ts'
+import { schedulerConfigurationAt } from './scheduler-configuration.ts'
+import type { Shell } from '../host/shell.ts'
+import { version } from '../version.ts'
+
+/** An undefined option keeps its previous value, or gets the default. */
+export interface UpOptions extends NodeSettings {
+  readonly name: string
+  readonly members?: number | undefined
+  readonly apiservers?: number | undefined
+  readonly nodes?: number | undefined
+  /** A restore keeps the nodes' names. */
+  readonly nodeNumbers?: readonly number[] | undefined
+  readonly fakeNodes?: number | undefined
+  readonly basePort?: number | undefined
+  readonly etcd?: EtcdEngine | undefined
+  readonly dnsUpstreams?: readonly string[] | undefined
+  /** A path, possibly relative. '' restores the default configuration. */
+  readonly schedulerConfig?: string | undefined
+  readonly featureGates?: ClusterFile['featureGates']
+  readonly ipFamily?: 'ipv4' | 'dual' | undefined
+  /** In milliseconds; 0 turns scheduled backups off. */
+  readonly backupEvery?: number
+  readonly backupKeep?: number
+  readonly backupDir?: string
+  readonly backupHook?: string
+  readonly advertiseAddress?: string
+  readonly tlsSan?: readonly string[] | undefined
+}
+
+/** How long the ports of an earlier run may take to become free. */
+const settleTimeoutMs = 1_000
+
+const defaultShape: ClusterShape = { members: 3, apiservers: 2, nodes: 1, fakeNodes: 0 }
+
+/** Returns the cluster to start, and the port conflict that moved it, if any. @throws CliError */
+export async function resolveCluster(
+  platform: Platform,
+  shell: Shell,
+  options: {
+    readonly requested: UpOptions
+    readonly dir: string
+    readonly existing: ClusterFile | undefined
+    readonly runtime: RuntimeChoice
+  },
+): Promise<{ readonly cluster: ClusterFile; readonly conflict: PortHolder | undefined }> {
+  const { requested, existing, runtime } = options
+  const schedulerConfig = await resolveSchedulerConfig(
+    shell,
+    requested.schedulerConfig ?? existing?.schedulerConfig,
+  )
+  const nodeSettings = resolveNodeSettings(platform.files, {
+    requested,
+    before: existing?.nodeSettings,
+    cwd: shell.cwd,
+  })
+  const machine = await resolveMachine(platform, options)
+  if (existing && isWorker(existing) && (requested.backupEvery || requested.etcd))
+    throw new CliError({
+      code: 'E_USAGE',
+      message: 'backup and etcd flags apply only to control-plane machines',
+    })
+  const others = allClusters(shell, platform.files).filter((found) => found.dir !== options.dir)
+  const networkIndex =
+    runtime.kind === 'fake'
+      ? undefined
+      : await resolveNetwork(
+          platform,
+          existing,
+          others.map((one) => one.cluster),
+        )
+  const plan = (basePort: number): PlanOptions => ({
+    name: existing?.name ?? requested.name,
+    id: existing?.id ?? toHex(platform.random.bytes(3)),
+    token: existing?.token ?? toHex(platform.random.bytes(16)),
+    createdAt: existing?.createdAt ?? formatTime(platform.clock.wallMs()),
+    skediaVersion: version,
+    shape: resolveShape(requested, existing),
+    ...machine,
+    tlsSans: requested.tlsSan ?? existing?.tlsSans,
+    basePort,
+    runtime,
+    networkIndex,
+    previous: existing,
+    nodeNumbers: requested.nodeNumbers,
+    membership: existing?.membership,
+    backups: resolveBackups(shell, requested, existing?.backups),
+    etcd: requested.etcd ?? existing?.etcd,
+    dnsUpstreams: requested.dnsUpstreams ?? existing?.dnsUpstreams,
+    schedulerConfig,
+    featureGates: requested.featureGates ?? existing?.featureGates,
+    nodeSettings,
+    isDualStack:
+      requested.ipFamily === undefined
+        ? existing?.network?.ipv6 !== undefined
+        : requested.ipFamily === 'dual',
+  })
+  return resolvePorts(platform, { requestedPort: requested.basePort, existing, others }, (basePort) =>
+    planCluster(plan(basePort)),
+  )
+}
+
+/** A cluster keeps its ports if it can, and otherwise moves to the next free block. @throws CliError */
+async function resolvePorts(
+  platform: Platform,
+  {
+    requestedPort,
+    existing,
+    others,
+  }: {
+    readonly requestedPort: number | undefined
+    readonly existing: ClusterFile | undefined
+    readonly others: readonly FoundCluster[]
+  },
+  planAt: (basePort: number) => ClusterFile,
+): Promise<{ readonly cluster: ClusterFile; readonly conflict: PortHolder | undefined }> {
+  let conflict: PortHolder | undefined
+  if (existing && (requestedPort ?? existing.basePort) === existing.basePort) {
+    const cluster = planAt(existing.basePort)
+    const busy = await stillBusy(platform, hostPorts(cluster))
+    if (busy === undefined) return { cluster, conflict }
+    conflict = { ...busy, holder: await holderOf(platform.processes, busy.port) }
+  }
+  // A member that joined later finds its peers only at the addresses that the store has recorded.
+  if (existing?.membership?.joined.length || existing?.machine)
+    throw new CliError({
+      code: 'E_PORT_IN_USE',
+      message: `cluster ${existing.name} cannot move to other ports, because other members know its current ones`,
+      found: conflict && `port ${conflict.port} is held by ${conflict.holder}`,
+      fixes: [
+        { command: 'skedia up', why: 'when its ports are free' },
+        { command: 'skedia up --restore FILE --base-port PORT', why: 'move it with a backup' },
+      ],
+    })
+  const chosen = await chooseBasePort(platform, {
+    requested: conflict ? undefined : requestedPort,
+    reserved: new Set(others.flatMap((found) => hostPorts(found.cluster).map((named) => named.port))),
+    plan: (basePort) => hostPorts(planAt(basePort)),
+  })
+  return { cluster: planAt(chosen.basePort), conflict: conflict ?? chosen.conflict }
+}
+
+function resolveBackups(
+  shell: Shell,
+  requested: UpOptions,
+  before: BackupSchedule | undefined,
+): BackupSchedule | undefined {
+  const { backupEvery: everyMs = before?.everyMs, backupKeep, backupDir, backupHook } = requested
+  if (everyMs === undefined && (backupKeep ?? backupDir ?? backupHook) !== undefined)
+    throw new CliError({
+      code: 'E_USAGE',
+      message: '--backup-keep, --backup-dir and --backup-hook require --backup-every',
+      fixes: [{ command: 'skedia up --backup-every 6h' }],
+    })
+  if (!everyMs) return undefined
+  return {
+    everyMs,
+    keep: backupKeep ?? before?.keep ?? 7,
+    directory: backupDir ? absolute(shell, backupDir) : before?.directory,
+    hook: backupHook ?? before?.hook,
+  }
+}
+
+/**
+ * Returns a port that stays busy. A process that was just killed can hold its sockets briefly, which is no
+ * reason to move the cluster.
+ */
+async function stillBusy(platform: Platform, ports: readonly NamedPort[]): Promise<NamedPort | undefined> {
+  const deadlineMs = platform.clock.monotonicMs() + settleTimeoutMs
+  for (;;) {
+    const [busy] = await busyPorts(platform, ports)
+    if (busy === undefined || platform.clock.monotonicMs() > deadlineMs) return busy
+    await sleep(platform.clock, 20)
+  }
+}
+
+/**
+ * The file's absolute path. It is read here, so that a mistake in it stops `up` before any process starts.
+ */
+async function resolveSchedulerConfig(shell: Shell, path: string | undefined): Promise<string | undefined> {
+  if (!path) return undefined
+  const absolute = path.startsWith('/') ? path : `${shell.cwd}/${path}`
+  await schedulerConfigurationAt(absolute)
+  return absolute
+}
+
+/** `up` can change every count except that of members, which needs `skedia member`. */
+function resolveShape(requested: UpOptions, existing: ClusterFile | undefined): ClusterShape {
+  const before = existing?.shape ?? (requested.etcd ? { ...defaultShape, members: 0 } : defaultShape)
+  if (existing !== undefined && requested.etcd !== undefined && existing.etcd === undefined)
+    throw hasOwnStore(existing)
+  const shape = {
+    members: requested.members ?? before.members,
+    apiservers: requested.apiservers ?? before.apiservers,
+    nodes: requested.nodes ?? before.nodes,
+    fakeNodes: requested.fakeNodes ?? before.fakeNodes,
+  }
+  if (existing === undefined || existing.shape.members === shape.members) return shape
+  throw new CliError({
+    code: 'E_MEMBERS_FIXED',
+    message: `up cannot resize cluster ${existing.name} to ${shape.members} members`,
+    found: `it has ${existing.shape.members}, and members can change only while it runs`,
+    fixes: [
+      { command: 'skedia up', why: 'start it unchanged' },
+      {
+        command: `skedia member ${shape.members > before.members ? 'add' : 'remove NAME'}`,
+        why: 'then change them one at a time',
+      },
+    ],
+  })
+}
+
+function hasOwnStore(existing: ClusterFile): CliError {
+  return new CliError({
+    code: 'E_MEMBERS_FIXED',
+    message: `cluster ${existing.name} cannot switch to an external etcd directly`,
+    found: 'its data is in the built-in store',
+    fixes: [
+      { command: 'skedia up', why: 'keep the built-in store' },
+      {
+        command: 'skedia up --restore FILE --etcd-servers …',
+        why: 'move it with a backup; see docs/operations.md',
+      },
+    ],
+  })
+}
+
+async function resolveNetwork(
+  platform: Platform,
+  existing: ClusterFile | undefined,
+  others: readonly ClusterFile[],
+): Promise<number> {
+  if (existing?.network !== undefined) return existing.network.index
+  return chooseNetworkIndex(platform, new Set(others.flatMap((cluster) => cluster.network?.index ?? [])))
+}

@@ -1,0 +1,50 @@
+import t from 'tap'
+import { prepareDirectory } from './directory.ts'
+import { FakeFiles } from '../testing/fakes.ts'
+
+void t.test('a new directory gets the standard layout', async (t) => {
+  const files = new FakeFiles()
+  t.equal(prepareDirectory(files, '/c'), undefined)
+  for (const name of ['logs', 'data', 'nodes', 'images', 'run']) t.ok(files.exists(`/c/${name}`), name)
+})
+
+void t.test('a directory with foreign files is refused and not modified', async (t) => {
+  const files = new FakeFiles()
+  files.write('/c/thesis.tex', 'years of work')
+  t.throws(() => prepareDirectory(files, '/c'), { code: 'E_DIR_FOREIGN', found: /thesis\.tex/ })
+  t.same([...files.texts.keys()], ['/c/thesis.tex'])
+})
+
+void t.test('the remains of an interrupted first start are accepted', async (t) => {
+  const files = new FakeFiles()
+  prepareDirectory(files, '/c')
+  files.write('/c/pki/ca.key', 'k')
+  files.write('/c/logs/supervisor.log', '')
+  t.equal(prepareDirectory(files, '/c'), undefined)
+})
+
+void t.test(
+  "a user's directory is refused even if its entries have the names that Skedia uses",
+  async (t) => {
+    const files = new FakeFiles()
+    files.write('/c/manifests/app.yaml', 'years of work')
+    t.throws(() => prepareDirectory(files, '/c'), { code: 'E_DIR_FOREIGN', found: /manifests/ })
+  },
+)
+
+void t.test('an unwritable directory and a full disk have different errors', async (t) => {
+  const files = new FakeFiles()
+  files.writeError = 'EACCES'
+  t.throws(() => prepareDirectory(files, '/c'), { code: 'E_DIR_UNWRITABLE', exitCode: 73 })
+  files.writeError = 'ENOSPC'
+  t.throws(() => prepareDirectory(files, '/c'), { code: 'E_DISK_FULL', exitCode: 73 })
+})
+
+void t.test('a truncated or incompatible cluster.json is refused', async (t) => {
+  const files = new FakeFiles()
+  files.write('/c/cluster.json', '{"version":1,"na')
+  t.throws(() => prepareDirectory(files, '/c'), { code: 'E_CLUSTER_FILE' })
+  const fields = { name: 'x', id: 'a', token: 't', shape: {}, runtime: {}, processes: [] }
+  files.write('/c/cluster.json', JSON.stringify({ version: 99, ...fields }))
+  t.throws(() => prepareDirectory(files, '/c'), { code: 'E_CLUSTER_FILE', found: /format version 99/ })
+})

@@ -1,0 +1,101 @@
+/** Creates, validates and locks a cluster's directory. */
+import type { Disk } from '../../platform/disk.ts'
+import { DiskError } from '../../platform/disk.ts'
+import { type Files, FilesError } from '../../platform/files.ts'
+import type { Processes } from '../../platform/processes.ts'
+import { CliError } from '../messages/cli-error.ts'
+import { type ClusterFile, clusterPaths, readClusterFile } from '../definition/cluster-file.ts'
+import { readControlFile } from '../supervisor/control-file.ts'
+
+/** The top-level entries that Skedia creates. */
+const ownNames = new Set([
+  'cluster.json',
+  'pki',
+  'data',
+  'backups',
+  'logs',
+  'nodes',
+  'images',
+  'manifests',
+  'run',
+  'kubeconfig',
+])
+
+/** Creates the layout and returns any existing cluster. @throws CliError E_DIR_UNWRITABLE, E_DIR_FOREIGN */
+export function prepareDirectory(files: Files, dir: string): ClusterFile | undefined {
+  const paths = clusterPaths(dir)
+  try {
+    files.makeDirectory(dir, { mode: 0o700 })
+    const cluster = readClusterFile(files, dir)
+    if (cluster === undefined) refuseForeign(files, dir)
+    for (const path of [paths.logs, paths.data, paths.nodes, paths.images]) files.makeDirectory(path)
+    files.makeDirectory(paths.run, { mode: 0o700 })
+    const canary = `${paths.run}/writable`
+    files.write(canary, 'yes\n')
+    files.remove(canary)
+    return cluster
+  } catch (error) {
+    if (!(error instanceof FilesError)) throw error
+    throw unwritable(dir, error)
+  }
+}
+
+/** Ensures that a cluster has one supervisor. @throws CliError E_ALREADY_RUNNING */
+export function lockDirectory(
+  platform: { readonly disk: Disk; readonly files: Files; readonly processes: Processes },
+  options: { readonly dir: string; readonly name: string },
+): { release(): void } {
+  const paths = clusterPaths(options.dir)
+  const running = readControlFile(platform, paths.control)
+  try {
+    if (running === undefined) return platform.disk.lock(paths.run)
+  } catch (error) {
+    if (!(error instanceof DiskError) || error.code !== 'ELOCKED') throw error
+    throw alreadyRunning(options.name, error.message)
+  }
+  throw alreadyRunning(options.name, `its supervisor is process ${running.pid}`)
+}
+
+function alreadyRunning(name: string, found: string): CliError {
+  return new CliError({
+    code: 'E_ALREADY_RUNNING',
+    message: `cluster ${name} is already running`,
+    found,
+    fixes: [
+      { command: 'skedia status', why: 'show its state' },
+      { command: 'skedia down', why: 'stop it' },
+      { command: 'skedia up --name other', why: 'create a separate cluster' },
+    ],
+  })
+}
+
+function refuseForeign(files: Files, dir: string): void {
+  // `down --purge` deletes the whole directory, so the user's own `data` or `manifests` must not be adopted.
+  // Skedia creates `run` before it writes any file.
+  const wasPrepared = files.exists(clusterPaths(dir).run)
+  const isEmpty = (path: string): boolean =>
+    files.stat(path)?.type === 'directory' && files.list(path).length === 0
+  const isOwn = (name: string): boolean => ownNames.has(name) && (wasPrepared || isEmpty(`${dir}/${name}`))
+  const foreign = files.list(dir).filter((name) => !isOwn(name))
+  if (foreign.length === 0) return
+  throw new CliError({
+    code: 'E_DIR_FOREIGN',
+    message: `cannot create a cluster in ${dir}`,
+    found: `it contains ${foreign.slice(0, 3).join(', ')}${foreign.length > 3 ? ', …' : ''} and no cluster.json`,
+    fixes: [{ command: `skedia up --dir ${dir}/skedia`, why: 'use a new directory' }],
+  })
+}
+
+function unwritable(dir: string, error: FilesError): CliError {
+  const isFull = error.code === 'ENOSPC' || error.code === 'EDQUOT'
+  return new CliError({
+    code: isFull ? 'E_DISK_FULL' : 'E_DIR_UNWRITABLE',
+    message: `cannot write to the cluster's directory ${dir}`,
+    found: error.message,
+    fixes: [
+      { command: 'skedia up --dir /path/with/space', why: 'use another directory' },
+      isFull ? { command: `df -h ${dir}` } : { command: `ls -ld ${dir}`, why: 'check its owner and mode' },
+    ],
+    cause: error,
+  })
+}

@@ -1,0 +1,90 @@
+/** Stops and deletes a cluster from outside its supervisor. */
+import { sleep } from '../../platform/clock.ts'
+import { type Files, FilesError } from '../../platform/files.ts'
+import type { Platform } from '../../platform/platform.ts'
+import { CliError } from '../messages/cli-error.ts'
+import { clusterPaths } from '../definition/cluster-file.ts'
+import { type FoundCluster, forgetCluster, originOf } from './location.ts'
+import { endPods, removeNodes, stopPods } from '../network/node-cleanup.ts'
+import { runInUserNamespace } from '../rootless/user-namespace.ts'
+import type { Shell } from '../host/shell.ts'
+import { findClientCopy } from '../sudo/client-copy.ts'
+import { connectControl } from '../supervisor/control-client.ts'
+import { killOrphans } from '../supervisor/orphans.ts'
+
+/** How long the processes, and then the pods, may take to stop before the supervisor is killed. */
+const processesTimeoutMs = 30_000
+const podsTimeoutMs = 90_000
+const pollMs = 20
+
+/** Also cleans up after a supervisor that was killed. With `isPurge`, pods get no grace period. */
+export async function stopCluster(platform: Platform, found: FoundCluster, isPurge: boolean): Promise<void> {
+  const { clock, files, processes } = platform
+  const isClientCopy = originOf(files, found.dir) !== undefined
+  const control = connectControl(platform, found)
+  if (control !== undefined) {
+    const pid = control.supervisorPid
+    const startTicks = processes.find(pid)?.startTicks
+    const waitWhile = async (isRunning: () => boolean, timeoutMs: number): Promise<void> => {
+      const deadlineMs = clock.monotonicMs() + timeoutMs
+      while (isRunning()) {
+        if (clock.monotonicMs() > deadlineMs && !processes.kill(pid, 'SIGKILL') && isRunning())
+          throw new CliError({
+            code: 'E_PERMISSION',
+            message: `the supervisor did not stop, and only root can kill it`,
+            fixes: [{ command: `sudo kill -KILL ${pid}` }],
+          })
+        await sleep(clock, pollMs)
+      }
+    }
+    await control.stop()
+    // The supervisor removes its control file, then stops the pods and removes the host rules.
+    if (!isClientCopy) await waitWhile(control.isAlive, processesTimeoutMs)
+    if (isPurge) await endPods(platform, found)
+    await waitWhile(
+      () => startTicks !== undefined && processes.find(pid)?.startTicks === startTicks,
+      podsTimeoutMs,
+    )
+    control.close()
+  }
+  if (isClientCopy) return
+  await killOrphans(platform, clusterPaths(found.dir).children)
+  await (isPurge ? endPods : stopPods)(platform, found)
+}
+
+/** Deletes a cluster whose processes have exited. */
+export async function purge(platform: Platform, shell: Shell, found: FoundCluster): Promise<void> {
+  const { files } = platform
+  await removeNodes(platform, found)
+  await removeMergedContext(shell, files, found)
+  const copy = findClientCopy(files, found.dir)
+  if (copy !== undefined) {
+    await removeMergedContext(shell, copy.files, { cluster: found.cluster, dir: copy.dir })
+    copy.files.remove(copy.dir)
+  }
+  const { nodes, images } = clusterPaths(found.dir)
+  for (const path of [nodes, images]) await removeContainerFiles(platform, shell, path)
+  files.remove(found.dir)
+  forgetCluster(shell, files, found)
+}
+
+/** The files of rootless containers can belong to the user's subordinate ids. */
+async function removeContainerFiles(platform: Platform, shell: Shell, path: string): Promise<void> {
+  try {
+    platform.files.remove(path)
+  } catch (error) {
+    // Any code but EBUSY means that `remove` found no mount point in the tree.
+    const mayBeOwnership = error instanceof FilesError && error.code !== 'EBUSY'
+    if (!mayBeOwnership || shell.uid === 0 || !shell.platform.startsWith('linux')) throw error
+    const { code } = await runInUserNamespace(platform, ['rm', '-rf', '--one-file-system', '--', path])
+    if (code !== 0) throw error
+  }
+}
+
+async function removeMergedContext(shell: Shell, files: Files, found: FoundCluster): Promise<void> {
+  const { mergedInto } = clusterPaths(found.dir)
+  if (!files.exists(mergedInto)) return
+  const { removeContext } = await import('../kubeconfig/user-kubeconfig.ts')
+  const problem = removeContext(files, found, files.readText(mergedInto))
+  if (problem !== undefined) shell.stderr.write(` ! ${problem}\n`)
+}

@@ -1,0 +1,53 @@
+/** Describes a cluster's processes for their mirror pods in kube-system. Pure. */
+import type { ContainerState } from '../../api/types.ts'
+import type { HostProcess } from '../../kubelet/index.ts'
+import { formatTime } from '../../platform/clock.ts'
+import {
+  type ClusterFile,
+  clusterPaths,
+  processesOfKind,
+  processNamed,
+  type ProcessSpec,
+} from '../definition/cluster-file.ts'
+import { type RelaySource, scrapeAnnotationsOf } from '../supervisor/metrics-relay.ts'
+import type { ProcessView } from '../supervisor/supervised-process.ts'
+
+/** The node of a process's mirror pod: a proxy's own, otherwise the first. Kubelets have no pod. */
+export function mirrorNodeOf(cluster: ClusterFile, spec: ProcessSpec): string | undefined {
+  return spec.kind === 'kubelet' ? undefined : (spec.node ?? processesOfKind(cluster, 'proxy')[0]?.node)
+}
+
+/** `epochMs` is the wall time at which the monotonic clock was zero. */
+export function hostProcessesOf(
+  { cluster, dir, metricsToken }: RelaySource & { readonly dir: string },
+  views: readonly ProcessView[],
+  epochMs: number,
+): readonly HostProcess[] {
+  return views.flatMap((view): readonly HostProcess[] => {
+    const spec = processNamed(cluster, view.name)
+    const { name, kind } = spec
+    const nodeName = mirrorNodeOf(cluster, spec)
+    if (nodeName === undefined) return []
+    return [
+      {
+        name,
+        component: kind === 'store' || kind === 'front' ? kind : `kube-${kind}`,
+        tier: kind === 'proxy' ? 'node' : 'control-plane',
+        nodeName,
+        address: cluster.network?.bridgeAddress,
+        annotations: scrapeAnnotationsOf({ cluster, metricsToken }, spec),
+        image: `skedia.local/${kind}:${cluster.skediaVersion}`,
+        logFile: `${clusterPaths(dir).logs}/${name}.log`,
+        restarts: view.restarts,
+        isReady: view.pid !== undefined && !view.isPaused,
+        state: stateOf(view, epochMs),
+      },
+    ]
+  })
+}
+
+function stateOf({ name, phase, startedMs, lastExit }: ProcessView, epochMs: number): ContainerState {
+  if (startedMs !== undefined) return { running: { startedAt: formatTime(epochMs + startedMs) } }
+  if (phase === 'waiting') return { waiting: { reason: 'CrashLoopBackOff', message: `exited: ${lastExit}` } }
+  return { waiting: { reason: 'Stopped', message: `skedia start ${name} starts it` } }
+}

@@ -1,0 +1,190 @@
+/**
+ * Keeps the files in a cluster's `pki/` directory valid. A leaf certificate is reissued with a new key. A CA
+ * certificate is reissued with its old name and key, so existing kubeconfigs keep working.
+ */
+import { valueAt } from '../../api/meta/json.ts'
+import type { Files } from '../../platform/files.ts'
+import {
+  type CertificateFacts,
+  inspectCertificate,
+  issuerCommonName,
+  publicKeyIn,
+} from '../../platform/node/certificate-check.ts'
+import type { IssuedCertificate } from '../../platform/node/certificates.ts'
+import { createTokenKey } from '../../platform/node/token-key.ts'
+import { type CaName, caNames, type CertificateSpec, planCertificates } from './certificate-plan.ts'
+import { CliError } from '../messages/cli-error.ts'
+import { type ClusterFile, clusterPaths, isWorker } from '../definition/cluster-file.ts'
+import { quoted } from '../messages/hints.ts'
+
+export interface CertificateFault {
+  readonly name: string
+  /** `expiring` and `outdated` certificates still work. */
+  readonly reason: 'missing or corrupt' | 'expired' | 'not yet valid' | 'expiring' | 'outdated'
+}
+
+/** File contents by their names in `pki/`. */
+export type PkiFiles = Readonly<Record<string, string>>
+
+type Download = (cluster: ClusterFile) => Promise<PkiFiles>
+
+const dayMs = 86_400_000
+const renewBeforeMs = 90 * dayMs
+/** Longer than a leaf's life, because a worker receives the CA certificates only with its own. */
+const renewCaBeforeMs = 400 * dayMs
+const loadIssuer = () => import('../../platform/node/certificates.ts')
+
+export class CertificateStore {
+  readonly #files: Files
+  readonly #pki: string
+  readonly #download: Download | undefined
+  /** By name. Verifying a signature costs much more than reading its file. */
+  readonly #inspected = new Map<
+    string,
+    { readonly text: string; readonly facts: CertificateFacts | undefined }
+  >()
+
+  /** `download` obtains the certificates of a worker, which has no CA keys. */
+  constructor(files: Files, dir: string, download?: Download) {
+    this.#download = download
+    this.#files = files
+    this.#pki = clusterPaths(dir).pki
+  }
+
+  /** The certificates that need to be reissued, CAs first. */
+  faults(cluster: ClusterFile, nowMs: number): readonly CertificateFault[] {
+    const specs = planCertificates(cluster)
+    const issued = this.#readIssued()
+    const isCurrent = (spec: CertificateSpec) => valueAt(issued, [spec.name, 'for']) === JSON.stringify(spec)
+    return [
+      ...(isWorker(cluster) ? [] : caNames).map((name) => ({
+        name,
+        reason: this.#faultOf(name, undefined, nowMs),
+      })),
+      ...specs.map((spec) => ({
+        name: spec.name,
+        reason:
+          this.#faultOf(spec.name, spec.authority, nowMs) ??
+          (isCurrent(spec) ? undefined : ('outdated' as const)),
+      })),
+    ].flatMap(({ name, reason }) => (reason ? { name, reason } : []))
+  }
+
+  /** Creates or reissues what is needed, and returns the names. @throws CliError if a CA's key is lost */
+  async ensure(cluster: ClusterFile, nowMs: number): Promise<readonly string[]> {
+    this.#files.makeDirectory(this.#pki, { mode: 0o700 })
+    const specs = planCertificates(cluster)
+    const due = this.faults(cluster, nowMs).map(({ name }) => name)
+    if (!isWorker(cluster)) await Promise.all([this.#ensureServiceAccountKey(), this.#reissue(cluster, due)])
+    else if (due.length > 0 && this.#download)
+      writePkiFiles(this.#files, this.#pki, await this.#download(cluster))
+    if (due.length > 0) {
+      const issued = Object.fromEntries(specs.map((spec) => [spec.name, { for: JSON.stringify(spec) }]))
+      this.#files.write(`${this.#pki}/issued.json`, `${JSON.stringify(issued, undefined, 1)}\n`)
+    }
+    return due
+  }
+
+  /** Signs a new leaf certificate without storing it. */
+  async issue(spec: CertificateSpec): Promise<IssuedCertificate> {
+    return (await loadIssuer()).issueCertificate(this.#readPair(spec.authority), spec)
+  }
+
+  async #reissue(cluster: ClusterFile, due: readonly string[]): Promise<void> {
+    for (const name of caNames) if (due.includes(name)) await this.#issueCa(name, cluster)
+    const leaves = planCertificates(cluster).filter(({ name }) => due.includes(name))
+    await Promise.all(
+      caNames.flatMap((name) => {
+        const authority = this.#readPair(name)
+        return leaves
+          .filter((spec) => spec.authority === name)
+          .map(async (spec) =>
+            this.#writePair(spec.name, await (await loadIssuer()).issueCertificate(authority, spec)),
+          )
+      }),
+    )
+  }
+
+  #faultOf(
+    name: string,
+    authority: CaName | undefined,
+    nowMs: number,
+  ): CertificateFault['reason'] | undefined {
+    const { certificate, privateKey } = this.#readPair(name)
+    const ca = authority && this.#read(`${authority}.crt`)
+    const text = `${certificate}${privateKey}${ca}`
+    if (this.#inspected.get(name)?.text !== text)
+      this.#inspected.set(name, { text, facts: inspectCertificate(certificate, privateKey, ca) })
+    const facts = this.#inspected.get(name)?.facts
+    if (facts === undefined) return 'missing or corrupt'
+    if (nowMs < facts.notBeforeMs) return 'not yet valid'
+    if (nowMs > facts.notAfterMs) return 'expired'
+    if (nowMs > facts.notAfterMs - (authority ? renewBeforeMs : renewCaBeforeMs)) return 'expiring'
+    return facts.hasKeyIdentifier ? undefined : 'outdated'
+  }
+
+  async #issueCa(name: CaName, cluster: ClusterFile): Promise<void> {
+    const { certificate, privateKey } = this.#readPair(name)
+    const trustedKey = publicKeyIn(certificate)
+    const key = publicKeyIn(privateKey)
+    if (trustedKey !== undefined && trustedKey !== key)
+      throw new CliError({
+        code: 'E_DATA',
+        message: `the key of the CA "${name}" is missing or damaged`,
+        found: `${this.#pki}/${name}.key does not match ${name}.crt; restore it from a backup if you have one`,
+        fixes: [
+          {
+            command: `rm ${quoted(`${this.#pki}/${name}.crt`)}`,
+            why: 'create a new CA; certificates signed by the old one stop working',
+          },
+        ],
+      })
+    const signed = planCertificates(cluster).filter(({ authority }) => authority === name)
+    const [commonName = `skedia-${cluster.name}-${name}`] = [{ name }, ...signed].flatMap(
+      (one) => issuerCommonName(this.#read(`${one.name}.crt`)) ?? [],
+    )
+    this.#writePair(name, await (await loadIssuer()).createCa({ commonName, ...(key ? { privateKey } : {}) }))
+  }
+
+  async #ensureServiceAccountKey(): Promise<void> {
+    const publicKey = publicKeyIn(this.#read('sa.key'))
+    if (publicKey === undefined) {
+      const pair = await createTokenKey()
+      this.#files.write(`${this.#pki}/sa.pub`, pair.publicKey)
+      this.#files.write(`${this.#pki}/sa.key`, pair.privateKey, { mode: 0o600 })
+    } else if (publicKeyIn(this.#read('sa.pub')) === undefined)
+      this.#files.write(`${this.#pki}/sa.pub`, publicKey)
+  }
+
+  #readPair(name: string): IssuedCertificate {
+    return { certificate: this.#read(`${name}.crt`), privateKey: this.#read(`${name}.key`) }
+  }
+
+  #writePair(name: string, { certificate, privateKey }: IssuedCertificate): void {
+    // An unchanged CA key is not rewritten, so that a power failure cannot lose it.
+    if (this.#read(`${name}.key`) !== privateKey)
+      this.#files.write(`${this.#pki}/${name}.key`, privateKey, { mode: 0o600 })
+    this.#files.write(`${this.#pki}/${name}.crt`, certificate)
+  }
+
+  #read(file: string): string {
+    const path = `${this.#pki}/${file}`
+    return this.#files.exists(path) ? this.#files.readText(path) : ''
+  }
+
+  /** The spec that each leaf was issued for. If the record is damaged, all leaves are reissued. */
+  #readIssued(): unknown {
+    try {
+      return JSON.parse(this.#read('issued.json'))
+    } catch {
+      return {}
+    }
+  }
+}
+
+export function writePkiFiles(files: Files, pki: string, contents: PkiFiles): void {
+  for (const [name, text] of Object.entries(contents)) {
+    if (!/^[\w-]+\.\w+$/.test(name)) throw new Error(`unexpected file name ${name}`)
+    files.write(`${pki}/${name}`, text, { mode: 0o600 })
+  }
+}

@@ -1,0 +1,48 @@
+/** Reads TLS identities from PEM files. */
+import type { Files } from '../../platform/files.ts'
+import type { TlsIdentity } from '../../platform/network.ts'
+import type { Platform } from '../../platform/platform.ts'
+import type { CaName } from './certificate-plan.ts'
+import { type ClusterFile, clusterPaths, isWorker } from '../definition/cluster-file.ts'
+import { liveIdentity } from './live-identity.ts'
+
+export function readIdentity(
+  files: Files,
+  paths: { readonly ca: string; readonly certificate: string; readonly key: string },
+): TlsIdentity {
+  return {
+    certificateAuthority: files.readText(paths.ca),
+    certificate: files.readText(paths.certificate),
+    privateKey: files.readText(paths.key),
+  }
+}
+
+/** The identity of that name in a cluster's `pki/`. */
+export function clusterIdentity(files: Files, dir: string, name: string, ca: CaName = 'ca'): TlsIdentity {
+  const pki = clusterPaths(dir).pki
+  return readIdentity(files, {
+    ca: `${pki}/${ca}.crt`,
+    certificate: `${pki}/${name}.crt`,
+    key: `${pki}/${name}.key`,
+  })
+}
+
+/** Like `clusterIdentity`, for long-lived clients and servers: it picks up renewed files. */
+export function renewingIdentity(
+  platform: Pick<Platform, 'files' | 'clock' | 'log'>,
+  dir: string,
+  name: string,
+  ca: CaName = 'ca',
+): TlsIdentity {
+  const { pki } = clusterPaths(dir)
+  return liveIdentity(platform, {
+    ca: `${pki}/${ca}.crt`,
+    certificate: `${pki}/${name}.crt`,
+    key: `${pki}/${name}.key`,
+  })
+}
+
+/** The identity with which the supervisor reads the API. A worker has only those of its node. */
+export function supervisorIdentityName(cluster: ClusterFile): string {
+  return isWorker(cluster) ? `p${cluster.machine?.number}` : 'admin'
+}
