@@ -48,6 +48,7 @@ import { serviceAccounts } from './core/service-account.ts'
 import { services } from './core/service.ts'
 import { endpointSlices } from './discovery/endpoint-slice.ts'
 import { eventsV1Events } from './events/event.ts'
+import { type Features, isServed, type Switches } from './features.ts'
 import { flowSchemas } from './flowcontrol/flow-schema.ts'
 import { priorityLevelConfigurations } from './flowcontrol/priority-level-configuration.ts'
 import type { Kind } from './kind.ts'
@@ -88,6 +89,8 @@ export const catalog: readonly Kind[] = [
   anyKind(secrets),
   anyKind(serviceAccounts),
   anyKind(services),
+  anyKind(mutatingAdmissionPolicies),
+  anyKind(mutatingAdmissionPolicyBindings),
   anyKind(mutatingWebhookConfigurations),
   anyKind(validatingAdmissionPolicies),
   anyKind(validatingAdmissionPolicyBindings),
@@ -134,11 +137,30 @@ export const catalog: readonly Kind[] = [
   anyKind(volumeAttachments),
 ]
 
-/** Served only behind the feature gate MutatingAdmissionPolicy. */
-export const mutatingPolicyKinds: readonly Kind[] = [
-  anyKind(mutatingAdmissionPolicies),
-  anyKind(mutatingAdmissionPolicyBindings),
-]
+/** The kinds that every release serves. A client finds the others through discovery, like custom resources. */
+export const commonKinds: readonly Kind[] = catalog.filter((kind) => kind.gate === undefined)
+
+/** Earlier versions of stable kinds, with the same fields. They are served only on request. */
+export const prereleaseKinds: readonly Kind[] = ['v1beta1', 'v1alpha1'].flatMap((version) =>
+  [anyKind(mutatingAdmissionPolicies), anyKind(mutatingAdmissionPolicyBindings)].map((kind) => ({
+    ...kind,
+    version,
+    definition: kind.definition.replace('.v1.', `.${version}.`),
+  })),
+)
+
+/**
+ * The kinds that an apiserver serves. `runtimeConfig` switches prerelease versions, as `<group>/<version>`,
+ * `api/alpha` or `api/beta`. By default they are served where they are the only versions of their kind.
+ */
+export function servedKinds(features: Features, runtimeConfig: Switches = {}): readonly Kind[] {
+  const stable = catalog.filter((kind) => isServed(features, kind))
+  const isWanted = ({ group, version, resource }: Kind): boolean =>
+    runtimeConfig[`${group}/${version}`] ??
+    runtimeConfig[version.includes('alpha') ? 'api/alpha' : 'api/beta'] ??
+    !stable.some((kind) => kind.group === group && kind.resource === resource)
+  return [...stable, ...prereleaseKinds.filter((kind) => isServed(features, kind) && isWanted(kind))]
+}
 
 const byResource = new Map(catalog.map((kind) => [`${kind.group}/${kind.version}/${kind.resource}`, kind]))
 const byKind = new Map(catalog.map((kind) => [`${kind.group}/${kind.version}/${kind.kind}`, kind]))

@@ -5,6 +5,8 @@
  * The functions use no clock, randomness or I/O, and never mutate their arguments.
  */
 import type { Schema } from './apiextensions/json-schema.ts'
+import type { Features } from './features.ts'
+import type { Gate } from './gates.ts'
 import type { FieldError } from './meta/field-error.ts'
 import type { ObjectMeta } from './types.ts'
 
@@ -83,6 +85,8 @@ export const allMetadata: readonly StatusKept[] = ['labels', 'annotations', 'fin
 export type CostListener = (cost: number) => void
 
 export interface Kind<T = KubeObject> extends Resource<T> {
+  /** The kind is served only if this feature gate is on. */
+  readonly gate?: Gate
   readonly singular: string
   readonly listKind: string
   readonly shortNames: readonly string[]
@@ -132,23 +136,33 @@ export interface Kind<T = KubeObject> extends Resource<T> {
   /** Must be idempotent. */
   readonly setDefaults: (object: T) => T
   /** Normalizes a new object, for example by resetting its status. The registry handles common metadata. */
-  readonly prepareForCreate: (object: T) => T
+  readonly prepareForCreate: (object: T, features: Features) => T
   /** Normalizes a regular update. The registry handles `status` and `generation`. */
-  readonly prepareForUpdate: (next: T, previous: T) => T
+  readonly prepareForUpdate: (next: T, previous: T, features: Features) => T
   /** Validates an object. The registry validates the metadata. */
-  readonly validate: (object: T, onCost?: CostListener) => readonly FieldError[]
+  readonly validate: (object: T, features: Features, onCost?: CostListener) => readonly FieldError[]
   /** Additional validation that applies only on create. */
-  readonly validateCreate?: (object: T) => readonly FieldError[]
+  readonly validateCreate?: (object: T, features: Features) => readonly FieldError[]
   /** Warnings for a valid object. Each starts with a field path. */
-  readonly warnings?: (object: T) => readonly string[]
+  readonly warnings?: (object: T, features: Features) => readonly string[]
   /** Finalizer names must be domain-qualified, as in `example.com/hold`. */
   readonly hasStrictFinalizers?: boolean
   /** Validates an update, for example its immutable fields. `validate(next)` also runs. */
-  readonly validateUpdate: (next: T, previous: T, onCost?: CostListener) => readonly FieldError[]
+  readonly validateUpdate: (
+    next: T,
+    previous: T,
+    features: Features,
+    onCost?: CostListener,
+  ) => readonly FieldError[]
   /** If true, `validateUpdate` does all update validation and `validate` runs only on create. */
   readonly judgesChanges?: boolean
   /** Validates an update through `/status`. */
-  readonly validateStatusUpdate?: (next: T, previous: T, onCost?: CostListener) => readonly FieldError[]
+  readonly validateStatusUpdate?: (
+    next: T,
+    previous: T,
+    features: Features,
+    onCost?: CostListener,
+  ) => readonly FieldError[]
   readonly columns: readonly Column<T>[]
   /** Getters for the supported field selectors, other than metadata.name and metadata.namespace. */
   readonly selectableFields: Readonly<Record<string, (object: T) => string>>

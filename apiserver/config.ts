@@ -1,4 +1,5 @@
 /** The API server's configuration, and the handle to a running server. */
+import type { Features, Switches } from '../api/features.ts'
 import type { Address, HttpResponse, TlsIdentity } from '../platform/network.ts'
 import type { Component } from '../platform/platform.ts'
 import type { AdmissionOptions } from './admission/admission-options.ts'
@@ -60,6 +61,10 @@ export interface AuditOptions {
 export interface ApiserverConfig {
   /** The replica's name, such as `a1`. */
   readonly name: string
+  /** Default: `defaultFeatures`. */
+  readonly features?: Features | undefined
+  /** Prerelease API versions to serve or not; see `servedKinds`. */
+  readonly runtimeConfig?: Switches | undefined
   readonly bindAddresses: readonly Address[]
   /** The address published as an endpoint of the `kubernetes` Service. */
   readonly advertiseAddress: Address

@@ -1,5 +1,6 @@
 import t from 'tap'
 import { customResourceDefinitions } from '../api/apiextensions/custom-resource-definition.ts'
+import { catalog } from '../api/catalog.ts'
 import { anyKind } from '../api/meta/kind-definition.ts'
 import { KindRegistry } from './kind-registry.ts'
 
@@ -12,7 +13,7 @@ const widget = (version: string) => ({
 })
 
 void t.test('custom kinds can be added, changed and removed without affecting built-in kinds', (t) => {
-  const kinds = new KindRegistry()
+  const kinds = new KindRegistry(catalog)
   const builtIn = kinds.all().length
   const start = kinds.version
   kinds.setCustom('widgets.example.test', [widget('v1'), widget('v2')])

@@ -4,7 +4,6 @@
  *
  * Derived data, such as discovery and OpenAPI, uses `version` for cache invalidation.
  */
-import { catalog } from '../api/catalog.ts'
 import type { Kind } from '../api/kind.ts'
 import { metricsKinds } from './resource-metrics/kinds.ts'
 
@@ -16,9 +15,9 @@ export class KindRegistry {
   #version = 1
   #all: readonly Kind[] | undefined
 
-  /** @param gated additional built-in kinds enabled by feature gates */
-  constructor(gated: readonly Kind[] = []) {
-    this.#builtIn = [...catalog, ...gated, ...metricsKinds]
+  /** @param builtIn the built-in kinds of the release */
+  constructor(builtIn: readonly Kind[]) {
+    this.#builtIn = [...builtIn, ...metricsKinds]
     for (const kind of this.#builtIn) this.#add(kind)
   }
 

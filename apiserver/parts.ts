@@ -1,4 +1,5 @@
 /** The dependencies shared within one API server, built in `server.ts`. */
+import type { Features } from '../api/features.ts'
 import type { HttpClient } from '../platform/network.ts'
 import type { Platform } from '../platform/platform.ts'
 import type { TaskGroup } from '../platform/tasks.ts'
@@ -23,6 +24,7 @@ import type { WebhookClient } from './webhooks/webhook-client.ts'
 export interface Parts {
   readonly platform: Platform
   readonly config: ApiserverConfig
+  readonly features: Features
   readonly tasks: TaskGroup
   /** The served kinds, including custom resources. */
   readonly kinds: KindRegistry

@@ -461,7 +461,7 @@ void t.test('serves Tables, partial metadata, YAML, discovery and OpenAPI', asyn
     [200, 'application/com.github.proto-openapi.spec.v2.v1.0+protobuf'],
   )
   t.equal((await world.call('GET', '/openapi/v2')).json['swagger'], '2.0')
-  t.equal((await world.call('GET', '/version')).json['minor'], '33')
+  t.equal((await world.call('GET', '/version')).json['minor'], '36')
   await world.close()
 })
 

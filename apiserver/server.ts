@@ -4,7 +4,8 @@
  *
  * All persistent state is in the store, so a replica can safely crash at any time.
  */
-import { mutatingPolicyKinds } from '../api/catalog.ts'
+import { servedKinds } from '../api/catalog.ts'
+import { defaultFeatures } from '../api/features.ts'
 import { messageOf } from '../platform/assert.ts'
 import { sleep } from '../platform/clock.ts'
 import type { HttpClient, HttpHandler, Listener, TlsIdentity } from '../platform/network.ts'
@@ -172,6 +173,7 @@ function flowControlOf({ platform, config, cachers, kinds, pacer }: Parts): Flow
 /** Builds the dependencies shared by all requests. */
 export function buildParts(platform: Platform, config: ApiserverConfig, tasks: TaskGroup): Parts {
   const { clock, metrics } = platform
+  const { features = defaultFeatures } = config
   const store = measuredStore(config.store, clock, metrics)
   const transformer = config.encryption && createTransformer(platform, config.encryption)
   const storage = new ObjectStorage(clock, store, `${config.name}@${addressText(config)}`, transformer)
@@ -198,19 +200,20 @@ export function buildParts(platform: Platform, config: ApiserverConfig, tasks: T
     config.authentication ?? {},
   )
   const authorizer = createAuthorizer({ ...platform, rbac, cachers, signal }, config.authorization)
-  const kinds = new KindRegistry(config.admission?.hasMutatingPolicies ? mutatingPolicyKinds : [])
+  const kinds = new KindRegistry(servedKinds(features, config.runtimeConfig))
   const resolve = serviceResolver({ storage, cachers }, random)
   const webhooks = new WebhookClient({ network: platform.network, clock, resolve })
-  const looks = { storage, cachers, clock, random, rbac, authorizer, options: config.admission }
+  const looks = { features, storage, cachers, clock, random, rbac, authorizer, options: config.admission }
   const admission = createAdmission({ ...looks, kinds, webhooks, log: platform.log, metrics })
   const dial = (tls: Partial<TlsIdentity>): HttpClient =>
     platform.network.httpClient({ tls, connectTimeoutMs: kubeletConnectTimeoutMs })
   const leases = new EventLeases(clock, store)
-  const registry = { clock, random, storage, cachers, leases, admission, hooks }
+  const registry = { features, clock, random, storage, cachers, leases, admission, hooks }
   const sources = { storage, revisions, cachers }
   return {
     platform,
     config,
+    features,
     tasks,
     kmsPlugins: startPlugins(transformer, tasks),
     kinds,

@@ -6,6 +6,7 @@
  * Caches and expectations are never reused across terms, so a manager that was paused during another's term
  * cannot act on stale state.
  */
+import { defaultFeatures } from '../api/features.ts'
 import { runLeaderElection } from '../client/index.ts'
 import { messageOf } from '../platform/assert.ts'
 import type { Component } from '../platform/platform.ts'
@@ -55,7 +56,10 @@ export async function startControllerManager(
   platform: ControllerPlatform,
   config: ControllerManagerConfig,
 ): Promise<ControllerManager> {
-  const chosen = chooseControllers([...controllers, ...(config.cloudControllers ?? [])], config.controllers)
+  const { features = defaultFeatures, cloudControllers = [] } = config
+  const chosen = chooseControllers([...controllers, ...cloudControllers], config.controllers).filter(
+    ({ gate }) => gate === undefined || features.gates[gate],
+  )
   poolsOf(config) // validate the cluster CIDR at startup instead of on election
   let isRunning = false
   const lead = async (signal: AbortSignal): Promise<void> => {

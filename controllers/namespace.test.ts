@@ -1,5 +1,5 @@
 import t from 'tap'
-import { catalog } from '../api/catalog.ts'
+import { commonKinds } from '../api/catalog.ts'
 import { configMaps } from '../api/core/config-map.ts'
 import { namespaces } from '../api/core/namespace.ts'
 import { pods } from '../api/core/pod.ts'
@@ -34,7 +34,7 @@ t.test("conditions report the remaining content and finalizers with upstream's m
 })
 
 t.test('each stored collection of a namespace is emptied once', (t) => {
-  const kinds = namespacedContent(catalog)
+  const kinds = namespacedContent(commonKinds)
   t.ok(kinds.every(({ namespaced }) => namespaced))
   t.equal(new Set(kinds.map(({ storagePath }) => storagePath)).size, kinds.length)
   t.ok(kinds.some(({ resource }) => resource === 'configmaps'))
@@ -46,7 +46,7 @@ t.test('pods are deleted first, then other content, then the namespace', async (
   const { cluster } = world
   cluster.set(namespaces, namespaceOf('team'))
   cluster.set(configMaps, { apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: 'a', namespace: 'team' } })
-  cluster.kinds = [...catalog, widgets]
+  cluster.kinds = [...commonKinds, widgets]
   const widget = { apiVersion: 'example.com/v1', kind: 'Widget' }
   cluster.set(widgets, { ...widget, metadata: { name: 'w', namespace: 'team' } })
   cluster.set(

@@ -6,7 +6,7 @@
  * It uses live reads, because an object that is missing from a cache would outlive its namespace.
  * Source: Kubernetes pkg/controller/namespace/deletion; KEP-5080 (ordered deletion).
  */
-import { catalog } from '../api/catalog.ts'
+import { commonKinds } from '../api/catalog.ts'
 import { namespaces } from '../api/core/namespace.ts'
 import { pods as podResource } from '../api/core/pod.ts'
 import type { Kind, Resource } from '../api/kind.ts'
@@ -182,7 +182,7 @@ async function deleteContent(client: ApiClient, namespace: string, signal: Abort
   if (isLeft(remains)) return remains
   const { resources, unknown } = await discoverResources(client, signal)
   const rest = [
-    ...namespacedContent(catalog).filter(({ resource }) => resource !== 'pods'),
+    ...namespacedContent(commonKinds).filter(({ resource }) => resource !== 'pods'),
     ...resources.filter(({ namespaced, verbs }) => namespaced && verbs.includes('deletecollection')),
   ]
   // A cluster with operators has hundreds of kinds, and nearly all are empty here.

@@ -1,10 +1,13 @@
 /** The kubelet's configuration. */
+import type { Features } from '../api/features.ts'
 import type { ApiClient } from '../client/index.ts'
 import type { TlsIdentity } from '../platform/network.ts'
 
 export interface KubeletConfig {
   readonly nodeName: string
   readonly client: ApiClient
+  /** Default: `defaultFeatures`. */
+  readonly features?: Features | undefined
   /** A new pod's Pending status is delayed, so that a pod that starts sooner costs one write. Default: 0. */
   readonly pendingStatusDelayMs?: number | undefined
   /** How often each pod is synced and its volumes are refreshed. Default: one minute. */
@@ -43,6 +46,4 @@ export interface KubeletConfig {
   readonly allowedUnsafeSysctls?: readonly string[] | undefined
   readonly maxPods?: number | undefined
   readonly podPidsLimit?: number | undefined
-  /** Reported as `nodeInfo.kubeletVersion`. Defaults to v1.33.0. */
-  readonly version?: string | undefined
 }

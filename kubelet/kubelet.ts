@@ -8,6 +8,7 @@ import { nodes } from '../api/core/node.ts'
 import { pods } from '../api/core/pod.ts'
 import { isMirrorPod } from '../api/core/pod-conditions.ts'
 import { services } from '../api/core/service.ts'
+import { defaultFeatures } from '../api/features.ts'
 import type { Service } from '../api/persisted.ts'
 import {
   createEventRecorder,
@@ -248,6 +249,7 @@ class RunningKubelet implements Kubelet {
     return {
       platform,
       config,
+      features: config.features ?? defaultFeatures,
       host,
       client: config.client,
       readConfigMap: createConfigMapReader(platform.clock, config.client, this.#tasks.signal),

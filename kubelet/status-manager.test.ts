@@ -1,5 +1,6 @@
 import t from 'tap'
 import { pods } from '../api/core/pod.ts'
+import { defaultFeatures } from '../api/features.ts'
 import { valueAt } from '../api/meta/json.ts'
 import { forbidden } from '../api/meta/status.ts'
 import type { PodStatus } from '../api/types.ts'
@@ -199,5 +200,5 @@ t.test('a container that runs again against its restartPolicy keeps its final st
     initContainerStatuses: [{ ...done, state: { running: {} } }],
   })
   t.match(next.status, { podIP: '10.0.0.9', initContainerStatuses: [done] })
-  t.same(pods.validateStatusUpdate?.(next, pod), [])
+  t.same(pods.validateStatusUpdate?.(next, pod, defaultFeatures), [])
 })

@@ -1,4 +1,5 @@
 /** The dependencies that all pod workers share. */
+import type { Features } from '../api/features.ts'
 import type { Service } from '../api/persisted.ts'
 import type { PodStatus } from '../api/types.ts'
 import type { ApiClient, EventRecorder } from '../client/index.ts'
@@ -17,6 +18,7 @@ import type { KubeletPlatform } from './platform.ts'
 export interface WorkerContext {
   readonly platform: KubeletPlatform
   readonly config: KubeletConfig
+  readonly features: Features
   readonly host: NodeHost
   readonly client: ApiClient
   readonly readConfigMap: ConfigMapReader

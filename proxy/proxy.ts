@@ -5,6 +5,7 @@
 import { nodes } from '../api/core/node.ts'
 import { services } from '../api/core/service.ts'
 import { endpointSlices } from '../api/discovery/endpoint-slice.ts'
+import type { Features } from '../api/features.ts'
 import type { IpFamily } from '../api/meta/ip-address.ts'
 import type { Service } from '../api/persisted.ts'
 import type { EndpointSlice, Node } from '../api/types.ts'
@@ -28,6 +29,8 @@ export type ProxyMode = 'nftables' | 'iptables' | 'ipvs' | 'none'
 
 export interface ProxyConfig {
   readonly nodeName: string
+  /** Default: `defaultFeatures`. */
+  readonly features?: Features | undefined
   /** Shared with other components in this process. The caller starts them. */
   readonly informers: Informers
   /** `nftables` falls back to `iptables` if the kernel lacks support. Other modes have no fallback. */

@@ -2,6 +2,7 @@
  * The scheduler component. Every replica keeps its informers running, and only the Lease holder runs a
  * `SchedulerCore`.
  */
+import type { Features } from '../api/features.ts'
 import { type ApiClient, type LeaderElectionTimings, runLeaderElection } from '../client/index.ts'
 import type { Component } from '../platform/platform.ts'
 import { TaskGroup } from '../platform/tasks.ts'
@@ -16,6 +17,8 @@ export interface SchedulerConfig {
   /** The Lease holder identity, unique among replicas. */
   readonly identity: string
   readonly client: ApiClient
+  /** Default: `defaultFeatures`. */
+  readonly features?: Features | undefined
   /** Pods that name none of its profiles are left alone. Default: `defaultSettings()`. */
   readonly settings?: SchedulerSettings
   /** Default: enabled, by the Lease `kube-system/kube-scheduler`, 15 s / 10 s / 2 s. */

@@ -1,6 +1,7 @@
 /** Renders `docs/compatibility.md` from the API catalog, the controller catalog and test results. */
 import { readFileSync } from 'node:fs'
 import { catalog } from '../api/catalog.ts'
+import { latestVersion } from '../api/features.ts'
 import { gaps } from '../api/gaps.ts'
 import type { Kind } from '../api/kind.ts'
 import { subresourcesOf } from '../api/meta/kind-definition.ts'
@@ -14,7 +15,6 @@ const notes = `## Missing features
 | | what happens |
 | --- | --- |
 | resource.k8s.io (dynamic resource allocation), VolumeAttributesClass | not served |
-| MutatingAdmissionPolicy (admissionregistration.k8s.io/v1alpha1) | off, as upstream; works with \`skedia up --feature-gates=MutatingAdmissionPolicy=true\`, the only feature gate |
 | componentstatuses | deprecated, and always empty; use \`skedia status\` |
 | an Ingress controller | none comes with the cluster, as upstream |`
 
@@ -82,7 +82,8 @@ export function compatibilityPage(): string {
   const more = [...running].filter((name) => !(name in controllerTests)).sort()
   return `# Compatibility with Kubernetes
 
-Skedia presents itself as Kubernetes 1.33. \`npm run generate:docs\` generates the tables of resources, plugins and
+This page describes Kubernetes ${latestVersion}. See [versions](versions.md) for earlier releases and feature gates.
+\`npm run generate:docs\` generates the tables of resources, plugins and
 controllers from the code. Each entry that works names its test.
 
 ## Resources

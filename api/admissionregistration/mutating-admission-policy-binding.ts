@@ -1,5 +1,5 @@
 /**
- * MutatingAdmissionPolicyBinding (admissionregistration.k8s.io/v1alpha1): applies a mutating policy to
+ * MutatingAdmissionPolicyBinding (admissionregistration.k8s.io/v1): applies a mutating policy to
  * resources.
  */
 import { collect } from '../meta/field-checks.ts'
@@ -17,11 +17,12 @@ function setDefaults(binding: MutatingAdmissionPolicyBinding): MutatingAdmission
 
 export const mutatingAdmissionPolicyBindings = defineKind<MutatingAdmissionPolicyBinding>({
   group: 'admissionregistration.k8s.io',
-  version: 'v1alpha1',
+  version: 'v1',
+  gate: 'MutatingAdmissionPolicy',
   kind: 'MutatingAdmissionPolicyBinding',
   resource: 'mutatingadmissionpolicybindings',
   namespaced: false,
-  definition: 'io.k8s.api.admissionregistration.v1alpha1.MutatingAdmissionPolicyBinding',
+  definition: 'io.k8s.api.admissionregistration.v1.MutatingAdmissionPolicyBinding',
   categories: ['api-extensions'],
   hasGeneration: true,
   updatesUnconditionally: false,

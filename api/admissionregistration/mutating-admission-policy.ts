@@ -1,4 +1,4 @@
-/** MutatingAdmissionPolicy (admissionregistration.k8s.io/v1alpha1): mutates objects with CEL expressions. */
+/** MutatingAdmissionPolicy (admissionregistration.k8s.io/v1): mutates objects with CEL expressions. */
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
 import { checkEach, collect, type Problems, requireEnum } from '../meta/field-checks.ts'
 import { invalidValue, required } from '../meta/field-error.ts'
@@ -43,11 +43,12 @@ function validate({ spec = {} }: MutatingAdmissionPolicy): Problems {
 
 export const mutatingAdmissionPolicies = defineKind<MutatingAdmissionPolicy>({
   group: 'admissionregistration.k8s.io',
-  version: 'v1alpha1',
+  version: 'v1',
+  gate: 'MutatingAdmissionPolicy',
   kind: 'MutatingAdmissionPolicy',
   resource: 'mutatingadmissionpolicies',
   namespaced: false,
-  definition: 'io.k8s.api.admissionregistration.v1alpha1.MutatingAdmissionPolicy',
+  definition: 'io.k8s.api.admissionregistration.v1.MutatingAdmissionPolicy',
   categories: ['api-extensions'],
   hasGeneration: true,
   updatesUnconditionally: false,

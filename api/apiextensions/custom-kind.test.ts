@@ -1,4 +1,5 @@
 import t from 'tap'
+import { defaultFeatures } from '../features.ts'
 import type { KubeObject } from '../kind.ts'
 import { decodeValue } from '../meta/codec.ts'
 import { trusted } from '../meta/json.ts'
@@ -33,7 +34,7 @@ function pruned(schema: Schema, spec: unknown): unknown {
 
 function problemsOf(schema: Schema, spec: unknown): readonly string[] {
   return kindOf(schema)
-    .validate(thing(spec))
+    .validate(thing(spec), defaultFeatures)
     .map(({ field, message }) => `${field}: ${message}`)
 }
 
@@ -234,7 +235,9 @@ void t.test(
     t.same(problemsOf(schema, { min: 3, max: 2 }), ['spec.min: Invalid value: "object": min is 3'])
     const kind = kindOf(schema)
     const update = (next: unknown, previous: unknown) =>
-      kind.validateUpdate(thing(next), thing(previous)).map(({ field, message }) => `${field}: ${message}`)
+      kind
+        .validateUpdate(thing(next), thing(previous), defaultFeatures)
+        .map(({ field, message }) => `${field}: ${message}`)
     t.same(update({ min: 1, max: 5 }, { min: 2, max: 5 }), ['spec: Forbidden: min only grows'])
     t.same(update({ min: 3, max: 2 }, { min: 3, max: 2 }), [], 'unchanged values are not rejected')
     t.match(problemsOf(schema, { min: 'x', max: 2 }), [
@@ -250,8 +253,8 @@ void t.test('ratcheting rejects only the invalid values that an update changes',
     type: 'object',
     properties: { old: { type: 'integer', maximum: 1 }, next: { type: 'string' } },
   })
-  t.same(kind.validateUpdate(thing({ old: 5, next: 'b' }), thing({ old: 5, next: 'a' })), [])
-  t.equal(kind.validateUpdate(thing({ old: 6 }), thing({ old: 5 })).length, 1)
+  t.same(kind.validateUpdate(thing({ old: 5, next: 'b' }), thing({ old: 5, next: 'a' }), defaultFeatures), [])
+  t.equal(kind.validateUpdate(thing({ old: 6 }), thing({ old: 5 }), defaultFeatures).length, 1)
   t.end()
 })
 

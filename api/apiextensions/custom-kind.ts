@@ -95,10 +95,11 @@ export function customKind(
       hasStrictFinalizers: false,
       setDefaults: (object) => normalizeResource(object, schema, { keepsNulls: true }),
       prepareForCreate: hasStatus ? withoutStatus : (object) => object,
-      validate: (object, onCost) => resourceProblems(object, { ...problems, onCost }),
+      validate: (object, _features, onCost) => resourceProblems(object, { ...problems, onCost }),
       judgesChanges: true,
-      validateUpdate: (next, previous, onCost) => updateProblems(next, previous, { ...problems, onCost }),
-      validateStatusUpdate: (next, previous, onCost) =>
+      validateUpdate: (next, previous, _features, onCost) =>
+        updateProblems(next, previous, { ...problems, onCost }),
+      validateStatusUpdate: (next, previous, _features, onCost) =>
         updateProblems(next, previous, { ...problems, onCost, part: 'status' }),
       columns: printerColumns(version.additionalPrinterColumns),
       selectableFields: selectableFields(version),

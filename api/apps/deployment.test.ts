@@ -1,4 +1,5 @@
 import t from 'tap'
+import { defaultFeatures } from '../features.ts'
 import { trusted } from '../meta/json.ts'
 import type { CronJob, Deployment, Job, StatefulSet } from '../types.ts'
 import { cronJobs } from '../batch/cron-job.ts'
@@ -22,7 +23,9 @@ function deploymentOf(fields: object): Deployment {
 }
 
 const problemsOf = (fields: object) =>
-  deployments.validate(deploymentOf(fields)).map(({ field, message }) => `${field}: ${message}`)
+  deployments
+    .validate(deploymentOf(fields), defaultFeatures)
+    .map(({ field, message }) => `${field}: ${message}`)
 
 void t.test('a Deployment defaults to a 25% rolling update', (t) => {
   t.match(deploymentOf(spec).spec, {
@@ -65,7 +68,7 @@ void t.test('Deployment validation errors name the field', (t) => {
 
 void t.test('the selector of a Deployment is immutable', (t) => {
   const next = deploymentOf({ ...spec, selector: { matchLabels: { app: 'db' } } })
-  t.match(deployments.validateUpdate(next, deploymentOf(spec)), [
+  t.match(deployments.validateUpdate(next, deploymentOf(spec), defaultFeatures), [
     {
       type: 'FieldValueInvalid',
       field: 'spec.selector',
@@ -89,6 +92,7 @@ void t.test('only some fields of a StatefulSet are mutable', (t) => {
     statefulSets.validateUpdate(
       setOf({ replicas: 3, template: { ...template, metadata: { labels: { app: 'web', v: '2' } } } }),
       setOf({}),
+      defaultFeatures,
     ),
     [],
   )
@@ -99,16 +103,20 @@ void t.test('only some fields of a StatefulSet are mutable', (t) => {
     template: { ...template, spec: mounting },
     volumeClaimTemplates: [{ metadata: { name: 'data' } }],
   }
-  t.same(statefulSets.validate(setOf(claims)), [], 'a claim template may be mounted')
-  t.equal(statefulSets.validate(setOf({ template: claims.template })).length, 1)
+  t.same(statefulSets.validate(setOf(claims), defaultFeatures), [], 'a claim template may be mounted')
+  t.equal(statefulSets.validate(setOf({ template: claims.template }), defaultFeatures).length, 1)
   const dataSource = { kind: 'PersistentVolumeClaim', name: 'origin' }
   const cloning = (spec: object) => setOf({ volumeClaimTemplates: [{ metadata: { name: 'data' }, spec }] })
   t.same(
-    statefulSets.validateUpdate(cloning({ dataSource }), cloning({ dataSource, dataSourceRef: dataSource })),
+    statefulSets.validateUpdate(
+      cloning({ dataSource }),
+      cloning({ dataSource, dataSourceRef: dataSource }),
+      defaultFeatures,
+    ),
     [],
     'a template that 0.2.0 stored with dataSourceRef counts as unchanged',
   )
-  t.match(statefulSets.validateUpdate(setOf({ serviceName: 'x' }), setOf({})), [
+  t.match(statefulSets.validateUpdate(setOf({ serviceName: 'x' }), setOf({}), defaultFeatures), [
     { field: 'spec', message: /^Forbidden: updates to statefulset spec/ },
   ])
   t.end()
@@ -123,7 +131,7 @@ void t.test('a Job selects its pods by its UID', (t) => {
     metadata: { name: 'j', uid: 'u1' },
     spec: { template: once },
   })
-  const job = jobs.prepareForCreate(jobs.setDefaults(given))
+  const job = jobs.prepareForCreate(jobs.setDefaults(given), defaultFeatures)
   t.strictSame(job.spec?.selector, { matchLabels: { 'batch.kubernetes.io/controller-uid': 'u1' } })
   t.match(job.spec?.template?.metadata?.labels, {
     'batch.kubernetes.io/job-name': 'j',
@@ -137,19 +145,24 @@ void t.test('a Job selects its pods by its UID', (t) => {
     completionMode: 'NonIndexed',
     suspend: false,
   })
-  t.same(jobs.validate(job), [])
+  t.same(jobs.validate(job, defaultFeatures), [])
   const always = jobs.setDefaults(
     trusted<Job>({ ...given, spec: { template, selector: { matchLabels: labels } } }),
   )
-  t.match(jobs.validate(always), [
+  t.match(jobs.validate(always, defaultFeatures), [
     {
       field: 'spec.template.spec.restartPolicy',
       message: 'Required value: valid values: "OnFailure", "Never"',
     },
   ])
-  t.match(jobs.validateUpdate(trusted<Job>({ ...job, spec: { ...job.spec, completions: 2 } }), job), [
-    { field: 'spec.completions', message: /field is immutable/ },
-  ])
+  t.match(
+    jobs.validateUpdate(
+      trusted<Job>({ ...job, spec: { ...job.spec, completions: 2 } }),
+      job,
+      defaultFeatures,
+    ),
+    [{ field: 'spec.completions', message: /field is immutable/ }],
+  )
   t.end()
 })
 
@@ -165,6 +178,7 @@ void t.test('a CronJob with an invalid schedule is rejected', (t) => {
             spec: { schedule: '* * * * *', jobTemplate: { spec: { template: once } }, ...fields },
           }),
         ),
+        defaultFeatures,
       )
       .map(({ field }) => field)
   t.same(problems({}), [])

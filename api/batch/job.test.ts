@@ -1,4 +1,5 @@
 import t from 'tap'
+import { defaultFeatures } from '../features.ts'
 import type { Job } from '../types.ts'
 import { jobs } from './job.ts'
 
@@ -16,7 +17,8 @@ t.test('a Job that has not started allows changes to scheduling directives only'
     },
     status: startTime === undefined ? {} : { startTime },
   })
-  const problems = (next: Job, previous: Job) => jobs.validateUpdate(next, previous).map(({ field }) => field)
+  const problems = (next: Job, previous: Job) =>
+    jobs.validateUpdate(next, previous, defaultFeatures).map(({ field }) => field)
   const elsewhere = { nodeSelector: { disk: 'fast' }, tolerations: [{ operator: 'Exists' }] }
   t.same(problems(job(elsewhere, { c: 'd' }), job({})), [])
   t.same(problems(job({ containers: [{ name: 'c', image: 'other' }] }), job({})), ['spec.template'])

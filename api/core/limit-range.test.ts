@@ -1,10 +1,13 @@
 import t from 'tap'
+import { defaultFeatures } from '../features.ts'
 import type { LimitRange } from '../types.ts'
 import { limitRanges } from './limit-range.ts'
 
 function problems(...limits: readonly object[]): readonly string[] {
   const range = { metadata: { name: 'r' }, spec: { limits } } as unknown as LimitRange // unsafe: test fixture
-  return (limitRanges.validate?.(range) ?? []).map(({ field, message }) => `${field}: ${message}`)
+  return (limitRanges.validate?.(range, defaultFeatures) ?? []).map(
+    ({ field, message }) => `${field}: ${message}`,
+  )
 }
 
 const wrong: readonly (readonly [item: object, problem: string])[] = [

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { defaultFeatures } from '../features.ts'
 import type { PersistentVolumeClaim, PersistentVolumeClaimSpec } from '../types.ts'
 import { persistentVolumeClaims } from './persistent-volume-claim.ts'
 
@@ -17,7 +18,7 @@ function claimOf(
 }
 
 const problems = (previous: PersistentVolumeClaim, next: PersistentVolumeClaim) =>
-  persistentVolumeClaims.validateUpdate(next, previous).map(({ field }) => field)
+  persistentVolumeClaims.validateUpdate(next, previous, defaultFeatures).map(({ field }) => field)
 
 t.test('a bound claim can be expanded, and the request can be lowered while it exceeds the capacity', (t) => {
   t.same(problems(claimOf('5Gi', 'Bound'), claimOf('9Gi', 'Bound')), [])

@@ -224,11 +224,12 @@ function portNameWarnings(spec: PodSpec, at: string): readonly string[] {
   )
 }
 
-/** Applies to pods, and to workloads whose name is used in pod names. */
-export function hostnameWarnings(
-  { metadata }: { readonly metadata: ObjectMeta },
-  use = 'Pod names and hostnames',
-): readonly string[] {
+/** For workloads whose name is used in pod names. */
+export function hostnameWarnings({ metadata }: { readonly metadata: ObjectMeta }): readonly string[] {
+  return nameWarnings(metadata, 'Pod names and hostnames')
+}
+
+export function nameWarnings(metadata: ObjectMeta, use: string): readonly string[] {
   const problems = dns1123LabelProblems(metadata.name ?? '')
   if (problems.length === 0) return []
   return [

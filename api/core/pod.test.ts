@@ -1,4 +1,5 @@
 import t from 'tap'
+import { defaultFeatures } from '../features.ts'
 import { deepClone, deepFreeze, trusted } from '../meta/json.ts'
 import type { ContainerStatus, Pod, PodStatus } from '../types.ts'
 import { podStatusText } from './pod-columns.ts'
@@ -17,7 +18,7 @@ const small = { containers: [{ name: 'c', image: 'i:1' }] }
 
 function problemsOf(spec: unknown): string[] {
   const pod = pods.setDefaults(podOf(spec))
-  return pods.validate(pod).map(({ field, message }) => `${field}: ${message}`)
+  return pods.validate(pod, defaultFeatures).map(({ field, message }) => `${field}: ${message}`)
 }
 
 void t.test('a pod gets the same defaults as upstream', (t) => {
@@ -75,10 +76,13 @@ void t.test('requests default to limits in pods only, and hostNetwork defaults t
 })
 
 void t.test('a new pod is Pending regardless of the submitted status', (t) => {
-  t.strictSame(pods.prepareForCreate(podOf(small, { phase: 'Running', podIP: '1.2.3.4' })).status, {
-    phase: 'Pending',
-    qosClass: 'BestEffort',
-  })
+  t.strictSame(
+    pods.prepareForCreate(podOf(small, { phase: 'Running', podIP: '1.2.3.4' }), defaultFeatures).status,
+    {
+      phase: 'Pending',
+      qosClass: 'BestEffort',
+    },
+  )
   t.end()
 })
 
@@ -133,7 +137,11 @@ void t.test('only images, deadline, tolerations and gates of a pod may change', 
     podOf({ ...small, schedulingGates: [{ name: 'g' }], activeDeadlineSeconds: 10 }),
   )
   const change = (fields: object) =>
-    pods.validateUpdate(trusted<Pod>({ ...before, spec: { ...before.spec, ...fields } }), before)
+    pods.validateUpdate(
+      trusted<Pod>({ ...before, spec: { ...before.spec, ...fields } }),
+      before,
+      defaultFeatures,
+    )
   const container = before.spec?.containers[0]
   t.same(change({ containers: [{ ...container, image: 'i:2' }] }), [])
   t.same(change({ tolerations: [{ key: 'a', operator: 'Exists' }] }), [])
@@ -305,6 +313,7 @@ void t.test('a terminated container may run again only if it can be restarted', 
     const problems = pods.validateStatusUpdate?.(
       inState({ running: {} }),
       inState({ terminated: { exitCode } }),
+      defaultFeatures,
     )
     t.same(
       problems?.map(({ field }) => field),
@@ -318,7 +327,7 @@ void t.test('a terminated container may run again only if it can be restarted', 
 void t.test('a container status with a negative user id is refused', (t) => {
   const pod = podOf(small, { containerStatuses: [{ name: 'c', user: { linux: { uid: -1, gid: 0 } } }] })
   t.same(
-    pods.validateStatusUpdate?.(pod, podOf(small))?.map(({ field }) => field),
+    pods.validateStatusUpdate?.(pod, podOf(small), defaultFeatures)?.map(({ field }) => field),
     ['status.containerStatuses[0].user.linux.uid'],
   )
   t.end()

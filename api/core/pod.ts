@@ -23,7 +23,7 @@ import {
   validatePodStatusUpdate,
   validatePodUpdate,
 } from './pod-update-validation.ts'
-import { hostnameWarnings } from './pod-warnings.ts'
+import { nameWarnings } from './pod-warnings.ts'
 
 /** A missing request defaults to the limit. */
 function requestsFromLimits(container: Container): Container {
@@ -137,7 +137,7 @@ export const pods = defineKind<Pod>({
   prepareForCreate,
   validate,
   validateCreate,
-  warnings: (pod) => hostnameWarnings(pod, "the Pod's hostname"),
+  warnings: (pod) => nameWarnings(pod.metadata, "the Pod's hostname"),
   validateUpdate: (next, previous) => [
     ...appArmorChangeProblems(next, previous),
     ...validatePodUpdate(next, previous),

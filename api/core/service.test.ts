@@ -1,4 +1,5 @@
 import t from 'tap'
+import { defaultFeatures } from '../features.ts'
 import { trusted } from '../meta/json.ts'
 import type { Node, Secret, Service } from '../types.ts'
 import { matchesNodeSelector, matchesRequiredNodeAffinity, preferredNodeWeight } from './node-affinity.ts'
@@ -12,7 +13,9 @@ function serviceOf(spec: object, status?: object): Service {
 }
 
 const problemsOf = (spec: object) =>
-  services.validate(services.setDefaults(serviceOf(spec))).map(({ field, message }) => `${field}: ${message}`)
+  services
+    .validate(services.setDefaults(serviceOf(spec)), defaultFeatures)
+    .map(({ field, message }) => `${field}: ${message}`)
 
 void t.test('Service defaults depend on the type', (t) => {
   t.strictSame(services.setDefaults(serviceOf({ ports: [{ port: 80 }] })).spec, {
@@ -73,16 +76,16 @@ void t.test('allocated values are immutable and survive an update that omits the
   const next = services.setDefaults(
     serviceOf({ type: 'NodePort', ports: [{ port: 80 }, { port: 81, name: 'b' }] }),
   )
-  const kept = services.prepareForUpdate(next, before)
+  const kept = services.prepareForUpdate(next, before, defaultFeatures)
   t.match(kept.spec, {
     clusterIP: '10.96.0.5',
     clusterIPs: ['10.96.0.5'],
     ipFamilies: ['IPv4'],
     ports: [{ nodePort: 30080 }, { nodePort: undefined }],
   })
-  t.same(services.validateUpdate(kept, before), [])
+  t.same(services.validateUpdate(kept, before, defaultFeatures), [])
   const moved = serviceOf({ ...before.spec, clusterIP: '10.96.0.6', clusterIPs: ['10.96.0.6'] })
-  t.match(services.validateUpdate(moved, before), [
+  t.match(services.validateUpdate(moved, before, defaultFeatures), [
     { field: 'spec.clusterIPs[0]', message: /may not change once set/ },
   ])
   t.end()
@@ -150,7 +153,9 @@ void t.test('load balancer fields are rejected for other Service types', async (
   ])
   const balanced = (loadBalancerClass?: string) =>
     serviceOf({ type: 'LoadBalancer', ports, loadBalancerClass })
-  t.match(services.validateUpdate(balanced('a.b/c'), balanced()), [{ field: 'spec.loadBalancerClass' }])
+  t.match(services.validateUpdate(balanced('a.b/c'), balanced(), defaultFeatures), [
+    { field: 'spec.loadBalancerClass' },
+  ])
 })
 
 void t.test('session affinity can be switched back to None', async (t) => {
@@ -169,15 +174,18 @@ void t.test('stringData overrides data, and a typed Secret requires its keys', (
   t.strictSame(secret.data, { a: 'aGVsbG8=', b: 'eA==' })
   t.equal(secret.type, 'Opaque')
   t.notOk('stringData' in secret)
-  t.match(secrets.validate(secretOf({ type: 'kubernetes.io/tls', data: { 'tls.crt': 'eA==' } })), [
-    { field: 'data[tls.key]' },
+  t.match(
+    secrets.validate(secretOf({ type: 'kubernetes.io/tls', data: { 'tls.crt': 'eA==' } }), defaultFeatures),
+    [{ field: 'data[tls.key]' }],
+  )
+  t.match(secrets.validate(secretOf({ data: { 'bad key': 'eA==' } }), defaultFeatures), [
+    { field: 'data[bad key]' },
   ])
-  t.match(secrets.validate(secretOf({ data: { 'bad key': 'eA==' } })), [{ field: 'data[bad key]' }])
-  t.match(secrets.validate(secretOf({ data: { big: 'A'.repeat(1024 * 1024 * 2) } })), [
+  t.match(secrets.validate(secretOf({ data: { big: 'A'.repeat(1024 * 1024 * 2) } }), defaultFeatures), [
     { type: 'FieldValueTooLong' },
   ])
   const fixed = secretOf({ immutable: true, data: { a: 'eA==' } })
-  t.match(secrets.validateUpdate(secretOf({ immutable: true }), fixed), [{ field: 'data' }])
+  t.match(secrets.validateUpdate(secretOf({ immutable: true }), fixed, defaultFeatures), [{ field: 'data' }])
   t.end()
 })
 

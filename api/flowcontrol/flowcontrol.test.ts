@@ -1,4 +1,5 @@
 import t from 'tap'
+import { defaultFeatures } from '../features.ts'
 import { trusted } from '../meta/json.ts'
 import type { FlowSchema, PriorityLevelConfiguration } from '../types.ts'
 import { flowSchemaObjects, priorityLevelObjects } from './bootstrap-objects.ts'
@@ -9,11 +10,11 @@ const fields = (problems: readonly { readonly field: string }[]) => problems.map
 
 void t.test('the bootstrap objects are valid and fully defaulted', (t) => {
   for (const schema of flowSchemaObjects) {
-    t.same(flowSchemas.validate(schema), [])
+    t.same(flowSchemas.validate(schema, defaultFeatures), [])
     t.same(flowSchemas.setDefaults(schema), schema)
   }
   for (const level of priorityLevelObjects) {
-    t.same(priorityLevelConfigurations.validate(level), [])
+    t.same(priorityLevelConfigurations.validate(level, defaultFeatures), [])
     t.same(priorityLevelConfigurations.setDefaults(level), level)
   }
   t.end()
@@ -21,7 +22,7 @@ void t.test('the bootstrap objects are valid and fully defaulted', (t) => {
 
 void t.test('a FlowSchema with invalid rules or a reserved precedence is rejected', (t) => {
   const problems = (spec: unknown, name = 'x') =>
-    fields(flowSchemas.validate(trusted<FlowSchema>({ metadata: { name }, spec })))
+    fields(flowSchemas.validate(trusted<FlowSchema>({ metadata: { name }, spec }), defaultFeatures))
   const level = { name: 'global-default' }
   const subjects = [{ kind: 'User', user: { name: 'jane' } }]
   const rule = { verbs: ['get'], apiGroups: [''], resources: ['pods'], namespaces: ['*'] }
@@ -57,6 +58,7 @@ void t.test('the seats and queues of a priority level are validated', (t) => {
     fields(
       priorityLevelConfigurations.validate(
         trusted<PriorityLevelConfiguration>({ metadata: { name }, spec: { type, limited } }),
+        defaultFeatures,
       ),
     )
   const queue = (queuing: unknown) => ({ limitResponse: { type: 'Queue', queuing } })

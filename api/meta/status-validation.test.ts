@@ -1,12 +1,13 @@
 import t from 'tap'
 import { findKind } from '../catalog.ts'
+import { defaultFeatures } from '../features.ts'
 import type { KubeObject } from '../kind.ts'
 
 /** Returns the status fields that fail validation. */
 function refused(group: string, resource: string, status: object, spec: object = {}): readonly string[] {
   const kind = findKind(group, group === 'autoscaling' ? 'v2' : 'v1', resource)
   const object: KubeObject = { apiVersion: 'v1', kind: '', metadata: { name: 'x' }, spec, status }
-  return (kind?.validateStatusUpdate?.(object, object) ?? []).map(({ field }) => field)
+  return (kind?.validateStatusUpdate?.(object, object, defaultFeatures) ?? []).map(({ field }) => field)
 }
 
 void t.test('counts must be non-negative and must not exceed their total', (t) => {

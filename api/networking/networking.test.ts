@@ -1,4 +1,5 @@
 import t from 'tap'
+import { defaultFeatures } from '../features.ts'
 import type { FieldError } from '../meta/field-error.ts'
 import { trusted } from '../meta/json.ts'
 import type { Ingress, IngressClass, NetworkPolicy, NetworkPolicyPeer, NetworkPolicyPort } from '../types.ts'
@@ -14,7 +15,12 @@ void t.test(
   'a peer is either a selector or an ipBlock, whose exceptions must be inside its CIDR',
   async (t) => {
     const of = (...from: readonly NetworkPolicyPeer[]) =>
-      texts(networkPolicies.validate(object<NetworkPolicy>({ podSelector: {}, ingress: [{ from }] })))
+      texts(
+        networkPolicies.validate(
+          object<NetworkPolicy>({ podSelector: {}, ingress: [{ from }] }),
+          defaultFeatures,
+        ),
+      )
     t.same(of({ podSelector: {} }, { ipBlock: { cidr: '10.0.0.0/8', except: ['10.1.0.0/16'] } }), [])
     t.same(of({}), ['spec.ingress[0].from[0]: Required value: must specify a peer'])
     t.same(of({ podSelector: {}, ipBlock: { cidr: 'fd00::/8' } }), [
@@ -35,6 +41,7 @@ void t.test('endPort requires a numeric port', async (t) => {
     texts(
       networkPolicies.validate(
         object<NetworkPolicy>({ podSelector: {}, egress: [{ ports: [{ protocol: 'TCP', ...port }] }] }),
+        defaultFeatures,
       ),
     )
   t.same(of({ port: 80, endPort: 90 }), [])
@@ -49,7 +56,7 @@ void t.test('Ingress hosts and paths are validated', async (t) => {
   const backend = { service: { name: 'web', port: { number: 80 } } }
   const of = (host: string, path = '/', pathType = 'Prefix', more = {}) => {
     const rules = [{ host, http: { paths: [{ path, pathType, backend }] } }]
-    return texts(ingresses.validate(object<Ingress>({ rules, ...more })))
+    return texts(ingresses.validate(object<Ingress>({ rules, ...more }), defaultFeatures))
   }
   for (const host of ['', 'a.example.com', '*.example.com']) t.same(of(host), [], host)
   t.match(of('10.0.0.1'), [/must be a DNS name, not an IP address/])
@@ -62,7 +69,7 @@ void t.test('Ingress hosts and paths are validated', async (t) => {
     /secretName/,
   ])
   const resource = { kind: '', name: 'a/b' }
-  t.match(texts(ingresses.validate(object<Ingress>({ defaultBackend: { resource } }))), [
+  t.match(texts(ingresses.validate(object<Ingress>({ defaultBackend: { resource } }), defaultFeatures)), [
     /resource\.kind: Required/,
     /resource\.name: .*may not contain/,
   ])
@@ -70,7 +77,7 @@ void t.test('Ingress hosts and paths are validated', async (t) => {
 
 void t.test('the controller of an IngressClass must be a domain-prefixed path', async (t) => {
   const of = (spec: unknown) =>
-    texts(ingressClasses.validate(ingressClasses.setDefaults(object<IngressClass>(spec))))
+    texts(ingressClasses.validate(ingressClasses.setDefaults(object<IngressClass>(spec)), defaultFeatures))
   t.same(of({ controller: 'example.com/nginx' }), [])
   t.match(of({ controller: 'nginx' }), [/must be a domain-prefixed path/])
   t.match(of({ controller: 'a.b/c', parameters: { kind: 'K', name: 'n', namespace: 'x' } }), [

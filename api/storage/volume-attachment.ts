@@ -2,6 +2,7 @@
 import { immutableProblems } from '../apps/workload-validation.ts'
 import { persistentVolumes } from '../core/persistent-volume.ts'
 import { driverNameProblems } from '../core/storage-source-validation.ts'
+import type { Features } from '../features.ts'
 import { allMetadata, type Column } from '../kind.ts'
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
 import { checkText, collect, type Problems, requireText } from '../meta/field-checks.ts'
@@ -10,7 +11,7 @@ import { defineKind } from '../meta/kind-definition.ts'
 import { dns1123SubdomainProblems } from '../meta/names.ts'
 import type { PersistentVolumeSpec, VolumeAttachment } from '../types.ts'
 
-function validate({ spec }: VolumeAttachment): Problems {
+function validate({ spec }: VolumeAttachment, features: Features): Problems {
   const { persistentVolumeName, inlineVolumeSpec } = spec?.source ?? {}
   return collect(
     driverNameProblems('spec.attacher', spec?.attacher),
@@ -18,12 +19,12 @@ function validate({ spec }: VolumeAttachment): Problems {
     (persistentVolumeName === undefined) === !inlineVolumeSpec &&
       required('spec.source', 'must specify exactly one of inlineVolumeSpec and persistentVolumeName'),
     checkText('spec.source.persistentVolumeName', persistentVolumeName, dns1123SubdomainProblems),
-    inlineVolumeSpec && inlineVolumeProblems(inlineVolumeSpec),
+    inlineVolumeSpec && inlineVolumeProblems(inlineVolumeSpec, features),
   )
 }
 
 /** An inline volume is a CSI PersistentVolume without the fields that binding needs. */
-function inlineVolumeProblems(spec: PersistentVolumeSpec): Problems {
+function inlineVolumeProblems(spec: PersistentVolumeSpec, features: Features): Problems {
   const at = 'spec.source.inlineVolumeSpec'
   const { claimRef, capacity = {}, nodeAffinity, storageClassName } = spec
   const volume = persistentVolumes.setDefaults({
@@ -48,7 +49,7 @@ function inlineVolumeProblems(spec: PersistentVolumeSpec): Problems {
         forbiddenField(`${at}.${field}`, 'may not be specified in the context of inline volumes'),
       ),
     persistentVolumes
-      .validate(volume)
+      .validate(volume, features)
       .map((problem) => ({ ...problem, field: problem.field.replace(/^spec/, at) })),
   )
 }

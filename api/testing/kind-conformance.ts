@@ -4,6 +4,7 @@
  */
 import fc from 'fast-check'
 import type { Test } from 'tap'
+import { defaultFeatures } from '../features.ts'
 import type { Kind, KubeObject } from '../kind.ts'
 import { decode, decodeValue, encode, protobufMediaType, yamlMediaType } from '../meta/codec.ts'
 import { deepClone, deepEqual, deepFreeze } from '../meta/json.ts'
@@ -19,7 +20,7 @@ const nowMs = Date.UTC(2026, 10, 21)
 /** The object as it would be stored after a create. */
 function created(kind: Kind, object: KubeObject): KubeObject {
   const decoded = decodeValue(deepClone(object), kind, 'Strict').object
-  return kind.setDefaults(kind.prepareForCreate(kind.setDefaults(decoded)))
+  return kind.setDefaults(kind.prepareForCreate(kind.setDefaults(decoded), defaultFeatures))
 }
 
 function checkDefaults(t: Test, kind: Kind): void {
@@ -27,9 +28,12 @@ function checkDefaults(t: Test, kind: Kind): void {
   t.strictSame(kind.setDefaults(once), once, 'defaults are idempotent')
   const empty = { apiVersion: apiVersionOf(kind), kind: kind.kind, metadata: {} }
   t.doesNotThrow(() => kind.setDefaults(deepFreeze(empty)), 'defaulting handles an empty object')
-  t.doesNotThrow(() => kind.validate(kind.setDefaults(empty)), 'validation handles an empty object')
-  t.strictSame(kind.validate(once), [], 'the defaulted minimal object is valid')
-  t.strictSame(kind.validateUpdate(once, once), [], 'an unchanged object is a valid update')
+  t.doesNotThrow(
+    () => kind.validate(kind.setDefaults(empty), defaultFeatures),
+    'validation handles an empty object',
+  )
+  t.strictSame(kind.validate(once, defaultFeatures), [], 'the defaulted minimal object is valid')
+  t.strictSame(kind.validateUpdate(once, once, defaultFeatures), [], 'an unchanged object is a valid update')
   t.strictSame(
     decodeValue(deepClone(once), kind, 'Strict').object,
     deepClone(once),
@@ -79,10 +83,10 @@ function checkAnything(t: Test, kind: Kind, definition: Definition): void {
       created(kind, { metadata: {}, ...fields, apiVersion: apiVersionOf(kind), kind: kind.kind }),
     )
     if (next === undefined || previous === undefined) return false
-    kind.validate(next)
-    const changed = kind.setDefaults(kind.prepareForUpdate(next, previous))
-    kind.validateUpdate(changed, previous)
-    kind.validateStatusUpdate?.(changed, previous)
+    kind.validate(next, defaultFeatures)
+    const changed = kind.setDefaults(kind.prepareForUpdate(next, previous, defaultFeatures))
+    kind.validateUpdate(changed, previous, defaultFeatures)
+    kind.validateStatusUpdate?.(changed, previous, defaultFeatures)
     touchAll(kind, changed)
     return deepEqual(kind.setDefaults(changed), changed)
   })

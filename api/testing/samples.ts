@@ -110,6 +110,20 @@ const bodies: Readonly<Record<string, Body>> = {
       ],
     },
   },
+  'admissionregistration.k8s.io/mutatingadmissionpolicies': {
+    spec: {
+      matchConstraints: {
+        resourceRules: [
+          { apiGroups: [''], apiVersions: ['v1'], operations: ['CREATE'], resources: ['pods'] },
+        ],
+      },
+      mutations: [
+        { patchType: 'JSONPatch', jsonPatch: { expression: '[JSONPatch{op: "remove", path: "/a"}]' } },
+      ],
+      reinvocationPolicy: 'Never',
+    },
+  },
+  'admissionregistration.k8s.io/mutatingadmissionpolicybindings': { spec: { policyName: 'web' } },
   'apiregistration.k8s.io/apiservices': {
     spec: { group: 'example.com', version: 'v1', groupPriorityMinimum: 1000, versionPriority: 15 },
   },

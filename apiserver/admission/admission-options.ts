@@ -50,8 +50,6 @@ export const admissionPluginNames: readonly string[] = [...defaultPlugins, ...op
 export interface AdmissionOptions {
   readonly enabled?: readonly string[]
   readonly disabled?: readonly string[]
-  /** The MutatingAdmissionPolicy feature gate, which enables both the API and the plugin. */
-  readonly hasMutatingPolicies?: boolean
   /** Default: true. */
   readonly allowsPrivileged?: boolean | undefined
   readonly podSecurity?: PodSecurityConfig | undefined

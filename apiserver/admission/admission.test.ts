@@ -1,5 +1,6 @@
 import t from 'tap'
-import { findKind } from '../../api/catalog.ts'
+import { catalog, findKind } from '../../api/catalog.ts'
+import { defaultFeatures } from '../../api/features.ts'
 import { trusted } from '../../api/meta/json.ts'
 import type { KubeObject } from '../../api/kind.ts'
 import type { Node, Pod } from '../../api/types.ts'
@@ -146,13 +147,14 @@ void t.test('DenyServiceExternalIPs allows existing external IPs and rejects new
 
 void t.test('upstream plugins can be enabled and disabled by name', async (t) => {
   const parts = trusted<AdmissionParts>({
-    kinds: new KindRegistry(),
-    options: { hasMutatingPolicies: true, enabled: admissionPluginNames },
+    kinds: new KindRegistry(catalog),
+    features: defaultFeatures,
+    options: { enabled: admissionPluginNames },
   })
   const names = admissionPlugins(parts).map(({ name }) => name)
   const own = ['ObjectWarnings', 'ParameterAccess', 'RbacEscalation']
   t.same(names.filter((name) => !own.includes(name)).sort(), admissionPluginNames)
-  const without = { ...parts, options: { hasMutatingPolicies: true, disabled: ['Priority'] } }
+  const without = { ...parts, options: { disabled: ['Priority'] } }
   t.same(admissionPlugins(without).length, names.length - 3)
 })
 

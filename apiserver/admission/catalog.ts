@@ -1,4 +1,5 @@
 /** The admission plugins, in upstream's order. */
+import type { Features } from '../../api/features.ts'
 import type { Clock } from '../../platform/clock.ts'
 import type { Log } from '../../platform/log.ts'
 import type { Metrics } from '../../platform/metrics.ts'
@@ -43,6 +44,7 @@ import { validatingWebhooks } from './webhooks/validating.ts'
 
 /** The dependencies of the plugins. */
 export interface AdmissionParts {
+  readonly features: Features
   readonly storage: ObjectStorage
   readonly cachers: CacherSet
   readonly clock: Clock
@@ -82,11 +84,11 @@ export function admissionPlugins(parts: AdmissionParts): readonly AdmissionPlugi
     denyServiceExternalIPs(),
     rbacEscalation(parts),
     parameterAccess(parts),
-    ...(options.hasMutatingPolicies ? [mutatingPolicies(webhookParts)] : []),
+    ...(parts.features.gates.MutatingAdmissionPolicy ? [mutatingPolicies(webhookParts)] : []),
     mutatingWebhooks(webhookParts),
     validatingPolicies(webhookParts),
     validatingWebhooks(webhookParts),
-    objectWarnings(),
+    objectWarnings(parts.features),
     resourceQuota(parts),
   ]
   return plugins.filter(({ name }) => isPluginEnabled(name, options))

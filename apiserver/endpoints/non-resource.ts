@@ -7,7 +7,7 @@ import type { Parts } from '../parts.ts'
 import type { Exchange } from '../pipeline/exchange.ts'
 import { serveHealth } from './health.ts'
 import { serveOpenId } from './openid.ts'
-import { versionInfo } from './version.ts'
+import { versionInfoOf } from './version.ts'
 
 export interface Documents {
   readonly discovery: Discovery
@@ -23,7 +23,7 @@ export async function serveNonResource(
   const { info, signal } = exchange
   const { path, query } = info
   const { headers } = exchange.http
-  if (path === '/version' || path === '/version/') return json(versionInfo)
+  if (path === '/version' || path === '/version/') return json(versionInfoOf(parts.features))
   if (path === '/metrics') return await metrics(parts)
   if (path === '/metrics/slis') return text(await parts.health.expose())
   if (path === '/') return json({ paths: rootPaths })

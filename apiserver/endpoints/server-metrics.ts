@@ -3,10 +3,10 @@ import type { Kind } from '../../api/kind.ts'
 import type { Metrics } from '../../platform/metrics.ts'
 import type { Parts } from '../parts.ts'
 import { kindPrefix } from '../storage/keys.ts'
-import { versionInfo } from './version.ts'
+import { versionInfoOf } from './version.ts'
 
 /** Registers the watch cache and build metrics. */
-export function exposeServer({ platform: { metrics }, cachers, kinds }: Parts): void {
+export function exposeServer({ platform: { metrics }, features, cachers, kinds }: Parts): void {
   const labels = ['resource']
   const objects = metrics.gauge({
     name: 'apiserver_storage_objects',
@@ -29,7 +29,7 @@ export function exposeServer({ platform: { metrics }, cachers, kinds }: Parts): 
     labels,
   })
   const counted = new Map<string, number>()
-  const { gitVersion, major, minor, platform } = versionInfo
+  const { gitVersion, major, minor, platform } = versionInfoOf(features)
   metrics
     .gauge({
       name: 'kubernetes_build_info',

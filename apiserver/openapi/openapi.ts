@@ -8,6 +8,7 @@
  * v2 is a single document, in JSON or gnostic protobuf. It is assembled from fragments: one for all built-in
  * kinds, one per custom kind and one per aggregated API.
  */
+import type { Features } from '../../api/features.ts'
 import { stringifyJson } from '../../api/meta/json-text.ts'
 import { listMetaName, objectMetaName } from '../../api/meta/schema.ts'
 import { notAcceptable } from '../../api/meta/status.ts'
@@ -18,7 +19,7 @@ import { concatBytes } from '../../platform/read-all.ts'
 import type { Aggregator } from '../aggregation/aggregator.ts'
 import type { RemoteOpenApi } from '../aggregation/remote-api.ts'
 import { type ServedVersion, servedGroups } from '../discovery/groups.ts'
-import { versionInfo } from '../endpoints/version.ts'
+import { versionInfoOf } from '../endpoints/version.ts'
 import type { KindRegistry } from '../kind-registry.ts'
 import { parseAccept } from '../pipeline/negotiation.ts'
 import { customSchemas } from './custom-schemas.ts'
@@ -30,7 +31,6 @@ import { listDefinition, type SchemaDialect, schemasOf } from './schemas.ts'
 const encoder = new TextEncoder()
 const v3Prefix = '#/components/schemas/'
 const v2Dialect = { refPrefix: '#/definitions/', version: 2 } as const
-const info = { title: 'Kubernetes', version: versionInfo.gitVersion }
 const protobufV2Type = 'application/com.github.proto-openapi.spec.v2@v1.0+protobuf'
 /**
  * The requested type is not a valid media type, so the response uses this spelling, as kube-apiserver does.
@@ -58,13 +58,20 @@ interface Fragment {
   readonly names: readonly string[]
 }
 
+interface Info {
+  readonly title: string
+  readonly version: string
+}
+
 interface Sources {
+  readonly features: Features
   readonly kinds: KindRegistry
   readonly aggregator: Pick<Aggregator, 'discovered' | 'openApiV2'>
 }
 
 export class OpenApi {
   readonly #crypto: Pick<Crypto, 'digest'>
+  readonly #info: Info
   readonly #kinds: KindRegistry
   readonly #aggregator: Sources['aggregator']
   readonly #dialect: SchemaDialect
@@ -76,7 +83,12 @@ export class OpenApi {
   #version = 0
 
   /** Only v3, which `kubectl explain` uses, includes descriptions. This keeps v2 small. */
-  constructor(crypto: Pick<Crypto, 'digest'>, { kinds, aggregator }: Sources, descriptions?: Descriptions) {
+  constructor(
+    crypto: Pick<Crypto, 'digest'>,
+    { features, kinds, aggregator }: Sources,
+    descriptions?: Descriptions,
+  ) {
+    this.#info = { title: 'Kubernetes', version: versionInfoOf(features).gitVersion }
     this.#dialect = { refPrefix: v3Prefix, version: 3, ...(descriptions ? { descriptions } : {}) }
     this.#kinds = kinds
     this.#aggregator = aggregator
@@ -103,7 +115,7 @@ export class OpenApi {
     this.#parts = servedGroups(this.#kinds.all()).flatMap(({ group, versions }) =>
       versions.map((served) => {
         const names = served.kinds.map(nameOf).join(',')
-        const hash = this.#digest(`${versionInfo.gitVersion} ${group}/${served.version} ${names}`)
+        const hash = this.#digest(`${this.#info.version} ${group}/${served.version} ${names}`)
         return { group, served, path: rootPath(group, served.version), hash }
       }),
     )
@@ -136,7 +148,7 @@ export class OpenApi {
       encoder.encode(
         stringifyJson({
           openapi: '3.0.0',
-          info,
+          info: this.#info,
           paths: pathsOf(part.served.kinds, this.#dialect),
           components: { schemas: definitionsOf(part.served.kinds, this.#dialect) },
         }),
@@ -170,7 +182,7 @@ export class OpenApi {
     const fragments = this.#allFragments(remotes)
     const paths = fragments.flatMap((fragment) => fragment.paths || []).join(',')
     const definitions = fragments.flatMap((fragment) => fragment.definitions || []).join(',')
-    const head = JSON.stringify({ swagger: '2.0', info }).slice(0, -1)
+    const head = JSON.stringify({ swagger: '2.0', info: this.#info }).slice(0, -1)
     return encoder.encode(`${head},"paths":{${paths}},"definitions":{${definitions}}}`)
   }
 
@@ -179,7 +191,7 @@ export class OpenApi {
     const kinds = this.#kinds.all()
     this.#builtIn ??= fragmentOf(
       kinds.filter(({ schema }) => schema === undefined),
-      { withInfo: true },
+      this.#info,
     )
     const custom = kinds.filter(({ schema }) => schema !== undefined)
     const fragments = [this.#builtIn, ...custom.map((kind) => this.#fragment(kind))]
@@ -195,7 +207,7 @@ export class OpenApi {
   #fragment(kind: Kind): Fragment {
     const known = this.#fragments.get(kind)
     if (known) return known
-    const fragment = fragmentOf([kind], { withInfo: false })
+    const fragment = fragmentOf([kind])
     this.#fragments.set(kind, fragment)
     return fragment
   }
@@ -214,10 +226,10 @@ function nameOf(kind: Kind): string {
   return `${kind.resource}:${kind.verbs.join('+')}${kind.schemaRevision ?? ''}`
 }
 
-function fragmentOf(kinds: readonly Kind[], { withInfo }: { readonly withInfo: boolean }): Fragment {
+function fragmentOf(kinds: readonly Kind[], info?: Info): Fragment {
   const paths = pathsOf(kinds, v2Dialect)
-  const definitions = withInfo ? definitionsOf(kinds, v2Dialect) : ownDefinitions(kinds, v2Dialect)
-  return encodeFragment({ ...(withInfo ? { info } : {}), paths, definitions })
+  const definitions = info ? definitionsOf(kinds, v2Dialect) : ownDefinitions(kinds, v2Dialect)
+  return encodeFragment({ ...(info ? { info } : {}), paths, definitions })
 }
 
 function without<T>(members: Readonly<Record<string, T>>, names: ReadonlySet<string>): Record<string, T> {

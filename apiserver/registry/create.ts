@@ -6,6 +6,7 @@
  * If a generated name collides, the create is retried with a new one.
  */
 import type { KubeObject } from '../../api/kind.ts'
+import { judge } from '../../api/leniency.ts'
 import { metadataProblems } from '../../api/meta/metadata-validation.ts'
 import { generateName } from '../../api/meta/names.ts'
 import { alreadyExists, badRequest, generatedNameTaken, invalid } from '../../api/meta/status.ts'
@@ -65,16 +66,17 @@ export async function createOnce(
 
 async function prepareCreate(parts: RegistryParts, scope: WriteScope, given: KubeObject): Promise<Validated> {
   const { kind } = scope
+  const { features } = parts
   const placed = ensureNamespace(scope, given)
   const requested = recordManager(parts, scope, undefined, kind.setDefaults(placed))
   const admitted = (await parts.admission.mutate(createAttributes(scope, requested))) ?? requested
   const filled = fillSystemFields(parts, kind, ensureNamespace(scope, admitted))
-  const object = kind.setDefaults(kind.prepareForCreate(filled))
-  const problems = [
+  const object = kind.setDefaults(kind.prepareForCreate(filled, features))
+  const problems = judge(features, scope, (release) => [
     ...metadataProblems(kind, object),
-    ...kind.validate(object, scope.onCost),
-    ...(kind.validateCreate?.(object) ?? []),
-  ]
+    ...kind.validate(object, release, scope.onCost),
+    ...(kind.validateCreate?.(object, release) ?? []),
+  ])
   if (problems.length > 0)
     throw invalid({ group: kind.group, resource: kind.kind }, object.metadata.name ?? '', problems)
   assert(isIdentified(object), 'a new object passed validation without a name or uid')

@@ -1,4 +1,5 @@
 /** The dependencies of the registry. */
+import type { Features } from '../../api/features.ts'
 import type { Clock } from '../../platform/clock.ts'
 import type { Random } from '../../platform/random.ts'
 import type { Admission } from '../admission/plugin.ts'
@@ -8,6 +9,7 @@ import type { ObjectStorage } from '../storage/object-storage.ts'
 import type { ResourceHooks } from './hooks.ts'
 
 export interface RegistryParts {
+  readonly features: Features
   readonly clock: Clock
   readonly random: Random
   readonly storage: ObjectStorage

@@ -8,7 +8,9 @@
  * A no-op update writes nothing and keeps the resourceVersion. Removing the last finalizer of a terminating
  * object deletes it. Existing validation errors do not block an update (see `ratchet.ts`).
  */
+import type { Features } from '../../api/features.ts'
 import type { KubeObject } from '../../api/kind.ts'
+import { judge } from '../../api/leniency.ts'
 import { metadataProblems } from '../../api/meta/metadata-validation.ts'
 import { inFormOf } from '../../api/meta/same-form.ts'
 import { ApiError, conflict, invalid, notFound } from '../../api/meta/status.ts'
@@ -145,11 +147,11 @@ async function prepareUpdate(
       : inFormOf(kind.definition, keepUid(ensureNamespace(scope, admitted), current), current)
   const shaped = shapeOf(parts, scope, mutated, current)
   const object = bumpGeneration(scope, kind.setDefaults(shaped), current)
-  const problems = [
+  const problems = judge(parts.features, scope, (release) => [
     ...addedProblems(metadataProblems(kind, object), () => metadataProblems(kind, current)),
     ...metadataUpdateProblems(object, current),
-    ...problemsOf(scope, object, current),
-  ]
+    ...problemsOf(release, scope, object, current),
+  ])
   if (problems.length === 0 && isSameObject(object, current)) return object
   throw invalid({ group: kind.group, resource: kind.kind }, attempt.name, problems)
 }
@@ -174,7 +176,7 @@ function shapeOf(
   const mode = modeOf(subresource)
   if (mode === 'status') return hook?.shapeStatus?.(next, current) ?? next
   if (mode === 'free') return next
-  return kind.prepareForUpdate(hook?.shapeUpdate?.(next, current) ?? next, current)
+  return kind.prepareForUpdate(hook?.shapeUpdate?.(next, current) ?? next, current, parts.features)
 }
 
 /**
@@ -188,25 +190,25 @@ function modeOf(subresource: string): 'object' | 'status' | 'free' {
   return subresource === 'status' ? 'status' : 'free'
 }
 
-function problemsOf(scope: WriteScope, next: KubeObject, current: KubeObject) {
+function problemsOf(features: Features, scope: WriteScope, next: KubeObject, current: KubeObject) {
   const { kind } = scope
   const mode = modeOf(scope.subresource)
   if (mode === 'status') {
     const validate = kind.validateStatusUpdate ?? (() => [])
-    if (kind.judgesChanges === true) return validate(next, current, scope.onCost)
-    return addedProblems(validate(next, current), () => validate(current, current))
+    if (kind.judgesChanges === true) return validate(next, current, features, scope.onCost)
+    return addedProblems(validate(next, current, features), () => validate(current, current, features))
   }
-  if (kind.judgesChanges === true) return kind.validateUpdate(next, current, scope.onCost)
+  if (kind.judgesChanges === true) return kind.validateUpdate(next, current, features, scope.onCost)
   return [
-    ...addedProblems(kind.validate(next), () => kind.validate(kind.setDefaults(current))),
-    ...(mode === 'object' ? kind.validateUpdate(next, current) : []),
+    ...addedProblems(kind.validate(next, features), () => kind.validate(kind.setDefaults(current), features)),
+    ...(mode === 'object' ? kind.validateUpdate(next, current, features) : []),
   ]
 }
 
 /** A resourceVersion, if set, must be current. Most kinds also allow unconditional updates. */
 function checkVersion(scope: WriteScope, name: string, given: KubeObject, current: KubeObject): void {
   const version = given.metadata.resourceVersion ?? ''
-  if (version === '') {
+  if (version === '' || version === '0') {
     if (scope.kind.updatesUnconditionally || scope.isApply) return
     throw invalid({ group: scope.kind.group, resource: scope.kind.kind }, name, [
       {

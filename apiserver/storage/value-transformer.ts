@@ -9,7 +9,7 @@
  * `refuseEncrypted`).
  * Source: k8s.io/apiserver pkg/storage/value (transformer.go, encrypt/aes/aes.go, encrypt/identity).
  */
-import { catalog, mutatingPolicyKinds } from '../../api/catalog.ts'
+import { catalog } from '../../api/catalog.ts'
 import { internalError } from '../../api/meta/status.ts'
 import type { CipherKey, Crypto } from '../../platform/crypto.ts'
 import type { EncryptionRule, LocalKey, StorageKey } from './encryption-configuration.ts'
@@ -112,7 +112,7 @@ export function keysOf(rules: readonly EncryptionRule[], resource: string): read
 function storedResources(): ReadonlyMap<string, string> {
   const resources = new Map<string, string>()
   const core = catalog.filter(({ group }) => group === '')
-  for (const { storagePath, group, resource } of [...core, ...catalog, ...mutatingPolicyKinds])
+  for (const { storagePath, group, resource } of [...core, ...catalog])
     if (!resources.has(storagePath))
       resources.set(storagePath, group === '' ? resource : `${resource}.${group}`)
   return resources

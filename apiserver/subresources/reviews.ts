@@ -29,7 +29,7 @@ export async function createReview(parts: Parts, request: ResourceExchange): Pro
   const { options, scope } = writeCall(request, '')
   const { kind } = request
   const review = ensureNamespace(scope, await readObject(request, options))
-  const problems = kind.validateCreate?.(review) ?? []
+  const problems = kind.validateCreate?.(review, parts.features) ?? []
   if (problems.length > 0) throw invalid({ group: kind.group, resource: kind.kind }, '', problems)
   const status = await statusOf(parts, request, review)
   const metadata = { creationTimestamp: null, ...review.metadata }

@@ -19,7 +19,14 @@ import type { Subcommand } from '../subcommand.ts'
 import { type AccessFlags, type AccessOptions, addAccessFlags, parsed, readAccess } from './access-flags.ts'
 import { type AdmissionFlags, addAdmissionFlags, readAdmission } from './admission-flags.ts'
 import { addComponentFlags, type ComponentFlags, parseBoolean, parsePort } from './component-flags.ts'
-import { addFeatureFlags, type FeatureFlags, hasMutatingPolicies } from './feature-flags.ts'
+import {
+  addFeatureFlags,
+  type FeatureFlags,
+  featuresOf,
+  parseRuntimeConfig,
+  runtimeConfigOf,
+  type Switches,
+} from './feature-flags.ts'
 import { liveIdentity } from '../../cluster/pki/live-identity.ts'
 import { addNetworkFlags, bindHostsOf, type NetworkFlags } from './network-flags.ts'
 import { defaultApiserverName } from './replica-names.ts'
@@ -37,6 +44,7 @@ export interface ApiserverFlags
     NetworkFlags,
     ServingFlags {
   readonly name?: string
+  readonly runtimeConfig?: Switches
   readonly securePort: number
   readonly clientCaFile: string
   readonly tlsCertFile?: string
@@ -122,6 +130,11 @@ export const apiserver: Subcommand = {
       )
       .option('--service-cluster-ip-range <cidr>', 'range of Service cluster IPs', '10.96.0.0/16')
       .option('--cluster-domain <domain>', "the cluster's DNS domain", 'cluster.local')
+      .option(
+        '--runtime-config <version=bool,…>',
+        'alpha and beta API versions to enable or disable',
+        parseRuntimeConfig,
+      )
       .option('--encryption-provider-config <file>', 'EncryptionConfiguration file for encryption at rest')
     addServingFlags(addAdmissionFlags(addFeatureFlags(addAccessFlags(addNetworkFlags(command)))))
     addComponentFlags(command).action(() =>
@@ -147,10 +160,10 @@ async function runApiserver(shell: Shell, given: ApiserverFlags): Promise<number
   const files = createNodeFiles()
   const flags = {
     ...given,
+    runtimeConfig: runtimeConfigOf(given),
     access: await readAccess(files, given, given.serviceAccountIssuer),
     admission: {
       ...readAdmission(files, given),
-      hasMutatingPolicies: hasMutatingPolicies(given),
       allowsPrivileged: given.allowPrivileged,
     },
     encryption: readEncryption(given.encryptionProviderConfig),
@@ -196,6 +209,8 @@ export function configOf(
   const { descriptionsFile } = flags
   return {
     name: nameOf(flags),
+    features: featuresOf(flags),
+    runtimeConfig: flags.runtimeConfig,
     bindAddresses,
     advertiseAddress: { host: advertised, port: flags.securePort },
     tls: liveIdentity(platform, { ...servingFiles(flags), ca: flags.clientCaFile }),

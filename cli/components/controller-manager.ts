@@ -8,6 +8,7 @@ import type { Subcommand } from '../subcommand.ts'
 import { type ApiAccessFlags, addApiAccessFlags, clientOf, readApiAccess } from './api-access.ts'
 import { addCloudFlags, type CloudFlags, cloudControllersFrom } from './cloud-flags.ts'
 import { addComponentFlags, type ComponentFlags, parseBoolean } from './component-flags.ts'
+import { addFeatureFlags, type FeatureFlags, featuresOf } from './feature-flags.ts'
 import {
   addLeaderElectionFlags,
   type LeaderElectionFlags,
@@ -20,6 +21,7 @@ import { addSecureServingFlags, openSecurePort, type SecureServingFlags } from '
 
 interface ControllerManagerFlags
   extends ComponentFlags,
+    FeatureFlags,
     ApiAccessFlags,
     LeaderElectionFlags,
     CloudFlags,
@@ -77,7 +79,7 @@ export const controllerManager: Subcommand = {
       )
     addSigningFlags(addLeaderElectionFlags(command))
     addSecureServingFlags(command, securePort)
-    addComponentFlags(addCloudFlags(command)).action(() => {
+    addComponentFlags(addFeatureFlags(addCloudFlags(command))).action(() => {
       const flags = command.opts<ControllerManagerFlags>()
       const name = flags.identity ?? 'controller-manager'
       choose((shell) => runComponent({ shell, name, flags, start: (platform) => start(platform, flags) }))
@@ -102,6 +104,7 @@ async function start(platform: Platform, flags: ControllerManagerFlags): Promise
   const server = await openSecurePort(platform, flags, securePort)
   const manager = await startControllerManager(platform, {
     identity: flags.identity ?? defaultLeaderIdentity(platform.random),
+    features: featuresOf(flags),
     client,
     ...(accounts ? { clientOf: (account: string) => accounts.for(account) } : {}),
     controllers: flags.controllers.split(','),

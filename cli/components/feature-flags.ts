@@ -1,52 +1,82 @@
-/** kube-apiserver's `--feature-gates` and `--runtime-config`. Unsupported keys are rejected. */
-import { type Command, InvalidArgumentError } from 'commander'
-import { parseBoolean, invalidFlag } from './component-flags.ts'
+/** `--emulated-version` and `--feature-gates` of every component, and the apiserver's `--runtime-config`. */
+import { type Command, InvalidArgumentError, Option } from 'commander'
+import { prereleaseKinds } from '../../api/catalog.ts'
+import {
+  type Features,
+  isKubernetesVersion,
+  type KubernetesVersion,
+  kubernetesVersions,
+  latestVersion,
+  resolveFeatures,
+  type Switches,
+} from '../../api/features.ts'
+import { CliError } from '../../cluster/messages/cli-error.ts'
+import { invalidFlag, parseBoolean } from './component-flags.ts'
 
-export type Switches = Readonly<Record<string, boolean>>
+export type { Switches }
 
 export interface FeatureFlags {
+  readonly emulatedVersion?: KubernetesVersion
+  readonly lenient?: boolean
   readonly featureGates?: Switches
-  readonly runtimeConfig?: Switches
 }
-
-const gate = 'MutatingAdmissionPolicy'
-const version = 'admissionregistration.k8s.io/v1alpha1'
-
-export const parseFeatureGates = switchesOf([gate])
 
 export function addFeatureFlags(command: Command): Command {
   return command
     .option(
-      '--feature-gates <name=bool,…>',
-      `feature gates to set; only ${gate} is supported (default: off)`,
-      parseFeatureGates,
+      '--emulated-version <version>',
+      `behave exactly like Kubernetes ${kubernetesVersions.join(', ')} (default: ${latestVersion}, with warnings for what Skedia 0.3.0 accepted)`,
+      (text: string) => parseKubernetesVersion(text.replace(/^kube=/, '')),
     )
-    .option(
-      '--runtime-config <version=bool,…>',
-      `API versions to enable or disable; only ${version} is supported (default: follows its feature gate)`,
-      switchesOf([version, 'api/alpha']),
-    )
+    .addOption(new Option('--lenient', 'treat --emulated-version as not named by the user').hideHelp())
+    .option('--feature-gates <name=bool,…>', 'feature gates to set', parseFeatureGates)
 }
 
-/** @throws CliError if the API is enabled without its feature gate, since its objects would have no effect */
-export function hasMutatingPolicies({ featureGates = {}, runtimeConfig = {} }: FeatureFlags): boolean {
-  const isOn = featureGates[gate] === true
-  if (runtimeConfig[version] && !isOn)
-    throw invalidFlag('--runtime-config', `${version} needs --feature-gates=${gate}=true`)
-  return isOn && (runtimeConfig[version] ?? runtimeConfig['api/alpha'] ?? true)
-}
-
-function switchesOf(known: readonly string[]): (text: string, before?: Switches) => Switches {
-  return (text, before) => {
-    const switches = { ...before }
-    for (const pair of text.split(',').filter((part) => part !== '')) {
-      const [name = '', value = 'true'] = pair.trim().split('=')
-      if (!known.includes(name))
-        throw new InvalidArgumentError(
-          `only ${known.join(' and ')} can be set, found ${name}; all others have their Kubernetes 1.33 defaults.`,
-        )
-      switches[name] = parseBoolean(value)
-    }
-    return switches
+/** @throws CliError if a gate cannot be set in this release, or in Skedia */
+export function featuresOf({ emulatedVersion, lenient, featureGates }: FeatureFlags): Features {
+  try {
+    return resolveFeatures({ version: emulatedVersion, isLenient: lenient, gates: featureGates })
+  } catch (cause) {
+    if (!(cause instanceof RangeError)) throw cause
+    throw new CliError({ code: 'E_USAGE', message: cause.message, cause })
   }
+}
+
+export function parseKubernetesVersion(text: string): KubernetesVersion {
+  const version = text.replace(/^v/, '')
+  if (isKubernetesVersion(version)) return version
+  throw new InvalidArgumentError(`expected one of ${kubernetesVersions.join(', ')}.`)
+}
+
+/** Checks only the syntax. `featuresOf` checks the names, which depend on the release. */
+export function parseFeatureGates(text: string, before?: Switches): Switches {
+  const pairs = text.split(',').flatMap((pair) => {
+    const [name = '', value = 'true'] = pair
+      .trim()
+      .replace(/^kube:/, '')
+      .split('=')
+    return name === '' ? [] : [[name, parseBoolean(value)] as const]
+  })
+  return { ...before, ...Object.fromEntries(pairs) }
+}
+
+export function parseRuntimeConfig(text: string, before?: Switches): Switches {
+  const switches = parseFeatureGates(text, before)
+  const versions = new Set(prereleaseKinds.map(({ group, version }) => `${group}/${version}`))
+  const known = [...versions, 'api/alpha', 'api/beta']
+  const unknown = Object.keys(switches).find((name) => !known.includes(name))
+  if (unknown) throw new InvalidArgumentError(`only ${known.join(', ')} can be set, found ${unknown}.`)
+  return switches
+}
+
+/** @throws CliError if an API is enabled without its feature gate, since its objects would have no effect */
+export function runtimeConfigOf(flags: FeatureFlags & { readonly runtimeConfig?: Switches }): Switches {
+  const { runtimeConfig = {}, featureGates = {} } = flags
+  const { gates, isLenient } = featuresOf(flags)
+  for (const { group, version, gate } of prereleaseKinds)
+    if (gate && runtimeConfig[`${group}/${version}`] && !gates[gate])
+      throw invalidFlag('--runtime-config', `${group}/${version} needs --feature-gates=${gate}=true`)
+  // In Skedia 0.3.0, the gate alone served v1alpha1.
+  const keepsAlpha = isLenient && featureGates['MutatingAdmissionPolicy'] === true
+  return keepsAlpha ? { 'api/alpha': true, ...runtimeConfig } : runtimeConfig
 }

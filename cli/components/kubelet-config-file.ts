@@ -21,6 +21,7 @@ const flagsByField: ReadonlyMap<string, string> = new Map([
   ['clusterDomain', '--cluster-domain'],
   ['containerRuntimeEndpoint', '--container-runtime-endpoint'],
   ['evictionHard', '--eviction-hard'],
+  ['featureGates', '--feature-gates'],
   ['maxPods', '--max-pods'],
   ['podCIDR', '--pod-cidr'],
   ['podPidsLimit', '--pod-max-pids'],
@@ -75,7 +76,7 @@ export function parseKubeletConfigFile(text: string, directory: string): Kubelet
   for (const [field, value] of leavesOf(fields, '')) {
     if (isZero(value) || builtInValues.get(field) === value) continue
     const flag = flagsByField.get(field)
-    const argument = argumentOf(value)
+    const argument = argumentOf(value, field === 'featureGates' ? '=' : '<')
     const isRelativePath = /(File|Path|Conf)$/.test(field) && !argument.startsWith('/')
     if (flag !== undefined) flags.set(flag, isRelativePath ? `${directory}/${argument}` : argument)
     else if (tuningFields.some((pattern) => pattern.test(field))) ignoredFields.push(field)
@@ -87,7 +88,7 @@ export function parseKubeletConfigFile(text: string, directory: string): Kubelet
 
 function leavesOf(object: JsonObject, prefix: string): readonly (readonly [field: string, value: unknown])[] {
   return Object.entries(object).flatMap(([name, value]) =>
-    isObject(value) && name !== 'evictionHard'
+    isObject(value) && !flagsByField.has(prefix + name)
       ? leavesOf(value, `${prefix}${name}.`)
       : [[prefix + name, value] as const],
   )
@@ -98,11 +99,13 @@ function isZero(value: unknown): boolean {
   return isArray(value) ? value.length === 0 : [null, '', 0, '0', '0s'].some((zero) => zero === value)
 }
 
-function argumentOf(value: unknown): string {
-  if (isArray(value)) return value.map(argumentOf).join(',')
+function argumentOf(value: unknown, operator = ''): string {
+  if (isArray(value)) return value.map((item) => argumentOf(item)).join(',')
   if (!isObject(value)) return String(value)
-  // The only objects are taints and eviction thresholds.
+  // The only objects are taints, eviction thresholds and feature gates.
   if ('effect' in value)
     return `${argumentOf(value['key'] ?? '')}=${argumentOf(value['value'] ?? '')}:${argumentOf(value['effect'])}`
-  return argumentOf(Object.entries(value).map(([signal, amount]) => `${signal}<${argumentOf(amount)}`))
+  return argumentOf(
+    Object.entries(value).map(([name, setting]) => `${name}${operator}${argumentOf(setting)}`),
+  )
 }

@@ -11,8 +11,9 @@ import { integer } from '../integer-flag.ts'
 import { type ApiAccessFlags, addApiAccessFlags } from './api-access.ts'
 import { addComponentFlags, type ComponentFlags, parseBoolean, parsePort } from './component-flags.ts'
 import { addDnsFlags, type DnsFlags } from './dns-flags.ts'
+import { addFeatureFlags, type FeatureFlags } from './feature-flags.ts'
 
-export interface KubeletFlags extends ComponentFlags, ApiAccessFlags, DnsFlags, NodeSettings {
+export interface KubeletFlags extends ComponentFlags, FeatureFlags, ApiAccessFlags, DnsFlags, NodeSettings {
   readonly hostnameOverride: string
   readonly nodeIp: string
   readonly port: number
@@ -97,7 +98,7 @@ export function addKubeletFlags(command: Command): Command {
     .option('--pod-manifest-path <path>', 'static pod manifest, or a directory of them')
     .option('--host-processes-file <file>', 'host processes to publish as mirror pods; written by skedia up')
     .option('--fake-nodes <n>', 'run this many simulated nodes in one process', integer(1))
-  return addComponentFlags(addDnsFlags(addNodeSettingsFlags(command)))
+  return addComponentFlags(addFeatureFlags(addDnsFlags(addNodeSettingsFlags(command))))
 }
 
 /** @throws CliError E_USAGE */

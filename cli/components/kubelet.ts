@@ -7,7 +7,6 @@ import { readFlagFile } from '../../cluster/definition/flag-file.ts'
 import { readRegistryCas } from '../../cluster/definition/node-settings.ts'
 import { readIdentity } from '../../cluster/pki/identities.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
-import { kubernetesVersion } from '../../cluster/version.ts'
 import {
   createCriNodeHost,
   createFakeNodeHost,
@@ -24,6 +23,7 @@ import { Semaphore } from '../../platform/semaphore.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { clientOf, readApiAccess } from './api-access.ts'
 import { dnsPort } from './dns-flags.ts'
+import { featuresOf } from './feature-flags.ts'
 import { addKubeletFlags, type KubeletFlags, resolveKubeletFlags } from './kubelet-flags.ts'
 import { runComponent, startError } from './run-component.ts'
 
@@ -133,7 +133,7 @@ function configOf(flags: KubeletFlags): Omit<KubeletConfig, 'client' | 'serverTl
     podPidsLimit: flags.podMaxPids,
     podManifestPath: flags.podManifestPath,
     hostProcessesFile: flags.hostProcessesFile,
-    version: kubernetesVersion,
+    features: featuresOf(flags),
   }
 }
 

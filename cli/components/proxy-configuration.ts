@@ -43,7 +43,13 @@ export function parseProxyConfiguration(text: string): ProxyConfiguration {
   const ignoredFields: string[] = []
   const unsupported: string[] = []
   for (const [field, value] of Object.entries(fields)) {
-    if (zeroValues.has(value) || defaultSetting.test(`${field}=${value}`)) continue
+    if (field.startsWith('featureGates.')) args.push(`--feature-gates=${field.split('.')[1]}=${value}`)
+    if (
+      field.startsWith('featureGates.') ||
+      zeroValues.has(value) ||
+      defaultSetting.test(`${field}=${value}`)
+    )
+      continue
     const flag = flagByField.get(field)
     if (flag !== undefined) args.push(`${flag}=${value}`)
     else if (tuningField.test(field)) ignoredFields.push(field)

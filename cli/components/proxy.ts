@@ -17,9 +17,10 @@ import { type ApiAccessFlags, addApiAccessFlags, apiClientFrom } from './api-acc
 import { addComponentFlags, type ComponentFlags } from './component-flags.ts'
 import { startDnsWith } from './dns.ts'
 import { addDnsFlags, type DnsFlags, dnsPort } from './dns-flags.ts'
+import { addFeatureFlags, type FeatureFlags, featuresOf } from './feature-flags.ts'
 import { type RunningComponent, runComponent } from './run-component.ts'
 
-interface ProxyFlags extends ComponentFlags, ApiAccessFlags, DnsFlags {
+interface ProxyFlags extends ComponentFlags, FeatureFlags, ApiAccessFlags, DnsFlags {
   readonly config?: string
   readonly hostnameOverride: string
   readonly proxyMode: 'nftables' | 'iptables' | 'ipvs' | 'none'
@@ -40,7 +41,9 @@ export const proxy: Subcommand = {
       .option('--cluster-cidr <cidr>', 'pod address range; Service traffic from other sources is masqueraded')
       .option('--cluster-dns <ip>', 'local address on which to serve cluster DNS')
       .option('--cluster-domain <domain>', "the cluster's DNS domain", 'cluster.local')
-    addComponentFlags(addDnsFlags(command)).action(() => choose((shell) => runProxy(shell, command)))
+    addComponentFlags(addFeatureFlags(addDnsFlags(command))).action(() =>
+      choose((shell) => runProxy(shell, command)),
+    )
   },
 }
 
@@ -90,6 +93,7 @@ async function start(platform: Platform, flags: ProxyFlags): Promise<RunningComp
   const kernel = createKernelRules(platform.processes)
   const running = await startProxy(platform, {
     nodeName: flags.hostnameOverride,
+    features: featuresOf(flags),
     informers,
     mode: flags.proxyMode,
     clusterCidr: flags.clusterCidr ?? '',

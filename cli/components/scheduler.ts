@@ -12,6 +12,7 @@ import {
 import type { Subcommand } from '../subcommand.ts'
 import { type ApiAccessFlags, addApiAccessFlags, clientOf, readApiAccess } from './api-access.ts'
 import { addComponentFlags, type ComponentFlags } from './component-flags.ts'
+import { addFeatureFlags, type FeatureFlags, featuresOf } from './feature-flags.ts'
 import { addLeaderElectionFlags, type LeaderElectionFlags } from './leader-election-flags.ts'
 import { defaultLeaderIdentity } from './replica-names.ts'
 import { runComponent } from './run-component.ts'
@@ -19,6 +20,7 @@ import { addSecureServingFlags, openSecurePort, type SecureServingFlags } from '
 
 interface SchedulerFlags
   extends ComponentFlags,
+    FeatureFlags,
     Partial<ApiAccessFlags>,
     LeaderElectionFlags,
     SecureServingFlags {
@@ -48,7 +50,7 @@ export const scheduler: Subcommand = {
         'kube-scheduler',
       )
       .option('--leader-elect-resource-namespace <name>', "the Lease's namespace", 'kube-system')
-    addComponentFlags(addSecureServingFlags(command, securePort)).action(() =>
+    addComponentFlags(addFeatureFlags(addSecureServingFlags(command, securePort))).action(() =>
       choose((shell) => runScheduler(shell, command)),
     )
   },
@@ -77,6 +79,7 @@ async function runScheduler(shell: Shell, command: Command): Promise<number> {
       const server = await openSecurePort(platform, flags, securePort)
       const running = await startScheduler(platform, {
         identity: flags.identity ?? defaultLeaderIdentity(platform.random),
+        features: featuresOf(flags),
         client,
         settings: file?.settings ?? defaultSettings(flags.schedulerName),
         leaderElection: leaderElectionOf(command, file?.leaderElection),

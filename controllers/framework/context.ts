@@ -1,4 +1,5 @@
 /** Builds the controllers' context for one leadership term, and runs its queues and loops. */
+import { defaultFeatures } from '../../api/features.ts'
 import { ApiError, isAlreadyExists, isConflict, isNotFound } from '../../api/meta/status.ts'
 import { createEventRecorder, createInformers, type EventRecorder, WorkQueue } from '../../client/index.ts'
 import { messageOf } from '../../platform/assert.ts'
@@ -38,6 +39,7 @@ export function createContext(
   const shared: Omit<ControllerContext, 'client' | 'recorder'> = {
     platform,
     config,
+    features: config.features ?? defaultFeatures,
     signal: tasks.signal,
     informer: (resource, scope) => informers.for(resource, scope),
     reconciler: (name, reconciler) => {

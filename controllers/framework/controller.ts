@@ -2,6 +2,8 @@
  * The interface between the manager and a controller: a name and a setup function. Setup runs before the
  * informers start, workers begin once the caches have synced, and everything stops when leadership is lost.
  */
+import type { Features } from '../../api/features.ts'
+import type { Gate } from '../../api/gates.ts'
 import type {
   ApiClient,
   ApiObject,
@@ -26,6 +28,8 @@ export interface ControllerManagerConfig {
   /** This replica's identity in leader election: c1, c2… */
   readonly identity: string
   readonly client: ApiClient
+  /** Default: `defaultFeatures`. */
+  readonly features?: Features | undefined
   /**
    * Returns the client for a ServiceAccount in kube-system. If absent, controllers use the manager's client.
    */
@@ -77,6 +81,7 @@ export interface ControllerContext {
   /** Has this controller's permissions. Informers are shared and use the manager's. */
   readonly client: ApiClient
   readonly config: ControllerManagerConfig
+  readonly features: Features
   /** Aborts when leadership ends. */
   readonly signal: AbortSignal
   informer<T extends ApiObject>(resource: Resource<T>, scope?: InformerScope): Informer<Persisted<T>>
@@ -97,5 +102,7 @@ export interface ControllerContext {
 export interface Controller {
   /** The name in `--controllers`: upstream's, if it has this controller. */
   readonly name: string
+  /** The controller runs only if this feature gate is on. */
+  readonly gate?: Gate
   readonly start: (context: ControllerContext) => void
 }

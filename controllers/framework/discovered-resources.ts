@@ -1,5 +1,5 @@
-/** Lists custom and aggregated resources with one aggregated discovery request. */
-import { catalog } from '../../api/catalog.ts'
+/** Lists the resources outside `commonKinds` with one aggregated discovery request. */
+import { commonKinds } from '../../api/catalog.ts'
 import type { Resource } from '../../api/kind.ts'
 import { isArray, isObject, valueAt } from '../../api/meta/json.ts'
 import type { ApiClient } from '../../client/index.ts'
@@ -49,7 +49,7 @@ export function discoveredIn(document: unknown): Discovered {
   return { resources: [...resources.values()], unknown }
 }
 
-const builtIn = new Set(catalog.map(({ group, resource }) => `${resource}.${group}`))
+const builtIn = new Set(commonKinds.map(({ group, resource }) => `${resource}.${group}`))
 
 function listAt(value: unknown, path: readonly string[]): readonly unknown[] {
   const found = isObject(value) ? valueAt(value, path) : undefined

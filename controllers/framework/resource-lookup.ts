@@ -2,7 +2,7 @@
  * Maps an apiVersion and kind to a resource, first among the built-in kinds and then through discovery. Only
  * the group and kind must match, so references to older versions still resolve.
  */
-import { catalog } from '../../api/catalog.ts'
+import { commonKinds } from '../../api/catalog.ts'
 import type { Resource } from '../../api/kind.ts'
 import { isArray, valueAt } from '../../api/meta/json.ts'
 import { parseApiVersion } from '../../api/meta/owner.ts'
@@ -17,7 +17,7 @@ export async function findResource(
 ): Promise<Resource | undefined> {
   const { group, version } = parseApiVersion(reference.apiVersion ?? '')
   const { kind } = reference
-  const known = catalog.find((each) => each.group === group && each.kind === kind)
+  const known = commonKinds.find((each) => each.group === group && each.kind === kind)
   if (known || group === '') return known
   return (await discover(client, { group, version }, signal)).find((each) => each.kind === kind)
 }

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { configMaps } from '../../api/core/config-map.ts'
-import { catalog } from '../../api/catalog.ts'
+import { commonKinds } from '../../api/catalog.ts'
 import { anyKind } from '../../api/meta/kind-definition.ts'
 import type { ConfigMap, OwnerReference } from '../../api/types.ts'
 import { seededRandom } from '../../platform/random.ts'
@@ -132,7 +132,7 @@ t.test('custom resources can be owners and dependents, even if their CRD is crea
   const apiVersion = 'example.com/v1'
   put(world, 'early', [owner])
   await world.base.world.run(1000)
-  world.cluster.kinds = [...catalog, widgets]
+  world.cluster.kinds = [...commonKinds, widgets]
   const metadata = { name: 'w', namespace: 'default', uid: 'uid-w' }
   world.cluster.set(widgets, { apiVersion, kind: 'Widget', metadata })
   put(world, 'late', [owner])
@@ -204,7 +204,7 @@ for (const seed of [41n, 42n, 43n, 44n, 45n]) {
 }
 
 t.test('every stored collection is watched once, and Events never', (t) => {
-  const kinds = collectedKinds(catalog)
+  const kinds = collectedKinds(commonKinds)
   const paths = kinds.map(({ storagePath }) => storagePath)
   t.equal(new Set(paths).size, paths.length)
   t.notOk(paths.includes('events'))

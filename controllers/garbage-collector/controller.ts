@@ -6,7 +6,7 @@
  * preconditions, so it fails if an owner reference is added concurrently.
  * Source: Kubernetes pkg/controller/garbagecollector.
  */
-import { catalog, findKindByGvk } from '../../api/catalog.ts'
+import { commonKinds, findKindByGvk } from '../../api/catalog.ts'
 import type { Kind, KubeObject, Resource } from '../../api/kind.ts'
 import { parseApiVersion } from '../../api/meta/owner.ts'
 import { isConflict, isNotFound } from '../../api/meta/status.ts'
@@ -92,7 +92,7 @@ export const garbageCollectorController: Controller = {
         workers,
       }),
     }
-    for (const kind of collectedKinds(catalog)) {
+    for (const kind of collectedKinds(commonKinds)) {
       context.informer(kind).onChange({
         add: put,
         update: (_, object) => put(object),

@@ -2,7 +2,7 @@
  * Maintains `status.used` of ResourceQuotas. `account.ts` explains why it does not simply recount.
  * Source: Kubernetes pkg/controller/resourcequota.
  */
-import { catalog } from '../../api/catalog.ts'
+import { commonKinds } from '../../api/catalog.ts'
 import { quotaSubjects } from '../../api/core/quota/quota.ts'
 import type { QuotaSubject } from '../../api/core/quota/usage.ts'
 import { resourceQuotas } from '../../api/core/resource-quota.ts'
@@ -151,7 +151,7 @@ async function resourceOf(
   { group, resource }: QuotaSubject,
   signal: AbortSignal,
 ): Promise<Resource | undefined> {
-  const known = catalog.find(
+  const known = commonKinds.find(
     (kind) => kind.group === group && kind.resource === resource && kind.verbs.includes('watch'),
   )
   return known ?? (await findResourceNamed(client, { group, resource }, signal))

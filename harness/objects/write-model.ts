@@ -3,6 +3,7 @@
  * algorithms with the apiserver, and nothing of its registry. The model API executes it, and the audit
  * compares real apiservers with it. Source: Kubernetes' "API Concepts" and "API Conventions".
  */
+import { defaultFeatures } from '../../api/features.ts'
 import type { Kind, KubeObject } from '../../api/kind.ts'
 import { asKind } from '../../api/meta/as-kind.ts'
 import { decodeValue } from '../../api/meta/codec.ts'
@@ -130,8 +131,11 @@ function created(write: Write, given: KubeObject, context: WriteContext): KubeOb
     deletionTimestamp: undefined,
     deletionGracePeriodSeconds: undefined,
   })
-  const object = kind.setDefaults(kind.prepareForCreate(filled))
-  refuseInvalid(write, [...kind.validate(object), ...(kind.validateCreate?.(object) ?? [])])
+  const object = kind.setDefaults(kind.prepareForCreate(filled, defaultFeatures))
+  refuseInvalid(write, [
+    ...kind.validate(object, defaultFeatures),
+    ...(kind.validateCreate?.(object, defaultFeatures) ?? []),
+  ])
   if (kind.kind !== 'Namespace') return object
   return { ...object, spec: { finalizers: ['kubernetes'] }, status: { phase: 'Active' } }
 }
@@ -236,13 +240,16 @@ function updated(write: Write, given: KubeObject, before: KubeObject): KubeObjec
     const object = kind.setDefaults(
       withMetadata({ ...before, metadata: kept.metadata, status: kept['status'] }, fixed),
     )
-    refuseInvalid(write, kind.validateStatusUpdate?.(object, before) ?? [])
+    refuseInvalid(write, kind.validateStatusUpdate?.(object, before, defaultFeatures) ?? [])
     return object
   }
   if (subresource !== '' && subresource !== 'scale') return kept
   const defaulted = kind.setDefaults(kind.hasStatus ? withFields(kept, { status: before['status'] }) : kept)
-  const object = kind.setDefaults(kind.prepareForUpdate(defaulted, before))
-  refuseInvalid(write, [...kind.validate(object), ...kind.validateUpdate(object, before)])
+  const object = kind.setDefaults(kind.prepareForUpdate(defaulted, before, defaultFeatures))
+  refuseInvalid(write, [
+    ...kind.validate(object, defaultFeatures),
+    ...kind.validateUpdate(object, before, defaultFeatures),
+  ])
   const counted = (each: KubeObject): unknown => [
     { ...each, metadata: {}, status: {} },
     (kind.generationCounts && each.metadata[kind.generationCounts]) ?? {},

@@ -1,5 +1,6 @@
 /** The two servers that are compared: Skedia's apiserver in virtual time, and a real kube-apiserver. */
 import { tmpdir } from 'node:os'
+import { resolveFeatures } from '../../api/features.ts'
 import { ServerWorld } from '../../apiserver/server.fixture.ts'
 import { sleep } from '../../platform/clock.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
@@ -18,7 +19,8 @@ export interface Server extends AsyncDisposable {
 export async function startSkedia(...disabledPlugins: string[]): Promise<Server> {
   const world = new ServerWorld({ world: new SimWorld(1n), identity: simIdentity, tokenKey: simTokenKey })
   await world.start('a1', {
-    admission: { hasMutatingPolicies: true, disabled: ['ServiceAccount', ...disabledPlugins] },
+    features: resolveFeatures({ version: '1.33', isLenient: true, gates: { MutatingAdmissionPolicy: true } }),
+    admission: { disabled: ['ServiceAccount', ...disabledPlugins] },
   })
   return {
     async send(method, path, body, sent = {}) {

@@ -1,5 +1,6 @@
 /** Sends every variation of a subject to an API server as a dry-run create, update or status update. */
-import { catalog, mutatingPolicyKinds } from '../../api/catalog.ts'
+import { servedKinds } from '../../api/catalog.ts'
+import { resolveFeatures } from '../../api/features.ts'
 import type { Kind, KubeObject } from '../../api/kind.ts'
 import { fieldOf, withValueAt } from '../../api/meta/json.ts'
 import { apiVersionOf } from '../../api/meta/owner.ts'
@@ -27,7 +28,9 @@ export interface Trial {
   readonly reply: Reply
 }
 
-export const comparedKinds: readonly Kind[] = [...catalog, ...mutatingPolicyKinds]
+export const comparedKinds: readonly Kind[] = servedKinds(
+  resolveFeatures({ version: '1.33', gates: { MutatingAdmissionPolicy: true } }),
+)
 
 const unchanged: Variation = { path: ['unchanged'], label: 'valid', value: undefined, isPlausible: true }
 

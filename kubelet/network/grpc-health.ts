@@ -11,6 +11,7 @@ export interface HealthRequest {
   readonly port: number
   /** Empty: the server as a whole. */
   readonly service: string
+  readonly userAgent: string
   readonly timeoutMs: number
   readonly signal: AbortSignal
 }
@@ -30,7 +31,7 @@ export async function checkHealth(network: Network, request: HealthRequest): Pro
   })
   try {
     const response = await channel.unary('/grpc.health.v1.Health/Check', healthRequest(service), {
-      metadata: { 'user-agent': 'kube-probe/1.33' },
+      metadata: { 'user-agent': request.userAgent },
       timeoutMs,
       signal,
     })

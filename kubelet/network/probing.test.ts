@@ -42,7 +42,14 @@ t.test('a gRPC probe distinguishes serving, not serving and unimplemented', asyn
     },
   })
   const check = (service: string) =>
-    checkHealth(network, { ...address, port: listener.address.port, service, timeoutMs: 5000, signal })
+    checkHealth(network, {
+      ...address,
+      port: listener.address.port,
+      service,
+      userAgent: 'kube-probe/1.33',
+      timeoutMs: 5000,
+      signal,
+    })
   await check('')
   await check('well')
   await t.rejects(check('ill'), /service unhealthy \(responded with "NOT_SERVING"\)/)

@@ -2,6 +2,7 @@
  * Builds the Node object and its status. Pure.
  * Source: kubelet `nodestatus/setters.go`; well-known labels.
  */
+import { defaultFeatures, gitVersionOf } from '../../api/features.ts'
 import { setCondition } from '../../api/meta/conditions.ts'
 import {
   formatQuantity,
@@ -27,7 +28,6 @@ export interface DeviceCounts {
   readonly allocatable: ResourceMap
 }
 
-export const versionDefault = 'v1.33.0'
 const imagesShownMax = 50
 
 export function capacityOf(config: KubeletConfig, facts: MachineFacts): ResourceMap {
@@ -128,7 +128,7 @@ export function newNode(observation: NodeObservation): Node {
 export function withNodeStatus(node: Node, observation: NodeObservation): Node {
   const { config, facts, runtime, devices } = observation
   const capacity = { ...extendedOf(node), ...capacityOf(config, facts), ...devices?.capacity }
-  const version = config.version ?? versionDefault
+  const version = gitVersionOf((config.features ?? defaultFeatures).version)
   return {
     ...node,
     status: {

@@ -94,7 +94,10 @@ export class ContainerProbes {
 
   async #probe(name: ProbeName, tally: Tally): Promise<void> {
     const { context, ...target } = this.#options
-    const result = await runProbe({ ...target, host: context.host }, tally.probe)
+    const result = await runProbe(
+      { ...target, host: context.host, userAgent: `kube-probe/${context.features.version}` },
+      tally.probe,
+    )
     if (this.#isStopped || this.#tallies.get(name) !== tally) return
     if (result.isSuccess) {
       tally.successes += 1

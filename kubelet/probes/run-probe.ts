@@ -20,6 +20,7 @@ export interface ProbeTarget {
   readonly container: Container
   readonly containerId: string
   readonly podIP: string
+  readonly userAgent: string
   readonly signal: AbortSignal
 }
 
@@ -35,7 +36,7 @@ export async function runProbe(target: ProbeTarget, probe: Probe): Promise<Probe
 }
 
 async function attempt(target: ProbeTarget, probe: Probe): Promise<ProbeResult> {
-  const { host, container, containerId, podIP, signal } = target
+  const { host, container, containerId, podIP, userAgent, signal } = target
   const { network, runtime } = host
   const timeoutMs = (probe.timeoutSeconds ?? 1) * 1000
   const { exec, httpGet, tcpSocket, grpc } = probe
@@ -49,7 +50,7 @@ async function attempt(target: ProbeTarget, probe: Probe): Promise<ProbeResult> 
     const customHeaders = Object.fromEntries(
       (httpHeaders ?? []).map(({ name, value }) => [name.toLowerCase(), value]),
     )
-    const headers = { 'user-agent': 'kube-probe/1.33', accept: '*/*', connection: 'close', ...customHeaders }
+    const headers = { 'user-agent': userAgent, accept: '*/*', connection: 'close', ...customHeaders }
     const { status } = await network.get({ url, headers, timeoutMs, signal })
     return {
       isSuccess: status >= 200 && status < 400,
@@ -66,6 +67,7 @@ async function attempt(target: ProbeTarget, probe: Probe): Promise<ProbeResult> 
     await network.checkHealth({
       host: podIP,
       port: grpc.port,
+      userAgent,
       service: grpc.service ?? '',
       timeoutMs,
       signal,

@@ -1,5 +1,7 @@
 /** Parses a static pod manifest, applying the API's defaults and validation. Pure. */
 import { pods } from '../../api/core/pod.ts'
+import type { Features } from '../../api/features.ts'
+import { judge } from '../../api/leniency.ts'
 import { asKind } from '../../api/meta/as-kind.ts'
 import { decode, yamlMediaType } from '../../api/meta/codec.ts'
 import { invalidValue, required } from '../../api/meta/field-error.ts'
@@ -16,8 +18,10 @@ export function parseManifest(
   crypto: Pick<Crypto, 'digest'>,
   text: string,
   origin: PodOrigin,
+  features: Features,
 ): { readonly pod: Pod; readonly warnings: readonly string[] } {
-  const { object, warnings } = decode(new TextEncoder().encode(text), yamlMediaType, pods, 'Warn')
+  const { object, ...decoded } = decode(new TextEncoder().encode(text), yamlMediaType, pods, 'Warn')
+  const warnings = [...decoded.warnings]
   const { metadata, spec } = pods.setDefaults(asKind('Pod', object))
   const name = `${metadata.name ?? ''}-${origin.nodeName}`
   const namespace = metadata.namespace || 'default'
@@ -28,7 +32,7 @@ export function parseManifest(
     ...nameProblems('label', namespace).map((problem) =>
       invalidValue('metadata.namespace', namespace, problem),
     ),
-    ...pods.validate(pod),
+    ...judge(features, { kind: pods, warnings }, (release) => pods.validate(pod, release)),
   ]
   if (errors.length > 0) throw invalid(pods, name, errors)
   return { pod, warnings }

@@ -1,5 +1,6 @@
 import t from 'tap'
 import { pods } from '../../api/core/pod.ts'
+import { defaultFeatures } from '../../api/features.ts'
 import { createNodeCrypto } from '../../platform/node/crypto.ts'
 import { SimulatedNode } from '../testing/simulated-node.ts'
 import type { HostProcess } from './host-processes.ts'
@@ -82,7 +83,8 @@ t.test('restarting without a manifest path terminates the static pods', async (t
 })
 
 t.test('manifests are validated like API objects', async (t) => {
-  const parse = (text: string) => () => parseManifest(createNodeCrypto(), text, { nodeName: 'n1', path })
+  const parse = (text: string) => () =>
+    parseManifest(createNodeCrypto(), text, { nodeName: 'n1', path }, defaultFeatures)
   t.throws(parse(manifest('Not_A_Name')), /spec.containers\[0\].name/)
   t.throws(parse(manifest('a').replace('name: web', 'name: ../web')), /metadata.name/)
   t.throws(parse(manifest('a').replace('metadata: {name: web}', '')), /metadata.name/)

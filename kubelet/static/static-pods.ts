@@ -104,7 +104,12 @@ export class StaticPods {
       manifest = { ...manifest, text }
       // Most nodes have no manifest, and need neither the YAML parser nor the API's schema.
       const { parseManifest } = await import('./manifest.ts')
-      const { pod, warnings } = parseManifest(crypto, text, { path, nodeName: this.#context.config.nodeName })
+      const { pod, warnings } = parseManifest(
+        crypto,
+        text,
+        { path, nodeName: this.#context.config.nodeName },
+        this.#context.features,
+      )
       for (const warning of warnings) log.warn('ignoring part of a static pod manifest', { path, warning })
       return { text, pod }
     } catch (error) {

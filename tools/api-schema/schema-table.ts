@@ -35,7 +35,8 @@ const plainScalars = new Set(
   APIServiceSpec.insecureSkipTLSVerify VolumeError.errorCode DeleteOptions.ignoreStoreRead
   QueuingConfiguration.queues QueuingConfiguration.handSize QueuingConfiguration.queueLengthLimit *.sslEnabled
   ISCSIVolumeSource.chapAuthDiscovery ISCSIVolumeSource.chapAuthSession
-  ISCSIPersistentVolumeSource.chapAuthDiscovery ISCSIPersistentVolumeSource.chapAuthSession`.split(/\s+/),
+  ISCSIPersistentVolumeSource.chapAuthDiscovery ISCSIPersistentVolumeSource.chapAuthSession
+  ExactDeviceRequest.count DeviceSubRequest.count`.split(/\s+/),
 )
 /** Exceptions to the list above, and status fields for which zero differs from absent. */
 const pointerScalars = new Set([
@@ -73,7 +74,9 @@ const emptyTexts = new Set(
   *.completionMode *.succeededIndexes PodFailurePolicyOnExitCodesRequirement.containerName *.timeZone
   *.unhealthyPodEvictionPolicy *.selectPolicy JobStatus.failedIndexes
   LocalVolumeSource.fsType CSIVolumeSource.fsType PodDNSConfigOption.value PortStatus.error
-  IngressPortStatus.error Endpoint.zone StorageClass.reclaimPolicy`.split(/\s+/),
+  IngressPortStatus.error Endpoint.zone StorageClass.reclaimPolicy DeviceAttribute.string
+  DeviceAttribute.version ResourceSliceSpec.nodeName Device.nodeName *.extendedResourceName *.shareID
+  DeviceConstraint.matchAttribute DeviceConstraint.distinctAttribute *.hostnameOverride`.split(/\s+/),
 )
 /** Go's embedded structs, by their protobuf field. */
 const embedded = new Set(
@@ -134,9 +137,9 @@ export function removedFields(previous: Table, next: Table): readonly string[] {
 }
 
 function isServed(name: string): boolean {
-  if (name.startsWith('io.k8s.api.admissionregistration.v1alpha1.')) return true
-  const version = name.split('.').at(-2) ?? ''
-  return !/alpha|beta/.test(version) && !name.startsWith('io.k8s.api.resource.')
+  return (
+    name.startsWith('io.k8s.api.admissionregistration.') || !/alpha|beta/.test(name.split('.').at(-2) ?? '')
+  )
 }
 
 function jsonName(field: string, properties: Readonly<Record<string, Schema>>): string | undefined {

@@ -16,8 +16,8 @@ const primitives: Readonly<Record<string, string>> = {
   'io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1.JSON': 'unknown',
 }
 
-/** Stable versions, and the one that is served behind a feature gate. */
-const served = /\.(v\d+|admissionregistration\.v1alpha1)\.\w+$/
+/** The other served versions have the same fields as the stable one. */
+const served = /\.v\d+\.\w+$/
 
 function partsOf(definition: string): { group: string; version: string; name: string } {
   const segments = definition.split('.')
@@ -33,7 +33,6 @@ function capitalise(text: string): string {
 function rank(definition: string): string {
   const { group, version } = partsOf(definition)
   if (group === 'core' || group === 'meta') return '0'
-  if (version.includes('alpha')) return '2'
   return `1${String(99 - Number(version.slice(1))).padStart(2, '0')}${group}`
 }
 

@@ -1,8 +1,8 @@
 /**
  * Reads the OpenAPI v3 documents and `generated.proto` files of a Kubernetes source tree.
  *
- * `retained-fields.json` adds what Kubernetes 1.33 lacks but released versions of Skedia accept or export as
- * types. Without it, the next update of a stored object could drop data.
+ * `retained-fields.json` keeps what released versions of Skedia accept or export and the tree has changed:
+ * removed fields, which stored objects may have, and the `required` lists on which programs' types depend.
  */
 import { readdirSync, readFileSync } from 'node:fs'
 import protobuf from 'protobufjs'

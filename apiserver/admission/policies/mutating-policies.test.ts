@@ -1,9 +1,10 @@
 /** Tests MutatingAdmissionPolicy through the API: mutations, ordering and failure handling. */
 import t from 'tap'
+import { resolveFeatures } from '../../../api/features.ts'
 import { simIdentity, simTokenKey, SimWorld } from '../../../platform/sim/index.ts'
 import { type Reply, ServerWorld } from '../../server.fixture.ts'
 
-const group = '/apis/admissionregistration.k8s.io/v1alpha1'
+const group = '/apis/admissionregistration.k8s.io/v1'
 const core = '/api/v1/namespaces/default'
 const resourceRules = [{ apiGroups: [''], apiVersions: ['v1'], operations: ['CREATE'], resources: ['pods'] }]
 
@@ -17,7 +18,10 @@ const labelling = (entries: string): object =>
 
 function started(hasMutatingPolicies = true): Promise<ServerWorld> {
   const world = new ServerWorld({ world: new SimWorld(5n), identity: simIdentity, tokenKey: simTokenKey })
-  return world.start('a1', { admission: { hasMutatingPolicies, disabled: ['ServiceAccount'] } })
+  return world.start('a1', {
+    features: resolveFeatures({ gates: { MutatingAdmissionPolicy: hasMutatingPolicies } }),
+    admission: { disabled: ['ServiceAccount'] },
+  })
 }
 
 async function bind(world: ServerWorld, name: string, spec: object, binding: object = {}): Promise<void> {
