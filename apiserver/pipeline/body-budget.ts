@@ -1,5 +1,7 @@
 /** Bounds the memory of large request bodies, which are read before flow control queues their requests. */
 import { tooManyRequests } from '../../api/meta/status.ts'
+import type { ByteSource, HttpRequest } from '../../platform/network.ts'
+import { bodyBytesMax } from './read-body.ts'
 
 /** Smaller bodies are bounded well enough by the lengths of the queues. */
 const largeBytes = 64 * 1024
@@ -9,12 +11,34 @@ const bytesPerUserMax = 128 * 1024 * 1024
 export class BodyBudget {
   readonly #bytesByUser = new Map<string, number>()
 
-  /** Reserves `sizeBytes` while `work` runs. @throws ApiError 429 */
-  hold<R>(user: string, sizeBytes: number, work: () => Promise<R>): Promise<R> {
-    if (sizeBytes < largeBytes) return work()
-    if ((this.#bytesByUser.get(user) ?? 0) >= bytesPerUserMax) throw tooManyRequests(1)
-    this.#add(user, sizeBytes)
-    return work().finally(() => this.#add(user, -sizeBytes))
+  /**
+   * Charges a request's body to `user` while `work` runs: its Content-Length at once, and anything beyond
+   * that as `work` reads it.
+   * @throws ApiError 429, also from a read
+   */
+  async hold<R>(user: string, http: HttpRequest, work: (body: ByteSource) => Promise<R>): Promise<R> {
+    let [chargedBytes, receivedBytes, isOver] = [0, 0, false]
+    const charge = (wantedBytes: number): void => {
+      // The rest of an oversized body is discarded.
+      const sizeBytes = Math.min(wantedBytes, bodyBytesMax)
+      if (isOver || sizeBytes < largeBytes || sizeBytes <= chargedBytes) return
+      if ((this.#bytesByUser.get(user) ?? 0) >= bytesPerUserMax) throw tooManyRequests(1)
+      this.#add(user, sizeBytes - chargedBytes)
+      chargedBytes = sizeBytes
+    }
+    const read = async (): Promise<Uint8Array | undefined> => {
+      const chunk = await http.body.read()
+      receivedBytes += chunk?.length ?? 0
+      charge(receivedBytes)
+      return chunk
+    }
+    charge(Number.parseInt(http.headers['content-length'] ?? '', 10) || 0)
+    try {
+      return await work({ read, cancel: () => http.body.cancel() })
+    } finally {
+      isOver = true
+      if (chargedBytes > 0) this.#add(user, -chargedBytes)
+    }
   }
 
   #add(user: string, sizeBytes: number): void {

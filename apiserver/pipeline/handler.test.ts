@@ -9,7 +9,7 @@ import type { User } from '../authn/user.ts'
 import { BodyBudget } from './body-budget.ts'
 import { flowOf } from './fairness/flow-control.fixture.ts'
 import { createHandler, type HandlerParts } from './handler.ts'
-import { sourceOf } from './read-body.ts'
+import { readBody, sourceOf } from './read-body.ts'
 import { warningHeaders } from './warnings.ts'
 
 const jane: User = { name: 'jane', uid: '', groups: ['system:authenticated'], extra: {} }
@@ -55,6 +55,42 @@ void t.test('a client that never sends its bodies holds no seats', async (t) => 
   const silent = Array.from({ length: 20 }, () => send('POST', '/api/v1/namespaces/x/configmaps', nothingYet))
   t.equal((await send('POST', '/api/v1/namespaces/x/configmaps')).status, 200)
   t.equal(silent.length, 20)
+})
+
+/** Delivers the chunks, and then nothing more. */
+function unfinished(chunks: Uint8Array[]): ByteSource {
+  const read = () => (chunks.length > 0 ? Promise.resolve(chunks.pop()) : nothingYet.read())
+  return { read, cancel: () => {} }
+}
+
+void t.test('bodies without a Content-Length count towards the memory budget as they arrive', async (t) => {
+  const mebibyte = new Uint8Array(1024 * 1024)
+  for (const path of ['configmaps', 'pods/p/proxy/']) {
+    const { world, send } = setUp({
+      route: async ({ http }) => ({ status: 200, headers: {}, body: await readBody(http.body) }),
+    })
+    const url = `/api/v1/namespaces/x/${path}`
+    let rejected = 0
+    for (let count = 0; count < 100; count += 1) {
+      void send('POST', url, unfinished([mebibyte, mebibyte])).then(({ status }) => {
+        if (status === 429) rejected += 1
+      })
+      await world.run(1)
+    }
+    t.equal(rejected, 36, `${path}: 64 bodies of 2 MiB fill the budget`)
+    t.equal((await send('POST', url)).status, 200, 'small bodies are still accepted')
+    if (path !== 'configmaps') continue
+    await world.run(60_000)
+    t.equal((await send('POST', url, sourceOf(mebibyte))).status, 200, 'a timeout frees the budget')
+  }
+})
+
+void t.test('the body of a health check, which needs no authorization, is never read', async (t) => {
+  const { send } = setUp({
+    route: async ({ http }) => ({ status: 200, headers: {}, body: await readBody(http.body) }),
+  })
+  const body: ByteSource = { read: () => Promise.reject(new Error('the body was read')), cancel: () => {} }
+  for (const path of ['/healthz', '/livez', '/readyz']) t.equal((await send('POST', path, body)).status, 200)
 })
 
 void t.test('a body that does not arrive before the deadline gives 504', async (t) => {

@@ -25,7 +25,7 @@ import type { FlowControl } from './fairness/flow-control.ts'
 import type { Pacer } from './fairness/pacer.ts'
 import { impersonate } from './impersonate.ts'
 import { isLongRunning } from './long-running.ts'
-import { readBody, sourceOf, bodyBytesMax } from './read-body.ts'
+import { readBody, sourceOf } from './read-body.ts'
 import { parseRequestInfo, type RequestInfo } from './request-info.ts'
 import { type MeasuredRequest, RequestMetrics } from './request-metrics.ts'
 import { requestTimeoutMs } from './request-timeout.ts'
@@ -48,6 +48,8 @@ export interface HandlerParts {
   readonly route: (exchange: Exchange) => Promise<HttpResponse>
   readonly routeUpgrade: (exchange: Exchange) => Promise<HttpResponse | HttpUpgrade>
 }
+
+const noBody = new Uint8Array(0)
 
 type Route<R> = (exchange: Exchange) => Promise<R>
 
@@ -137,20 +139,19 @@ async function admit<R>(parts: HandlerParts, state: RequestState, route: Route<R
   await authorize(parts.authorizer, info, user, annotations)
   const isWatch = info.verb === 'watch'
   if (isLongRunning(info) && !isWatch)
-    return await route({ info, user, warnings, annotations, http, signal: http.signal })
+    return await parts.bodies.hold(user.name, http, (body) =>
+      route({ info, user, warnings, annotations, http: { ...http, body }, signal: http.signal }),
+    )
   const flow = parts.flow.classify(info, user)
   Object.assign(headers, flow.headers)
   const timeoutMs = isWatch ? parts.requestTimeoutMs : requestTimeoutMs(info.query, parts.requestTimeoutMs)
   state.waitMsMax = timeoutMs / 4
   const userAgent = http.headers['user-agent']
-  const execute = async (signal: AbortSignal, body?: Uint8Array): Promise<R> => {
-    const seats = await flow.enter(signal, {
-      userAgent,
-      bodyBytes: body?.length ?? 0,
-      waitMsMax: state.waitMsMax,
-    })
+  // A route sees only a body that the budget has covered.
+  const execute = async (signal: AbortSignal, body: Uint8Array = noBody): Promise<R> => {
+    const seats = await flow.enter(signal, { userAgent, bodyBytes: body.length, waitMsMax: state.waitMsMax })
     try {
-      const whole = body ? { ...http, body: sourceOf(body) } : http
+      const whole = { ...http, body: sourceOf(body) }
       return await untilAborted(route({ info, user, warnings, annotations, http: whole, signal }), signal)
     } finally {
       seats.release()
@@ -158,7 +159,7 @@ async function admit<R>(parts: HandlerParts, state: RequestState, route: Route<R
   }
   // A watch releases its seats as soon as it has started.
   if (isWatch) return await execute(http.signal)
-  const hasBody = http.method !== 'GET' && http.method !== 'HEAD'
+  const hasBody = http.method !== 'GET' && http.method !== 'HEAD' && !isAlwaysAllowed(info)
   return await withDeadline(
     { clock: parts.clock, timeoutMs, attempted: `${http.method} ${info.path}`, parent: http.signal },
     (signal) =>
@@ -175,15 +176,11 @@ function withBody<R>(
   { user, signal }: Pick<Exchange, 'user' | 'signal'>,
   execute: (body: Uint8Array) => Promise<R>,
 ): Promise<R> {
-  const announced = Math.max(
-    0,
-    Math.min(bodyBytesMax, Number.parseInt(http.headers['content-length'] ?? '', 10) || 0),
-  )
-  return budget.hold(user.name, announced, async () => {
-    const body = await untilAborted(readBody(http.body), signal)
+  return budget.hold(user.name, http, async (source) => {
+    const body = await untilAborted(readBody(source), signal)
     measured.received(body.length)
     audit?.received(body)
-    return await budget.hold(user.name, body.length - announced, () => execute(body))
+    return await execute(body)
   })
 }
 
@@ -204,7 +201,9 @@ function accessOf(info: RequestInfo, user: User): AccessAttributes {
 }
 
 /** Health checks need no authorization, so they work before RBAC is loaded (as upstream). */
-const alwaysAllowed = new Set(['/healthz', '/livez', '/readyz'])
+function isAlwaysAllowed({ isResource, path }: RequestInfo): boolean {
+  return !isResource && (path === '/healthz' || path === '/livez' || path === '/readyz')
+}
 
 async function authorize(
   authorizer: Authorizer,
@@ -212,7 +211,7 @@ async function authorize(
   user: User,
   annotations: Record<string, string> = {},
 ): Promise<void> {
-  if (!info.isResource && alwaysAllowed.has(info.path)) return
+  if (isAlwaysAllowed(info)) return
   const attributes = accessOf(info, user)
   const decision = await authorizer.authorize(attributes)
   annotations['authorization.k8s.io/decision'] = decision.allowed ? 'allow' : 'forbid'
