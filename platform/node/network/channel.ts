@@ -5,6 +5,7 @@ import type { GrpcChannel } from '../../grpc.ts'
 import { createGrpcChannel } from '../../http2/grpc-channel.ts'
 import { type Address, formatAddress, NetworkError, socketPathOf, type TlsIdentity } from '../../network.ts'
 import { codeOf } from './bytes.ts'
+import { clientContext } from './tls-rules.ts'
 import { forwardEvents, transportOver } from './transport.ts'
 
 const defaultKeepAliveMs = 10_000
@@ -15,9 +16,7 @@ function connect(address: Address, tls: Partial<TlsIdentity> | undefined): Socke
   if (tls === undefined) return connectTcp({ ...address, noDelay: true })
   return connectTls({
     ...address,
-    ca: tls.certificateAuthority,
-    cert: tls.certificate,
-    key: tls.privateKey,
+    ...clientContext(tls),
     ALPNProtocols: ['h2'],
     ...(isIP(address.host) === 0 ? { servername: address.host } : {}),
   }).setNoDelay(true)

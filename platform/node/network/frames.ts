@@ -19,7 +19,7 @@ import {
 import { closeServer, codeOf, listen, remoteOf, trackSockets } from './bytes.ts'
 import { peerOf } from './identity.ts'
 import { followIdentity, serverOptions } from './live-identity.ts'
-import { contextRules, isAllowed } from './tls-rules.ts'
+import { clientContext, contextRules, isAllowed } from './tls-rules.ts'
 
 /** How long a closing connection may take to flush before it is destroyed. */
 const closeGraceMs = 1000
@@ -129,9 +129,7 @@ export function dialFrames(options: {
     const refuse = (code: string, message: string) =>
       reject(new NetworkError({ code, message, maybeDelivered: false }))
     const socket = new WebSocket(`${scheme}://${formatAddress(address)}/`, {
-      ca: tls?.certificateAuthority,
-      cert: tls?.certificate,
-      key: tls?.privateKey,
+      ...clientContext(tls),
       ...contextRules(tls?.rules),
       checkServerIdentity: () => false, // skip host name verification; see the file header
       rejectUnauthorized: tls?.isUnverified !== true,

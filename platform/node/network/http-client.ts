@@ -7,19 +7,14 @@ import {
 } from 'node:http'
 import { Agent as TlsAgent, request as tlsRequest } from 'node:https'
 import { isIP, type Socket } from 'node:net'
-import { createSecureContext, type SecureContext } from 'node:tls'
+import { createSecureContext } from 'node:tls'
 import { HttpsProxyAgent } from 'hpagent'
 import { messageOf } from '../../assert.ts'
-import {
-  type HttpClient,
-  type HttpClientResponse,
-  type Network,
-  NetworkError,
-  type TlsIdentity,
-} from '../../network.ts'
+import { type HttpClient, type HttpClientResponse, type Network, NetworkError } from '../../network.ts'
 import { codeOf, wrapSocket } from './bytes.ts'
 import { bodyOf, joinHeaders } from './http-server.ts'
 import { Http2Pool } from './http2-client.ts'
+import { clientContext } from './tls-rules.ts'
 
 /** Idle connections are closed after this time, which is shorter than the server's keep-alive timeout. */
 const idleMs = 60_000
@@ -145,22 +140,14 @@ function toResponse(response: IncomingMessage): HttpClientResponse {
   return { status: response.statusCode ?? 0, headers: joinHeaders(response.headers), body: bodyOf(response) }
 }
 
-/** Parsed once for all of a client's connections: certificates cost milliseconds each time. */
-function secureContextOf(tls: Partial<TlsIdentity>): SecureContext {
-  return createSecureContext({
-    ...(tls.certificateAuthority === undefined ? {} : { ca: tls.certificateAuthority }),
-    ...(tls.certificate === undefined ? {} : { cert: tls.certificate }),
-    ...(tls.privateKey === undefined ? {} : { key: tls.privateKey }),
-  })
-}
-
 export function createHttpClient(
   options: Parameters<Network['httpClient']>[0],
   configureAgent?: (agent: PlainAgent) => void,
 ): HttpClient {
   const { tls } = options
   const trust = {
-    ...(tls === undefined ? {} : { secureContext: secureContextOf(tls) }),
+    // Parsed once for all of the client's connections, because certificates cost milliseconds each time.
+    ...(tls === undefined ? {} : { secureContext: createSecureContext(clientContext(tls)) }),
     rejectUnauthorized: tls?.isUnverified !== true,
   }
   const http2 =

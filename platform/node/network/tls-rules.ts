@@ -2,8 +2,17 @@
 import { constants, type X509Certificate } from 'node:crypto'
 import { isIP, type Socket } from 'node:net'
 import { type DetailedPeerCertificate, type SecureContextOptions, TLSSocket } from 'node:tls'
-import type { TlsRules } from '../../network.ts'
+import type { TlsIdentity, TlsRules } from '../../network.ts'
 import { isRevoked } from '../../revocation-list.ts'
+
+/**
+ * A client's credentials. As in Go, every certificate in the bundle is a trust anchor, including an
+ * intermediate CA or the server's own. OpenSSL would otherwise accept only a chain that ends in a root.
+ */
+export function clientContext(tls: Partial<TlsIdentity> = {}): SecureContextOptions {
+  const { certificateAuthority: ca, certificate: cert, privateKey: key } = tls
+  return { ca, cert, key, allowPartialTrustChain: true }
+}
 
 export function contextRules(rules: TlsRules = {}): SecureContextOptions {
   const { minVersion, maxVersion, ciphers, revocations } = rules
