@@ -72,9 +72,9 @@ function failureText(error: unknown, dialled: string): string {
 }
 
 function statusText(status: number, text: string): string {
-  if (status === 404) return 'the server could not find the requested resource'
+  if (status === 404) return 'the server could not find the requested resource (HTTP 404)'
   const shown = text.trim().slice(0, 2048)
-  return `an error on the server (${JSON.stringify(shown)}) has prevented the request from succeeding`
+  return `an error on the server (${JSON.stringify(shown)}) has prevented the request from succeeding (HTTP ${status})`
 }
 
 /** Decodes a base64 `caBundle`. */
@@ -122,6 +122,7 @@ export class WebhookClient {
     }
     const url = withTimeout(target.url, timeoutMs)
     const dialled = new URL(url)
+    dialled.pathname = cleanPath(dialled.pathname)
     if (target.address !== undefined) dialled.host = formatAddress(target.address)
     try {
       return await withDeadline({ clock, timeoutMs, attempted: target.url, parent }, async (signal) => {
@@ -168,6 +169,11 @@ export class WebhookClient {
     for (const client of this.#clients.values()) client.close()
     this.#clients.clear()
   }
+}
+
+/** client-go cleans a request's path, and envtest relies on it. `URL` has already resolved `.` and `..`. */
+function cleanPath(path: string): string {
+  return path.replaceAll(/\/{2,}/g, '/')
 }
 
 /** Appends the `timeout` parameter. Avoids the URL class, which would drop an explicit port 443. */

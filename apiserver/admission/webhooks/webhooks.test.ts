@@ -14,6 +14,8 @@ interface HookResponse {
   readonly status?: object
   readonly warnings?: readonly string[]
   readonly apiVersion?: string
+  /** Responds with this status and no body. */
+  readonly httpStatus?: number
 }
 
 type Respond = (request: Body, path: string) => HookResponse | Promise<HookResponse>
@@ -32,13 +34,15 @@ async function started(respond: Respond): Promise<{ world: ServerWorld; received
           const { request = {} }: Body = JSON.parse(new TextDecoder().decode(await readBody(http.body)))
           received.push(request)
           const { patch, apiVersion = 'admission.k8s.io/v1', ...reply } = await respond(request, http.url)
+          const headers = { 'content-type': 'application/json' }
+          if (reply.httpStatus) return { status: reply.httpStatus, headers }
           const changes =
             patch === undefined
               ? {}
               : { patchType: 'JSONPatch', patch: Buffer.from(JSON.stringify(patch)).toString('base64') }
           const response = { uid: request['uid'], allowed: true, ...changes, ...reply }
           const body = JSON.stringify({ kind: 'AdmissionReview', apiVersion, response })
-          return { status: 200, headers: { 'content-type': 'application/json' }, body }
+          return { status: 200, headers, body }
         },
       },
     }),
@@ -209,6 +213,30 @@ void t.test('a failed webhook call follows failurePolicy', async (t) => {
     /expected webhook response of admission.k8s.io\/v1, Kind=AdmissionReview, got admission.k8s.io\/v1beta1/,
   )
   t.equal(await message('services', 'Service', { spec: { ports: [{ port: 80 }] } }), undefined)
+  await world.close()
+})
+
+void t.test('the path of a webhook URL is cleaned, except for a final slash', async (t) => {
+  const paths: string[] = []
+  const { world } = await started((_, path) => {
+    paths.push(path)
+    return {}
+  })
+  for (const [index, path] of ['//validate', '/a//b/../c/', ''].entries()) {
+    const clientConfig = { url: `https://hook:8443${path}`, caBundle: btoa('cluster-ca') }
+    await configure(world, 'Validating', [webhook('a', {}, { clientConfig })])
+    await world.call('POST', `${core}/configmaps`, configMap(`x${index}`))
+    await world.call('DELETE', `${configurations}/validatingwebhookconfigurations/c`)
+  }
+  t.same(paths, ['/validate?timeout=10s', '/a/c/?timeout=10s', '/?timeout=10s'])
+  await world.close()
+})
+
+void t.test('the error of a webhook that responds with a redirect names the HTTP status', async (t) => {
+  const { world } = await started(() => ({ httpStatus: 301 }))
+  await configure(world, 'Validating', [webhook('a', {})])
+  const { json } = await world.call('POST', `${core}/configmaps`, configMap('x'))
+  t.match(json['message'], 'an error on the server ("") has prevented the request from succeeding (HTTP 301)')
   await world.close()
 })
 
