@@ -22,14 +22,14 @@ void t.test('pod deletion depends on the node, phase, grace period and earlier d
   const running = { nodeName: 'n1', terminationGracePeriodSeconds: 20 }
   const deleting = { deletionTimestamp: '2026-01-01T00:00:20Z', deletionGracePeriodSeconds: 20 }
   const rows: readonly (readonly [string, ReturnType<typeof pod>, Partial<DeleteOptions>, string])[] = [
-    ['not scheduled', pod({}), {}, 'remove'],
+    ['not scheduled', pod({}), {}, 'mark-and-remove'],
     ['scheduled', pod(running), {}, 'mark 20'],
     ['scheduled, default grace', pod({ nodeName: 'n1' }), {}, 'mark 30'],
     ['explicit grace period', pod(running), { gracePeriodSeconds: 5 }, 'mark 5'],
     ['negative grace period becomes 1', pod(running), { gracePeriodSeconds: -1 }, 'mark 1'],
-    ['forced', pod(running), { gracePeriodSeconds: 0 }, 'remove'],
-    ['succeeded', pod(running, {}, { phase: 'Succeeded' }), {}, 'remove'],
-    ['failed', pod(running, {}, { phase: 'Failed' }), {}, 'remove'],
+    ['forced', pod(running), { gracePeriodSeconds: 0 }, 'mark-and-remove'],
+    ['succeeded', pod(running, {}, { phase: 'Succeeded' }), {}, 'mark-and-remove'],
+    ['failed', pod(running, {}, { phase: 'Failed' }), {}, 'mark-and-remove'],
     ['again', pod(running, deleting), {}, 'keep'],
     ['second delete with a longer grace period', pod(running, deleting), { gracePeriodSeconds: 60 }, 'keep'],
     [
@@ -38,8 +38,9 @@ void t.test('pod deletion depends on the node, phase, grace period and earlier d
       { gracePeriodSeconds: 3 },
       'mark 3',
     ],
-    ['confirmed by the kubelet', pod(running, deleting), { gracePeriodSeconds: 0 }, 'remove'],
+    ['confirmed by the kubelet', pod(running, deleting), { gracePeriodSeconds: 0 }, 'mark-and-remove'],
     ['forced with a finalizer', pod(running, { finalizers: ['x/y'] }), { gracePeriodSeconds: 0 }, 'mark 0'],
+    ['marked, but not removed', pod({}, { ...deleting, deletionGracePeriodSeconds: 0 }), {}, 'remove'],
   ]
   for (const [name, object, options, expected] of rows) {
     const plan = planDeletion(pods, object, { ...plain, ...options }, nowMs)

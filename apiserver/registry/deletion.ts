@@ -2,6 +2,7 @@
  * Deletes an object, either immediately or by setting `deletionTimestamp` first:
  *
  *     scheduled pod with a grace period   removed when the kubelet deletes it with a grace period of 0
+ *     any other pod                       marked and then removed, so watchers see it terminating
  *     object with finalizers              removed when the last finalizer is cleared
  *     namespace                           Terminating until spec.finalizers is also empty
  *     anything else                       removed immediately
@@ -38,6 +39,11 @@ export interface DeleteOutcome {
   readonly isGone: boolean
 }
 
+/** Another request wrote the key first. */
+interface LostRace {
+  readonly found: StoredObject | undefined
+}
+
 const orphanFinalizer = 'orphan'
 const foregroundFinalizer = 'foregroundDeletion'
 const conflictsMax = 30
@@ -47,7 +53,7 @@ const graceSecondsMax = 2 ** 31
 export type DeletionPlan =
   | { readonly action: 'remove' }
   | { readonly action: 'keep' }
-  | { readonly action: 'mark'; readonly object: KubeObject }
+  | { readonly action: 'mark' | 'mark-and-remove'; readonly object: KubeObject }
 
 /** @throws ApiError 404, 409; StoreError; OutcomeUnknown */
 export async function deleteObject(
@@ -79,16 +85,9 @@ export async function deleteObject(
     const plan = planDeletion(scope.kind, shape?.(object, nowMs) ?? object, options, nowMs)
     if (plan.action === 'keep') return { object, isGone: false }
     const result = scope.dryRun
-      ? { object: plan.action === 'mark' ? plan.object : object, isGone: plan.action === 'remove' }
+      ? { object: plan.action === 'remove' ? object : plan.object, isGone: plan.action !== 'mark' }
       : await executePlan(parts, scope, key, stored, plan)
-    if ('isGone' in result) {
-      if (!result.isGone || !scope.kind.gracePeriodSeconds) return result
-      // A pod that is removed immediately is reported with a grace period of 0.
-      return {
-        ...result,
-        object: markDeleted(scope.kind, result.object, { finalizers: [], graceSeconds: 0, nowMs }),
-      }
-    }
+    if ('isGone' in result) return result
     if (race >= conflictsMax) throw conflict(scope.kind, name)
     sometimes('registry: a deletion loses a race and is repeated')
     stored = result.found
@@ -103,7 +102,8 @@ function specifiedOptions({ preconditions, ...options }: DeleteOptions): JsonObj
 
 /**
  * Plans the next step of a deletion.
- * @returns `remove` to delete the key, `mark` to write the updated object, or `keep` if it is already marked
+ * @returns `remove` to delete the key, `mark` to write the updated object, `mark-and-remove` to do both, or
+ * `keep` if it is already marked
  */
 export function planDeletion(
   kind: Kind,
@@ -114,9 +114,12 @@ export function planDeletion(
   const finalizers = plannedFinalizers(kind, object, options.propagationPolicy)
   const graceSeconds = gracePeriodOf(kind, object, options)
   const isPending = finalizers.length > 0 || graceSeconds > 0 || kind.hasOwnFinalizers?.(object) === true
-  if (!isPending) return { action: 'remove' }
+  const hasGraceLeft =
+    kind.gracePeriodSeconds !== undefined && object.metadata.deletionGracePeriodSeconds !== 0
+  if (!isPending && !hasGraceLeft) return { action: 'remove' }
   const isMarked = object.metadata.deletionTimestamp !== undefined
   const marked = markDeleted(kind, object, { finalizers, graceSeconds, nowMs })
+  if (!isPending) return { action: 'mark-and-remove', object: marked }
   if (!isMarked) return { action: 'mark', object: marked }
   const before = object.metadata.deletionGracePeriodSeconds ?? 0
   const isShorter = graceSeconds < before
@@ -208,16 +211,32 @@ async function executePlan(
   key: string,
   stored: StoredObject,
   plan: Exclude<DeletionPlan, { action: 'keep' }>,
-): Promise<DeleteOutcome | { readonly found: StoredObject | undefined }> {
-  if (plan.action === 'mark') {
-    const result = await parts.storage.put(
-      key,
-      encodeForStore(await toStorage(scope.kind, plan.object)),
-      stored.revision,
-    )
-    if (result.outcome === 'stale') return { found: result.found }
-    return { object: await readStored(scope.kind, result.object), isGone: false }
+): Promise<DeleteOutcome | LostRace> {
+  if (plan.action === 'remove') return await remove(parts, scope, key, stored)
+  const value = encodeForStore(await toStorage(scope.kind, plan.object))
+  const result = await parts.storage.put(key, value, stored.revision)
+  if (result.outcome === 'stale') return { found: result.found }
+  const object = await readStored(scope.kind, result.object)
+  if (plan.action === 'mark') return { object, isGone: false }
+  // The deletion is now decided, so its preconditions and admission are not checked again.
+  for (let current = result.object, race = 1; race < conflictsMax; race += 1) {
+    const removal = await remove(parts, scope, key, current)
+    if ('isGone' in removal) return removal
+    const { found } = removal
+    if (!found || (await readStored(scope.kind, found)).metadata.uid !== object.metadata.uid)
+      return { object, isGone: true }
+    current = found
   }
+  // The kubelet or pod garbage collection removes it.
+  return { object, isGone: false }
+}
+
+async function remove(
+  parts: RegistryParts,
+  scope: WriteScope,
+  key: string,
+  stored: StoredObject,
+): Promise<DeleteOutcome | LostRace> {
   const result = await parts.storage.delete(key, stored.revision)
   if (result.outcome === 'stale') return { found: result.found }
   const object = await readStored(scope.kind, stored.at(result.revision))

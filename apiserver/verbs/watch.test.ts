@@ -122,3 +122,32 @@ void t.test('replaying a filtered watch yields the same state as a filtered list
     { numRuns: runs(8) },
   )
 })
+
+void t.test('a pod is seen terminating before it is removed, even without a grace period', async (t) => {
+  const world = await twoServers()
+  const pods = '/api/v1/namespaces/default/pods'
+  await world.call('POST', '/api/v1/namespaces/default/serviceaccounts', { metadata: { name: 'default' } })
+  const cases = [
+    { nodeName: undefined, deletes: [''], events: ['MODIFIED 0', 'DELETED 0'] },
+    {
+      nodeName: 'n1',
+      deletes: ['', '?gracePeriodSeconds=0'],
+      events: ['MODIFIED 30', 'MODIFIED 0', 'DELETED 0'],
+    },
+  ]
+  for (const { nodeName, deletes, events } of cases) {
+    const spec = { nodeName, containers: [{ name: 'c', image: 'i' }] }
+    const { json } = await world.call('POST', pods, { metadata: { name: 'p' }, spec })
+    const watch = await world.open('GET', `${pods}?watch=1&resourceVersion=${versionOf({ object: json })}`)
+    for (const query of deletes) t.equal((await world.call('DELETE', `${pods}/p${query}`)).status, 200)
+    const seen = await readEvents(world, watch, events.length)
+    t.same(
+      seen.map(
+        (event) => `${event['type']} ${event['object']?.['metadata']?.['deletionGracePeriodSeconds']}`,
+      ),
+      events,
+    )
+    watch.cancel()
+  }
+  await world.close()
+})

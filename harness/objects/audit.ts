@@ -48,6 +48,7 @@ import {
   refusalProblem,
   successProblem,
 } from './write-checks.ts'
+import { isAboutToBeRemoved } from './write-model.ts'
 
 export interface AuditOptions {
   readonly objects: ObjectLog
@@ -299,7 +300,8 @@ export class Audit {
       isAlike({ ...before, status: {} }, { ...after, status: {} })
     const [first] = causes
     if (isCharge) return undefined
-    if (first && causes.length === 1 && !isComposite(first.write)) first.effect = change
+    const isLast = first && !isComposite(first.write) && !isAboutToBeRemoved(after)
+    if (isLast && causes.length === 1) first.effect = change
     if (first) return undefined
     return `no request explains the change of ${subject}: ${describeDifference(before, after)}`
   }

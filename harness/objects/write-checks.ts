@@ -14,7 +14,7 @@ import type { Write } from './api-backend.ts'
 import type { ObjectChange, ObjectLog } from './object-log.ts'
 import { describeObject, type Problem, type Window } from './read-checks.ts'
 import { Selection } from './read-model.ts'
-import { type Effect, effectOf, stepsOf } from './write-model.ts'
+import { type Effect, effectOf, isAboutToBeRemoved, stepsOf } from './write-model.ts'
 
 /** Fields whose values depend on a server's clock or bookkeeping. */
 const unpredictable = /^(managedFields|resourceVersion|creationTimestamp|last\w+Time)$/
@@ -41,7 +41,14 @@ export function explains(objects: ObjectLog, write: Write, { key, before, after 
       : write.name !== name
   )
     return false
-  return stepsOf(write, name).some((step) => leadsTo(attempt(step, before, after), before, after))
+  return stepsOf(write, name).some((step) => {
+    // The resourceVersion of a precondition is that of the pod before it was marked.
+    const preconditions = { uid: step.options.preconditions?.uid }
+    const rest = isAboutToBeRemoved(before) ? { ...step, options: { ...step.options, preconditions } } : step
+    const effect = attempt(rest, before, after)
+    const isMarking = !(effect instanceof ApiError) && effect.isMarkedFirst
+    return leadsTo(isMarking ? { ...effect, isRemoved: false } : effect, before, after)
+  })
 }
 
 export function successProblem(objects: ObjectLog, write: Write, window: Window, response: unknown): Problem {

@@ -41,6 +41,8 @@ export interface Effect {
   /** The new state, or the last one of an object that is removed. */
   readonly object: KubeObject
   readonly isRemoved: boolean
+  /** Whether `object` is stored before its removal, as a pod is whose grace period was not yet 0. */
+  readonly isMarkedFirst?: boolean
 }
 
 const collectorFinalizers = { Orphan: ['orphan'], Foreground: ['foregroundDeletion'], Background: [] }
@@ -73,7 +75,9 @@ export function effectOf(write: Write, before: KubeObject | undefined, context: 
     finalizers.length > 0 || Boolean(deletionGracePeriodSeconds) || kind.hasOwnFinalizers?.(object)
   // An update that changes nothing is not written, so it cannot remove the object either.
   const isWritten = verb === 'delete' || !deepEqual(object, before)
-  return { object, isRemoved: deletionTimestamp !== undefined && !isHeld && isWritten }
+  const isRemoved = deletionTimestamp !== undefined && !isHeld && isWritten
+  const hadGrace = kind.gracePeriodSeconds !== undefined && before.metadata.deletionGracePeriodSeconds !== 0
+  return { object, isRemoved, isMarkedFirst: isRemoved && verb === 'delete' && hadGrace }
 }
 
 /** The single-object writes that a write consists of, for the object `name`. */
@@ -90,6 +94,12 @@ export function stepsOf(write: Write, name: string): readonly Write[] {
       options: { ...options, preconditions: { uid: options.preconditions?.uid } },
     },
   ]
+}
+
+/** Whether a deletion has marked this pod, and is about to remove it. */
+export function isAboutToBeRemoved(object: KubeObject | undefined): boolean {
+  const { deletionGracePeriodSeconds, finalizers = [] } = object?.metadata ?? {}
+  return object?.kind === 'Pod' && deletionGracePeriodSeconds === 0 && finalizers.length === 0
 }
 
 function withMetadata(object: KubeObject, fields: Partial<ObjectMeta>): KubeObject {

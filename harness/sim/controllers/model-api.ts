@@ -165,7 +165,7 @@ export class ModelApi {
       this.#chargeQuotas(step, admitted)
       return admitted
     }
-    const { object, isRemoved } = effectOf(step, before, {
+    const { object, isRemoved, isMarkedFirst } = effectOf(step, before, {
       nowMs: clock.wallMs(),
       name,
       uid: before ? '' : uuid(random),
@@ -173,6 +173,7 @@ export class ModelApi {
     })
     if (step.options.dryRun) return object
     if (before && !isRemoved && deepEqual(object, before)) return before
+    if (isMarkedFirst) this.#store(kind, object, object, [cause])
     return this.#store(kind, object, isRemoved ? undefined : object, [cause]) ?? object
   }
 
