@@ -14,19 +14,30 @@ export interface Snapshot {
   readonly deleted: readonly string[]
 }
 
-const ignoredKinds = new Set(['Event', 'Lease', 'IPAddress'])
-const ignoredKeys = new Set([
-  'managedFields',
-  'resourceVersion',
-  'generation',
-  'observedGeneration',
-  'creationTimestamp',
-  'deletionGracePeriodSeconds',
-  conflictAnnotation,
+/** By API group and kind, because a custom kind may have the same name. */
+const ignoredKinds = new Set([
+  '/Event',
+  'events.k8s.io/Event',
+  'coordination.k8s.io/Lease',
+  'networking.k8s.io/IPAddress',
 ])
-/** A condition's message and times depend on its history. */
+/** What the apiserver or Skedia maintains, and so says nothing about the controller. */
+const bookkeepingPaths = new Set([
+  'metadata.managedFields',
+  'metadata.resourceVersion',
+  'metadata.generation',
+  'metadata.creationTimestamp',
+  'metadata.deletionGracePeriodSeconds',
+  `metadata.annotations.${conflictAnnotation}`,
+])
+/**
+ * A condition's message and times depend on its history, and so does the resourceVersion in a reference to
+ * another object.
+ */
 const ignoredPaths =
-  /^(apiVersion|kind|metadata\.(uid|name|namespace|generateName))$|\.conditions\[[^\]]*\]\.(message|last\w+Time)$/
+  /^(apiVersion|kind|metadata\.(uid|name|namespace|generateName))$|\.conditions\[[^\]]*\]\.(message|last\w+Time)$|^(spec|status)\.(.+\.)?resourceVersion$/
+/** The number of generations depends on timing, so only its relation to `metadata.generation` is compared. */
+const observedGenerationPath = /^status\.(.+\.)?observedGeneration$/
 const placeholders: readonly (readonly [RegExp, string])[] = [
   [/\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)?/g, '<time>'],
   [/[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}/g, '<uid>'],
@@ -50,13 +61,14 @@ export class Normalizer {
     this.#ignore = new Set(ignore)
   }
 
-  isCompared({ kind, metadata: { namespace, labels = {} } }: ApiObject): boolean {
+  isCompared({ apiVersion = '', kind, metadata: { namespace, labels = {} } }: ApiObject): boolean {
     // A built-in controller gets its ServiceAccount when it first acts, which may be only after a fault.
-    if (kind === 'ServiceAccount' && namespace === 'kube-system') return false
+    if (apiVersion === 'v1' && kind === 'ServiceAccount' && namespace === 'kube-system') return false
     const isDerived =
       labels['endpointslice.kubernetes.io/managed-by']?.endsWith('.k8s.io') ||
       labels['endpoints.kubernetes.io/managed-by'] === 'endpoint-controller'
-    return !(isDerived || ignoredKinds.has(kind) || this.#ignore.has(kind))
+    const group = apiVersion.split('/').at(-2) ?? ''
+    return !(isDerived || ignoredKinds.has(`${group}/${kind}`) || this.#ignore.has(kind))
   }
 
   snapshot(objects: readonly ApiObject[], deleted: readonly string[]): Snapshot {
@@ -82,11 +94,13 @@ export class Normalizer {
     const visit = (value: unknown, path: string): void => {
       if (this.#ignore.has(`${object.kind}:${path}`) || this.#ignore.has(`*:${path}`)) return
       if (value === null || value === undefined || (isNormalized && ignoredPaths.test(path))) return
-      if (isArray(value)) for (const [key, item] of keyedItems(value, path)) visit(item, `${path}[${key}]`)
+      if (bookkeepingPaths.has(path)) return
+      if (observedGenerationPath.test(path))
+        fields[text(path)] = value === object.metadata.generation ? '"<current>"' : '"<outdated>"'
+      else if (isArray(value))
+        for (const [key, item] of keyedItems(value, path)) visit(item, `${path}[${key}]`)
       else if (!isObject(value)) fields[text(path)] = text(JSON.stringify(value))
-      else
-        for (const [key, item] of Object.entries(value))
-          if (!ignoredKeys.has(key)) visit(item, path === '' ? key : `${path}.${key}`)
+      else for (const [key, item] of Object.entries(value)) visit(item, path === '' ? key : `${path}.${key}`)
     }
     visit(withoutNodeDetails(object), '')
     return fields

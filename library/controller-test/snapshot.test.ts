@@ -1,0 +1,45 @@
+import t from 'tap'
+import type { ApiObject } from '../../client/index.ts'
+import { Normalizer } from './snapshot.ts'
+
+function objectOf(apiVersion: string, kind: string, fields: object = {}, metadata: object = {}): ApiObject {
+  return { apiVersion, kind, metadata: { name: 'a', ...metadata }, ...fields }
+}
+
+t.test('a custom kind is compared even if an ignored built-in kind has its name', async (t) => {
+  const normalizer = new Normalizer()
+  const builtIn = [
+    ['v1', 'Event'],
+    ['events.k8s.io/v1', 'Event'],
+    ['coordination.k8s.io/v1', 'Lease'],
+    ['networking.k8s.io/v1', 'IPAddress'],
+  ] as const
+  for (const [apiVersion, kind] of builtIn) {
+    t.notOk(normalizer.isCompared(objectOf(apiVersion, kind)), `${apiVersion} ${kind}`)
+    t.ok(normalizer.isCompared(objectOf('ipam.example.com/v1', kind)), `a custom ${kind}`)
+  }
+})
+
+t.test('fields that only share their name with metadata are compared', async (t) => {
+  const data = { generation: '1', observedGeneration: '2', resourceVersion: '3', creationTimestamp: 'x' }
+  const configMap = objectOf('v1', 'ConfigMap', { data }, { generation: 7, resourceVersion: '9' })
+  t.same(new Normalizer().fields(configMap), {
+    'data.generation': '"1"',
+    'data.observedGeneration': '"2"',
+    'data.resourceVersion': '"3"',
+    'data.creationTimestamp': '"x"',
+  })
+})
+
+t.test('observedGeneration is compared by whether it has caught up, not by its value', async (t) => {
+  const fields = (generation: number, observedGeneration?: number) => {
+    const status = { observedGeneration, conditions: [{ type: 'Ready', observedGeneration }] }
+    return new Normalizer().fields(objectOf('example.com/v1', 'Thing', { status }, { generation }))
+  }
+  t.same(fields(2, 2), fields(3, 3))
+  t.notSame(fields(3, 3), fields(3))
+  t.match(fields(3, 2), {
+    'status.observedGeneration': '"<outdated>"',
+    'status.conditions[Ready].observedGeneration': '"<outdated>"',
+  })
+})
