@@ -61,7 +61,7 @@ export class Normalizer {
     this.#ignore = new Set(ignore)
   }
 
-  isCompared({ apiVersion = '', kind, metadata: { namespace, labels = {} } }: ApiObject): boolean {
+  isCompared({ apiVersion, kind, metadata: { namespace, labels = {} } }: ApiObject): boolean {
     // A built-in controller gets its ServiceAccount when it first acts, which may be only after a fault.
     if (apiVersion === 'v1' && kind === 'ServiceAccount' && namespace === 'kube-system') return false
     const isDerived =
