@@ -13,4 +13,12 @@ export { prepareControllerTest, testController } from './controller-test/index.t
 export type * from './controller-test/types.ts'
 export * as resources from './resources.ts'
 export { startCluster } from './start-cluster.ts'
-export type { Cluster, ClusterOptions, Faults, Manifest, ProcessState, WaitOptions } from './types.ts'
+export type {
+  Cluster,
+  ClusterOptions,
+  Faults,
+  KubernetesVersion,
+  Manifest,
+  ProcessState,
+  WaitOptions,
+} from './types.ts'

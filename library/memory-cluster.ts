@@ -13,7 +13,7 @@ import type { SimProcess, SimWorld } from '../platform/sim/index.ts'
 import { createStoreClient, type StoreClient } from '../store/client/index.ts'
 import { MemoryBackendHost, type StoreMember, startStoreMember } from '../store/index.ts'
 import type { ApiCall, ProcessAction } from './backend.ts'
-import type { Settings } from './settings.ts'
+import { featuresOf, type Settings } from './settings.ts'
 import type { ProcessState } from './types.ts'
 
 const clientPort = 2379
@@ -42,6 +42,7 @@ export class MemoryCluster {
   /** `apiserverNetwork` can give apiservers access to the real network. */
   constructor(world: SimWorld, settings: Settings, apiserverNetwork = (inner: Network): Network => inner) {
     const apiservers = numbered('a', settings.apiservers)
+    const features = featuresOf(settings)
     this.#world = world
     this.#memberNames = numbered('m', settings.members)
     this.#apiservers = apiservers
@@ -66,22 +67,25 @@ export class MemoryCluster {
         const network = apiserverNetwork(platform.network)
         this.#lastApiserver = await components.startSimApiserver(
           { ...platform, network },
-          { name, store },
+          { name, store, features },
           keyName,
         )
       })
     }
     for (const name of ['c1', 'c2'])
       add(name, ({ platform }) =>
-        components.startSimControllers({ platform, name, apiservers }, { controllers: settings.controllers }),
+        components.startSimControllers(
+          { platform, name, apiservers, features },
+          { controllers: settings.controllers },
+        ),
       )
     for (const name of ['s1', 's2'])
-      add(name, ({ platform }) => components.startSimScheduler({ platform, name, apiservers }))
+      add(name, ({ platform }) => components.startSimScheduler({ platform, name, apiservers, features }))
     for (const name of numbered('n', settings.nodes)) {
       const host = components.createSimNodeHost(this.#newProcess(`${name}-hardware`).platform, name)
       add(name, (process) =>
         components.startSimKubelet(
-          { platform: process.platform, name, apiservers },
+          { platform: process.platform, name, apiservers, features },
           guardService(process, host),
           kubeletPort,
         ),

@@ -57,6 +57,9 @@ export async function startProcessBackend(settings: Settings): Promise<Backend> 
       'base-port': ports.basePort,
     }
     const flags = Object.entries(values).map(([flag, value]) => `--${flag}=${value}`)
+    if (settings.kubernetesVersion) flags.push(`--kubernetes-version=${settings.kubernetesVersion}`)
+    for (const [gate, isOn] of Object.entries(settings.featureGates))
+      flags.push(`--feature-gates=${gate}=${isOn}`)
     const start = async (): Promise<void> => {
       child = await platform.processes.spawn(skedia('up', '--ephemeral', '--json', '--quiet', ...flags))
       await waitForReady(child, settings.signal)

@@ -1,14 +1,24 @@
 /** Applies defaults to the options of `startCluster()`, and validates them for JavaScript callers. */
+import {
+  type Features,
+  isKubernetesVersion,
+  type KubernetesVersion,
+  kubernetesVersions,
+  resolveFeatures,
+} from '../api/features.ts'
 import { apiserversMax, nodesMax } from '../cluster/definition/cluster-plan.ts'
 import type { ClusterOptions } from './types.ts'
 
-export type Settings = Required<Omit<ClusterOptions, 'signal'>> & {
+export type Settings = Required<Omit<ClusterOptions, 'signal' | 'kubernetesVersion'>> & {
+  readonly kubernetesVersion: KubernetesVersion | undefined
   readonly signal: AbortSignal | undefined
   /** As for `--controllers`. Internal, and only for in-memory clusters. */
   readonly controllers?: readonly string[]
 }
 
 const defaults: Settings = {
+  kubernetesVersion: undefined,
+  featureGates: {},
   isolation: 'process',
   members: 3,
   apiservers: 1,
@@ -51,9 +61,26 @@ export function settingsOf(options: ClusterOptions): Settings {
   )
   check('seed', options.seed === undefined || isolation === 'sim', 'omitted unless isolation is sim')
   check('manifests', Array.isArray(manifests), 'a list of objects and paths')
+  const { kubernetesVersion: version, featureGates } = settings
+  check(
+    'kubernetesVersion',
+    version === undefined || isKubernetesVersion(version),
+    `a string out of ${kubernetesVersions.join(', ')}`,
+  )
+  check(
+    'featureGates',
+    Object.values(featureGates).every((isOn) => typeof isOn === 'boolean'),
+    'an object of booleans',
+  )
+  featuresOf(settings)
   checkInteger('apiservers', 1, apiserversMax)
   checkInteger('nodes', 0, nodesMax)
   checkInteger('seed', Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER)
   checkInteger('timeoutMs', 1, 3_600_000)
   return settings
+}
+
+/** @throws RangeError if a gate cannot be set */
+export function featuresOf({ kubernetesVersion, featureGates }: Settings): Features {
+  return resolveFeatures({ version: kubernetesVersion, gates: featureGates })
 }

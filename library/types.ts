@@ -15,7 +15,16 @@ export type Manifest =
   | { readonly apiVersion: string; readonly kind: string }
   | Readonly<Record<string, unknown>>
 
+export type KubernetesVersion = '1.33' | '1.34' | '1.35' | '1.36'
+
 export interface ClusterOptions {
+  /**
+   * The release to behave exactly like. By default the cluster is the latest one, but only warns about
+   * requests that Skedia 0.3.0 accepted.
+   */
+  readonly kubernetesVersion?: KubernetesVersion
+  /** Kubernetes' feature gates, such as `{ EnvFiles: true }`. */
+  readonly featureGates?: Readonly<Record<string, boolean>>
   /**
    * - `process` (default): the processes of `skedia up`, with data in a temporary directory.
    * - `inproc`: everything in this process, with storage in memory.

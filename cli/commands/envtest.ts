@@ -3,22 +3,34 @@
  * `kube-apiserver` and `etcd` are wrappers around Skedia; `kubectl` is the installed one.
  */
 
+import type { KubernetesVersion, Switches } from '../../api/features.ts'
 import { exitCodes } from '../../cluster/messages/cli-error.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
+import { addVersionFlags, featuresOf } from '../components/feature-flags.ts'
 import type { Subcommand } from '../subcommand.ts'
 
-const programs = { 'kube-apiserver': 'apiserver', etcd: 'store' } as const
+interface Flags {
+  readonly kubernetesVersion?: KubernetesVersion
+  readonly featureGates?: Switches
+}
 
 export const envtest: Subcommand = {
   define: (command, choose) => {
-    command
+    addVersionFlags(command)
       .argument('<dir>', 'the directory; created if it is missing')
-      .action((dir: string) => choose(async (shell) => writePrograms(shell, dir)))
+      .action((dir: string) => choose(async (shell) => writePrograms(shell, dir, command.opts<Flags>())))
   },
 }
 
-function writePrograms(shell: Shell, dir: string): number {
+function writePrograms(shell: Shell, dir: string, { kubernetesVersion, featureGates = {} }: Flags): number {
+  featuresOf({ emulatedVersion: kubernetesVersion, featureGates })
+  const apiserver = [
+    'apiserver',
+    ...(kubernetesVersion ? [`--emulated-version=${kubernetesVersion}`] : []),
+    ...Object.entries(featureGates).map(([gate, isOn]) => `--feature-gates=${gate}=${isOn}`),
+  ]
+  const programs = { 'kube-apiserver': apiserver.join(' '), etcd: 'store' }
   const files = createNodeFiles()
   const assetsDir = dir.startsWith('/') ? dir : `${shell.cwd}/${dir}`
   files.makeDirectory(assetsDir)

@@ -22,6 +22,7 @@ import { formatTime } from '../../platform/clock.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { parseDurationFlag } from '../components/component-flags.ts'
+import { addVersionFlags } from '../components/feature-flags.ts'
 import { integer } from '../integer-flag.ts'
 import { eraseLine } from '../output/terminal.ts'
 import type { Subcommand } from '../subcommand.ts'
@@ -32,6 +33,8 @@ interface Flags
     | 'scenario'
     | 'manifests'
     | 'serviceAccount'
+    | 'kubernetesVersion'
+    | 'featureGates'
     | 'nodes'
     | 'disableControllers'
     | 'ignore'
@@ -57,7 +60,7 @@ Exit codes: 0 no findings, 1 findings, 2 inconclusive or nothing was tested.`
 
 export const testController: Subcommand = {
   define: (command, choose) => {
-    addFlags(command)
+    addVersionFlags(addFlags(command))
       .usage('--scenario <dir> [options] -- <command...>')
       .argument('<command...>', 'the controller; it gets $KUBECONFIG, and {kubeconfig} expands to that path')
       .addHelpText('after', help)

@@ -22,13 +22,19 @@ export interface FeatureFlags {
 }
 
 export function addFeatureFlags(command: Command): Command {
+  return addVersionFlags(command, '--emulated-version').addOption(
+    new Option('--lenient', 'treat --emulated-version as not named by the user').hideHelp(),
+  )
+}
+
+/** A command that starts a whole cluster has `--kubernetes-version`. */
+export function addVersionFlags(command: Command, flag = '--kubernetes-version'): Command {
   return command
     .option(
-      '--emulated-version <version>',
+      `${flag} <version>`,
       `behave exactly like Kubernetes ${kubernetesVersions.join(', ')} (default: ${latestVersion}, with warnings for what Skedia 0.3.0 accepted)`,
-      (text: string) => parseKubernetesVersion(text.replace(/^kube=/, '')),
+      parseKubernetesVersion,
     )
-    .addOption(new Option('--lenient', 'treat --emulated-version as not named by the user').hideHelp())
     .option('--feature-gates <name=bool,…>', 'feature gates to set', parseFeatureGates)
 }
 
@@ -43,7 +49,7 @@ export function featuresOf({ emulatedVersion, lenient, featureGates }: FeatureFl
 }
 
 export function parseKubernetesVersion(text: string): KubernetesVersion {
-  const version = text.replace(/^v/, '')
+  const version = text.replace(/^(kube=|v)/, '')
   if (isKubernetesVersion(version)) return version
   throw new InvalidArgumentError(`expected one of ${kubernetesVersions.join(', ')}.`)
 }

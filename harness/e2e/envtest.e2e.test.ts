@@ -60,7 +60,7 @@ async function timed(what: string, run: () => Promise<unknown>): Promise<number>
   return ms
 }
 
-execFileSync(process.execPath, ['bin/skedia.js', 'envtest', dir])
+execFileSync(process.execPath, ['bin/skedia.js', 'envtest', dir, '--kubernetes-version=1.34'])
 writeFileSync(`${dir}/ca.crt`, authority.certificate)
 writeFileSync(`${dir}/sa.key`, (await createTokenKey()).privateKey)
 start('etcd', [
@@ -89,6 +89,7 @@ const server = start('kube-apiserver', [
 await timed('the API server is ready', () => untilServed('/readyz'))
 
 void t.test("envtest's flags take effect", async (t) => {
+  t.match((await call('GET', '/version')).text, '"gitVersion": "v1.34.0+')
   t.match(readFileSync(`${dir}/certificates/apiserver.crt`, 'utf8'), 'BEGIN CERTIFICATE')
   t.equal(
     (await call('GET', '/apis/admissionregistration.k8s.io/v1alpha1/mutatingadmissionpolicies')).status,

@@ -1,4 +1,5 @@
 /** Starts the components above the store in a simulation. Each runs on a host with the same name. */
+import type { Features } from '../../api/features.ts'
 import { type Apiserver, type ApiserverConfig, startApiserver } from '../../apiserver/index.ts'
 import { type ApiClient, createAccountClients, createApiClient } from '../../client/index.ts'
 import { type ControllerManagerConfig, startControllerManager } from '../../controllers/index.ts'
@@ -14,6 +15,7 @@ export interface Placement {
   readonly platform: Platform
   readonly name: string
   readonly apiservers: readonly string[]
+  readonly features?: Features
   /** Wraps or replaces each API client. `account` is set for the client of a controller. */
   readonly wrap?: (client: ApiClient, account?: string) => ApiClient
 }
@@ -79,6 +81,7 @@ export function startSimControllers(
   const clientOf = (account: string): ApiClient => wrap(accounts.for(account), account)
   return startControllerManager(platform, {
     identity,
+    features: placement.features,
     client,
     clientOf,
     rootCa: clusterCa,
@@ -89,7 +92,12 @@ export function startSimControllers(
 
 export function startSimScheduler(placement: Placement): ReturnType<typeof startScheduler> {
   const client = simApiClient(placement, simIdentity(clusterCa, 'system:kube-scheduler'), 'kube-scheduler')
-  return startScheduler(placement.platform, { identity: placement.name, client, leaderElection })
+  return startScheduler(placement.platform, {
+    identity: placement.name,
+    features: placement.features,
+    client,
+    leaderElection,
+  })
 }
 
 /** Containers survive a kubelet restart, so pass a platform that outlives the kubelet's. */
@@ -103,6 +111,7 @@ export function startSimKubelet(placement: Placement, host: NodeHost, port?: num
   const identity = simIdentity(clusterCa, `system:node:${nodeName}`, ['system:nodes'])
   const config = {
     nodeName,
+    features: placement.features,
     client: simApiClient(placement, identity, 'kubelet'),
     rootDir: '/var/lib/kubelet',
     address: `10.0.1.${nodeName.slice(1)}`,

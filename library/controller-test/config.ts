@@ -21,6 +21,8 @@ const optionNames: readonly string[] = [
   'serviceAccount',
   'invariants',
   'isolation',
+  'kubernetesVersion',
+  'featureGates',
   'nodes',
   'disableControllers',
   'ignore',
@@ -40,6 +42,8 @@ export async function configOf(options: ControllerTestOptions): Promise<Config> 
     controller,
     scenario,
     nodes,
+    kubernetesVersion,
+    featureGates,
     settleMs = 2000,
     recoveryMs = 5 * settleMs,
     timeoutMs = 60_000,
@@ -61,7 +65,14 @@ export async function configOf(options: ControllerTestOptions): Promise<Config> 
   const steps = [{ name: 'startup', run: () => {} }, ...given]
   for (const id of options.only ?? []) parsePerturbation(id, steps.length)
   const cluster = {
-    ...settingsOf({ isolation, members: 1, nodes, manifests: readManifests(options.manifests ?? []) }),
+    ...settingsOf({
+      isolation,
+      members: 1,
+      nodes,
+      kubernetesVersion,
+      featureGates,
+      manifests: readManifests(options.manifests ?? []),
+    }),
     controllers: ['*', ...disableControllers.map((name) => `-${builtIn.get(shortName(name))}`)],
   }
   return { ...options, steps, cluster, settleMs, recoveryMs, timeoutMs }

@@ -1,6 +1,6 @@
 /** Public types of `testController()`. See docs/test-controller.md. */
 import type { ClientRequest, ControllerProgram, Invariant } from '../clients/types.ts'
-import type { Cluster, Manifest } from '../types.ts'
+import type { Cluster, ClusterOptions, Manifest } from '../types.ts'
 
 export type PerturbationKind = 'crash' | 'lose' | 'conflict' | 'delay' | 'expire' | 'skip' | 'stale'
 
@@ -10,7 +10,7 @@ export interface ScenarioStep {
   run(cluster: Cluster, signal: AbortSignal): unknown
 }
 
-export interface ControllerTestOptions {
+export interface ControllerTestOptions extends Pick<ClusterOptions, 'kubernetesVersion' | 'featureGates'> {
   readonly controller: ControllerProgram
   /** Steps, or a directory of manifests and scripts. */
   readonly scenario: string | URL | readonly ScenarioStep[]
