@@ -267,3 +267,14 @@ t.test('with partition 0, a pod deleted during a rollout is recreated with the n
   })
   t.match(plan.create, [{ ordinal: 0, revision: { name: 'r2' } }])
 })
+
+t.test('with minReadySeconds, a revision becomes current only once its last pod is available', async (t) => {
+  const set = setOf({ replicas: 1, minReadySeconds: 10 })
+  const [current, update] = [revision('r1'), revision('r2')]
+  const created = statefulPod(set, 0, update)
+  const { status } = podOf({ name: 'x', ready: true })
+  const pods = [{ ...created, metadata: persistedMeta(created.metadata), status }]
+  const statusAt = (ms: number) => planStatefulSet({ set, pods, current, update, nowMs: epochMs + ms }).status
+  t.match(statusAt(5000), { readyReplicas: 1, availableReplicas: 0, currentRevision: 'r1' })
+  t.match(statusAt(15_000), { availableReplicas: 1, currentRevision: 'r2' })
+})

@@ -165,18 +165,19 @@ function statusOf({ observed, byOrdinal }: View): StatefulSetStatus {
   const replicas = pods.length
   const updatedReplicas = ofRevision(update)
   const readyReplicas = count((pod) => isPodReady(pod) && pod.status?.phase === 'Running')
+  const availableReplicas = count((pod) => isHealthy(observed, pod))
   const isOnDelete = set.spec?.updateStrategy?.type === 'OnDelete'
   const isRolledOut =
     !isOnDelete &&
     updatedReplicas === replicas &&
-    readyReplicas === replicas &&
+    availableReplicas === replicas &&
     replicas === wantedReplicas(set)
   return {
     ...set.status,
     observedGeneration: set.metadata.generation,
     replicas,
     readyReplicas,
-    availableReplicas: count((pod) => isHealthy(observed, pod)),
+    availableReplicas,
     updatedReplicas,
     currentReplicas: isRolledOut ? updatedReplicas : ofRevision(current),
     currentRevision: isRolledOut ? update.name : current.name,
