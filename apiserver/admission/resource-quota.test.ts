@@ -76,3 +76,21 @@ void t.test('a lost charge is not mistaken for an equal one of another server', 
   t.equal((await world.call('POST', `${core}/configmaps`, object)).status, 403)
   await world.close()
 })
+
+void t.test(
+  'a create that is refused as a duplicate, or for its resourceVersion, is not charged',
+  async (t) => {
+    const world = await limited({ 'count/configmaps': '3' }, { 'count/configmaps': '0' })
+    const create = async (metadata: object) =>
+      (await world.call('POST', `${core}/configmaps`, { apiVersion: 'v1', kind: 'ConfigMap', metadata }))
+        .status
+    t.equal(await create({ name: 'a' }), 201)
+    t.same([await create({ name: 'a' }), await create({ name: 'a' })], [409, 409])
+    t.equal(await create({ name: 'b', resourceVersion: '7' }), 400)
+    t.same(
+      [await create({ name: 'b' }), await create({ name: 'c' }), await create({ name: 'd' })],
+      [201, 201, 403],
+    )
+    await world.close()
+  },
+)

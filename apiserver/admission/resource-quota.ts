@@ -12,7 +12,7 @@ import { resourceQuotas } from '../../api/core/resource-quota.ts'
 import { asKind } from '../../api/meta/as-kind.ts'
 import { anyKind } from '../../api/meta/kind-definition.ts'
 import { valueAt } from '../../api/meta/json.ts'
-import { conflict, forbidden } from '../../api/meta/status.ts'
+import { alreadyExists, conflict, forbidden } from '../../api/meta/status.ts'
 import type { KubeObject } from '../../api/kind.ts'
 import type { Clock } from '../../platform/clock.ts'
 import { sometimes } from '../../platform/coverage.ts'
@@ -99,6 +99,10 @@ async function spendAll(
     found.push({ name, stored })
   }
   if (attributes.dryRun) return
+  // Such a create would fail in the store, and its charge would block others until the next recount.
+  const { operation, kind: subject, namespace, name: own } = attributes
+  if (operation === 'CREATE' && (await lookup.storage.get(objectKey(subject, namespace, own))))
+    throw alreadyExists(subject, own)
   for (const { name, stored } of found) await spend(lookup, attributes, { name, stored, charge })
 }
 

@@ -9,7 +9,13 @@ import type { KubeObject } from '../../api/kind.ts'
 import { judge } from '../../api/leniency.ts'
 import { metadataProblems } from '../../api/meta/metadata-validation.ts'
 import { generateName } from '../../api/meta/names.ts'
-import { alreadyExists, badRequest, generatedNameTaken, invalid } from '../../api/meta/status.ts'
+import {
+  alreadyExists,
+  badRequest,
+  generatedNameTaken,
+  invalid,
+  isAlreadyExists,
+} from '../../api/meta/status.ts'
 import { assert } from '../../platform/assert.ts'
 import { StoreError } from '../../store/client/store-client.ts'
 import type { Attributes } from '../admission/plugin.ts'
@@ -50,12 +56,17 @@ export async function createOnce(
   given: KubeObject,
 ): Promise<WriteOutcome | undefined> {
   const prepared = await runCreateHook(parts, scope, await prepareCreate(parts, scope, given))
-  const { stored } = await withHook(prepared, async (object) => {
-    await parts.admission.validate(createAttributes(scope, object))
+  const written = withHook(prepared, async (object) => {
     if (!scope.dryRun && /^0*[1-9]\d*$/.test(given.metadata.resourceVersion ?? ''))
       throw badRequest('resourceVersion should not be set on objects to be created')
+    await parts.admission.validate(createAttributes(scope, object))
     const stored = scope.dryRun ? undefined : await writeNew(parts, scope, object)
     return { stored, isWritten: stored !== undefined }
+  })
+  const { stored } = await written.catch((error: unknown) => {
+    // The quota plugin finds a duplicate before the store does.
+    if (isAlreadyExists(error)) return { stored: undefined }
+    throw error
   })
   if (scope.dryRun) {
     const key = objectKey(scope.kind, scope.namespace, prepared.object.metadata.name)
