@@ -1,6 +1,7 @@
 /** Test fixture: API servers and clients in a simulation, backed by an in-memory store. */
 import { parseJsonText, stringifyJson } from '../api/meta/json-text.ts'
 import { trusted } from '../api/meta/json.ts'
+import { type Metrics, silentMetrics } from '../platform/metrics.ts'
 import type { ByteSource, HttpClient, TlsIdentity } from '../platform/network.ts'
 import type { Platform } from '../platform/platform.ts'
 import { readAllText } from '../platform/read-all.ts'
@@ -53,6 +54,7 @@ export class ServerWorld {
   readonly store: MemoryStore
   /** Set this before calling `start`. */
   serviceCidr = '10.96.0.0/16'
+  metrics: Metrics = silentMetrics
   readonly #clients = new Map<string, HttpClient>()
   readonly #servers: Apiserver[] = []
 
@@ -76,7 +78,10 @@ export class ServerWorld {
   /** Starts an API server without advancing the simulation. */
   async launch(name: string, more: Partial<ApiserverConfig> = {}): Promise<Apiserver> {
     const { platform } = this.world.startProcess({ name, machine: this.world.machine(name) })
-    const server = await startApiserver(platform, { ...this.configOf(name), ...more })
+    const server = await startApiserver(
+      { ...platform, metrics: this.metrics },
+      { ...this.configOf(name), ...more },
+    )
     this.#servers.push(server)
     return server
   }

@@ -27,6 +27,8 @@ export interface Metrics {
   histogram(instrument: Instrument & { readonly buckets: readonly number[] }): Histogram
   /** Runs `refresh` before each scrape. Returns a function that unregisters it. */
   collect(refresh: () => void): () => void
+  /** Removes the matching series of all instruments. */
+  prune(isStale: (labels: Labels) => boolean): void
   /** The text exposition format, version 0.0.4. */
   expose(): Promise<string>
   /** Creates a separate, empty registry. */
@@ -39,6 +41,7 @@ export const silentMetrics: Metrics = {
   gauge: () => ({ set: () => {}, clear: () => {} }),
   histogram: () => ({ observe: () => {} }),
   collect: () => () => {},
+  prune: () => {},
   expose: () => Promise.resolve(''),
   another: () => silentMetrics,
 }

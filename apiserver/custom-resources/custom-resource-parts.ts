@@ -7,7 +7,7 @@ import type { RegistryParts } from '../registry/registry-parts.ts'
 import type { WebhookClient } from '../webhooks/webhook-client.ts'
 
 export interface CustomResourceParts extends ReadSources {
-  readonly platform: Pick<Platform, 'clock' | 'log' | 'random'>
+  readonly platform: Pick<Platform, 'metrics' | 'clock' | 'log' | 'random'>
   readonly tasks: TaskGroup
   readonly kinds: KindRegistry
   readonly registry: RegistryParts

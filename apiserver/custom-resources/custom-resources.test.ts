@@ -1,4 +1,5 @@
 import t from 'tap'
+import { createNodeMetrics } from '../../platform/node/metrics.ts'
 import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import { type Reply, type Body, readEvents, ServerWorld } from '../server.fixture.ts'
 import { definitionOf, widgetVersion } from './definitions.fixture.ts'
@@ -244,5 +245,23 @@ void t.test('a CRD cannot shadow or delete a built-in resource', async (t) => {
   await world.world.run(2_000)
   t.equal((await world.call('GET', `${definitions}/${name}`)).status, 404)
   await isWhole()
+  await world.close()
+})
+
+void t.test('the metric series of a CRD are removed with it', async (t) => {
+  const world = new ServerWorld({ world: new SimWorld(11n), identity: simIdentity, tokenKey: simTokenKey })
+  world.metrics = createNodeMetrics()
+  await define(await world.start(), definitionOf())
+  await world.call('POST', widgets, widget('a', { size: 3 }))
+  await world.call('GET', widgets)
+  const lines = async () => (await world.call('GET', '/metrics')).text.split('\n')
+  t.ok((await lines()).some((line) => line.includes('example.test')))
+  await world.call('DELETE', `${definitions}/widgets.example.test`)
+  await world.world.run(5000)
+  t.same(
+    (await lines()).filter((line) => line.includes('example.test')),
+    [],
+  )
+  t.ok((await lines()).some((line) => /^apiserver_request_total.*customresourcedefinitions/.test(line)))
   await world.close()
 })

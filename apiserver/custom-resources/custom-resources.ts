@@ -20,6 +20,7 @@ import { sleep } from '../../platform/clock.ts'
 import type { Random } from '../../platform/random.ts'
 import type { User } from '../authn/user.ts'
 import { freshObjects } from '../cacher/fresh-objects.ts'
+import { pruneSeries } from '../metric-series.ts'
 import type { WriteScope } from '../registry/scope.ts'
 import { updateObject } from '../registry/update.ts'
 import { kindPrefix } from '../storage/keys.ts'
@@ -157,6 +158,7 @@ export class CustomResources {
     const known = this.#known.get(name)
     this.#known.delete(name)
     this.#parts.kinds.setCustom(name, [])
+    pruneSeries(this.#parts.platform.metrics, this.#parts.kinds.all())
     if (known && this.#hasInstances(known.definition)) this.#parts.cachers.drop(storageKind(known.definition))
   }
 

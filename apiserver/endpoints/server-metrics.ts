@@ -1,6 +1,8 @@
 /** Server metrics that are collected at scrape time. The names match upstream. */
 import type { Kind } from '../../api/kind.ts'
 import type { Metrics } from '../../platform/metrics.ts'
+import type { Cacher } from '../cacher/cacher.ts'
+import { pruneSeries, qualifiedName } from '../metric-series.ts'
 import type { Parts } from '../parts.ts'
 import { kindPrefix } from '../storage/keys.ts'
 import { versionInfoOf } from './version.ts'
@@ -28,7 +30,7 @@ export function exposeServer({ platform: { metrics }, features, cachers, kinds }
     help: 'Number of events received from the store.',
     labels,
   })
-  const counted = new Map<string, number>()
+  const counted = new WeakMap<Cacher, number>()
   const { gitVersion, major, minor, platform } = versionInfoOf(features)
   metrics
     .gauge({
@@ -38,22 +40,17 @@ export function exposeServer({ platform: { metrics }, features, cachers, kinds }
     })
     .set(1, { git_version: gitVersion, major, minor, platform })
   metrics.collect(() => {
-    const names = new Map(
-      kinds
-        .all()
-        .map((kind) => [
-          kindPrefix(kind),
-          kind.group === '' ? kind.resource : `${kind.resource}.${kind.group}`,
-        ]),
-    )
+    const names = new Map(kinds.all().map((kind) => [kindPrefix(kind), qualifiedName(kind)]))
+    // A request that was in flight when its CRD was deleted may have added a series again.
+    pruneSeries(metrics, kinds.all())
     for (const gauge of [objects, revisions, watchers]) gauge.clear()
     for (const [prefix, cacher] of cachers.started()) {
       const resource = names.get(prefix) ?? prefix
       objects.set(cacher.objectCount, { resource })
       revisions.set(cacher.revision, { resource })
       watchers.set(cacher.watcherCount, { resource })
-      received.add(cacher.changes - (counted.get(prefix) ?? 0), { resource })
-      counted.set(prefix, cacher.changes)
+      received.add(cacher.changes - (counted.get(cacher) ?? 0), { resource })
+      counted.set(cacher, cacher.changes)
     }
   })
 }

@@ -27,6 +27,7 @@ interface LabelTrie {
 
 /** The value of a counter or gauge. For a histogram, its sum and its non-cumulative bucket counts. */
 interface Series {
+  readonly labels: Labels
   value: number
   count: number
   readonly inBucket: number[]
@@ -84,6 +85,13 @@ export function createNodeMetrics(): Metrics {
       refreshes.add(refresh)
       return () => refreshes.delete(refresh)
     },
+    prune: (isStale) => {
+      for (const pruned of families.values()) {
+        const stale = [...pruned.series].filter(([, { labels }]) => isStale(labels))
+        for (const [key] of stale) pruned.series.delete(key)
+        if (stale.length > 0) pruned.trie = emptyTrie()
+      }
+    },
     expose: () => {
       for (const refresh of refreshes) refresh()
       return Promise.resolve([...families.values()].map(render).join('\n'))
@@ -114,14 +122,15 @@ function seriesOf(family: Family, labels: Labels | undefined): Series {
     if (trie.name !== name) trie = childOf(childOf(trie, undefined), name)
     trie = childOf(trie, labels[name] ?? '')
   }
-  trie.series ??= seriesByKey(family, renderLabels(labels ?? {}))
+  trie.series ??= seriesByLabels(family, labels ?? {})
   return trie.series
 }
 
-function seriesByKey(family: Family, key: string): Series {
+function seriesByLabels(family: Family, labels: Labels): Series {
+  const key = renderLabels(labels)
   const known = family.series.get(key)
   if (known !== undefined) return known
-  const made: Series = { value: 0, count: 0, inBucket: family.buckets.map(() => 0) }
+  const made: Series = { labels, value: 0, count: 0, inBucket: family.buckets.map(() => 0) }
   family.series.set(key, made)
   return made
 }
