@@ -1,6 +1,6 @@
 /**
- * The interface for ordinary files: configuration, certificates and pod volumes. It is synchronous and does
- * not guarantee durability; use `Disk` for that. Paths are absolute.
+ * The interface for ordinary files: configuration, certificates and pod volumes. It is synchronous, and
+ * durable only where a call asks for it. Paths are absolute.
  */
 export interface FileStat {
   readonly type: 'file' | 'directory' | 'symlink' | 'other'
@@ -20,11 +20,14 @@ export interface Files {
   /** Honours and removes a byte order mark. */
   readText(path: string): string
   readBytes(path: string, range?: { readonly position: number; readonly length: number }): Uint8Array
-  /** Replaces the file atomically by renaming a temporary file, unless `append` is set. */
+  /**
+   * Replaces the file atomically by renaming a temporary file, unless `append` is set. With `isDurable`, the
+   * replacement also survives a power loss.
+   */
   write(
     path: string,
     content: Uint8Array | string,
-    options?: { readonly mode?: number; readonly append?: boolean },
+    options?: { readonly mode?: number; readonly append?: boolean; readonly isDurable?: boolean },
   ): void
   /** Like `mkdir -p`. */
   makeDirectory(path: string, options?: { readonly mode?: number }): void

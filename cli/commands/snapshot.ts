@@ -2,6 +2,7 @@
 import { type Command, Option } from 'commander'
 import { CliError, exitCodes, type Fix } from '../../cluster/messages/cli-error.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
+import { quoted } from '../../cluster/messages/hints.ts'
 import { messageOf } from '../../platform/assert.ts'
 import type { DiskFile } from '../../platform/disk.ts'
 import { GrpcError } from '../../platform/grpc.ts'
@@ -167,7 +168,7 @@ async function runStatus(shell: Shell, flags: StatusFlags, file: string): Promis
     return exitCodes.ok
   } catch (error) {
     throw snapshotError(`cannot read the snapshot ${path}`, error, {
-      command: `skedia snapshot save ${file}`,
+      command: `skedia snapshot save ${quoted(file)}`,
       why: 'take a new one',
     })
   }
@@ -206,7 +207,9 @@ async function runRestore(shell: Shell, flags: RestoreFlags, file: string): Prom
       code: 'E_USAGE',
       message: `--initial-cluster does not name this member, ${flags.name}`,
       found: names.join(', '),
-      fixes: [{ command: `skedia snapshot restore ${file} --name ${names[0]}`, why: 'use a listed name' }],
+      fixes: [
+        { command: `skedia snapshot restore ${quoted(file)} --name ${names[0]}`, why: 'use a listed name' },
+      ],
     })
   }
   try {

@@ -7,6 +7,7 @@ import { CliError, type ErrorCode, exitCodes, type Fix } from '../../cluster/mes
 import { clusterPaths } from '../../cluster/definition/cluster-file.ts'
 import { lockDirectory, prepareDirectory } from '../../cluster/directory/directory.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
+import { quoted } from '../../cluster/messages/hints.ts'
 import { type Step } from '../../cluster/supervisor/bring-up.ts'
 import { version } from '../../cluster/version.ts'
 import { sleep } from '../../platform/clock.ts'
@@ -158,6 +159,6 @@ function supervisorEnded(options: DetachOptions, log: string): CliError {
     code: 'E_NOT_READY',
     message: `cluster ${options.name} did not start`,
     found: 'its supervisor exited during startup',
-    fixes: [{ command: `tail ${log}`, why: 'see why it exited' }],
+    fixes: [{ command: `tail ${quoted(log)}`, why: 'see why it exited' }],
   })
 }

@@ -3,6 +3,7 @@ import { type Command, Option } from 'commander'
 import { type CloudController, cloudControllers, createLocalCloud } from '../../cloud/index.ts'
 import { CliError } from '../../cluster/messages/cli-error.ts'
 import { readFlagFile } from '../../cluster/definition/flag-file.ts'
+import { quoted } from '../../cluster/messages/hints.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
 import type { Platform } from '../../platform/platform.ts'
 
@@ -36,7 +37,7 @@ export function cloudControllersFrom(platform: Platform, flags: CloudFlags): rea
       code: 'E_COMPONENT',
       message: 'invalid --cloud-config file',
       found: `${path}: ${error instanceof Error ? error.message : String(error)}`,
-      fixes: [{ command: `cat ${path}`, why: 'it needs balancerRange, such as "10.64.128.0/17"' }],
+      fixes: [{ command: `cat ${quoted(path)}`, why: 'it needs balancerRange, such as "10.64.128.0/17"' }],
       cause: error,
     })
   }

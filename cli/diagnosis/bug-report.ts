@@ -4,7 +4,7 @@
  * environment variables.
  */
 
-import { clusterPaths } from '../../cluster/definition/cluster-file.ts'
+import { type ClusterFile, clusterPaths, type MachineRecord } from '../../cluster/definition/cluster-file.ts'
 import { endpointOf } from '../../cluster/definition/configuration.ts'
 import { healthUrl } from '../../cluster/health/health-client.ts'
 import { fetchText } from '../../cluster/health/http-text.ts'
@@ -27,6 +27,22 @@ export interface ReportFile {
 }
 
 const timeoutMs = 5_000
+const shareableFields = [
+  'version',
+  'name',
+  'id',
+  'createdAt',
+  'skediaVersion',
+  'shape',
+  'basePort',
+  'serviceCidr',
+  'runtime',
+  'network',
+  'etcd',
+  'featureGates',
+  'membership',
+  'processes',
+] as const
 const collections = [
   'api/v1/events',
   'api/v1/nodes',
@@ -54,16 +70,31 @@ export async function collectReport(
     : []
   const stored = await Promise.all([
     attempt('machine.txt', async () => renderFindings(await checkMachine(shell, platform))),
-    attempt('cluster.json', async () => JSON.stringify(found.cluster, undefined, 2)),
+    attempt('cluster.json', async () => JSON.stringify(shareable(found.cluster), undefined, 2)),
     ...logNames.map((name) => attempt(`logs/${name}`, async () => endOf(platform.files, `${logs}/${name}`))),
   ])
+  const { token, backups } = found.cluster
+  const secrets = [token, backups?.hook].flatMap((secret) => secret || [])
   return [...stored, ...live].map(({ name, text }) => ({
     name,
-    text: text
-      .replaceAll(found.cluster.token, 'REDACTED')
+    text: secrets
+      .reduce((rest, secret) => rest.replaceAll(secret, 'REDACTED'), text)
+      .replace(/:\/\/[^\s/@"]+@/g, '://REDACTED@')
       .replace(/#token=\w+/g, '#token=REDACTED')
       .replace(/--token [\w.-]+/g, '--token REDACTED'),
   }))
+}
+
+/** An allowlist, so that a setting added later stays private until it is listed here. */
+function shareable(cluster: ClusterFile): unknown {
+  const { backups, registry, machine } = cluster
+  const described = ({ number, role, address }: MachineRecord) => ({ number, role, address })
+  return {
+    ...Object.fromEntries(shareableFields.map((field) => [field, cluster[field]])),
+    backups: backups && { everyMs: backups.everyMs, keep: backups.keep },
+    machine: machine && described(machine),
+    machines: registry?.machines.map(described),
+  }
 }
 
 async function queryCluster(

@@ -123,7 +123,7 @@ function installFiles(
   const { files } = options.platform
   const write = (path: string, bytes: Uint8Array) => {
     files.makeDirectory(path.slice(0, path.lastIndexOf('/')), { mode: 0o700 })
-    files.write(path, bytes, { mode: /\.(crt|pub)$/.test(path) ? 0o644 : 0o600 })
+    files.write(path, bytes, { mode: /\.(crt|pub)$/.test(path) ? 0o644 : 0o600, isDurable: true })
   }
   let aside = asideDirectory
   for (const [name, bytes] of backup.files) {

@@ -4,6 +4,7 @@
  */
 import type { Files } from '../../platform/files.ts'
 import { CliError } from '../messages/cli-error.ts'
+import { quoted } from '../messages/hints.ts'
 import type { NodeSettings } from './node-settings.ts'
 
 /** Any other format version is refused. */
@@ -164,6 +165,8 @@ export interface ClusterFile {
 export function clusterPaths(dir: string) {
   return {
     dir,
+    /** Written before anything else, so it shows that the directory is Skedia's. */
+    marker: `${dir}/.skedia-cluster`,
     clusterFile: `${dir}/cluster.json`,
     kubeconfig: `${dir}/kubeconfig`,
     pki: `${dir}/pki`,
@@ -206,8 +209,11 @@ export function readClusterFile(files: Files, dir: string): ClusterFile | undefi
       message: `cannot use the cluster in ${dir}`,
       found: `${path}: ${found}`,
       fixes: [
-        { command: 'skedia up --name other', why: 'create a separate cluster' },
-        { command: `rm -r ${dir}`, why: 'only if nothing in it is needed' },
+        { command: `skedia up --restore ${newestBackup(files, dir)}`, why: 'return to a backup' },
+        {
+          command: `mv ${quoted(dir)} ${quoted(`${dir}.damaged`)}`,
+          why: 'or start again, and keep the files',
+        },
       ],
     })
   let parsed: unknown
@@ -223,9 +229,20 @@ export function readClusterFile(files: Files, dir: string): ClusterFile | undefi
   return parsed
 }
 
-/** Replaces `cluster.json` atomically. */
+/** As a shell word. Backups are named after their time. */
+function newestBackup(files: Files, dir: string): string {
+  const { backups } = clusterPaths(dir)
+  const timeOf = (name: string) => /(\d{8}T\d{6}Z)\.tar$/.exec(name)?.[1] ?? ''
+  const names = files.exists(backups) ? files.list(backups).filter(timeOf) : []
+  const newest = names.toSorted((one, other) => timeOf(one).localeCompare(timeOf(other))).at(-1)
+  return newest === undefined ? 'FILE' : quoted(`${backups}/${newest}`)
+}
+
+/** Replaces `cluster.json` atomically and durably, unless it is unchanged. */
 export function writeClusterFile(files: Files, dir: string, cluster: ClusterFile): void {
-  files.write(clusterPaths(dir).clusterFile, `${JSON.stringify(cluster, undefined, 2)}\n`, { mode: 0o600 })
+  const [path, text] = [clusterPaths(dir).clusterFile, `${JSON.stringify(cluster, undefined, 2)}\n`]
+  if (!files.exists(path) || files.readText(path) !== text)
+    files.write(path, text, { mode: 0o600, isDurable: true })
 }
 
 /** @throws CliError E_NO_PROCESS */

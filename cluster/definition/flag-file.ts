@@ -1,6 +1,7 @@
 /** Reads a file that a flag names, with an error that names the flag. */
 import { type Files, FilesError } from '../../platform/files.ts'
 import { CliError } from '../messages/cli-error.ts'
+import { quoted } from '../messages/hints.ts'
 
 /** @throws CliError E_COMPONENT */
 export function readFlagFile(files: Files, flag: string, path: string): string {
@@ -12,7 +13,7 @@ export function readFlagFile(files: Files, flag: string, path: string): string {
       code: 'E_COMPONENT',
       message: `cannot read the file of ${flag}`,
       found: error.message,
-      fixes: [{ command: `ls -l ${path}` }],
+      fixes: [{ command: `ls -l ${quoted(path)}` }],
       cause: error,
     })
   }

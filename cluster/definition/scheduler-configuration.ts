@@ -3,6 +3,7 @@ import { messageOf } from '../../platform/assert.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
 import type { SchedulerConfiguration } from '../../scheduler/index.ts'
 import { CliError } from '../messages/cli-error.ts'
+import { quoted } from '../messages/hints.ts'
 
 /**
  * Loads the scheduler lazily, to keep `skedia up` fast.
@@ -17,7 +18,7 @@ export async function schedulerConfigurationAt(path: string): Promise<SchedulerC
       code: 'E_USAGE',
       message: `cannot use the scheduler configuration ${path}`,
       found: messageOf(error),
-      fixes: [{ command: `$EDITOR ${path}`, why: 'docs/scheduling.md lists the fields' }],
+      fixes: [{ command: `$EDITOR ${quoted(path)}`, why: 'docs/scheduling.md lists the fields' }],
       cause: error,
     })
   }

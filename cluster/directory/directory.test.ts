@@ -48,3 +48,23 @@ void t.test('a truncated or incompatible cluster.json is refused', async (t) => 
   files.write('/c/cluster.json', JSON.stringify({ version: 99, ...fields }))
   t.throws(() => prepareDirectory(files, '/c'), { code: 'E_CLUSTER_FILE', found: /format version 99/ })
 })
+
+void t.test("a user's directory is refused even if it has a run directory", async (t) => {
+  const files = new FakeFiles()
+  files.write('/c/run/start.sh', 'years of work')
+  files.write('/c/data/results.csv', 'years of work')
+  t.throws(() => prepareDirectory(files, '/c'), { code: 'E_DIR_FOREIGN', found: /data, run/ })
+})
+
+void t.test('the advice for a damaged cluster.json deletes nothing and quotes its paths', async (t) => {
+  const files = new FakeFiles()
+  files.write('/my clusters/x/cluster.json', '')
+  files.write('/my clusters/x/backups/x-abc123-20260101T000000Z.tar', '')
+  t.throws(() => prepareDirectory(files, '/my clusters/x'), {
+    code: 'E_CLUSTER_FILE',
+    fixes: [
+      { command: /^skedia up --restore '\/my clusters\/x\/backups\/x-abc123-20260101T000000Z\.tar'$/ },
+      { command: /^mv '\/my clusters\/x' '\/my clusters\/x\.damaged'$/ },
+    ],
+  })
+})

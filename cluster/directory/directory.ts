@@ -5,21 +5,10 @@ import { type Files, FilesError } from '../../platform/files.ts'
 import type { Processes } from '../../platform/processes.ts'
 import { CliError } from '../messages/cli-error.ts'
 import { type ClusterFile, clusterPaths, readClusterFile } from '../definition/cluster-file.ts'
+import { quoted } from '../messages/hints.ts'
 import { readControlFile } from '../supervisor/control-file.ts'
 
-/** The top-level entries that Skedia creates. */
-const ownNames = new Set([
-  'cluster.json',
-  'pki',
-  'data',
-  'backups',
-  'logs',
-  'nodes',
-  'images',
-  'manifests',
-  'run',
-  'kubeconfig',
-])
+const markerText = 'Skedia created this directory, and `skedia down --purge` deletes it.\n'
 
 /** Creates the layout and returns any existing cluster. @throws CliError E_DIR_UNWRITABLE, E_DIR_FOREIGN */
 export function prepareDirectory(files: Files, dir: string): ClusterFile | undefined {
@@ -27,7 +16,10 @@ export function prepareDirectory(files: Files, dir: string): ClusterFile | undef
   try {
     files.makeDirectory(dir, { mode: 0o700 })
     const cluster = readClusterFile(files, dir)
-    if (cluster === undefined) refuseForeign(files, dir)
+    if (!files.exists(paths.marker)) {
+      if (cluster === undefined) refuseForeign(files, dir)
+      files.write(paths.marker, markerText, { isDurable: true })
+    }
     for (const path of [paths.logs, paths.data, paths.nodes, paths.images]) files.makeDirectory(path)
     files.makeDirectory(paths.run, { mode: 0o700 })
     const canary = `${paths.run}/writable`
@@ -69,20 +61,21 @@ function alreadyRunning(name: string, found: string): CliError {
   })
 }
 
+/** `down --purge` deletes the whole directory, so it must hold nothing but empty mount points. */
 function refuseForeign(files: Files, dir: string): void {
-  // `down --purge` deletes the whole directory, so the user's own `data` or `manifests` must not be adopted.
-  // Skedia creates `run` before it writes any file.
-  const wasPrepared = files.exists(clusterPaths(dir).run)
+  const { marker, ...paths } = clusterPaths(dir)
   const isEmpty = (path: string): boolean =>
     files.stat(path)?.type === 'directory' && files.list(path).length === 0
-  const isOwn = (name: string): boolean => ownNames.has(name) && (wasPrepared || isEmpty(`${dir}/${name}`))
-  const foreign = files.list(dir).filter((name) => !isOwn(name))
+  // A crash can leave the marker's temporary file.
+  const isOwn = (path: string): boolean =>
+    path.startsWith(`${marker}.`) || (Object.values(paths).includes(path) && isEmpty(path))
+  const foreign = files.list(dir).filter((name) => !isOwn(`${dir}/${name}`))
   if (foreign.length === 0) return
   throw new CliError({
     code: 'E_DIR_FOREIGN',
     message: `cannot create a cluster in ${dir}`,
     found: `it contains ${foreign.slice(0, 3).join(', ')}${foreign.length > 3 ? ', …' : ''} and no cluster.json`,
-    fixes: [{ command: `skedia up --dir ${dir}/skedia`, why: 'use a new directory' }],
+    fixes: [{ command: `skedia up --dir ${quoted(`${dir}/skedia`)}`, why: 'use a new directory' }],
   })
 }
 
@@ -94,7 +87,9 @@ function unwritable(dir: string, error: FilesError): CliError {
     found: error.message,
     fixes: [
       { command: 'skedia up --dir /path/with/space', why: 'use another directory' },
-      isFull ? { command: `df -h ${dir}` } : { command: `ls -ld ${dir}`, why: 'check its owner and mode' },
+      isFull
+        ? { command: `df -h ${quoted(dir)}` }
+        : { command: `ls -ld ${quoted(dir)}`, why: 'check its owner and mode' },
     ],
     cause: error,
   })

@@ -21,7 +21,7 @@ export function machineSecret({ files, crypto }: Pick<Platform, 'files' | 'crypt
   const path = `${pki}/machine.key`
   if (!files.exists(path)) {
     files.makeDirectory(pki, { mode: 0o700 })
-    files.write(path, toHex(crypto.randomBytes(32)), { mode: 0o600 })
+    files.write(path, toHex(crypto.randomBytes(32)), { mode: 0o600, isDurable: true })
   }
   return files.readText(path)
 }

@@ -105,7 +105,6 @@ export class ManagedCluster {
     if (!isWorker(cluster)) await this.certificates.ensure(cluster, clock.wallMs())
     writeConfiguration(files, { cluster, dir: this.dir })
     writeClusterFile(files, this.dir, cluster)
-    await this.#syncClusterFile()
     await this.supervisor.reconfigure(cluster)
   }
 
@@ -201,15 +200,5 @@ export class ManagedCluster {
   /** Cancels operations and background tasks, and waits for them. */
   close(): Promise<void> {
     return this.#tasks.close()
-  }
-
-  /** The store's membership is about to depend on the file, so it must survive a power failure. */
-  async #syncClusterFile(): Promise<void> {
-    const { disk } = this.platform
-    const file = disk.open(this.paths.clusterFile)
-    const error = await new Promise<Error | undefined>((resolve) => file.sync(resolve))
-    file.close()
-    if (error) throw error
-    disk.syncDirectory(this.dir)
   }
 }

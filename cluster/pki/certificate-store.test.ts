@@ -72,6 +72,39 @@ void t.test('a damaged CA key is an error, and the CA is not replaced', async (t
   t.equal(read('ca.crt'), certificate)
 })
 
+void t.test('a damaged ServiceAccount key is an error, and following the advice creates one', async (t) => {
+  const { pki, ensure, read } = setUp(t)
+  await ensure()
+  const publicKey = read('sa.pub')
+  writeFileSync(`${pki}/sa.key`, 'damaged')
+  const { code, fixes } = await ensure().catch((error) => error)
+  t.same([code, read('sa.pub'), read('sa.key')], ['E_DATA', publicKey, 'damaged'])
+  execFileSync('sh', ['-c', fixes.at(-1).command])
+  await ensure()
+  t.not(read('sa.pub'), publicKey)
+})
+
+void t.test('a key is not replaced because both it and its public half are unreadable', async (t) => {
+  for (const names of [
+    ['sa.key', 'sa.pub'],
+    ['ca.key', 'ca.crt'],
+  ]) {
+    const { pki, ensure } = setUp(t)
+    await ensure()
+    for (const name of names) writeFileSync(`${pki}/${name}`, '')
+    await t.rejects(ensure(), { code: 'E_DATA' }, names.join())
+  }
+})
+
+void t.test('a damaged public key is derived from the ServiceAccount key again', async (t) => {
+  const { pki, ensure, read } = setUp(t)
+  await ensure()
+  const publicKey = read('sa.pub')
+  writeFileSync(`${pki}/sa.pub`, '')
+  await ensure()
+  t.equal(read('sa.pub'), publicKey)
+})
+
 void t.test(
   'certificates of an older release become strictly valid, and old kubeconfigs still work',
   async (t) => {

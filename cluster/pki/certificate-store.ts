@@ -36,6 +36,7 @@ const loadIssuer = () => import('../../platform/node/certificates.ts')
 
 export class CertificateStore {
   readonly #files: Files
+  readonly #dir: string
   readonly #pki: string
   readonly #download: Download | undefined
   /** By name. Verifying a signature costs much more than reading its file. */
@@ -48,6 +49,7 @@ export class CertificateStore {
   constructor(files: Files, dir: string, download?: Download) {
     this.#download = download
     this.#files = files
+    this.#dir = dir
     this.#pki = clusterPaths(dir).pki
   }
 
@@ -70,7 +72,7 @@ export class CertificateStore {
     ].flatMap(({ name, reason }) => (reason ? { name, reason } : []))
   }
 
-  /** Creates or reissues what is needed, and returns the names. @throws CliError if a CA's key is lost */
+  /** Creates or reissues what is needed, and returns the names. @throws CliError if a root key is lost */
   async ensure(cluster: ClusterFile, nowMs: number): Promise<readonly string[]> {
     this.#files.makeDirectory(this.#pki, { mode: 0o700 })
     const specs = planCertificates(cluster)
@@ -125,20 +127,9 @@ export class CertificateStore {
 
   async #issueCa(name: CaName, cluster: ClusterFile): Promise<void> {
     const { certificate, privateKey } = this.#readPair(name)
-    const trustedKey = publicKeyIn(certificate)
     const key = publicKeyIn(privateKey)
-    if (trustedKey !== undefined && trustedKey !== key)
-      throw new CliError({
-        code: 'E_DATA',
-        message: `the key of the CA "${name}" is missing or damaged`,
-        found: `${this.#pki}/${name}.key does not match ${name}.crt; restore it from a backup if you have one`,
-        fixes: [
-          {
-            command: `rm ${quoted(`${this.#pki}/${name}.crt`)}`,
-            why: 'create a new CA; certificates signed by the old one stop working',
-          },
-        ],
-      })
+    if (key === undefined || key !== (publicKeyIn(certificate) ?? key))
+      this.#requireAbsent(name, `${name}.crt`, 'certificates signed by the old CA stop working')
     const signed = planCertificates(cluster).filter(({ authority }) => authority === name)
     const [commonName = `skedia-${cluster.name}-${name}`] = [{ name }, ...signed].flatMap(
       (one) => issuerCommonName(this.#read(`${one.name}.crt`)) ?? [],
@@ -149,11 +140,33 @@ export class CertificateStore {
   async #ensureServiceAccountKey(): Promise<void> {
     const publicKey = publicKeyIn(this.#read('sa.key'))
     if (publicKey === undefined) {
+      this.#requireAbsent('sa', 'sa.pub', 'all ServiceAccount tokens stop working')
       const pair = await createTokenKey()
+      this.#files.write(`${this.#pki}/sa.key`, pair.privateKey, { mode: 0o600, isDurable: true })
       this.#files.write(`${this.#pki}/sa.pub`, pair.publicKey)
-      this.#files.write(`${this.#pki}/sa.key`, pair.privateKey, { mode: 0o600 })
     } else if (publicKeyIn(this.#read('sa.pub')) === undefined)
       this.#files.write(`${this.#pki}/sa.pub`, publicKey)
+  }
+
+  /** A root key is created only if nothing of it exists, never because it is unreadable. @throws CliError */
+  #requireAbsent(name: string, publicFile: string, consequence: string): void {
+    const paths = [`${name}.key`, publicFile].map((file) => `${this.#pki}/${file}`)
+    const moves = paths
+      .filter((path) => this.#files.exists(path))
+      .map((path) => `mv ${quoted(path)} ${quoted(`${path}.damaged`)}`)
+    if (moves.length === 0) return
+    throw new CliError({
+      code: 'E_DATA',
+      message: `the key ${name}.key is missing or damaged`,
+      found: `${paths[0]} cannot be read, or does not match ${publicFile}`,
+      fixes: [
+        {
+          command: `tar -xf FILE -C ${quoted(this.#dir)} pki/${name}.key`,
+          why: 'take it from a backup, or copy it from another control-plane machine',
+        },
+        { command: moves.join(' && '), why: `or create a new key; ${consequence}` },
+      ],
+    })
   }
 
   #readPair(name: string): IssuedCertificate {
@@ -161,10 +174,11 @@ export class CertificateStore {
   }
 
   #writePair(name: string, { certificate, privateKey }: IssuedCertificate): void {
-    // An unchanged CA key is not rewritten, so that a power failure cannot lose it.
+    // A leaf that a power failure damages is reissued. A CA is not.
+    const isDurable = caNames.some((ca) => ca === name)
     if (this.#read(`${name}.key`) !== privateKey)
-      this.#files.write(`${this.#pki}/${name}.key`, privateKey, { mode: 0o600 })
-    this.#files.write(`${this.#pki}/${name}.crt`, certificate)
+      this.#files.write(`${this.#pki}/${name}.key`, privateKey, { mode: 0o600, isDurable })
+    this.#files.write(`${this.#pki}/${name}.crt`, certificate, { isDurable })
   }
 
   #read(file: string): string {
@@ -185,6 +199,6 @@ export class CertificateStore {
 export function writePkiFiles(files: Files, pki: string, contents: PkiFiles): void {
   for (const [name, text] of Object.entries(contents)) {
     if (!/^[\w-]+\.\w+$/.test(name)) throw new Error(`unexpected file name ${name}`)
-    files.write(`${pki}/${name}`, text, { mode: 0o600 })
+    files.write(`${pki}/${name}`, text, { mode: 0o600, isDurable: true })
   }
 }

@@ -1,6 +1,7 @@
 /** Implements `Files` with `node:fs`. */
 import { execFileSync } from 'node:child_process'
 import fs from 'node:fs'
+import { dirname } from 'node:path'
 import { decodeText } from '../text-encoding.ts'
 import { makeDirectories } from './make-directories.ts'
 import { type Files, FilesError, type FileStat } from '../files.ts'
@@ -40,15 +41,31 @@ function readRange(path: string, position: number, length: number): Uint8Array {
 function write(
   path: string,
   content: Uint8Array | string,
-  options: { mode?: number; append?: boolean },
+  options: { mode?: number; append?: boolean; isDurable?: boolean },
 ): void {
   if (options.append) {
     fs.appendFileSync(path, content, { mode: options.mode ?? 0o644 })
     return
   }
   const temporary = `${path}.${process.pid}.new`
-  fs.writeFileSync(temporary, content, { mode: options.mode ?? 0o644 })
-  fs.renameSync(temporary, path)
+  try {
+    fs.writeFileSync(temporary, content, { mode: options.mode ?? 0o644 })
+    if (options.isDurable) sync(temporary)
+    fs.renameSync(temporary, path)
+  } catch (error) {
+    fs.rmSync(temporary, { force: true })
+    throw error
+  }
+  if (options.isDurable) sync(dirname(path))
+}
+
+function sync(path: string): void {
+  const fd = fs.openSync(path, 'r')
+  try {
+    fs.fsyncSync(fd)
+  } finally {
+    fs.closeSync(fd)
+  }
 }
 
 function statOf(path: string): FileStat | undefined {

@@ -116,17 +116,16 @@ ReadBackup ==
 \* The old store may still write, so the new one starts beyond every revision that it can reach.
 Stage ==
     /\ Step("copied", "staged")
-    /\ clock' = clock + WritesMax
     /\ staged' = [id |-> IF On("new-cluster-id") THEN rebuilds + 1 ELSE source.id,
                   store |-> rebuilds + 1, voters |-> {Survivor}, writes |-> source.writes,
-                  revision |-> IF On("clock-revision") THEN clock' ELSE source.revision + WritesMax]
-    /\ UNCHANGED <<disk, running, isHeld, isCrashed, source, backup, acked, promised, rebuilds>>
+                  revision |-> IF On("clock-revision") THEN clock + WritesMax ELSE source.revision + WritesMax]
+    /\ UNCHANGED <<disk, running, isHeld, isCrashed, source, backup, clock, acked, promised, rebuilds>>
 
 \* One rename of the journal.
 Commit ==
     /\ Step("staged", "committed")
-    /\ rebuilds' = rebuilds + 1 /\ source' = None
-    /\ UNCHANGED <<disk, running, isHeld, isCrashed, staged, backup, clock, acked, promised>>
+    /\ rebuilds' = rebuilds + 1 /\ source' = None /\ clock' = clock + WritesMax
+    /\ UNCHANGED <<disk, running, isHeld, isCrashed, staged, backup, acked, promised>>
 
 SetAside ==
     /\ Step("committed", "aside")
