@@ -17,6 +17,8 @@ export interface Clock {
   monotonicMs(): number
   /** Calls `callback` once, `delayMs` from now at the earliest (0: after the current event). */
   setTimer(delayMs: number, callback: () => void): Timer
+  /** How much longer than usual to wait, because this process is short of CPU; see `slowdown.ts`. */
+  slowdown(): number
 }
 
 /** RFC 3339 with second precision (`metav1.Time`). */

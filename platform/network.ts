@@ -244,6 +244,8 @@ export interface Network {
     readonly tls: Partial<TlsIdentity> | undefined
     readonly frameBytesMax: number
     readonly timeoutMs: number
+    /** If set, `timeoutMs` covers only the TCP connect, and this covers the TLS and WebSocket handshakes. */
+    readonly handshakeTimeoutMs?: number
     readonly signal?: AbortSignal | undefined
   }): Promise<FrameConnection>
   /**

@@ -10,6 +10,7 @@ const key = '/registry/pods/default/a'
 /** A frozen clock whose sleeps return immediately. */
 const clock: Clock = {
   wallMs: () => 0,
+  slowdown: () => 1,
   monotonicMs: () => 0,
   setTimer: (_delayMs, callback) => {
     const soon = async () => {

@@ -28,6 +28,7 @@ async function list(
   let [nowMs, pauses] = [0, 0]
   const clock = {
     wallMs: () => 0,
+    slowdown: () => 1,
     monotonicMs: () => nowMs++,
     setTimer: (_delayMs: number, callback: () => void) => {
       pauses += 1

@@ -150,6 +150,7 @@ export class FaultPort {
     return {
       wallMs: () => clock.wallMs() + this.#applyHits(offsetOf),
       monotonicMs: () => this.#shownAt(clock.monotonicMs()),
+      slowdown: () => clock.slowdown(),
       setTimer: (delayMs, callback) => {
         // A member rarely reads the wall clock, so its timers count as evidence that it ran with a skewed
         // one.

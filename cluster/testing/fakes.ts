@@ -23,6 +23,10 @@ export class FakeClock implements Clock {
     return this.#nowMs
   }
 
+  slowdown(): number {
+    return 1
+  }
+
   setTimer(delayMs: number, callback: () => void) {
     const timer = { atMs: this.#nowMs + delayMs, callback }
     this.#timers.push(timer)

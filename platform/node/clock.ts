@@ -1,12 +1,16 @@
 /** Implements `Clock` with Node's timers. */
+import { readFileSync } from 'node:fs'
 import { performance } from 'node:perf_hooks'
 import type { Clock } from '../clock.ts'
+import { type CpuWaits, SlowdownMeter } from '../slowdown.ts'
 
 /** 24.8 days. `setTimeout` fires immediately for longer delays. */
 const timeoutMaxMs = 2 ** 31 - 1
 
 export function createNodeClock(): Clock {
+  const meter = new SlowdownMeter(readCpuWaits)
   return {
+    slowdown: () => meter.at(performance.now()),
     wallMs: () => Date.now(),
     monotonicMs: () => performance.now(),
     setTimer: (delayMs, callback) => {
@@ -22,5 +26,16 @@ export function createNodeClock(): Clock {
       let handle = start(delayMs)
       return { cancel: () => clearTimeout(handle) }
     },
+  }
+}
+
+/** Source: Linux, Documentation/scheduler/sched-stats.rst. */
+function readCpuWaits(): CpuWaits {
+  try {
+    const [, waitedNs, count] = readFileSync('/proc/thread-self/schedstat', 'utf8').split(' ')
+    return { count: Number(count) || 0, totalMs: Number(waitedNs) / 1e6 || 0 }
+  } catch {
+    // Other systems do not report it. Timeouts then adapt only to round trips and to their own expiry.
+    return { count: 0, totalMs: 0 }
   }
 }

@@ -1,5 +1,6 @@
 /** The clocks of one simulated machine. They show virtual time until a fault makes them jump or drift. */
 import type { Clock, Timer } from '../clock.ts'
+import { SlowdownMeter } from '../slowdown.ts'
 import type { EventLoop, EventOwner } from './event-loop.ts'
 
 /** A timer that was set on a slow clock notices within this time that the clock is right again. */
@@ -42,7 +43,9 @@ export class SimClock {
       lastImmediateUs = Math.max(lastImmediateUs, dueUs)
       return lastImmediateUs
     }
+    const meter = new SlowdownMeter(() => owner.cpu?.waits ?? { count: 0, totalMs: 0 })
     return {
+      slowdown: () => meter.at(this.#localUs() / 1000),
       wallMs: () => this.#startMs + this.wallOffsetMs + Math.floor(this.#localUs() / 1000),
       monotonicMs: () => this.#localUs() / 1000,
       setTimer: (delayMs, callback) => this.#setTimer(owner, dueUsOf(delayMs), callback),

@@ -5,6 +5,7 @@
  * same on every machine.
  */
 import { crc32 } from 'node:zlib'
+import type { SimCpu } from './cpu.ts'
 
 /**
  * The process that an event belongs to. Events are dropped if it is dead, and deferred while it is paused.
@@ -13,10 +14,12 @@ export interface EventOwner {
   readonly name: string
   isAlive: boolean
   isPaused: boolean
+  /** Without it, events run when they are due. */
+  readonly cpu?: SimCpu
 }
 
 interface ScheduledEvent {
-  readonly timeUs: number
+  timeUs: number
   readonly sequence: number
   readonly label: string
   readonly owner: EventOwner | undefined
@@ -198,6 +201,12 @@ export class EventLoop {
         const held = this.#held.get(event.owner)
         if (held) held.push(event)
         else this.#held.set(event.owner, [event])
+        continue
+      }
+      const waitUs = event.owner?.cpu?.admit(this.#nowUs) ?? 0
+      if (waitUs > 0) {
+        event.timeUs = this.#nowUs + waitUs
+        this.#heap.push(event)
         continue
       }
       this.#execute(event)

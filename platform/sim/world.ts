@@ -14,6 +14,7 @@ import type { Platform } from '../platform.ts'
 import { ProcessError, type Processes } from '../processes.ts'
 import { type Random, seededRandom } from '../random.ts'
 import { SimClock } from './clock.ts'
+import { SimCpu } from './cpu.ts'
 import { createSimCrypto } from './crypto.ts'
 import { SimDisk } from './disk.ts'
 import { EventLoop, type EventOwner } from './event-loop.ts'
@@ -31,6 +32,8 @@ export interface SimMachine {
   readonly clock: SimClock
   readonly disk: SimDisk
   readonly files: SimFiles
+  /** The number of busy loops with which each of its processes shares a CPU. */
+  busyLoops: number
 }
 
 export interface SimProcess extends EventOwner {
@@ -101,6 +104,7 @@ export class SimWorld {
       clock: new SimClock(this.loop, this.#startMs),
       disk: new SimDisk(this.loop, this.random.fork(`disk ${name}`)),
       files: new SimFiles(this.loop),
+      busyLoops: 0,
     }
     this.#machines.set(name, machine)
     return machine
@@ -117,7 +121,8 @@ export class SimWorld {
     this.#starts += 1
     this.network.setHostUp(machine.name, true)
     const random = this.random.fork(`process ${name} ${this.#starts}`)
-    const owner: EventOwner = { name, isAlive: true, isPaused: false }
+    const cpu = new SimCpu(() => machine.busyLoops, random.fork('cpu'))
+    const owner: EventOwner = { name, isAlive: true, isPaused: false, cpu }
     const clock = machine.clock.view(owner)
     const platform: Platform = {
       clock,

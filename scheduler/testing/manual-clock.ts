@@ -13,6 +13,10 @@ export class ManualClock implements Clock {
     return this.#nowMs
   }
 
+  slowdown(): number {
+    return 1
+  }
+
   setTimer(delayMs: number, callback: () => void): Timer {
     const timer = { atMs: this.#nowMs + delayMs, callback }
     this.#timers.add(timer)

@@ -76,6 +76,7 @@ void t.test('etcd 12291: the lease clock ignores the wall clock', (t) => {
   let monotonicMs = 1_000
   let wallMs = 1e12
   const clock = {
+    slowdown: () => 1,
     monotonicMs: () => monotonicMs,
     wallMs: () => wallMs,
     setTimer: () => ({ cancel: () => {} }),

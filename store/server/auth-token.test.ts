@@ -13,7 +13,12 @@ t.teardown(() => rmSync(directory, { recursive: true }))
 const platform = {
   crypto: createNodeCrypto(),
   files: createNodeFiles(),
-  clock: { wallMs: () => 1_000_000, monotonicMs: () => 0, setTimer: () => ({ cancel: () => {} }) },
+  clock: {
+    wallMs: () => 1_000_000,
+    slowdown: () => 1,
+    monotonicMs: () => 0,
+    setTimer: () => ({ cancel: () => {} }),
+  },
 }
 
 interface Pair {

@@ -12,6 +12,7 @@ function fixture() {
   const beforeTurn: (() => void)[] = []
   const clock: Clock = {
     wallMs: () => state.nowMs,
+    slowdown: () => 1,
     monotonicMs: () => state.nowMs,
     setTimer: (_delayMs, callback) => {
       timers.push(callback)

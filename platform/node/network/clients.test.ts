@@ -97,3 +97,18 @@ t.test('an h2c upgrade is ignored, and the connection continues with HTTP/1.1', 
   socket.destroy()
   await listener.close()
 })
+
+t.test('after the TCP connect, a dial is limited by its handshake timeout', async (t) => {
+  const server = createServer((socket) => socket.resume())
+  const address = await listen(server, { host: '127.0.0.1', port: 0 })
+  const dial = { address, tls: undefined, frameBytesMax: 1000 }
+  await t.rejects(network.dialFrames({ ...dial, timeoutMs: 60_000, handshakeTimeoutMs: 50 }), {
+    code: 'ETIMEDOUT',
+    message: /after 50 ms/,
+  })
+  await t.rejects(network.dialFrames({ ...dial, timeoutMs: 60 }), {
+    code: 'ETIMEDOUT',
+    message: /after 60 ms/,
+  })
+  await new Promise((resolve) => server.close(resolve))
+})

@@ -3,7 +3,7 @@
  * and the client uses a zero mask, which `ws` skips. The server's host name is not verified: a member is
  * identified by its CA and its handshake, because its address may change.
  */
-import { createServer as createPlainServer, type IncomingMessage } from 'node:http'
+import { type ClientRequest, createServer as createPlainServer, type IncomingMessage } from 'node:http'
 import { createServer } from 'node:https'
 import type { Socket } from 'node:net'
 import { WebSocket, WebSocketServer } from 'ws'
@@ -121,6 +121,7 @@ export function dialFrames(options: {
   readonly tls: Partial<TlsIdentity> | undefined
   readonly frameBytesMax: number
   readonly timeoutMs: number
+  readonly handshakeTimeoutMs?: number
   readonly signal?: AbortSignal | undefined
 }): Promise<FrameConnection> {
   const { address, tls, signal } = options
@@ -135,7 +136,7 @@ export function dialFrames(options: {
       rejectUnauthorized: tls?.isUnverified !== true,
       perMessageDeflate: false,
       maxPayload: options.frameBytesMax,
-      handshakeTimeout: options.timeoutMs,
+      finishRequest: (request) => limitDial(request, options).end(),
       generateMask: () => {},
     })
     let tcp: Socket | undefined
@@ -162,4 +163,23 @@ export function dialFrames(options: {
       }
     })
   })
+}
+
+/** Fails the request with ETIMEDOUT unless it is connected and upgraded in time. */
+function limitDial(
+  request: ClientRequest,
+  { timeoutMs, handshakeTimeoutMs }: { readonly timeoutMs: number; readonly handshakeTimeoutMs?: number },
+): ClientRequest {
+  const start = (limitMs: number) =>
+    setTimeout(() => {
+      request.destroy(Object.assign(new Error(`timed out after ${limitMs} ms`), { code: 'ETIMEDOUT' }))
+    }, limitMs)
+  let timer = start(timeoutMs)
+  const onConnect = (): void => {
+    if (handshakeTimeoutMs === undefined) return
+    clearTimeout(timer)
+    timer = start(handshakeTimeoutMs)
+  }
+  request.once('socket', (socket) => socket.once('connect', onConnect))
+  return request.once('close', () => clearTimeout(timer))
 }

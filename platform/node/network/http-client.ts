@@ -10,7 +10,10 @@ import { isIP, type Socket } from 'node:net'
 import { createSecureContext } from 'node:tls'
 import { HttpsProxyAgent } from 'hpagent'
 import { messageOf } from '../../assert.ts'
+import type { Clock } from '../../clock.ts'
 import { type HttpClient, type HttpClientResponse, type Network, NetworkError } from '../../network.ts'
+import { stretched } from '../../slowdown.ts'
+import { createNodeClock } from '../clock.ts'
 import { codeOf, wrapSocket } from './bytes.ts'
 import { bodyOf, joinHeaders } from './http-server.ts'
 import { Http2Pool } from './http2-client.ts'
@@ -20,6 +23,7 @@ import { clientContext } from './tls-rules.ts'
 const idleMs = 60_000
 
 interface Pool {
+  readonly clock: Clock
   readonly connectTimeoutMs: number
   readonly plain: PlainAgent
   readonly secure: TlsAgent
@@ -41,23 +45,27 @@ type Outcome =
   | { readonly upgraded: IncomingMessage; readonly socket: Socket; readonly head: Uint8Array }
 
 /** Fails the request when its socket is not connected (and secure) in time. */
-function watchConnect(request: ClientRequest, timeoutMs: number, onConnected: () => void): void {
+function watchConnect(
+  request: ClientRequest,
+  { clock, connectTimeoutMs: timeoutMs }: Pool,
+  onConnected: () => void,
+): void {
   request.on('socket', (socket) => {
     // A socket from a tunnel is already connected.
     if (!socket.connecting && (request.reusedSocket || !('encrypted' in socket))) {
       onConnected()
       return
     }
-    const timer = setTimeout(() => {
+    const timer = clock.setTimer(timeoutMs, () => {
       const error = Object.assign(new Error(`no connection within ${timeoutMs} ms`), { code: 'ETIMEDOUT' })
       request.destroy(error)
-    }, timeoutMs)
+    })
     const event = 'encrypted' in socket ? 'secureConnect' : 'connect'
     socket.once(event, () => {
-      clearTimeout(timer)
+      timer.cancel()
       onConnected()
     })
-    socket.once('close', () => clearTimeout(timer))
+    socket.once('close', () => timer.cancel())
   })
 }
 
@@ -101,7 +109,7 @@ function send(pool: Pool, call: Call): Promise<Outcome> {
     }
     let isConnected = false
     const request = openRequest(pool, call, url, proxy)
-    watchConnect(request, pool.connectTimeoutMs, () => {
+    watchConnect(request, pool, () => {
       isConnected = true
     })
     const onAbort = () => request.destroy(call.signal?.reason as Error)
@@ -145,15 +153,19 @@ export function createHttpClient(
   configureAgent?: (agent: PlainAgent) => void,
 ): HttpClient {
   const { tls } = options
+  const clock = stretched(createNodeClock())
   const trust = {
     // Parsed once for all of the client's connections, because certificates cost milliseconds each time.
     ...(tls === undefined ? {} : { secureContext: createSecureContext(clientContext(tls)) }),
     rejectUnauthorized: tls?.isUnverified !== true,
   }
   const http2 =
-    options.prefersHttp2 && !options.proxyFor ? new Http2Pool(trust, options.connectTimeoutMs) : undefined
+    options.prefersHttp2 && !options.proxyFor
+      ? new Http2Pool(trust, clock, options.connectTimeoutMs)
+      : undefined
   const tunnels = new Map<string, TlsAgent>()
   const pool: Pool = {
+    clock,
     proxyFor: options.proxyFor,
     tunnel: (proxy) => {
       const settings = {

@@ -8,11 +8,13 @@
 import { isIP } from 'node:net'
 import { type ConnectionOptions, connect as connectTls, type TLSSocket } from 'node:tls'
 import { messageOf } from '../../assert.ts'
+import type { Clock } from '../../clock.ts'
 import { Http2Connection } from '../../http2/connection.ts'
 import { type HttpCall, sendHttpCall } from '../../http2/http-call.ts'
 import { type HttpClientResponse, NetworkError } from '../../network.ts'
 import { Semaphore } from '../../semaphore.ts'
 import { untilAborted } from '../../signals.ts'
+import { stretchMs } from '../../slowdown.ts'
 import { codeOf } from './bytes.ts'
 import { forwardEvents, transportOver } from './transport.ts'
 
@@ -50,13 +52,15 @@ interface Connection {
 
 export class Http2Pool {
   readonly #tls: ConnectionOptions
+  readonly #clock: Clock
   readonly #connectTimeoutMs: number
   readonly #connections = new Set<Connection>()
   readonly #http1Origins = new Set<string>()
   #connectTimeoutFactor = 1
   #closings = 0
 
-  constructor(tls: ConnectionOptions, connectTimeoutMs: number) {
+  constructor(tls: ConnectionOptions, clock: Clock, connectTimeoutMs: number) {
+    this.#clock = clock
     this.#tls = tls
     this.#connectTimeoutMs = connectTimeoutMs
   }
@@ -75,7 +79,7 @@ export class Http2Pool {
       return await sendHttpCall(session, url, call, () => release(connection))
     } catch (error) {
       if (!call.signal?.aborted) throw error
-      checkAlive(connection, session)
+      checkAlive(connection, session, stretchMs(pingTimeoutMs, this.#clock.slowdown()))
       throw call.signal.reason
     }
   }
@@ -158,13 +162,13 @@ export class Http2Pool {
 
   #secure(socket: TLSSocket): Promise<void> {
     const timeoutMs = this.#connectTimeoutMs * this.#connectTimeoutFactor
-    const timer = setTimeout(() => {
+    const timer = this.#clock.setTimer(timeoutMs, () => {
       this.#connectTimeoutFactor = Math.min(connectTimeoutFactorMax, this.#connectTimeoutFactor * 2)
       socket.destroy(Object.assign(new Error(`no connection within ${timeoutMs} ms`), { code: 'ETIMEDOUT' }))
-    }, timeoutMs)
+    })
     return new Promise<void>((resolve, reject) => {
       socket.once('secureConnect', resolve).on('error', reject)
-    }).finally(() => clearTimeout(timer))
+    }).finally(() => timer.cancel())
   }
 }
 
@@ -197,14 +201,11 @@ function release(connection: Connection): void {
   if (connection.streamCount === 0) connection.socket.unref()
 }
 
-function checkAlive(connection: Connection, session: Http2Connection): void {
+function checkAlive(connection: Connection, session: Http2Connection, timeoutMs: number): void {
   const { socket } = connection
   if (connection.isPinging || socket.destroyed) return
   connection.isPinging = true
-  const timer = setTimeout(
-    () => socket.destroy(new Error('the HTTP/2 ping timed out')),
-    pingTimeoutMs,
-  ).unref()
+  const timer = setTimeout(() => socket.destroy(new Error('the HTTP/2 ping timed out')), timeoutMs).unref()
   socket.once('data', () => {
     connection.isPinging = false
     clearTimeout(timer)

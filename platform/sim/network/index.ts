@@ -268,10 +268,14 @@ export class SimNetwork {
       tls: Partial<TlsIdentity> | undefined
       protocol: SimProtocol
       timeoutMs: number
+      handshakeTimeoutMs?: number
       signal?: AbortSignal | undefined
     },
   ): Promise<{ end: SimEnd; identity: PeerIdentity | undefined }> {
-    const { address, tls, protocol, timeoutMs, signal } = options
+    const { address, tls, protocol, signal } = options
+    // The kernel answers the TCP connect even if the process is paused or slow.
+    const isReachable = !this.#hostsDown.has(address.host) && this.links.canExchange(host, address.host)
+    const timeoutMs = (isReachable && options.handshakeTimeoutMs) || options.timeoutMs
     return new Promise((resolve, reject) => {
       const fail = (code: string, message: string) => {
         timer.cancel()

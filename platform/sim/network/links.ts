@@ -49,6 +49,11 @@ export class SimLinks {
     return this.#link(from, to).faults
   }
 
+  /** Whether neither direction is cut. */
+  canExchange(one: string, other: string): boolean {
+    return !this.faults(one, other).isCut && !this.faults(other, one).isCut
+  }
+
   cut(from: string, to: string): void {
     this.#link(from, to).faults.isCut = true
   }

@@ -43,6 +43,7 @@ void t.test('on a full disk, writes are buffered, reads continue, and recovery i
   let nowMs = 0
   const handClock = {
     wallMs: () => 0,
+    slowdown: () => 1,
     monotonicMs: () => (nowMs += 1000),
     setTimer: (_delayMs: number, callback: () => void) => {
       timers.push(callback)
