@@ -54,6 +54,7 @@ export function becomeFollower(
   if (term > state.term) {
     state.term = term
     state.vote = undefined
+    state.timing.termBegan()
   }
   state.role = {
     kind: 'follower',
@@ -80,9 +81,9 @@ export function campaign(
   if (!isPre) {
     state.term = toTerm(state.term + 1)
     state.vote = state.id
+    state.timing.termBegan()
   }
-  const { heartbeatMs } = state.options
-  const waitMs = isPre ? heartbeatMs * (1 + state.random.float()) : drawElectionTimeout(state) / 2
+  const waitMs = isPre ? state.timing.retryMs * (1 + state.random.float()) : drawElectionTimeout(state) / 2
   const role: CandidateRole = {
     kind: isPre ? 'pre-candidate' : 'candidate',
     isTransfer,
@@ -149,7 +150,9 @@ function becomeLeader(state: RaftState): void {
   const leader: LeaderRole = {
     kind: 'leader',
     progress: new Map(),
+    heartbeatSentMs: nowMs,
     heartbeatDueMs: nowMs + options.heartbeatMs,
+    quietUntilMs: 0,
     pacing: new Pacing({ leaderId: state.id, delayMs: options.pacingDelayMs ?? 0, nowMs }),
     uncommittedBytes: 0,
     // Any existing entry may be an unapplied change, so allow no new change until all are applied.
@@ -178,7 +181,7 @@ export function hasRecentLeader(state: RaftState): boolean {
   const { role } = state
   if (role.kind === 'leader') return true
   if (role.kind !== 'follower' || !role.leaderId) return false
-  return state.nowMs - role.leaderContactMs < state.options.electionTimeoutMs
+  return state.nowMs - role.leaderContactMs < state.timing.electionTimeoutMs
 }
 
 /** Whether this member may start an election now. */
@@ -194,7 +197,7 @@ export function mayCampaign(state: RaftState): boolean {
 /** Whether a local write has been pending for longer than the maximum election timeout. */
 function isDiskStalled(state: RaftState): boolean {
   const since = state.log.oldestPendingSinceMs
-  return since !== undefined && state.nowMs - since > longestElectionTimeoutMs(state.options)
+  return since !== undefined && state.nowMs - since > longestElectionTimeoutMs(state)
 }
 
 /** Handles a vote request for the current term, or a pre-vote request for the current or a later term. */
@@ -256,7 +259,7 @@ function isAheadInTie(state: RaftState, message: VoteRequest): boolean {
 
 /** Gives a candidate time to win after granting it a vote. Concurrent campaigns would split the vote. */
 function postponeCampaign(state: RaftState, message: VoteRequest): void {
-  const { term, nowMs, options, random } = state
+  const { term, nowMs, timing, random } = state
   if (!message.isPre) {
     state.vote = message.from
     if (state.role.kind === 'follower') state.role.deadlineMs = nowMs + drawElectionTimeout(state)
@@ -266,6 +269,6 @@ function postponeCampaign(state: RaftState, message: VoteRequest): void {
   sometimes('raft: a pre-candidate gives way to another', isRival)
   if (isRival) becomeFollower(state, { term, leaderId: undefined, reason: 'gave-way' })
   if (state.role.kind !== 'follower') return
-  const deadlineMs = nowMs + options.heartbeatMs * (1 + random.float())
+  const deadlineMs = nowMs + timing.retryMs * (1 + random.float())
   state.role.deadlineMs = isRival ? deadlineMs : Math.max(state.role.deadlineMs, deadlineMs)
 }

@@ -46,6 +46,17 @@ export interface Heartbeat extends Envelope {
   readonly type: 'heartbeat'
   readonly commitIndex: LogIndex
   readonly readId: number
+  /** See `timing.ts`. Releases before 0.4.0 omit it. */
+  readonly timing?: HeartbeatTiming | undefined
+}
+
+export interface HeartbeatTiming {
+  /** On the leader's clock. The response returns it. */
+  readonly sentMs: number
+  /** For the receiver's timeouts. */
+  readonly slowdown: number
+  /** The next heartbeat may come this much later than usual, because the leader is idle. */
+  readonly quietMs: number
 }
 
 export interface HeartbeatResponse extends Envelope {
@@ -53,6 +64,8 @@ export interface HeartbeatResponse extends Envelope {
   readonly readId: number
   /** The follower's commit index, so that the leader can detect a missed update. */
   readonly commitIndex: LogIndex
+  /** The heartbeat's `sentMs`, and the slowdown of the follower's machine. */
+  readonly timing?: Omit<HeartbeatTiming, 'quietMs'> | undefined
 }
 
 export interface VoteRequest extends Envelope {

@@ -124,6 +124,8 @@ export interface RaftNode {
   start(handlers: RaftHandlers): Promise<void>
   /** A subset of the status that is cheap enough to read on every request. */
   readonly standing: Pick<RaftStatus, 'term' | 'leaderId' | 'confState'>
+  /** How much this member's timeouts are stretched for slow machines or a slow network; see `timing.ts`. */
+  readonly slowdown: number
   /** Appends a command if this member is the leader. The node handles batching and group commit. */
   propose(data: Uint8Array): ProposeResult
   /**

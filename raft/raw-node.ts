@@ -23,6 +23,7 @@ import {
   ownVoteWritten,
   stepVoteRequest,
 } from './election.ts'
+import { wakeIfNeeded } from './heartbeat.ts'
 import { type LogStorage, RaftLog } from './log.ts'
 import type { Message } from './message.ts'
 import * as joint from './quorum/joint.ts'
@@ -44,7 +45,8 @@ import {
 import { snapshotInstalled, snapshotRefused, stepSnapshot } from './snapshot.ts'
 import type { AppliedEntry, SnapshotMeta } from './state-machine.ts'
 import type { CoreOptions, RaftState } from './state.ts'
-import { emptyOutbox, leaderIdOf } from './state.ts'
+import { emptyOutbox, leaderIdOf, longestElectionTimeoutMs, quietUntilMs } from './state.ts'
+import { Timing } from './timing.ts'
 import type { ConfState, Entry, HardState, LogIndex, LogPosition, MemberId, Term } from './types.ts'
 import { toLogIndex, toTerm } from './types.ts'
 
@@ -142,6 +144,7 @@ export class RawNode {
       id,
       options: options.core,
       random,
+      timing: new Timing(options.core),
       log,
       term: hardState.term,
       vote: hardState.vote,
@@ -191,7 +194,7 @@ export class RawNode {
     else if (message.term === state.term || this.#enterTerm(message)) this.#stepCurrentTerm(message)
   }
 
-  /** Advances time. Call at least every half heartbeat, and at `nextDeadlineMs`. */
+  /** Advances time. Call at `nextTickMs`, or more often. */
   tick(nowMs: number): void {
     this.#observe(nowMs)
     const state = this.#state
@@ -206,6 +209,30 @@ export class RawNode {
     const { role, graceUntilMs } = this.#state
     if (role.kind === 'leader') return Math.min(role.heartbeatDueMs, role.pacing.dueMs)
     return Math.max(role.deadlineMs, graceUntilMs)
+  }
+
+  /** The next deadline, or an earlier time while a message is overdue, so that a local pause is noticed. */
+  nextTickMs(): number {
+    const { nowMs, timing, reads } = this.#state
+    const overdueMs = reads.forwarded
+      ? nowMs
+      : Math.max(nowMs, quietUntilMs(this.#state) + timing.heartbeatMs)
+    return Math.min(overdueMs + timing.heartbeatMs / 2, this.nextDeadlineMs())
+  }
+
+  /** Reports the time before calls that do not carry it, and the slowdown of this machine. */
+  observe(nowMs: number, slowdown: number): void {
+    this.#state.timing.local = slowdown
+    this.#observe(nowMs)
+  }
+
+  /** See `timing.ts`. */
+  get slowdown(): number {
+    return this.#state.timing.slowdown
+  }
+
+  get longestElectionTimeoutMs(): number {
+    return longestElectionTimeoutMs(this.#state)
   }
 
   /** Appends a command if this member is the leader. The next `ready()` replicates it. */
@@ -277,7 +304,7 @@ export class RawNode {
     const { role } = state
     if (role.kind !== 'follower' || role.leaderId !== id) return
     becomeFollower(state, { term: state.term, leaderId: undefined, reason: 'leader-gone' })
-    const spreadMs = state.options.heartbeatMs / 2
+    const spreadMs = state.timing.retryMs / 2
     if (state.role.kind === 'follower') state.role.deadlineMs = state.nowMs + state.random.float() * spreadMs
   }
 
@@ -348,6 +375,7 @@ export class RawNode {
     const committed = this.#takeCommitted()
     if (state.role.kind === 'leader') sendAppends(state, state.role)
     flushReads(state)
+    if (state.role.kind === 'leader') wakeIfNeeded(state, state.role)
     const write = this.#takeWrite()
     const { outbox } = state
     const isEmpty =
@@ -392,9 +420,10 @@ export class RawNode {
    */
   #observe(nowMs: number): void {
     const state = this.#state
-    const pauseMs = 2 * state.options.heartbeatMs
+    const pauseMs = 2 * state.timing.heartbeatMs
+    const gapMs = nowMs - Math.max(state.nowMs, quietUntilMs(state))
     const isInTime = state.role.kind !== 'leader' && state.nowMs < state.graceUntilMs
-    if (nowMs - state.nowMs > pauseMs && !isInTime) state.graceUntilMs = nowMs + pauseMs
+    if (gapMs > pauseMs && !isInTime) state.graceUntilMs = nowMs + pauseMs
     state.nowMs = Math.max(state.nowMs, nowMs)
   }
 

@@ -13,8 +13,9 @@
  *   to any attempt is valid, because all attempts were sent after the reads arrived.
  */
 import { sometimes } from '../platform/coverage.ts'
+import { broadcastHeartbeat } from './heartbeat.ts'
 import * as joint from './quorum/joint.ts'
-import { broadcastHeartbeat, hasCommittedInTerm } from './replication.ts'
+import { hasCommittedInTerm } from './replication.ts'
 import type { LeaderRole, RaftState, ReadRequest } from './state.ts'
 import { isSoleVoter } from './state.ts'
 import type { LogIndex, MemberId } from './types.ts'
@@ -37,6 +38,7 @@ function startRound(state: RaftState, leader: LeaderRole): void {
     respond(state, requests, index)
     return
   }
+  state.timing.traffic.add(state.nowMs)
   leader.lastReadId += 1
   leader.readRound = { id: leader.lastReadId, index, requests, acks: new Set() }
   broadcastHeartbeat(state, leader)
@@ -113,7 +115,7 @@ export function receiveReadIndex(state: RaftState, response: { requestId: number
 /** Resends a forwarded request that has had no response. */
 export function retryForwarded(state: RaftState, leaderId: MemberId): void {
   const { forwarded } = state.reads
-  if (forwarded && state.nowMs - forwarded.sentMs >= 2 * state.options.heartbeatMs)
+  if (forwarded && state.nowMs - forwarded.sentMs >= 2 * state.timing.retryMs)
     sendRequest(state, leaderId, forwarded)
 }
 

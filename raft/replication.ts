@@ -160,24 +160,6 @@ export function hasCommittedInTerm(state: RaftState): boolean {
   return state.log.termAt(state.log.commitIndex) === state.term
 }
 
-/** Sends all peers a heartbeat that carries the current read round's id. */
-export function broadcastHeartbeat(state: RaftState, leader: LeaderRole): void {
-  leader.heartbeatDueMs = state.nowMs + state.options.heartbeatMs
-  for (const [to, progress] of leader.progress) {
-    // Never send a commit index beyond the peer's match index (etcd #5664).
-    const commitIndex = toLogIndex(Math.min(state.log.commitIndex, progress.matchIndex))
-    const readId = leader.readRound?.id ?? 0
-    state.outbox.messages.push({
-      type: 'heartbeat',
-      from: state.id,
-      to,
-      term: state.term,
-      commitIndex,
-      readId,
-    })
-  }
-}
-
 /** Tells the transfer target to campaign once it has caught up (dissertation 3.10). */
 export function sendTimeoutNowIfReady(state: RaftState, leader: LeaderRole): void {
   const { transfer } = leader

@@ -14,14 +14,12 @@ import type { Pacing } from './pacing.ts'
 import * as joint from './quorum/joint.ts'
 import type { LeadershipChange } from './raft-node.ts'
 import type { SnapshotMeta } from './state-machine.ts'
+import type { Timing, TimingOptions } from './timing.ts'
 import type { Progress } from './tracker/progress.ts'
 import type { ConfState, LogIndex, MemberId, Term } from './types.ts'
 
 /** The core's limits and timeouts. All times use the monotonic clock. */
-export interface CoreOptions {
-  readonly heartbeatMs: number
-  /** The minimum election timeout E. The actual timeout is random in [E, 1.5 E). */
-  readonly electionTimeoutMs: number
+export interface CoreOptions extends TimingOptions {
   readonly maxMessageBytes: number
   readonly maxInflightMessages: number
   readonly maxInflightBytes: number
@@ -36,7 +34,7 @@ export interface CoreOptions {
 export interface FollowerRole {
   readonly kind: 'follower'
   leaderId: MemberId | undefined
-  /** When the last message from the leader arrived, for the recent-leader rule. */
+  /** When the last message from the leader arrived, plus any pause that it announced. */
   leaderContactMs: number
   /** When to campaign if no message from a leader arrives. */
   deadlineMs: number
@@ -77,7 +75,10 @@ export interface LeaderRole {
    * Every other member of the configuration, in sorted order. The leader's own match is `log.stableIndex`.
    */
   progress: Map<MemberId, Progress>
+  heartbeatSentMs: number
   heartbeatDueMs: number
+  /** The end of the last pause that a heartbeat announced. No response is expected during it. */
+  quietUntilMs: number
   readonly pacing: Pacing
   uncommittedBytes: number
   /** No membership change may be proposed before the entry at this index is applied. */
@@ -107,6 +108,7 @@ export interface RaftState {
   readonly id: MemberId
   readonly options: CoreOptions
   readonly random: Random
+  readonly timing: Timing
   readonly log: RaftLog
   term: Term
   vote: MemberId | undefined
@@ -162,13 +164,19 @@ export function isSoleVoter(state: RaftState): boolean {
 
 /** Returns a random timeout in [E, 1.5 E), so that members rarely campaign together (Raft paper 5.2). */
 export function drawElectionTimeout(state: RaftState): number {
-  const base = state.options.electionTimeoutMs
+  const base = state.timing.electionTimeoutMs
   return base + (state.random.float() * base) / 2
 }
 
 /** The upper bound of the randomized election timeout. */
-export function longestElectionTimeoutMs(options: CoreOptions): number {
-  return options.electionTimeoutMs * 1.5
+export function longestElectionTimeoutMs({ timing }: RaftState): number {
+  return timing.electionTimeoutMs * 1.5
+}
+
+/** Until this time, no message is expected from the leader, or by it. */
+export function quietUntilMs({ role }: RaftState): number {
+  if (role.kind === 'leader') return role.quietUntilMs
+  return role.kind === 'follower' ? role.leaderContactMs : 0
 }
 
 /** Records a change of role, term or leader for status, logs and metrics. */

@@ -138,7 +138,7 @@ export const raftBugs: readonly Patch[] = [
   {
     name: 'a-leader-without-a-quorum-keeps-leading',
     file: 'raft/roles/leader.ts',
-    find: "if (!joint.hasQuorum(state.confState, isActive)) return 'no-quorum'",
+    find: "if (!hasQuorumContact(state, leader)) return 'no-quorum'",
     replace: '',
   },
   {

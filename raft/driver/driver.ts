@@ -13,6 +13,7 @@
 import { defined, messageOf } from '../../platform/assert.ts'
 import type { Timer } from '../../platform/clock.ts'
 import type { Platform } from '../../platform/platform.ts'
+import { stretchMs } from '../../platform/slowdown.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
 import type { ConfChange } from '../conf-change.ts'
 import type { WireMessage } from '../message.ts'
@@ -31,7 +32,6 @@ import type {
 import type { DiskWrite, RawNode, Ready } from '../raw-node.ts'
 import type { StateMachine } from '../state-machine.ts'
 import type { LeaderRole } from '../state.ts'
-import { longestElectionTimeoutMs } from '../state.ts'
 import type { HandshakeRules } from '../transport/handshake.ts'
 import { Transport, type TransportOptions } from '../transport/transport.ts'
 import type { MemberId } from '../types.ts'
@@ -48,7 +48,6 @@ import { Reads } from './reads.ts'
 import { Snapshots } from './snapshots.ts'
 import { Transfers } from './transfers.ts'
 import type { RaftTuning } from './tuning.ts'
-import { coreOptions } from './tuning.ts'
 import { createTrafficMetrics } from '../transport/traffic-metrics.ts'
 
 export type RaftPlatform = Pick<
@@ -91,6 +90,7 @@ export class Driver implements RaftNode {
   #timer: Timer | undefined
   /** When `#timer` fires; Infinity if it is not set. */
   #tickMs = Number.POSITIVE_INFINITY
+  #tickedMs = 0
   #handlers: RaftHandlers | undefined
   /** Proposals accepted since the last metrics update. */
   #accepted = 0
@@ -115,12 +115,12 @@ export class Driver implements RaftNode {
     this.id = core.id
     this.#tasks = new TaskGroup((error) => this.#fatal(error))
     this.#transfers = new Transfers(clock)
-    this.#reads = new Reads(clock, tuning.readTimeoutMs)
+    this.#reads = new Reads(clock, () => stretchMs(tuning.readTimeoutMs, core.slowdown))
     this.#rpc = new PeerRpc({
       self: this.id,
       clock,
       random: platform.random.fork('correspondence'),
-      forwardTimeoutMs: tuning.forwardTimeoutMs,
+      forwardTimeoutMs: () => stretchMs(tuning.forwardTimeoutMs, core.slowdown),
       term: () => core.status().term,
       route: () => this.#forwardRoute(),
       propose: (data) => this.#append(this.#owner.onForwarded(data)),
@@ -197,6 +197,7 @@ export class Driver implements RaftNode {
   #append(data: Uint8Array): ProposeResult {
     if (this.#state !== 'running')
       return { accepted: false, reason: 'closing', leaderId: this.#core.status().leaderId }
+    this.#observe()
     const result = this.#core.propose(data)
     if (result.accepted) {
       this.#accepted += 1
@@ -264,11 +265,15 @@ export class Driver implements RaftNode {
       )
     }
     this.#schedulePump()
-    return this.#transfers.await(target, 2 * longestElectionTimeoutMs(coreOptions(this.#parts.tuning)))
+    return this.#transfers.await(target, 2 * this.#core.longestElectionTimeoutMs)
   }
 
   get standing(): RaftNode['standing'] {
     return this.#core.status()
+  }
+
+  get slowdown(): number {
+    return this.#core.slowdown
   }
 
   status(): RaftStatus {
@@ -322,6 +327,8 @@ export class Driver implements RaftNode {
         if (isDriverMessage(message)) this.#rpc.receive(message)
         else this.#core.step(message, nowMs)
       }
+      // Each heartbeat postpones a follower's timer, so it may never fire.
+      if (nowMs - this.#tickedMs >= this.#parts.tuning.heartbeatMs / 2) this.#tick()
     })
   }
 
@@ -356,10 +363,15 @@ export class Driver implements RaftNode {
     return this.#parts.platform.clock.monotonicMs()
   }
 
+  #observe(): void {
+    this.#core.observe(this.#nowMs(), this.#parts.platform.clock.slowdown())
+  }
+
   /** Runs an event handler, then a turn. An exception is fatal. */
   #run(work: () => void): void {
     if (this.#state === 'ended') return
     try {
+      this.#observe()
       work()
       this.#pump()
     } catch (error) {
@@ -469,25 +481,29 @@ export class Driver implements RaftNode {
     return voters[0]?.[0]
   }
 
-  /** Schedules a tick at the core's deadline, at most half a heartbeat away. Keeps an earlier timer. */
+  /** Schedules the next tick. Keeps a slightly earlier timer, which costs less than a new one each time. */
   #armTimer(): void {
     if (this.#state === 'ended') return
     const nowMs = this.#nowMs()
-    const latestMs = nowMs + this.#parts.tuning.heartbeatMs / 2
-    const tickMs = Math.max(nowMs + 1, Math.min(latestMs, this.#core.nextDeadlineMs()))
-    if (tickMs >= this.#tickMs) return
+    const { heartbeatMs } = this.#parts.tuning
+    const retryMs = this.#rpc.isDirty ? nowMs + heartbeatMs / 2 : Number.POSITIVE_INFINITY
+    const tickMs = Math.max(nowMs + 1, Math.min(retryMs, this.#core.nextTickMs()))
+    if (tickMs >= this.#tickMs && tickMs < this.#tickMs + heartbeatMs / 2) return
     this.#tickMs = tickMs
     this.#timer?.cancel()
-    this.#timer = this.#parts.platform.clock.setTimer(tickMs - nowMs, () => this.#run(() => this.#tick()))
+    this.#timer = this.#parts.platform.clock.setTimer(tickMs - nowMs, () => {
+      this.#tickMs = Number.POSITIVE_INFINITY
+      this.#run(() => this.#tick())
+    })
   }
 
   #tick(): void {
-    this.#tickMs = Number.POSITIVE_INFINITY
-    this.#core.tick(this.#nowMs())
+    this.#tickedMs = this.#nowMs()
+    this.#core.tick(this.#tickedMs)
     const expired = this.#reads.expire(this.#core.status().leaderId !== undefined)
     this.#rpc.expire()
     if (expired.length > 0) this.#core.dropReads(new Set(expired))
-    this.#transport.tick()
+    this.#transport.tick(this.#core.slowdown)
     if (this.#membership.isRemoved && this.#hasSuccessor)
       this.#removed('the removal was applied from the log')
   }

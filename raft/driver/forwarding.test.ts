@@ -131,7 +131,7 @@ void t.test('commands beyond the queue limit are rejected as busy', async (t) =>
   const forwarding = new Forwarding({
     self: toMemberId('1'),
     clock,
-    timeoutMs: 1000,
+    timeoutMs: () => 1000,
     firstRequestId: 7,
     route: () => (isKnown ? route : { to: 'wait' }),
     propose: () => ({ accepted: false, reason: 'not-leader', leaderId: undefined }),

@@ -30,7 +30,7 @@ export type ForwardRoute =
 export interface ForwardingOptions {
   readonly self: MemberId
   readonly clock: Clock
-  readonly timeoutMs: number
+  readonly timeoutMs: () => number
   /** Must be far from the ids used before a restart, so that a stale response matches no request. */
   readonly firstRequestId: number
   readonly route: () => ForwardRoute
@@ -75,7 +75,7 @@ export class Forwarding {
       return
     }
     this.#bytes += data.length
-    const deadlineMs = this.#options.clock.monotonicMs() + this.#options.timeoutMs
+    const deadlineMs = this.#options.clock.monotonicMs() + this.#options.timeoutMs()
     this.#queue.push({ data, deadlineMs, done })
   }
 

@@ -124,7 +124,7 @@ void t.test('etcd 18055: snapshots in quick succession are installed one after t
       await cluster.load(300, 3)
       away?.start()
       // Long enough to start an install but not always to finish it, and to fall behind again.
-      await cluster.load(20 + 15 * round, 1)
+      await cluster.load(40 + 15 * round, 1)
       installs += away?.stateMachine?.installs ?? 0
     }
     await cluster.settle()

@@ -184,8 +184,8 @@ function transportSettings(options: RaftNodeOptions, tuning: RaftTuning): Driver
     log,
     tls: options.tls,
     listenPeer: options.listenPeer,
-    // A follower receives a message from its leader at least once per heartbeat.
-    silenceMs: Math.max(silenceMsMin, 2 * tuning.heartbeatMs),
+    // A follower receives a message from its leader at least once per idle heartbeat.
+    silenceMs: Math.max(silenceMsMin, 2 * tuning.idleHeartbeatMs, 2 * tuning.heartbeatMs),
     lingerMs: 4 * tuning.electionTimeoutMs,
     discovery: options.discovery ?? (() => new Uint8Array(0)),
   }

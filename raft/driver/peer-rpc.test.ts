@@ -14,7 +14,7 @@ void t.test('a response that could not be sent is retried a bounded number of ti
     self,
     clock,
     random,
-    forwardTimeoutMs: 4000,
+    forwardTimeoutMs: () => 4000,
     term: () => toTerm(1),
     route: () => ({ to: 'wait' }),
     propose: () => ({ accepted: false, reason: 'not-leader', leaderId: undefined }),

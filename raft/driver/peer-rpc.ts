@@ -18,7 +18,7 @@ export interface PeerRpcOptions {
   readonly self: MemberId
   readonly clock: Clock
   readonly random: Random
-  readonly forwardTimeoutMs: number
+  readonly forwardTimeoutMs: () => number
   readonly term: () => Term
   readonly route: () => ForwardRoute
   readonly propose: (data: Uint8Array) => ProposeResult

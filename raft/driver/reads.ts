@@ -11,18 +11,18 @@ type Done = (result: ReadIndexResult) => void
 
 interface Batch {
   readonly callers: readonly Done[]
-  readonly deadlineMs: number
+  readonly sinceMs: number
 }
 
 export class Reads {
   readonly #clock: Clock
-  readonly #timeoutMs: number
+  readonly #timeoutMs: () => number
   #gathering: Done[] = []
-  /** Keyed by context, in deadline order. */
+  /** Keyed by context, oldest first. */
   readonly #waiting = new Map<number, Batch>()
   #lastContext = 0
 
-  constructor(clock: Clock, timeoutMs: number) {
+  constructor(clock: Clock, timeoutMs: () => number) {
     this.#clock = clock
     this.#timeoutMs = timeoutMs
   }
@@ -35,8 +35,7 @@ export class Reads {
   take(): number | undefined {
     if (this.#gathering.length === 0) return undefined
     this.#lastContext += 1
-    const deadlineMs = this.#clock.monotonicMs() + this.#timeoutMs
-    this.#waiting.set(this.#lastContext, { callers: this.#gathering, deadlineMs })
+    this.#waiting.set(this.#lastContext, { callers: this.#gathering, sinceMs: this.#clock.monotonicMs() })
     this.#gathering = []
     return this.#lastContext
   }
@@ -51,7 +50,7 @@ export class Reads {
     const nowMs = this.#clock.monotonicMs()
     const expired: number[] = []
     for (const [context, batch] of this.#waiting) {
-      if (batch.deadlineMs > nowMs) break
+      if (batch.sinceMs + this.#timeoutMs() > nowMs) break
       this.#finish(context, { ok: false, reason: hasLeader ? 'timeout' : 'no-leader' })
       sometimes('raft: a read index request times out')
       expired.push(context)

@@ -14,6 +14,7 @@ import { sleep, withDeadline } from '../../platform/clock.ts'
 import type { Log } from '../../platform/log.ts'
 import type { FrameConnection } from '../../platform/network.ts'
 import { BoundedQueue } from '../../platform/queue.ts'
+import { stretched } from '../../platform/slowdown.ts'
 import type { SnapshotReader } from '../state-machine.ts'
 import type { SnapshotFrame } from './snapshot-frames.ts'
 import {
@@ -147,7 +148,7 @@ export class OutgoingSnapshot {
     { responses, signal }: Link,
   ): Promise<SnapshotFrame> {
     const attempted = `snapshot stream, waiting for ${types.join(' or ')}`
-    const options = { clock: this.#options.clock, timeoutMs: stallMs, attempted, parent: signal }
+    const options = { clock: stretched(this.#options.clock), timeoutMs: stallMs, attempted, parent: signal }
     for (;;) {
       const frame = await withDeadline(options, (deadline) => abortable(responses.next(), deadline))
       if (!frame) throw new Error('the receiver closed the connection')

@@ -14,6 +14,7 @@ import type { Clock, Timer } from '../../platform/clock.ts'
 import { sometimes } from '../../platform/coverage.ts'
 import type { Log } from '../../platform/log.ts'
 import type { FrameConnection } from '../../platform/network.ts'
+import { stretched } from '../../platform/slowdown.ts'
 import type { SnapshotMeta, SnapshotWriter } from '../state-machine.ts'
 import type { MemberId, Term } from '../types.ts'
 import type { SnapshotFrame } from './snapshot-frames.ts'
@@ -194,7 +195,7 @@ export class SnapshotReceiver {
   }
 
   #watch(): Timer {
-    return this.#options.clock.setTimer(stallMs, () => {
+    return stretched(this.#options.clock).setTimer(stallMs, () => {
       if (this.#reception && !this.#reception.isInstalling) this.#broken(this.#reception)
     })
   }

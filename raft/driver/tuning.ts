@@ -4,12 +4,15 @@
  * A follower campaigns after a random timeout in [E, 1.5 E), where E is `electionTimeoutMs`. With three
  * members, the first of the two followers times out after about 1.17 E. The narrow range keeps the slowest
  * failover (1.5 E plus two round trips) under half a second. Split votes stay rare because a member postpones
- * its own campaign after granting a vote.
+ * its own campaign after granting a vote. An idle leader's failure takes up to `idleHeartbeatMs` longer to
+ * notice, which still lets a write complete within a second. `timing.ts` stretches all of these when needed.
  */
 import type { CoreOptions } from '../state.ts'
 
 export interface RaftTuning {
   readonly heartbeatMs: number
+  /** The interval without traffic, unless `heartbeatMs` is longer. */
+  readonly idleHeartbeatMs: number
   /** Must be at least three heartbeats, so that one lost heartbeat cannot start an election. */
   readonly electionTimeoutMs: number
   readonly maxInflightMessages: number
@@ -44,6 +47,7 @@ export interface RaftTuning {
 
 export const defaultTuning: RaftTuning = {
   heartbeatMs: 50,
+  idleHeartbeatMs: 400,
   electionTimeoutMs: 260,
   maxInflightMessages: 256,
   maxInflightBytes: 16 * 1024 * 1024,
@@ -83,6 +87,7 @@ export function coreOptions(tuning: RaftTuning): CoreOptions {
   const { maxInflightBytes, maxUncommittedBytes, maxApplyBytes } = tuning
   return {
     heartbeatMs,
+    idleHeartbeatMs: Math.max(heartbeatMs, tuning.idleHeartbeatMs),
     electionTimeoutMs,
     maxMessageBytes,
     maxInflightMessages,

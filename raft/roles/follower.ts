@@ -6,7 +6,7 @@
  * "min(leaderCommit, index of last new entry)"; etcd #5664).
  */
 import { sometimes } from '../../platform/coverage.ts'
-import { campaign, mayCampaign } from '../election.ts'
+import { campaign, hasRecentLeader, mayCampaign } from '../election.ts'
 import type { AppendRequest, Heartbeat, Message, TimeoutNow } from '../message.ts'
 import { receiveReadIndex, retryForwarded } from '../read-index.ts'
 import { stepSnapshot } from '../snapshot.ts'
@@ -23,7 +23,8 @@ export function stepFollower(state: RaftState, role: FollowerRole, message: Mess
       stepAppend(state, role, message)
       return
     case 'heartbeat':
-      recordLeaderContact(state, role)
+      state.timing.measured(message.timing?.slowdown ?? 1)
+      recordLeaderContact(state, role, state.nowMs + (message.timing?.quietMs ?? 0))
       stepHeartbeat(state, role, message)
       return
     case 'snapshot':
@@ -45,16 +46,24 @@ export function stepFollower(state: RaftState, role: FollowerRole, message: Mess
 export function tickFollower(state: RaftState, role: FollowerRole): void {
   if (role.leaderId) retryForwarded(state, role.leaderId)
   if (state.nowMs < role.deadlineMs || state.nowMs < state.graceUntilMs) return
-  if (mayCampaign(state)) {
+  if (hasRecentLeader(state)) {
+    // The machine has become slower since the deadline was drawn.
+    role.deadlineMs = role.leaderContactMs + drawElectionTimeout(state)
+  } else if (mayCampaign(state)) {
     campaign(state, { isPre: true, isTransfer: false, reason: 'election-timeout' })
   } else {
     role.deadlineMs = state.nowMs + drawElectionTimeout(state)
   }
 }
 
-function recordLeaderContact(state: RaftState, role: FollowerRole): void {
-  role.leaderContactMs = state.nowMs
-  role.deadlineMs = state.nowMs + drawElectionTimeout(state)
+/** Restarts the election timeout. Only a heartbeat can end a pause that an earlier one announced. */
+function recordLeaderContact(
+  state: RaftState,
+  role: FollowerRole,
+  contactMs: number = Math.max(state.nowMs, role.leaderContactMs),
+): void {
+  role.leaderContactMs = contactMs
+  role.deadlineMs = contactMs + drawElectionTimeout(state)
 }
 
 function stepAppend(state: RaftState, role: FollowerRole, message: AppendRequest): void {
@@ -114,6 +123,7 @@ function stepHeartbeat(state: RaftState, role: FollowerRole, message: Heartbeat)
     term: state.term,
     readId: message.readId,
     commitIndex: log.commitIndex,
+    timing: message.timing && { sentMs: message.timing.sentMs, slowdown: state.timing.local },
   })
 }
 

@@ -7,12 +7,12 @@ import { sometimes } from '../../platform/coverage.ts'
 import type { ConfChange } from '../conf-change.ts'
 import { type ChangeRefusal, changeMembership, encodeConfChange } from '../conf-change.ts'
 import { becomeFollower, newProgress } from '../election.ts'
+import { broadcastHeartbeat, hasQuorumContact, recordResponseTiming } from '../heartbeat.ts'
 import type { Message } from '../message.ts'
 import * as joint from '../quorum/joint.ts'
 import { ackRead, concludeRound } from '../read-index.ts'
 import {
   advanceCommit,
-  broadcastHeartbeat,
   hasCommittedInTerm,
   sendTimeoutNowIfReady,
   stepAppendAccepted,
@@ -37,6 +37,7 @@ export function stepLeader(state: RaftState, leader: LeaderRole, message: Messag
       stepAppendRejected(state, leader, message)
       return
     case 'heartbeat-response':
+      recordResponseTiming(state, leader, message)
       stepHeartbeatResponse(state, leader, message)
       ackRead(state, leader, message)
       resignIfRemoved(state, leader)
@@ -78,10 +79,8 @@ export function tickLeader(state: RaftState, leader: LeaderRole): void {
 function stepDownReason(state: RaftState, leader: LeaderRole): string | undefined {
   // A sole voter has no successor. `resignIfRemoved` decides when a removed leader steps down.
   if (isSoleVoter(state) || !joint.isVoter(state.confState, state.id)) return undefined
-  const since = state.nowMs - longestElectionTimeoutMs(state.options)
-  const isActive = (id: MemberId) =>
-    id === state.id || (leader.progress.get(id)?.lastContactMs ?? since) > since
-  if (!joint.hasQuorum(state.confState, isActive)) return 'no-quorum'
+  if (!hasQuorumContact(state, leader)) return 'no-quorum'
+  const since = state.nowMs - longestElectionTimeoutMs(state)
   // Step down only if other disks are making progress. If all stall together, a new leader would not help.
   const { overtakenSinceMs } = state.log
   return overtakenSinceMs !== undefined && overtakenSinceMs < since ? 'disk-stalled' : undefined
@@ -97,6 +96,7 @@ export function appendOwn(
   const entry: Entry = { index, term: state.term, kind: command.kind, data: command.data }
   state.log.append([entry])
   leader.uncommittedBytes += command.data.length
+  state.timing.traffic.add(state.nowMs)
   leader.pacing.appended(command.data, state.nowMs)
   return index
 }
@@ -170,7 +170,7 @@ export function leaveJointIfDue(state: RaftState, leader: LeaderRole): void {
 /** Starts a leadership transfer. Returns false if `to` is not an eligible voter. */
 export function beginTransfer(state: RaftState, leader: LeaderRole, to: MemberId): boolean {
   if (!leader.progress.has(to) || !joint.isVoter(state.confState, to)) return false
-  const deadlineMs = state.nowMs + longestElectionTimeoutMs(state.options)
+  const deadlineMs = state.nowMs + longestElectionTimeoutMs(state)
   leader.transfer = { to, deadlineMs, isSent: false }
   sendTimeoutNowIfReady(state, leader)
   return true

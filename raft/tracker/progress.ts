@@ -24,6 +24,7 @@
  */
 import { assert } from '../../platform/assert.ts'
 import { sometimes } from '../../platform/coverage.ts'
+import { PeerTiming } from '../timing.ts'
 import type { LogIndex } from '../types.ts'
 import { toLogIndex } from '../types.ts'
 import type { InflightLimits } from './inflights.ts'
@@ -33,6 +34,7 @@ export type ProgressState = 'probe' | 'replicate' | 'snapshot'
 
 export class Progress {
   readonly inflights: Inflights
+  readonly timing = new PeerTiming()
   #state: ProgressState = 'probe'
   #matchIndex = toLogIndex(0)
   #nextIndex: LogIndex

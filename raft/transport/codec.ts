@@ -7,7 +7,7 @@
  * `useRecords: false` keeps each frame decodable even if earlier frames were lost.
  */
 import { createPackr, showValue } from '../../platform/msgpack.ts'
-import type { Envelope, Forwarded, WireMessage } from '../message.ts'
+import type { Envelope, Forwarded, HeartbeatTiming, WireMessage } from '../message.ts'
 import type { ConfState, Entry, EntryKind, LogIndex, MemberId, Term } from '../types.ts'
 import { toLogIndex, toMemberId, toTerm } from '../types.ts'
 import { encodeAppends } from './append-frame.ts'
@@ -54,9 +54,9 @@ function encodeMessage(m: WireMessage): readonly unknown[] {
     case 'append-rejected':
       return [3, m.term, m.prevIndex, m.hintIndex, m.hintTerm]
     case 'heartbeat':
-      return [4, m.term, m.commitIndex, m.readId]
+      return [4, m.term, m.commitIndex, m.readId, ...encodeTiming(m.timing)]
     case 'heartbeat-response':
-      return [5, m.term, m.readId, m.commitIndex]
+      return [5, m.term, m.readId, m.commitIndex, ...encodeTiming(m.timing)]
     case 'vote':
       return [6, m.term, m.isPre, m.isTransfer, m.lastIndex, m.lastTerm]
     case 'vote-response':
@@ -80,6 +80,11 @@ function encodeMessage(m: WireMessage): readonly unknown[] {
     case 'peer-response':
       return [16, m.term, m.requestId, m.data]
   }
+}
+
+/** Releases before 0.4.0 ignore these last fields. */
+function encodeTiming(timing: Partial<HeartbeatTiming> | undefined): readonly unknown[] {
+  return timing ? [timing.sentMs, timing.slowdown, timing.quietMs ?? 0] : []
 }
 
 function encodeEntries(entries: readonly Entry[]): readonly unknown[] {
@@ -141,16 +146,8 @@ function decodeMessage(f: readonly unknown[], ends: { from: MemberId; to: Member
         hintTerm: term(f[4]),
       }
     case 4:
-      return { type: 'heartbeat', from, to, term: sent, commitIndex: index(f[2]), readId: number(f[3]) }
     case 5:
-      return {
-        type: 'heartbeat-response',
-        from,
-        to,
-        term: sent,
-        readId: number(f[2]),
-        commitIndex: index(f[3]),
-      }
+      return decodeHeartbeat(f, ends)
     case 9:
       return { type: 'stale-term', from, to, term: sent }
     case 10:
@@ -169,6 +166,18 @@ function decodeMessage(f: readonly unknown[], ends: { from: MemberId; to: Member
     default:
       return decodeRareMessage(f, { from, to, term: sent })
   }
+}
+
+function decodeHeartbeat(f: readonly unknown[], { from, to }: Omit<Envelope, 'term'>): WireMessage {
+  const cells = f.length > 4 ? f.slice(4, 7).map(number) : undefined
+  const [sentMs = 0, slowdown = 1, quietMs = 0] = cells ?? []
+  const sent = term(f[1])
+  if (f[0] === 4) {
+    const timing = cells && { sentMs, slowdown, quietMs }
+    return { type: 'heartbeat', from, to, term: sent, commitIndex: index(f[2]), readId: number(f[3]), timing }
+  }
+  const [readId, commitIndex, timing] = [number(f[2]), index(f[3]), cells && { sentMs, slowdown }]
+  return { type: 'heartbeat-response', from, to, term: sent, readId, commitIndex, timing }
 }
 
 function decodeRareMessage(f: readonly unknown[], envelope: Envelope): WireMessage {

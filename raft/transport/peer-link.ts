@@ -6,11 +6,13 @@
  */
 import type { Clock } from '../../platform/clock.ts'
 import { sleep, withDeadline } from '../../platform/clock.ts'
+import { DialTimeouts } from '../../platform/dial-timeouts.ts'
 import type { Log } from '../../platform/log.ts'
 import type { Address, FrameConnection, Network, TlsIdentity } from '../../platform/network.ts'
 import { formatAddress, NetworkError } from '../../platform/network.ts'
 import type { Random } from '../../platform/random.ts'
 import { jitter } from '../../platform/random.ts'
+import { stretchMs } from '../../platform/slowdown.ts'
 import { tunable } from '../../platform/tunable.ts'
 import type { MemberId } from '../types.ts'
 import { frameBytesMax, nextFrame } from './frames.ts'
@@ -21,7 +23,6 @@ import { decodeHelloResponse, encodeHello, HandshakeRefused, checkHello } from '
 const bufferedBytesMax = tunable('peer buffer bytes', 16 * 1024 * 1024, [1000])
 const pauseMinMs = 10
 const pauseMaxMs = 100
-const connectTimeoutMs = 1000
 
 /** Minimum interval between round-trip samples. */
 const roundTripEveryMs = 1_000
@@ -49,7 +50,7 @@ export interface LinkOptions {
   readonly onLost: (id: MemberId) => void
   /** Called when the peer reports that this member was removed. */
   readonly onRemoved: (reason: string) => void
-  /** Reports, about once a second, the time from the oldest unanswered frame to the peer's next frame. */
+  /** Reports, about once a second, the time from the oldest unanswered request to the peer's next frame. */
   readonly onRoundTrip: (id: MemberId, durationMs: number) => void
 }
 
@@ -62,6 +63,8 @@ export class PeerLink {
   #connection: FrameConnection | undefined
   /** When the oldest unanswered frame was sent; undefined if there is none. */
   #unansweredSinceMs: number | undefined
+  /** Likewise for requests only. The peer's next frame after a response may be an idle leader's heartbeat. */
+  #requestedMs: number | undefined
   #roundTripReportedMs = 0
   /** Selects the address to dial. Advances after each failure. */
   #turn = 0
@@ -114,19 +117,21 @@ export class PeerLink {
   }
 
   /** False when the frame was dropped. */
-  send(frame: Uint8Array): boolean {
+  send(frame: Uint8Array, kind: 'request' | 'response'): boolean {
     const connection = this.#connection
     if (!connection || connection.bufferedBytes() > bufferedBytesMax()) return false
     this.#unansweredSinceMs ??= this.#options.clock.monotonicMs()
+    if (kind === 'request') this.#requestedMs ??= this.#options.clock.monotonicMs()
     connection.send(frame)
     return true
   }
 
   /** Records that a frame arrived from the peer. */
   recordContact(): void {
-    const since = this.#unansweredSinceMs
-    if (since === undefined) return
+    const since = this.#requestedMs
     this.#unansweredSinceMs = undefined
+    this.#requestedMs = undefined
+    if (since === undefined) return
     const nowMs = this.#options.clock.monotonicMs()
     if (nowMs - this.#roundTripReportedMs < roundTripEveryMs) return
     this.#roundTripReportedMs = nowMs
@@ -148,17 +153,21 @@ export class PeerLink {
   async run(signal: AbortSignal): Promise<void> {
     const { clock, random, onLost, onGone, onRemoved } = this.#options
     const { id } = this.#peer
+    const timeouts = new DialTimeouts(clock)
     let pauseMs = pauseMinMs
     while (!signal.aborted) {
       const wasConnected = this.#problems.size === 0
       try {
-        const connection = await dialPeer({ ...this.#options, peer: this.peer }, { channel: 'raft', signal })
+        const call = { channel: 'raft', timeouts, signal } as const
+        const connection = await dialPeer({ ...this.#options, peer: this.peer }, call)
+        timeouts.ended(undefined)
         this.#noteConnected()
         pauseMs = pauseMinMs
         await this.#serve(connection, signal)
         onLost(id)
       } catch (error) {
         if (signal.aborted) return
+        timeouts.ended(error)
         if (error instanceof HandshakeRefused) {
           pauseMs = pauseMaxMs
           if (error.isRemoved) onRemoved(error.message)
@@ -167,7 +176,7 @@ export class PeerLink {
         this.#noteProblem(error instanceof Error ? error.message : String(error))
         this.#turn += 1
       }
-      await sleep(clock, jitter(random, pauseMs, 0.5), signal).catch(() => {}) // aborted: the loop ends
+      await sleep(clock, jitter(random, stretchMs(pauseMs, clock.slowdown()), 0.5), signal).catch(() => {}) // aborted: the loop ends
       pauseMs = Math.min(pauseMs * 2, pauseMaxMs)
     }
   }
@@ -177,6 +186,7 @@ export class PeerLink {
     this.#connection = connection
     this.#connectedSinceMs = this.#options.clock.monotonicMs()
     this.#unansweredSinceMs = undefined
+    this.#requestedMs = undefined
     await new Promise<void>((resolve) => {
       const end = () => {
         signal.removeEventListener('abort', end)
@@ -215,23 +225,18 @@ export class PeerLink {
  */
 export async function dialPeer(
   options: Pick<LinkOptions, 'clock' | 'network' | 'tls' | 'rules' | 'peer'>,
-  call: { readonly channel: Channel; readonly signal: AbortSignal },
+  call: { readonly channel: Channel; readonly timeouts: DialTimeouts; readonly signal: AbortSignal },
 ): Promise<FrameConnection> {
   const { clock, network, tls, rules, peer } = options
-  const { channel, signal } = call
+  const { channel, timeouts, signal } = call
   const { clusterId, id: from, storeUuid, level, address: own } = rules
   const address = peer.address
-  const connection = await network.dialFrames({
-    address,
-    tls,
-    frameBytesMax,
-    timeoutMs: connectTimeoutMs,
-    signal,
-  })
+  const limits = timeouts.next()
+  const connection = await network.dialFrames({ address, tls, frameBytesMax, ...limits, signal })
   try {
     const attempted = `raft handshake with ${peer.name} at ${formatAddress(address)}`
     const response = await withDeadline(
-      { clock, timeoutMs: connectTimeoutMs, attempted, parent: signal },
+      { clock, timeoutMs: limits.handshakeTimeoutMs, attempted, parent: signal },
       (deadline) => {
         const frame = nextFrame(connection, deadline)
         connection.send(

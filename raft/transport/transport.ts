@@ -4,7 +4,9 @@
  * never delay heartbeats.
  */
 import type { Timer } from '../../platform/clock.ts'
+import { DialTimeouts, handshakeMsMax } from '../../platform/dial-timeouts.ts'
 import type { FrameConnection, Listener } from '../../platform/network.ts'
+import { stretched, stretchMs } from '../../platform/slowdown.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
 import type { WireMessage } from '../message.ts'
 import type { RaftMember } from '../raft-node.ts'
@@ -19,10 +21,9 @@ import type { LinkOptions, LinkPeer } from './peer-link.ts'
 import { dialPeer, PeerLink } from './peer-link.ts'
 import type { TrafficMetrics } from './traffic-metrics.ts'
 
-/** An incoming connection is closed if it sends no hello within this time. */
-const helloTimeoutMs = 2000
 /** Maximum number of links to peers that are not yet in the applied configuration. */
 const unknownPeersMax = 8
+const requestTypes = new Set<WireMessage['type']>(['append', 'heartbeat', 'vote', 'read-index', 'forward'])
 
 export interface TransportOptions extends Omit<LinkOptions, 'peer' | 'onLost'> {
   readonly traffic?: TrafficMetrics
@@ -133,7 +134,8 @@ export class Transport {
   /** Sends messages to `to` as one frame. Returns false if it was dropped. */
   send(to: MemberId, messages: readonly WireMessage[]): boolean {
     const frame = this.#encode(messages)
-    const isSent = this.#links.get(to)?.link.send(frame) ?? false
+    const kind = messages.some(({ type }) => requestTypes.has(type)) ? 'request' : 'response'
+    const isSent = this.#links.get(to)?.link.send(frame, kind) ?? false
     if (isSent) this.#options.traffic?.sent(to, frame.length)
     else this.#options.traffic?.failed(to, 1)
     if (!isSent) this.#options.onLost(to)
@@ -164,15 +166,17 @@ export class Transport {
   }
 
   /** Drops unresponsive connections. Call periodically. */
-  tick(): void {
-    for (const { link } of this.#links.values()) link.dropIfSilent(this.#options.silenceMs)
+  tick(slowdown: number): void {
+    for (const { link } of this.#links.values())
+      link.dropIfSilent(stretchMs(this.#options.silenceMs, slowdown))
   }
 
   /** Opens a connection for a snapshot. @throws like `dialPeer` */
   dialSnapshot(to: MemberId, signal: AbortSignal): Promise<FrameConnection> {
     const peer = this.#links.get(to)?.link.peer
     if (!peer) return Promise.reject(new HandshakeRefused(`member ${to} has no known address`))
-    return dialPeer({ ...this.#options, peer }, { channel: 'snapshot', signal })
+    const timeouts = new DialTimeouts(this.#options.clock)
+    return dialPeer({ ...this.#options, peer }, { channel: 'snapshot', timeouts, signal })
   }
 
   /** Idempotent. */
@@ -188,7 +192,7 @@ export class Transport {
 
   #accept(connection: FrameConnection): void {
     this.#connections.add(connection)
-    const timer = this.#options.clock.setTimer(helloTimeoutMs, () => this.#drop(connection))
+    const timer = stretched(this.#options.clock).setTimer(handshakeMsMax, () => this.#drop(connection))
     connection.onClose = () => {
       timer.cancel()
       this.#connections.delete(connection)

@@ -383,7 +383,7 @@ void t.test('a removed leader stays until the others know of its removal', async
   const commitOf = ({ member }: typeof leader) => member?.inspect.raft.status().commitIndex ?? 0
   const before = commitOf(leader)
   leader.member?.inspect.service.members.remove(world.idOf(leader), () => {})
-  await cluster.world.runUntil(() => commitOf(leader) > before, 1000, 0.1)
+  await cluster.world.runUntil(() => commitOf(leader) > before, 1000, 0.02)
   t.equal(commitOf(other), before, 'it has acknowledged the removal but does not know that it is committed')
   cluster.kill(other)
   await cluster.world.run(1000)

@@ -5,6 +5,7 @@
 export const criticalFiles: readonly string[] = [
   'raft/conf-change.ts',
   'raft/election.ts',
+  'raft/heartbeat.ts',
   'raft/log.ts',
   'raft/raw-node.ts',
   'raft/read-index.ts',

@@ -3,6 +3,7 @@
  * would see a broken rule only after further, unlikely faults.
  */
 import { crc32c } from '../../../platform/crc32c.ts'
+import { stretchMs } from '../../../platform/slowdown.ts'
 import { type ConfChange, decodeConfChange, type SingleChange } from '../../../raft/conf-change.ts'
 import type { RaftLog } from '../../../raft/log.ts'
 import type { Message } from '../../../raft/message.ts'
@@ -36,7 +37,7 @@ export class CoreContract {
   readonly #contactsMs = new Map<MemberId, number>()
   /** The index and term of each accepted membership change. */
   readonly #requested = new Set<string>()
-  /** When each member last accepted a leadership transfer. */
+  /** When the last leadership transfer that each member accepted must end. */
   readonly #transfersMs = new Map<MemberId, number>()
   readonly #installing = new Set<MemberId>()
   readonly #acknowledgements: Acknowledgements
@@ -118,7 +119,8 @@ export class CoreContract {
   transfer(core: RawNode, to: MemberId, nowMs: number): void {
     const { role, confState } = core.status()
     const isExpected = role.kind === 'leader' && to !== core.id && isVoter(confState, to)
-    if (isExpected) this.#transfersMs.set(core.id, nowMs)
+    if (isExpected)
+      this.#transfersMs.set(core.id, nowMs + 1.5 * stretchMs(this.#options.electionTimeoutMs, core.slowdown))
     if (core.transferLeadership(to, nowMs) !== isExpected)
       this.#simulation.violate(
         'transfers',
@@ -132,7 +134,7 @@ export class CoreContract {
     const wasTransferring = role.kind === 'leader' && role.transfer !== undefined
     core.tick(nowMs)
     if (!wasTransferring) return
-    const isDue = nowMs >= (this.#transfersMs.get(core.id) ?? 0) + 1.5 * this.#options.electionTimeoutMs
+    const isDue = nowMs >= (this.#transfersMs.get(core.id) ?? 0)
     if (isDue !== (role.transfer === undefined))
       this.#simulation.violate(
         'transfers',

@@ -247,8 +247,7 @@ export class CoreProcess {
 
   #armTimer(): void {
     const nowMs = this.#nowMs()
-    const latestMs = nowMs + this.#parts.settings.core.heartbeatMs
-    const tickMs = Math.max(nowMs + 1, Math.min(latestMs, this.core.nextDeadlineMs()))
+    const tickMs = Math.max(nowMs + 1, this.core.nextTickMs())
     if (tickMs >= this.#tickMs) return
     this.#tickMs = tickMs
     this.#process.platform.clock.setTimer(tickMs - nowMs, () => {

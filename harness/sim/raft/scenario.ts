@@ -4,7 +4,7 @@ import type { CoreOptions } from '../../../raft/state.ts'
 import type { FaultEffect, FaultKind, Target } from '../../schedule/fault.ts'
 import type { BaseScenario } from '../layer.ts'
 import { profileOf } from '../profiles.ts'
-import { between, checkScenario, oneOf, record, time } from '../scenario-rules.ts'
+import { between, checkScenario, oneOf, optional, record, time } from '../scenario-rules.ts'
 import { endings, memberNames } from '../scenario.ts'
 import { drawSchedule } from '../swarm.ts'
 import { type Noise, noNoise } from './network.ts'
@@ -54,6 +54,7 @@ export function raftScenarioOf(seed: bigint): RaftScenario {
     members: draw(...profile.members.map((count) => Math.min(count, 5))),
     core: {
       heartbeatMs: 50,
+      idleHeartbeatMs: 400,
       electionTimeoutMs: draw(150, 150, 260),
       maxMessageBytes: draw(1, 1, 300, 1 << 20),
       maxInflightMessages: draw(1, 2, 8, 256),
@@ -111,6 +112,7 @@ export function parseRaftScenario(value: unknown): RaftScenario {
   const [percent, limit] = [between(0, 100), between(1, 2 ** 31)]
   const core = {
     heartbeatMs: limit,
+    idleHeartbeatMs: optional(limit),
     electionTimeoutMs: limit,
     maxMessageBytes: limit,
     maxInflightMessages: limit,

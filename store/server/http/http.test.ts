@@ -172,6 +172,7 @@ void t.test('health is false with an alarm that is not excluded, and without a l
   t.match(await invoke(at, '/readyz'), { status: 200, text: 'ok\n' })
   await invoke(at, '/v3/maintenance/alarm', '{"action":"DEACTIVATE","memberID":"255","alarm":"NOSPACE"}')
   const left = defined(cluster.members[0], 'member')
+  await cluster.world.runUntil(() => left.member?.inspect.machine.state.alarms.size === 0, 1000)
   for (const member of cluster.members.slice(1)) cluster.kill(member)
   await cluster.world.runUntil(() => left.member?.status().leaderId === undefined, 10_000)
   const alone = `${left.name}:2379`

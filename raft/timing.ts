@@ -1,0 +1,90 @@
+/**
+ * Adapts Raft's timing to the machines and the network. It cannot affect safety, which needs no timing.
+ *
+ * Timeouts are stretched by a *slowdown* (`platform/slowdown.ts`), which is the largest of three:
+ * - That of this member's own machine.
+ * - The one in the leader's last heartbeat. It covers the leader's machine, and the round trip between them.
+ * - A backoff that doubles while terms pass without a heartbeat, as they do if nothing is measured yet.
+ *
+ * A leader without traffic sends a heartbeat only every `idleHeartbeatMs`. Each announces the pause before
+ * the next, and followers begin their timeout after it. So nobody needs to be woken if the leader fails.
+ *
+ * Releases before 0.4.0 ignore these announcements, and their responses carry no timing. While such a member
+ * is present, the leader keeps the configured interval.
+ */
+import { RoundTrip } from '../platform/round-trip.ts'
+import { stretchMs, toSlowdown } from '../platform/slowdown.ts'
+import { TrafficGauge } from '../platform/traffic-gauge.ts'
+import type { HeartbeatResponse } from './message.ts'
+
+/** The configured times, which apply on a healthy machine. */
+export interface TimingOptions {
+  readonly heartbeatMs: number
+  /** The heartbeat interval without traffic. Defaults to `heartbeatMs`. */
+  readonly idleHeartbeatMs?: number
+  /** The minimum election timeout E. The actual timeout is random in [E, 1.5 E). */
+  readonly electionTimeoutMs: number
+}
+
+/** A split vote costs a second term on a healthy network too. */
+const termsBeforeBackoff = 2
+const backoffMax = 8
+
+export class Timing {
+  readonly traffic = new TrafficGauge()
+  /** The slowdown of this member's machine. */
+  local = 1
+  readonly #options: TimingOptions
+  #measured = 1
+  #unmeasuredTerms = 0
+
+  constructor(options: TimingOptions) {
+    this.#options = options
+  }
+
+  get slowdown(): number {
+    const backoff = Math.min(backoffMax, 2 ** Math.max(0, this.#unmeasuredTerms - termsBeforeBackoff))
+    return toSlowdown(Math.max(this.local, this.#measured, backoff))
+  }
+
+  /** The minimum election timeout E. */
+  get electionTimeoutMs(): number {
+    return stretchMs(this.#options.electionTimeoutMs, this.slowdown)
+  }
+
+  /** The unit of short waits, such as the one before a request is repeated. */
+  get retryMs(): number {
+    return stretchMs(this.#options.heartbeatMs, this.slowdown)
+  }
+
+  /** The interval of heartbeats and ticks under traffic. A slow network needs no fewer of them. */
+  get heartbeatMs(): number {
+    const { heartbeatMs, idleHeartbeatMs = heartbeatMs } = this.#options
+    return Math.min(stretchMs(heartbeatMs, this.local), idleHeartbeatMs)
+  }
+
+  termBegan(): void {
+    this.#unmeasuredTerms += 1
+  }
+
+  /** Records the slowdown between this member and a leader, or between this leader and its nearest peer. */
+  measured(slowdown: number): void {
+    this.#measured = slowdown
+    this.#unmeasuredTerms = 0
+  }
+}
+
+/** What a leader has learned from one peer's responses to heartbeats. */
+export class PeerTiming {
+  /** Covers the peer's machine and the round trip. Undefined before its first response. */
+  slowdown: number | undefined
+  /** Whether the peer ignores the timing in heartbeats. */
+  isOlderRelease = false
+  readonly #roundTrip = new RoundTrip()
+
+  record({ timing }: HeartbeatResponse, nowMs: number, options: TimingOptions): void {
+    this.isOlderRelease = timing === undefined
+    if (timing) this.#roundTrip.record(nowMs - timing.sentMs)
+    this.slowdown = Math.max(timing?.slowdown ?? 1, this.#roundTrip.slowdownFor(options.electionTimeoutMs))
+  }
+}
