@@ -16,6 +16,7 @@ import { type Clock, DeadlineExceeded, sleep } from '../../platform/clock.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { sometimes } from '../../platform/coverage.ts'
 import type { Log } from '../../platform/log.ts'
+import { stretchMs } from '../../platform/slowdown.ts'
 import {
   prefixEnd,
   type StoreClient,
@@ -182,9 +183,8 @@ export class Cacher {
   async waitFor(revision: number, timeoutMs: number, signal?: AbortSignal): Promise<void> {
     const { clock } = this.#options
     const startMs = clock.monotonicMs()
-    const until = startMs + timeoutMs
     while (!this.isReady || this.#revision < revision) {
-      const leftMs = until - clock.monotonicMs()
+      const leftMs = startMs + stretchMs(timeoutMs, clock.slowdown()) - clock.monotonicMs()
       if (leftMs <= 0)
         throw new DeadlineExceeded(
           `wait for ${this.#options.prefix} at revision ${revision} (is at ${this.#revision})`,
@@ -194,7 +194,7 @@ export class Cacher {
       const hasProgress = this.#pollProgress(revision)
       if (!hasProgress && this.isReady && clock.monotonicMs() - startMs >= eventsInFlightMs)
         throw new CannotCatchUp(this.#options.prefix, revision, this.#revision)
-      await this.#nextChange(Math.min(leftMs, progressIntervalMs), signal)
+      await this.#nextChange(Math.min(leftMs, stretchMs(progressIntervalMs, clock.slowdown())), signal)
     }
   }
 

@@ -9,6 +9,7 @@ import { messageOf } from '../../platform/assert.ts'
 import { withDeadline } from '../../platform/clock.ts'
 import type { HttpResponse } from '../../platform/network.ts'
 import { untilAborted } from '../../platform/signals.ts'
+import { stretched } from '../../platform/slowdown.ts'
 import type { Parts } from '../parts.ts'
 import { levelKind, schemaKind } from '../pipeline/fairness/stored-flows.ts'
 
@@ -28,8 +29,12 @@ const store: Check = {
   run: async (parts) => {
     try {
       await withDeadline(
-        { clock: parts.platform.clock, timeoutMs: storeTimeoutMs, attempted: 'read from the store' },
-        (signal) => untilAborted(parts.revisions.current(), signal),
+        {
+          clock: stretched(parts.platform.clock),
+          timeoutMs: storeTimeoutMs,
+          attempted: 'read from the store',
+        },
+        (signal) => untilAborted(parts.revisions.probe(parts.platform.clock.monotonicMs()), signal),
       )
       return undefined
     } catch (error) {

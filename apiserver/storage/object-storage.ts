@@ -8,6 +8,7 @@
  */
 import { type Clock, sleep } from '../../platform/clock.ts'
 import { sometimes } from '../../platform/coverage.ts'
+import { stretchMs } from '../../platform/slowdown.ts'
 import {
   type KeyValue,
   prefixEnd,
@@ -213,14 +214,15 @@ export class ObjectStorage {
     attempted: string,
     send: (timeoutMs: number) => Promise<TxnResponse>,
   ): Promise<{ response: TxnResponse; hadUnknown: boolean }> {
-    const until = this.#clock.monotonicMs() + writeTimeoutMs
+    const startMs = this.#clock.monotonicMs()
     let lost: StoreError | undefined
     let pauseMs = pauseMsMin
     for (;;) {
-      const leftMs = until - this.#clock.monotonicMs()
+      const slowdown = Math.max(this.#clock.slowdown(), this.#store.slowdown?.() ?? 1)
+      const leftMs = startMs + stretchMs(writeTimeoutMs, slowdown) - this.#clock.monotonicMs()
       if (leftMs <= 0) throw new OutcomeUnknown(attempted, lost)
       try {
-        const response = await send(Math.min(attemptTimeoutMs, leftMs))
+        const response = await send(Math.min(stretchMs(attemptTimeoutMs, slowdown), leftMs))
         this.#fences.observe(response.revision)
         return { response, hadUnknown: lost !== undefined }
       } catch (error) {

@@ -7,16 +7,17 @@ import type { StoreClient } from '../../store/client/store-client.ts'
 import { keyBytes } from './keys.ts'
 
 const healthKey = keyBytes('/registry/health')
+/** How long a successful probe is trusted, provided that the store keeps its leader. */
+const probeEveryMs = 10_000
 
 export class RevisionReader {
   readonly #store: StoreClient
-  readonly #timeoutMs: number
   #running: Promise<number> | undefined
   #next: Promise<number> | undefined
+  #probedMs = Number.NEGATIVE_INFINITY
 
-  constructor(store: StoreClient, timeoutMs = 5_000) {
+  constructor(store: StoreClient) {
     this.#store = store
-    this.#timeoutMs = timeoutMs
   }
 
   /** A revision at or above every write acknowledged before this call. @throws StoreError */
@@ -30,6 +31,17 @@ export class RevisionReader {
     return this.#next
   }
 
+  /**
+   * Resolves if the store serves reads. A leader that loses its quorum says so, and a read for each health
+   * check would keep an idle store awake. @throws StoreError
+   */
+  async probe(nowMs: number): Promise<void> {
+    if (this.#store.hasLeader?.() && nowMs - this.#probedMs < probeEveryMs) return
+    this.#probedMs = Number.NEGATIVE_INFINITY
+    await this.current()
+    this.#probedMs = nowMs
+  }
+
   #startNext(): Promise<number> {
     this.#next = undefined
     return this.#start()
@@ -37,7 +49,7 @@ export class RevisionReader {
 
   #start(): Promise<number> {
     const running: Promise<number> = this.#store
-      .range({ key: healthKey, limit: 1 }, { timeoutMs: this.#timeoutMs })
+      .range({ key: healthKey, limit: 1 })
       .then((response) => response.revision)
       .finally(() => {
         if (this.#running === running) this.#running = undefined

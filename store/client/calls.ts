@@ -7,6 +7,7 @@ import { assert } from '../../platform/assert.ts'
 import type { Clock, Timer } from '../../platform/clock.ts'
 import { sometimes } from '../../platform/coverage.ts'
 import { RecentMap } from '../../platform/recent-map.ts'
+import { stretched, stretchMs } from '../../platform/slowdown.ts'
 import { type Message, parseError, wrapForwarded } from '../native-protocol.ts'
 import type { Endpoint } from './endpoint.ts'
 import { StoreError } from './store-client.ts'
@@ -84,6 +85,10 @@ export class Calls {
   constructor(clock: Clock, routes: Routes) {
     this.#clock = clock
     this.#routes = routes
+  }
+
+  get size(): number {
+    return this.#calls.size
   }
 
   /** Sends a request and resolves with the response. @throws StoreError, or the signal's reason */
@@ -168,7 +173,7 @@ export class Calls {
     call.avoid = call.at
     call.at = undefined
     this.#waiting.add(call)
-    this.#retry ??= this.#clock.setTimer(retryMs, () => {
+    this.#retry ??= this.#clock.setTimer(stretchMs(retryMs, this.#clock.slowdown()), () => {
       this.#retry = undefined
       this.dispatchWaiting()
     })
@@ -182,7 +187,7 @@ export class Calls {
   /** Abandons requests to earlier leaders that get no response within `graceMs`. */
   leaderChanged(term: number): void {
     this.dispatchWaiting()
-    this.#clock.setTimer(graceMs, () => {
+    stretched(this.#clock).setTimer(graceMs, () => {
       const leader = this.#routes.leader()
       const isStale = (call: Call) =>
         call.at !== undefined && call.at !== leader && call.term < term && !call.request.only
@@ -205,7 +210,7 @@ export class Calls {
   }
 
   #sweepLater(): void {
-    this.#sweep ??= this.#clock.setTimer(sweepMs, () => {
+    this.#sweep ??= this.#clock.setTimer(stretchMs(sweepMs, this.#clock.slowdown()), () => {
       this.#sweep = undefined
       const nowMs = this.#clock.monotonicMs()
       for (const call of this.#calls.values()) if (call.deadlineMs <= nowMs) this.#expire(call)

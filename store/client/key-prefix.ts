@@ -41,6 +41,8 @@ export function withKeyPrefix(store: StoreClient, { from, to }: KeyPrefixes): St
     leaseRevoke: (lease, options) => store.leaseRevoke(lease, options),
     compact: (revision, options) => store.compact(revision, options),
     status: (options) => store.status(options),
+    slowdown: () => store.slowdown?.() ?? 1,
+    hasLeader: () => store.hasLeader?.() ?? false,
     close: () => store.close(),
   }
 }

@@ -5,6 +5,8 @@
 import { defined } from '../../platform/assert.ts'
 import type { Clock, Timer } from '../../platform/clock.ts'
 import { type Address, formatAddress, type Network, type TlsIdentity } from '../../platform/network.ts'
+import { stretchMs } from '../../platform/slowdown.ts'
+import { TrafficGauge } from '../../platform/traffic-gauge.ts'
 import { toKeyText, fromKeyText } from '../mvcc/key.ts'
 import { recordKeyText, toKeyValue } from '../mvcc/record.ts'
 import { type LeaderHint, type MemberEndpoint, type Message, parseStatus } from '../native-protocol.ts'
@@ -12,7 +14,7 @@ import { parseBytes, parseCount, parseFlag, parseList, parseOptionalBytes, parse
 import { encodeTxn, isSortedOrFiltered, rangeCells } from '../txn/txn-codec.ts'
 import { checkRequestSize, checkTxn, isReadOnly } from '../txn/validate.ts'
 import { Calls } from './calls.ts'
-import { Endpoint } from './endpoint.ts'
+import { checkEveryMs, Endpoint } from './endpoint.ts'
 import {
   type CallOptions,
   type KeyValue,
@@ -72,6 +74,9 @@ class NativeClient implements StoreClient {
   #missedSinceMs: number | undefined
   #turn = 0
   #attachTimer: Timer | undefined
+  #checkTimer: Timer
+  /** Counts responses and batches of events. */
+  readonly #traffic = new TrafficGauge()
   #isClosed = false
 
   constructor(platform: ClientPlatform, options: StoreClientOptions) {
@@ -94,6 +99,22 @@ class NativeClient implements StoreClient {
     this.#newEndpoint = (address) => new Endpoint(platform, { address, tls: options.tls }, events)
     this.#endpoints = options.endpoints.map(this.#newEndpoint)
     for (const endpoint of this.#endpoints) endpoint.start()
+    this.#checkTimer = this.#clock.setTimer(checkEveryMs, () => this.#checkEndpoints())
+  }
+
+  #checkEndpoints(): void {
+    this.#checkTimer = this.#clock.setTimer(checkEveryMs, () => this.#checkEndpoints())
+    const isBusy = this.#calls.size > 0 || this.#traffic.isBusy(this.#clock.monotonicMs())
+    const idleUse = this.#streams.size > 0 ? 'watches' : 'nothing'
+    for (const endpoint of this.#endpoints) endpoint.check(isBusy ? 'requests' : idleUse)
+  }
+
+  hasLeader(): boolean {
+    return this.#leaderEndpoint() !== undefined
+  }
+
+  slowdown(): number {
+    return this.#leaderEndpoint()?.slowdown ?? this.#clock.slowdown()
   }
 
   #leaderEndpoint(): Endpoint | undefined {
@@ -181,6 +202,7 @@ class NativeClient implements StoreClient {
   }
 
   #message(endpoint: Endpoint, message: Message): void {
+    this.#traffic.add(this.#clock.monotonicMs())
     const id = message[1]
     const stream = typeof id === 'number' ? this.#attached.get(id) : undefined
     if (stream === undefined) this.#calls.handleResponse(endpoint, message)
@@ -264,7 +286,7 @@ class NativeClient implements StoreClient {
     options: CallOptions | undefined,
     message: (id: number) => Message,
   ): Promise<Message> {
-    const timeoutMs = options?.timeoutMs ?? defaultTimeoutMs
+    const timeoutMs = options?.timeoutMs ?? stretchMs(defaultTimeoutMs, this.slowdown())
     return this.#calls.call({ kind, attempted, timeoutMs, signal: options?.signal, message })
   }
 
@@ -342,7 +364,7 @@ class NativeClient implements StoreClient {
       const response = await this.#calls.call({
         kind: 'read',
         attempted: () => `status of ${endpoint.name}`,
-        timeoutMs: options?.timeoutMs ?? statusTimeoutMs,
+        timeoutMs: options?.timeoutMs ?? stretchMs(statusTimeoutMs, endpoint.slowdown),
         signal: options?.signal,
         only: endpoint,
         message: (id) => ['status', id],
@@ -358,6 +380,7 @@ class NativeClient implements StoreClient {
     if (this.#isClosed) return Promise.resolve()
     this.#isClosed = true
     this.#attachTimer?.cancel()
+    this.#checkTimer.cancel()
     for (const stream of [...this.#streams]) stream.cancel()
     this.#calls.close()
     for (const endpoint of this.#endpoints) endpoint.close()

@@ -268,6 +268,10 @@ export interface StoreClient {
    */
   txn(request: TxnRequest, options?: CallOptions): Promise<TxnResponse>
   watch(request: WatchRequest): Watch
+  /** How much longer than usual the store takes, if the client knows; see `platform/slowdown.ts`. */
+  slowdown?(): number
+  /** Whether it is connected to a member that leads. Only a client that is told of changes can say. */
+  hasLeader?(): boolean
   /**
    * Returns the lease id as 16 hex digits. Attached keys are deleted after `ttlSeconds` unless it is renewed.
    */

@@ -107,6 +107,12 @@ export class LeaseTable {
     return over.slice(0, countMax)
   }
 
+  /** False only if no lease can have expired at `clockMs`. */
+  mayExpireBy(clockMs: number): boolean {
+    if (clockMs >= this.#noneBeforeMs) this.#noneBeforeMs = this.#earliestMs()
+    return clockMs >= this.#noneBeforeMs
+  }
+
   #earliestMs(): number {
     let earliestMs = Number.POSITIVE_INFINITY
     for (const { expiresAtMs } of this.#leases.values()) earliestMs = Math.min(earliestMs, expiresAtMs)

@@ -42,6 +42,7 @@ export class CompactionOperations {
   readonly #autoCompactor: AutoCompactor | undefined
   #waiting: Waiting[] = []
   #timer: Timer | undefined
+  #compactRevision = 0
 
   constructor(platform: CompactionPlatform, replica: Replica, autoCompaction: AutoCompaction | undefined) {
     const { clock, log } = platform
@@ -74,7 +75,14 @@ export class CompactionOperations {
     this.#defragmenter.defragment(respond)
   }
 
-  /** Call a few times a second. */
+  /** Call after applying entries. Starts to remove the records of a new compaction. */
+  applied(): void {
+    const { compactRevision } = this.#replica.machine.state.mvcc
+    if (compactRevision !== this.#compactRevision) this.#collectAfter(pauseMs)
+    this.#compactRevision = compactRevision
+  }
+
+  /** Call periodically. */
   tick(nowMs: number): void {
     const { machine, isLeader } = this.#replica
     const { mvcc } = machine.state

@@ -63,6 +63,7 @@ export class CorruptionCheck {
   #compactRevision = 0
   #suspects = ''
   #isChecking = false
+  #tickMs = 0
 
   constructor(replica: Replica, options: CorruptionOptions) {
     this.#replica = replica
@@ -74,9 +75,13 @@ export class CorruptionCheck {
   /** Call a few times a second. */
   tick(nowMs: number): void {
     const { machine, raft, isLeader } = this.#replica
+    const sinceTickMs = nowMs - this.#tickMs
+    this.#tickMs = nowMs
     if (!isLeader) return
     const { compactRevision } = machine.state.mvcc
-    const hasNewPeer = Object.values(raft.status().connectedMs).some((ms) => ms < confirmAfterMs)
+    const hasNewPeer = Object.values(raft.status().connectedMs).some(
+      (ms) => ms < Math.max(confirmAfterMs, sinceTickMs),
+    )
     if (hasNewPeer || compactRevision !== this.#compactRevision)
       this.#dueMs = Math.min(this.#dueMs, nowMs + confirmAfterMs)
     this.#compactRevision = compactRevision

@@ -17,6 +17,9 @@ import type { Replica } from './replica.ts'
 const ttlSecondsMax = 9_000_000_000
 /** While leases exist, the lease clock is replicated at least this often. */
 const leaseClockEveryMs = 1_000
+/** Each such entry costs every member a sync, so they are rarer while all leases have this long to live. */
+export const distantExpiryMs = 600_000
+const distantClockEveryMs = 5_000
 const expiriesPerEntryMax = tunable('lease expiries per entry', 500, [1])
 
 export interface LeaseGranted {
@@ -146,6 +149,12 @@ export class LeaseOperations {
     )
   }
 
+  /** Whether this member leads, and may have to expire a lease within `durationMs`. */
+  expiresWithin(durationMs: number): boolean {
+    const { isLeader, machine, leaseClock } = this.#replica
+    return isLeader && machine.state.leases.mayExpireBy(leaseClock.nowMs() + durationMs)
+  }
+
   /** On the leader, expires leases and replicates the lease clock. Call a few times a second. */
   tick(nowMs: number): void {
     const replica = this.#replica
@@ -153,9 +162,10 @@ export class LeaseOperations {
     if (leases.size === 0 || !replica.leaseClock.isRunning || !replica.isLeader) return
     const ids = leases.expired(replica.leaseClock.nowMs(), expiriesPerEntryMax()).map(({ id }) => id)
     this.#isExpiring = ids.length > 0 && !this.#isExpiring
+    const everyMs = this.expiresWithin(distantExpiryMs) ? leaseClockEveryMs : distantClockEveryMs
     // Ignore the outcomes. A later tick retries anything that failed.
     if (this.#isExpiring)
       replica.confirmLeadership(() => replica.propose({ kind: 'lease-expire', ids }, () => {}))
-    else if (nowMs - replica.lastProposalMs >= leaseClockEveryMs) replica.propose({ kind: 'tick' }, () => {})
+    else if (nowMs - replica.lastProposalMs >= everyMs) replica.propose({ kind: 'tick' }, () => {})
   }
 }

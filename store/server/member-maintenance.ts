@@ -3,16 +3,13 @@
  * cluster's initial members, swaps in a replacement that has caught up, and raises the cluster level. All of
  * this is driven by replicated state, so any leader can continue it.
  */
-import type { Clock, Timer } from '../../platform/clock.ts'
 import type { Log } from '../../platform/log.ts'
 import { toMemberId } from '../../raft/types.ts'
-import { levelToRaise } from '../machine/cluster-level.ts'
+import { levelOfRelease, levelToRaise } from '../machine/cluster-level.ts'
 import type { MemberRecord } from '../members/actions.ts'
 import { promotionBlocker } from '../members/rules.ts'
 import type { MemberOperations } from './member-operations.ts'
 import type { Replica } from './replica.ts'
-
-const tickMs = 250
 
 export interface MemberMaintenanceOptions {
   readonly operations: MemberOperations
@@ -25,41 +22,25 @@ export interface MemberMaintenanceOptions {
 }
 
 export class MemberMaintenance {
-  readonly #clock: Clock
   readonly #log: Log
   readonly #options: MemberMaintenanceOptions
-  #timer: Timer | undefined
   /** True while a proposal is in flight. */
   #isBusy = false
-  #isClosed = false
 
-  constructor(platform: { readonly clock: Clock; readonly log: Log }, options: MemberMaintenanceOptions) {
-    this.#clock = platform.clock
+  constructor(platform: { readonly log: Log }, options: MemberMaintenanceOptions) {
     this.#log = platform.log
     this.#options = options
   }
 
-  /** Reconciles now, on every cluster change, and a few times a second. */
-  start(): void {
-    this.#options.replica.onClusterChange(() => this.#tickAfter(0))
-    this.#tickAfter(0)
+  /** Whether `tick` has nothing to do or to wait for. */
+  get isSettled(): boolean {
+    const { hasLeader, machine } = this.#options.replica
+    const { members, level } = machine.state
+    return hasLeader && this.#isPublished() && !members.replacement && level === levelOfRelease
   }
 
-  #tickAfter(delayMs: number): void {
-    if (this.#isClosed) return
-    this.#timer?.cancel()
-    this.#timer = this.#clock.setTimer(delayMs, () => {
-      this.#tickAfter(tickMs)
-      this.#tick()
-    })
-  }
-
-  close(): void {
-    this.#isClosed = true
-    this.#timer?.cancel()
-  }
-
-  #tick(): void {
+  /** Call on every cluster change, and a few times a second until it is settled. */
+  tick(): void {
     if (this.#isPublished()) this.#options.onPublished()
     const { isLeader, hasLeader } = this.#options.replica
     if (this.#isBusy || !hasLeader) return

@@ -141,7 +141,6 @@ async function serve(
   await raft.start(raftHandlers(service, removal.resolve))
   const gate = new StartupGate()
   const ports = await openPorts({ platform, config, service, server, etcd, gate })
-  const periodicTasks = startPeriodicTasks(platform, service)
   const self = selfOf(config, { identity, client: ports.address })
   const maintenance = new MemberMaintenance(platform, {
     replica: service.replica,
@@ -150,12 +149,11 @@ async function serve(
     self,
     onPublished: () => gate.open(),
   })
-  maintenance.start()
+  const periodicTasks = startPeriodicTasks(platform, service, maintenance)
 
   // Close Raft before the ports, so that clients are notified of the new leader.
   const closeAll = async (): Promise<void> => {
     periodicTasks.cancel()
-    maintenance.close()
     etcd.close()
     await raft.close()
     service.close()

@@ -1,36 +1,71 @@
 /** One timer drives a member's periodic work and timeouts, so that requests need no timers of their own. */
 import type { Timer } from '../../platform/clock.ts'
 import type { Platform } from '../../platform/platform.ts'
+import { stretchMs } from '../../platform/slowdown.ts'
 import { healthyVoters } from '../members/rules.ts'
+import { distantExpiryMs } from './leases.ts'
+import type { MemberMaintenance } from './member-maintenance.ts'
 import { createServerMetrics, type ServerFacts } from './metrics.ts'
 import type { StoreService } from './service.ts'
 
 const tickMs = 250
-/** A gap this long between ticks means that the process was paused. */
-const stallMs = 2_000
+/** While the member has a leader, no traffic, and nothing that is due soon. */
+const idleTickMs = 1_000
+/** More entries than this between two ticks are traffic. */
+const idleEntriesMax = 3
+/** A tick that is this late means that the process was paused. */
+const stallMs = 1_750
 
 export function startPeriodicTasks(
   { clock, metrics }: Pick<Platform, 'clock' | 'metrics'>,
   service: StoreService,
+  maintenance: MemberMaintenance,
 ): Timer {
+  const { replica } = service
   const updateMetrics = createServerMetrics(metrics)
-  let lastTickMs = clock.monotonicMs()
+  const stopCollecting = metrics.collect(() => updateMetrics(factsOf(service)))
+  let dueMs = clock.monotonicMs()
+  let lastIndex = replica.machine.state.index
+  let isCancelled = false
+  const tickAfter = (delayMs: number): void => {
+    if (isCancelled) return
+    timer.cancel()
+    timer = clock.setTimer(delayMs, tick)
+    // A pause must not be forgotten because a message was handled before the overdue tick.
+    dueMs = delayMs === 0 ? Math.min(dueMs, clock.monotonicMs()) : clock.monotonicMs() + delayMs
+  }
   const tick = (): void => {
-    timer = clock.setTimer(tickMs, tick)
     const nowMs = clock.monotonicMs()
-    const hasStalled = nowMs - lastTickMs > stallMs
-    lastTickMs = nowMs
-    service.replica.tick(nowMs)
+    const hasStalled = nowMs - dueMs > stretchMs(stallMs, clock.slowdown())
+    const { index } = replica.machine.state
+    const isIdle =
+      index - lastIndex <= idleEntriesMax &&
+      maintenance.isSettled &&
+      !service.leases.expiresWithin(distantExpiryMs)
+    lastIndex = index
+    tickAfter(isIdle ? idleTickMs : tickMs)
+    maintenance.tick()
+    replica.tick(nowMs)
     // After a pause, let renewals waiting in the sockets be read before expiring leases.
     if (!hasStalled) service.leases.tick(nowMs)
     service.watches.tick(nowMs, hasStalled)
     service.alarms.tick()
     service.corruption.tick(nowMs)
     service.compaction.tick(nowMs)
-    updateMetrics(factsOf(service))
   }
-  let timer = clock.setTimer(tickMs, tick)
-  return { cancel: () => timer.cancel() }
+  let timer = clock.setTimer(0, tick)
+  replica.onClusterChange(() => {
+    // A change of leader is counted even if no scrape sees it.
+    clock.setTimer(0, () => (isCancelled ? undefined : updateMetrics(factsOf(service))))
+    tickAfter(0)
+  })
+  return {
+    cancel: () => {
+      isCancelled = true
+      timer.cancel()
+      stopCollecting()
+    },
+  }
 }
 
 function factsOf(service: StoreService): ServerFacts {

@@ -6,6 +6,7 @@
 import { messageOf } from '../../platform/assert.ts'
 import { sometimes } from '../../platform/coverage.ts'
 import type { Platform } from '../../platform/platform.ts'
+import { stretchMs } from '../../platform/slowdown.ts'
 import type { ChangeRefusal, ConfChange } from '../../raft/conf-change.ts'
 import type { RaftNode } from '../../raft/raft-node.ts'
 import { anyMember } from '../alarm/alarm-table.ts'
@@ -192,7 +193,7 @@ export class Replica {
   }
 
   #deadlineMs(): number {
-    return this.#platform.clock.monotonicMs() + this.limits.requestTimeoutMs
+    return this.#platform.clock.monotonicMs() + stretchMs(this.limits.requestTimeoutMs, this.raft.slowdown)
   }
 
   // ── This member in the cluster ────────────────────────────────────────────────────────────────────

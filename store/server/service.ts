@@ -115,13 +115,14 @@ export function createService(
 }
 
 /** Updates tokens and watches before responding, because the client's next request may depend on them. */
-function listenerOf({ replica, watches, auth }: StoreService): MachineListener {
+function listenerOf({ replica, watches, auth, compaction }: StoreService): MachineListener {
   return {
     wantsResults: (index, term) => replica.proposals.has(index, term),
     onApplied: (outcomes, changes) => {
       auth.applied(outcomes)
       watches.applied(changes)
       replica.applied(outcomes)
+      compaction.applied()
     },
     onReplaced: () => {
       auth.replaced()

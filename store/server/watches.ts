@@ -3,6 +3,7 @@
  * cannot serve watches, it ends them so that clients move to another member.
  */
 import type { Clock, Timer } from '../../platform/clock.ts'
+import { stretchMs } from '../../platform/slowdown.ts'
 import { StoreError } from '../client/store-client.ts'
 import type { RevisionChanges } from '../mvcc/mvcc.ts'
 import { WatchHub, type WatchSource } from '../watch/watch-hub.ts'
@@ -29,13 +30,12 @@ export class Watches {
   #pumpTimer: Timer | undefined
   #compactRevision = 0
   #progressSentMs: number
-  #leaderSeenMs: number
+  #leaderlessSinceMs: number | undefined
 
   constructor(replica: Replica, options: WatchesOptions) {
     this.#replica = replica
     this.#options = options
     this.#progressSentMs = options.clock.monotonicMs()
-    this.#leaderSeenMs = this.#progressSentMs
     this.hub = new WatchHub({ source: () => sourceOf(replica), onBehind: () => this.#pumpAfter(0) })
   }
 
@@ -55,11 +55,12 @@ export class Watches {
     this.hub.sendProgress()
   }
 
-  /** Call a few times a second. A process pause (`hasStalled`) does not count as time without a leader. */
+  /** Call periodically. A process pause (`hasStalled`) does not count as time without a leader. */
   tick(nowMs: number, hasStalled: boolean): void {
     const { progressEveryMs, leaderlessMs } = this.#options
-    if (hasStalled || this.#replica.hasLeader) this.#leaderSeenMs = nowMs
-    else if (nowMs - this.#leaderSeenMs >= leaderlessMs) {
+    if (this.#replica.hasLeader) this.#leaderlessSinceMs = undefined
+    else if (hasStalled || this.#leaderlessSinceMs === undefined) this.#leaderlessSinceMs = nowMs
+    else if (nowMs - this.#leaderlessSinceMs >= stretchMs(leaderlessMs, this.#replica.raft.slowdown)) {
       this.hub.endAll(new StoreError('no-leader', 'this member has lost its leader'))
     }
     if (this.#replica.isCorrupt) this.hub.endAll(new StoreError('closed', 'this member is not serving'))

@@ -6,6 +6,7 @@ import type { Clock } from '../../../platform/clock.ts'
 import { GrpcError, grpcCodes } from '../../../platform/grpc.ts'
 import type { Random } from '../../../platform/random.ts'
 import { defined } from '../../../platform/assert.ts'
+import { stretchMs } from '../../../platform/slowdown.ts'
 import { type CallOptions, StoreError } from '../store-client.ts'
 import { type EtcdEndpoint, requireLeader } from './etcd-endpoint.ts'
 import { classifyError } from './etcd-errors.ts'
@@ -105,7 +106,7 @@ export class EtcdCalls {
 
   async #callUntilDone(
     call: EtcdCall,
-    { signal, timeoutMs = defaultTimeoutMs }: CallOptions,
+    { signal, timeoutMs = stretchMs(defaultTimeoutMs, this.#clock.slowdown()) }: CallOptions,
   ): Promise<Uint8Array> {
     const deadlineMs = this.#clock.monotonicMs() + timeoutMs
     let last: StoreError | undefined
@@ -117,7 +118,12 @@ export class EtcdCalls {
       const endpoint = this.endpoint
       try {
         return await (call.kind === 'read'
-          ? this.#send(endpoint, call, Math.min(leftMs, readAttemptMs), signal)
+          ? this.#send(
+              endpoint,
+              call,
+              Math.min(leftMs, stretchMs(readAttemptMs, this.#clock.slowdown())),
+              signal,
+            )
           : this.#sendWrite(endpoint, call, leftMs, signal))
       } catch (error) {
         if (!(error instanceof GrpcError)) throw error

@@ -17,6 +17,7 @@ import { Empty } from '../../etcd-protocol/header.ts'
 import { StatusResponse } from '../../etcd-protocol/maintenance.ts'
 import { noId } from '../../../platform/protobuf/field.ts'
 import type { Read } from '../../../platform/protobuf/message.ts'
+import { stretchMs } from '../../../platform/slowdown.ts'
 
 export type EndpointStatus = Read<typeof StatusResponse>
 
@@ -151,7 +152,7 @@ export class EtcdEndpoint {
   }
 
   async #fetchIdentity(): Promise<EndpointStatus> {
-    const status = await this.status(statusTimeoutMs)
+    const status = await this.status(this.#stretchMs(statusTimeoutMs))
     const clusterId = status.header?.clusterId ?? noId
     if (!this.#options.accepts(clusterId)) {
       throw notSent(
@@ -184,10 +185,14 @@ export class EtcdEndpoint {
     this.#channel ??= this.#network.grpcChannel({
       address: this.#options.address,
       tls: this.#options.tls,
-      connectTimeoutMs,
+      connectTimeoutMs: this.#stretchMs(connectTimeoutMs),
       messageBytesMax,
     })
     return this.#channel
+  }
+
+  #stretchMs(timeoutMs: number): number {
+    return stretchMs(timeoutMs, this.#clock.slowdown())
   }
 
   #recordContact(): void {
@@ -223,7 +228,7 @@ export class EtcdEndpoint {
   /** Probes an idle member and resets the connection if it does not respond. */
   #listen(): void {
     if (this.#isClosed) return
-    const silenceMs = this.#calls > 0 ? callSilenceMs : streamSilenceMs
+    const silenceMs = this.#stretchMs(this.#calls > 0 ? callSilenceMs : streamSilenceMs)
     const leftMs = this.#lastContactMs + silenceMs - this.#clock.monotonicMs()
     // Wait at least 1 ms, so that a rounding remainder cannot cause a busy loop.
     this.#timer = this.#clock.setTimer(leftMs > 0 ? Math.max(1, leftMs) : silenceMs, () => {
@@ -232,7 +237,7 @@ export class EtcdEndpoint {
         this.#listen()
         return
       }
-      this.status(statusTimeoutMs).then(
+      this.status(this.#stretchMs(statusTimeoutMs)).then(
         () => this.#timer && this.#listen(),
         () => {
           if (this.#channel === channel)

@@ -10,6 +10,7 @@ import { type GrpcServerCall, type GrpcStatus, grpcCodes } from '../../../platfo
 import type { Caller } from '../../auth/actions.ts'
 import { StoreError } from '../../client/store-client.ts'
 import { ProtoError, TooManyMessages } from '../../../platform/protobuf/reader.ts'
+import { stretchMs } from '../../../platform/slowdown.ts'
 import { statuses } from '../../etcd-protocol/statuses.ts'
 import { NotLeader } from '../responder.ts'
 import type { Credentials, MethodAccess } from '../auth.ts'
@@ -222,7 +223,7 @@ export class LeaderGuard {
     if (this.#streams.size === 0) return
     const nowMs = this.#clock.monotonicMs()
     if (this.#hasLeader()) this.#seenMs = nowMs
-    if (nowMs - this.#seenMs >= this.#leaderlessMs) {
+    if (nowMs - this.#seenMs >= stretchMs(this.#leaderlessMs, this.#clock.slowdown())) {
       const ends = [...this.#streams.values()]
       this.#streams.clear()
       for (const end of ends) end()

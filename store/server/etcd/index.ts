@@ -4,6 +4,7 @@
  */
 import type { Clock } from '../../../platform/clock.ts'
 import { type GrpcHandler, grpcCodes } from '../../../platform/grpc.ts'
+import { stretched } from '../../../platform/slowdown.ts'
 import type { StoreService } from '../service.ts'
 import { authMethods } from './auth.ts'
 import { type CallHandler, type EtcdContext, LeaderGuard } from './calls.ts'
@@ -41,7 +42,11 @@ export function createEtcdApi(parts: EtcdApiParts): EtcdApi {
     clock,
     service,
     replies: new Replies({ clusterId, memberId, term: () => service.replica.term }),
-    leaderGuard: new LeaderGuard({ clock, hasLeader, leaderlessMs }),
+    leaderGuard: new LeaderGuard({
+      clock: stretched(clock, () => service.replica.raft.slowdown),
+      hasLeader,
+      leaderlessMs,
+    }),
   }
   const services = servicesOf(context)
   const handlers = new Map<string, CallHandler>()
