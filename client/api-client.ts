@@ -25,7 +25,7 @@ export interface ApiObject {
   readonly metadata: ObjectMeta
 }
 
-/** `timeoutMs` limits each attempt (default 10 s). */
+/** `timeoutMs` limits each attempt (default 10 s, and more on a machine that is short of CPU). */
 export interface CallOptions {
   readonly signal?: AbortSignal | undefined
   readonly timeoutMs?: number | undefined

@@ -11,6 +11,7 @@ import { type Clock, withDeadline } from '../platform/clock.ts'
 import { toHex } from '../platform/hex.ts'
 import type { HttpRequest, HttpResponse } from '../platform/network.ts'
 import type { Platform } from '../platform/platform.ts'
+import { stretched } from '../platform/slowdown.ts'
 import type { ApiClient } from './api-client.ts'
 
 export type AccessAttributes = Pick<SubjectAccessReviewSpec, 'resourceAttributes' | 'nonResourceAttributes'>
@@ -111,7 +112,7 @@ class ReviewCache<T> {
     const cached = this.#entries.get(key)
     if (cached !== undefined && clock.monotonicMs() < cached.expiresAtMs) return cached.value
     const value = await withDeadline(
-      { clock, timeoutMs: reviewTimeoutMs, attempted: 'access review', parent },
+      { clock: stretched(clock), timeoutMs: reviewTimeoutMs, attempted: 'access review', parent },
       review,
     )
     this.#entries.delete(key)

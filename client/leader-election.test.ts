@@ -88,6 +88,42 @@ t.test('a partitioned leader stops before another can lead', async (t) => {
   t.notOk(first.isActing)
 })
 
+const leaseSeconds = (world: TestWorld) =>
+  world.cluster.get(leases, 'kube-system', 'test')?.spec?.leaseDurationSeconds ?? 0
+
+t.test('a starved leader lengthens its Lease, which a healthy candidate honours', async (t) => {
+  const world = await testWorld(4n)
+  const first = candidate(world, 'c1')
+  await world.until(() => first.isActing, 'a leader')
+  const second = candidate(world, 'c2')
+  first.process.machine.busyLoops = 120
+  await world.world.run(120_000)
+  t.ok(first.isActing)
+  t.ok(leaseSeconds(world) > 30, `${leaseSeconds(world)} s`)
+  for (const server of ['a1', 'a2']) world.world.network.links.cut('c1', server)
+  await world.until(() => !first.isActing || second.isActing, 'the first to stop', 120_000)
+  t.notOk(second.isActing)
+  await world.until(() => second.isActing, 'the second to lead')
+  t.equal(leaseSeconds(world), 15)
+})
+
+t.test('a leader whose Lease was shortened without its knowledge stops in time', async (t) => {
+  const world = await testWorld(5n)
+  const first = candidate(world, 'c1')
+  await world.until(() => first.isActing, 'a leader')
+  const { clock } = first.process.platform
+  clock.slowdown = () => 30
+  await world.until(() => leaseSeconds(world) > 60, 'a long Lease')
+  const second = candidate(world, 'c2')
+  await world.world.run(1000)
+  clock.slowdown = () => 1
+  // Its next renewal is written, but the response is lost.
+  for (const server of ['a1', 'a2']) world.world.network.links.cut(server, 'c1')
+  await world.until(() => leaseSeconds(world) === 15, 'a short Lease')
+  await world.until(() => second.isActing, 'the second to lead')
+  t.notOk(first.isActing)
+})
+
 for (const seed of [21n, 22n, 23n, 24n, 25n, 26n, 27n, 28n]) {
   t.test(
     `partitions and kills never cause two leaders, and one is eventually elected, seed ${seed}`,

@@ -8,6 +8,9 @@
  *   leader     renew ok ──► … no renewal … ──► stops at renewDeadline (10 s)
  *   candidate  sees change ─────────────────────────────► may acquire at leaseDuration (15 s)
  *
+ * A leader whose machine or apiserver is slow writes a longer `leaseDurationSeconds`, which candidates honour
+ * as client-go's do, and stretches its own times to match. A candidate on a slow machine waits longer too.
+ *
  * At most one leader acts, provided that clock rates are similar and no process is paused between a check and
  * a write. Pauses cannot be ruled out, so writes must also use resourceVersion, uid preconditions and
  * expectations.
@@ -16,9 +19,11 @@ import { leases } from '../api/coordination/lease.ts'
 import { isAlreadyExists, isConflict, isNotFound } from '../api/meta/status.ts'
 import type { Lease, LeaseSpec } from '../api/types.ts'
 import { messageOf } from '../platform/assert.ts'
-import { formatMicroTime, sleep } from '../platform/clock.ts'
+import { formatMicroTime, sleep, type Timer } from '../platform/clock.ts'
 import { sometimes } from '../platform/coverage.ts'
 import type { Component } from '../platform/platform.ts'
+import { RoundTrip } from '../platform/round-trip.ts'
+import { stretchMs } from '../platform/slowdown.ts'
 import { TaskGroup } from '../platform/tasks.ts'
 import type { ApiClient, ClientPlatform, ResourceClient } from './api-client.ts'
 
@@ -93,6 +98,11 @@ class Elector {
   #observed: Lease | undefined
   /** The monotonic time at which `#observed` last changed or was renewed by this candidate. */
   #observedMs = 0
+  readonly #roundTrip = new RoundTrip()
+  /** When this candidate must stop acting unless it has renewed the Lease. */
+  #heldUntilMs = 0
+  /** Set while it leads. */
+  #onHeldUntilChange: (() => void) | undefined
   isLeading = false
 
   constructor(platform: ElectionPlatform, options: LeaderElectionOptions) {
@@ -150,8 +160,8 @@ class Elector {
       if (await this.#tryHold(signal)) return
       // Retry quickly until the API first responds, so that a starting cluster gets a leader soon.
       const periodMs = this.#observed
-        ? this.#timings.retryPeriodMs
-        : Math.min(firstContactMs, this.#timings.retryPeriodMs)
+        ? this.#retryPeriodMs()
+        : Math.min(stretchMs(firstContactMs, this.#platform.clock.slowdown()), this.#timings.retryPeriodMs)
       const pauseMs = periodMs * (1 + random.float() * acquireJitterFactor)
       await sleep(this.#platform.clock, pauseMs, signal).catch(() => {})
     }
@@ -190,38 +200,68 @@ class Elector {
     const deadline = new AbortController()
     const onAbort = () => deadline.abort(signal.reason)
     signal.addEventListener('abort', onAbort, { once: true })
-    const arm = () =>
-      clock.setTimer(this.#observedMs + this.#timings.renewDeadlineMs - clock.monotonicMs(), () =>
+    let timer: Timer | undefined
+    this.#onHeldUntilChange = () => {
+      timer?.cancel()
+      timer = clock.setTimer(this.#heldUntilMs - clock.monotonicMs(), () =>
         deadline.abort(new Error('the renew deadline has passed')),
       )
-    let timer = arm()
-    while (!deadline.signal.aborted) {
-      await sleep(clock, this.#timings.retryPeriodMs, deadline.signal).catch(() => {})
-      if (deadline.signal.aborted) break
-      if (await this.#tryHold(deadline.signal)) {
-        timer.cancel()
-        timer = arm()
-      } else if (this.holder !== undefined && this.holder !== this.#options.identity) break
     }
-    timer.cancel()
+    this.#onHeldUntilChange()
+    while (!deadline.signal.aborted) {
+      await sleep(clock, this.#retryPeriodMs(), deadline.signal).catch(() => {})
+      if (deadline.signal.aborted) break
+      const isHeld = await this.#tryHold(deadline.signal)
+      if (!isHeld && this.holder !== undefined && this.holder !== this.#options.identity) break
+    }
+    this.#onHeldUntilChange = undefined
+    timer?.cancel()
     signal.removeEventListener('abort', onAbort)
+  }
+
+  #holdUntil(untilMs: number): void {
+    if (untilMs === this.#heldUntilMs) return
+    this.#heldUntilMs = untilMs
+    this.#onHeldUntilChange?.()
+  }
+
+  /** The duration of the observed Lease, but at least the configured one. */
+  #observedDurationMs(): number {
+    return Math.max(this.#timings.leaseDurationMs, (this.#observed?.spec?.leaseDurationSeconds ?? 0) * 1000)
+  }
+
+  /** Grows with the Lease, so that a slow machine has fewer requests to serve. */
+  #retryPeriodMs(): number {
+    const { retryPeriodMs, leaseDurationMs } = this.#timings
+    return (
+      retryPeriodMs *
+      Math.max(1, Math.floor(this.#observedDurationMs() / (toSeconds(leaseDurationMs) * 1000)))
+    )
   }
 
   /**
    * One attempt to create, acquire or renew the Lease. On success it counts as held from the attempt's start.
    */
   async #tryHold(signal: AbortSignal): Promise<boolean> {
-    const startMs = this.#platform.clock.monotonicMs()
-    const timeoutMs = this.#timings.renewDeadlineMs / 2
+    const { clock } = this.#platform
+    const { renewDeadlineMs, retryPeriodMs } = this.#timings
+    const startMs = clock.monotonicMs()
+    const slowdown = Math.max(clock.slowdown(), this.#roundTrip.slowdownFor(retryPeriodMs))
+    const heldMs = stretchMs(renewDeadlineMs, slowdown)
+    const timeoutMs = heldMs / 2
     try {
       if (!this.isLeading || !this.#observed) await this.#observe({ signal, timeoutMs })
-      const next = this.#claim(startMs)
+      const next = this.#claim(startMs, slowdown)
       if (!next) return false
+      // A write that shortens the Lease may succeed even if its response is lost.
+      this.#holdUntil(Math.min(this.#heldUntilMs, startMs + heldMs))
       const held = this.#observed
         ? await this.#leases.update(next, { signal, timeoutMs })
         : await this.#leases.create(next, { signal, timeoutMs })
       this.#observed = held
       this.#observedMs = startMs
+      this.#holdUntil(startMs + heldMs)
+      this.#roundTrip.record(clock.monotonicMs() - startMs)
       return true
     } catch (error) {
       if (isConflict(error) || isAlreadyExists(error) || isNotFound(error)) {
@@ -249,19 +289,20 @@ class Elector {
   }
 
   /** The Lease to write, or undefined while another candidate holds it. */
-  #claim(nowMs: number): Lease | undefined {
+  #claim(nowMs: number, slowdown: number): Lease | undefined {
     const { identity, leaseName, namespace } = this.#options
     const spec = this.#observed?.spec
     const holder = spec?.holderIdentity || undefined
     const isOurs = holder === identity
-    const runsOutMs = this.#observedMs + this.#timings.leaseDurationMs
+    const durationMs = stretchMs(this.#timings.leaseDurationMs, slowdown)
+    const runsOutMs = this.#observedMs + Math.max(durationMs, this.#observedDurationMs())
     if (holder !== undefined && !isOurs && nowMs < runsOutMs) return undefined
     sometimes('leader election: an expired Lease is taken over', holder !== undefined && !isOurs)
     const now = formatMicroTime(this.#platform.clock.wallMs())
     const next: LeaseSpec = {
       ...spec,
       holderIdentity: identity,
-      leaseDurationSeconds: Math.max(Math.ceil(this.#timings.leaseDurationMs / 1000), 1),
+      leaseDurationSeconds: toSeconds(durationMs),
       acquireTime: isOurs && spec?.acquireTime ? spec.acquireTime : now,
       renewTime: now,
       leaseTransitions: (spec?.leaseTransitions ?? 0) + (this.#observed && !isOurs ? 1 : 0),
@@ -274,4 +315,8 @@ class Elector {
       spec: next,
     }
   }
+}
+
+function toSeconds(durationMs: number): number {
+  return Math.max(Math.ceil(durationMs / 1000), 1)
 }

@@ -14,7 +14,7 @@ import type {
   WatchStream,
   WriteOptions,
 } from './api-client.ts'
-import { requestTimeoutMsDefault, type Transport } from './transport.ts'
+import type { Transport } from './transport.ts'
 import { trusted } from '../api/meta/json.ts'
 import { watchGraceMs, watchStream } from './watch-stream.ts'
 
@@ -142,9 +142,7 @@ async function openWatch<T extends ApiObject>(
   if (options.signal?.aborted) throw options.signal.reason
   options.signal?.addEventListener('abort', onAbort, { once: true })
   const stream = await transport
-    .stream({ method: 'GET', path, signal: options.signal, timeoutMs: requestTimeoutMsDefault }, (error) =>
-      controller.abort(error),
-    )
+    .stream({ method: 'GET', path, signal: options.signal }, (error) => controller.abort(error))
     .catch((error: unknown) => {
       options.signal?.removeEventListener('abort', onAbort)
       throw error

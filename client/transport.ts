@@ -13,18 +13,19 @@ import { parseJsonText, stringifyJson } from '../api/meta/json-text.ts'
 import { fieldOf } from '../api/meta/json.ts'
 import type { Status } from '../api/types.ts'
 import { type ApiError, internalError, isStatus, statusToError, tooManyRequests } from '../api/meta/status.ts'
-import { sleep, withDeadline } from '../platform/clock.ts'
+import { type Clock, sleep, withDeadline } from '../platform/clock.ts'
 import { sometimes } from '../platform/coverage.ts'
 import type { ByteSource, HttpClient, HttpClientResponse, NetworkError } from '../platform/network.ts'
 import type { Random } from '../platform/random.ts'
 import { readAllText } from '../platform/read-all.ts'
 import { Semaphore } from '../platform/semaphore.ts'
+import { stretched, stretchMs } from '../platform/slowdown.ts'
 import type { ApiClientConfig, ClientPlatform, RawRequest, RawResponse } from './api-client.ts'
 import { asNetworkError, ServerPool } from './server-pool.ts'
 import { TokenBucket } from './token-bucket.ts'
 
 /** Applies to each attempt. */
-export const requestTimeoutMsDefault = 10_000
+const requestTimeoutMsDefault = 10_000
 /** A body beyond this is refused (a page of 500 large objects fits). */
 export const responseBytesMax = 256 * 1024 * 1024
 
@@ -57,6 +58,8 @@ export interface TransportStream {
 
 export class Transport {
   readonly platform: ClientPlatform
+  /** For the timeouts that the caller has not chosen. */
+  readonly #stretched: Clock
   readonly #http: HttpClient
   readonly #pool: ServerPool
   readonly #config: ApiClientConfig
@@ -70,6 +73,7 @@ export class Transport {
   constructor(platform: ClientPlatform, config: ApiClientConfig) {
     this.platform = platform
     this.#config = config
+    this.#stretched = stretched(platform.clock)
     this.#http =
       config.http ?? platform.network.httpClient({ tls: config.tls, connectTimeoutMs, prefersHttp2: true })
     this.#bucket = config.rateLimit && new TokenBucket(platform.clock, config.rateLimit)
@@ -89,7 +93,7 @@ export class Transport {
     this.#pool = new ServerPool({
       servers: config.servers,
       first: platform.random.fork('api-client/server').int(Math.max(config.servers.length, 1)),
-      clock: platform.clock,
+      clock: this.#stretched,
       silenceMs: config.probeAfterMs,
       probe: (server) => this.#probe(server),
     })
@@ -114,7 +118,8 @@ export class Transport {
 
   async #json(request: TransportRequest, retriesMax: number): Promise<unknown> {
     const attempted = `${request.method} ${request.path}`
-    const sent = { ...request, path: withTimeout(request) }
+    const timeoutMs = request.timeoutMs ?? stretchMs(requestTimeoutMsDefault, this.platform.clock.slowdown())
+    const sent = { ...request, path: withTimeout(request.path, timeoutMs) }
     for (let retries = 0; ; retries += 1) {
       const { status, retryAfter, text } = await this.#attempts(sent, async (response, signal) => ({
         status: response.status,
@@ -211,25 +216,23 @@ export class Transport {
   ): Promise<R> {
     const attempted = `${request.method} ${server}${request.path}`
     const timeoutMs = request.timeoutMs ?? requestTimeoutMsDefault
-    return withDeadline(
-      { clock: this.platform.clock, timeoutMs, attempted, parent: request.signal },
-      async (signal) => {
-        const startMs = this.platform.clock.monotonicMs()
-        const response = await this.#http.request({
-          method: request.method,
-          url: `${server}${request.path}`,
-          headers: this.#headers(request, request.token),
-          ...bodyOf(request.body),
-          signal,
-        })
-        this.#pool.noteActivity(server)
-        if (response.status === 401) this.#config.onUnauthorized?.()
-        const seconds = (this.platform.clock.monotonicMs() - startMs) / 1000
-        this.#seconds.observe(seconds, { verb: request.method, host: server })
-        this.#count.add(1, { code: String(response.status), method: request.method, host: server })
-        return use(response, signal, server)
-      },
-    )
+    const clock = request.timeoutMs === undefined ? this.#stretched : this.platform.clock
+    return withDeadline({ clock, timeoutMs, attempted, parent: request.signal }, async (signal) => {
+      const startMs = this.platform.clock.monotonicMs()
+      const response = await this.#http.request({
+        method: request.method,
+        url: `${server}${request.path}`,
+        headers: this.#headers(request, request.token),
+        ...bodyOf(request.body),
+        signal,
+      })
+      this.#pool.noteActivity(server)
+      if (response.status === 401) this.#config.onUnauthorized?.()
+      const seconds = (this.platform.clock.monotonicMs() - startMs) / 1000
+      this.#seconds.observe(seconds, { verb: request.method, host: server })
+      this.#count.add(1, { code: String(response.status), method: request.method, host: server })
+      return use(response, signal, server)
+    })
   }
 
   #headers(request: TransportRequest, token?: string): Record<string, string> {
@@ -245,7 +248,7 @@ export class Transport {
   /** Any response shows that the server is alive. */
   async #probe(server: string): Promise<void> {
     await withDeadline(
-      { clock: this.platform.clock, timeoutMs: probeTimeoutMs, attempted: `GET ${server}/livez` },
+      { clock: this.#stretched, timeoutMs: probeTimeoutMs, attempted: `GET ${server}/livez` },
       async (signal) => {
         const response = await this.#http.request({
           method: 'GET',
@@ -263,7 +266,7 @@ export class Transport {
  * A server that knows the deadline rejects a queued request with 429 in time. Otherwise the client would time
  * out without knowing the outcome, and move all its watches to another server.
  */
-function withTimeout({ path, timeoutMs = requestTimeoutMsDefault }: TransportRequest): string {
+function withTimeout(path: string, timeoutMs: number): string {
   return `${path}${path.includes('?') ? '&' : '?'}timeout=${Math.floor(timeoutMs / 1000) + 1}s`
 }
 

@@ -10,6 +10,7 @@ import type { Clock } from '../platform/clock.ts'
 import { NetworkError } from '../platform/network.ts'
 import { concatBytes } from '../platform/read-all.ts'
 import { untilAborted } from '../platform/signals.ts'
+import { stretched } from '../platform/slowdown.ts'
 import type { ApiObject, WatchEvent, WatchStream } from './api-client.ts'
 import type { TransportStream } from './transport.ts'
 import { trusted } from '../api/meta/json.ts'
@@ -122,7 +123,7 @@ export function watchStream<T>(options: {
   const splitter = new LineSplitter(eventBytesMax)
   const lines: string[] = []
   let isCancelled = false
-  const timer = clock.setTimer(deadlineMs, () => {
+  const timer = stretched(clock).setTimer(deadlineMs, () => {
     const message = `${attempted}: the server did not end the watch within ${deadlineMs} ms`
     controller.abort(new NetworkError({ code: 'ETIMEDOUT', message, maybeDelivered: true }))
   })

@@ -44,8 +44,6 @@ export interface SchedulerApi {
   event(pod: PodInfo, event: EventText): void
 }
 
-/** After this timeout, the scheduler reads the pod to find out whether the request succeeded. */
-export const requestTimeoutMs = 10_000
 const conflictsMax = 5
 
 export function createSchedulerApi(
@@ -60,21 +58,20 @@ export function createSchedulerApi(
         metadata: { name: pod.name, namespace: pod.namespace, uid: pod.uid },
         target: { kind: 'Node', name: nodeName },
       }
-      const options = { signal, timeoutMs: requestTimeoutMs }
+      const options = { signal }
       await client.resource(pods, pod.namespace).createSubresource(pod.name, 'binding', binding, options)
     },
-    get: (pod, signal) =>
-      client.resource(pods, pod.namespace).get(pod.name, { signal, timeoutMs: requestTimeoutMs }),
+    get: (pod, signal) => client.resource(pods, pod.namespace).get(pod.name, { signal }),
     patchStatus: (pod, change, signal) => patchStatus(client, pod, change, signal),
     async remove(pod, signal) {
-      const options = { preconditions: { uid: pod.uid }, signal, timeoutMs: requestTimeoutMs }
+      const options = { preconditions: { uid: pod.uid }, signal }
       await client.resource(pods, pod.namespace).delete(pod.name, options)
     },
     async updateVolume(volume, signal) {
-      await client.resource(persistentVolumes).update(volume, { signal, timeoutMs: requestTimeoutMs })
+      await client.resource(persistentVolumes).update(volume, { signal })
     },
     async updateClaim(claim, signal) {
-      const options = { signal, timeoutMs: requestTimeoutMs }
+      const options = { signal }
       await client.resource(persistentVolumeClaims, claim.metadata.namespace).update(claim, options)
     },
     event: (pod, event) => recordEvent(pod.pod, event),
@@ -96,7 +93,7 @@ async function patchStatus(
   // In a merge, null removes the field.
   if (change.nominatedNodeName !== undefined) status.nominatedNodeName = change.nominatedNodeName || null
   const resource = client.resource(pods, pod.namespace)
-  const options = { signal, timeoutMs: requestTimeoutMs }
+  const options = { signal }
   const isResult = change.condition?.type === 'PodScheduled'
   let { resourceVersion } = pod.pod.metadata
   for (let attempt = 1; ; attempt += 1) {

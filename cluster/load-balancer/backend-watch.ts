@@ -13,6 +13,7 @@ import { messageOf } from '../../platform/assert.ts'
 import { type Clock, DeadlineExceeded, sleep } from '../../platform/clock.ts'
 import { formatAddress, type HttpClient } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
+import { stretched } from '../../platform/slowdown.ts'
 import { fetchText } from '../health/http-text.ts'
 import { type AdaptiveTimeout, timeoutMsMax, timeoutMsMin } from './adaptive-timeout.ts'
 import type { Backend } from './backend-pool.ts'
@@ -43,9 +44,11 @@ export async function watchBackend(
   signal: AbortSignal,
 ): Promise<void> {
   const { backend } = watch
+  // On a slow machine the checks would take the CPU from the requests.
+  const clock = stretched(platform.clock)
   while (!signal.aborted && !backend.isRemoved) {
     const before = backend.state
-    await checkOnce(platform.clock, watch, signal)
+    await checkOnce(clock, watch, signal)
     if (signal.aborted) return
     if (backend.state !== before) {
       platform.log.info(
@@ -53,12 +56,9 @@ export async function watchBackend(
         backend.reason ? { reason: backend.reason } : {},
       )
     }
+    const pauseMs = backend.state === 'ready' ? watch.checkMs : Math.min(watch.checkMs, checkUnreadyMs)
     try {
-      await sleep(
-        platform.clock,
-        backend.state === 'ready' ? watch.checkMs : Math.min(watch.checkMs, checkUnreadyMs),
-        signal,
-      )
+      await sleep(clock, pauseMs, signal)
     } catch {
       return // the load balancer is closing
     }

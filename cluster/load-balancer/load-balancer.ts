@@ -14,6 +14,7 @@ import {
   type TlsIdentity,
 } from '../../platform/network.ts'
 import type { Component, Platform } from '../../platform/platform.ts'
+import { stretchMs } from '../../platform/slowdown.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
 import { AdaptiveTimeout } from './adaptive-timeout.ts'
 import { Backend, BackendPool } from './backend-pool.ts'
@@ -139,13 +140,14 @@ async function dial(
   pool: BackendPool,
   signal: AbortSignal,
 ): Promise<{ backend: Backend; upstream: ByteConnection } | undefined> {
-  const deadlineMs = platform.clock.monotonicMs() + dialWindowMs
+  const slowdown = platform.clock.slowdown()
+  const deadlineMs = platform.clock.monotonicMs() + stretchMs(dialWindowMs, slowdown)
   while (!signal.aborted && platform.clock.monotonicMs() < deadlineMs) {
     for (const backend of pool.candidates()) {
       try {
         const upstream = await platform.network.dialBytes({
           address: backend.address,
-          timeoutMs: dialTimeoutMs,
+          timeoutMs: stretchMs(dialTimeoutMs, slowdown),
           signal,
         })
         return { backend, upstream }
@@ -155,7 +157,7 @@ async function dial(
       }
     }
     try {
-      await sleep(platform.clock, retryMs, signal)
+      await sleep(platform.clock, stretchMs(retryMs, slowdown), signal)
     } catch {
       return undefined // the load balancer is closing
     }

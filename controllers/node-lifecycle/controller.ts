@@ -103,7 +103,7 @@ async function enqueueForNode(monitor: Monitor, node: Node, signal: AbortSignal)
       `Node ${name} event: Registered Node ${name} in Controller`,
     )
   }
-  if (!isUnresponsive(node, next, monotonicMs)) return
+  if (!isUnresponsive(node, next, monotonicMs, context.platform.clock.slowdown())) return
   sometimes('node lifecycle: a node stops responding')
   const conditions = unknownConditions(node, context.now())
   if (conditions !== node.status?.conditions) {

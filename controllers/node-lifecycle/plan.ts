@@ -12,6 +12,7 @@ import { findCondition } from '../../api/meta/conditions.ts'
 import { isSameTaint } from '../../api/core/taints.ts'
 import type { Node } from '../../api/persisted.ts'
 import type { Lease, NodeCondition, Taint } from '../../api/types.ts'
+import { stretchMs } from '../../platform/slowdown.ts'
 import { isNodeReady } from '../framework/node-state.ts'
 
 export const graceMs = 50_000
@@ -46,8 +47,8 @@ function readyCondition(node: Node): NodeCondition | undefined {
 }
 
 /** Whether the node's grace period has expired. */
-export function isUnresponsive(node: Node, health: NodeHealth, monotonicMs: number): boolean {
-  const limitMs = readyCondition(node) ? graceMs : startupGraceMs
+export function isUnresponsive(node: Node, health: NodeHealth, monotonicMs: number, slowdown = 1): boolean {
+  const limitMs = stretchMs(readyCondition(node) ? graceMs : startupGraceMs, slowdown)
   return monotonicMs - health.seenMs > limitMs
 }
 

@@ -54,8 +54,8 @@ export const planeBugs: readonly Patch[] = [
   {
     name: 'a-leader-ignores-its-lease-expiry',
     file: 'client/leader-election.ts',
-    find: 'this.#observedMs + this.#timings.renewDeadlineMs',
-    replace: 'this.#observedMs + 10 * this.#timings.renewDeadlineMs',
+    find: 'this.#holdUntil(startMs + heldMs)',
+    replace: 'this.#holdUntil(startMs + 10 * heldMs)',
   },
   {
     name: 'a-statefulset-deletes-by-force',
