@@ -2,8 +2,9 @@
  * Machines for tests: network namespaces on a bridge, each with its own supervisor and state directory. The
  * bridge is in a namespace too, and the test reaches it through one veth pair.
  */
-import { execFileSync, spawnSync } from 'node:child_process'
-import { existsSync, rmSync } from 'node:fs'
+import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process'
+import { existsSync, mkdirSync, rmSync } from 'node:fs'
+import { dirname } from 'node:path'
 import { pods } from '../../api/core/pod.ts'
 import { services } from '../../api/core/service.ts'
 import type { MachineRole } from '../../cluster/definition/cluster-file.ts'
@@ -69,6 +70,7 @@ export class Lan {
   /** The test's own address. */
   readonly address: string = `${subnet}.254`
   readonly #machines: Machine[] = []
+  readonly #filters: ChildProcess[] = []
 
   async addMachine(): Promise<Machine> {
     if (this.#machines.length === 0) this.#createBridge()
@@ -86,8 +88,42 @@ export class Lan {
     return machine
   }
 
+  /**
+   * Delays and drops the packets on one machine's link, in both directions. It uses VDE's wirefilter between
+   * two tap devices, because not every kernel has netem.
+   */
+  async impair(
+    machine: Machine,
+    link: { readonly delayMs: number; readonly lossPercent: number },
+  ): Promise<void> {
+    const { namespace } = machine
+    const [near, far, bridge] = [`${namespace}a`, `${namespace}b`, `${namespace}br`]
+    const socket = `${machine.dir}-state/vde`
+    mkdirSync(dirname(socket), { recursive: true })
+    ip(
+      [near, far].flatMap((tap) => [`tuntap add ${tap} mode tap`, `link set ${tap} up`]),
+      prefix,
+    )
+    // Both programs exit when their input closes.
+    const start = (...command: string[]) =>
+      this.#filters.push(
+        spawn('nsenter', [`--net=/run/netns/${prefix}`, ...command], {
+          stdio: ['pipe', 'ignore', 'inherit'],
+        }),
+      )
+    const hasCarrier = async (tap: string) =>
+      String(execFileSync('ip', ['-n', prefix, 'link', 'show', tap])).includes('LOWER_UP')
+    start('vde_switch', '--hub', '--tap', near, '--sock', socket)
+    await machine.waitFor('the switch', 30_000, async () => existsSync(`${socket}/ctl`) && hasCarrier(near))
+    start('wirefilter', '-v', `${socket}:tap://${far}`, '-d', `${link.delayMs}`, '-l', `${link.lossPercent}`)
+    await machine.waitFor('the filter', 30_000, () => hasCarrier(far))
+    const bridged = [near, namespace].map((port) => `link set ${port} master ${bridge}`)
+    ip([`link add ${bridge} up type bridge`, `link set ${far} master lan`, ...bridged], prefix)
+  }
+
   async close(): Promise<void> {
     await Promise.all(this.#machines.splice(0).map((machine) => this.#remove(machine)))
+    for (const filter of this.#filters.splice(0)) filter.kill()
     this.#removeBridge()
   }
 

@@ -22,18 +22,23 @@ const tls = simIdentity('store-ca', clientName)
 export const peerAddress = (host: string, port = 2380): Address => ({ host, port })
 const clientAddress = (host: string): Address => ({ host, port: 2379 })
 
+interface StoreSettings extends Settings {
+  /** Omits the reads that check each member's read index. They keep the cluster from being idle. */
+  readonly isUnprobed?: boolean
+}
+
 export class StoreCluster {
   /** Includes removed members. */
   readonly members = new Map<string, SimMember>()
   readonly observer: RaftObserver
   readonly replicas: Replicas
   readonly #simulation: Simulation
-  readonly #settings: Settings
+  readonly #settings: StoreSettings
   readonly #joinListeners: ((name: string) => void)[] = []
   /** The membership according to the most advanced member. */
   #membership: { readonly index: number; readonly ids: ReadonlyMap<string, MemberId> } | undefined
 
-  constructor(simulation: Simulation, settings: Settings) {
+  constructor(simulation: Simulation, settings: StoreSettings) {
     this.#simulation = simulation
     this.#settings = settings
     this.observer = new RaftObserver(simulation)
@@ -144,6 +149,7 @@ export class StoreCluster {
       },
       addressOf,
       checkpointMs,
+      isUnprobed: this.#settings.isUnprobed === true,
       observer: this.observer,
       replicas: this.replicas,
     })

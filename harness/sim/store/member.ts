@@ -36,6 +36,7 @@ interface MemberOptions {
   /** A member's current peer address. */
   readonly addressOf: (name: string) => Address
   readonly checkpointMs: number
+  readonly isUnprobed: boolean
   readonly observer: RaftObserver
   readonly replicas: Replicas
 }
@@ -198,7 +199,7 @@ export class SimMember {
       this.#read(member)
       platform.clock.setTimer(random.int(2 * readEveryMs), readAgain)
     }
-    readAgain()
+    if (!this.#options.isUnprobed) readAgain()
     return member
   }
 

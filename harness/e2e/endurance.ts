@@ -1,0 +1,80 @@
+/** Writes to a cluster for ten minutes without any fault, and reports what should not have happened. */
+import { readdirSync, readFileSync } from 'node:fs'
+import { configMaps } from '../../api/core/config-map.ts'
+import { messageOf } from '../../platform/assert.ts'
+import { sleep } from '../../platform/clock.ts'
+import { fieldOf } from '../../api/meta/json.ts'
+import type { E2eCluster } from './cluster.ts'
+import { User } from './user.ts'
+
+const minuteMs = 60_000
+export const enduranceMs = 10 * minuteMs
+/** Timeouts need this long to adapt. */
+const settlingMs = minuteMs
+const writeTimeoutMs = 30_000
+const pauseMs = 500
+
+export interface Endurance {
+  /** Of the successful writes, in ascending order. */
+  readonly durationsMs: readonly number[]
+  readonly failures: readonly string[]
+  /** After the first minute. */
+  readonly elections: number
+  /** How often a controller-manager or scheduler gained or lost its Lease. */
+  readonly leaseChanges: number
+}
+
+/** Each write uses a new connection, as kubectl does. The logs are read because asking would add load. */
+export async function endure(
+  machines: readonly E2eCluster[],
+  writers: readonly E2eCluster[],
+): Promise<Endurance> {
+  const startMs = Date.now()
+  const durationsMs: number[] = []
+  const failures: string[] = []
+  const write = async (cluster: E2eCluster): Promise<void> => {
+    while (Date.now() < startMs + enduranceMs) {
+      const [user, sentMs] = [new User(cluster), Date.now()]
+      const object = { apiVersion: 'v1', kind: 'ConfigMap', metadata: { generateName: 'endurance-' } }
+      try {
+        await user.client.resource(configMaps, 'default').create(object, { timeoutMs: writeTimeoutMs })
+        durationsMs.push(Date.now() - sentMs)
+      } catch (error) {
+        failures.push(`after ${sentMs - startMs} ms: ${messageOf(error)}`)
+      } finally {
+        user.close()
+      }
+      await sleep(cluster.platform.clock, pauseMs)
+    }
+  }
+  await Promise.all(writers.map(write))
+  const lines = machines.flatMap(logLinesOf)
+  const count = (sinceMs: number, pattern: RegExp): number =>
+    lines.filter((line) => pattern.test(line) && timeOf(line) >= sinceMs).length
+  if (count(0, electionPattern) === 0 || count(0, leasePattern) === 0)
+    throw new Error('the logs do not show the first election, so they cannot show later ones')
+  return {
+    durationsMs: durationsMs.sort((a, b) => a - b),
+    failures,
+    elections: count(startMs + settlingMs, electionPattern),
+    leaseChanges: count(startMs, leasePattern),
+  }
+}
+
+export function describeWrites({ durationsMs, failures, elections }: Endurance): string {
+  const [median, slowest] = [durationsMs[durationsMs.length >> 1], durationsMs.at(-1)]
+  const writes = `${durationsMs.length} of ${durationsMs.length + failures.length} writes`
+  return `${writes}, median ${median} ms, slowest ${slowest} ms; ${elections} elections`
+}
+
+const electionPattern = /"reason":"won"/
+const leasePattern = /"(became leader|lost leadership)"/
+
+function logLinesOf({ dir }: E2eCluster): readonly string[] {
+  return readdirSync(`${dir}/logs`).flatMap((name) => readFileSync(`${dir}/logs/${name}`, 'utf8').split('\n'))
+}
+
+function timeOf(line: string): number {
+  const time = fieldOf(JSON.parse(line), 'time')
+  return typeof time === 'number' ? time : Date.parse(String(time))
+}
