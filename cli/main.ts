@@ -98,18 +98,35 @@ function report(shell: Shell, error: unknown): number {
   const { code, message, found, fixes, exitCode } =
     error instanceof CliError
       ? error
-      : new CliError({
-          code: 'E_BUG',
-          message: `skedia ${shell.args[0] ?? ''} failed with an unexpected error`,
-          found: error instanceof Error ? (error.stack ?? error.message) : messageOf(error),
-          fixes: [{ command: 'skedia logs', why: 'read the process logs' }],
-          cause: error,
-        })
+      : isTimeout(error)
+        ? new CliError({
+            code: 'E_TIMEOUT',
+            message: `skedia ${shell.args[0] ?? ''} timed out`,
+            found: messageOf(error),
+            fixes: [{ command: 'skedia status' }],
+            cause: error,
+          })
+        : new CliError({
+            code: 'E_BUG',
+            message: `skedia ${shell.args[0] ?? ''} failed with an unexpected error`,
+            found: error instanceof Error ? (error.stack ?? error.message) : messageOf(error),
+            fixes: [{ command: 'skedia logs', why: 'read the process logs' }],
+            cause: error,
+          })
   const shown = new CliError({ code, message, found, exitCode, fixes: forSameCluster(fixes, shell.args) })
   const isJson = shell.args.includes('--json')
   if (isJson) shell.stdout.write(`${JSON.stringify(errorObject(shown))}\n`)
   else shell.stderr.write(formatError(shown))
   return shown.exitCode
+}
+
+/** Deadlines, sockets, the store and child processes each have their own error for it. */
+function isTimeout(error: unknown): boolean {
+  return (
+    error instanceof Error &&
+    'code' in error &&
+    /^(E_DEADLINE_EXCEEDED|ETIMEDOUT|timeout)$/.test(String(error.code))
+  )
 }
 
 function overview(): string {

@@ -38,7 +38,6 @@ export interface LinuxNodeHostOptions extends Pick<RegistryOptions, 'environment
   readonly bridge?: string | undefined
   /** Where log collectors look for containers' logs. Default `/var/log`. */
   readonly logDir?: string | undefined
-  readonly mtu?: number | undefined
   /** The DNS server for `dnsPolicy: Default` when the host's resolvers listen only on loopback. */
   readonly dnsRelay?: string | undefined
   readonly registryMirrors?: RegistryOptions['mirrors'] | undefined
@@ -95,11 +94,19 @@ export async function createLinuxNodeHost(
       pluginDirs: options.cniBinDirs ?? pluginDirsDefault,
       podCidr: options.podCidr,
       bridge: options.bridge ?? 'cni0',
-      mtu: options.mtu,
+      mtu: await uplinkMtu(processes),
       connectInside,
     }),
     ...linuxMachineOf(platform, options, facts),
   }
+}
+
+/** Pods get the MTU of the node's default route, or their first large datagram to each address is lost. */
+async function uplinkMtu(processes: LinuxNodePlatform['processes']): Promise<number | undefined> {
+  const ip = async (...args: readonly string[]) =>
+    (await processes.run({ command: 'ip', args, timeoutMs: 60_000, allowFailure: true })).stdout
+  const device = / dev (\S+)/.exec(await ip('-4', 'route', 'show', 'default'))?.[1]
+  return Number(device && / mtu (\d+)/.exec(await ip('link', 'show', 'dev', device))?.[1]) || undefined
 }
 
 /** The parts of a Linux machine that are the same with every runtime. */

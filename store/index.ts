@@ -3,7 +3,7 @@ export type { Backend, BackendHost } from './backend/backend.ts'
 export { MemoryBackendHost, type MemoryBackendOptions } from './backend/memory/memory-backend.ts'
 export { BackendError } from './errors.ts'
 export { requestBytesLargest, type StoreMemberConfig } from './server/config.ts'
-export { DataDirectoryError } from './server/identity.ts'
+export { clusterIdOf, DataDirectoryError } from './server/identity.ts'
 export { replaceMember } from './members/replace-call.ts'
 export { JoinError } from './members/join.ts'
 export {
@@ -18,6 +18,7 @@ export {
   type Restored,
   restoreSnapshot,
 } from './snapshot-file/snapshot-restore.ts'
+export { type LogEnd, type OfflineMember, readLogEnd, salvageSnapshot } from './server/offline.ts'
 export { fetchSnapshot, SnapshotRefused } from './snapshot-file/snapshot-fetch.ts'
 export { readSnapshotStatus, type SnapshotStatus } from './snapshot-file/snapshot-status.ts'
 export { type ClusterCalls, clusterCalls, type ListedMember } from './members/cluster-calls.ts'

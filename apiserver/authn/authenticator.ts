@@ -35,6 +35,7 @@ export interface AuthenticatorParts {
   readonly tokens: TokenAuthenticator
   readonly frontProxy?: FrontProxy | undefined
   readonly isAnonymousAllowed: (path: string) => boolean
+  readonly isRevokedGroup?: ((group: string) => boolean) | undefined
 }
 
 type Credentials = Pick<HttpRequest, 'headers' | 'repeated' | 'peer' | 'peerError' | 'url'>
@@ -48,8 +49,10 @@ export class Authenticator {
 
   /** @throws ApiError 401 if credentials are invalid, or are missing and anonymous access is not allowed */
   async authenticate(request: Credentials): Promise<User> {
-    const { tokens, frontProxy, isAnonymousAllowed } = this.#parts
+    const { tokens, frontProxy, isAnonymousAllowed, isRevokedGroup } = this.#parts
     const { peer, peerError, headers } = request
+    if (isRevokedGroup && peer?.organizations.some(isRevokedGroup))
+      throw unauthorized('Unauthorized: the client certificate was revoked when its machine was removed')
     const proxied = frontProxy?.userOf(peer, request)
     if (proxied) return authenticated(proxied)
     if (peer && peer.commonName !== '' && frontProxy?.isProxy(peer) !== true) return certificateUser(peer)

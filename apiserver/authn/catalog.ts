@@ -22,6 +22,8 @@ export interface AuthenticationOptions {
   readonly webhook?: (WebhookConfig & { readonly cacheTtlMs: number }) | undefined
   /** The paths that allow anonymous requests. Default: all. */
   readonly anonymousPaths?: 'all' | readonly string[] | undefined
+  /** A client certificate that names such a group is refused. */
+  readonly isRevokedGroup?: ((group: string) => boolean) | undefined
 }
 
 export interface AuthenticationParts {
@@ -60,6 +62,7 @@ export function createAuthentication(
     ]),
     frontProxy: options.frontProxy && new FrontProxy(options.frontProxy),
     isAnonymousAllowed: (path) => anonymousPaths === 'all' || anonymousPaths.includes(path),
+    isRevokedGroup: options.isRevokedGroup,
   }
 }
 

@@ -1,8 +1,8 @@
-/** `skedia backup FILE`: saves a running cluster for `skedia up --restore`. */
+/** `skedia backup FILE`: saves a running or stopped cluster for `skedia up --restore`. */
 import { takeBackup } from '../../cluster/backup/backup.ts'
 import { exitCodes } from '../../cluster/messages/cli-error.ts'
 import { absolute } from '../../cluster/directory/location.ts'
-import { requireControl } from '../../cluster/supervisor/control-client.ts'
+import { connectControl } from '../../cluster/supervisor/control-client.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { openCluster } from './cluster-flags.ts'
 import { addOperationFlags, type OperationFlags } from './operation.ts'
@@ -15,16 +15,18 @@ export const backup: Subcommand = {
         choose(async (shell) => {
           const flags = command.opts<OperationFlags>()
           const { platform, found } = openCluster(shell, flags)
-          requireControl(platform, found).close()
+          const control = connectControl(platform, found)
+          control?.close()
           const path = absolute(shell, file)
-          await takeBackup(platform, found, path)
+          const caveat = await takeBackup(platform, found, path, { isRunning: control !== undefined })
           const sizeBytes = platform.files.stat(path)?.sizeBytes ?? 0
           shell.stdout.write(
             flags.json
-              ? `${JSON.stringify({ v: 1, type: 'backup', path, sizeBytes })}\n`
+              ? `${JSON.stringify({ v: 1, type: 'backup', path, sizeBytes, caveat })}\n`
               : ` ✓ ${path} · ${Math.ceil(sizeBytes / 1024)} KiB\n` +
                   '   It contains all API objects, including Secrets, and the CA keys. Keep it private.\n' +
-                  '   Volume data and container images are not included.\n',
+                  '   Volume data and container images are not included.\n' +
+                  (caveat ? ` ! The cluster is stopped: ${caveat}.\n` : ''),
           )
           return exitCodes.ok
         }),

@@ -3,9 +3,8 @@ import type { Command } from 'commander'
 import { CliError } from '../../cluster/messages/cli-error.ts'
 import { isWorker } from '../../cluster/definition/cluster-file.ts'
 import { findCluster, type FoundCluster } from '../../cluster/directory/location.ts'
+import { type ClusterPlatform, createClusterPlatform } from '../../cluster/host/cluster-platform.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
-import { createNodePlatform } from '../../platform/node/platform.ts'
-import type { Platform } from '../../platform/platform.ts'
 
 const workerCommands = new Set('down image kill logs pause resume service start status upgrade'.split(' '))
 
@@ -25,8 +24,8 @@ export function addClusterFlags(command: Command): Command {
 export function openCluster(
   shell: Shell,
   flags: ClusterFlags,
-): { readonly platform: Platform; readonly found: FoundCluster } {
-  const platform = createNodePlatform({ component: 'cli', logLevel: 'silent' })
+): { readonly platform: ClusterPlatform; readonly found: FoundCluster } {
+  const platform = createClusterPlatform('cli')
   const found = findCluster(shell, platform.files, flags)
   const [command = ''] = shell.args
   if (isWorker(found.cluster) && !workerCommands.has(command))

@@ -2,10 +2,10 @@
 import { Option } from 'commander'
 import { machineApiPort } from '../../cluster/definition/cluster-plan.ts'
 import { defaultName, dirForUp, requireAccess } from '../../cluster/directory/location.ts'
+import { createClusterPlatform } from '../../cluster/host/cluster-platform.ts'
 import { enroll } from '../../cluster/machines/join.ts'
 import { defaultBasePort } from '../../cluster/host/ports.ts'
 import type { Address } from '../../platform/network.ts'
-import { createNodePlatform } from '../../platform/node/platform.ts'
 import { parseAddress } from '../components/component-flags.ts'
 import type { Subcommand } from '../subcommand.ts'
 import type { ClusterFlags } from './cluster-flags.ts'
@@ -13,12 +13,15 @@ import { up } from './up.ts'
 
 interface JoinFlags extends ClusterFlags {
   readonly token: string
+  readonly timeout: number
   readonly advertiseAddress?: string
 }
 
 /** Flags of `up` that the cluster decides for a joining machine. */
 const inapplicable = new Set([
   'members',
+  'minimal',
+  'kubernetesVersion',
   'apiservers',
   'nodes',
   'fakeNodes',
@@ -42,7 +45,7 @@ export const join: Subcommand = {
     up.define(command, (runUp) =>
       choose(async (shell) => {
         const flags = command.opts<JoinFlags>()
-        const platform = createNodePlatform({ component: 'cli', logLevel: 'silent' })
+        const platform = createClusterPlatform('cli')
         const dir = dirForUp(shell, platform.files, flags)
         requireAccess(shell, platform.files, dir)
         await enroll(platform, shell, {
@@ -51,6 +54,8 @@ export const join: Subcommand = {
           server: command.processedArgs[0],
           token: flags.token,
           address: flags.advertiseAddress,
+          timeoutMs: flags.timeout * 1000,
+          signal: new AbortController().signal,
         })
         // A detached supervisor gets these arguments, and must not show the token in the process list.
         const own = [command.args[0], '--token', flags.token, `--token=${flags.token}`]

@@ -10,7 +10,14 @@ import { parseUrls, type StoreUrl } from '../components/store/flags.ts'
 import { membersTable } from '../output/status-text.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { addEndpointFlags, type EndpointFlags, openChannel } from './member-endpoint.ts'
-import { addOperationFlags, defineOperation, operate, type OperationFlags, withControl } from './operation.ts'
+import {
+  addOperationFlags,
+  addWaitingFlags,
+  defineOperation,
+  operate,
+  type OperationFlags,
+  withControl,
+} from './operation.ts'
 
 interface ReplaceFlags extends EndpointFlags {
   readonly peerUrls: readonly StoreUrl[]
@@ -39,7 +46,7 @@ export const member: Subcommand = {
       .argument('<member>', 'for example m3; for a standalone store, its id from `etcdctl member list`')
       .argument('[name]', "for a standalone store: the new member's name")
       .option('--peer-urls <urls>', "for a standalone store: the new member's peer URLs", parseUrls)
-    addEndpointFlags(addOperationFlags(replace)).action((id: string, name: string | undefined) =>
+    addEndpointFlags(addWaitingFlags(replace)).action((id: string, name: string | undefined) =>
       choose((shell) => {
         const { peerUrls, ...flags } = replace.opts<EndpointFlags & OperationFlags & Partial<ReplaceFlags>>()
         if (name && peerUrls) return runReplace(shell, { ...flags, peerUrls }, { id, name })

@@ -4,16 +4,28 @@ import { exitCodes } from '../../cluster/messages/cli-error.ts'
 import type { OperationRequest } from '../../cluster/operations/protocol.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { type ControlClient, requireControl } from '../../cluster/supervisor/control-client.ts'
+import { integer } from '../integer-flag.ts'
 import type { Run } from '../subcommand.ts'
 import { addClusterFlags, type ClusterFlags, openCluster } from './cluster-flags.ts'
 
 export interface OperationFlags extends ClusterFlags {
   readonly json?: boolean
   readonly force?: boolean
+  /** In seconds. */
+  readonly timeout?: number
 }
 
 export function addOperationFlags(command: Command): Command {
   return addClusterFlags(command).option('--json', 'print the result as JSON')
+}
+
+/** For a command that waits for the cluster. */
+export function addWaitingFlags(command: Command): Command {
+  return addOperationFlags(command).option(
+    '--timeout <seconds>',
+    'how long to wait at each step (default: 60, and longer for a drain or a transfer of data)',
+    integer(1, 86_400),
+  )
 }
 
 /** Makes `command` run `operation` on its first argument. */
@@ -22,7 +34,7 @@ export function defineOperation(
   operation: OperationRequest['operation'],
   choose: (run: Run) => void,
 ): void {
-  addOperationFlags(command).action(() =>
+  addWaitingFlags(command).action(() =>
     choose((shell) => operate(shell, command.opts<OperationFlags>(), { operation, target: command.args[0] })),
   )
 }
@@ -33,7 +45,11 @@ export async function operate(
   request: OperationRequest,
 ): Promise<number> {
   return withControl(shell, flags, async (control) => {
-    const message = await control.operate({ ...request, force: flags.force })
+    const message = await control.operate({
+      ...request,
+      force: flags.force,
+      timeoutMs: flags.timeout && flags.timeout * 1000,
+    })
     const { members, toleratesLosing } = await control.status()
     const tolerance = `   the store can lose ${toleratesLosing} of ${members.length} members\n`
     shell.stdout.write(
@@ -48,11 +64,11 @@ export async function operate(
 /** @throws CliError E_NOT_RUNNING */
 export async function withControl<T>(
   shell: Shell,
-  flags: ClusterFlags,
+  flags: OperationFlags,
   use: (control: ControlClient) => Promise<T>,
 ): Promise<T> {
   const { platform, found } = openCluster(shell, flags)
-  const control = requireControl(platform, found)
+  const control = requireControl(platform, found, flags.timeout && flags.timeout * 1000)
   try {
     return await use(control)
   } finally {

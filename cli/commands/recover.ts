@@ -1,11 +1,11 @@
 /** `skedia recover`: shows what a recovery from quorum loss would keep, and runs it after confirmation. */
 import { CliError } from '../../cluster/messages/cli-error.ts'
-import type { RecoveryPlan } from '../../cluster/operations/protocol.ts'
+import { describeRecovery } from '../../cluster/operations/protocol.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { readTerminalLine } from '../../platform/node/prompt.ts'
 import { renderTable } from '../output/table.ts'
 import type { Subcommand } from '../subcommand.ts'
-import { addOperationFlags, operate, type OperationFlags, withControl } from './operation.ts'
+import { addWaitingFlags, operate, type OperationFlags, withControl } from './operation.ts'
 
 interface RecoverFlags extends OperationFlags {
   readonly yes?: boolean
@@ -13,7 +13,7 @@ interface RecoverFlags extends OperationFlags {
 
 export const recover: Subcommand = {
   define: (command, choose) => {
-    addOperationFlags(command)
+    addWaitingFlags(command)
       .option('-y, --yes', 'do not ask for confirmation')
       .action(() => choose((shell) => runRecover(shell, command.opts<RecoverFlags>())))
   },
@@ -21,7 +21,11 @@ export const recover: Subcommand = {
 
 async function runRecover(shell: Shell, flags: RecoverFlags): Promise<number> {
   const plan = await withControl(shell, flags, (control) => control.planRecovery())
-  shell.stdout.write(flags.json ? `${JSON.stringify({ v: 1, type: 'plan', ...plan })}\n` : renderPlan(plan))
+  shell.stdout.write(
+    flags.json
+      ? `${JSON.stringify({ v: 1, type: 'plan', ...plan })}\n`
+      : renderTable(describeRecovery(plan), '   '),
+  )
   if (!flags.yes) {
     shell.stderr.write('Type "yes" to continue:\n')
     if ((await readTerminalLine())?.trim() !== 'yes')
@@ -32,25 +36,4 @@ async function runRecover(shell: Shell, flags: RecoverFlags): Promise<number> {
       })
   }
   return operate(shell, flags, { operation: 'recover', target: plan.survivor })
-}
-
-function renderPlan({ survivor, revision, lastIndex, unreachable, withData }: RecoveryPlan): string {
-  return renderTable(
-    [
-      [
-        'Kept',
-        `everything that ${survivor} stores: revision ${revision}, and its log up to entry ${lastIndex}`,
-      ],
-      [
-        'May be lost',
-        `acknowledged writes that reached only ${unreachable.join(' and ') || 'other members'}`,
-      ],
-      ['Old data', 'is moved aside, not deleted'],
-      ...withData.map((name) => [
-        'Try first',
-        `${name} still has a data directory; if it can be started, nothing is lost`,
-      ]),
-    ],
-    '   ',
-  )
 }

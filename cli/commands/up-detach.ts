@@ -5,7 +5,7 @@
 
 import { CliError, type ErrorCode, exitCodes, type Fix } from '../../cluster/messages/cli-error.ts'
 import { clusterPaths } from '../../cluster/definition/cluster-file.ts'
-import { lockDirectory, prepareDirectory } from '../../cluster/directory/directory.ts'
+import { lockDirectory, nameAt, prepareDirectory } from '../../cluster/directory/directory.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { quoted } from '../../cluster/messages/hints.ts'
 import { type Step } from '../../cluster/supervisor/bring-up.ts'
@@ -29,8 +29,11 @@ export interface DetachOptions {
 /** @returns the exit code */
 export async function detach(shell: Shell, options: DetachOptions): Promise<number> {
   const platform = createNodePlatform({ component: 'cli', logLevel: 'silent' })
-  const existing = prepareDirectory(platform.files, options.dir)
-  lockDirectory(platform, { dir: options.dir, name: existing?.name ?? options.name }).release()
+  prepareDirectory(platform.files, options.dir)
+  lockDirectory(platform, {
+    dir: options.dir,
+    name: nameAt(platform.files, options.dir) ?? options.name,
+  }).release()
   return spawnSupervisor(
     shell,
     platform,
@@ -159,6 +162,9 @@ function supervisorEnded(options: DetachOptions, log: string): CliError {
     code: 'E_NOT_READY',
     message: `cluster ${options.name} did not start`,
     found: 'its supervisor exited during startup',
-    fixes: [{ command: `tail ${quoted(log)}`, why: 'see why it exited' }],
+    fixes: [
+      { command: `tail ${quoted(log)}`, why: 'see why it exited; the command is safe to repeat' },
+      { command: 'skedia status' },
+    ],
   })
 }

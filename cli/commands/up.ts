@@ -16,15 +16,15 @@ import { addNodeSettingsFlags, type NodeSettings } from '../../cluster/definitio
 import type { Shell } from '../../cluster/host/shell.ts'
 import type { StoreServers } from '../../cluster/store/store-connection.ts'
 import { bringUp, type BringUpOptions, type RunningCluster } from '../../cluster/supervisor/bring-up.ts'
-import { takeOver } from '../../cluster/supervisor/take-over.ts'
 import type { UpOptions } from '../../cluster/definition/up-options.ts'
+import { createClusterPlatform } from '../../cluster/host/cluster-platform.ts'
 import { version } from '../../cluster/version.ts'
 import { type Address, formatAddress } from '../../platform/network.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
 import { watchParent } from '../../platform/node/parent.ts'
 import { createNodePlatform, installFatalHandlers } from '../../platform/node/platform.ts'
 import { parseUpstreams } from '../components/dns-flags.ts'
-import { parseFeatureGates, type Switches } from '../components/feature-flags.ts'
+import { addVersionFlags, type Switches } from '../components/feature-flags.ts'
 import { describeStore, parseServers } from '../components/store-access.ts'
 import { integer } from '../integer-flag.ts'
 import { readyEvent, renderBanner } from '../output/banner.ts'
@@ -35,7 +35,9 @@ import { addBackupFlags } from './up-backup-flags.ts'
 import { detach } from './up-detach.ts'
 import { ephemeralOption, runEphemeral } from './up-ephemeral.ts'
 
-interface UpFlags extends NodeSettings {
+interface UpFlags
+  extends NodeSettings,
+    Pick<UpOptions, 'kubernetesVersion' | 'minimal' | 'heartbeatInterval' | 'electionTimeout'> {
   readonly name?: string
   readonly dir?: string
   readonly members?: number
@@ -53,6 +55,7 @@ interface UpFlags extends NodeSettings {
   readonly ipFamily?: 'ipv4' | 'dual'
   readonly runtime?: string
   readonly timeout: number
+  readonly stepTimeout?: number
   readonly mergeKubeconfig?: boolean
   readonly ephemeral?: boolean
   readonly detach?: boolean
@@ -73,6 +76,7 @@ export const up: Subcommand = {
       .addOption(
         new Option('--members <n>', 'store members: 1, 3 or 5 (default: 3)').argParser(membersNumber),
       )
+      .option('--minimal', 'the smallest cluster: one of each component')
       .option('--apiservers <n>', 'apiservers (default: 2)', integer(1, apiserversMax))
       .option('--nodes <n>', 'number of nodes (default: 1)', integer(0, nodesMax))
       .option(
@@ -110,13 +114,13 @@ export const up: Subcommand = {
           'container runtime; fake simulates pods (default: as before, or auto)',
         ).choices(['auto', 'runc', 'fake']),
       )
-      .option(
-        '--feature-gates <name=bool,…>',
-        'apiserver feature gates, such as MutatingAdmissionPolicy (default: as before)',
-        parseFeatureGates,
-      )
       .option('--scheduler-config <file>', "a KubeSchedulerConfiguration, or '' (default: as before)")
-      .option('--timeout <seconds>', 'how long to wait for Ready', integer(1, 3600), 60)
+      .option(
+        '--timeout <seconds>',
+        'how long to wait for Ready, and for each request before that',
+        integer(1, 3600),
+        60,
+      )
       .option('--detach', 'run in the background, and return when the cluster is Ready')
       .addOption(ephemeralOption())
       .option('--merge-kubeconfig', 'add a context to your kubeconfig; down --purge removes it')
@@ -125,7 +129,7 @@ export const up: Subcommand = {
       .option('--no-color', 'disable colours')
       .option('-q, --quiet', 'print only errors and the summary')
       .action(() => choose((shell) => runUp(shell, command.opts<UpFlags>())))
-    addOperationsFlags(addNodeSettingsFlags(command))
+    addOperationsFlags(addNodeSettingsFlags(addVersionFlags(command)))
   },
 }
 
@@ -137,8 +141,19 @@ function addOperationsFlags(command: Command): void {
       "additional names or addresses for the API's certificate (repeatable)",
       collectSans,
     )
+    .option(
+      '--heartbeat-interval <ms>',
+      "the store's heartbeat interval, as in etcd; 0 restores the default",
+      integer(0, 10_000),
+    )
+    .option(
+      '--election-timeout <ms>',
+      "the store's shortest election timeout; 0 restores the default",
+      integer(0, 50_000),
+    )
     .option('--restore <file>', 'start from a file made by skedia backup; existing data is moved aside')
     .addOption(new Option('--take-over', 'used by skedia upgrade').hideHelp())
+    .addOption(new Option('--step-timeout <seconds>', 'used by skedia upgrade').argParser(Number).hideHelp())
 }
 
 function collectSans(text: string, before: readonly string[] = []): readonly string[] {
@@ -185,7 +200,7 @@ async function runInForeground(
     if (!flags.quiet) shell.stdout.write(text)
   }
   const onNote = (note: string): void => write(renderNote(form, note))
-  const platform = createNodePlatform({ component: 'supervisor', logLevel: 'silent' })
+  const platform = createClusterPlatform('supervisor')
   installFatalHandlers((error) => {
     shell.stderr.write(`skedia up: ${error.stack ?? error.message}\n`)
     shell.exit(exitCodes.bug)
@@ -206,7 +221,8 @@ async function runInForeground(
   if (flags.ephemeral) watchParent(() => stopping.abort(interrupted()))
 
   if (form !== 'json') write(`skedia ${version} · node ${shell.nodeVersion} · ${shell.platform}\n\n`)
-  const running = await (flags.takeOver ? takeOver : bringUp)({
+  const start = flags.takeOver ? (await import('../../cluster/supervisor/take-over.ts')).takeOver : bringUp
+  const running = await start({
     backup: flags.backup,
     shell,
     platform,
@@ -215,6 +231,7 @@ async function runInForeground(
     requested: requestedOf(shell, flags),
     runtime: flags.runtime,
     timeoutMs: flags.timeout * 1000,
+    stepTimeoutMs: flags.stepTimeout && flags.stepTimeout * 1000,
     onStep: (step) => write(renderStep(form, step)),
     onNote,
     onStop: () => stopping.abort(interrupted()),

@@ -1,31 +1,38 @@
-/** `skedia upgrade`: takes a backup, then starts a supervisor of this release that takes over the cluster. */
-import { takeBackup } from '../../cluster/backup/backup.ts'
-import { fileTimestamp } from '../../cluster/backup/schedule.ts'
-import { CliError } from '../../cluster/messages/cli-error.ts'
-import { clusterPaths, isWorker } from '../../cluster/definition/cluster-file.ts'
-import { checkUpgrade } from '../../cluster/operations/takeover.ts'
+/**
+ * `skedia upgrade`: starts a supervisor of this release, which takes a backup and then takes over the
+ * cluster.
+ */
+import { clusterPaths } from '../../cluster/definition/cluster-file.ts'
+import type { SettingOptions } from '../../cluster/definition/settings.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { systemctlOf, unitNameOf } from '../../cluster/host/systemd-unit.ts'
-import { version } from '../../cluster/version.ts'
-import { outputForm, renderNote } from '../output/steps.ts'
+import { CliError } from '../../cluster/messages/cli-error.ts'
+import { requireControl } from '../../cluster/supervisor/control-client.ts'
+import { checkUpgrade } from '../../cluster/supervisor/take-over.ts'
+import { parseFeatureGates, parseKubernetesVersion } from '../components/feature-flags.ts'
+import { outputForm } from '../output/steps.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { openCluster } from './cluster-flags.ts'
-import { addOperationFlags, type OperationFlags, withControl } from './operation.ts'
+import { addWaitingFlags, type OperationFlags } from './operation.ts'
 import { spawnSupervisor } from './up-detach.ts'
+
+type UpgradeFlags = OperationFlags & Pick<SettingOptions, 'kubernetesVersion' | 'featureGates'>
 
 export const upgrade: Subcommand = {
   define: (command, choose) => {
-    addOperationFlags(command).action(() =>
-      choose((shell) => runUpgrade(shell, command.opts<OperationFlags>())),
-    )
+    addWaitingFlags(command)
+      .option('--kubernetes-version <version>', 'also raise the Kubernetes version', parseKubernetesVersion)
+      .option('--feature-gates <name=bool,…>', 'also replace the feature gates', parseFeatureGates)
+      .action(() => choose((shell) => runUpgrade(shell, command.opts<UpgradeFlags>())))
   },
 }
 
-async function runUpgrade(shell: Shell, flags: OperationFlags): Promise<number> {
+async function runUpgrade(shell: Shell, flags: UpgradeFlags): Promise<number> {
   const { platform, found } = openCluster(shell, flags)
   const { cluster, dir } = found
-  const form = outputForm(shell, flags)
-  checkUpgrade(await withControl(shell, flags, (control) => control.status()), cluster)
+  const { kubernetesVersion, featureGates, timeout } = flags
+  requireControl(platform, found).close()
+  checkUpgrade(cluster, flags)
   // The new supervisor must start inside the service, or systemd would treat the old one's exit as a crash.
   if (platform.files.exists(clusterPaths(dir).pidFile) && !shell.env['SKEDIA_SERVICE'])
     throw new CliError({
@@ -36,19 +43,26 @@ async function runUpgrade(shell: Shell, flags: OperationFlags): Promise<number> 
           command: `${systemctlOf(shell)} reload ${unitNameOf(cluster)}`,
           why: 'runs the upgrade inside the service',
         },
+        ...(kubernetesVersion
+          ? [
+              {
+                command: `${systemctlOf(shell)} stop ${unitNameOf(cluster)} && skedia up --detach`,
+                why: 'to raise the Kubernetes version, run the cluster outside the service once',
+              },
+            ]
+          : []),
       ],
     })
-  if (!isWorker(cluster)) {
-    const { backups } = clusterPaths(dir)
-    const path = `${backups}/before-${version}-${fileTimestamp(platform.clock.wallMs())}.tar`
-    platform.files.makeDirectory(backups, { mode: 0o700 })
-    await takeBackup(platform, found, path)
-    shell.stdout.write(renderNote(form, `saved a backup of release ${cluster.skediaVersion} as ${path}`))
-  }
-  return spawnSupervisor(shell, platform, { dir, form, name: cluster.name, isQuiet: false }, [
-    'up',
-    '--take-over',
-    '--dir',
-    dir,
-  ])
+  const gates = featureGates && Object.entries(featureGates).map((pair) => pair.join('='))
+  return spawnSupervisor(
+    shell,
+    platform,
+    { dir, form: outputForm(shell, flags), name: cluster.name, isQuiet: false },
+    [
+      ...['up', '--take-over', '--dir', dir],
+      ...(kubernetesVersion ? [`--kubernetes-version=${kubernetesVersion}`] : []),
+      ...(gates ? [`--feature-gates=${gates.join(',')}`] : []),
+      ...(timeout ? [`--timeout=${Math.min(timeout, 3600)}`, `--step-timeout=${timeout}`] : []),
+    ],
+  )
 }

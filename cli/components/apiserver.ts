@@ -30,6 +30,7 @@ import {
 import { liveIdentity } from '../../cluster/pki/live-identity.ts'
 import { addNetworkFlags, bindHostsOf, type NetworkFlags } from './network-flags.ts'
 import { defaultApiserverName } from './replica-names.ts'
+import { addRevokedGroupsFlag, revokedGroupsOf } from './revoked-groups.ts'
 import { runComponent, startError } from './run-component.ts'
 import { addServingFlags, readServing, type ServingFlags } from './serving-flags.ts'
 import { createSideThread } from './side-thread.ts'
@@ -69,6 +70,7 @@ export interface ApiserverFlags
   /** Path of the field descriptions that the build generates. */
   readonly descriptionsFile?: string
   readonly encryptionProviderConfig?: string
+  readonly revokedGroupsFile?: string
   /** The parsed encryption configuration. */
   readonly encryption?: readonly EncryptionRule[] | undefined
 }
@@ -137,7 +139,7 @@ export const apiserver: Subcommand = {
       )
       .option('--encryption-provider-config <file>', 'EncryptionConfiguration file for encryption at rest')
     addServingFlags(addAdmissionFlags(addFeatureFlags(addAccessFlags(addNetworkFlags(command)))))
-    addComponentFlags(command).action(() =>
+    addComponentFlags(addRevokedGroupsFlag(command)).action(() =>
       choose((shell) => runApiserver(shell, command.opts<ApiserverFlags>())),
     )
   },
@@ -229,6 +231,10 @@ export function configOf(
     ...(descriptionsFile === undefined ? {} : { descriptions: () => readDescriptions(descriptionsFile) }),
     encryption: flags.encryption,
     ...flags.access,
+    authentication: {
+      ...flags.access?.authentication,
+      isRevokedGroup: revokedGroupsOf(platform, flags.revokedGroupsFile),
+    },
     admission: flags.admission,
   }
 }

@@ -11,9 +11,9 @@ import { lastError } from '../../cluster/supervisor/log-files.ts'
 import type { Action } from '../../cluster/supervisor/supervisor.ts'
 import { sleep } from '../../platform/clock.ts'
 import { addClusterFlags, type ClusterFlags, openCluster } from '../commands/cluster-flags.ts'
+import { integer } from '../integer-flag.ts'
 import type { Subcommand } from '../subcommand.ts'
 
-const readyTimeoutMs = 15_000
 const pollMs = 50
 
 export function recoveryCommand(options: { readonly action: Action; readonly done: string }): Subcommand {
@@ -21,19 +21,24 @@ export function recoveryCommand(options: { readonly action: Action; readonly don
     define: (command, choose) => {
       addClusterFlags(command)
         .argument('<target>', 'leader, or a process: m1, a1, c1, s1, n1, p1, f1')
+        .option('--timeout <seconds>', 'how long to wait until it is ready', integer(1, 86_400), 60)
         .option('--json', 'print the result as JSON')
         .action((target: string) =>
           choose(async (shell) => {
-            const flags = command.opts<ClusterFlags & { json?: boolean }>()
+            const flags = command.opts<ClusterFlags & { json?: boolean; timeout: number }>()
             const { platform, found } = openCluster(shell, flags)
-            const control = requireControl(platform, found)
+            const control = requireControl(platform, found, flags.timeout * 1000)
             const startMs = platform.clock.monotonicMs()
             const acted = await control.act(options.action, target)
             let status = await control.status()
             while (!serves(status, acted.name)) {
-              if (platform.clock.monotonicMs() - startMs > readyTimeoutMs)
+              if (
+                platform.clock.monotonicMs() - startMs > flags.timeout * 1000 ||
+                isHopeless(status, acted.name)
+              )
                 throw notServing(
                   acted.name,
+                  Math.round((platform.clock.monotonicMs() - startMs) / 1000),
                   nameFlag(found),
                   lastError(platform.files, `${clusterPaths(found.dir).logs}/${acted.name}.log`),
                 )
@@ -62,11 +67,16 @@ function serves(status: ClusterStatus, name: string): boolean {
   return status.processes.some((row) => row.name === name && row.ready)
 }
 
-function notServing(name: string, flag: string, reason: string | undefined): CliError {
+/** It will never start with its directory. */
+function isHopeless({ members }: ClusterStatus, name: string): boolean {
+  return members.some((row) => row.name === name && row.dataLost && row.restarts > 0)
+}
+
+function notServing(name: string, seconds: number, flag: string, reason: string | undefined): CliError {
   return new CliError({
     code: 'E_TIMEOUT',
     message: `timed out waiting for ${name}`,
-    found: `not ready after ${readyTimeoutMs / 1000} s${reason === undefined ? '' : `; last error: ${reason}`}`,
-    fixes: [{ command: `skedia logs ${name}${flag}`, why: 'read its log' }],
+    found: `not ready after ${seconds} s${reason === undefined ? '' : `; last error: ${reason}`}`,
+    fixes: [{ command: `skedia logs ${name}${flag}`, why: 'read its log' }, { command: 'skedia status' }],
   })
 }

@@ -16,7 +16,7 @@ import { toHex } from '../../platform/hex.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { type ByteSource, readSnapshotStatus } from '../../store/index.ts'
 import { CliError } from '../messages/cli-error.ts'
-import type { ClusterFile } from '../definition/cluster-file.ts'
+import { type ClusterFile, parseClusterFile } from '../definition/cluster-file.ts'
 
 export interface Backup {
   readonly createdAt: string
@@ -98,7 +98,7 @@ function parseBackup(crypto: Crypto, entries: readonly ByteSource[]): Backup {
   readSnapshotStatus(crypto, named('store.db'))
   return {
     createdAt: header.createdAt,
-    cluster: JSON.parse(text('cluster.json')),
+    cluster: parseClusterFile(text('cluster.json')),
     files: new Map(
       entries.filter(({ path }) => restorablePath.test(path)).map((entry) => [entry.path, bytesOf(entry)]),
     ),

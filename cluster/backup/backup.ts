@@ -1,78 +1,94 @@
-/** Takes a backup of a running cluster. */
+/** Takes a backup of a running or stopped cluster. */
 import { formatTime } from '../../platform/clock.ts'
 import type { DiskFile } from '../../platform/disk.ts'
 import type { Files } from '../../platform/files.ts'
-import type { Platform } from '../../platform/platform.ts'
-import { type ByteSource, fetchSnapshot } from '../../store/index.ts'
-import { rootCredentialFiles } from '../pki/certificate-plan.ts'
-import { CliError, describeError } from '../messages/cli-error.ts'
-import { processesOfKind } from '../definition/cluster-file.ts'
+import { fetchSnapshot } from '../../store/index.ts'
+import { clusterPaths, processesOfKind } from '../definition/cluster-file.ts'
 import type { FoundCluster } from '../directory/location.ts'
+import type { ClusterPlatform } from '../host/cluster-platform.ts'
+import { CliError, describeError } from '../messages/cli-error.ts'
+import { quoted } from '../messages/hints.ts'
 import { withStoreMember } from '../operations/admin-clients.ts'
+import { rootCredentialFiles } from '../pki/certificate-plan.ts'
+import { createPrivateFile, fileSource } from '../store/member-data.ts'
 import { readBackup, writeBackup } from './backup-file.ts'
+import { snapshotStopped } from './stopped-store.ts'
 
-/** The file appears at `path` only after it has been read back and verified. @throws CliError E_BACKUP */
-export async function takeBackup(platform: Platform, found: FoundCluster, path: string): Promise<void> {
+/** Twice what the store needs to accept writes. */
+const reserveBytes = 128 * 1024 * 1024
+
+/**
+ * The file appears at `path` only after it has been read back and verified. Returns what it may lack.
+ * @throws CliError E_BACKUP
+ */
+export async function takeBackup(
+  platform: ClusterPlatform,
+  found: FoundCluster,
+  path: string,
+  { isRunning }: { readonly isRunning: boolean },
+): Promise<string | undefined> {
   const { disk, files, crypto, clock } = platform
-  const part = `${path}.${platform.processes.pid}.part`
-  let snapshot: DiskFile | undefined
-  let archive: DiskFile | undefined
+  const [part, directory] = [
+    `${path}.${platform.processes.pid}.part`,
+    path.slice(0, path.lastIndexOf('/')) || '/',
+  ]
+  const opened: DiskFile[] = []
+  const create = (name: string): DiskFile => {
+    const file = createPrivateFile(platform, name)
+    opened.push(file)
+    return isRunning ? sparingTheStore(platform, clusterPaths(found.dir).data, file) : file
+  }
   try {
     if (files.exists(path)) throw new Error('the file already exists')
     const createdAt = formatTime(clock.wallMs())
-    archive = createPrivateFile(platform, part)
-    snapshot = await saveSnapshot(platform, found, `${part}.db`)
+    const [archive, snapshot] = [create(part), create(`${part}.db`)]
+    const write = (bytes: Uint8Array) => snapshot.write(bytes, snapshot.sizeBytes())
+    const caveat =
+      isRunning || found.cluster.etcd
+        ? void (await withStoreMember(platform, found, ({ channel }) =>
+            fetchSnapshot(channel, { user: undefined, write }),
+          ))
+        : await snapshotStopped(platform, found, { scratch: `${part}.copy`, write })
     await writeBackup(crypto, archive, {
       createdAt,
       cluster: found.cluster,
       files: filesToBackUp(files, found),
-      snapshot: sourceOf(snapshot),
+      snapshot: fileSource(platform, snapshot.path),
     })
     await readBackup(platform, part)
     disk.rename(part, path)
-    disk.syncDirectory(path.slice(0, path.lastIndexOf('/')) || '/')
+    disk.syncDirectory(directory)
+    return caveat
   } catch (cause) {
+    const isFull = /ENOSPC|EDQUOT/.test(describeError(cause))
     throw new CliError({
       code: 'E_BACKUP',
       message: `cannot write the backup ${path}`,
       found: describeError(cause),
-      fixes: [{ command: 'skedia status' }],
+      fixes: isFull
+        ? [{ command: `df -h ${quoted(directory)}`, why: 'free space, or use another file system' }]
+        : [{ command: 'skedia status' }],
       cause,
     })
   } finally {
-    for (const file of [archive, snapshot]) {
-      file?.close()
-      if (file) files.remove(file.path)
+    for (const file of opened) {
+      file.close()
+      files.remove(file.path)
     }
   }
 }
 
-/** Saves the store as an etcd snapshot. The caller closes the file. */
-export async function saveSnapshot(platform: Platform, found: FoundCluster, path: string): Promise<DiskFile> {
-  const file = createPrivateFile(platform, path)
-  try {
-    await withStoreMember(platform, found, (channel) =>
-      fetchSnapshot(channel, { user: undefined, write: (bytes) => file.write(bytes, file.sizeBytes()) }),
-    )
-    return file
-  } catch (error) {
-    file.close()
-    platform.files.remove(path)
-    throw error
-  }
-}
-
-export function sourceOf(file: DiskFile): ByteSource {
+/** On the store's file system, writes fail as on a full disk while the store still has room. */
+function sparingTheStore(platform: ClusterPlatform, data: string, file: DiskFile): DiskFile {
+  if (platform.spaceAt(file.path)?.device !== platform.spaceAt(data)?.device) return file
   return {
-    path: file.path,
-    sizeBytes: file.sizeBytes(),
-    read: (position, length) => file.read(position, length),
+    ...file,
+    write: (bytes, position) => {
+      if ((platform.spaceAt(data)?.freeBytes ?? Number.POSITIVE_INFINITY) - bytes.length < reserveBytes)
+        throw new Error(`it would leave the store less than ${reserveBytes / 2 ** 20} MiB (ENOSPC)`)
+      file.write(bytes, position)
+    },
   }
-}
-
-function createPrivateFile({ files, disk }: Platform, path: string): DiskFile {
-  files.write(path, '', { mode: 0o600 })
-  return disk.open(path)
 }
 
 /** Leaf certificates are omitted, because a restore reissues them. */

@@ -2,6 +2,8 @@
  * `cluster.json`: the definition of a cluster. A member is identified by the token and its name, so ports can
  * change between starts.
  */
+import { isKubernetesVersion, type KubernetesVersion, type Switches } from '../../api/features.ts'
+import { defined, messageOf } from '../../platform/assert.ts'
 import type { Files } from '../../platform/files.ts'
 import { CliError } from '../messages/cli-error.ts'
 import { quoted } from '../messages/hints.ts'
@@ -84,6 +86,8 @@ export interface ClusterShape {
   /** 0 with an external etcd. */
   readonly members: number
   readonly apiservers: number
+  /** Of the controller-manager and of the scheduler, on a single machine. Default 2. */
+  readonly replicas?: number | undefined
   readonly nodes: number
   readonly fakeNodes: number
 }
@@ -96,6 +100,8 @@ export interface Membership {
   readonly joined: readonly string[]
   /** The added member that is not yet known to be a voter. */
   readonly joining?: string | undefined
+  /** Set if the store was recovered or restored. */
+  readonly firstRevision?: number | undefined
 }
 
 export interface BackupSchedule {
@@ -120,45 +126,149 @@ export interface MachineRecord {
   readonly sinceVersion: number
 }
 
+/** What the cluster remembers of a join token. It is not enough to use the token. */
+export interface TokenRecord {
+  readonly id: string
+  readonly role: MachineRole
+  readonly expiresMs: number
+  readonly isRevoked?: true
+}
+
 export interface Registry {
   /** Increases with every change. */
   readonly version: number
   readonly lastNumber: number
   readonly machines: readonly MachineRecord[]
+  /** The numbers of machines that were admitted and have not started yet. */
+  readonly joining?: readonly number[] | undefined
+  readonly tokens?: readonly TokenRecord[] | undefined
+  /** The certificate groups of removed machines. */
+  readonly revokedGroups?: readonly string[] | undefined
 }
 
-export interface ClusterFile {
-  readonly version: number
-  readonly name: string
-  /** Six hex digits, unique on this machine: names bridges, namespaces and tables. */
-  readonly id: string
-  /** The store's cluster id is derived from this. */
-  readonly token: string
-  readonly createdAt: string
-  readonly skediaVersion: string
-  readonly shape: ClusterShape
-  readonly basePort: number
-  readonly serviceCidr: string
-  readonly runtime: RuntimeChoice
-  /** Undefined with the fake runtime. */
-  readonly network?: ClusterNetwork | undefined
-  /** Undefined with the built-in store. */
-  readonly etcd?: EtcdEngine | undefined
+/** What `skedia up` remembers of its flags. */
+export interface ClusterSettings {
+  readonly kubernetesVersion: KubernetesVersion
+  /** The user chose the version, so the components behave exactly like that release. */
+  readonly isVersionNamed?: boolean | undefined
+  readonly featureGates?: Switches | undefined
   /** Upstream DNS servers as `ip:port`. Default: the machine's. */
   readonly dnsUpstreams?: readonly string[] | undefined
   /** The absolute path of the schedulers' KubeSchedulerConfiguration. */
   readonly schedulerConfig?: string | undefined
-  /** For the apiservers. */
-  readonly featureGates?: Readonly<Record<string, boolean>> | undefined
   readonly nodeSettings?: NodeSettings | undefined
-  readonly membership?: Membership | undefined
-  readonly backups?: BackupSchedule | undefined
   /** Additional names and addresses in the apiservers' certificate. */
   readonly tlsSans?: readonly string[] | undefined
-  /** Set if the cluster spans several machines. `shape` and `processes` then describe only this one. */
-  readonly machine?: MachineRecord | undefined
-  readonly registry?: Registry | undefined
+  readonly heartbeatIntervalMs?: number | undefined
+  readonly electionTimeoutMs?: number | undefined
+}
+
+interface CommonFields extends ClusterSettings {
+  readonly version: number
+  readonly name: string
+  /** Six hex digits, unique on this machine: names bridges, namespaces and tables. */
+  readonly id: string
+  readonly createdAt: string
+  readonly skediaVersion: string
+  /** With several machines, `shape` and `processes` describe only this one. */
+  readonly shape: ClusterShape
+  readonly basePort: number
+  readonly serviceCidr: string
+  readonly runtime: RuntimeChoice
   readonly processes: readonly ProcessSpec[]
+}
+
+/** The fields that depend on each other. `ClusterFile` lists their valid combinations. */
+interface DependentFields {
+  /** The store's cluster id is derived from this. A recovery or restore changes it. */
+  readonly token: string
+  readonly etcd: EtcdEngine
+  readonly membership: Membership | undefined
+  readonly backups: BackupSchedule | undefined
+  readonly network: ClusterNetwork
+  readonly machine: MachineRecord
+  readonly registry: Registry
+  /** The cluster has removed this machine, which starts nothing until it has joined again. */
+  readonly isRemoved: boolean | undefined
+}
+
+type With<Field extends keyof DependentFields> = Pick<DependentFields, Field>
+type Without<Field extends keyof DependentFields> = { readonly [Name in Field]?: undefined }
+
+type ControlPlane = With<'token' | 'backups'> &
+  ((With<'membership'> & Without<'etcd'>) | (With<'etcd'> & Without<'membership'>))
+
+type Joined<Role extends MachineRole> = With<'network' | 'registry' | 'isRemoved'> & {
+  readonly runtime: { readonly kind: 'runc'; readonly rootless?: undefined }
+  readonly machine: MachineRecord & { readonly role: Role }
+}
+
+type Pods =
+  | ({ readonly runtime: { readonly kind: 'runc' } } & With<'network'>)
+  | ({ readonly runtime: { readonly kind: 'fake' } } & Without<'network'>)
+
+export type ClusterFile = CommonFields &
+  (
+    | (ControlPlane & Pods & Without<'machine' | 'registry' | 'isRemoved'>)
+    | (ControlPlane & Joined<'control-plane'>)
+    | (Joined<'worker'> & Without<'token' | 'etcd' | 'membership' | 'backups'>)
+  )
+
+/** Any combination of fields. */
+export type ClusterDraft = CommonFields & {
+  readonly [Name in keyof DependentFields]?: DependentFields[Name] | undefined
+}
+
+/**
+ * Drops the fields that do not apply, such as the placeholders of earlier releases.
+ * @throws RangeError if a required one is missing
+ */
+export function toClusterFile(draft: ClusterDraft): ClusterFile {
+  const { token, etcd, membership, backups, network, machine, registry, isRemoved, runtime, ...common } =
+    draft
+  const controlPlane = (): ControlPlane => ({
+    token: required(token, 'token'),
+    backups,
+    ...(etcd ? { etcd } : { membership }),
+  })
+  if (machine === undefined)
+    return runtime.kind === 'fake'
+      ? { ...common, ...controlPlane(), runtime: { ...runtime, kind: 'fake' } }
+      : {
+          ...common,
+          ...controlPlane(),
+          runtime: { ...runtime, kind: 'runc' },
+          network: required(network, 'network'),
+        }
+  const joined = {
+    ...common,
+    runtime: { kind: 'runc' as const },
+    network: required(network, 'network'),
+    registry: required(registry, 'registry'),
+    isRemoved,
+  }
+  return machine.role === 'worker'
+    ? { ...joined, machine: { ...machine, role: 'worker' as const } }
+    : { ...joined, ...controlPlane(), machine: { ...machine, role: 'control-plane' as const } }
+}
+
+function required<T>(value: T | undefined, field: string): T {
+  if (value === undefined) throw new RangeError(`the field ${field} is missing`)
+  return value
+}
+
+export function settingsOf(from: ClusterSettings): ClusterSettings {
+  const { kubernetesVersion, isVersionNamed, featureGates, dnsUpstreams, schedulerConfig } = from
+  const { nodeSettings, tlsSans, heartbeatIntervalMs, electionTimeoutMs } = from
+  return {
+    ...{ kubernetesVersion, isVersionNamed, featureGates, dnsUpstreams, schedulerConfig },
+    ...{ nodeSettings, tlsSans, heartbeatIntervalMs, electionTimeoutMs },
+  }
+}
+
+/** Workers do not know it. */
+export function storeTokenOf({ token }: ClusterFile): string {
+  return defined(token, "the store's token")
 }
 
 /** The layout of a cluster's directory. */
@@ -168,9 +278,12 @@ export function clusterPaths(dir: string) {
     /** Written before anything else, so it shows that the directory is Skedia's. */
     marker: `${dir}/.skedia-cluster`,
     clusterFile: `${dir}/cluster.json`,
+    journal: `${dir}/operations.json`,
     kubeconfig: `${dir}/kubeconfig`,
     pki: `${dir}/pki`,
     data: `${dir}/data`,
+    /** Where a new store is prepared. Inside `data`, which may be a file system of its own. */
+    staging: `${dir}/data/staging`,
     backups: `${dir}/backups`,
     logs: `${dir}/logs`,
     nodes: `${dir}/nodes`,
@@ -178,6 +291,9 @@ export function clusterPaths(dir: string) {
     images: `${dir}/images`,
     run: `${dir}/run`,
     cloudConfig: `${dir}/run/cloud.json`,
+    revokedGroups: `${dir}/run/revoked-groups`,
+    /** Exists from a restore until the Nodes have this cluster's pod ranges. */
+    restoredNodes: `${dir}/run/restored-nodes`,
     control: `${dir}/run/supervisor.json`,
     /** Holds the path of the user's kubeconfig, once the cluster has a context there. */
     mergedInto: `${dir}/run/merged-into`,
@@ -216,17 +332,28 @@ export function readClusterFile(files: Files, dir: string): ClusterFile | undefi
         },
       ],
     })
-  let parsed: unknown
   try {
-    parsed = JSON.parse(files.readText(path))
+    return parseClusterFile(files.readText(path))
   } catch (error) {
-    throw refuse(error instanceof Error ? error.message : String(error))
+    throw refuse(messageOf(error))
   }
-  if (!isClusterFile(parsed)) throw refuse('required fields are missing')
-  if (parsed.version !== clusterFileVersion) {
-    throw refuse(`format version ${parsed.version}, this skedia reads version ${clusterFileVersion}`)
-  }
-  return parsed
+}
+
+/** Reads the file of any release. @throws SyntaxError, RangeError */
+export function parseClusterFile(text: string): ClusterFile {
+  const parsed: unknown = JSON.parse(text)
+  if (!isDraft(parsed)) throw new RangeError('required fields are missing')
+  if (parsed.version !== clusterFileVersion)
+    throw new RangeError(`format version ${parsed.version}, this skedia reads version ${clusterFileVersion}`)
+  // Up to release 0.3.0, every cluster was Kubernetes 1.33.
+  const { kubernetesVersion = '1.33' } = parsed
+  if (!isKubernetesVersion(kubernetesVersion))
+    throw new RangeError(`this skedia does not implement Kubernetes ${String(kubernetesVersion)}`)
+  return toClusterFile({ ...parsed, kubernetesVersion })
+}
+
+export function clusterFileText(cluster: ClusterFile): string {
+  return `${JSON.stringify(cluster, undefined, 2)}\n`
 }
 
 /** As a shell word. Backups are named after their time. */
@@ -240,7 +367,7 @@ function newestBackup(files: Files, dir: string): string {
 
 /** Replaces `cluster.json` atomically and durably, unless it is unchanged. */
 export function writeClusterFile(files: Files, dir: string, cluster: ClusterFile): void {
-  const [path, text] = [clusterPaths(dir).clusterFile, `${JSON.stringify(cluster, undefined, 2)}\n`]
+  const [path, text] = [clusterPaths(dir).clusterFile, clusterFileText(cluster)]
   if (!files.exists(path) || files.readText(path) !== text)
     files.write(path, text, { mode: 0o600, isDurable: true })
 }
@@ -262,7 +389,7 @@ export function processesOfKind(cluster: ClusterFile, kind: ProcessKind): readon
   return cluster.processes.filter((spec) => spec.kind === kind)
 }
 
-export function isWorker(cluster: Pick<ClusterFile, 'machine'>): boolean {
+export function isWorker(cluster: Pick<ClusterDraft, 'machine'>): boolean {
   return cluster.machine?.role === 'worker'
 }
 
@@ -288,13 +415,14 @@ function isRecord(value: unknown): value is Record<string, unknown> {
 }
 
 /** Checks only the essential fields, because only Skedia writes the file. */
-function isClusterFile(value: unknown): value is ClusterFile {
+function isDraft(
+  value: unknown,
+): value is Omit<ClusterDraft, 'kubernetesVersion'> & { kubernetesVersion?: unknown } {
   return (
     isRecord(value) &&
     typeof value['version'] === 'number' &&
     typeof value['name'] === 'string' &&
     typeof value['id'] === 'string' &&
-    typeof value['token'] === 'string' &&
     isRecord(value['shape']) &&
     isRecord(value['runtime']) &&
     Array.isArray(value['processes']) &&

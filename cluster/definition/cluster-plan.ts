@@ -4,22 +4,20 @@
  * From the base port `B` (default 6443): the API endpoint on B, apiservers from B+1, joins on B+10, store
  * clients from B+11, the metrics relay on B+20, peers from B+21, and health endpoints from B+30.
  */
+import { type KubernetesVersion, latestVersion } from '../../api/features.ts'
 import {
-  type BackupSchedule,
+  type ClusterDraft,
   type ClusterFile,
   clusterFileVersion,
   type ClusterNetwork,
-  type ClusterShape,
-  type EtcdEngine,
   isWorker,
-  type Membership,
   type NodeNetworkSpec,
   numbersOfKind,
   type ProcessKind,
   type ProcessSpec,
-  type RuntimeChoice,
+  settingsOf,
+  toClusterFile,
 } from './cluster-file.ts'
-import type { NodeSettings } from './node-settings.ts'
 
 /** The number of ports reserved for one cluster. */
 export const portBlockSize = 120
@@ -36,27 +34,14 @@ const proxyHealthPort = 10256
 const loopback = '127.0.0.1'
 const serviceCidr = '10.96.0.0/16'
 
-export interface PlanOptions extends Pick<ClusterFile, 'tlsSans' | 'machine' | 'registry'> {
-  readonly name: string
-  readonly id: string
-  readonly token: string
-  readonly createdAt: string
-  readonly skediaVersion: string
-  readonly shape: ClusterShape
-  readonly basePort: number
-  readonly runtime: RuntimeChoice
+export interface PlanOptions
+  extends Omit<ClusterDraft, 'version' | 'serviceCidr' | 'network' | 'processes' | 'kubernetesVersion'> {
+  /** Default: the latest. */
+  readonly kubernetesVersion?: KubernetesVersion | undefined
   /** Selects the address ranges. Undefined with the fake runtime. */
   readonly networkIndex: number | undefined
-  /** An external store. */
-  readonly etcd?: EtcdEngine | undefined
-  readonly dnsUpstreams?: readonly string[] | undefined
-  readonly featureGates?: ClusterFile['featureGates']
-  readonly schedulerConfig?: string | undefined
-  readonly nodeSettings?: NodeSettings | undefined
   /** Pods, nodes and Services have IPv6 addresses too. */
   readonly isDualStack?: boolean | undefined
-  readonly membership?: Membership | undefined
-  readonly backups?: BackupSchedule | undefined
   /** Its members and nodes keep their numbers, and its processes keep their ports. */
   readonly previous?: ClusterFile | undefined
   /** These override `shape`. */
@@ -66,7 +51,7 @@ export interface PlanOptions extends Pick<ClusterFile, 'tlsSans' | 'machine' | '
 
 export function planCluster(options: PlanOptions): ClusterFile {
   const network = options.networkIndex === undefined ? undefined : planNetwork(options, options.networkIndex)
-  return {
+  return toClusterFile({
     version: clusterFileVersion,
     name: options.name,
     id: options.id,
@@ -82,18 +67,15 @@ export function planCluster(options: PlanOptions): ClusterFile {
     serviceCidr,
     runtime: options.runtime,
     network,
-    ...(options.etcd ? { etcd: options.etcd } : {}),
-    ...(options.featureGates ? { featureGates: options.featureGates } : {}),
-    ...(options.schedulerConfig ? { schedulerConfig: options.schedulerConfig } : {}),
-    ...(options.dnsUpstreams ? { dnsUpstreams: options.dnsUpstreams } : {}),
-    ...(options.nodeSettings ? { nodeSettings: options.nodeSettings } : {}),
+    ...settingsOf({ ...options, kubernetesVersion: options.kubernetesVersion ?? latestVersion }),
+    etcd: options.etcd,
     membership: options.membership,
     backups: options.backups,
-    tlsSans: options.tlsSans,
     machine: options.machine,
     registry: options.registry,
+    isRemoved: options.isRemoved,
     processes: planProcesses(options, network),
-  }
+  })
 }
 
 /** Returns a copy of the cluster with `changes` applied. */
@@ -192,7 +174,7 @@ function planProcesses(options: PlanOptions, network: ClusterNetwork | undefined
   const apiservers = numbers(shape.apiservers).map((i) =>
     spec(`a${machine?.number ?? i}`, 'apiserver', { secure: basePort + i }),
   )
-  const replicas = isWorker(options) ? [] : machine ? [machine.number] : [1, 2]
+  const replicas = isWorker(options) ? [] : machine ? [machine.number] : numbers(shape.replicas ?? 2)
   const managers = [
     ...replicas.map((i) => spec(`c${i}`, 'controller-manager', {})),
     ...replicas.map((i) => spec(`s${i}`, 'scheduler', {})),

@@ -1,5 +1,6 @@
 /**
- * Writes the files that are derived from `cluster.json`: kubeconfigs and the cloud provider's configuration.
+ * Writes the files that are derived from `cluster.json`: kubeconfigs, the cloud provider's configuration and
+ * the list of revoked groups.
  */
 import type { Files } from '../../platform/files.ts'
 import { type ClusterFile, clusterPaths, isWorker, processesOfKind } from './cluster-file.ts'
@@ -45,6 +46,12 @@ export function writeConfiguration(
   for (const { node } of processesOfKind(cluster, 'kubelet'))
     if (node !== undefined) files.makeDirectory(`${paths.manifests}/${node}`, { mode: 0o700 })
   if (!isWorker(cluster)) writeIfChanged(files, paths.kubeconfig, adminKubeconfig(files, dir, cluster))
+  if (cluster.registry)
+    writeIfChanged(
+      files,
+      paths.revokedGroups,
+      (cluster.registry.revokedGroups ?? []).map((group) => `${group}\n`).join(''),
+    )
   writeIfChanged(files, paths.cloudConfig, `${JSON.stringify(cloudConfigOf(cluster))}\n`)
 }
 

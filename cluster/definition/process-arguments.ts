@@ -38,6 +38,7 @@ export function commandLineOf(input: ArgumentsInput, spec: ProcessSpec): Command
     input.entry,
     spec.kind,
     ...flagsOf(input, spec),
+    ...(spec.kind === 'store' || spec.kind === 'front' ? [] : versionFlags(input.cluster)),
   ]
   const netns = input.cluster.network?.nodes.find((node) => node.node === spec.node)
   const tunnel = nodeTunnelOf({ cluster: input.cluster, dir: input.paths.dir })
@@ -52,8 +53,11 @@ export function commandLineOf(input: ArgumentsInput, spec: ProcessSpec): Command
 }
 
 function flagsOf(input: ArgumentsInput, spec: ProcessSpec): readonly string[] {
+  // Pods on the node's network expect a proxy at kube-proxy's addresses.
+  const isNodeProxy = spec.kind === 'proxy' && namespaceOf(input.cluster, spec) !== undefined
   const health = [
-    `--healthz-bind-address=${formatAddress({ host: spec.host, port: portOf(spec, 'health') })}`,
+    ...(isNodeProxy ? ['--metrics-bind-address=127.0.0.1:10249'] : []),
+    `--healthz-bind-address=${formatAddress({ host: isNodeProxy ? '0.0.0.0' : spec.host, port: portOf(spec, 'health') })}`,
     `--profiling-token-file=${input.paths.run}/fault-token`,
     // Pods can reach this address, so only the supervisor's address may read metrics.
     ...(namespaceOf(input.cluster, spec)
@@ -86,8 +90,21 @@ function flagsOf(input: ArgumentsInput, spec: ProcessSpec): readonly string[] {
   }
 }
 
+function versionFlags({
+  kubernetesVersion,
+  isVersionNamed,
+  featureGates = {},
+}: ClusterFile): readonly string[] {
+  return [
+    `--emulated-version=${kubernetesVersion}`,
+    ...(isVersionNamed ? [] : ['--lenient']),
+    ...Object.entries(featureGates).map(([name, isOn]) => `--feature-gates=${name}=${isOn}`),
+  ]
+}
+
 function storeFlags({ cluster, paths }: ArgumentsInput, spec: ProcessSpec): readonly string[] {
   const { pki } = paths
+  const { heartbeatIntervalMs, electionTimeoutMs } = cluster
   const { client, peerUrl } = memberAddressOf(cluster, spec.name)
   return [
     `--name=${spec.name}`,
@@ -95,6 +112,8 @@ function storeFlags({ cluster, paths }: ArgumentsInput, spec: ProcessSpec): read
     `--listen-client-urls=https://${formatAddress(client)}`,
     `--listen-peer-urls=${peerUrl}`,
     ...membershipFlags(cluster, spec.name),
+    ...(heartbeatIntervalMs ? [`--heartbeat-interval=${heartbeatIntervalMs}`] : []),
+    ...(electionTimeoutMs ? [`--election-timeout=${electionTimeoutMs}`] : []),
     `--cert-file=${pki}/${spec.name}-server.crt`,
     `--key-file=${pki}/${spec.name}-server.key`,
     `--trusted-ca-file=${pki}/store-ca.crt`,
@@ -129,7 +148,7 @@ function apiserverFlags({ cluster, paths }: ArgumentsInput, spec: ProcessSpec): 
     `--requestheader-client-ca-file=${pki}/front-proxy-ca.crt`,
     '--requestheader-allowed-names=front-proxy-client',
     '--enable-bootstrap-token-auth=true',
-    ...Object.entries(cluster.featureGates ?? {}).map(([name, isOn]) => `--feature-gates=${name}=${isOn}`),
+    ...(cluster.machine ? [`--revoked-groups-file=${paths.revokedGroups}`] : []),
   ]
 }
 

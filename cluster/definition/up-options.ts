@@ -7,6 +7,7 @@ import { CliError } from '../messages/cli-error.ts'
 import {
   type BackupSchedule,
   type ClusterFile,
+  type ClusterSettings,
   type ClusterShape,
   type EtcdEngine,
   isWorker,
@@ -16,15 +17,16 @@ import { hostPorts, planCluster, type PlanOptions } from './cluster-plan.ts'
 import { absolute, allClusters, type FoundCluster } from '../directory/location.ts'
 import { resolveMachine } from '../machines/machine-options.ts'
 import { chooseNetworkIndex } from '../network/node-network.ts'
-import { type NodeSettings, resolveNodeSettings } from './node-settings.ts'
 import { busyPorts, chooseBasePort, holderOf, type NamedPort, type PortHolder } from '../host/ports.ts'
-import { schedulerConfigurationAt } from './scheduler-configuration.ts'
+import { resolveSettings, type SettingOptions } from './settings.ts'
 import type { Shell } from '../host/shell.ts'
 import { version } from '../version.ts'
 
-/** An undefined option keeps its previous value, or gets the default. */
-export interface UpOptions extends NodeSettings {
+export interface UpOptions extends SettingOptions {
   readonly name: string
+  /** One of each component, unless another option says otherwise. */
+  readonly minimal?: boolean | undefined
+  readonly replicas?: number | undefined
   readonly members?: number | undefined
   readonly apiservers?: number | undefined
   readonly nodes?: number | undefined
@@ -33,10 +35,6 @@ export interface UpOptions extends NodeSettings {
   readonly fakeNodes?: number | undefined
   readonly basePort?: number | undefined
   readonly etcd?: EtcdEngine | undefined
-  readonly dnsUpstreams?: readonly string[] | undefined
-  /** A path, possibly relative. '' restores the default configuration. */
-  readonly schedulerConfig?: string | undefined
-  readonly featureGates?: ClusterFile['featureGates']
   readonly ipFamily?: 'ipv4' | 'dual' | undefined
   /** In milliseconds; 0 turns scheduled backups off. */
   readonly backupEvery?: number
@@ -44,7 +42,6 @@ export interface UpOptions extends NodeSettings {
   readonly backupDir?: string
   readonly backupHook?: string
   readonly advertiseAddress?: string
-  readonly tlsSan?: readonly string[] | undefined
 }
 
 /** How long the ports of an earlier run may take to become free. */
@@ -61,18 +58,12 @@ export async function resolveCluster(
     readonly dir: string
     readonly existing: ClusterFile | undefined
     readonly runtime: RuntimeChoice
+    /** What the options change, if not the settings of `existing`. */
+    readonly settings?: ClusterSettings | undefined
   },
 ): Promise<{ readonly cluster: ClusterFile; readonly conflict: PortHolder | undefined }> {
   const { requested, existing, runtime } = options
-  const schedulerConfig = await resolveSchedulerConfig(
-    shell,
-    requested.schedulerConfig ?? existing?.schedulerConfig,
-  )
-  const nodeSettings = resolveNodeSettings(platform.files, {
-    requested,
-    before: existing?.nodeSettings,
-    cwd: shell.cwd,
-  })
+  const settings = await resolveSettings(platform.files, shell, requested, options.settings ?? existing)
   const machine = await resolveMachine(platform, options)
   if (existing && isWorker(existing) && (requested.backupEvery || requested.etcd))
     throw new CliError({
@@ -96,7 +87,7 @@ export async function resolveCluster(
     skediaVersion: version,
     shape: resolveShape(requested, existing),
     ...machine,
-    tlsSans: requested.tlsSan ?? existing?.tlsSans,
+    ...settings,
     basePort,
     runtime,
     networkIndex,
@@ -105,10 +96,6 @@ export async function resolveCluster(
     membership: existing?.membership,
     backups: resolveBackups(shell, requested, existing?.backups),
     etcd: requested.etcd ?? existing?.etcd,
-    dnsUpstreams: requested.dnsUpstreams ?? existing?.dnsUpstreams,
-    schedulerConfig,
-    featureGates: requested.featureGates ?? existing?.featureGates,
-    nodeSettings,
     isDualStack:
       requested.ipFamily === undefined
         ? existing?.network?.ipv6 !== undefined
@@ -193,24 +180,15 @@ async function stillBusy(platform: Platform, ports: readonly NamedPort[]): Promi
   }
 }
 
-/**
- * The file's absolute path. It is read here, so that a mistake in it stops `up` before any process starts.
- */
-async function resolveSchedulerConfig(shell: Shell, path: string | undefined): Promise<string | undefined> {
-  if (!path) return undefined
-  const absolute = path.startsWith('/') ? path : `${shell.cwd}/${path}`
-  await schedulerConfigurationAt(absolute)
-  return absolute
-}
-
 /** `up` can change every count except that of members, which needs `skedia member`. */
 function resolveShape(requested: UpOptions, existing: ClusterFile | undefined): ClusterShape {
   const before = existing?.shape ?? (requested.etcd ? { ...defaultShape, members: 0 } : defaultShape)
   if (existing !== undefined && requested.etcd !== undefined && existing.etcd === undefined)
     throw hasOwnStore(existing)
   const shape = {
-    members: requested.members ?? before.members,
-    apiservers: requested.apiservers ?? before.apiservers,
+    members: requested.members ?? (requested.minimal && before.members > 0 ? 1 : before.members),
+    apiservers: requested.apiservers ?? (requested.minimal ? 1 : before.apiservers),
+    replicas: requested.minimal ? 1 : (requested.replicas ?? before.replicas),
     nodes: requested.nodes ?? before.nodes,
     fakeNodes: requested.fakeNodes ?? before.fakeNodes,
   }

@@ -4,7 +4,7 @@ import { FakeFiles } from '../testing/fakes.ts'
 
 void t.test('a new directory gets the standard layout', async (t) => {
   const files = new FakeFiles()
-  t.equal(prepareDirectory(files, '/c'), undefined)
+  prepareDirectory(files, '/c')
   for (const name of ['logs', 'data', 'nodes', 'images', 'run']) t.ok(files.exists(`/c/${name}`), name)
 })
 
@@ -20,7 +20,7 @@ void t.test('the remains of an interrupted first start are accepted', async (t) 
   prepareDirectory(files, '/c')
   files.write('/c/pki/ca.key', 'k')
   files.write('/c/logs/supervisor.log', '')
-  t.equal(prepareDirectory(files, '/c'), undefined)
+  t.doesNotThrow(() => prepareDirectory(files, '/c'))
 })
 
 void t.test(

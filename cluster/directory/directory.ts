@@ -4,20 +4,21 @@ import { DiskError } from '../../platform/disk.ts'
 import { type Files, FilesError } from '../../platform/files.ts'
 import type { Processes } from '../../platform/processes.ts'
 import { CliError } from '../messages/cli-error.ts'
-import { type ClusterFile, clusterPaths, readClusterFile } from '../definition/cluster-file.ts'
+import { clusterPaths, readClusterFile } from '../definition/cluster-file.ts'
 import { quoted } from '../messages/hints.ts'
 import { readControlFile } from '../supervisor/control-file.ts'
 
 const markerText = 'Skedia created this directory, and `skedia down --purge` deletes it.\n'
 
-/** Creates the layout and returns any existing cluster. @throws CliError E_DIR_UNWRITABLE, E_DIR_FOREIGN */
-export function prepareDirectory(files: Files, dir: string): ClusterFile | undefined {
+/** Creates the layout. @throws CliError E_DIR_UNWRITABLE, E_DIR_FOREIGN */
+export function prepareDirectory(files: Files, dir: string): void {
   const paths = clusterPaths(dir)
   try {
     files.makeDirectory(dir, { mode: 0o700 })
-    const cluster = readClusterFile(files, dir)
     if (!files.exists(paths.marker)) {
-      if (cluster === undefined) refuseForeign(files, dir)
+      // Releases up to 0.3.0 wrote no marker, and a damaged cluster.json does not show whose it is.
+      if (!files.exists(`${paths.pki}/issued.json`) && readClusterFile(files, dir) === undefined)
+        refuseForeign(files, dir)
       files.write(paths.marker, markerText, { isDurable: true })
     }
     for (const path of [paths.logs, paths.data, paths.nodes, paths.images]) files.makeDirectory(path)
@@ -25,10 +26,18 @@ export function prepareDirectory(files: Files, dir: string): ClusterFile | undef
     const canary = `${paths.run}/writable`
     files.write(canary, 'yes\n')
     files.remove(canary)
-    return cluster
   } catch (error) {
     if (!(error instanceof FilesError)) throw error
     throw unwritable(dir, error)
+  }
+}
+
+/** For messages. Undefined if `dir` has no readable cluster. */
+export function nameAt(files: Files, dir: string): string | undefined {
+  try {
+    return readClusterFile(files, dir)?.name
+  } catch {
+    return undefined // the supervisor reports it, unless a restore replaces the file
   }
 }
 

@@ -37,7 +37,10 @@ export async function stopCluster(platform: Platform, found: FoundCluster, isPur
         await sleep(clock, pollMs)
       }
     }
-    await control.stop()
+    // Its port is out of reach from another network namespace, for example.
+    await control.stop().catch((error: unknown) => {
+      if (!processes.kill(pid, 'SIGTERM') && control.isAlive()) throw error
+    })
     // The supervisor removes its control file, then stops the pods and removes the host rules.
     if (!isClientCopy) await waitWhile(control.isAlive, processesTimeoutMs)
     if (isPurge) await endPods(platform, found)

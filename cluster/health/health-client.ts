@@ -13,11 +13,12 @@ export async function fetchHealth(
   platform: { readonly clock: Clock },
   client: HttpClient,
   spec: ProcessSpec,
+  timeoutMs: number = healthTimeoutMs,
 ): Promise<HealthStatus | undefined> {
   try {
     const { status, text } = await fetchText(platform, client, {
       url: `${healthUrl(spec)}/status`,
-      timeoutMs: healthTimeoutMs,
+      timeoutMs,
     })
     if (status !== 200) return undefined
     const parsed: unknown = JSON.parse(text)

@@ -6,7 +6,7 @@ import { defined } from '../../platform/assert.ts'
 import type { Files } from '../../platform/files.ts'
 import { planCertificates, rootCredentialFiles } from '../pki/certificate-plan.ts'
 import type { PkiFiles } from '../pki/certificate-store.ts'
-import { clusterPaths, type MachineRecord } from '../definition/cluster-file.ts'
+import { clusterPaths, type MachineRecord, settingsOf } from '../definition/cluster-file.ts'
 import { type PlanOptions, replan } from '../definition/cluster-plan.ts'
 import type { FoundCluster } from '../directory/location.ts'
 import { ManagedCluster } from '../operations/managed-cluster.ts'
@@ -31,31 +31,17 @@ export interface JoinGrant {
 const publicFiles = ['ca.crt', 'store-ca.crt']
 
 export function grantFor(files: Files, { cluster, dir }: FoundCluster, machine: MachineRecord): JoinGrant {
-  const {
-    createdAt,
-    basePort,
-    registry,
-    dnsUpstreams,
-    nodeSettings,
-    token,
-    etcd,
-    schedulerConfig,
-    featureGates,
-    tlsSans,
-  } = cluster
+  const { createdAt, basePort, registry, token, etcd } = cluster
   const isControlPlane = machine.role === 'control-plane'
   const settings = {
+    ...settingsOf(cluster),
     createdAt,
     basePort,
     registry,
-    dnsUpstreams,
-    nodeSettings,
     machine,
     networkIndex: defined(cluster.network, 'the network of a cluster with machines').index,
     shape: machineShape(machine.role, etcd !== undefined),
-    ...(isControlPlane
-      ? { token, etcd, schedulerConfig, featureGates, tlsSans }
-      : { token: 'not-given-to-workers' }),
+    ...(isControlPlane ? { token, etcd } : { schedulerConfig: undefined, tlsSans: undefined }),
   }
   const granted = readPkiFiles(files, dir, isControlPlane ? rootCredentialFiles : publicFiles)
   const attached = mapSettingFiles(settings, (path, file) => {

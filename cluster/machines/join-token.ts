@@ -1,6 +1,7 @@
 /**
  * Join tokens: `<role>.<expiry>.<CA pin>.<signature>`. The signature is an HMAC with a key that only
- * control-plane machines can derive, so any of them verifies a token without stored state.
+ * control-plane machines can derive, so any of them can create and verify a token. The registry only lists
+ * tokens and marks the revoked ones.
  *
  * The pin is that of `store-ca`, which signs the machine API's certificate. Unlike `ca`, it never signs
  * anything for a worker, so a worker cannot pose as a control-plane machine to capture a token.
@@ -10,7 +11,14 @@ import type { Crypto } from '../../platform/crypto.ts'
 import { toHex } from '../../platform/hex.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { CliError } from '../messages/cli-error.ts'
-import { clusterPaths, type MachineRole } from '../definition/cluster-file.ts'
+import {
+  type ClusterFile,
+  clusterPaths,
+  type MachineRole,
+  type Registry,
+  storeTokenOf,
+  type TokenRecord,
+} from '../definition/cluster-file.ts'
 import { machineApiPort } from '../definition/cluster-plan.ts'
 import type { FoundCluster } from '../directory/location.ts'
 
@@ -31,18 +39,36 @@ export function createJoinToken(
   ttlMs: number,
 ): string {
   const pin = pinOf(platform.crypto, platform.files.readText(`${clusterPaths(found.dir).pki}/store-ca.crt`))
-  return signed(platform, found, `${role}.${Math.floor((platform.clock.wallMs() + ttlMs) / 1000)}.${pin}`)
+  // Two tokens with the same claims would be one token, which may have been revoked.
+  for (let expiry = Math.floor((platform.clock.wallMs() + ttlMs) / 1000); ; expiry += 1) {
+    const token = signed(platform, found, `${role}.${expiry}.${pin}`)
+    const { id } = recordOf(platform.crypto, token)
+    if (!found.cluster.registry?.tokens?.some((record) => record.id === id)) return token
+  }
 }
 
 /** The command that joins a new machine through this one. */
-export function joinCommand(
-  platform: TokenPlatform,
-  found: FoundCluster,
-  role: MachineRole,
-  ttlMs: number = defaultTokenTtlMs,
-): string {
-  const { machine, basePort } = found.cluster
-  return `skedia join ${machine?.address}:${machineApiPort(basePort)} --token ${createJoinToken(platform, found, role, ttlMs)}`
+export function joinCommand({ machine, basePort }: ClusterFile, token: string): string {
+  return `skedia join ${machine?.address}:${machineApiPort(basePort)} --token ${token}`
+}
+
+export function recordOf(crypto: Crypto, token: string): TokenRecord {
+  const { role, expiresMs } = parseJoinToken(token)
+  return { id: digestOf(crypto, token).slice(0, 8), role, expiresMs }
+}
+
+/** Adds or replaces records, and forgets expired ones. Pure. */
+export function withTokens(registry: Registry, records: readonly TokenRecord[], nowMs: number): Registry {
+  const others = (registry.tokens ?? []).filter(({ id }) => !records.some((record) => record.id === id))
+  // A machine with a slow clock accepts a token for longer.
+  const tokens = [...others, ...records].filter(({ expiresMs }) => expiresMs + defaultTokenTtlMs > nowMs)
+  return { ...registry, version: registry.version + 1, tokens }
+}
+
+/** @throws CliError E_JOIN */
+export function requireUnrevoked(registry: Registry, { id }: TokenRecord): void {
+  if (registry.tokens?.some((record) => record.id === id && record.isRevoked))
+    throw tokenError('it was revoked')
 }
 
 /** Does not check the signature. @throws CliError E_JOIN */
@@ -76,7 +102,7 @@ export function digestOf(crypto: Crypto, text: string): string {
 /** The key includes the store's token, so a restore or recovery invalidates all join tokens. */
 function signed({ crypto, files }: TokenPlatform, { cluster, dir }: FoundCluster, claims: string): string {
   const key = crypto.digest(
-    `join token\n${cluster.token}\n${files.readText(`${clusterPaths(dir).pki}/store-ca.key`)}`,
+    `join token\n${storeTokenOf(cluster)}\n${files.readText(`${clusterPaths(dir).pki}/store-ca.key`)}`,
   )
   const mac = crypto.sign(
     { method: 'HS256', privateKey: Buffer.from(key).toString('base64') },

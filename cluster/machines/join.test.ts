@@ -1,9 +1,9 @@
 import t from 'tap'
 import { defined } from '../../platform/assert.ts'
 import { createSelfSigned } from '../../platform/node/certificates.ts'
-import { createNodePlatform } from '../../platform/node/platform.ts'
 import { CertificateStore } from '../pki/certificate-store.ts'
 import { planCluster } from '../definition/cluster-plan.ts'
+import { createClusterPlatform } from '../host/cluster-platform.ts'
 import { json } from '../supervisor/control-server.ts'
 import { systemdUnit } from '../host/systemd-unit.ts'
 import { FakeClock, FakeFiles, fakeShell } from '../testing/fakes.ts'
@@ -37,11 +37,11 @@ const cluster = planCluster({
 })
 const found = { cluster, dir: '/c' }
 const platform = {
-  ...createNodePlatform({ component: 'test', logLevel: 'silent' }),
+  ...createClusterPlatform('test'),
   files: new FakeFiles(),
   clock: new FakeClock(),
 }
-await new CertificateStore(platform.files, found.dir).ensure(cluster, Date.now())
+await new CertificateStore(platform, found.dir).ensure(cluster, Date.now())
 
 void t.test('a token grants its role until it expires, and cannot be edited', async (t) => {
   const token = createJoinToken(platform, found, 'worker', 60_000)
@@ -80,6 +80,8 @@ void t.test('a server whose CA does not match the pin never receives the token',
       server: listener.address,
       token,
       address: undefined,
+      timeoutMs: 60_000,
+      signal: new AbortController().signal,
     }),
     { code: 'E_JOIN', found: /does not match the pin/ },
   )

@@ -2,88 +2,133 @@
 import { toHex } from '../../platform/hex.ts'
 import { type Address, formatAddress } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
-import { writePkiFiles } from '../pki/certificate-store.ts'
+import { pkiFileName } from '../pki/certificate-store.ts'
 import { CliError, describeError } from '../messages/cli-error.ts'
-import { type ClusterFile, clusterPaths, writeClusterFile } from '../definition/cluster-file.ts'
-import { planCluster } from '../definition/cluster-plan.ts'
+import { type ClusterFile, clusterPaths, readClusterFile } from '../definition/cluster-file.ts'
+import { planCluster, replan } from '../definition/cluster-plan.ts'
 import { lockDirectory, prepareDirectory } from '../directory/directory.ts'
+import type { ClusterPlatform } from '../host/cluster-platform.ts'
 import { chooseRuntime } from '../host/prerequisites.ts'
 import { removeNodes } from '../network/node-cleanup.ts'
 import { chooseNetworkIndex } from '../network/node-network.ts'
-import { setAside } from '../operations/member-data.ts'
+import { newAsidePath } from '../store/member-data.ts'
 import type { Shell } from '../host/shell.ts'
+import type { Rebuild } from '../operations/intent.ts'
+import { newEntry } from '../operations/journal.ts'
+import { rebuildOperation, settleRebuild } from '../operations/rebuild/rebuild.ts'
+import { runOperation } from '../operations/runner.ts'
 import { killOrphans } from '../supervisor/orphans.ts'
 import { version } from '../version.ts'
+import { defineAddress } from './address-change.ts'
 import { type Discovery, type JoinGrant, mapSettingFiles } from './join-grant.ts'
 import { digestOf, parseJoinToken, pinOf } from './join-token.ts'
 import { machineSecret, openMachineClient } from './machine-client.ts'
-import { requireLocalAddress, requireRootRuntime } from './machine-options.ts'
+import { isLocalAddress, requireLocalAddress, requireRootRuntime } from './machine-options.ts'
+import { isSameMachine } from './registry.ts'
 
 interface JoinOptions {
   readonly dir: string
   readonly name: string
   readonly server: Address
   readonly token: string
-  /** Default: the address from which the server sees this machine connect. */
+  /** Default: as before, or the address from which the server sees this machine connect. */
   readonly address: string | undefined
+  /** For each request. */
+  readonly timeoutMs: number
+  readonly signal: AbortSignal
 }
 
 /** Writes a cluster directory that `bringUp` can start. Safe to repeat. @throws CliError */
-export async function enroll(platform: Platform, shell: Shell, options: JoinOptions): Promise<void> {
-  const { dir, name, server, token } = options
-  const { files, crypto } = platform
-  const { pin } = parseJoinToken(token)
-  const { certificate, clientAddress } = await discover(platform, server, pin)
-  const existing = prepareDirectory(files, dir)
-  if (
-    existing &&
-    (!existing.machine || pinOf(crypto, files.readText(`${clusterPaths(dir).pki}/store-ca.crt`)) !== pin)
-  )
-    throw new CliError({
-      code: 'E_JOIN',
-      message: `${dir} holds a different cluster`,
-      fixes: [{ command: 'skedia join … --name other' }],
-    })
+export async function enroll(platform: ClusterPlatform, shell: Shell, options: JoinOptions): Promise<void> {
+  const { dir, name } = options
+  const { pin } = parseJoinToken(options.token)
+  const discovery = await discover(platform, options, pin)
+  prepareDirectory(platform.files, dir)
   const lock = lockDirectory(platform, { dir, name })
-  const client = openMachineClient(platform, {
-    tls: { certificateAuthority: certificate },
-    port: server.port,
-    credential: token,
-  })
   try {
-    const address = options.address ?? existing?.machine?.address ?? clientAddress
-    requireRootRuntime(await chooseRuntime(shell, platform, { dir, requested: 'runc', existing }))
-    await requireLocalAddress(platform, address)
-    const request = {
-      address,
-      version,
-      secretDigest: digestOf(crypto, machineSecret(platform, dir)),
-      formerNumber: existing?.machine?.number,
-    }
-    const grant = await client.call<JoinGrant>(server.host, '/join', request).catch((cause: unknown) => {
-      throw cause instanceof CliError ? cause : unreachable(server, cause)
-    })
-    const { machine, registry, token: storeToken } = grant.settings
-    // A repeated join only refreshes the list of machines, all of which may have been replaced meanwhile.
-    if (existing?.token === storeToken && JSON.stringify(existing.machine) === JSON.stringify(machine))
-      return writeClusterFile(files, dir, { ...existing, registry })
     await killOrphans(platform, clusterPaths(dir).children)
-    await install(platform, options, grant, existing)
+    await settleRebuild({ platform, dir }, { ...options, platform })
+    const existing = readClusterFile(platform.files, dir)
+    const ca = `${clusterPaths(dir).pki}/store-ca.crt`
+    if (existing && (!existing.machine || pinOf(platform.crypto, platform.files.readText(ca)) !== pin))
+      throw new CliError({
+        code: 'E_JOIN',
+        message: `${dir} holds a different cluster`,
+        fixes: [{ command: 'skedia join … --name other' }],
+      })
+    requireRootRuntime(await chooseRuntime(shell, platform, { dir, requested: 'runc', existing }))
+    const former = existing?.machine?.address
+    const address =
+      options.address ??
+      (former && (await isLocalAddress(platform, former)) ? former : discovery.clientAddress)
+    await requireLocalAddress(platform, address)
+    const grant = await requestGrant(platform, options, {
+      discovery,
+      address,
+      formerNumber: existing?.machine?.number,
+    })
+    const { machine, registry, token } = grant.settings
+    if (existing && existing.token === token && isSameMachine(machine, existing.machine)) {
+      // A repeated join only refreshes the list of machines, all of which may have been replaced meanwhile.
+      const cluster = replan(existing, { registry, machine: { ...machine, address }, isRemoved: undefined })
+      return defineAddress(platform, { cluster, dir }, existing)
+    }
+    await install(
+      platform,
+      options,
+      { ...grant, settings: { ...grant.settings, machine: { ...machine, address } } },
+      existing,
+    )
   } finally {
-    client.close()
     lock.release()
   }
 }
 
+async function requestGrant(
+  platform: Platform,
+  options: JoinOptions,
+  {
+    discovery,
+    ...own
+  }: { readonly discovery: Discovery; readonly address: string; readonly formerNumber: number | undefined },
+): Promise<JoinGrant> {
+  const { dir, server, token: credential, timeoutMs } = options
+  const tls = { certificateAuthority: discovery.certificate }
+  const client = openMachineClient(platform, {
+    tls,
+    port: server.port,
+    credential,
+    connectTimeoutMs: timeoutMs,
+  })
+  const request = { ...own, version, secretDigest: digestOf(platform.crypto, machineSecret(platform, dir)) }
+  try {
+    return await client.call<JoinGrant>(server.host, '/join', request, timeoutMs)
+  } catch (cause) {
+    throw cause instanceof CliError ? cause : unreachable(server, cause)
+  } finally {
+    client.close()
+  }
+}
+
 /** Fetches the CA over an unverified connection and checks it against the pin. The token is not sent. */
-async function discover(platform: Platform, server: Address, pin: string): Promise<Discovery> {
+async function discover(
+  platform: Platform,
+  { server, timeoutMs }: JoinOptions,
+  pin: string,
+): Promise<Discovery> {
   const client = openMachineClient(platform, {
     tls: { isUnverified: true },
     port: server.port,
     credential: 'none',
+    connectTimeoutMs: timeoutMs,
   })
   try {
-    const { certificate: text, clientAddress } = await client.call<Discovery>(server.host, '/discover', {})
+    const { certificate: text, clientAddress } = await client.call<Discovery>(
+      server.host,
+      '/discover',
+      {},
+      timeoutMs,
+    )
     // Only the pinned certificate may be trusted, not others that follow it in the same text.
     const [certificate = ''] = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/.exec(text) ?? []
     if (pinOf(platform.crypto, certificate) !== pin)
@@ -97,8 +142,8 @@ async function discover(platform: Platform, server: Address, pin: string): Promi
 }
 
 async function install(
-  platform: Platform,
-  { dir, name }: JoinOptions,
+  platform: ClusterPlatform,
+  { dir, name, signal }: JoinOptions,
   { settings, files }: JoinGrant,
   existing: ClusterFile | undefined,
 ): Promise<void> {
@@ -106,8 +151,6 @@ async function install(
   const member = `m${settings.machine.number}`
   if (existing) await removeNodes(platform, { cluster: existing, dir })
   await requireFreeRange(platform, settings.networkIndex)
-  setAside({ platform, dir }, [member])
-  writePkiFiles(platform.files, pki, files)
   const cluster = planCluster({
     ...settings,
     ...mapSettingFiles(settings, (_, file) => `${pki}/${file}`),
@@ -118,7 +161,13 @@ async function install(
     backups: existing?.backups,
     membership: settings.shape.members > 0 ? { founders: [], joined: [member], joining: member } : undefined,
   })
-  writeClusterFile(platform.files, dir, cluster)
+  const site = { platform, dir }
+  const keys = Object.entries(files).map(
+    ([file, text]) => [`pki/${pkiFileName(file)}`, Buffer.from(text)] as const,
+  )
+  const material = { cluster, files: new Map(keys), source: undefined }
+  const intent: Rebuild = { kind: 'rebuild', cause: 'join', aside: newAsidePath(site), running: [] }
+  await runOperation({ ...site, signal }, newEntry(intent), rebuildOperation(site, intent, { material }))
 }
 
 async function requireFreeRange(platform: Platform, index: number): Promise<void> {
@@ -137,6 +186,7 @@ function unreachable(server: Address, cause: unknown): CliError {
     code: 'E_JOIN',
     message: `cannot join through ${formatAddress(server)}`,
     found: describeError(cause),
+    fixes: [{ command: 'skedia join …', why: 'repeat the command; that is safe at any point' }],
     cause,
   })
 }

@@ -3,20 +3,30 @@
  * machine, and applies changes of the registry to `cluster.json`, the overlay and the load balancer.
  */
 import { messageOf } from '../../platform/assert.ts'
+import { DeadlineExceeded } from '../../platform/clock.ts'
 import { type StoreClient, StoreError } from '../../store/client/index.ts'
 import { CliError } from '../messages/cli-error.ts'
 import { isWorker, type MachineRecord, type Registry } from '../definition/cluster-file.ts'
+import { replan } from '../definition/cluster-plan.ts'
 import { openStoreOf } from '../faults/probe-targets.ts'
 import type { LoadBalancer } from '../load-balancer/load-balancer.ts'
 import { stopPods } from '../network/node-cleanup.ts'
 import { ManagedCluster } from '../operations/managed-cluster.ts'
 import type { Problem } from '../messages/problem.ts'
+import { membersOf } from '../store/store-members.ts'
 import { apiBackendsOf } from '../supervisor/api-endpoint.ts'
 import type { RemoteMachines, RemoteState } from '../supervisor/remote-machines.ts'
 import { version } from '../version.ts'
 import { type MachineClient, machineClientOf } from './machine-client.ts'
 import { ensureOverlay } from './overlay.ts'
-import { controlPlaneOf, newerRegistry, updateRegistry } from './registry.ts'
+import {
+  controlPlaneOf,
+  isSameMachine,
+  newerRegistry,
+  removedError,
+  updateRegistry,
+  withContact,
+} from './registry.ts'
 import { type MachineReport, Reports } from './reports.ts'
 
 export interface HeartbeatResponse {
@@ -26,7 +36,9 @@ export interface HeartbeatResponse {
 }
 
 const heartbeatMs = 1_000
-const heartbeatTimeoutMs = 4_000
+/** Doubles after each timeout, so that a slow machine is not asked to start again and again. */
+const heartbeatTimeoutMinMs = 4_000
+const heartbeatTimeoutMaxMs = 16_000
 
 export class MachineAgent implements RemoteMachines {
   readonly reports: Reports
@@ -36,10 +48,15 @@ export class MachineAgent implements RemoteMachines {
   /** By machine number: exchanges in flight. An unreachable machine must not delay the others. */
   readonly #exchanges = new Map<number, Promise<void>>()
   #local: Pick<MachineReport, 'observations' | 'etcd'> = { observations: [] }
-  #store: StoreClient | undefined
+  /** By machine number. */
+  readonly #timeoutsMs = new Map<number, number>()
+  #store: { readonly key: string; readonly client: StoreClient } | undefined
+  #noting: Promise<void> | undefined
   #newest: Registry | undefined
   #appliedVersion = 0
-  #isRemoved = false
+  #isUnlisted = false
+  /** The machine that has refused this one as removed. */
+  #remover: MachineRecord | undefined
 
   constructor(managed: ManagedCluster, endpoint: LoadBalancer) {
     this.#managed = managed
@@ -48,8 +65,19 @@ export class MachineAgent implements RemoteMachines {
     this.reports = new Reports(managed.platform.clock)
   }
 
-  /** Resolves when this machine has a report to give. */
-  async start(): Promise<void> {
+  /**
+   * Exchanges one report with each control-plane machine that responds. A removed machine thus learns of it
+   * before it starts a member of an abandoned store. @throws CliError E_MEMBER_REMOVED
+   */
+  async greet(): Promise<void> {
+    await this.#observe()
+    this.#exchangeAll()
+    await Promise.all(this.#exchanges.values())
+    await this.#adopt(this.#newest)
+    if (this.#isRemoved) await this.#leave()
+  }
+
+  startHeartbeats(): void {
     const managed = this.#managed
     const onFailure: Problem = {
       code: 'machine-sync-failed',
@@ -57,7 +85,6 @@ export class MachineAgent implements RemoteMachines {
       message: 'this machine is out of sync with the cluster',
       fixes: [],
     }
-    await this.#observe()
     managed.supervisor.remote = this
     managed.repeat(onFailure, heartbeatMs, () => this.#beat())
     // Heartbeats spread changes too, but the machine that made one may be lost before it sends any.
@@ -68,8 +95,8 @@ export class MachineAgent implements RemoteMachines {
     return this.reports.summarize(this.#managed.cluster)
   }
 
-  isReachable(machine: MachineRecord): boolean {
-    return this.reports.of(machine) !== undefined
+  reachable(): readonly number[] {
+    return this.reports.reachable()
   }
 
   report(): MachineReport {
@@ -94,6 +121,7 @@ export class MachineAgent implements RemoteMachines {
         code: 'E_OPERATION',
         message: `cannot run the command on machine ${machine.address}`,
         found,
+        fixes: [{ command: 'skedia status', why: `on ${machine.address}` }],
       })
     if (machine.role === 'worker' || isWorker(this.#managed.cluster))
       throw refusal('workers do not send or accept commands; run it there')
@@ -102,22 +130,49 @@ export class MachineAgent implements RemoteMachines {
     })
   }
 
-  async changeRegistry(change: (registry: Registry) => Registry): Promise<void> {
-    const managed = this.#managed
-    this.#store ??= openStoreOf(managed.platform, managed)
-    await this.#adopt(await updateRegistry(managed.platform.crypto, this.#store, managed.cluster, change))
+  async changeRegistry(change: (registry: Registry) => Registry, timeoutMs?: number): Promise<void> {
+    const { platform, cluster } = this.#managed
+    // A client for the old members could reach the store that a recovery has abandoned.
+    const key = JSON.stringify([cluster.token, membersOf(cluster)])
+    if (this.#store?.key !== key) {
+      const obsolete = this.#store
+      this.#store = { key, client: openStoreOf(platform, this.#managed) }
+      await obsolete?.client.close()
+    }
+    const registry = await updateRegistry(platform.crypto, this.#store.client, cluster, { change, timeoutMs })
+    if (this.#managed.cluster.token === cluster.token) await this.#adopt(registry)
+  }
+
+  /**
+   * Records in the background that a machine runs at this address. Its next heartbeat repeats a failed
+   * attempt.
+   */
+  noteContact(machine: MachineRecord): void {
+    const { registry } = this.#managed.cluster
+    if (registry === undefined || withContact(registry, machine) === registry || this.#noting) return
+    this.#noting = Promise.allSettled([this.changeRegistry((current) => withContact(current, machine))]).then(
+      () => {
+        this.#noting = undefined
+      },
+    )
   }
 
   async close(): Promise<void> {
     this.#client.close()
-    await Promise.all([...this.#exchanges.values(), this.#store?.close()])
+    await Promise.all([...this.#exchanges.values(), this.#store?.client.close(), this.#noting])
   }
 
   async #readRegistry(): Promise<void> {
-    await this.changeRegistry((registry) => registry).catch((error: unknown) => {
+    const { machine, isRemoved } = this.#managed.cluster
+    if (machine === undefined || isRemoved) return
+    await this.changeRegistry((registry) => withContact(registry, machine)).catch((error: unknown) => {
       // An unavailable store is reported as a lost quorum.
       if (!(error instanceof StoreError)) throw error
     })
+  }
+
+  get #isRemoved(): boolean {
+    return this.#isUnlisted || this.#remover !== undefined
   }
 
   async #observe(): Promise<void> {
@@ -133,6 +188,12 @@ export class MachineAgent implements RemoteMachines {
   async #beat(): Promise<void> {
     if (this.#isRemoved) return this.#leave()
     await this.#observe()
+    this.#exchangeAll()
+    await this.#adopt(this.#newest)
+    await this.#connectMachines()
+  }
+
+  #exchangeAll(): void {
     const { cluster } = this.#managed
     for (const peer of controlPlaneOf(cluster))
       if (peer.number !== cluster.machine?.number && !this.#exchanges.has(peer.number))
@@ -140,19 +201,25 @@ export class MachineAgent implements RemoteMachines {
           peer.number,
           this.#exchange(peer).finally(() => this.#exchanges.delete(peer.number)),
         )
-    await this.#adopt(this.#newest)
-    await this.#connectMachines()
   }
 
   async #exchange(peer: MachineRecord): Promise<void> {
-    const sent = { ...this.report(), offsetMs: -(this.reports.of(peer)?.offsetMs ?? 0) }
+    const { address, sinceVersion } = this.#managed.cluster.machine ?? {}
+    const sent = {
+      ...this.report(),
+      address,
+      sinceVersion,
+      offsetMs: -(this.reports.of(peer)?.offsetMs ?? 0),
+    }
+    const timeoutMs = this.#timeoutsMs.get(peer.number) ?? heartbeatTimeoutMinMs
     try {
       const { report, registry } = await this.#client.call<HeartbeatResponse>(
         peer.address,
         '/heartbeat',
         sent,
-        heartbeatTimeoutMs,
+        timeoutMs,
       )
+      this.#timeoutsMs.set(peer.number, Math.max(heartbeatTimeoutMinMs, 0.9 * timeoutMs))
       // The peer read its clock during the round trip. Only a difference beyond that is certain.
       const offsetMs =
         Math.max(0, report.wallMs - this.#managed.platform.clock.wallMs()) +
@@ -161,20 +228,24 @@ export class MachineAgent implements RemoteMachines {
       this.#newest = newerRegistry(this.#newest, registry)
     } catch (error) {
       // After any other failure, the peer's last report becomes stale.
-      if (error instanceof CliError && error.code === 'E_MEMBER_REMOVED') this.#isRemoved = true
+      if (error instanceof DeadlineExceeded)
+        this.#timeoutsMs.set(peer.number, Math.min(heartbeatTimeoutMaxMs, 2 * timeoutMs))
+      // The refusal may be meant for a registry that a recovery on this machine has replaced since.
+      const isCurrent = sent.registryVersion === this.#managed.cluster.registry?.version
+      if (error instanceof CliError && error.code === 'E_MEMBER_REMOVED' && isCurrent) this.#remover = peer
     }
   }
 
   async #adopt(registry: Registry | undefined): Promise<void> {
     const { cluster } = this.#managed
     if (newerRegistry(cluster.registry, registry) === cluster.registry) return
-    if (!registry?.machines.some(({ secretDigest }) => secretDigest === cluster.machine?.secretDigest))
-      this.#isRemoved = true
-    else
-      await this.#managed.update((current) => ({
-        ...current,
-        registry: newerRegistry(current.registry, registry),
-      }))
+    if (registry?.machines.some((one) => isSameMachine(one, cluster.machine)))
+      return this.#managed.update((current) =>
+        replan(current, { registry: newerRegistry(current.registry, registry) }),
+      )
+    this.#isUnlisted = true
+    this.#newest = registry
+    await this.#leave().catch(() => {}) // `#beat` repeats it, and reports the removal
   }
 
   async #connectMachines(): Promise<void> {
@@ -186,16 +257,25 @@ export class MachineAgent implements RemoteMachines {
     this.#appliedVersion = registryVersion
   }
 
-  /** A removed machine must not register its node again, or run pods that have been rescheduled. */
+  /**
+   * A removed machine must not register its node again, run pods that have been rescheduled, or form a quorum
+   * of an abandoned store. @throws CliError E_MEMBER_REMOVED
+   */
   async #leave(): Promise<never> {
-    const { platform, supervisor } = this.#managed
+    const managed = this.#managed
+    const { platform, supervisor } = managed
     const running = supervisor.views().filter(({ phase }) => phase !== 'stopped')
     await Promise.all(running.map(({ name }) => supervisor.stopProcess(name)))
-    if (running.length > 0) await stopPods(platform, this.#managed)
-    throw new CliError({
-      code: 'E_MEMBER_REMOVED',
-      message: 'it has been removed',
-      fixes: [{ command: 'skedia down', why: 'then join again, or delete it with --purge' }],
-    })
+    // Of the others, it keeps those that are known to be in the cluster, for the advice to join again.
+    const known = this.#remover ? [this.#remover] : (this.#newest?.machines ?? [])
+    if (!managed.cluster.isRemoved)
+      await managed.update((current) => {
+        const { registry, machine } = current
+        if (registry === undefined) return current
+        const machines = [...known.filter(({ number }) => number !== machine.number), machine]
+        return replan(current, { isRemoved: true, registry: { ...registry, machines } })
+      })
+    if (running.length > 0) await stopPods(platform, managed)
+    throw removedError(managed.cluster)
   }
 }

@@ -10,10 +10,11 @@ import { clusterPaths } from '../definition/cluster-file.ts'
 import { machineApiPort } from '../definition/cluster-plan.ts'
 import { fetchText } from '../health/http-text.ts'
 import type { FoundCluster } from '../directory/location.ts'
+import type { ClusterPlatform } from '../host/cluster-platform.ts'
 import { errorFrom } from '../supervisor/control-client.ts'
 import { controlPlaneOf } from './registry.ts'
 
-const defaultTimeoutMs = 15_000
+const defaultTimeoutMs = 60_000
 
 /** Creates the secret on first use. The cluster stores only its digest. */
 export function machineSecret({ files, crypto }: Pick<Platform, 'files' | 'crypto'>, dir: string): string {
@@ -38,9 +39,15 @@ export function openMachineClient(
     tls,
     port,
     credential,
-  }: { readonly tls: Partial<TlsIdentity>; readonly port: number; readonly credential: string },
+    connectTimeoutMs = 15_000,
+  }: {
+    readonly tls: Partial<TlsIdentity>
+    readonly port: number
+    readonly credential: string
+    readonly connectTimeoutMs?: number
+  },
 ): MachineClient {
-  const http = platform.network.httpClient({ tls, connectTimeoutMs: 5_000 })
+  const http = platform.network.httpClient({ tls, connectTimeoutMs })
   return {
     call: async (host, route, body, timeoutMs = defaultTimeoutMs) => {
       const { status, text } = await fetchText(platform, http, {
@@ -50,6 +57,10 @@ export function openMachineClient(
         body: JSON.stringify(body),
         timeoutMs,
       })
+      if (text.startsWith('{"kind":"Status"'))
+        throw new Error(
+          `this is the port of the Kubernetes API; machines join on port ${machineApiPort(port)}`,
+        )
       if (status !== 200) throw errorFrom(JSON.parse(text))
       return JSON.parse(text)
     },
@@ -71,8 +82,8 @@ export function machineClientOf(platform: Platform, { cluster, dir }: FoundClust
 }
 
 /** A worker has no CA keys, so its store requests certificates from any control-plane machine. */
-export function certificateStoreOf(platform: Platform, dir: string): CertificateStore {
-  return new CertificateStore(platform.files, dir, async (cluster) => {
+export function certificateStoreOf(platform: ClusterPlatform, dir: string): CertificateStore {
+  return new CertificateStore(platform, dir, async (cluster) => {
     const client = machineClientOf(platform, { cluster, dir })
     try {
       return await Promise.any(

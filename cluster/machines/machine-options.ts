@@ -50,6 +50,15 @@ export async function resolveMachine(
   const address = requested.advertiseAddress ?? existing?.machine?.address
   if (address === undefined) return undefined
   requireRootRuntime(runtime)
+  if (requested.advertiseAddress === undefined && !(await isLocalAddress(platform, address)))
+    throw new CliError({
+      code: 'E_USAGE',
+      message: `this machine no longer has its address ${address}`,
+      fixes: [
+        { command: 'ip -4 address', why: 'show its addresses' },
+        { command: 'skedia up --advertise-address IP', why: 'tell the cluster the new one' },
+      ],
+    })
   await requireLocalAddress(platform, address)
   const shape = machineShape(
     existing?.machine?.role ?? 'control-plane',
@@ -67,12 +76,10 @@ export async function resolveMachine(
   if (requested.ipFamily ? requested.ipFamily === 'dual' : existing?.network?.ipv6)
     throw refusal('only IPv4 is supported', 'skedia up --ip-family ipv4')
   if (existing?.machine) {
-    if (existing.machine.address !== address)
-      throw refusal(
-        `this machine has joined as ${existing.machine.address}; remove it and join again`,
-        `skedia machine remove ${existing.machine.address}`,
-      )
-    return { machine: existing.machine, registry: existing.registry, shape }
+    const { registry, machine } = existing
+    if (registry.machines.some((one) => one.address === address && one.number !== machine.number))
+      throw refusal(`${address} belongs to another machine of the cluster`, 'ip -4 address')
+    return { machine: { ...machine, address }, registry, shape }
   }
   const extra = existing?.processes.find(({ name }) => /^[mn]\d+$/.test(name) && numberOf(name) !== 1)
   if (extra)
@@ -85,7 +92,7 @@ export async function resolveMachine(
     { version: 0, lastNumber: 0, machines: [] },
     { role: 'control-plane', address, secretDigest },
   )
-  return { machine: registry.machines[0], registry, shape }
+  return { machine: registry.machines[0], registry: { ...registry, joining: undefined }, shape }
 }
 
 /** @throws CliError */
@@ -96,11 +103,15 @@ export function requireRootRuntime(runtime: RuntimeChoice): void {
 
 /** @throws CliError */
 export async function requireLocalAddress(platform: Platform, address: string): Promise<void> {
-  if (!isMachineAddress(address) || (await mtuAt(platform, address)) === undefined)
+  if (!(await isLocalAddress(platform, address)))
     throw refusal(
       `${address} is not an IPv4 address of one of this machine's network interfaces`,
       'ip -4 address',
     )
+}
+
+export async function isLocalAddress(platform: Platform, address: string): Promise<boolean> {
+  return isMachineAddress(address) && (await mtuAt(platform, address)) !== undefined
 }
 
 /** A unicast IPv4 address outside the loopback range. */

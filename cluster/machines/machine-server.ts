@@ -13,7 +13,7 @@ import { messageOf } from '../../platform/assert.ts'
 import { formatAddress, type HttpRequest, type HttpResponse } from '../../platform/network.ts'
 import type { Component } from '../../platform/platform.ts'
 import { CliError, errorObject } from '../messages/cli-error.ts'
-import type { MachineRecord, MachineRole } from '../definition/cluster-file.ts'
+import type { MachineRecord } from '../definition/cluster-file.ts'
 import { machineApiPort } from '../definition/cluster-plan.ts'
 import type { LoadBalancer } from '../load-balancer/load-balancer.ts'
 import { ManagedCluster } from '../operations/managed-cluster.ts'
@@ -21,21 +21,26 @@ import { renewingIdentity } from '../pki/identities.ts'
 import { json, parseAct, readJson } from '../supervisor/control-server.ts'
 import { version } from '../version.ts'
 import { type Discovery, grantFor, issueWorkerCertificates, type JoinGrant } from './join-grant.ts'
-import { digestOf, verifyJoinToken } from './join-token.ts'
+import { digestOf, recordOf, requireUnrevoked, verifyJoinToken } from './join-token.ts'
 import { type HeartbeatResponse, MachineAgent } from './machine-agent.ts'
 import { isMachineAddress } from './machine-options.ts'
 import { withMachine } from './registry.ts'
 import type { MachineReport } from './reports.ts'
 
-/** Starts the agent and, on a control-plane machine, the API. @throws CliError */
+const admissionTimeoutMs = 30_000
+
+/** Creates the agent and, on a control-plane machine, the API. @throws CliError */
 export async function startMachineServices(
   managed: ManagedCluster,
   endpoint: LoadBalancer,
   self: MachineRecord,
-): Promise<Component> {
+): Promise<Component & Pick<MachineAgent, 'startHeartbeats'>> {
   const { platform, cluster, dir } = managed
   const agent = new MachineAgent(managed, endpoint)
-  await agent.start()
+  await agent.greet().catch(async (error: unknown) => {
+    await agent.close()
+    throw error
+  })
   if (self.role === 'worker') return agent
   const address = { host: self.address, port: machineApiPort(cluster.basePort) }
   const listener = await platform.network
@@ -56,6 +61,7 @@ export async function startMachineServices(
       })
     })
   return {
+    startHeartbeats: () => agent.startHeartbeats(),
     close: async () => {
       await listener.close()
       await agent.close()
@@ -72,12 +78,16 @@ async function route(managed: ManagedCluster, agent: MachineAgent, request: Http
       certificate: platform.files.readText(`${paths.pki}/store-ca.crt`),
       clientAddress: request.remote.host,
     } satisfies Discovery
-  if (request.url === '/join')
-    return admit(managed, agent, verifyJoinToken(platform, managed, credential), body)
+  if (managed.cluster.isRemoved) throw new Error('it has been removed from the cluster')
+  if (request.url === '/join') return admit(managed, agent, credential, body)
 
   const { registry } = managed.cluster
   const digest = digestOf(platform.crypto, credential)
-  const caller = registry?.machines.find(({ secretDigest }) => secretDigest === digest)
+  // A machine that was admitted again, and has not installed its grant, still runs as the removed one.
+  const since = valueAt(body, ['sinceVersion'])
+  const caller = registry?.machines.find(
+    (one) => one.secretDigest === digest && (since ?? one.sinceVersion) === one.sinceVersion,
+  )
   const isCallerBehind = Number(valueAt(body, ['registryVersion'])) < (registry?.version ?? 0)
   // A caller with a newer registry may have joined through another machine a moment ago.
   if (caller === undefined)
@@ -88,13 +98,15 @@ async function route(managed: ManagedCluster, agent: MachineAgent, request: Http
   if (request.url === '/certificates') return issueWorkerCertificates(managed, caller)
   if (request.url === '/heartbeat') {
     agent.reports.receive(caller, body as MachineReport) // unsafe: `receive` rebuilds a worker's report
+    const address = String(valueAt(body, ['address']))
+    agent.noteContact({ ...caller, address: isMachineAddress(address) ? address : caller.address })
     return {
       report: agent.report(),
       registry: isCallerBehind ? registry : undefined,
     } satisfies HeartbeatResponse
   }
   if (caller.role === 'control-plane' && request.url === '/operate')
-    return (await import('../operations/operations.ts')).runOperation(managed, body)
+    return (await import('../operations/operations.ts')).runRequest(managed, body)
   if (caller.role === 'control-plane' && request.url === '/act') {
     const { action, target } = parseAct(body)
     return managed.supervisor.act(action, target)
@@ -102,22 +114,24 @@ async function route(managed: ManagedCluster, agent: MachineAgent, request: Http
   throw new CliError({ code: 'E_PERMISSION', message: `a ${caller.role} machine cannot call ${request.url}` })
 }
 
-/** `role` comes from the verified token, never from the request. */
+/** The role comes from the verified token, never from the request. */
 async function admit(
   managed: ManagedCluster,
   agent: MachineAgent,
-  role: MachineRole,
+  token: string,
   body: unknown,
 ): Promise<JoinGrant> {
+  const role = verifyJoinToken(managed.platform, managed, token)
   const field = (name: string) => String(valueAt(body, [name]))
   const [address, secretDigest] = [field('address'), field('secretDigest')]
   if (!isMachineAddress(address) || !/^[0-9a-f]{64}$/.test(secretDigest))
     throw new Error('the join request is malformed')
   if (field('version') !== version)
     throw new Error(`this machine runs Skedia ${version}; install that release on the new one`)
-  await agent.changeRegistry((registry) =>
-    withMachine(registry, { role, address, secretDigest }, valueAt(body, ['formerNumber'])),
-  )
+  await agent.changeRegistry((registry) => {
+    requireUnrevoked(registry, recordOf(managed.platform.crypto, token))
+    return withMachine(registry, { role, address, secretDigest }, valueAt(body, ['formerNumber']))
+  }, admissionTimeoutMs)
   const machine = managed.cluster.registry?.machines.find(
     (one) => one.secretDigest === secretDigest && one.role === role,
   )
@@ -134,6 +148,7 @@ function errorResponse(error: unknown): HttpResponse {
           code: 'E_JOIN',
           message: 'the control-plane machine refused the request',
           found: messageOf(error),
+          fixes: [{ command: 'skedia status', why: 'on that machine; then repeat the command' }],
         })
   return json(shown.code === 'E_PERMISSION' ? 403 : 409, errorObject(shown))
 }

@@ -5,7 +5,13 @@
 import type { Crypto } from '../../platform/crypto.ts'
 import type { StoreClient } from '../../store/client/index.ts'
 import { CliError } from '../messages/cli-error.ts'
-import { type ClusterFile, type MachineRecord, numberOf, type Registry } from '../definition/cluster-file.ts'
+import {
+  type ClusterFile,
+  type MachineRecord,
+  numberOf,
+  type Registry,
+  storeTokenOf,
+} from '../definition/cluster-file.ts'
 import { digestOf } from './join-token.ts'
 
 /** A machine's number is part of its node's address, 10.64.0.(10 + number). */
@@ -13,6 +19,7 @@ const machineNumberMax = 240
 /** More changes than the machines of an abandoned store could have seen since. */
 const versionJump = 1_000_000
 const attemptsMax = 10
+const defaultTimeoutMs = 10_000
 
 export function controlPlaneOf({ registry }: ClusterFile): readonly MachineRecord[] {
   return registry?.machines.filter(({ role }) => role === 'control-plane') ?? []
@@ -27,17 +34,85 @@ export function newerRegistry(one: Registry | undefined, other: Registry | undef
   return (other?.version ?? 0) > (one?.version ?? 0) ? other : one
 }
 
-/** The registry for a rebuilt store. Other control-plane machines have obsolete data and must join again. */
-export function registryAfterReset({ registry, machine }: ClusterFile): Registry | undefined {
-  return (
-    registry && {
-      ...registry,
-      version: registry.version + versionJump,
-      machines: registry.machines.filter(
-        ({ role, number }) => role === 'worker' || number === machine?.number,
-      ),
-    }
-  )
+/**
+ * The registry for a rebuilt store. Other control-plane machines have obsolete data and must join again. The
+ * version comes from the clock, so that of two rebuilds the later one wins. Join tokens end with the old
+ * store.
+ */
+export function registryAfterReset({ registry, machine }: ClusterFile, wallMs: number): Registry | undefined {
+  if (registry === undefined) return undefined
+  return {
+    version: Math.max(registry.version + versionJump, Math.floor(wallMs)),
+    lastNumber: registry.lastNumber,
+    machines: registry.machines.flatMap((one) =>
+      one.number === machine?.number ? machine : one.role === 'worker' ? one : [],
+    ),
+    revokedGroups: registry.revokedGroups,
+  }
+}
+
+/** A restore brings back the CAs, and must not bring back the certificates of removed machines. */
+export function withRevocationsOf({ registry }: ClusterFile, saved: ClusterFile): Registry | undefined {
+  if (registry === undefined) return undefined
+  const current = registry.machines.map(groupOf)
+  const all = new Set([...(registry.revokedGroups ?? []), ...(saved.registry?.revokedGroups ?? [])])
+  return { ...registry, revokedGroups: [...all].filter((group) => !current.includes(group)) }
+}
+
+/**
+ * A group in every client certificate of a machine, by which the apiservers refuse them after its removal.
+ */
+export function groupOf({ secretDigest, sinceVersion }: MachineRecord): string {
+  return `skedia:machine:${secretDigest.slice(0, 8)}-${sinceVersion}`
+}
+
+/** Whether both records describe the same join of the same machine. */
+export function isSameMachine(one: MachineRecord, other: MachineRecord | undefined): boolean {
+  return one.secretDigest === other?.secretDigest && one.sinceVersion === other.sinceVersion
+}
+
+/** Records that a machine is running, at this address. Returns `registry` itself if it says so already. */
+export function withContact(registry: Registry, machine: MachineRecord): Registry {
+  const { number, address } = machine
+  const known = registry.machines.find((one) => isSameMachine(one, machine))
+  const isTaken = registry.machines.some((one) => one.address === address && one !== known)
+  if (known === undefined || isTaken || (known.address === address && !registry.joining?.includes(number)))
+    return registry
+  return {
+    ...registry,
+    version: registry.version + 1,
+    machines: registry.machines.map((one) => (one === known ? { ...known, address } : one)),
+    joining: registry.joining?.filter((one) => one !== number),
+  }
+}
+
+export function withoutMachine(registry: Registry, machine: MachineRecord): Registry {
+  if (!registry.machines.some((one) => isSameMachine(one, machine))) return registry
+  return {
+    ...registry,
+    version: registry.version + 1,
+    machines: registry.machines.filter((one) => !isSameMachine(one, machine)),
+    joining: registry.joining?.filter((one) => one !== machine.number),
+    revokedGroups: [...(registry.revokedGroups ?? []), groupOf(machine)],
+  }
+}
+
+/** Why a removed machine does nothing, and how it joins again. */
+export function removedError(cluster: ClusterFile): CliError {
+  const { machine } = cluster
+  const [other] = controlPlaneOf(cluster).filter(({ number }) => number !== machine?.number)
+  return new CliError({
+    code: 'E_MEMBER_REMOVED',
+    message: 'this machine has been removed from the cluster',
+    found: 'by skedia machine remove, or by a recovery or restore on another machine',
+    fixes: [
+      { command: 'skedia down', why: 'stop it; --purge also deletes it' },
+      {
+        command: `skedia token --role ${machine?.role}`,
+        why: `on ${other?.address}, then run its output here`,
+      },
+    ],
+  })
 }
 
 /**
@@ -50,9 +125,11 @@ export function withMachine(
   formerNumber?: unknown,
 ): Registry {
   const { role, address, secretDigest } = joining
-  const known = registry.machines.find((one) => one.address === address || one.secretDigest === secretDigest)
-  if (known?.address === address && known.secretDigest === secretDigest && known.role === role)
-    return registry
+  const known =
+    registry.machines.find((one) => one.address === address) ??
+    registry.machines.find((one) => one.secretDigest === secretDigest)
+  // A known machine announces a new address itself, in a heartbeat that its secret authenticates.
+  if (known?.secretDigest === secretDigest && known.role === role) return registry
   if (known)
     throw new CliError({
       code: 'E_JOIN',
@@ -75,10 +152,21 @@ export function withMachine(
     throw new CliError({ code: 'E_JOIN', message: `a cluster has at most ${machineNumberMax} machines` })
   const version = registry.version + 1
   return {
+    ...registry,
     version,
+    joining: [...(registry.joining ?? []), number],
     lastNumber: former ? registry.lastNumber : number,
     machines: [...registry.machines, { number, role, address, secretDigest, sinceVersion: version }],
   }
+}
+
+/** A rebuilt store has a new token, so it ignores what its snapshot holds under these keys. */
+export function storeKeyOf(
+  crypto: Crypto,
+  cluster: ClusterFile,
+  subject: 'machines' | 'operation',
+): Uint8Array {
+  return Buffer.from(`/skedia/${subject}/${digestOf(crypto, storeTokenOf(cluster)).slice(0, 16)}`)
 }
 
 /** Reads the registry and applies `change` with compare-and-swap. @throws StoreError */
@@ -86,20 +174,25 @@ export async function updateRegistry(
   crypto: Crypto,
   store: StoreClient,
   cluster: ClusterFile,
-  change: (registry: Registry) => Registry,
+  {
+    change,
+    timeoutMs = defaultTimeoutMs,
+  }: { readonly change: (registry: Registry) => Registry; readonly timeoutMs?: number | undefined },
 ): Promise<Registry> {
-  // A rebuilt store has a new token, so it ignores the registry in its snapshot and starts from our copy.
-  const key = Buffer.from(`/skedia/machines/${digestOf(crypto, cluster.token).slice(0, 16)}`)
+  const key = storeKeyOf(crypto, cluster, 'machines')
   for (let attempt = 0; attempt < attemptsMax; attempt += 1) {
-    const [stored] = (await store.range({ key })).kvs
+    const [stored] = (await store.range({ key }, { timeoutMs })).kvs
     const current: Registry = stored ? JSON.parse(Buffer.from(stored.value).toString()) : cluster.registry
     const next = change(current)
     if (next === current) return current
-    const { succeeded } = await store.txn({
-      compare: [{ key, target: 'mod', operator: '=', value: stored?.modRevision ?? 0 }],
-      success: [{ type: 'put', key, value: Buffer.from(JSON.stringify(next)) }],
-      failure: [],
-    })
+    const { succeeded } = await store.txn(
+      {
+        compare: [{ key, target: 'mod', operator: '=', value: stored?.modRevision ?? 0 }],
+        success: [{ type: 'put', key, value: Buffer.from(JSON.stringify(next)) }],
+        failure: [],
+      },
+      { timeoutMs },
+    )
     if (succeeded) return next
   }
   throw new Error('too many machines are joining at once; try again')

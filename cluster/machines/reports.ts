@@ -27,28 +27,45 @@ export interface MachineReport {
   readonly offsetMs?: number | undefined
 }
 
-const staleAfterMs = 5_000
+interface Received {
+  readonly report: MachineReport
+  readonly atMs: number
+  readonly staleAfterMs: number
+}
+
+/** Between these, a report is stale after three times the longest recent pause, so that slow is not lost. */
+const staleAfterMinMs = 5_000
+const staleAfterMaxMs = 30_000
 
 export class Reports {
   readonly #clock: Clock
   /** By machine number. */
-  readonly #received = new Map<number, { readonly report: MachineReport; readonly atMs: number }>()
+  readonly #received = new Map<number, Received>()
 
   constructor(clock: Clock) {
     this.#clock = clock
   }
 
   receive(machine: MachineRecord, report: MachineReport): void {
+    const [last, atMs] = [this.#received.get(machine.number), this.#clock.monotonicMs()]
+    const adaptedMs = last ? Math.max(3 * (atMs - last.atMs), 0.7 * last.staleAfterMs) : 0
     this.#received.set(machine.number, {
       report: machine.role === 'worker' ? restrictToWorker(machine, report) : report,
-      atMs: this.#clock.monotonicMs(),
+      atMs,
+      staleAfterMs: Math.min(staleAfterMaxMs, Math.max(staleAfterMinMs, adaptedMs)),
     })
   }
 
   /** Undefined if the machine is unreachable. */
-  of({ number }: MachineRecord): MachineReport | undefined {
+  of({ number }: Pick<MachineRecord, 'number'>): MachineReport | undefined {
     const received = this.#received.get(number)
-    return received && this.#clock.monotonicMs() - received.atMs < staleAfterMs ? received.report : undefined
+    return received && this.#clock.monotonicMs() - received.atMs < received.staleAfterMs
+      ? received.report
+      : undefined
+  }
+
+  reachable(): readonly number[] {
+    return [...this.#received.keys()].filter((number) => this.of({ number }))
   }
 
   summarize(cluster: ClusterFile): RemoteState {
@@ -60,7 +77,7 @@ export class Reports {
     return {
       etcd,
       observations: peers.flatMap((peer) => this.#observationsOf(peer, !cluster.etcd && !etcd)),
-      problems: peers.flatMap((peer) => problemsOf(peer, this.of(peer))),
+      problems: peers.flatMap((peer) => problemsOf(cluster, peer, this.of(peer))),
       machines: all.map((one) => ({
         address: one.address,
         role: one.role,
@@ -92,22 +109,25 @@ export class Reports {
   }
 }
 
-function problemsOf({ address }: MachineRecord, report: MachineReport | undefined): readonly Problem[] {
+function problemsOf(
+  cluster: ClusterFile,
+  peer: MachineRecord,
+  report: MachineReport | undefined,
+): readonly Problem[] {
+  const { address } = peer
   const warning = (code: string, text: string, fix: Fix): Problem => ({
     code,
     severity: 'warning',
     message: `machine ${address} ${text}`,
     fixes: [fix],
   })
-  if (report === undefined)
-    return [
-      warning('machine-unreachable', 'is unreachable', {
-        command: `skedia machine remove ${address}`,
-        why: 'if it is permanently lost',
-      }),
-    ]
+  if (report === undefined) return [unreachableProblem(cluster, peer)]
   return [
-    ...report.problems.map((problem) => ({ ...problem, message: `machine ${address}: ${problem.message}` })),
+    ...report.problems.map((problem) => ({
+      ...problem,
+      message: `machine ${address}: ${problem.message}`,
+      fixes: [{ command: 'skedia status', why: `on ${address}` }],
+    })),
     ...clockSkewProblems(`machine ${address}`, report.offsetMs ?? 0, {
       command: 'timedatectl set-ntp true',
       why: 'on both machines',
@@ -123,10 +143,30 @@ function problemsOf({ address }: MachineRecord, report: MachineReport | undefine
   ]
 }
 
+function unreachableProblem(cluster: ClusterFile, { address, number, role }: MachineRecord): Problem {
+  const isJoining = cluster.registry?.joining?.includes(number)
+  const remove = { command: `skedia machine remove ${address}`, why: 'if it is permanently lost' }
+  const moved = {
+    command: 'skedia join …',
+    why: 'with a new token, if no control-plane machine has kept its address',
+  }
+  return {
+    code: 'machine-unreachable',
+    severity: 'warning',
+    message: `machine ${address} ${isJoining ? 'has not finished joining' : 'is unreachable'}`,
+    fixes: [
+      isJoining && !isWorker(cluster)
+        ? { command: `skedia token --role ${role}`, why: `then run its output on ${address}` }
+        : { command: 'skedia status', why: `on ${address}` },
+      isWorker(cluster) ? moved : remove,
+    ],
+  }
+}
+
 /**
  * A worker is less trusted: it reports only its own processes, and cannot suggest commands to the operator.
  */
-function restrictToWorker({ number, address }: MachineRecord, report: MachineReport): MachineReport {
+function restrictToWorker({ number }: MachineRecord, report: MachineReport): MachineReport {
   const processes = [
     ['f', 'front'],
     ['n', 'kubelet'],
@@ -149,7 +189,6 @@ function restrictToWorker({ number, address }: MachineRecord, report: MachineRep
       isCut: false,
     }
   })
-  const fixes = [{ command: 'skedia status', why: `on ${address}` }]
   const line = (text: unknown) => String(text).replace(/\s+/g, ' ').slice(0, 200)
   return {
     version: line(report.version),
@@ -162,7 +201,7 @@ function restrictToWorker({ number, address }: MachineRecord, report: MachineRep
       code: line(code),
       severity: 'warning',
       message: line(message),
-      fixes,
+      fixes: [],
     })),
   }
 }

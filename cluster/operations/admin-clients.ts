@@ -3,15 +3,22 @@ import { type ApiClient, createApiClient } from '../../client/index.ts'
 import { messageOf } from '../../platform/assert.ts'
 import type { GrpcChannel } from '../../platform/grpc.ts'
 import type { Platform } from '../../platform/platform.ts'
-import { clusterCalls, type ListedMember } from '../../store/index.ts'
+import { clusterCalls, type ClusterCalls, clusterIdOf, type ListedMember } from '../../store/index.ts'
+import { storeTokenOf } from '../definition/cluster-file.ts'
 import { endpointOf } from '../definition/configuration.ts'
 import { etcdEndpoints } from '../store/etcd-engine.ts'
 import type { FoundCluster } from '../directory/location.ts'
 import { clusterIdentity } from '../pki/identities.ts'
 import { membersOf } from '../store/store-members.ts'
 
-const connectTimeoutMs = 2_000
+const defaultTimeoutMs = 15_000
 const messageBytesMax = 16 * 1024 * 1024
+
+export interface StoreConnection {
+  readonly channel: GrpcChannel
+  readonly calls: ClusterCalls
+  readonly members: readonly ListedMember[]
+}
 
 /**
  * Connects to the first store member that completes a linearizable read of the member list. That member has
@@ -21,7 +28,8 @@ const messageBytesMax = 16 * 1024 * 1024
 export async function withStoreMember<T>(
   platform: Platform,
   { cluster, dir }: FoundCluster,
-  use: (channel: GrpcChannel, members: readonly ListedMember[]) => Promise<T>,
+  use: (connection: StoreConnection) => Promise<T>,
+  timeoutMs: number = defaultTimeoutMs,
 ): Promise<T> {
   const { addresses, tls } = cluster.etcd
     ? etcdEndpoints(platform.files, cluster.etcd)
@@ -30,15 +38,22 @@ export async function withStoreMember<T>(
         tls: clusterIdentity(platform.files, dir, 'admin-store', 'store-ca'),
       }
   const channels = addresses.map((address) =>
-    platform.network.grpcChannel({ address, tls, connectTimeoutMs, messageBytesMax }),
+    platform.network.grpcChannel({ address, tls, connectTimeoutMs: timeoutMs, messageBytesMax }),
   )
+  const connect = async (channel: GrpcChannel): Promise<StoreConnection> => {
+    const calls = clusterCalls(channel, timeoutMs)
+    const { clusterId, members } = await calls.list()
+    // After a recovery or restore, the two stores share their CA and some of their addresses.
+    if (cluster.etcd === undefined && clusterId !== clusterIdOf(platform.crypto, storeTokenOf(cluster)))
+      throw new Error('it belongs to another store')
+    return { channel, calls, members }
+  }
   try {
-    const { channel, members } = await Promise.any(
-      channels.map(async (channel) => ({ channel, members: await clusterCalls(channel).list() })),
-    ).catch(({ errors }: AggregateError) => {
-      throw new Error(`no store member has a quorum (${messageOf(errors[0])})`)
-    })
-    return await use(channel, members)
+    return await use(
+      await Promise.any(channels.map(connect)).catch(({ errors }: AggregateError) => {
+        throw new Error(`no store member has a quorum (${messageOf(errors[0])})`)
+      }),
+    )
   } finally {
     for (const channel of channels) channel.close()
   }

@@ -1,7 +1,7 @@
 /** A running cluster, as operations and background tasks inside its supervisor see it. */
 import { messageOf } from '../../platform/assert.ts'
 import { sleep } from '../../platform/clock.ts'
-import type { Platform } from '../../platform/platform.ts'
+import { withAnySignal } from '../../platform/signals.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
 import { CertificateStore } from '../pki/certificate-store.ts'
 import { CliError, describeError } from '../messages/cli-error.ts'
@@ -10,40 +10,48 @@ import {
   clusterPaths,
   type ClusterPaths,
   isWorker,
-  processNamed,
   writeClusterFile,
 } from '../definition/cluster-file.ts'
 import { hostPorts, portBlockSize } from '../definition/cluster-plan.ts'
 import { writeConfiguration } from '../definition/configuration.ts'
+import type { ClusterPlatform } from '../host/cluster-platform.ts'
 import { certificateStoreOf } from '../machines/machine-client.ts'
-import { newerRegistry } from '../machines/registry.ts'
 import { busyPorts, holderOf, portInUse } from '../host/ports.ts'
 import type { Problem } from '../messages/problem.ts'
 import type { Shell } from '../host/shell.ts'
-import { memberStatusOf } from '../supervisor/observation.ts'
-import { failuresMax } from '../supervisor/readiness.ts'
 import { Supervisor } from '../supervisor/supervisor.ts'
+import { Journal, lockOperations } from './journal.ts'
 
 const pollMs = 100
-const waitTimeoutMs = 60_000
 
 interface ManagedOptions {
-  readonly platform: Platform
+  readonly platform: ClusterPlatform
   readonly shell: Shell
   readonly dir: string
+  /** How long `waitFor` waits by default. */
+  readonly timeoutMs: number
   readonly onNote: (note: string) => void
 }
 
+interface Running {
+  /** Undefined in the background. */
+  readonly command: string | undefined
+  readonly controller: AbortController
+  readonly ended: Promise<unknown>
+}
+
 export class ManagedCluster {
-  readonly platform: Platform
+  readonly platform: ClusterPlatform
   readonly shell: Shell
   readonly dir: string
   readonly paths: ClusterPaths
   readonly note: (note: string) => void
   readonly supervisor: Supervisor
   readonly certificates: CertificateStore
+  readonly journal: Journal
   readonly #tasks = new TaskGroup((error, name) => this.note(`${name} failed: ${error.message}`))
-  #operation: string | undefined
+  readonly #timeoutMs: number
+  #operation: Running | undefined
   #updates: Promise<unknown> = Promise.resolve()
 
   constructor(options: ManagedOptions, supervisor: Supervisor) {
@@ -53,6 +61,8 @@ export class ManagedCluster {
     this.paths = clusterPaths(options.dir)
     this.note = options.onNote
     this.supervisor = supervisor
+    this.#timeoutMs = options.timeoutMs
+    this.journal = new Journal(options.platform, options.dir)
     this.certificates = certificateStoreOf(options.platform, options.dir)
   }
 
@@ -69,16 +79,10 @@ export class ManagedCluster {
     return this.#operation !== undefined
   }
 
-  /** Makes `cluster` the current definition. Removed processes stop; new ones are not started. */
-  apply(cluster: ClusterFile): Promise<void> {
-    // The registry can change at any time during an operation.
-    return this.update(({ registry }) => ({
-      ...cluster,
-      registry: newerRegistry(cluster.registry, registry),
-    }))
-  }
-
-  /** Like `apply`. Updates run one at a time, and each sees the result of the previous one. */
+  /**
+   * Changes the definition. Removed processes stop; new ones are not started. Updates run one at a time, and
+   * each sees the result of the previous one.
+   */
   update(change: (current: ClusterFile) => ClusterFile): Promise<void> {
     const result = this.#updates.then(() => this.#write(change(this.cluster)))
     this.#updates = Promise.allSettled([result])
@@ -108,37 +112,62 @@ export class ManagedCluster {
     await this.supervisor.reconfigure(cluster)
   }
 
-  /** Runs one operation at a time. @throws CliError if another is in progress */
-  async exclusively<T>(name: string, operation: () => Promise<T>): Promise<T> {
-    this.signal.throwIfAborted()
-    if (this.isBusy)
-      throw new CliError({
-        code: 'E_OPERATION',
-        message: `cannot start ${name}`,
-        found: `${this.#operation} is in progress; try again when it has finished`,
-      })
-    this.#operation = name
-    const result = operation().finally(() => {
-      this.#operation = undefined
+  /** Runs one command at a time, and interrupts background work for it. @throws CliError if another runs */
+  async exclusively<T>(command: string, run: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    while (this.#operation && this.#operation.command === undefined) {
+      this.#operation.controller.abort(new Error(`${command} interrupted it`))
+      await this.#operation.ended
+    }
+    const result = this.#start(command, run)
+    if (result) return result
+    throw new CliError({
+      code: 'E_OPERATION',
+      message: `cannot start ${command}`,
+      found: `${this.#operation?.command ?? 'skedia upgrade'} is in progress; try again when it has finished`,
+      fixes: [{ command: 'skedia status' }],
     })
-    this.#tasks.run(name, async () => void (await Promise.allSettled([result])))
+  }
+
+  /** Like `exclusively`, but does nothing while a command runs, and ends quietly if one interrupts it. */
+  async inBackground(run: (signal: AbortSignal) => Promise<void>): Promise<void> {
+    await this.#start(undefined, (signal) =>
+      run(signal).catch((error: unknown) => {
+        if (!signal.aborted) throw error
+      }),
+    )
+  }
+
+  /** Undefined if this or another supervisor runs an operation. */
+  #start<T>(command: string | undefined, run: (signal: AbortSignal) => Promise<T>): Promise<T> | undefined {
+    this.signal.throwIfAborted()
+    const lock = this.isBusy ? undefined : lockOperations(this.platform, this.dir)
+    if (lock === undefined) return undefined
+    const controller = new AbortController()
+    const result = withAnySignal([this.signal, controller.signal], run).finally(() => {
+      this.#operation = undefined
+      lock.release()
+    })
+    const ended = Promise.allSettled([result])
+    this.#operation = { command, controller, ended }
+    this.#tasks.run(command ?? 'operations', async () => void (await ended))
     return result
   }
 
   /**
    * Runs `task` now and after each pause. A failure is reported as the given problem until a run succeeds.
    */
-  repeat(onFailure: Problem, pauseMs: number, task: () => Promise<void>): void {
+  repeat(onFailure: Problem | (() => Problem), pauseMs: number, task: () => Promise<void>): void {
     let problems: readonly Problem[] = []
     this.supervisor.addProblemSource(() => problems)
-    this.#tasks.run(onFailure.code, async (signal) => {
+    this.#tasks.run('background work', async (signal) => {
       for (;;) {
         try {
           await task()
           problems = []
         } catch (error) {
-          const fixes = error instanceof CliError && error.fixes.length > 0 ? error.fixes : onFailure.fixes
-          problems = [{ ...onFailure, message: `${onFailure.message}: ${describeError(error)}`, fixes }]
+          const problem = typeof onFailure === 'function' ? onFailure() : onFailure
+          const fixes = error instanceof CliError && error.fixes.length > 0 ? error.fixes : problem.fixes
+          problems = [{ ...problem, message: `${problem.message}: ${describeError(error)}`, fixes }]
         }
         await sleep(this.platform.clock, pauseMs, signal)
       }
@@ -149,7 +178,7 @@ export class ManagedCluster {
   async waitFor<T>(
     what: string,
     probe: () => Promise<T | undefined | false>,
-    timeoutMs: number = waitTimeoutMs,
+    timeoutMs: number = this.#timeoutMs,
   ): Promise<T> {
     const { clock } = this.platform
     const deadlineMs = clock.monotonicMs() + timeoutMs
@@ -170,31 +199,6 @@ export class ManagedCluster {
       found,
       fixes: [{ command: 'skedia status' }],
     })
-  }
-
-  /** Starts a process and waits until it is ready; a member must also know the leader. @throws CliError */
-  async start(name: string): Promise<void> {
-    const { kind } = processNamed(this.cluster, name)
-    await this.supervisor.start((spec) => spec.name === name)
-    await this.waitFor(`${name} to become ready`, async () => {
-      const one = (await this.supervisor.observe([kind])).find(({ view }) => view.name === name)
-      if (one?.view.phase === 'waiting' && one.view.failuresInRow >= failuresMax)
-        throw new CliError({
-          code: 'E_COMPONENT',
-          message: `${name} keeps failing`,
-          found: one.lastError ?? one.view.lastExit,
-          fixes: [{ command: `skedia logs ${name}` }],
-        })
-      return one?.health?.ready && (kind !== 'store' || memberStatusOf(one)?.leaderId)
-    })
-  }
-
-  /** Restarts a process, unless the user has killed or paused it. @throws CliError */
-  async restart(name: string): Promise<void> {
-    const view = this.supervisor.views().find((one) => one.name === name)
-    if (view === undefined || view.isPaused || view.phase === 'down' || view.phase === 'stopped') return
-    await this.supervisor.stopProcess(name)
-    await this.start(name)
   }
 
   /** Cancels operations and background tasks, and waits for them. */

@@ -1,74 +1,128 @@
-/** The operations that commands request through the control port. The supervisor loads them on first use. */
+/**
+ * Runs the operations that commands request, and continues those that a failure interrupted. The supervisor
+ * loads this on first use.
+ */
 import { valueAt } from '../../api/meta/json.ts'
-import { messageOf } from '../../platform/assert.ts'
+import { sometimes } from '../../platform/coverage.ts'
+import { removedError } from '../machines/registry.ts'
 import { CliError } from '../messages/cli-error.ts'
-import type { MachineRole } from '../definition/cluster-file.ts'
-import { removeMachine } from './machines.ts'
-import { ManagedCluster } from './managed-cluster.ts'
-import { addMember, removeMember, replaceManagedMember } from './members.ts'
-import { addNode, removeNode } from './nodes.ts'
-import { type OperationRequest, operationTimeoutMs } from './protocol.ts'
-import { recoverStore } from './recovery.ts'
+import { admit } from './admission.ts'
+import { changeOperation } from './changes/change.ts'
+import { type Change, titleOf } from './intent.ts'
+import type { Entry } from './journal.ts'
+import type { ManagedCluster } from './managed-cluster.ts'
+import { operationNames, operationTimeoutMs } from './protocol.ts'
+import { rebuildOperation } from './rebuild/rebuild.ts'
+import { recoverStore } from './rebuild/recovery.ts'
+import { asCliError, type Attempt, runOperation, undoOperation } from './runner.ts'
+import { defaultStepTimeoutMs } from './step.ts'
+import { openStoreLock } from './store-lock.ts'
 
-/** Returns one line that says what was done. */
-type Operation = (managed: ManagedCluster, target: string, isForced: boolean) => Promise<string>
-
-const operations = {
-  'machine remove': removeMachine,
-  'member add': addMember,
-  'member remove': removeMember,
-  'member replace': replaceManagedMember,
-  'node add': addNode,
-  'node remove': removeNode,
-  recover: recoverStore,
-} satisfies Record<OperationRequest['operation'], Operation>
-
-/** With several machines, a member or node comes and goes with its machine. */
-const acrossMachines: Record<string, Operation> = {
-  'member add': () => Promise.reject(joinInstead('control-plane')),
-  'node add': () => Promise.reject(joinInstead('worker')),
-  'member remove': removeMachine,
-  'node remove': removeMachine,
-  'member replace': (managed, target) => {
-    const { supervisor } = managed
-    const owner = supervisor.remoteOwnerOf(target)
-    if (!owner || !supervisor.remote) return replaceManagedMember(managed, target)
-    return supervisor.remote.forward(
-      owner,
-      '/operate',
-      { operation: 'member replace', target },
-      operationTimeoutMs,
-    )
-  },
+/** Returns one line that says what was done. @throws CliError */
+export async function runRequest(managed: ManagedCluster, request: unknown): Promise<string> {
+  const { platform, dir, supervisor } = managed
+  const field = (name: string) => valueAt(request, [name])
+  const operation = operationNames.find((name) => name === field('operation'))
+  if (operation === undefined)
+    throw new CliError({ code: 'E_USAGE', message: `unknown operation "${String(field('operation'))}"` })
+  if (managed.cluster.isRemoved) throw removedError(managed.cluster)
+  const target = String(field('target'))
+  const owner = operation === 'member replace' ? supervisor.remoteOwnerOf(target) : undefined
+  if (owner && supervisor.remote)
+    return supervisor.remote.forward(owner, '/operate', request, operationTimeoutMs)
+  const timeoutMs = Number(field('timeoutMs')) || undefined
+  try {
+    const outcome = await managed.exclusively(`skedia ${operation}`, async (signal) => {
+      const attempt = { platform, dir, signal, timeoutMs }
+      await settleLocalOperations(managed, attempt)
+      if (operation === 'recover') return recoverStore(managed, attempt, target)
+      const entry = await admit(managed, { operation, target, isForced: field('force') === true })
+      await runChange(managed, attempt, entry)
+      return outcomeOf(managed, entry.intent)
+    })
+    managed.note(outcome)
+    return outcome
+  } catch (error) {
+    throw asCliError(error, dir)
+  }
 }
 
-function joinInstead(role: MachineRole): CliError {
-  return new CliError({
-    code: 'E_OPERATION',
-    message: 'this cluster grows by joining machines',
-    fixes: [{ command: `skedia token --role ${role}`, why: 'print the command for the new machine' }],
+/**
+ * Makes one attempt at each unfinished operation, and at those that are `due`. A command interrupts it.
+ * @throws CliError, the first failure
+ */
+export async function resumeOperations(
+  managed: ManagedCluster,
+  due: () => readonly Entry<Change>[],
+): Promise<void> {
+  const { platform, dir, journal } = managed
+  await managed.inBackground(async (signal) => {
+    // Short, so that the lock in the store is free for other machines in between.
+    const attempt = { platform, dir, signal, timeoutMs: defaultStepTimeoutMs }
+    await settleLocalOperations(managed, attempt)
+    for (const entry of due()) journal.record(entry)
+    const failures: unknown[] = []
+    // Broken certificates block every other operation.
+    const isUrgent = ({ intent }: Entry) => Number(intent.kind === 'certificate renewal' && intent.isUrgent)
+    for (const { intent, ...progress } of journal
+      .entries()
+      .toSorted((one, other) => isUrgent(other) - isUrgent(one))) {
+      if (intent.kind === 'rebuild' || intent.kind === 'upgrade') continue
+      sometimes('operations: a change is resumed', progress.completed.length > 0)
+      await runChange(managed, attempt, { intent, ...progress }).catch((error: unknown) =>
+        failures.push(error),
+      )
+    }
+    if (failures.length > 0) throw failures[0]
   })
 }
 
-/** @throws CliError */
-export async function runOperation(managed: ManagedCluster, request: unknown): Promise<string> {
-  const name = String(valueAt(request, ['operation']))
-  const available = managed.cluster.machine ? { ...operations, ...acrossMachines } : operations
-  const operation = new Map<string, Operation>(Object.entries(available)).get(name)
-  if (operation === undefined) throw new CliError({ code: 'E_USAGE', message: `unknown operation "${name}"` })
-  const [target, isForced] = [String(valueAt(request, ['target'])), valueAt(request, ['force']) === true]
-  try {
-    const outcome = await managed.exclusively(`skedia ${name}`, () => operation(managed, target, isForced))
-    managed.note(outcome)
-    return outcome
-  } catch (cause) {
-    if (cause instanceof CliError) throw cause
-    throw new CliError({
-      code: 'E_OPERATION',
-      message: `skedia ${name} failed`,
-      found: messageOf(cause),
-      fixes: [{ command: 'skedia status' }],
-      cause,
-    })
+/**
+ * Undoes what was never committed, and finishes a rebuild, which no other operation may overtake. The caller
+ * has the local lock, so none of them is running.
+ */
+async function settleLocalOperations(managed: ManagedCluster, attempt: Attempt): Promise<void> {
+  for (const entry of managed.journal.entries()) {
+    const { intent, isCommitted } = entry
+    if (intent.kind === 'rebuild') {
+      const operation = rebuildOperation(managed, intent, { managed })
+      await (isCommitted ? runOperation(attempt, entry, operation) : undoOperation(attempt, entry, operation))
+    } else if (intent.kind === 'upgrade') {
+      // The new supervisor has died, and the processes that it took over with it.
+      sometimes('operations: a supervisor takes its processes back')
+      const down = managed.supervisor.views().filter(({ phase }) => phase === 'down')
+      if (entry.completed.length > 0)
+        await managed.supervisor.start(({ name }) => down.some((view) => view.name === name))
+      await undoOperation(attempt, entry, {})
+    } else if (!isCommitted) await undoOperation(attempt, entry, {})
+  }
+}
+
+function runChange(managed: ManagedCluster, attempt: Attempt, entry: Entry<Change>): Promise<void> {
+  const { intent } = entry
+  const isUrgent = intent.kind === 'certificate renewal' && intent.isUrgent
+  const lock = isUrgent ? undefined : openStoreLock(managed.platform, managed, titleOf(intent))
+  return runOperation({ ...attempt, lock }, entry, changeOperation(managed, intent))
+}
+
+function outcomeOf({ platform, paths }: ManagedCluster, change: Change): string {
+  const kept =
+    'aside' in change && platform.disk.exists(change.aside) ? `; its old data is in ${change.aside}` : ''
+  switch (change.kind) {
+    case 'member add':
+      return `added ${change.name}`
+    case 'member remove':
+      return `removed ${change.name}${kept}`
+    case 'member replace':
+      return `replaced ${change.name}${kept}`
+    case 'node add':
+      return `added node ${change.name}`
+    case 'node remove':
+      return `removed node ${change.name}; its volume data stays in ${paths.nodes}/${change.name}`
+    case 'machine remove':
+      return `removed machine ${change.machine.address}, and revoked its kubeconfig and other client certificates`
+    case 'address change':
+    case 'certificate renewal':
+      return `finished the ${change.kind}`
   }
 }

@@ -1,16 +1,21 @@
 /** The request and response types of the supervisor's operations. */
 
+export const operationNames = [
+  'machine remove',
+  'member add',
+  'member remove',
+  'member replace',
+  'node add',
+  'node remove',
+  'recover',
+] as const
+
 export interface OperationRequest {
-  readonly operation:
-    | 'machine remove'
-    | 'member add'
-    | 'member remove'
-    | 'member replace'
-    | 'node add'
-    | 'node remove'
-    | 'recover'
+  readonly operation: (typeof operationNames)[number]
   readonly target?: string | undefined
   readonly force?: boolean | undefined
+  /** For each step. Default: a limit that suits the step. */
+  readonly timeoutMs?: number | undefined
 }
 
 export interface RecoveryPlan {
@@ -21,7 +26,29 @@ export interface RecoveryPlan {
   readonly unreachable: readonly string[]
   /** The unreachable members that still have a data directory on this machine. */
   readonly withData: readonly string[]
+  /** The addresses of the other machines, if they are enough for a quorum of their own. */
+  readonly possibleQuorum?: readonly string[]
 }
 
 /** Each step of an operation has its own, shorter deadline. */
-export const operationTimeoutMs = 60 * 60_000
+export const operationTimeoutMs = 24 * 3_600_000
+
+/** What the user confirms, as rows of a label and a sentence. */
+export function describeRecovery(plan: RecoveryPlan): readonly (readonly [string, string])[] {
+  // A supervisor of release 0.3.0 does not send `possibleQuorum`.
+  const { survivor, revision, lastIndex, unreachable, withData, possibleQuorum = [] } = plan
+  const warning = `${possibleQuorum.join(' and ')} may still form a majority. Everything that they acknowledge is discarded, so power them off first`
+  return [
+    [
+      'Kept',
+      `everything that ${survivor} stores: revision ${revision}, and its log up to entry ${lastIndex}`,
+    ],
+    ['May be lost', `acknowledged writes that reached only ${unreachable.join(' and ') || 'other members'}`],
+    ...(possibleQuorum.length > 0 ? [['Warning', warning] as const] : []),
+    ['Old data', 'is moved aside, not deleted'],
+    ...withData.map(
+      (name) =>
+        ['Try first', `${name} still has a data directory; if it can be started, nothing is lost`] as const,
+    ),
+  ]
+}

@@ -6,7 +6,7 @@
  */
 import { type ClusterFile, isWorker, processesOfKind } from '../definition/cluster-file.ts'
 import { bridgeAddressOf } from '../definition/cluster-plan.ts'
-import { controlPlaneOf } from '../machines/registry.ts'
+import { controlPlaneOf, groupOf } from '../machines/registry.ts'
 
 export type CaName = 'ca' | 'front-proxy-ca' | 'store-ca' | 'peer-ca'
 
@@ -33,8 +33,13 @@ export interface CertificateSpec {
 
 /** Every leaf, in a fixed order. */
 export function planCertificates(cluster: ClusterFile): readonly CertificateSpec[] {
-  if (isWorker(cluster)) return nodeCertificates(cluster)
-  return [...storeCertificates(cluster), ...controlPlaneCertificates(cluster), ...nodeCertificates(cluster)]
+  const { machine } = cluster
+  const own = isWorker(cluster) ? [] : [...storeCertificates(cluster), ...controlPlaneCertificates(cluster)]
+  return [...own, ...nodeCertificates(cluster)].map((spec) =>
+    machine && spec.authority === 'ca' && spec.usages.includes('client')
+      ? { ...spec, organizations: [...spec.organizations, groupOf(machine)] }
+      : spec,
+  )
 }
 
 function leaf(
@@ -118,12 +123,12 @@ function controlPlaneCertificates(cluster: ClusterFile): readonly CertificateSpe
 
 /** Any machine's load balancer can choose any apiserver, so each certificate has the addresses of all. */
 function endpointAddresses(cluster: ClusterFile): readonly string[] {
-  const { network, registry } = cluster
+  const { network, registry, machine } = cluster
   if (network === undefined) return []
   if (registry === undefined) return [network.bridgeAddress]
   return [
     ...registry.machines.map(({ number }) => bridgeAddressOf(network.index, number)),
-    ...controlPlaneOf(cluster).map(({ address }) => address),
+    ...controlPlaneOf(cluster).map((one) => (one.number === machine.number ? machine : one).address),
   ]
 }
 

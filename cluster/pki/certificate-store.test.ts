@@ -2,18 +2,18 @@ import t, { type Test } from 'tap'
 import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { createNodeFiles } from '../../platform/node/files.ts'
 import { skip } from '../../platform/testing/skip.ts'
 import { caNames } from './certificate-plan.ts'
 import { CertificateStore } from './certificate-store.ts'
 import { planCluster } from '../definition/cluster-plan.ts'
+import { createClusterPlatform } from '../host/cluster-platform.ts'
 
 const dayMs = 86_400_000
 
 function setUp(t: Test) {
   const dir = mkdtempSync(`${tmpdir()}/skedia-pki-`)
   t.teardown(() => rmSync(dir, { recursive: true }))
-  const store = new CertificateStore(createNodeFiles(), dir)
+  const store = new CertificateStore(createClusterPlatform('test'), dir)
   const pki = `${dir}/pki`
   const ensure = ({ nodes = 1, days = 0 } = {}) =>
     store.ensure(

@@ -4,17 +4,12 @@
  */
 import { valueAt } from '../../api/meta/json.ts'
 import type { Files } from '../../platform/files.ts'
-import {
-  type CertificateFacts,
-  inspectCertificate,
-  issuerCommonName,
-  publicKeyIn,
-} from '../../platform/node/certificate-check.ts'
+import type { CertificateFacts } from '../../platform/node/certificate-check.ts'
 import type { IssuedCertificate } from '../../platform/node/certificates.ts'
-import { createTokenKey } from '../../platform/node/token-key.ts'
 import { type CaName, caNames, type CertificateSpec, planCertificates } from './certificate-plan.ts'
 import { CliError } from '../messages/cli-error.ts'
 import { type ClusterFile, clusterPaths, isWorker } from '../definition/cluster-file.ts'
+import type { ClusterPlatform, X509 } from '../host/cluster-platform.ts'
 import { quoted } from '../messages/hints.ts'
 
 export interface CertificateFault {
@@ -32,10 +27,10 @@ const dayMs = 86_400_000
 const renewBeforeMs = 90 * dayMs
 /** Longer than a leaf's life, because a worker receives the CA certificates only with its own. */
 const renewCaBeforeMs = 400 * dayMs
-const loadIssuer = () => import('../../platform/node/certificates.ts')
 
 export class CertificateStore {
   readonly #files: Files
+  readonly #x509: X509
   readonly #dir: string
   readonly #pki: string
   readonly #download: Download | undefined
@@ -46,9 +41,10 @@ export class CertificateStore {
   >()
 
   /** `download` obtains the certificates of a worker, which has no CA keys. */
-  constructor(files: Files, dir: string, download?: Download) {
+  constructor({ files, x509 }: Pick<ClusterPlatform, 'files' | 'x509'>, dir: string, download?: Download) {
     this.#download = download
     this.#files = files
+    this.#x509 = x509
     this.#dir = dir
     this.#pki = clusterPaths(dir).pki
   }
@@ -79,7 +75,8 @@ export class CertificateStore {
     const due = this.faults(cluster, nowMs).map(({ name }) => name)
     if (!isWorker(cluster)) await Promise.all([this.#ensureServiceAccountKey(), this.#reissue(cluster, due)])
     else if (due.length > 0 && this.#download)
-      writePkiFiles(this.#files, this.#pki, await this.#download(cluster))
+      for (const [name, text] of Object.entries(await this.#download(cluster)))
+        this.#files.write(`${this.#pki}/${pkiFileName(name)}`, text, { mode: 0o600, isDurable: true })
     if (due.length > 0) {
       const issued = Object.fromEntries(specs.map((spec) => [spec.name, { for: JSON.stringify(spec) }]))
       this.#files.write(`${this.#pki}/issued.json`, `${JSON.stringify(issued, undefined, 1)}\n`)
@@ -89,7 +86,7 @@ export class CertificateStore {
 
   /** Signs a new leaf certificate without storing it. */
   async issue(spec: CertificateSpec): Promise<IssuedCertificate> {
-    return (await loadIssuer()).issueCertificate(this.#readPair(spec.authority), spec)
+    return this.#x509.issueCertificate(this.#readPair(spec.authority), spec)
   }
 
   async #reissue(cluster: ClusterFile, due: readonly string[]): Promise<void> {
@@ -100,9 +97,7 @@ export class CertificateStore {
         const authority = this.#readPair(name)
         return leaves
           .filter((spec) => spec.authority === name)
-          .map(async (spec) =>
-            this.#writePair(spec.name, await (await loadIssuer()).issueCertificate(authority, spec)),
-          )
+          .map(async (spec) => this.#writePair(spec.name, await this.#x509.issueCertificate(authority, spec)))
       }),
     )
   }
@@ -116,7 +111,7 @@ export class CertificateStore {
     const ca = authority && this.#read(`${authority}.crt`)
     const text = `${certificate}${privateKey}${ca}`
     if (this.#inspected.get(name)?.text !== text)
-      this.#inspected.set(name, { text, facts: inspectCertificate(certificate, privateKey, ca) })
+      this.#inspected.set(name, { text, facts: this.#x509.inspectCertificate(certificate, privateKey, ca) })
     const facts = this.#inspected.get(name)?.facts
     if (facts === undefined) return 'missing or corrupt'
     if (nowMs < facts.notBeforeMs) return 'not yet valid'
@@ -127,24 +122,24 @@ export class CertificateStore {
 
   async #issueCa(name: CaName, cluster: ClusterFile): Promise<void> {
     const { certificate, privateKey } = this.#readPair(name)
-    const key = publicKeyIn(privateKey)
-    if (key === undefined || key !== (publicKeyIn(certificate) ?? key))
+    const key = this.#x509.publicKeyIn(privateKey)
+    if (key === undefined || key !== (this.#x509.publicKeyIn(certificate) ?? key))
       this.#requireAbsent(name, `${name}.crt`, 'certificates signed by the old CA stop working')
     const signed = planCertificates(cluster).filter(({ authority }) => authority === name)
     const [commonName = `skedia-${cluster.name}-${name}`] = [{ name }, ...signed].flatMap(
-      (one) => issuerCommonName(this.#read(`${one.name}.crt`)) ?? [],
+      (one) => this.#x509.issuerCommonName(this.#read(`${one.name}.crt`)) ?? [],
     )
-    this.#writePair(name, await (await loadIssuer()).createCa({ commonName, ...(key ? { privateKey } : {}) }))
+    this.#writePair(name, await this.#x509.createCa({ commonName, ...(key ? { privateKey } : {}) }))
   }
 
   async #ensureServiceAccountKey(): Promise<void> {
-    const publicKey = publicKeyIn(this.#read('sa.key'))
+    const publicKey = this.#x509.publicKeyIn(this.#read('sa.key'))
     if (publicKey === undefined) {
       this.#requireAbsent('sa', 'sa.pub', 'all ServiceAccount tokens stop working')
-      const pair = await createTokenKey()
+      const pair = await this.#x509.createTokenKey()
       this.#files.write(`${this.#pki}/sa.key`, pair.privateKey, { mode: 0o600, isDurable: true })
       this.#files.write(`${this.#pki}/sa.pub`, pair.publicKey)
-    } else if (publicKeyIn(this.#read('sa.pub')) === undefined)
+    } else if (this.#x509.publicKeyIn(this.#read('sa.pub')) === undefined)
       this.#files.write(`${this.#pki}/sa.pub`, publicKey)
   }
 
@@ -196,9 +191,8 @@ export class CertificateStore {
   }
 }
 
-export function writePkiFiles(files: Files, pki: string, contents: PkiFiles): void {
-  for (const [name, text] of Object.entries(contents)) {
-    if (!/^[\w-]+\.\w+$/.test(name)) throw new Error(`unexpected file name ${name}`)
-    files.write(`${pki}/${name}`, text, { mode: 0o600, isDurable: true })
-  }
+/** For a name that another machine has sent. @throws Error if it could leave `pki/` */
+export function pkiFileName(name: string): string {
+  if (!/^[\w-]+\.\w+$/.test(name)) throw new Error(`unexpected file name ${name}`)
+  return name
 }

@@ -1,11 +1,13 @@
-/** Creates add-on objects at every start, once the API is ready. Existing objects are never modified. */
-import { messageOf } from '../../platform/assert.ts'
-import { sleep } from '../../platform/clock.ts'
-import type { TlsIdentity } from '../../platform/network.ts'
+/**
+ * The objects that a cluster has without an add-on. Missing ones are created; existing ones are never
+ * modified.
+ */
 import type { Platform } from '../../platform/platform.ts'
-import type { ClusterFile } from '../definition/cluster-file.ts'
+import { type ClusterFile, isWorker } from '../definition/cluster-file.ts'
 import { endpointOf } from '../definition/configuration.ts'
+import type { FoundCluster } from '../directory/location.ts'
 import { fetchText } from '../health/http-text.ts'
+import { clusterIdentity } from '../pki/identities.ts'
 
 interface Addon {
   /** The collection's URL path. */
@@ -15,47 +17,49 @@ interface Addon {
   }
 }
 
-/** Generous, because a dozen processes start at the same time. */
-const timeoutMs = 20_000
-const retryMs = 100
-const created = 201
-const alreadyExists = 409
+const timeoutMs = 30_000
 
-export function addonsOf({ network }: ClusterFile): readonly Addon[] {
-  return network === undefined ? [] : [dnsService(network.dnsAddress)]
+export function addonsOf(cluster: ClusterFile): readonly Addon[] {
+  return cluster.network === undefined || isWorker(cluster) ? [] : [dnsService(cluster.network.dnsAddress)]
 }
 
-/** Returns one message per object that could not be created. Never throws. */
-export async function writeAddons(
-  platform: Pick<Platform, 'clock' | 'network'>,
-  cluster: ClusterFile,
-  adminTls: TlsIdentity,
-): Promise<readonly string[]> {
-  const client = platform.network.httpClient({ tls: adminTls, connectTimeoutMs: timeoutMs })
-  const deadlineMs = platform.clock.monotonicMs() + timeoutMs
-  const write = async (addon: Addon): Promise<string | undefined> => {
-    const { path, object } = addon
-    const name = `${path}/${object.metadata.name}`
+/** @throws Error if an object is missing and cannot be created */
+export async function ensureAddons(
+  platform: Pick<Platform, 'clock' | 'files' | 'network'>,
+  { cluster, dir }: FoundCluster,
+  signal: AbortSignal,
+): Promise<void> {
+  for (const { path, object } of addonsOf(cluster)) {
+    const tls = clusterIdentity(platform.files, dir, 'admin')
+    const client = platform.network.httpClient({ tls, connectTimeoutMs: timeoutMs })
+    const [url, { name }] = [endpointOf(cluster) + path, object.metadata]
     try {
-      const { status, text } = await fetchText(platform, client, {
-        method: 'POST',
-        url: `${endpointOf(cluster)}${path}`,
-        headers: { 'content-type': 'application/json' },
-        body: JSON.stringify(object),
-        timeoutMs,
-      })
-      return status === created || status === alreadyExists ? undefined : `${name} was refused: ${text}`
-    } catch (error) {
-      // A retry is safe: a duplicate gets 409.
-      if (platform.clock.monotonicMs() > deadlineMs)
-        return `${name} could not be written: ${messageOf(error)}`
-      await sleep(platform.clock, retryMs)
-      return write(addon)
+      // A duplicate Service would be refused for its address, before its name is checked.
+      if ((await fetchText(platform, client, { url: `${url}/${name}`, timeoutMs, signal })).status === 200)
+        continue
+      const headers = { 'content-type': 'application/json' }
+      const request = { method: 'POST', url, headers, body: JSON.stringify(object), timeoutMs, signal }
+      const { status, text } = await fetchText(platform, client, request)
+      // Another machine was faster, or the user's own DNS Service has the address.
+      if (status !== 201 && status !== 409 && !text.includes('already allocated'))
+        throw new AddonRefused(
+          `${name} was refused: ${/"message":"(.*?)","/.exec(text)?.[1] ?? status}`,
+          status,
+        )
+    } finally {
+      client.close()
     }
   }
-  const problems = await Promise.all(addonsOf(cluster).map(write))
-  client.close()
-  return problems.filter((problem) => problem !== undefined)
+}
+
+export class AddonRefused extends Error {
+  /** The cluster's own policies refuse it, so waiting does not help. */
+  readonly isFinal: boolean
+  constructor(message: string, status: number) {
+    super(message)
+    this.name = 'AddonRefused'
+    this.isFinal = status === 400 || status === 403 || status === 422 || message.includes('webhook')
+  }
 }
 
 /**

@@ -1,40 +1,32 @@
 /** Starts a cluster: preflight checks, certificates, the network, and then all processes at once. */
 import { messageOf } from '../../platform/assert.ts'
-import { writeAddons } from './addons.ts'
-import type { Backup } from '../backup/backup-file.ts'
-import { planCertificates } from '../pki/certificate-plan.ts'
-import {
-  type ClusterFile,
-  clusterPaths,
-  isWorker,
-  type MachineRole,
-  writeClusterFile,
-} from '../definition/cluster-file.ts'
+import { type ClusterFile, clusterPaths, isWorker, type MachineRole } from '../definition/cluster-file.ts'
+import { replan } from '../definition/cluster-plan.ts'
 import { writeConfiguration } from '../definition/configuration.ts'
-import { lockDirectory, prepareDirectory } from '../directory/directory.ts'
-import { ensureSampleImages } from '../directory/image-directory.ts'
-import { limitationsOf } from '../messages/limitations.ts'
-import { type FoundCluster, rememberCluster } from '../directory/location.ts'
-import { chooseRuntime } from '../host/prerequisites.ts'
-import { joinCommand } from '../machines/join-token.ts'
-import { certificateStoreOf } from '../machines/machine-client.ts'
 import { mallocEnvironment } from '../definition/memory-settings.ts'
+import { lockDirectory, nameAt, prepareDirectory } from '../directory/directory.ts'
+import { ensureSampleImages } from '../directory/image-directory.ts'
+import type { FoundCluster } from '../directory/location.ts'
+import type { Shell } from '../host/shell.ts'
+import { defaultTokenTtlMs } from '../machines/join-token.ts'
+import { certificateStoreOf } from '../machines/machine-client.ts'
+import { limitationsOf } from '../messages/limitations.ts'
+import { upgradeNotice } from '../messages/upgrade-notice.ts'
 import { type RunningNetwork, startClusterNetwork } from '../network/cluster-network.ts'
-import { removeNodes } from '../network/node-cleanup.ts'
-import { startMaintenance } from '../operations/maintenance.ts'
 import { ManagedCluster } from '../operations/managed-cluster.ts'
+import { planCertificates } from '../pki/certificate-plan.ts'
 import { clusterIdentity, supervisorIdentityName } from '../pki/identities.ts'
 import { withNodeAccess } from '../rootless/node-tunnel.ts'
-import type { Shell } from '../host/shell.ts'
+import { hasMemberData } from '../store/member-data.ts'
 import { foundedMembership } from '../store/store-members.ts'
-import { resolveCluster, type UpOptions } from '../definition/up-options.ts'
-import { upgradeNotice } from '../messages/upgrade-notice.ts'
+import { AddonRefused, ensureAddons } from './addons.ts'
 import type { ClusterStatus } from './cluster-status.ts'
 import { newToken } from './control-file.ts'
 import type { ControlPortOptions } from './control-port.ts'
-import { lastError, trimLogs } from './log-files.ts'
-import { killOrphans } from './orphans.ts'
-import { apiStage, awaitReady, type Readiness } from './readiness.ts'
+import { lastError, rotateLogs } from './log-files.ts'
+import { resumeInBackground, startMaintenance } from './maintenance.ts'
+import { defineCluster, type PreflightOptions } from './preflight.ts'
+import { awaitReady, type Readiness } from './readiness.ts'
 import { openServices, type Services } from './services.ts'
 import { Supervisor } from './supervisor.ts'
 
@@ -47,17 +39,12 @@ export interface Step {
   readonly of: number
 }
 
-export interface BringUpOptions extends ControlPortOptions {
-  readonly requested: UpOptions
-  /** A verified backup to restore. */
-  readonly backup?: Backup | undefined
-  readonly dir: string
-  /** `auto`, `runc` or `fake`. Default: as before. */
-  readonly runtime: string | undefined
+export interface BringUpOptions extends PreflightOptions, Omit<ControlPortOptions, 'platform'> {
+  /** For each wait. */
   readonly timeoutMs: number
+  /** For each step of an upgrade. Default: a limit that suits the step. */
+  readonly stepTimeoutMs?: number | undefined
   readonly onStep: (step: Step) => void
-  readonly onNote: (note: string) => void
-  readonly signal: AbortSignal
 }
 
 export interface RunningCluster extends Services {
@@ -81,15 +68,11 @@ const stepsOfWorker = 4
 
 /** @throws CliError, after stopping everything that it started */
 export async function bringUp(options: BringUpOptions): Promise<RunningCluster> {
-  const { platform, dir } = options
+  const { platform, dir, signal } = options
   const startMs = platform.clock.monotonicMs()
-  const existing = prepareDirectory(platform.files, dir)
-  const usesEtcd = (options.requested.etcd ?? existing?.etcd) !== undefined
-  const steps = new StepCounter(
-    options,
-    existing && isWorker(existing) ? stepsOfWorker : usesEtcd ? stepsWithMembers - 1 : stepsWithMembers,
-  )
-  const lock = lockDirectory(platform, { dir, name: existing?.name ?? options.requested.name })
+  prepareDirectory(platform.files, dir)
+  const lock = lockDirectory(platform, { dir, name: nameAt(platform.files, dir) ?? options.requested.name })
+  let managed: ManagedCluster | undefined
   let services: Services | undefined
   let network: RunningNetwork | undefined
   const release = async () => {
@@ -97,54 +80,62 @@ export async function bringUp(options: BringUpOptions): Promise<RunningCluster> 
     lock.release()
   }
   try {
-    const cluster = await prepare(options, existing, steps)
+    const { cluster, existing } = await defineCluster(options)
+    const steps = new StepCounter(
+      options,
+      isWorker(cluster) ? stepsOfWorker : stepsWithMembers - (cluster.etcd ? 1 : 0),
+      startMs,
+    )
+    steps.done(
+      'preflight',
+      existing ? `cluster ${cluster.name}, created ${cluster.createdAt}` : `new cluster ${cluster.name}`,
+    )
+    steps.done('certificates', await prepareCredentials(options, cluster))
     network = await startClusterNetwork(options, cluster)
     steps.done('network', networkDetail(cluster))
-    const managed = new ManagedCluster(options, supervisorOf(options, cluster, network))
-    const { supervisor } = managed
+    managed = new ManagedCluster(options, supervisorOf(options, cluster, network))
     services = await openServices(options, managed, release)
-    trimLogs(platform.files, clusterPaths(dir).logs)
-    await startProcesses(options, managed)
+    await startProcesses(managed)
     const images = cluster.runtime.kind === 'runc' ? sampleImages(options) : Promise.resolve()
     const adminTls = clusterIdentity(platform.files, dir, supervisorIdentityName(cluster))
-    let addons: Promise<readonly string[]> = Promise.resolve([])
     const readiness = await awaitReady({
-      platform,
+      ...options,
       cluster,
-      supervisor,
+      supervisor: managed.supervisor,
       adminTls,
-      timeoutMs: options.timeoutMs,
-      signal: options.signal,
-      onStage: (name, detail) => {
-        steps.done(name, detail)
-        if (name === apiStage) addons = writeAddons(platform, cluster, adminTls)
-      },
+      ensureAddons: () =>
+        ensureAddons(platform, { cluster, dir }, signal).then(
+          () => true,
+          // `status` reports a refusal.
+          (error: unknown) => error instanceof AddonRefused && error.isFinal,
+        ),
+      onStage: (name, detail) => steps.done(name, detail),
     })
     await finishStartup(managed)
     await images
-    for (const problem of await addons) options.onNote(problem)
     const news = await upgradeNotice(platform, { cluster, before: existing }, adminTls)
     if (news !== undefined) options.onNote(news)
     return {
       ...services,
-      join: joinCommandsOf(options, managed),
+      join: await joinCommandsOf(options, managed),
       ...(await summarize(managed, readiness, startMs)),
     }
   } catch (error) {
-    await (services ? services.stopNow() : release())
+    if (services) await services.stopNow()
+    else await Promise.all([managed?.close(), managed?.supervisor.stopNow()]).finally(release)
     throw error
   }
 }
 
-function joinCommandsOf(
+async function joinCommandsOf(
   { platform, requested }: BringUpOptions,
   found: FoundCluster,
-): RunningCluster['join'] {
+): Promise<RunningCluster['join']> {
   if (requested.advertiseAddress === undefined || isWorker(found.cluster)) return undefined
-  return {
-    'control-plane': joinCommand(platform, found, 'control-plane'),
-    worker: joinCommand(platform, found, 'worker'),
-  }
+  const { issueToken } = await import('../machines/token-list.ts')
+  const commandFor = async (role: MachineRole) =>
+    (await issueToken(platform, found, { role, ttlMs: defaultTokenTtlMs, isRunning: true })).command
+  return { 'control-plane': await commandFor('control-plane'), worker: await commandFor('worker') }
 }
 
 export async function summarize(
@@ -184,11 +175,17 @@ export function supervisorOf(
   })
 }
 
-async function startProcesses(options: BringUpOptions, managed: ManagedCluster): Promise<void> {
-  if (options.backup) await (await import('../backup/restore.ts')).readdressNodes(managed)
+async function startProcesses(managed: ManagedCluster): Promise<void> {
+  const { platform, paths } = managed
+  rotateLogs(platform, paths.logs)
+  if (platform.files.exists(paths.restoredNodes)) {
+    await (await import('../operations/rebuild/restore.ts')).readdressNodes(managed)
+    platform.files.remove(paths.restoredNodes)
+  }
+  // A member cannot start before the store has added it. Once it has data, a quorum may need it.
   const joining = managed.cluster.membership?.joining
-  await managed.supervisor.start(({ name }) => name !== joining)
-  if (joining) (await import('../operations/members.ts')).resumeJoin(managed, joining)
+  await managed.supervisor.start(({ name }) => name !== joining || hasMemberData(platform, managed.dir, name))
+  resumeInBackground(managed)
 }
 
 async function finishStartup(managed: ManagedCluster): Promise<void> {
@@ -198,62 +195,15 @@ async function finishStartup(managed: ManagedCluster): Promise<void> {
     cluster.shape.members > 0 &&
     (await managed.supervisor.status()).members.every(({ healthy }) => healthy)
   )
-    await managed.apply({ ...cluster, membership: foundedMembership(cluster) })
+    await managed.update((current) =>
+      replan(current, { membership: current.membership ?? foundedMembership(current) }),
+    )
   startMaintenance(managed)
 }
 
-/** Combines the flags with the existing cluster or the backup. */
-async function defineCluster(
-  options: BringUpOptions,
-  existing: ClusterFile | undefined,
-): Promise<ClusterFile> {
-  const { platform, shell, dir, backup } = options
-  const runtime = await chooseRuntime(shell, platform, {
-    dir,
-    existing,
-    requested: options.runtime ?? (existing ? undefined : backup?.cluster.runtime.kind),
-  })
-  const resolve = async (requested: UpOptions, before: ClusterFile | undefined) => {
-    const { cluster, conflict } = await resolveCluster(platform, shell, {
-      requested,
-      dir,
-      existing: before,
-      runtime,
-    })
-    if (conflict)
-      options.onNote(
-        `port ${conflict.port} for ${conflict.name} is held by ${conflict.holder}; using ports from ${cluster.basePort}`,
-      )
-    return cluster
-  }
-  if (backup) return (await import('../backup/restore.ts')).restoreCluster(options, backup, existing, resolve)
-  if (existing?.membership && !existing.machine && platform.files.list(clusterPaths(dir).data).length === 0) {
-    options.onNote('the data directory is empty, so the cluster starts with an empty store')
-    return resolve(options.requested, { ...existing, membership: undefined })
-  }
-  return resolve(options.requested, existing)
-}
-
-/** Runs the preflight checks, and writes the cluster's configuration and certificates. */
-async function prepare(
-  options: BringUpOptions,
-  existing: ClusterFile | undefined,
-  steps: StepCounter,
-): Promise<ClusterFile> {
-  const { platform, shell, dir } = options
+/** Writes the certificates and the files that refer to them. Returns a summary. */
+async function prepareCredentials({ platform, dir }: BringUpOptions, cluster: ClusterFile): Promise<string> {
   const paths = clusterPaths(dir)
-  const orphans = await killOrphans(platform, paths.children)
-  if (orphans.length > 0) options.onNote(`killed processes left by an earlier run: ${orphans.join(' ')}`)
-  const cluster = await defineCluster(options, existing)
-  if (existing?.network && JSON.stringify(existing.network) !== JSON.stringify(cluster.network)) {
-    await removeNodes(platform, { cluster: existing, dir })
-  }
-  writeClusterFile(platform.files, dir, cluster)
-  rememberCluster(shell, platform.files, { dir, cluster })
-  steps.done(
-    'preflight',
-    existing ? `cluster ${cluster.name}, created ${cluster.createdAt}` : `new cluster ${cluster.name}`,
-  )
   const issued = await certificateStoreOf(platform, dir)
     .ensure(cluster, platform.clock.wallMs())
     .catch((error: unknown) => {
@@ -264,11 +214,7 @@ async function prepare(
     })
   writeConfiguration(platform.files, { dir, cluster })
   platform.files.write(`${paths.run}/fault-token`, newToken(platform), { mode: 0o600 })
-  steps.done(
-    'certificates',
-    issued.length > 0 ? `${issued.length} issued` : `${planCertificates(cluster).length} kept`,
-  )
-  return cluster
+  return issued.length > 0 ? `${issued.length} issued` : `${planCertificates(cluster).length} kept`
 }
 
 function reasonsOf(managed: ManagedCluster, missing: readonly string[]): Readonly<Record<string, string>> {
@@ -319,10 +265,10 @@ export class StepCounter {
   #lastMs: number
   #count = 0
 
-  constructor(options: BringUpOptions, total: number) {
+  constructor(options: BringUpOptions, total: number, startMs: number) {
     this.#options = options
     this.#total = total
-    this.#lastMs = options.platform.clock.monotonicMs()
+    this.#lastMs = startMs
   }
 
   done(name: string, detail: string): void {

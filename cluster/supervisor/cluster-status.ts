@@ -6,9 +6,11 @@ import type { MemberStatus } from '../../store/client/index.ts'
 import type { ClusterFile } from '../definition/cluster-file.ts'
 import type { EtcdEndpointView } from '../store/etcd-engine.ts'
 import type { ActiveImpairment } from '../faults/impairment.ts'
+import { machineOf } from '../machines/registry.ts'
 import { nameFlag, withClusterFlag } from '../messages/hints.ts'
 import type { Problem } from '../messages/problem.ts'
 import { memberStatusOf, type Observation } from './observation.ts'
+import { lossOf, votersAmong } from './quorum-diagnosis.ts'
 import type { MachineRow } from './remote-machines.ts'
 import { findProblems } from './status-problems.ts'
 import type { ProcessView } from './supervised-process.ts'
@@ -29,6 +31,8 @@ export interface MemberRow {
   readonly healthy: boolean
   /** Partitioned by `skedia cut`. */
   readonly cut: boolean
+  /** Its directory is known to be missing, damaged or that of a removed member. */
+  readonly dataLost: boolean
   readonly restarts: number
   readonly lastChange: string | null
 }
@@ -79,6 +83,8 @@ export function clusterStatus(input: {
   /** Problems that do not come from the observations. */
   readonly problems?: readonly Problem[]
   readonly machines?: readonly MachineRow[] | undefined
+  /** An operation has stopped processes on purpose, so their state says nothing. */
+  readonly isInterrupted?: boolean
   readonly nowMs: number
 }): ClusterStatus {
   const { cluster, observations, etcd } = input
@@ -96,10 +102,15 @@ export function clusterStatus(input: {
   }
   const store = etcd ? etcdHealth(etcd) : ownHealth(input)
   const flag = nameFlag(input)
-  const problems = [
-    ...(input.problems ?? []),
-    ...findProblems({ ...store, observations, isEtcd: etcd !== undefined, impairments: base.impairments }),
-  ]
+  const addressOf = (name: string) => machineOf(cluster, name)?.address
+  const evidence = {
+    ...store,
+    observations,
+    isEtcd: etcd !== undefined,
+    impairments: base.impairments,
+    addressOf,
+  }
+  const problems = [...(input.problems ?? []), ...(input.isInterrupted ? [] : findProblems(evidence))]
     .map((problem) => ({ ...problem, fixes: withClusterFlag(problem.fixes, flag) }))
     .sort((one, other) => one.severity.localeCompare(other.severity))
   return { ...base, store: etcd ? 'etcd' : 'skedia', ...store, problems }
@@ -112,7 +123,10 @@ function ownHealth(input: {
   readonly nowMs: number
 }): StoreHealth {
   const { observations } = input
-  const members = observations.filter((one) => one.view.kind === 'store')
+  const stores = observations.filter((one) => one.view.kind === 'store')
+  const names = votersAmong(stores)
+  // A machine can be registered before its member is added.
+  const members = stores.filter((one) => !one.isUnreachable || names.includes(one.view.name))
   const leader = leaderAmong(members)
   const leaderStatus = leader && memberStatusOf(leader)
   const voters = members.filter((one) => !memberStatusOf(one)?.isLearner)
@@ -160,6 +174,7 @@ function etcdRow({ endpoint, status }: EtcdEndpointView, leader: MemberStatus | 
     upMs: null,
     healthy: status !== undefined && leader !== undefined && status.leaderId === leader.id,
     cut: false,
+    dataLost: false,
     restarts: 0,
     lastChange: null,
   }
@@ -197,6 +212,7 @@ function memberRow(one: Observation, leader: MemberStatus | undefined, nowMs: nu
     upMs: upMs(one.view, nowMs),
     healthy: follows(one, leader),
     cut: one.isCut,
+    dataLost: lossOf(one) !== undefined,
     restarts: one.view.restarts,
     lastChange: status?.lastChange ?? null,
   }

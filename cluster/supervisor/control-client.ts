@@ -1,11 +1,13 @@
 /** The client of the supervisor's control port. */
 import { trusted } from '../../api/meta/json.ts'
-import type { ByteSource, HttpClient } from '../../platform/network.ts'
+import { messageOf } from '../../platform/assert.ts'
+import { DeadlineExceeded } from '../../platform/clock.ts'
+import type { ByteSource } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { CliError, type ErrorCode, errorCodes, type Fix } from '../messages/cli-error.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
 import type { ActiveImpairment, Impairment, Partition } from '../faults/impairment.ts'
-import { fetchText, readText } from '../health/http-text.ts'
+import { fetchText, readText, type TextResponse } from '../health/http-text.ts'
 import { clusterFlag } from '../messages/hints.ts'
 import type { FoundCluster } from '../directory/location.ts'
 import { type OperationRequest, operationTimeoutMs, type RecoveryPlan } from '../operations/protocol.ts'
@@ -15,8 +17,8 @@ import type { Acted, Action } from './supervisor.ts'
 
 type ControlPlatform = Pick<Platform, 'clock' | 'files' | 'processes' | 'network'>
 
-/** Longer than any wait of the supervisor for a process. */
-const requestTimeoutMs = 15_000
+/** Longer than any wait of the supervisor for a process, even on a machine that is short of CPU. */
+const defaultTimeoutMs = 60_000
 
 export interface ControlClient {
   readonly supervisorPid: number
@@ -38,23 +40,38 @@ export interface ControlClient {
 }
 
 /** Undefined if the cluster is not running. */
-export function connectControl(platform: ControlPlatform, found: FoundCluster): ControlClient | undefined {
+export function connectControl(
+  platform: ControlPlatform,
+  found: FoundCluster,
+  timeoutMs: number = defaultTimeoutMs,
+): ControlClient | undefined {
   const path = clusterPaths(found.dir).control
   const control = readControlFile(platform, path)
   if (control === undefined) return undefined
-  const client = platform.network.httpClient({ connectTimeoutMs: 2_000 })
+  const client = platform.network.httpClient({ connectTimeoutMs: timeoutMs })
+  const isAlive = () => readControlFile(platform, path)?.pid === control.pid
+  const call = <T>(method: string, route: string, body?: unknown): Promise<T> =>
+    fetchText(platform, client, {
+      method,
+      ...addressed(control, route),
+      ...(body === undefined ? {} : { body: JSON.stringify(body) }),
+      timeoutMs: route === 'operate' ? operationTimeoutMs : timeoutMs,
+    }).then(
+      (response) => parseResponse<T>(response),
+      (cause: unknown) => Promise.reject(noResponse(found, { cause, route, isAlive: isAlive() })),
+    )
   return {
     supervisorPid: control.pid,
     status: async () => {
       // A supervisor of release 0.2.0 or older reports no problems.
-      const status = await call<Omit<ClusterStatus, 'problems'>>(platform, client, control, 'GET', 'status')
+      const status = await call<Omit<ClusterStatus, 'problems'>>('GET', 'status')
       return { problems: [], ...status }
     },
-    operate: (request) => call<string>(platform, client, control, 'POST', 'operate', request),
-    planRecovery: () => call<RecoveryPlan>(platform, client, control, 'GET', 'recovery-plan'),
-    act: (action, target) => call<Acted>(platform, client, control, 'POST', 'act', { action, target }),
-    impair: (impairment) => call<ActiveImpairment>(platform, client, control, 'POST', 'impair', impairment),
-    clear: (ids) => call<number>(platform, client, control, 'POST', 'mend', { ids }),
+    operate: (request) => call<string>('POST', 'operate', request),
+    planRecovery: () => call<RecoveryPlan>('GET', 'recovery-plan'),
+    act: (action, target) => call<Acted>('POST', 'act', { action, target }),
+    impair: (impairment) => call<ActiveImpairment>('POST', 'impair', impairment),
+    clear: (ids) => call<number>('POST', 'mend', { ids }),
     events: async (signal) => {
       const { status, body } = await client.request({
         method: 'GET',
@@ -65,16 +82,20 @@ export function connectControl(platform: ControlPlatform, found: FoundCluster): 
       return body
     },
     stop: async () => {
-      await call<unknown>(platform, client, control, 'POST', 'stop')
+      await call<unknown>('POST', 'stop')
     },
-    isAlive: () => readControlFile(platform, path) !== undefined,
+    isAlive,
     close: () => client.close(),
   }
 }
 
 /** As `connectControl`. @throws CliError E_NOT_RUNNING */
-export function requireControl(platform: ControlPlatform, found: FoundCluster): ControlClient {
-  const control = connectControl(platform, found)
+export function requireControl(
+  platform: ControlPlatform,
+  found: FoundCluster,
+  timeoutMs?: number,
+): ControlClient {
+  const control = connectControl(platform, found, timeoutMs)
   if (control !== undefined) return control
   throw notRunning(found)
 }
@@ -104,20 +125,27 @@ function addressed(
   }
 }
 
-async function call<T>(
-  platform: ControlPlatform,
-  client: HttpClient,
-  control: ControlFile,
-  method: string,
-  path: string,
-  body?: unknown,
-): Promise<T> {
-  const { status, text } = await fetchText(platform, client, {
-    method,
-    ...addressed(control, path),
-    ...(body === undefined ? {} : { body: JSON.stringify(body) }),
-    timeoutMs: path === 'operate' ? operationTimeoutMs : requestTimeoutMs,
+function noResponse(
+  found: FoundCluster,
+  { cause, route, isAlive }: { readonly cause: unknown; readonly route: string; readonly isAlive: boolean },
+): CliError {
+  const outcome = route === 'operate' ? '; the next start finishes or undoes the operation' : ''
+  const isTimeout = cause instanceof DeadlineExceeded
+  return new CliError({
+    code: isTimeout ? 'E_TIMEOUT' : 'E_NOT_RUNNING',
+    message: `the supervisor of cluster ${found.cluster.name} ${isAlive ? 'does not respond' : 'has exited'}`,
+    found: messageOf(cause) + (isAlive ? '' : outcome),
+    fixes: isAlive
+      ? [
+          { command: 'skedia status', why: 'try again' },
+          { command: 'skedia down', why: 'or stop it' },
+        ]
+      : notRunning(found).fixes,
+    cause,
   })
+}
+
+function parseResponse<T>({ status, text }: TextResponse): T {
   const parsed: unknown = JSON.parse(text)
   // Responses come from Skedia's own supervisor and are not validated.
   if (status === 200) return trusted<T>(parsed)

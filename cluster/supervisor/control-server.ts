@@ -5,7 +5,7 @@
  *     GET  /status                      → ClusterStatus
  *     POST /act   {action, target}      → Acted
  *     POST /impair   Impairment         → ActiveImpairment
- *     POST /mend  {ids?}                → how many frames, syncs and timers they have hit
+ *     POST /clear {ids?}                → how many frames, syncs and timers they have hit; also /mend
  *     POST /operate  OperationRequest   → one line that says what was done
  *     GET  /recovery-plan               → RecoveryPlan
  *     POST /stop                        → {} and then the cluster stops
@@ -16,6 +16,7 @@ import type { Dashboard } from '../../dashboard/index.ts'
 import { messageOf } from '../../platform/assert.ts'
 import type { Crypto } from '../../platform/crypto.ts'
 import type { HttpRequest, HttpResponse, Listener, Network } from '../../platform/network.ts'
+import { portBlockSize } from '../definition/cluster-plan.ts'
 import { CliError, errorObject, exitCodes } from '../messages/cli-error.ts'
 import { readText } from '../health/http-text.ts'
 import { ManagedCluster } from '../operations/managed-cluster.ts'
@@ -36,12 +37,17 @@ interface ControlOptions {
 }
 
 /** Serves until the listener is closed. */
-export function listenControl(options: ControlOptions): Promise<Listener> {
-  return options.network.listenHttp({
+export async function listenControl(options: ControlOptions): Promise<Listener> {
+  const listener = await options.network.listenHttp({
     address: { host: '127.0.0.1', port: 0 },
     tls: undefined,
     handler: { request: (request) => guarded(options, request) },
   })
+  // The system may choose a port that a process of the cluster is about to need.
+  const offset = listener.address.port - options.managed.cluster.basePort
+  return offset >= 0 && offset < portBlockSize
+    ? listenControl(options).finally(() => listener.close())
+    : listener
 }
 
 async function guarded(options: ControlOptions, request: HttpRequest): Promise<HttpResponse> {
@@ -72,14 +78,18 @@ async function route(options: ControlOptions, request: HttpRequest): Promise<Htt
     }
     case 'POST /impair':
       return json(200, await options.supervisor.impairments.impair(await readJson(request)))
+    case 'POST /clear':
     case 'POST /mend':
       return json(200, await options.supervisor.impairments.clear(parseIds(await readJson(request))))
     case 'POST /operate': {
-      const { runOperation } = await import('../operations/operations.ts')
-      return json(200, await runOperation(options.managed, await readJson(request)))
+      const { runRequest } = await import('../operations/operations.ts')
+      return json(200, await runRequest(options.managed, await readJson(request)))
     }
     case 'GET /recovery-plan':
-      return json(200, await (await import('../operations/recovery.ts')).planRecovery(options.managed))
+      return json(
+        200,
+        await (await import('../operations/rebuild/recovery.ts')).planRecovery(options.managed),
+      )
     case 'POST /stop':
       options.onStop()
       return json(200, {})
@@ -126,7 +136,7 @@ function parseIds(parsed: unknown): readonly number[] | undefined {
   }
   throw new CliError({
     code: 'E_USAGE',
-    message: 'POST /mend needs {ids}, or {} for all',
+    message: 'POST /clear needs {ids}, or {} for all',
     found: JSON.stringify(parsed).slice(0, 200),
   })
 }

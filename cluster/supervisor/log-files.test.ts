@@ -1,6 +1,9 @@
 import t from 'tap'
+import { closeSync, openSync, readdirSync, readFileSync, statSync, writeFileSync, writeSync } from 'node:fs'
+import { createNodeDisk } from '../../platform/node/disk.ts'
+import { createNodeFiles } from '../../platform/node/files.ts'
 import { FakeFiles } from '../testing/fakes.ts'
-import { lastError, lastLines, logBytesMax, renderLogLine, trimLogs } from './log-files.ts'
+import { lastError, lastLines, logBytesMax, renderLogLine, rotateLogs } from './log-files.ts'
 
 const line = (fields: Record<string, unknown>) =>
   JSON.stringify({ level: 'info', time: '2026-01-01T10:20:30.456Z', component: 'm1', pid: 7, ...fields })
@@ -41,10 +44,16 @@ void t.test('without an error, the last logged problem is used', async (t) => {
   t.equal(lastError(files, '/l'), undefined)
 })
 
-void t.test('an oversized log is rotated', async (t) => {
-  const files = new FakeFiles()
-  files.write('/logs/m1.log', 'x'.repeat(logBytesMax + 1))
-  files.write('/logs/m2.log', 'short')
-  trimLogs(files, '/logs')
-  t.same([...files.texts.keys()].sort(), ['/logs/m1.log.1', '/logs/m2.log'])
+void t.test('a log is rotated while its process keeps it open', async (t) => {
+  const directory = t.testdir()
+  const log = openSync(`${directory}/m1.log`, 'a', 0o600)
+  writeSync(log, Buffer.alloc(logBytesMax + 1))
+  writeFileSync(`${directory}/a1.log`, 'small')
+  rotateLogs({ files: createNodeFiles(), disk: createNodeDisk() }, directory)
+  writeSync(log, 'later')
+  closeSync(log)
+  t.same(readdirSync(directory), ['a1.log', 'm1.log', 'm1.log.1'])
+  t.equal(readFileSync(`${directory}/m1.log`, 'utf8'), 'later')
+  const { size, mode } = statSync(`${directory}/m1.log.1`)
+  t.same([size, mode & 0o777], [logBytesMax + 1, 0o600])
 })

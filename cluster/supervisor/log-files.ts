@@ -1,15 +1,29 @@
 /** The logs of a cluster's processes: one JSON line per event in `logs/<process>.log`. */
 import type { Files } from '../../platform/files.ts'
+import type { Platform } from '../../platform/platform.ts'
 
-/** At startup, a larger log is rotated to `<name>.log.1`. */
+/** A larger log is rotated to `<name>.log.1`. */
 export const logBytesMax = 16 * 1024 * 1024
 
-/** Rotates oversized logs. */
-export function trimLogs(files: Files, directory: string): void {
-  for (const name of files.list(directory)) {
-    const path = `${directory}/${name}`
-    if (name.endsWith('.log') && (files.stat(path)?.sizeBytes ?? 0) > logBytesMax)
-      files.rename(path, `${path}.1`)
+/**
+ * Rotates oversized logs. A process keeps its file open for appending, so the file is copied and truncated,
+ * as with logrotate's `copytruncate`. A line written between the two is lost.
+ */
+export function rotateLogs({ files, disk }: Pick<Platform, 'files' | 'disk'>, directory: string): void {
+  for (const path of files.list(directory).map((name) => `${directory}/${name}`)) {
+    const { sizeBytes = 0, mode = 0o600 } = files.stat(path) ?? {}
+    if (!path.endsWith('.log') || sizeBytes <= logBytesMax) continue
+    const position = Math.max(0, sizeBytes - 2 * logBytesMax)
+    const bytes = files.readBytes(path, { position, length: sizeBytes - position })
+    // Before the copy is written, so that rotation works on a full disk.
+    const file = disk.open(path)
+    try {
+      file.truncate(0)
+    } finally {
+      file.close()
+    }
+    files.remove(`${path}.1`)
+    files.write(`${path}.1`, bytes, { mode })
   }
 }
 

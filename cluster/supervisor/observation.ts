@@ -1,6 +1,7 @@
 /** The state of one process: as the supervisor sees it, and as its health endpoint reports it. */
 import type { RaftActivity } from '../../raft/index.ts'
 import type { MemberStatus } from '../../store/client/index.ts'
+import type { StoreMember } from '../../store/index.ts'
 import type { HealthStatus } from '../health/health-server.ts'
 import type { ProcessView } from './supervised-process.ts'
 
@@ -11,12 +12,32 @@ export interface Observation {
   readonly isCut: boolean
   /** It runs on another machine, which sends no heartbeats. */
   readonly isUnreachable?: boolean
+  /** Of a member: whether its directory has data. Undefined if it need not have any yet. */
+  readonly hasData?: boolean | undefined
+  /** Its machine is short of CPU, so silence does not show a failure. */
+  readonly isStarved?: boolean | undefined
   /** The last error in its log, while it is not working. */
   readonly lastError?: string | undefined
 }
 
 /** The `detail` in a store member's `/status`. */
-export type MemberDetail = MemberStatus & { readonly activity?: RaftActivity; readonly voterCount?: number }
+export type MemberDetail = MemberStatus & {
+  readonly activity?: RaftActivity
+  readonly voterCount?: number
+  /** Undefined while a voter has not published its name, and before release 0.4.0. */
+  readonly voters?: readonly string[] | undefined
+}
+
+export function detailOf(member: StoreMember): MemberDetail {
+  const { raft, machine } = member.inspect
+  const names = raft.status().confState.voters.map((id) => machine.state.members.get(id)?.name ?? '')
+  return {
+    ...member.status(),
+    activity: raft.activity(),
+    voterCount: names.length,
+    voters: names.includes('') ? undefined : names,
+  }
+}
 
 /** Undefined unless the process is a store member that responded. */
 export function memberStatusOf(one: Observation): MemberDetail | undefined {

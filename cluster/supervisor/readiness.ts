@@ -13,15 +13,12 @@ import { endpointOf } from '../definition/configuration.ts'
 import { etcdReadyText } from '../store/etcd-engine.ts'
 import { fetchText } from '../health/http-text.ts'
 import { memberStatusOf, type Observation } from './observation.ts'
+import { failuresMax } from './supervised-process.ts'
 import type { Supervisor } from './supervisor.ts'
 
-/** Consecutive exits after which a process is no longer waited for. */
-export const failuresMax = 6
-const followTimeoutMs = 5_000
+const followTimeoutMinMs = 5_000
 /** Polling competes with the starting processes for CPU time. */
 const pollMs = 120
-/** The API accepts writes after this stage. */
-export const apiStage = 'apiservers, front'
 
 /** A startup stage. `reached` returns its summary once it is complete. */
 export interface Stage {
@@ -38,6 +35,8 @@ export interface ReadinessOptions {
   readonly adminTls: TlsIdentity
   readonly timeoutMs: number
   readonly signal: AbortSignal
+  /** Returns whether the built-in objects exist. */
+  readonly ensureAddons: () => Promise<boolean>
   /** Called once per stage, in order. */
   readonly onStage: (name: string, detail: string, ms: number) => void
 }
@@ -51,7 +50,7 @@ export interface Readiness {
 /** Polls until every stage is complete or the timeout expires. @throws the signal's reason */
 export async function awaitReady(options: ReadinessOptions): Promise<Readiness> {
   const { platform, supervisor } = options
-  const api = platform.network.httpClient({ tls: options.adminTls, connectTimeoutMs: 5_000 })
+  const api = platform.network.httpClient({ tls: options.adminTls, connectTimeoutMs: options.timeoutMs })
   const stages = stagesOf(options, api)
   const startMs = platform.clock.monotonicMs()
   let stageStartMs = startMs
@@ -72,20 +71,45 @@ export async function awaitReady(options: ReadinessOptions): Promise<Readiness> 
         await sleep(platform.clock, pollMs, options.signal)
       }
     }
-    const missing = [...(await detachedMembers(options)), ...givenUp(await supervisor.observe())]
-    return { missing: [...new Set(missing)], timedOut: false }
+    const elapsedMs = platform.clock.monotonicMs() - startMs
+    const leftMs = options.timeoutMs - elapsedMs
+    // A slow start shows a slow machine, on which members need longer too.
+    const detached = await detachedMembers(options, Math.max(followTimeoutMinMs, Math.min(elapsedMs, leftMs)))
+    const missing = [...new Set([...detached, ...givenUp(await supervisor.observe())])]
+    return missing.length > 0
+      ? { missing, timedOut: false }
+      : await awaitServing({ ...options, timeoutMs: leftMs })
   } finally {
     api.close()
   }
 }
 
-/** Members that run but do not follow the leader, for example because their peers refuse them. */
-async function detachedMembers({
+/**
+ * Waits until `status` would report no missing quorum, apiserver or leader, which can be lost again during
+ * startup.
+ */
+export async function awaitServing({
   platform: { clock },
   supervisor,
+  timeoutMs,
   signal,
-}: ReadinessOptions): Promise<readonly string[]> {
-  const deadlineMs = clock.monotonicMs() + followTimeoutMs
+}: Pick<ReadinessOptions, 'platform' | 'supervisor' | 'timeoutMs' | 'signal'>): Promise<Readiness> {
+  const deadlineMs = clock.monotonicMs() + timeoutMs
+  for (;;) {
+    const { problems } = await supervisor.status()
+    const missing = problems.flatMap(({ code }) => (code.startsWith('no-') ? code.slice('no-'.length) : []))
+    if (missing.length === 0 || clock.monotonicMs() > deadlineMs)
+      return { missing, timedOut: missing.length > 0 }
+    await sleep(clock, pollMs, signal)
+  }
+}
+
+/** Members that run but do not follow the leader, for example because their peers refuse them. */
+async function detachedMembers(
+  { platform: { clock }, supervisor, signal }: ReadinessOptions,
+  timeoutMs: number,
+): Promise<readonly string[]> {
+  const deadlineMs = clock.monotonicMs() + timeoutMs
   for (;;) {
     const detached = (await supervisor.observe(['store'])).filter(
       (one) => !isGivenUp(one) && memberStatusOf(one)?.leaderId === undefined,
@@ -102,7 +126,7 @@ function stagesOf(options: ReadinessOptions, api: HttpClient): readonly Stage[] 
   const stages: readonly Stage[] = [
     ...storeStages(options),
     {
-      name: apiStage,
+      name: 'apiservers, front',
       kinds: ['apiserver', 'front'],
       reached: async (all) => whenReady(all, 'ready'),
     },
@@ -115,7 +139,7 @@ function stagesOf(options: ReadinessOptions, api: HttpClient): readonly Stage[] 
         // Pods are rejected until a controller has created this ServiceAccount.
         const account =
           leaders && (await readApi(options, api, '/api/v1/namespaces/default/serviceaccounts/default'))
-        return account === undefined ? undefined : leaders
+        return account !== undefined && (await options.ensureAddons()) ? leaders : undefined
       },
     },
     {
@@ -197,13 +221,17 @@ async function readyNodes(
 }
 
 async function readApi(
-  { platform, cluster, signal }: ReadinessOptions,
+  { platform, cluster, signal, timeoutMs }: ReadinessOptions,
   api: HttpClient,
   path: string,
 ): Promise<unknown> {
   try {
     const url = `${endpointOf(cluster)}${path}`
-    const { status, text } = await fetchText(platform, api, { url, timeoutMs: 5_000, signal })
+    const { status, text } = await fetchText(platform, api, {
+      url,
+      timeoutMs: Math.min(timeoutMs, Math.max(5_000, timeoutMs / 4)),
+      signal,
+    })
     return status === 200 ? JSON.parse(text) : undefined
   } catch {
     return undefined // no apiserver is reachable yet

@@ -25,7 +25,8 @@ export interface RemoteState {
 export interface RemoteMachines {
   /** From the latest heartbeats, so it can be a few seconds old. */
   state(): RemoteState
-  isReachable(machine: MachineRecord): boolean
+  /** The numbers of the other machines that send heartbeats. */
+  reachable(): readonly number[]
   /** Sends a control request to another control-plane machine. @throws CliError */
   forward<T>(
     machine: MachineRecord,
@@ -34,5 +35,5 @@ export interface RemoteMachines {
     timeoutMs?: number,
   ): Promise<T>
   /** @throws StoreError without a quorum */
-  changeRegistry(change: (registry: Registry) => Registry): Promise<void>
+  changeRegistry(change: (registry: Registry) => Registry, timeoutMs?: number): Promise<void>
 }

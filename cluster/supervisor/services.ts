@@ -18,7 +18,7 @@ export interface Services {
   stopNow(): Promise<void>
 }
 
-/** Opens the API endpoint, the metrics relay and the control port. */
+/** Opens the API endpoint, the metrics relay and the control port. After a failure it can be called again. */
 export async function openServices(
   options: ControlPortOptions,
   managed: ManagedCluster,
@@ -35,19 +35,15 @@ export async function openServices(
     const endpoint = await openApiEndpoint(platform, managed)
     opened.push(endpoint)
     opened.push(await openMetricsRelay(withNodeAccess(platform, managed), supervisor))
-    if (machine)
-      opened.push(
-        await (await import('../machines/machine-server.ts')).startMachineServices(
-          managed,
-          endpoint,
-          machine,
-        ),
-      )
+    const machines =
+      machine &&
+      (await (await import('../machines/machine-server.ts')).startMachineServices(managed, endpoint, machine))
+    if (machines) opened.push(machines)
     writePidFile(managed)
     control = await openControlPort(options, managed)
     opened.push(control)
+    machines?.startHeartbeats()
   } catch (error) {
-    await managed.close()
     await closeOpened()
     throw error
   }

@@ -3,12 +3,15 @@ import type { Fix } from '../messages/cli-error.ts'
 import type { ActiveImpairment } from '../faults/impairment.ts'
 import type { Problem } from '../messages/problem.ts'
 import { memberStatusOf, type Observation } from './observation.ts'
+import { diagnoseQuorum, isHeldDown, lossOf } from './quorum-diagnosis.ts'
 
 interface Evidence {
   readonly observations: readonly Observation[]
   readonly members: readonly { readonly name: string; readonly role: string; readonly healthy: boolean }[]
   readonly quorum: boolean
   readonly isEtcd: boolean
+  /** The address of the machine that runs a process. */
+  readonly addressOf: (name: string) => string | undefined
   readonly impairments: readonly ActiveImpairment[]
 }
 
@@ -41,19 +44,51 @@ export function clockSkewProblems(name: string, offsetMs: number, fix: Fix): rea
   ]
 }
 
-function quorumProblems({ quorum, members, isEtcd }: Evidence): readonly Problem[] {
+function quorumProblems({ quorum, members, isEtcd, observations, addressOf }: Evidence): readonly Problem[] {
   if (quorum) return []
   const up = members.filter(({ role }) => /leader|follower|candidate/.test(role)).length
-  return [
+  const problem = (text: string, ...fixes: readonly Fix[]): readonly Problem[] => [
     {
       code: 'no-quorum',
       severity: 'error',
-      message: `no quorum: ${up} of ${members.length} members up, so writes are blocked`,
-      fixes: isEtcd
-        ? [{ command: 'etcdctl endpoint status --cluster' }]
-        : [{ command: 'skedia recover', why: 'only if the missing members cannot be brought back' }],
+      message: `no quorum: ${up} of ${members.length} members up, ${text}`,
+      fixes,
     },
   ]
+  if (isEtcd) return problem('so writes are blocked', { command: 'etcdctl endpoint status --cluster' })
+  const stores = observations.filter(({ view }) => view.kind === 'store')
+  const { verdict, missing, responding, majority } = diagnoseQuorum(stores)
+  // The shortage is reported instead.
+  const slow = missing.filter(isSlow).length
+  if (stores.some(({ isStarved }) => isStarved) && responding + slow >= majority) return []
+  const fixOf = (one: Observation): Fix =>
+    one.isUnreachable ? { command: 'skedia status', why: `on ${addressOf(one.view.name)}` } : stateOf(one).fix
+  switch (verdict) {
+    case 'electing':
+      return problem('and they are electing a leader', { command: 'skedia status', why: 'in a few seconds' })
+    case 'missing': {
+      const isHidden = missing.filter(({ isUnreachable }) => isUnreachable).length >= majority
+      const text = isHidden
+        ? 'as far as this machine can see; the others may have one'
+        : 'so writes are blocked'
+      return problem(text, ...missing.map(fixOf))
+    }
+    case 'lost':
+      return problem('and the others have lost their data', { command: 'skedia recover' })
+    case 'empty':
+      return problem(
+        'and none has data',
+        { command: 'skedia down' },
+        { command: 'skedia up --restore FILE', why: 'with your newest backup' },
+      )
+  }
+}
+
+/** It runs, and probably just responds late. */
+function isSlow(one: Observation): boolean {
+  return (
+    one.isStarved === true && one.view.phase === 'running' && !isHeldDown(one) && one.health === undefined
+  )
 }
 
 function alarmProblems(one: Observation): readonly Problem[] {
@@ -92,7 +127,9 @@ function controlPlaneProblems(observations: readonly Observation[]): readonly Pr
   return roles.flatMap(([kind, code, message]) => {
     const replicas = observations.filter(({ view }) => view.kind === kind)
     const [first] = replicas
-    const isServed = replicas.some(({ health }) => (kind === 'apiserver' ? health?.ready : health?.leading))
+    const isServed =
+      replicas.some(({ health }) => (kind === 'apiserver' ? health?.ready : health?.leading)) ||
+      replicas.some(isSlow)
     return first && !isServed ? { code, severity: 'error', message, fixes: [stateOf(first).fix] } : []
   })
 }
@@ -119,17 +156,18 @@ function memberProblem(
       command: 'etcdctl endpoint status --cluster',
     })
   // Its machine is reported instead.
-  if (one.isUnreachable) return undefined
+  if (one.isUnreachable || isSlow(one)) return undefined
   const { text, fix } = stateOf(one)
+  const loss = lossOf(one)
+  // A replacement needs a quorum, whose absence has its own advice.
+  const lost = (code: string, what: string): Problem => ({
+    ...warning(code, what, fix),
+    fixes: quorum ? [replaceFix(name)] : [],
+  })
+  if (loss === 'corrupt') return lost('member-corrupt', `cannot start: ${one.lastError}`)
   const cause = isHeldDown(one) ? '' : (one.lastError ?? '')
-  if (/another data directory|cannot join|join an existing|was removed/.test(cause))
-    return warning(
-      'member-refused',
-      'is refused by the cluster: its data is missing, or it was removed',
-      replaceFix(name),
-    )
-  if (!one.health?.ready && /damaged|corrupt|checksum|identity/i.test(cause))
-    return warning('member-corrupt', `cannot start: ${cause}`, replaceFix(name))
+  if (loss || (quorum && /another data directory|cannot join|join an existing/.test(cause)))
+    return lost('member-refused', 'is refused by the cluster: its data is missing, or it was removed')
   if (!one.health?.ready || one.isCut) return warning('member-unavailable', text, fix)
   return quorum ? warning('member-unavailable', 'is not following the leader', fix) : undefined
 }
@@ -139,7 +177,8 @@ function replaceFix(name: string): Fix {
 }
 
 function processProblem(one: Observation, hasQuorum: boolean): Problem | undefined {
-  if (one.view.kind === 'store' || one.health?.ready || (one.health && !hasQuorum)) return undefined
+  if (one.view.kind === 'store' || one.health?.ready || (one.health && !hasQuorum) || isSlow(one))
+    return undefined
   const { text, fix } = stateOf(one)
   return {
     code: 'process-unavailable',
@@ -147,11 +186,6 @@ function processProblem(one: Observation, hasQuorum: boolean): Problem | undefin
     message: `${one.view.name} ${text}`,
     fixes: [fix],
   }
-}
-
-/** Whether the user stopped, paused or partitioned it. Errors in its log are then out of date. */
-function isHeldDown({ view, isCut }: Observation): boolean {
-  return isCut || view.isPaused || view.phase === 'down' || view.phase === 'stopped'
 }
 
 function stateOf(one: Observation): { readonly text: string; readonly fix: Fix } {

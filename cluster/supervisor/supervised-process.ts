@@ -21,6 +21,9 @@ export const backoffMaxMs = 10_000
 /** A run of this length resets the backoff. */
 export const healthyRunMs = 10_000
 
+/** Consecutive exits after which a process is no longer waited for. */
+export const failuresMax = 6
+
 /** A snapshot of a process's state. */
 export interface ProcessView {
   readonly name: string

@@ -22,11 +22,16 @@ import { ImpairmentBoard } from '../faults/impairment-board.ts'
 import { actOn, fetchHealth, healthTimeoutMs, healthUrl } from '../health/health-client.ts'
 import { clusterFlag } from '../messages/hints.ts'
 import { hostProcessesOf } from '../host/host-processes.ts'
-import { machineOf } from '../machines/registry.ts'
+import { machineOf, removedError } from '../machines/registry.ts'
 import type { Problem } from '../messages/problem.ts'
 import { commandLineOf } from '../definition/process-arguments.ts'
+import { isChange } from '../operations/intent.ts'
+import { type Entry, Journal } from '../operations/journal.ts'
+import { holdsMembers } from '../operations/rebuild/rebuild-plan.ts'
+import { hasMemberData } from '../store/member-data.ts'
 import { membersOf } from '../store/store-members.ts'
 import { clusterStatus, type ClusterStatus } from './cluster-status.ts'
+import { CpuShortage, cpuProblem } from './cpu-shortage.ts'
 import { lastError } from './log-files.ts'
 import { metricsTokenOf } from './metrics-relay.ts'
 import { memberStatusOf, type Observation } from './observation.ts'
@@ -75,6 +80,7 @@ const stopOrder: readonly (readonly ProcessKind[])[] = [
   ['store'],
 ]
 const stopGraceMs = 5_000
+const starvedHealthTimeoutMs = 20_000
 const etcdTimeoutMs = 1_000
 /** Further consecutive exits of a process are not reported. */
 const notesInRowMax = 3
@@ -84,8 +90,6 @@ export class Supervisor {
   readonly impairments: ImpairmentBoard
   /** The token of the metrics relay. */
   readonly metricsToken: string
-  /** By process name: flags to append at its next start. */
-  readonly extraFlags = new Map<string, readonly string[]>()
   /** True while another supervisor owns the files in `run/`, during an upgrade. */
   isStandby = false
   /** Set if the cluster spans several machines. */
@@ -93,6 +97,7 @@ export class Supervisor {
   readonly #options: SupervisorOptions
   readonly #processes = new Map<string, SupervisedProcess>()
   readonly #problemSources: (() => readonly Problem[])[] = []
+  readonly #cpu: CpuShortage
   readonly #cut = new Set<string>()
   readonly #health: HttpClient
   /** Set if the store is an external etcd. */
@@ -106,7 +111,8 @@ export class Supervisor {
     this.#options = options
     this.#cluster = options.cluster
     this.metricsToken = metricsTokenOf(options.platform.crypto, options.faultToken)
-    this.#health = options.platform.network.httpClient({ connectTimeoutMs: healthTimeoutMs })
+    this.#health = options.platform.network.httpClient({ connectTimeoutMs: starvedHealthTimeoutMs })
+    this.#cpu = new CpuShortage(options.platform)
     const { etcd } = options.cluster
     this.#etcd = etcd && openEtcdEngine(options.platform, etcd)
     for (const spec of options.cluster.processes) this.#processes.set(spec.name, this.#supervise(spec))
@@ -154,11 +160,7 @@ export class Supervisor {
   commandLineOf(name: string): CommandLine {
     const { dir, nodePath, entry } = this.#options
     const cluster = this.#cluster
-    const { command, args } = commandLineOf(
-      { cluster, paths: clusterPaths(dir), nodePath, entry },
-      processNamed(cluster, name),
-    )
-    return { command, args: [...args, ...(this.extraFlags.get(name) ?? [])] }
+    return commandLineOf({ cluster, paths: clusterPaths(dir), nodePath, entry }, processNamed(cluster, name))
   }
 
   /** `source` is called for every status, so it must be cheap. */
@@ -174,7 +176,17 @@ export class Supervisor {
 
   /** The problems of this machine that do not follow from the state of a process. */
   localProblems(): readonly Problem[] {
-    return this.#problemSources.flatMap((source) => source())
+    const { share } = this.#cpu
+    return [
+      ...(share === undefined ? [] : [cpuProblem(share)]),
+      ...this.#problemSources.flatMap((source) => source()),
+    ]
+  }
+
+  /** Called regularly, so that `status` judges a recent period. */
+  sampleCpu(): void {
+    const servers = this.views().filter(({ kind }) => kind === 'store' || kind === 'apiserver')
+    this.#cpu.sample([this.#options.platform.processes.pid, ...servers.flatMap(({ pid }) => pid ?? [])])
   }
 
   /** The processes of all machines. */
@@ -195,12 +207,16 @@ export class Supervisor {
     return [...this.#processes.values()].map((process) => process.view())
   }
 
-  /** Polls all processes, or those of the given kinds. Takes at most `healthTimeoutMs`. */
+  /** Polls all processes, or those of the given kinds. Takes longer if the machine is short of CPU. */
   async observe(kinds?: readonly ProcessKind[]): Promise<readonly Observation[]> {
     const selected = this.#cluster.processes.filter(
       (spec) => kinds === undefined || kinds.includes(spec.kind),
     )
-    return Promise.all(selected.map((spec) => this.#observe(spec)))
+    const observations = await Promise.all(selected.map((spec) => this.#observe(spec)))
+    this.sampleCpu()
+    return this.#cpu.share === undefined
+      ? observations
+      : observations.map((one) => ({ ...one, isStarved: true }))
   }
 
   /** The status of an external etcd's members. Undefined with the built-in store. */
@@ -216,16 +232,20 @@ export class Supervisor {
   /** Pass `observations` to reuse a recent poll of all processes. */
   async status(observations?: readonly Observation[]): Promise<ClusterStatus> {
     const { dir, platform } = this.#options
+    const seen = observations ?? (await this.observeAll())
     const cluster = this.#cluster
     const remote = this.remote?.state()
+    const isInterrupted =
+      cluster.isRemoved === true || this.#journal().some(({ intent }) => !isChange(intent))
     return clusterStatus({
       cluster,
-      problems: [...this.localProblems(), ...(remote?.problems ?? [])],
+      isInterrupted,
+      problems: [...this.localProblems(), ...(isInterrupted ? [] : (remote?.problems ?? []))],
       machines: remote?.machines,
       dir,
       endpoint: endpointOf(cluster),
       kubeconfig: clusterPaths(dir).kubeconfig,
-      observations: observations ?? (await this.observeAll()),
+      observations: seen,
       etcd: (await this.observeEtcd()) ?? remote?.etcd,
       impairments: this.impairments.list(),
       nowMs: platform.clock.monotonicMs(),
@@ -283,9 +303,17 @@ export class Supervisor {
     const { platform, dir } = this.#options
     const process = this.#process(spec.name)
     const view = process.view()
+    const timeoutMs = this.#cpu.share === undefined ? healthTimeoutMs : starvedHealthTimeoutMs
     const health =
-      view.phase === 'running' && !view.isPaused ? await fetchHealth(platform, this.#health, spec) : undefined
-    const observation = { view: process.view(), health, isCut: this.#cut.has(spec.name) }
+      view.phase === 'running' && !view.isPaused
+        ? await fetchHealth(platform, this.#health, spec, timeoutMs)
+        : undefined
+    const observation = {
+      view: process.view(),
+      health,
+      isCut: this.#cut.has(spec.name),
+      hasData: this.#hasData(spec),
+    }
     const isWorking = spec.kind === 'store' ? memberStatusOf(observation)?.leaderId : health?.ready
     if (isWorking) return observation
     // An earlier run's error explains the state only during a crash loop.
@@ -301,6 +329,7 @@ export class Supervisor {
         this.#cut.delete(spec.name)
         return process.kill()
       case 'start':
+        this.#requireStartable(spec)
         if (process.view().isPaused) process.resume()
         return process.start()
       case 'pause':
@@ -311,6 +340,31 @@ export class Supervisor {
       case 'heal':
         return this.#switchLinks(action, spec)
     }
+  }
+
+  /** Founders have no data before their first start. */
+  #hasData({ name, kind }: ProcessSpec): boolean | undefined {
+    const { platform, dir } = this.#options
+    const { membership } = this.#cluster
+    if (kind !== 'store' || membership === undefined) return undefined
+    return hasMemberData(platform, dir, name)
+  }
+
+  #journal(): readonly Entry[] {
+    return new Journal(this.#options.platform, this.#options.dir).entries()
+  }
+
+  /** @throws CliError */
+  #requireStartable({ name, kind }: ProcessSpec): void {
+    if (this.#cluster.isRemoved) throw removedError(this.#cluster)
+    const isHeld = this.#journal().some((entry) => entry.intent.kind === 'rebuild' && holdsMembers(entry))
+    if (isHeld && (kind === 'store' || kind === 'apiserver'))
+      throw new CliError({
+        code: 'E_OPERATION',
+        message: `cannot start ${name}`,
+        found: 'a recovery is replacing the store',
+        fixes: [{ command: 'skedia status' }],
+      })
   }
 
   async #switchLinks(action: 'cut' | 'heal', spec: ProcessSpec): Promise<void> {

@@ -1,83 +1,140 @@
 /** Starts a supervisor in place of a running one. The counterpart of `bring-up.ts` for `skedia upgrade`. */
-import { messageOf } from '../../platform/assert.ts'
-import type { Disk } from '../../platform/disk.ts'
-import { CliError } from '../messages/cli-error.ts'
-import { clusterPaths } from '../definition/cluster-file.ts'
-import { replan } from '../definition/cluster-plan.ts'
-import { writeConfiguration } from '../definition/configuration.ts'
+import { sleep } from '../../platform/clock.ts'
+import type { ClusterFile } from '../definition/cluster-file.ts'
+import { raisedSettings } from '../definition/settings.ts'
 import { lockDirectory } from '../directory/directory.ts'
 import { findCluster } from '../directory/location.ts'
-import { startClusterNetwork } from '../network/cluster-network.ts'
-import { startMaintenance } from '../operations/maintenance.ts'
+import { CliError, describeError } from '../messages/cli-error.ts'
+import { type RunningNetwork, startClusterNetwork } from '../network/cluster-network.ts'
+import type { Upgrade } from '../operations/intent.ts'
+import { Journal, lockOperations, newEntry } from '../operations/journal.ts'
 import { ManagedCluster } from '../operations/managed-cluster.ts'
-import { endProcess, takeOverProcesses } from '../operations/takeover.ts'
-import { busyPorts } from '../host/ports.ts'
-import { foundedMembership } from '../store/store-members.ts'
+import { runOperation } from '../operations/runner.ts'
+import { openStoreLock } from '../operations/store-lock.ts'
+import { restartReleased, storedCluster, upgraded, upgradeOperation } from '../operations/upgrade/upgrade.ts'
 import { version } from '../version.ts'
 import { type BringUpOptions, type RunningCluster, StepCounter, summarize, supervisorOf } from './bring-up.ts'
 import { requireControl } from './control-client.ts'
-import { openServices, writePidFile } from './services.ts'
+import { resumeInBackground, startMaintenance } from './maintenance.ts'
+import { awaitServing } from './readiness.ts'
+import { openServices, type Services } from './services.ts'
+
+const retryMs = 250
 
 /** @throws CliError; the old supervisor then still runs the cluster */
 export async function takeOver(options: BringUpOptions): Promise<RunningCluster> {
   const { platform, shell, dir } = options
-  const { files, clock } = platform
-  const startMs = clock.monotonicMs()
-  const found = findCluster(shell, files, { dir })
-  const old = requireControl(platform, found)
-  const upgradeLock = lockUpgrade(platform.disk, dir)
-  const cluster = replan(found.cluster, {
-    skediaVersion: version,
-    membership: found.cluster.membership ?? foundedMembership(found.cluster),
-  })
-  let network = await startClusterNetwork({ ...options, isStandby: true }, cluster)
-  const supervisor = supervisorOf(options, cluster, network)
+  const startMs = platform.clock.monotonicMs()
+  const found = findCluster(shell, platform.files, { dir })
+  const intent: Upgrade = { kind: 'upgrade', settings: checkUpgrade(found.cluster, options.requested) }
+  const cluster = upgraded(found.cluster, intent)
+  const network = await startClusterNetwork({ ...options, isStandby: true }, cluster)
+  const managed = new ManagedCluster(options, supervisorOf(options, cluster, network))
+  const { supervisor } = managed
   supervisor.isStandby = true
-  const managed = new ManagedCluster(options, supervisor)
-  const steps = new StepCounter(options, cluster.processes.length + 1)
+  const steps = new StepCounter(options, cluster.processes.length + 1, startMs)
   try {
-    await managed.certificates.ensure(cluster, clock.wallMs())
-    writeConfiguration(files, managed)
-    await takeOverProcesses(managed, old, (name) => {
-      steps.done(name, `runs ${version}`)
-      options.signal.throwIfAborted()
-    })
-    writePidFile(managed)
-    // After SIGTERM, the old supervisor would stop the pods.
-    if (old.isAlive()) await endProcess(platform, old.supervisorPid, 'SIGKILL')
+    await handOver(options, managed, intent, (name) => steps.done(name, `runs ${version}`))
   } catch (error) {
     await Promise.all([supervisor.stopNow(), network.close()])
     throw error
-  } finally {
-    old.close()
-    upgradeLock.release()
   }
-  const endpoint = { name: 'f1', port: cluster.basePort }
-  await managed.waitFor('the API port', async () => (await busyPorts(platform, [endpoint])).length === 0)
-  const lock = lockDirectory(platform, { dir, name: cluster.name })
-  const services = await openServices(options, managed, async () => {
-    await network.close()
-    lock.release()
-  })
-  if (cluster.runtime.rootless) network = await startClusterNetwork(options, cluster)
-  supervisor.isStandby = false
-  await managed.apply(cluster)
+  const services = await assumeServices(options, managed, { intent, network })
+  resumeInBackground(managed)
   startMaintenance(managed)
   steps.done('supervisor', `runs ${version}`)
-  return { ...services, ...(await summarize(managed, { missing: [], timedOut: false }, startMs)) }
+  const readiness = await awaitServing({ ...options, supervisor })
+  return { ...services, ...(await summarize(managed, readiness, startMs)) }
 }
 
-function lockUpgrade(disk: Disk, dir: string): { release(): void } {
-  const path = `${clusterPaths(dir).run}/upgrade`
-  disk.makeDirectory(path)
+/** Returns the settings after the upgrade. @throws CliError */
+export function checkUpgrade(
+  cluster: ClusterFile,
+  requested: Parameters<typeof raisedSettings>[1],
+): Upgrade['settings'] {
+  if (cluster.skediaVersion.localeCompare(version, 'en', { numeric: true }) > 0)
+    throw refusal(
+      cluster,
+      `it runs ${cluster.skediaVersion}, which is newer than this release`,
+      'skedia --version',
+    )
+  return raisedSettings(cluster, requested)
+}
+
+/** When this returns, the old supervisor has exited. */
+async function handOver(
+  options: BringUpOptions,
+  managed: ManagedCluster,
+  intent: Upgrade,
+  onMoved: (name: string) => void,
+): Promise<void> {
+  const { platform, dir, signal, stepTimeoutMs: timeoutMs } = options
+  const local = await managed.waitFor('the operation in progress', async () => lockOperations(platform, dir))
+  const old = requireControl(platform, managed, timeoutMs)
   try {
-    return disk.lock(path)
+    const earlier = new Journal(platform, dir).entries()
+    if (earlier.some((entry) => entry.intent.kind === 'rebuild'))
+      throw refusal(managed.cluster, 'a recovery has not finished', 'skedia status')
+    if (earlier.some((entry) => entry.intent.kind === 'upgrade' && entry.completed.length > 0))
+      await restartReleased(
+        old,
+        managed.cluster.processes.map(({ name }) => name),
+      )
+    const attempt = { platform, dir, signal, timeoutMs, lock: openStoreLock(platform, managed, 'upgrade') }
+    await runOperation(attempt, newEntry(intent), upgradeOperation({ managed, old, intent, onMoved }))
   } catch (cause) {
+    // Only this supervisor can run the processes now.
+    if (!old.isAlive() && managed.supervisor.views().every(({ phase }) => phase !== 'stopped')) return
+    if (!(cause instanceof CliError)) throw cause
     throw new CliError({
       code: 'E_UPGRADE',
-      message: 'another upgrade is in progress',
-      found: messageOf(cause),
+      message: cause.message,
+      found: cause.found,
+      fixes: cause.fixes,
       cause,
     })
+  } finally {
+    old.close()
+    local.release()
   }
+}
+
+/** Giving up would stop the whole control plane, so this retries until it succeeds or the user stops it. */
+async function assumeServices(
+  options: BringUpOptions,
+  managed: ManagedCluster,
+  standby: { readonly intent: Upgrade; readonly network: RunningNetwork },
+): Promise<Services> {
+  const { platform, dir, signal } = options
+  let { network } = standby
+  let lock: { release(): void } | undefined
+  let reported: string | undefined
+  for (;;) {
+    try {
+      lock ??= lockDirectory(platform, { dir, name: managed.cluster.name })
+      managed.supervisor.isStandby = false
+      await managed.update(() => upgraded(storedCluster(managed), standby.intent))
+      await managed.supervisor.start(({ name }) => name !== managed.cluster.membership?.joining)
+      if (managed.cluster.runtime.rootless && network === standby.network)
+        network = await startClusterNetwork(options, managed.cluster)
+      return await openServices(options, managed, async () => {
+        await network.close()
+        lock?.release()
+      })
+    } catch (error) {
+      if (describeError(error) !== reported)
+        options.onNote(`the new supervisor keeps trying: ${describeError(error)}`)
+      reported = describeError(error)
+    }
+    await sleep(platform.clock, retryMs, signal)
+  }
+}
+
+function refusal({ name }: ClusterFile, found: string, command: string): CliError {
+  return new CliError({
+    code: 'E_UPGRADE',
+    message: `cannot upgrade cluster ${name}`,
+    found,
+    fixes: [{ command }],
+  })
 }

@@ -1,11 +1,18 @@
 /** Free space of a file system. */
-import { statfsSync } from 'node:fs'
+import { statfsSync, statSync } from 'node:fs'
 
-/** Bytes available to unprivileged users at `path`. Undefined if the path cannot be examined. */
-export function freeSpaceBytes(path: string): number | undefined {
+export interface Space {
+  /** Available to unprivileged users. */
+  readonly freeBytes: number
+  /** Equal for two paths on one file system. */
+  readonly device: number
+}
+
+/** Undefined if the path cannot be examined. */
+export function spaceAt(path: string): Space | undefined {
   try {
     const { bavail, bsize } = statfsSync(path)
-    return bavail * bsize
+    return { freeBytes: bavail * bsize, device: statSync(path).dev }
   } catch {
     return undefined
   }

@@ -18,22 +18,22 @@ export interface ListedMember {
 
 export interface ClusterCalls {
   /** Linearizable, so it needs a quorum. */
-  list(): Promise<readonly ListedMember[]>
+  list(): Promise<{ readonly clusterId: string | undefined; readonly members: readonly ListedMember[] }>
   addLearner(peerUrl: string): Promise<unknown>
   promote(id: string): Promise<unknown>
   remove(id: string): Promise<unknown>
   update(id: string, peerUrl: string): Promise<unknown>
 }
 
-const timeoutMs = 5_000
-
-export function clusterCalls(channel: GrpcChannel): ClusterCalls {
+export function clusterCalls(channel: GrpcChannel, timeoutMs: number): ClusterCalls {
   const call = (method: string, request: Uint8Array) =>
     channel.unary(`/etcdserverpb.Cluster/${method}`, request, { timeoutMs })
   return {
-    list: async () =>
-      MembersResponse.decode(await call('MemberList', MemberListRequest.encode({ linearizable: true })))
-        .members,
+    list: async () => {
+      const request = MemberListRequest.encode({ linearizable: true })
+      const { header, members } = MembersResponse.decode(await call('MemberList', request))
+      return { clusterId: header?.clusterId, members }
+    },
     addLearner: (peerUrl) =>
       call('MemberAdd', MemberAddRequest.encode({ peerUrls: [peerUrl], isLearner: true })),
     promote: (id) => call('MemberPromote', MemberIdRequest.encode({ id })),

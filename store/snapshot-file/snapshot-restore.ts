@@ -55,6 +55,8 @@ export interface RestoreOptions {
   readonly clusterToken: string
   /** At least 1. */
   readonly bumpRevision: number
+  /** If the bumped revision is lower than this, the store starts here instead. */
+  readonly revisionMin?: number
   /** Accept a file with a missing or incorrect digest. */
   readonly skipHashCheck: boolean
 }
@@ -110,7 +112,7 @@ async function writeState(
   const facts = readFacts(reader, source.path)
   // Scan the keys first, because the metadata at the start of the stream needs the last revision.
   const last = lastRevision(reader)
-  const revision = Math.max(last, facts.compactRevision) + bumpRevision
+  const revision = Math.max(Math.max(last, facts.compactRevision) + bumpRevision, options.revisionMin ?? 0)
   const { host: requested } = options
   const level = () => createLevelHost({ directory, clock: platform.clock })
   const host = new WatchedHost(requested === 'level' ? level() : requested)

@@ -21,6 +21,7 @@ import {
 } from '../../../store/index.ts'
 import type { Subcommand } from '../../subcommand.ts'
 import { liveIdentity } from '../../../cluster/pki/live-identity.ts'
+import { detailOf } from '../../../cluster/supervisor/observation.ts'
 import { runComponent } from '../run-component.ts'
 import { ensureSelfSigned } from './auto-tls.ts'
 import { defineStoreFlags, type StoreFlags, type StoreUrl } from './flags.ts'
@@ -154,10 +155,6 @@ function describe(name: string, member: StoreMember) {
     close: () => member.close(),
     ended: member.removed.then((error) => removedError(name, error)),
     isLeading: () => member.status().role === 'leader',
-    detail: () => ({
-      ...member.status(),
-      activity: member.inspect.raft.activity(),
-      voterCount: member.inspect.raft.status().confState.voters.length,
-    }),
+    detail: () => detailOf(member),
   }
 }

@@ -1,0 +1,45 @@
+/**
+ * The platform of a supervisor: that of a component, plus what only cluster management needs from the
+ * machine. The simulation replaces all of it.
+ */
+import { inspectCertificate, issuerCommonName, publicKeyIn } from '../../platform/node/certificate-check.ts'
+import type * as issuer from '../../platform/node/certificates.ts'
+import { type Space, spaceAt } from '../../platform/node/free-space.ts'
+import { createNodePlatform } from '../../platform/node/platform.ts'
+import { createTokenKey } from '../../platform/node/token-key.ts'
+import type { Platform } from '../../platform/platform.ts'
+import type { BackendHost } from '../../store/index.ts'
+
+export interface X509 extends Pick<typeof issuer, 'createCa' | 'issueCertificate'> {
+  readonly inspectCertificate: typeof inspectCertificate
+  readonly issuerCommonName: typeof issuerCommonName
+  readonly publicKeyIn: typeof publicKeyIn
+  readonly createTokenKey: typeof createTokenKey
+}
+
+export interface ClusterPlatform extends Platform {
+  readonly x509: X509
+  /** The backend of the member whose data is in `directory`. */
+  backendAt(directory: string): 'level' | BackendHost
+  /** Undefined if the path cannot be examined. */
+  spaceAt(path: string): Space | undefined
+}
+
+/** Most starts issue no certificate, and the library is slow to load. */
+const loadIssuer = () => import('../../platform/node/certificates.ts')
+
+export function createClusterPlatform(component: string): ClusterPlatform {
+  return {
+    ...createNodePlatform({ component, logLevel: 'silent' }),
+    x509: {
+      inspectCertificate,
+      issuerCommonName,
+      publicKeyIn,
+      createTokenKey,
+      createCa: async (options) => (await loadIssuer()).createCa(options),
+      issueCertificate: async (authority, spec) => (await loadIssuer()).issueCertificate(authority, spec),
+    },
+    backendAt: () => 'level',
+    spaceAt,
+  }
+}

@@ -1,0 +1,140 @@
+/** Turns a command into a change, or refuses it before anything has happened. */
+import { type MachineRole, numbersOfKind } from '../definition/cluster-file.ts'
+import { firstUnused, nodesMax } from '../definition/cluster-plan.ts'
+import { CliError } from '../messages/cli-error.ts'
+import { newAsidePath } from '../store/member-data.ts'
+import { refusalOf } from './changes/member-safety.ts'
+import { type Change, isChange } from './intent.ts'
+import { type Entry, newEntry } from './journal.ts'
+import type { ManagedCluster } from './managed-cluster.ts'
+import type { OperationRequest } from './protocol.ts'
+
+export interface ChangeRequest {
+  readonly operation: Exclude<OperationRequest['operation'], 'recover'>
+  readonly target: string
+  readonly isForced: boolean
+}
+
+/** A repeated command gets the entry of its unfinished change. @throws CliError */
+export async function admit(managed: ManagedCluster, request: ChangeRequest): Promise<Entry<Change>> {
+  const { operation, target, isForced } = withMachines(managed, request)
+  for (const { intent, ...progress } of managed.journal.entries()) {
+    if (!isChange(intent) || intent.kind !== operation || !progress.isCommitted) continue
+    const names = intent.kind === 'machine remove' ? namesOf(intent.machine) : [intent.name]
+    if (operation.endsWith('add') || names.includes(target)) return { intent, ...progress }
+  }
+  if (operation === 'machine remove') return newEntry(await machineRemoval(managed, target, isForced))
+  if (operation === 'node add') return newEntry(nodeAddition(managed))
+  if (operation === 'node remove') return newEntry(nodeRemoval(managed, target, isForced))
+  return newEntry(await memberChange(managed, operation, target))
+}
+
+/** With several machines, a member or node comes and goes with its machine. */
+function withMachines({ cluster }: ManagedCluster, request: ChangeRequest): ChangeRequest {
+  const { operation } = request
+  if (cluster.machine === undefined || operation === 'member replace') return request
+  if (operation.endsWith('remove')) return { ...request, operation: 'machine remove' }
+  const role: MachineRole = operation === 'member add' ? 'control-plane' : 'worker'
+  throw new CliError({
+    code: 'E_OPERATION',
+    message: 'this cluster grows by joining machines',
+    fixes: [{ command: `skedia token --role ${role}`, why: 'print the command for the new machine' }],
+  })
+}
+
+async function memberChange(
+  managed: ManagedCluster,
+  kind: 'member add' | 'member remove' | 'member replace',
+  target: string,
+): Promise<Change> {
+  const { cluster } = managed
+  const status = await managed.supervisor.status()
+  const joining = cluster.membership?.joining
+  const change = ({ 'member add': 'add', 'member remove': 'remove', 'member replace': 'replace' } as const)[
+    kind
+  ]
+  const name = change === 'add' ? (joining ?? `m${firstUnused(numbersOfKind(cluster, 'store'))}`) : target
+  const names = status.members.map((row) => row.name)
+  if (change !== 'add' && cluster.etcd === undefined && !names.includes(name))
+    throw new CliError({
+      code: 'E_NO_PROCESS',
+      message: `cannot ${change} member ${name}`,
+      found: `the members are ${names.join(' ')}`,
+      fixes: [{ command: 'skedia member list' }],
+    })
+  const refusal = refusalOf(status, change, name)
+  if (refusal) throw refusal
+  if (change === 'replace' && (joining ?? name) !== name)
+    throw new CliError({
+      code: 'E_OPERATION',
+      message: `cannot replace member ${name}`,
+      found: `${joining} has not finished joining`,
+      fixes: [
+        { command: 'skedia status' },
+        { command: `skedia member remove ${joining}`, why: 'if it cannot join' },
+      ],
+    })
+  return { kind, name, aside: newAsidePath(managed) }
+}
+
+async function machineRemoval(managed: ManagedCluster, target: string, isForced: boolean): Promise<Change> {
+  const { cluster } = managed
+  const machine = cluster.registry?.machines.find((one) => namesOf(one).includes(target))
+  if (machine === undefined)
+    throw new CliError({
+      code: 'E_NO_PROCESS',
+      message: `the cluster has no machine ${target}`,
+      fixes: [{ command: 'skedia machine list' }],
+    })
+  if (machine.number === cluster.machine?.number)
+    throw new CliError({
+      code: 'E_OPERATION',
+      message: 'a machine cannot remove itself',
+      found: 'run the command on another control-plane machine',
+    })
+  const status = await managed.supervisor.status()
+  const hasMember = machine.role === 'control-plane' && cluster.etcd === undefined
+  const refusal = hasMember ? refusalOf(status, 'remove', `m${machine.number}`) : undefined
+  if (refusal) throw refusal
+  return { kind: 'machine remove', machine, isForced }
+}
+
+function namesOf({
+  address,
+  number,
+}: {
+  readonly address: string
+  readonly number: number
+}): readonly string[] {
+  return [address, `m${number}`, `n${number}`]
+}
+
+function nodeAddition({ cluster }: ManagedCluster): Change {
+  const numbers = numbersOfKind(cluster, 'proxy')
+  if (numbers.length < nodesMax) return { kind: 'node add', name: `n${firstUnused(numbers)}` }
+  throw new CliError({
+    code: 'E_OPERATION',
+    message: 'cannot add a node',
+    found: `one machine runs at most ${nodesMax}`,
+  })
+}
+
+function nodeRemoval({ cluster }: ManagedCluster, name: string, isForced: boolean): Change {
+  if (!cluster.processes.some(({ node }) => node === name))
+    throw new CliError({
+      code: 'E_NO_PROCESS',
+      message: `this machine has no node "${name}"`,
+      fixes: [{ command: 'skedia status' }],
+    })
+  // Without cgroups of its own, a rootless node's containers cannot be killed separately.
+  if (cluster.runtime.rootless)
+    throw new CliError({
+      code: 'E_OPERATION',
+      message: 'a rootless cluster cannot remove a node while it runs',
+      fixes: [
+        { command: 'skedia down' },
+        { command: `skedia up --nodes ${cluster.shape.nodes - 1}`, why: 'drop the last node' },
+      ],
+    })
+  return { kind: 'node remove', name, isForced }
+}

@@ -1,0 +1,148 @@
+/** The operation that changes a running cluster: it observes for the plans, and performs their steps. */
+import { defined, unreachable } from '../../../platform/assert.ts'
+import type { ClusterCalls } from '../../../store/index.ts'
+import { writeConfiguration } from '../../definition/configuration.ts'
+import { replan } from '../../definition/cluster-plan.ts'
+import { removedError, withContact, withoutMachine } from '../../machines/registry.ts'
+import { removeNodes } from '../../network/node-cleanup.ts'
+import { ensureNodeNetwork } from '../../network/node-network.ts'
+import { insideVirtualHost } from '../../rootless/virtual-host.ts'
+import { setAside } from '../../store/member-data.ts'
+import { withApi, withStoreMember } from '../admin-clients.ts'
+import type { Change } from '../intent.ts'
+import type { Progress } from '../journal.ts'
+import type { ManagedCluster } from '../managed-cluster.ts'
+import type { Operation } from '../runner.ts'
+import { once } from '../step.ts'
+import { type ChangeStep, type Facts, type Next, planRestarts } from './change-step.ts'
+import { planAddressChange, planMachineRemove } from './machine-plans.ts'
+import { planMemberAdd, planMemberRemove, planMemberReplace } from './member-plans.ts'
+import { deleteNode, drainNode, requireReadyNode } from './node-calls.ts'
+import { planNodeAdd, planNodeRemove } from './node-plans.ts'
+
+export function changeOperation(managed: ManagedCluster, change: Change): Operation<Facts, ChangeStep> {
+  const drains = 'isForced' in change && !change.isForced
+  return {
+    observe: (timeoutMs) => observe(managed, change, timeoutMs),
+    plan: (facts, progress) => planChange(facts, change, progress),
+    perform: (step, timeoutMs) => perform(managed, step, timeoutMs),
+    ...(drains && {
+      undo: async () => 'nothing was removed, but its node may stay cordoned (--force skips the drain)',
+    }),
+  }
+}
+
+function planChange(facts: Facts, change: Change, progress: Progress): Next {
+  switch (change.kind) {
+    case 'member add':
+      return planMemberAdd(facts, change)
+    case 'member remove':
+      return planMemberRemove(facts, change, progress)
+    case 'member replace':
+      return planMemberReplace(facts, change, progress)
+    case 'node add':
+      return planNodeAdd(facts, change.name, progress)
+    case 'node remove':
+      return planNodeRemove(facts, change, progress)
+    case 'machine remove':
+      return planMachineRemove(facts, change, progress)
+    case 'address change':
+      return planAddressChange(facts)
+    case 'certificate renewal':
+      return (
+        once<ChangeStep>(progress, { kind: 'issue-certificates', name: 'issue the certificates' }) ??
+        planRestarts(facts, progress, change.users)
+      )
+  }
+}
+
+async function observe(managed: ManagedCluster, { kind }: Change, timeoutMs: number): Promise<Facts> {
+  const { platform, supervisor, paths } = managed
+  const concernsStore = kind !== 'certificate renewal' && !kind.startsWith('node')
+  // A machine that was removed a moment ago must not add its member again.
+  if (concernsStore) await supervisor.remote?.changeRegistry((registry) => registry, timeoutMs)
+  if (managed.cluster.isRemoved) throw removedError(managed.cluster)
+  const members =
+    concernsStore && managed.cluster.etcd === undefined
+      ? await withStoreMember(platform, managed, async (member) => member.members, timeoutMs)
+      : []
+  const processes = await supervisor.observe()
+  const { remote } = supervisor
+  return {
+    cluster: managed.cluster,
+    status: await supervisor.status([...processes, ...(remote?.state().observations ?? [])]),
+    processes,
+    members,
+    data: platform.disk.list(paths.data),
+    reachable: remote?.reachable() ?? [],
+  }
+}
+
+async function perform(managed: ManagedCluster, step: ChangeStep, timeoutMs: number): Promise<void> {
+  const { platform, supervisor } = managed
+  const onStore = (call: (calls: ClusterCalls) => Promise<unknown>) =>
+    withStoreMember(platform, managed, async ({ calls }) => void (await call(calls)), timeoutMs)
+  const remote = () => defined(supervisor.remote, 'the other machines')
+  switch (step.kind) {
+    case 'define':
+      return managed.update((cluster) => replan(cluster, step.changes))
+    case 'restart':
+    case 'start':
+      await supervisor.stopProcess(step.process)
+      return supervisor.start(({ name }) => name === step.process)
+    case 'set-aside':
+      if (managed.cluster.processes.some(({ name }) => name === step.member))
+        await supervisor.stopProcess(step.member)
+      return setAside(managed, [step.member], step.directory)
+    case 'add-learner':
+      return onStore((calls) => calls.addLearner(step.peerUrl))
+    case 'promote':
+      return onStore((calls) => calls.promote(step.id))
+    case 'remove-member':
+      return onStore((calls) => calls.remove(step.id))
+    case 'publish-url':
+      return onStore((calls) => calls.update(step.id, step.peerUrl))
+    case 'register':
+      return remote().changeRegistry((registry) => withContact(registry, step.machine), timeoutMs)
+    case 'unregister':
+      return remote().changeRegistry((registry) => withoutMachine(registry, step.machine), timeoutMs)
+    case 'drain':
+      return withApi(platform, managed, (api) => drainNode(api, step.node))
+    case 'await-node':
+      return withApi(platform, managed, (api) => requireReadyNode(api, step.node))
+    case 'delete-node':
+      return withApi(platform, managed, (api) => deleteNode(api, step.node))
+    case 'clean-node':
+      return cleanNode(managed, step.node)
+    case 'create-network':
+      return createNetwork(managed)
+    case 'issue-certificates':
+      return issueCertificates(managed)
+    default:
+      return unreachable(step)
+  }
+}
+
+async function cleanNode(managed: ManagedCluster, node: string): Promise<void> {
+  const { platform, supervisor, cluster, dir } = managed
+  const own = cluster.processes.filter((spec) => spec.node === node)
+  await Promise.all(own.map(({ name }) => supervisor.stopProcess(name)))
+  await withApi(platform, managed, (api) => deleteNode(api, node))
+  await removeNodes(platform, { cluster, dir, node })
+}
+
+async function createNetwork({
+  platform,
+  cluster: { network, runtime },
+  dir,
+}: ManagedCluster): Promise<void> {
+  if (network)
+    await ensureNodeNetwork(runtime.rootless ? insideVirtualHost(platform, dir) : platform, network)
+}
+
+async function issueCertificates(managed: ManagedCluster): Promise<void> {
+  const { platform, certificates } = managed
+  const renewed = await certificates.ensure(managed.cluster, platform.clock.wallMs())
+  writeConfiguration(platform.files, managed)
+  if (renewed.length > 0) managed.note(`renewed certificates: ${renewed.join(' ')}`)
+}

@@ -1,0 +1,64 @@
+/** Refuses membership changes that would endanger the quorum, and names the safe step. Pure. */
+import { CliError, type ErrorCode, type Fix } from '../../messages/cli-error.ts'
+import { membersMax } from '../../definition/cluster-plan.ts'
+import type { ClusterStatus, MemberRow } from '../../supervisor/cluster-status.ts'
+
+type StoreState = Pick<ClusterStatus, 'store' | 'quorum' | 'members' | 'machines'>
+
+/** Undefined if the change is safe now. */
+export function refusalOf(
+  status: StoreState,
+  change: 'add' | 'remove' | 'replace',
+  name: string,
+): CliError | undefined {
+  const refusal = (found: string, fixes: readonly Fix[], code: ErrorCode = 'E_OPERATION') =>
+    new CliError({ code, message: `cannot ${change} member ${name}`, found, fixes })
+  if (status.store === 'etcd')
+    return refusal('the store is an external etcd', [{ command: 'etcdctl member --help' }])
+  const others = status.members.filter((row) => row.name !== name)
+  const target = status.members.find((row) => row.name === name)
+  if (!status.quorum)
+    return refusal(
+      'the store has no quorum',
+      quorumFixes(status, change === 'remove' ? target : undefined),
+      'E_NO_QUORUM',
+    )
+  if (others.every(({ role }) => role === 'learner'))
+    return refusal('it is the only voting member', [
+      { command: 'skedia member add', why: 'add another one first' },
+    ])
+  if (change === 'add' && others.length >= membersMax)
+    return refusal(`a cluster has at most ${membersMax} members`, [{ command: 'skedia member list' }])
+  const unhealthy = others.find((row) => !row.healthy)
+  // Removing an unhealthy member never reduces fault tolerance.
+  if (unhealthy === undefined || (change !== 'add' && !target?.healthy)) return undefined
+  return refusal(
+    `${unhealthy.name} is unhealthy (${unhealthy.role}), so the change would endanger the quorum`,
+    [
+      ...(unhealthy.dataLost
+        ? []
+        : [{ command: `skedia start ${unhealthy.name}`, why: 'if it is only stopped' }]),
+      {
+        command: `skedia member ${unhealthy.role === 'unreachable' ? 'remove' : 'replace'} ${unhealthy.name}`,
+        why: 'if it is permanently lost',
+      },
+    ],
+  )
+}
+
+/**
+ * Unreachable machines may have a quorum of their own, so `status` never advises a recovery while there are
+ * any. By removing one, the user declares it lost.
+ */
+function quorumFixes({ members, machines = [] }: StoreState, removed: MemberRow | undefined): readonly Fix[] {
+  const status = { command: 'skedia status', why: 'shows how to bring members back' }
+  const reachable = members.filter(({ role, dataLost }) => role !== 'unreachable' && !dataLost)
+  const voting = reachable.filter(({ role }) => role !== 'learner')
+  const isHopeless =
+    reachable.every(({ term }) => term !== null) &&
+    2 * voting.length <= members.length - (reachable.length - voting.length)
+  if (removed?.role !== 'unreachable' || !isHopeless) return [status]
+  const lost = machines.filter(({ role, state }) => role === 'control-plane' && state === 'unreachable')
+  const subject = `${lost.map(({ address }) => address).join(' and ')} ${lost.length > 1 ? 'are' : 'is'}`
+  return [status, { command: 'skedia recover', why: `only if ${subject} permanently lost` }]
+}

@@ -1,0 +1,62 @@
+/** Plans the addition and removal of nodes on a single machine. Pure. */
+import { numberOf, numbersOfKind } from '../../definition/cluster-file.ts'
+import type { Progress } from '../journal.ts'
+import { once } from '../step.ts'
+import { type ChangeStep, type Facts, type Next, planReady, planRestarts, processOf } from './change-step.ts'
+
+const drainTimeoutMs = 120_000
+
+export function planNodeAdd(facts: Facts, node: string, progress: Progress): Next {
+  const numbers = numbersOfKind(facts.cluster, 'proxy')
+  if (processOf(facts, node) === undefined)
+    return {
+      kind: 'define',
+      name: `add ${node} to cluster.json`,
+      changes: { nodeNumbers: [...numbers, numberOf(node)] },
+    }
+  return (
+    once<ChangeStep>(progress, { kind: 'create-network', name: `create the network of ${node}` }) ??
+    planReady(facts, node) ??
+    planReady(facts, `p${numberOf(node)}`) ??
+    once<ChangeStep>(progress, { kind: 'await-node', name: `see the node ${node} Ready`, node }) ??
+    planFront(facts, progress)
+  )
+}
+
+/** The node's directory stays, because it can hold the data of volumes. */
+export function planNodeRemove(
+  facts: Facts,
+  { name: node, isForced }: { readonly name: string; readonly isForced: boolean },
+  progress: Progress,
+): Next {
+  const kubelet = processOf(facts, node)
+  if (kubelet === undefined) return planFront(facts, progress)
+  const clean = { kind: 'clean-node', name: `stop the node ${node} and its pods`, node } as const
+  const nodeNumbers = numbersOfKind(facts.cluster, 'proxy').filter((number) => number !== numberOf(node))
+  const drained = isForced ? undefined : planDrain(progress, node)
+  // A restart of the cluster starts the node again.
+  if (drained || kubelet.view.phase !== 'stopped' || once(progress, clean)) return drained ?? clean
+  return { kind: 'define', name: `drop ${node} from cluster.json`, changes: { nodeNumbers } }
+}
+
+export function planDrain(progress: Progress, node: string): Next {
+  if (progress.isCommitted) return undefined
+  return once<ChangeStep>(progress, {
+    kind: 'drain',
+    name: `drain ${node}`,
+    node,
+    isPreparation: true,
+    timeoutMs: drainTimeoutMs,
+  })
+}
+
+/** f1 forwards NodePorts with the credentials of a proxy, and only if there was one when it started. */
+function planFront(facts: Facts, progress: Progress): Next {
+  const proxies = numbersOfKind(facts.cluster, 'proxy')
+  const args = processOf(facts, 'f1')?.view.args?.join() ?? ''
+  const isCurrent = proxies.some((number) => args.includes(`/p${number}.kubeconfig`))
+  const isDue = facts.cluster.network !== undefined && proxies.length > 0 && !isCurrent
+  return isDue || progress.completed.includes('restart f1')
+    ? planRestarts(facts, progress, ['f1'])
+    : undefined
+}

@@ -1,0 +1,52 @@
+/** What an operation is to achieve. Intents are stored in the journal, so their fields are a format. */
+import type { ClusterSettings, MachineRecord } from '../definition/cluster-file.ts'
+
+/** A change to a running cluster. `aside` is the directory for data that it retires. */
+export type Change =
+  | { readonly kind: 'member add'; readonly name: string; readonly aside: string }
+  | { readonly kind: 'member remove'; readonly name: string; readonly aside: string }
+  | { readonly kind: 'member replace'; readonly name: string; readonly aside: string }
+  | { readonly kind: 'node add'; readonly name: string }
+  | { readonly kind: 'node remove'; readonly name: string; readonly isForced: boolean }
+  | { readonly kind: 'machine remove'; readonly machine: MachineRecord; readonly isForced: boolean }
+  | { readonly kind: 'address change' }
+  | {
+      readonly kind: 'certificate renewal'
+      /** The processes that read the certificates only at startup. */
+      readonly users: readonly string[]
+      /** A certificate has stopped working, so the store may be out of reach. */
+      readonly isUrgent: boolean
+    }
+
+/** Replaces this machine's definition, keys and store data together. */
+export interface Rebuild {
+  readonly kind: 'rebuild'
+  readonly cause: 'recover' | 'restore' | 'join'
+  readonly aside: string
+  /** The processes that it stops, and starts again if it is undone. */
+  readonly running: readonly string[]
+}
+
+export interface Upgrade {
+  readonly kind: 'upgrade'
+  readonly settings: Pick<ClusterSettings, 'kubernetesVersion' | 'isVersionNamed' | 'featureGates'>
+}
+
+export type Intent = Change | Rebuild | Upgrade
+
+export function isChange(intent: Intent): intent is Change {
+  return intent.kind !== 'rebuild' && intent.kind !== 'upgrade'
+}
+
+/** A new intent replaces an unfinished one with the same subject. */
+export function subjectOf(intent: Intent): string {
+  if ('name' in intent) return intent.name
+  return intent.kind === 'machine remove' ? `machine ${intent.machine.number}` : intent.kind
+}
+
+/** For messages, such as `member remove m2`. */
+export function titleOf(intent: Intent): string {
+  if ('name' in intent) return `${intent.kind} ${intent.name}`
+  if (intent.kind === 'machine remove') return `${intent.kind} ${intent.machine.address}`
+  return intent.kind === 'rebuild' ? intent.cause : intent.kind
+}

@@ -1,0 +1,70 @@
+/**
+ * Plans a recovery, a restore or the installation of a join. Everything new is prepared in `data/staging`,
+ * and nothing else changes before the commit. `harness/spec/tla/Rebuild.tla` specifies the rules. Pure.
+ *
+ *     stop ─ (copy ─ salvage) ─ build each member ─ stage ═ commit ═ set aside ─ install ─ start ─ clean up
+ */
+import type { Progress } from '../journal.ts'
+import { once, type Step } from '../step.ts'
+
+export interface RebuildFacts {
+  /** Members and apiservers of this machine that the supervisor has not stopped. */
+  readonly active: readonly string[]
+  /** The member whose data the new store is to have. Undefined if a backup or another machine has it. */
+  readonly survivor: string | undefined
+  /** The members to build from the snapshot. */
+  readonly founders: readonly string[]
+}
+
+export type RebuildStep = Step &
+  (
+    | { readonly kind: 'copy' | 'salvage' | 'build'; readonly member: string }
+    | {
+        readonly kind:
+          | 'stop'
+          | 'stage'
+          | 'set-aside'
+          | 'install-files'
+          | 'install-members'
+          | 'start'
+          | 'clean-up'
+      }
+  )
+
+const installMembers: RebuildStep = { kind: 'install-members', name: 'install the new data' }
+
+const installation: readonly RebuildStep[] = [
+  { kind: 'set-aside', name: 'move the old data aside' },
+  { kind: 'install-files', name: 'install the keys and cluster.json' },
+  installMembers,
+  { kind: 'start', name: 'start the members and apiservers' },
+  { kind: 'clean-up', name: 'remove the staging directory' },
+]
+
+export function planRebuild(
+  { active, survivor, founders }: RebuildFacts,
+  progress: Progress,
+): RebuildStep | undefined {
+  // A member that ran after its data was copied could acknowledge a write that the new store lacks.
+  if (active.length > 0 && holdsMembers(progress))
+    return { kind: 'stop', name: 'stop the members and apiservers', isPreparation: true }
+  const preparation: readonly RebuildStep[] = [
+    ...(survivor === undefined
+      ? []
+      : ([
+          { kind: 'copy', name: `copy the data of ${survivor}`, member: survivor },
+          { kind: 'salvage', name: 'save a snapshot of the copy', member: survivor },
+        ] as const)),
+    ...founders.map((member) => ({ kind: 'build', name: `build ${member}`, member }) as const),
+    { kind: 'stage', name: 'stage the keys and cluster.json' },
+  ]
+  const steps = progress.isCommitted
+    ? installation
+    : [...preparation.map((step) => ({ ...step, isPreparation: true })), ...installation]
+  return steps.find((step) => once(progress, step))
+}
+
+/** While this holds, no member may start on this machine. */
+export function holdsMembers({ completed }: Progress): boolean {
+  return !completed.includes(installMembers.name)
+}

@@ -1,0 +1,123 @@
+/**
+ * `skedia recover`: rebuilds the store from one surviving member after a majority is lost. The new store has
+ * a new cluster id, which locks out old members, and higher revisions, which makes every watcher list again.
+ */
+import { type ClusterFile, numberOf } from '../../definition/cluster-file.ts'
+import { replan } from '../../definition/cluster-plan.ts'
+import { machineOf, registryAfterReset, removedError } from '../../machines/registry.ts'
+import { CliError, type Fix } from '../../messages/cli-error.ts'
+import { hasMemberData, newAsidePath } from '../../store/member-data.ts'
+import { byNewestLog, foundedMembership } from '../../store/store-members.ts'
+import { newToken } from '../../supervisor/control-file.ts'
+import { type MemberDetail, memberStatusOf, type Observation } from '../../supervisor/observation.ts'
+import { diagnoseQuorum } from '../../supervisor/quorum-diagnosis.ts'
+import { planReady } from '../changes/change-step.ts'
+import type { Rebuild } from '../intent.ts'
+import { newEntry } from '../journal.ts'
+import type { ManagedCluster } from '../managed-cluster.ts'
+import type { RecoveryPlan } from '../protocol.ts'
+import { type Attempt, runOperation } from '../runner.ts'
+import { rebuildOperation } from './rebuild.ts'
+
+/** @throws CliError if recovery is unnecessary or impossible */
+export async function planRecovery(managed: ManagedCluster): Promise<RecoveryPlan> {
+  const { supervisor, platform, dir, cluster } = managed
+  if (cluster.isRemoved) throw removedError(cluster)
+  if (managed.journal.entries().some(({ intent }) => intent.kind === 'rebuild'))
+    throw refusal('an earlier recovery has not finished', { command: 'skedia status' })
+  const observations = await supervisor.observeAll()
+  const status = await supervisor.status(observations)
+  if (status.store === 'etcd')
+    throw refusal('it is an external etcd', { command: 'etcdutl snapshot restore --help' })
+  if (status.quorum)
+    throw refusal('it has a quorum, so single members can be replaced without loss', {
+      command: 'skedia member replace NAME',
+    })
+  const members = observations.filter(({ view }) => view.kind === 'store')
+  const { majority, responding } = diagnoseQuorum(members)
+  if (responding >= majority)
+    throw refusal('a majority of members is running, and will elect a leader', { command: 'skedia status' })
+  const { name, revision, lastIndex } = chooseSurvivor(cluster, members)
+  const unreachable = status.members.filter(({ term }) => term === null)
+  const remote = status.members.flatMap((row) => (!row.dataLost && supervisor.remoteOwnerOf(row.name)) || [])
+  return {
+    survivor: name,
+    revision,
+    lastIndex,
+    unreachable: unreachable.map((row) => row.name),
+    withData: unreachable.flatMap((row) =>
+      hasMemberData(platform, dir, row.name) && !row.dataLost ? row.name : [],
+    ),
+    possibleQuorum: remote.length >= majority ? remote.map(({ address }) => address) : [],
+  }
+}
+
+/** `survivor` is the one in the plan that the user confirmed. @throws CliError */
+export async function recoverStore(
+  managed: ManagedCluster,
+  attempt: Attempt,
+  survivor: string,
+): Promise<string> {
+  const { platform, supervisor, cluster: before } = managed
+  if ((await planRecovery(managed)).survivor !== survivor)
+    throw refusal('the members have changed since the plan was shown', { command: 'skedia recover' })
+  const users = supervisor.views().filter(({ kind }) => kind === 'store' || kind === 'apiserver')
+  const intent: Rebuild = {
+    kind: 'rebuild',
+    cause: 'recover',
+    aside: newAsidePath(managed),
+    running: users.filter(({ phase }) => phase === 'running' || phase === 'waiting').map(({ name }) => name),
+  }
+  const cluster = replan(before, {
+    token: newToken(platform),
+    registry: registryAfterReset(before, platform.clock.wallMs()),
+    membership: foundedMembership(before),
+  })
+  const material = {
+    cluster,
+    files: new Map(),
+    source: { survivor },
+    formerRevision: before.membership?.firstRevision,
+  }
+  await runOperation(
+    attempt,
+    newEntry(intent),
+    rebuildOperation(managed, intent, { material, managed, signal: attempt.signal }),
+  )
+  await managed.waitFor(
+    'the recovered store, which is complete, to serve',
+    async () => {
+      const processes = await supervisor.observe(['store', 'apiserver'])
+      return users.every(({ name }) => planReady({ processes }, name) === undefined)
+    },
+    attempt.timeoutMs,
+  )
+  const next = cluster.machine ? '. Other control-plane machines must join again with a new token' : ''
+  return `recovered the store from ${survivor}; the old data is in ${intent.aside}${next}`
+}
+
+/** Of equal logs, one on this machine. @throws CliError */
+function chooseSurvivor(cluster: ClusterFile, members: readonly Observation[]) {
+  const isRemote = ({ name }: { readonly name: string }) =>
+    cluster.machine !== undefined && numberOf(name) !== cluster.machine.number
+  const [best] = members
+    .flatMap((one) => memberStatusOf(one) ?? [])
+    .filter(({ id, alarms }) => !alarms.includes(`corrupt ${id}`))
+    .map(logEndOf)
+    .filter(({ lastIndex }) => lastIndex > 0)
+    .sort((one, other) => byNewestLog(one, other) || Number(isRemote(one)) - Number(isRemote(other)))
+  if (best === undefined) throw refusal('no running member has data', { command: 'skedia status' })
+  if (!isRemote(best)) return best
+  throw refusal(`${best.name} has a more recent log`, {
+    command: 'skedia recover',
+    why: `on ${machineOf(cluster, best.name)?.address}`,
+  })
+}
+
+function logEndOf({ name, revision, activity }: MemberDetail) {
+  return { name, revision, lastIndex: activity?.lastIndex ?? 0, lastTerm: activity?.tailTerms.at(-1) ?? 0 }
+}
+
+function refusal(found: string, fix: Fix): CliError {
+  return new CliError({ code: 'E_OPERATION', message: 'cannot recover the store', found, fixes: [fix] })
+}

@@ -1,0 +1,204 @@
+/**
+ * Runs an operation: observe, plan one step, perform it, record it, and again until the plan has no step.
+ *
+ *     preparation steps ──▶ commit ──▶ other steps ──▶ done
+ *     a failure undoes them   one rename   a failure leaves the entry, and the supervisor continues it
+ *                             of the journal
+ *
+ * A crash can come between a step and its record, so every step must be safe to repeat.
+ */
+import { messageOf } from '../../platform/assert.ts'
+import { sleep } from '../../platform/clock.ts'
+import { sometimes } from '../../platform/coverage.ts'
+import { DiskError } from '../../platform/disk.ts'
+import { FilesError } from '../../platform/files.ts'
+import type { Platform } from '../../platform/platform.ts'
+import { CliError, describeError, type Fix } from '../messages/cli-error.ts'
+import { quoted } from '../messages/hints.ts'
+import { subjectOf, titleOf } from './intent.ts'
+import { type Entry, Journal, type Progress } from './journal.ts'
+import { defaultStepTimeoutMs, type Step, type Wait, waitFor } from './step.ts'
+import type { StoreLock } from './store-lock.ts'
+
+export interface Operation<Facts, S extends Step> {
+  /** `callTimeoutMs` is for each request to another process. */
+  observe(callTimeoutMs: number): Promise<Facts>
+  /** Pure. Undefined when nothing is left to do. @throws CliError if the goal cannot be reached */
+  plan(facts: Facts, progress: Progress): S | Wait | undefined
+  /** A CliError or a disk error ends the attempt. Any other error is retried. */
+  perform(step: S, callTimeoutMs: number): Promise<void>
+  /** Reverts the preparation steps. Returns a description of the state in which that leaves the cluster. */
+  undo?(progress: Progress): Promise<string>
+}
+
+export interface Attempt {
+  readonly platform: Pick<Platform, 'clock' | 'files' | 'disk' | 'log'>
+  readonly dir: string
+  readonly signal: AbortSignal
+  /** Overrides the timeout of every step. */
+  readonly timeoutMs?: number | undefined
+  /** Excludes the operations of other machines. The attempt releases it. */
+  readonly lock?: StoreLock | undefined
+}
+
+const pollMs = 150
+/** Doubles with each second timeout, so that a slow machine does not repeat work that cannot finish. */
+const firstCallTimeoutMs = 5_000
+
+/** @throws CliError, which says in what state the cluster is */
+export async function runOperation<Facts, S extends Step>(
+  attempt: Attempt,
+  entry: Entry,
+  operation: Operation<Facts, S>,
+): Promise<void> {
+  const journal = new Journal(attempt.platform, attempt.dir)
+  const run = new Run(attempt, journal, entry)
+  try {
+    journal.record(entry)
+    await run.untilDone(operation)
+    forget(journal, entry)
+  } catch (error) {
+    sometimes('operations: an operation fails after its commit', run.entry.isCommitted)
+    const state = run.entry.isCommitted ? undefined : await undoOperation(attempt, run.entry, operation)
+    throw failureOf(attempt, run.entry, { error, state })
+  } finally {
+    await attempt.lock?.release()
+  }
+}
+
+/** Returns a description of the cluster's state. If this fails, the entry stays and is undone later. */
+export async function undoOperation(
+  { platform, dir }: Attempt,
+  entry: Entry,
+  operation: Pick<Operation<unknown, Step>, 'undo'>,
+): Promise<string> {
+  try {
+    const state = await operation.undo?.(entry)
+    forget(new Journal(platform, dir), entry)
+    return state ?? 'nothing has changed'
+  } catch (error) {
+    return `no data has changed, but cleaning up failed too: ${describeError(error)}`
+  }
+}
+
+function forget(journal: Journal, { intent }: Entry): void {
+  journal.drop((other) => subjectOf(other) === subjectOf(intent))
+}
+
+class Run {
+  entry: Entry
+  readonly #attempt: Attempt
+  readonly #journal: Journal
+  /** By step: the time spent on it since the last progress. */
+  readonly #spentMs = new Map<string, number>()
+  #slowCalls = 0
+
+  constructor(attempt: Attempt, journal: Journal, entry: Entry) {
+    this.entry = entry
+    this.#attempt = attempt
+    this.#journal = journal
+  }
+
+  async untilDone<Facts, S extends Step>(operation: Operation<Facts, S>): Promise<void> {
+    const { platform, signal, lock } = this.#attempt
+    const { clock } = platform
+    for (;;) {
+      signal.throwIfAborted()
+      const startMs = clock.monotonicMs()
+      const callTimeoutMs = firstCallTimeoutMs * 2 ** Math.min(Math.floor(this.#slowCalls / 2), 3)
+      let step: S | Wait = waitFor('the store')
+      let found: string | undefined
+      try {
+        const next =
+          (await lock?.hold(callTimeoutMs)) ??
+          operation.plan(await operation.observe(callTimeoutMs), this.entry)
+        if (next === undefined) return
+        step = next
+        if (isWait(next)) found = next.found
+        else if (await this.#perform(next, () => operation.perform(next, callTimeoutMs))) continue
+      } catch (error) {
+        if (error instanceof CliError || error instanceof DiskError || error instanceof FilesError)
+          throw error
+        found = messageOf(error)
+      }
+      if (clock.monotonicMs() - startMs >= callTimeoutMs) this.#slowCalls += 1
+      await sleep(clock, pollMs, signal)
+      this.#charge(step, clock.monotonicMs() - startMs, found)
+    }
+  }
+
+  /** Returns whether the step was new. One that keeps returning is no progress. */
+  async #perform(step: Step, perform: () => Promise<void>): Promise<boolean> {
+    this.#attempt.signal.throwIfAborted()
+    if (!step.isPreparation && !this.entry.isCommitted) this.#record({ isCommitted: true })
+    this.#attempt.platform.log.info('step', { operation: titleOf(this.entry.intent), step: step.name })
+    await perform()
+    const { completed } = this.entry
+    if (completed.includes(step.name)) return false
+    this.#record({ completed: [...completed, step.name] })
+    this.#spentMs.clear()
+    return true
+  }
+
+  #record(progress: Partial<Progress>): void {
+    const entry = { ...this.entry, ...progress }
+    this.#journal.record(entry)
+    this.entry = entry
+  }
+
+  /** @throws CliError E_TIMEOUT */
+  #charge(step: Step | Wait, elapsedMs: number, found: string | undefined): void {
+    const spentMs = (this.#spentMs.get(step.name) ?? 0) + elapsedMs
+    this.#spentMs.set(step.name, spentMs)
+    const limitMs = this.#attempt.timeoutMs ?? step.timeoutMs ?? defaultStepTimeoutMs
+    if (spentMs < limitMs) return
+    const what = isWait(step) ? step.name.replace('wait', 'waiting') : `trying to ${step.name}`
+    throw new CliError({
+      code: 'E_TIMEOUT',
+      message: `timed out after ${limitMs / 1000} s ${what}`,
+      found,
+      fixes: (isWait(step) && step.fixes) || [],
+    })
+  }
+}
+
+function isWait(step: Step): step is Wait {
+  return step.kind === 'wait'
+}
+
+/** `state` is undefined after the commit. */
+function failureOf(
+  { dir }: Attempt,
+  { intent }: Entry,
+  { error, state }: { readonly error: unknown; readonly state: string | undefined },
+): CliError {
+  const cause = asCliError(error, dir)
+  // Without a supervisor, only the next `up` can continue.
+  const isOffline = intent.kind === 'rebuild' && intent.cause !== 'recover'
+  const next: Fix =
+    state === undefined && isOffline
+      ? { command: 'skedia up --detach', why: 'finish it' }
+      : { command: 'skedia status' }
+  return new CliError({
+    code: cause.code,
+    exitCode: cause.exitCode,
+    message: `${titleOf(intent)} ${state === undefined ? 'has not finished' : 'failed'}`,
+    found: `${describeError(cause)}; ${state ?? 'it is recorded, and continues when the cause is gone'}`,
+    fixes:
+      isOffline && state !== undefined
+        ? cause.fixes
+        : [...cause.fixes.filter(({ command }) => command !== next.command), next],
+    cause: error,
+  })
+}
+
+export function asCliError(error: unknown, dir: string): CliError {
+  if (error instanceof CliError) return error
+  const isFull = /ENOSPC|EDQUOT|no space left/i.test(messageOf(error))
+  return new CliError({
+    code: isFull ? 'E_DISK_FULL' : 'E_OPERATION',
+    message: messageOf(error),
+    fixes: isFull ? [{ command: `df -h ${quoted(dir)}`, why: 'free space on this file system' }] : [],
+    cause: error,
+  })
+}

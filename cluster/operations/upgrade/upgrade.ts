@@ -1,0 +1,179 @@
+/**
+ * Performs the steps of `upgrade-plan.ts` in the new supervisor, with only control routes that every release
+ * has.
+ */
+import { defined, unreachable } from '../../../platform/assert.ts'
+import { sleep } from '../../../platform/clock.ts'
+import type { Platform } from '../../../platform/platform.ts'
+import { takeBackup } from '../../backup/backup.ts'
+import { type ClusterFile, isWorker, readClusterFile } from '../../definition/cluster-file.ts'
+import { replan } from '../../definition/cluster-plan.ts'
+import { writeConfiguration } from '../../definition/configuration.ts'
+import { openStoreOf } from '../../faults/probe-targets.ts'
+import { fileTimestamp } from '../../store/member-data.ts'
+import { foundedMembership, membersOf } from '../../store/store-members.ts'
+import type { ControlClient } from '../../supervisor/control-client.ts'
+import { writePidFile } from '../../supervisor/services.ts'
+import { version } from '../../version.ts'
+import type { Upgrade } from '../intent.ts'
+import type { Progress } from '../journal.ts'
+import type { ManagedCluster } from '../managed-cluster.ts'
+import type { Operation } from '../runner.ts'
+import { inUpgradeOrder, planUpgrade, type UpgradeFacts, type UpgradeStep } from './upgrade-plan.ts'
+
+interface Handover {
+  readonly managed: ManagedCluster
+  readonly old: ControlClient
+  readonly intent: Upgrade
+  readonly onMoved: (name: string) => void
+}
+
+const stopGraceMs = 10_000
+const pollMs = 5
+
+export function upgradeOperation(handover: Handover): Operation<UpgradeFacts, UpgradeStep> {
+  const { managed, old, intent } = handover
+  const { supervisor } = managed
+  let leaders: readonly string[] | undefined
+  return {
+    observe: async (timeoutMs) => {
+      // A supervisor of release 0.3.0 accepts `node add` and `member add` meanwhile.
+      await supervisor.reconfigure(upgraded(storedCluster(managed), intent))
+      const [status, processes, unhealthyMembers] = await Promise.all([
+        old.isAlive() ? old.status() : undefined,
+        supervisor.observe(),
+        findUnhealthyMembers(managed, timeoutMs),
+      ])
+      leaders ??= [
+        status?.leader ?? '',
+        ...(status?.processes ?? []).flatMap((row) => (row.leading ? row.name : [])),
+      ]
+      return {
+        specs: inUpgradeOrder(managed.cluster.processes, leaders),
+        old: status,
+        processes,
+        unhealthyMembers,
+      }
+    },
+    plan: planUpgrade,
+    perform: (step) => perform(handover, step),
+    undo: (progress) => handBack(handover, progress),
+  }
+}
+
+export function upgraded(cluster: ClusterFile, { settings }: Upgrade): ClusterFile {
+  return replan(cluster, {
+    ...settings,
+    skediaVersion: version,
+    membership: cluster.membership ?? foundedMembership(cluster),
+  })
+}
+
+export function storedCluster({ platform, dir }: ManagedCluster): ClusterFile {
+  return defined(readClusterFile(platform.files, dir), 'cluster.json')
+}
+
+/** Starts what an interrupted upgrade has left down. A supervisor of this release does that itself. */
+export async function restartReleased(old: ControlClient, names: readonly string[]): Promise<void> {
+  const { members, processes } = await old.status()
+  const down = [
+    ...members.filter(({ role }) => role === 'down'),
+    ...processes.filter(({ state }) => state === 'down'),
+  ]
+  for (const { name } of down) if (names.includes(name)) await old.act('start', name)
+}
+
+async function findUnhealthyMembers(managed: ManagedCluster, timeoutMs: number): Promise<readonly string[]> {
+  const { platform, cluster } = managed
+  if (cluster.machine === undefined || cluster.etcd || isWorker(cluster)) return []
+  const store = openStoreOf(platform, managed)
+  const statuses = await store.status({ timeoutMs }).finally(() => store.close())
+  const leader = statuses.find(({ status }) => status?.role === 'leader')?.status?.id
+  const following = statuses.flatMap(({ status }) =>
+    leader && status?.leaderId === leader ? status.name : [],
+  )
+  return membersOf(cluster).flatMap(({ name }) => (following.includes(name) ? [] : name))
+}
+
+async function perform({ managed, old, onMoved }: Handover, step: UpgradeStep): Promise<void> {
+  const { platform, supervisor } = managed
+  switch (step.kind) {
+    case 'back-up':
+      return backUp(managed)
+    case 'prepare':
+      return prepare(managed)
+    case 'release': {
+      const { members, processes } = await old.status()
+      const pid = [...members, ...processes].find(({ name }) => name === step.process)?.pid
+      // `kill` would give a leader no time to transfer its leadership.
+      if (pid) await endProcess(platform, pid, 'SIGTERM')
+      return void (await old.act('kill', step.process))
+    }
+    case 'start':
+    case 'restart':
+      return supervisor.start(({ name }) => name === step.process)
+    case 'report':
+      return onMoved(step.process)
+    case 'retire':
+      writePidFile(managed)
+      // After SIGTERM, the old supervisor would stop the pods.
+      if (old.isAlive()) await endProcess(platform, old.supervisorPid, 'SIGKILL')
+      return
+    default:
+      return unreachable(step)
+  }
+}
+
+async function backUp(managed: ManagedCluster): Promise<void> {
+  const { platform, dir, paths } = managed
+  const cluster = storedCluster(managed)
+  if (isWorker(cluster)) return
+  const path = `${paths.backups}/before-${version}-${fileTimestamp(platform.clock.wallMs())}.tar`
+  platform.files.makeDirectory(paths.backups, { mode: 0o700 })
+  if (!platform.files.exists(path)) await takeBackup(platform, { cluster, dir }, path, { isRunning: true })
+  managed.note(`saved a backup of release ${cluster.skediaVersion} as ${path}`)
+}
+
+async function prepare(managed: ManagedCluster): Promise<void> {
+  const { platform, cluster, certificates } = managed
+  const faults = certificates.faults(cluster, platform.clock.wallMs())
+  // A supervisor of release 0.3.0 would reissue them without the machine's group, so that waits for its exit.
+  const canWait = cluster.machine !== undefined && faults.every(({ reason }) => reason === 'outdated')
+  if (!canWait) await certificates.ensure(cluster, platform.clock.wallMs())
+  writeConfiguration(platform.files, managed)
+}
+
+/** Signals a process of the cluster and waits until it exits or the grace period ends. */
+async function endProcess({ processes, clock }: Platform, pid: number, signal: string): Promise<void> {
+  const deadlineMs = clock.monotonicMs() + stopGraceMs
+  processes.kill(pid, signal)
+  while (processes.find(pid) && clock.monotonicMs() < deadlineMs) await sleep(clock, pollMs)
+}
+
+/** One at a time and in reverse order, so that the cluster stays available. */
+async function handBack({ managed, old }: Handover, { completed }: Progress): Promise<string> {
+  const { supervisor } = managed
+  if (completed.length === 0) return 'nothing has changed'
+  const failed: string[] = []
+  for (const { name } of inUpgradeOrder(managed.cluster.processes, []).toReversed()) {
+    const isMoved = supervisor.views().some((view) => view.name === name && view.phase !== 'stopped')
+    try {
+      await supervisor.stopProcess(name)
+      await restartReleased(old, [name])
+      if (isMoved) await managed.waitFor(name, () => isServing(old, name))
+    } catch {
+      failed.push(name)
+    }
+  }
+  return failed.length > 0
+    ? `not running under the previous supervisor either: ${failed.join(' ')}`
+    : 'the previous supervisor runs all processes again'
+}
+
+async function isServing(old: ControlClient, name: string): Promise<boolean> {
+  const { members, processes } = await old.status()
+  return (
+    members.some((row) => row.name === name && row.term !== null) ||
+    processes.some((row) => row.name === name && row.ready)
+  )
+}

@@ -1,0 +1,162 @@
+/**
+ * The supervisor's background work: unfinished operations, certificate renewal, built-in objects, log
+ * rotation, scheduled backups and the check of disk space.
+ */
+import { scheduleBackups } from '../backup/schedule.ts'
+import { quoted } from '../messages/hints.ts'
+import type { Problem } from '../messages/problem.ts'
+import { type Change, isChange, subjectOf, titleOf } from '../operations/intent.ts'
+import { type Entry, newEntry } from '../operations/journal.ts'
+import type { ManagedCluster } from '../operations/managed-cluster.ts'
+import type { CertificateFault } from '../pki/certificate-store.ts'
+import { newAsidePath } from '../store/member-data.ts'
+import { AddonRefused, ensureAddons } from './addons.ts'
+import { rotateLogs } from './log-files.ts'
+
+/** Short, because the wall clock can jump, for example when a laptop wakes. */
+const checkMs = 5_000
+const addonCheckMs = 30_000
+/** The store refuses writes below this reserve. */
+const diskFullBytes = 64 * 1024 * 1024
+const diskLowBytes = 512 * 1024 * 1024
+
+/** Starts with the processes, which may need an unfinished operation to become ready. */
+export function resumeInBackground(managed: ManagedCluster): void {
+  const { supervisor, journal } = managed
+  let faults: readonly CertificateFault[] = []
+  supervisor.addProblemSource(() => [
+    ...diskProblems(managed),
+    ...certificateProblems(faults),
+    ...interruptionOf(managed),
+  ])
+  const onFailure = (): Problem => {
+    const kinds = journal.entries().map(({ intent }) => intent.kind)
+    const code = kinds.includes('member add')
+      ? 'member-join-failed'
+      : faults.length > 0 || kinds.includes('certificate renewal')
+        ? 'certificate-renewal-failed'
+        : 'operation-unfinished'
+    return {
+      code,
+      severity: 'warning',
+      message: 'an operation is being retried',
+      fixes: [{ command: 'skedia logs supervisor' }],
+    }
+  }
+  managed.repeat(onFailure, checkMs, async () => {
+    await managed.settled()
+    if (managed.isBusy || managed.cluster.isRemoved) return
+    faults = managed.certificates.faults(managed.cluster, managed.platform.clock.wallMs())
+    if (journal.entries().length === 0 && dueChanges(managed, faults).length === 0) return
+    const { resumeOperations } = await import('../operations/operations.ts')
+    await resumeOperations(managed, () => dueChanges(managed, faults))
+    faults = []
+  })
+}
+
+/** Starts when the cluster is ready. */
+export function startMaintenance(managed: ManagedCluster): void {
+  const { platform, supervisor, paths } = managed
+  const warning = (code: string, message: string, command: string): Problem => ({
+    code,
+    severity: 'warning',
+    message,
+    fixes: [{ command }],
+  })
+  managed.repeat(
+    warning('log-rotation-failed', 'cannot rotate the logs', `ls -l ${quoted(paths.logs)}`),
+    checkMs,
+    async () => {
+      supervisor.sampleCpu()
+      rotateLogs(platform, paths.logs)
+    },
+  )
+  const missing = warning(
+    'addon-missing',
+    'a built-in object is missing',
+    'kubectl get services --namespace kube-system',
+  )
+  managed.repeat(missing, addonCheckMs, () =>
+    ensureAddons(platform, managed, managed.signal).catch((error: unknown) => {
+      // An unavailable API has its own problem.
+      if (error instanceof AddonRefused && error.isFinal) throw error
+    }),
+  )
+  scheduleBackups(managed)
+}
+
+/** The changes that the cluster's state calls for, and the journal lacks. */
+function dueChanges(managed: ManagedCluster, faults: readonly CertificateFault[]): readonly Entry<Change>[] {
+  const pending = managed.journal.entries().map(({ intent }) => intent)
+  const name = managed.cluster.membership?.joining
+  const due: Change[] = []
+  if (faults.length > 0) {
+    const earlier = pending.flatMap((intent) => (intent.kind === 'certificate renewal' ? intent.users : []))
+    const users = [...new Set([...usersOf(managed, faults), ...earlier])]
+    due.push({ kind: 'certificate renewal', users, isUrgent: faults.some(isInvalid) })
+  }
+  if (name && !pending.some((intent) => subjectOf(intent) === name))
+    due.push({ kind: 'member add', name, aside: newAsidePath(managed) })
+  return due.map((change) => ({ ...newEntry(change), isCommitted: true }))
+}
+
+/** `status` shows this in place of the processes that a recovery or an upgrade has stopped. */
+function interruptionOf({ journal }: ManagedCluster): readonly Problem[] {
+  const fixes = [{ command: 'skedia status', why: 'in a few seconds' }]
+  return journal.entries().flatMap(({ intent }) =>
+    isChange(intent)
+      ? []
+      : {
+          code: 'operation-unfinished',
+          severity: 'warning',
+          message: `skedia ${titleOf(intent)} is in progress`,
+          fixes,
+        },
+  )
+}
+
+function diskProblems({ platform, paths }: ManagedCluster): readonly Problem[] {
+  const freeBytes = platform.spaceAt(paths.data)?.freeBytes
+  if (freeBytes === undefined || freeBytes >= diskLowBytes) return []
+  const free = `${Math.floor(freeBytes / 2 ** 20)} MiB free`
+  const fixes = [
+    { command: `df -h ${quoted(paths.data)}`, why: 'free space on this file system; no restart is needed' },
+  ]
+  return freeBytes < diskFullBytes
+    ? [
+        {
+          code: 'disk-full',
+          severity: 'error',
+          message: `the disk is full (${free}), so writes are refused`,
+          fixes,
+        },
+      ]
+    : [{ code: 'disk-low', severity: 'warning', message: `the disk is almost full (${free})`, fixes }]
+}
+
+function certificateProblems(faults: readonly CertificateFault[]): readonly Problem[] {
+  const [first, ...others] = faults.filter(isInvalid)
+  if (first === undefined) return []
+  const message = `the certificate ${first.name}.crt is ${first.reason}${others.length > 0 ? ` (and ${others.length} more)` : ''}`
+  const fixes = [{ command: 'skedia logs supervisor', why: 'renewal is automatic and is logged here' }]
+  return [{ code: 'certificate-invalid', severity: 'error', message, fixes }]
+}
+
+function isInvalid({ reason }: CertificateFault): boolean {
+  return reason !== 'expiring' && reason !== 'outdated'
+}
+
+/** The processes that read these certificates only at startup. Store members reload theirs. */
+function usersOf(
+  { cluster, supervisor }: ManagedCluster,
+  faults: readonly CertificateFault[],
+): readonly string[] {
+  return cluster.processes.flatMap(({ name: process, kind }) => {
+    const { args } = supervisor.commandLineOf(process)
+    const isUsed = ({ name }: CertificateFault) =>
+      name === 'ca' ||
+      name.startsWith(`${process}-`) ||
+      args.some((arg) => arg.endsWith(`/${name}.crt`) || arg.endsWith(`/${name}.kubeconfig`))
+    return kind !== 'store' && faults.some(isUsed) ? process : []
+  })
+}

@@ -1,0 +1,58 @@
+/**
+ * Explains a missing quorum. `skedia recover` discards writes if the quorum still exists somewhere, so the
+ * verdict `lost` needs proof: every member that does not respond is known to have lost its data. Pure.
+ */
+import { memberStatusOf, type Observation } from './observation.ts'
+
+export interface QuorumDiagnosis {
+  /**
+   * `missing`: a member that may have data is stopped, partitioned or on an unreachable machine. `electing`:
+   * a majority runs. `lost`: only a minority has data. `empty`: no member has.
+   */
+  readonly verdict: 'missing' | 'electing' | 'lost' | 'empty'
+  readonly voters: readonly string[]
+  readonly majority: number
+  /** The number of voters that respond and are not partitioned. */
+  readonly responding: number
+  readonly missing: readonly Observation[]
+}
+
+export function diagnoseQuorum(members: readonly Observation[]): QuorumDiagnosis {
+  const voters = votersAmong(members)
+  const majority = Math.floor(voters.length / 2) + 1
+  const up = members.filter((one) => memberStatusOf(one) && !one.isCut)
+  const responding = up.filter(({ view }) => voters.includes(view.name)).length
+  // A member that is yet to join has no data, and needs a quorum to get any.
+  const canHelp = (one: Observation) =>
+    !lossOf(one) && (one.hasData !== false || voters.includes(one.view.name))
+  const missing = members.filter((one) => !up.includes(one) && canHelp(one))
+  const hasData = up.some((one) => (memberStatusOf(one)?.activity?.lastIndex ?? 1) > 0)
+  const verdict =
+    responding >= majority ? 'electing' : missing.length > 0 ? 'missing' : hasData ? 'lost' : 'empty'
+  return { verdict, voters, majority, responding, missing }
+}
+
+/** According to the member that has applied the most. */
+export function votersAmong(members: readonly Observation[]): readonly string[] {
+  const statuses = members.flatMap((one) => memberStatusOf(one) ?? [])
+  const [newest] = statuses.toSorted((one, other) => other.appliedIndex - one.appliedIndex)
+  return (
+    newest?.voters ?? members.filter((one) => !memberStatusOf(one)?.isLearner).map(({ view }) => view.name)
+  )
+}
+
+/** Why a member that does not respond can never serve again with its directory, if that is known. */
+export function lossOf(one: Observation): 'wiped' | 'removed' | 'corrupt' | undefined {
+  if (one.isUnreachable || memberStatusOf(one)) return undefined
+  if (one.hasData === false) return 'wiped'
+  const cause = isHeldDown(one) ? '' : (one.lastError ?? '')
+  if (/was removed/.test(cause)) return 'removed'
+  return /damaged|corrupt|checksum|identity/i.test(cause) && !/ENOSPC|EDQUOT|EACCES|EROFS/.test(cause)
+    ? 'corrupt'
+    : undefined
+}
+
+/** Whether the user stopped, paused or partitioned it. Errors in its log are then out of date. */
+export function isHeldDown({ view, isCut }: Observation): boolean {
+  return isCut || view.isPaused || view.phase === 'down' || view.phase === 'stopped'
+}
