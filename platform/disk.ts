@@ -50,6 +50,7 @@ export interface Disk {
   /** Names in a directory, sorted; empty when it does not exist. */
   list(directory: string): readonly string[]
   exists(path: string): boolean
+  /** Also creates missing parents. What it creates is durable. */
   makeDirectory(directory: string): void
   rename(from: string, to: string): void
   /** Removes a file or directory recursively. A missing path is ignored. */

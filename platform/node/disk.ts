@@ -135,6 +135,11 @@ function replaceFile(path: string, bytes: Uint8Array): void {
   syncDirectory(dirname(path))
 }
 
+function makeDirectory(directory: string): void {
+  const created = guarded('create directory', directory, () => makeDirectories(directory, 0o777))
+  for (const path of created) syncDirectory(dirname(path))
+}
+
 function holderOf(lockPath: string): { pid: number; startTicks: number } | undefined {
   try {
     const [pid, startTicks] = fs.readFileSync(lockPath, 'utf8').trim().split(' ').map(Number)
@@ -169,9 +174,7 @@ export function createNodeDisk(): Disk {
     list: (directory) =>
       guarded('list', directory, () => (fs.existsSync(directory) ? fs.readdirSync(directory).sort() : [])),
     exists: (path) => fs.existsSync(path),
-    makeDirectory: (directory) => {
-      guarded('create directory', directory, () => makeDirectories(directory, 0o777))
-    },
+    makeDirectory,
     rename: (from, to) => guarded(`rename to ${to}`, from, () => fs.renameSync(from, to)),
     remove: (path) => guarded('remove', path, () => removeTree(path)),
     syncDirectory,

@@ -5,8 +5,8 @@
 import fs from 'node:fs'
 import { dirname } from 'node:path'
 
-/** Creates a directory and its missing parents. Idempotent. @throws the OS error */
-export function makeDirectories(path: string, mode: number): void {
+/** Creates a directory and its missing parents, and returns what it created. @throws the OS error */
+export function makeDirectories(path: string, mode: number): readonly string[] {
   const missing: string[] = []
   let at = path
   while (!fs.existsSync(at) && at !== dirname(at)) {
@@ -23,4 +23,5 @@ export function makeDirectories(path: string, mode: number): void {
   }
   // If the path is a file, let mkdir(2) produce the error.
   if (missing.length === 0 && !fs.statSync(path).isDirectory()) fs.mkdirSync(path, { mode })
+  return missing
 }

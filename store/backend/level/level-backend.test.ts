@@ -1,4 +1,4 @@
-import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import t from 'tap'
 import { defined } from '../../../platform/assert.ts'
@@ -34,6 +34,16 @@ t.teardown(() => {
 const key = (text: string) => new TextEncoder().encode(text)
 
 backendConformance('LevelDB', () => Promise.resolve(createLevelHost({ directory: freshDirectory(), clock })))
+
+void t.test('a database whose creation was cut short by a power cut is created again', async (t) => {
+  const directory = freshDirectory()
+  mkdirSync(`${directory}/db-1`)
+  writeFileSync(`${directory}/db-1/CURRENT`, 'MANIFEST-000001\n')
+  writeFileSync(`${directory}/db-1/MANIFEST-000001`, '')
+  const backend = await createLevelHost({ directory, clock }).open('db-1', events)
+  t.equal(backend.get(key('a')), undefined)
+  await backend.close()
+})
 
 void t.test('on a full disk, writes are buffered, reads continue, and recovery is automatic', async (t) => {
   let free = 1e12

@@ -12,7 +12,7 @@
  * After a failed flush, LevelDB permanently rejects writes. Free space is therefore checked before writing,
  * and below the reserve, groups wait in memory while reads continue.
  */
-import { readdirSync, rmSync, statfsSync } from 'node:fs'
+import { readdirSync, readFileSync, rmSync, statfsSync } from 'node:fs'
 import { mkdir, open, readdir } from 'node:fs/promises'
 import { Level } from 'level'
 import { messageOf } from '../../../platform/assert.ts'
@@ -118,7 +118,8 @@ export function createLevelHost(options: LevelHostOptions): BackendHost {
   return {
     open: async (database, events) => {
       const path = pathOf(database)
-      await mkdir(path, { recursive: true })
+      if ((await mkdir(path, { recursive: true })) !== undefined) await syncDirectory(options.directory)
+      abandonUnfinishedCreation(path)
       await checkTables(path)
       const handle = newHandle(path)
       try {
@@ -139,6 +140,22 @@ export function createLevelHost(options: LevelHostOptions): BackendHost {
       return Promise.resolve()
     },
   }
+}
+
+/**
+ * LevelDB 1.20 creates a database without syncing its first MANIFEST, so after a power cut it can find that
+ * file empty and refuse to open. It switches to a second one at once, which the first checkpoint makes
+ * durable. A database that still uses the first has nothing to keep, and without CURRENT it is created again.
+ */
+function abandonUnfinishedCreation(path: string): void {
+  const names = readdirSync(path)
+  if (!names.includes('CURRENT') || names.some((name) => /\.(ldb|sst)$/.test(name))) return
+  if (readFileSync(`${path}/CURRENT`, 'utf8') === 'MANIFEST-000001\n') rmSync(`${path}/CURRENT`)
+}
+
+async function syncDirectory(path: string): Promise<void> {
+  const file = await open(path)
+  await file.sync().finally(() => file.close())
 }
 
 /** @throws BackendError for a corrupt table, on which LevelDB itself would abort or return wrong data */
