@@ -108,7 +108,7 @@ export class Lan {
     const start = (...command: string[]) =>
       this.#filters.push(
         spawn('nsenter', [`--net=/run/netns/${prefix}`, ...command], {
-          stdio: ['pipe', 'ignore', 'inherit'],
+          stdio: ['pipe', 'ignore', 'ignore'],
         }),
       )
     const hasCarrier = async (tap: string) =>
