@@ -64,12 +64,17 @@ import { clusterRoleBindings } from './rbac/cluster-role-binding.ts'
 import { clusterRoles } from './rbac/cluster-role.ts'
 import { roleBindings } from './rbac/role-binding.ts'
 import { roles } from './rbac/role.ts'
+import { deviceClasses } from './resource/device-class.ts'
+import { resourceClaimTemplates } from './resource/resource-claim-template.ts'
+import { resourceClaims } from './resource/resource-claim.ts'
+import { resourceSlices } from './resource/resource-slice.ts'
 import { priorityClasses } from './scheduling/priority-class.ts'
 import { csiDrivers } from './storage/csi-driver.ts'
 import { csiNodes } from './storage/csi-node.ts'
 import { csiStorageCapacities } from './storage/csi-storage-capacity.ts'
 import { storageClasses } from './storage/storage-class.ts'
 import { volumeAttachments } from './storage/volume-attachment.ts'
+import { volumeAttributesClasses } from './storage/volume-attributes-class.ts'
 
 export const catalog: readonly Kind[] = [
   anyKind(bindings),
@@ -129,15 +134,22 @@ export const catalog: readonly Kind[] = [
   anyKind(clusterRoles),
   anyKind(roleBindings),
   anyKind(roles),
+  anyKind(deviceClasses),
+  anyKind(resourceClaims),
+  anyKind(resourceClaimTemplates),
+  anyKind(resourceSlices),
   anyKind(priorityClasses),
   anyKind(csiDrivers),
   anyKind(csiNodes),
   anyKind(csiStorageCapacities),
   anyKind(storageClasses),
   anyKind(volumeAttachments),
+  anyKind(volumeAttributesClasses),
 ]
 
-/** The kinds that every release serves. A client finds the others through discovery, like custom resources. */
+/**
+ * The kinds that every release serves. A client finds the others through discovery, like custom resources.
+ */
 export const commonKinds: readonly Kind[] = catalog.filter((kind) => kind.gate === undefined)
 
 /** Earlier versions of stable kinds, with the same fields. They are served only on request. */
@@ -146,6 +158,10 @@ export const prereleaseKinds: readonly Kind[] = ['v1beta1', 'v1alpha1'].flatMap(
     ...kind,
     version,
     definition: kind.definition.replace('.v1.', `.${version}.`),
+    ...(version === 'v1alpha1' && {
+      deprecation: `${kind.group}/${version} ${kind.kind} is deprecated in v1.35+, unavailable in v1.38+`,
+      deprecatedSince: 35,
+    }),
   })),
 )
 

@@ -6,9 +6,9 @@
  * written for Skedia 0.3.0, which had no choice of release, keep working: it keeps the features that 0.3.0
  * had, stores the fields of disabled features, and only warns about what 0.3.0 accepted.
  */
-import { type Gate, gatesOf030, missingGates, switchableGates } from './gates.ts'
+import { type Gate, gatesOf030, isSwitchable, missingGates, switchableGates } from './gates.ts'
 import { gateStates, kindIntroductions, kubernetesVersions } from './generated/releases.ts'
-import type { Resource } from './kind.ts'
+import type { GroupVersionKind } from './meta/schema.ts'
 
 export { kubernetesVersions }
 export type KubernetesVersion = (typeof kubernetesVersions)[number]
@@ -46,7 +46,7 @@ export function resolveFeatures(settings: FeatureSettings = {}): Features {
     given[gate] ?? (isOnByDefault(gate, version) || (isLenient && gatesOf030.includes(gate)))
   const gates = Object.fromEntries(switchableGates.map((gate) => [gate, isOn(gate)]))
   // unsafe: `switchableGates` defines the type Gate
-  return { version, minor: Number(version.slice(2)), isLenient, gates: gates as Features['gates'] }
+  return { version, minor: minorOf(version), isLenient, gates: gates as Features['gates'] }
 }
 
 /** For a component without settings. */
@@ -62,9 +62,13 @@ export function gitVersionOf(version: KubernetesVersion): string {
 }
 
 /** Whether the release has this version of the kind, and its feature gate is on. */
-export function isServed(features: Features, kind: Resource<unknown> & { readonly gate?: Gate }): boolean {
+export function isServed(features: Features, kind: GroupVersionKind & { readonly gate?: Gate }): boolean {
   const introduced = kindIntroductions[`${kind.group}/${kind.version}/${kind.kind}`] ?? 0
-  return introduced <= features.minor && (kind.gate === undefined || features.gates[kind.gate])
+  return introduced <= minorOf(features.version) && (kind.gate === undefined || features.gates[kind.gate])
+}
+
+function minorOf(version: KubernetesVersion): number {
+  return Number(version.slice(2))
 }
 
 function stateOf(name: string, version: KubernetesVersion): string {
@@ -80,7 +84,7 @@ function refusalOf(name: string, isOn: boolean, version: KubernetesVersion): str
   const state = stateOf(name, version)
   if (state === 'absent') return `Kubernetes ${version} has no such gate`
   if (state === (isOn ? 'never' : 'always')) return `it is locked to ${!isOn} in Kubernetes ${version}`
-  if (switchableGates.some((gate) => gate === name)) return undefined
+  if (isSwitchable(name)) return undefined
   const isOnInSkedia = isOnByDefault(name, version) && !missingGates.some((gate) => gate === name)
   if (isOn === isOnInSkedia) return undefined
   return isOn ? 'Skedia does not implement it' : 'it is always on in Skedia'

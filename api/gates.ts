@@ -4,37 +4,88 @@
  */
 import type { gateStates } from './generated/releases.ts'
 
-type UpstreamGate = keyof typeof gateStates
+export type UpstreamGate = keyof typeof gateStates
 
 /** The gates that the code reads. */
 export const switchableGates = [
+  'AuthorizePodWebsocketUpgradeCreatePermission',
+  'ClearingNominatedNodeNameAfterBinding',
+  'ContainerRestartRules',
+  'ContainerStopSignals',
+  'CRDObservedGenerationTracking',
+  'CSIServiceAccountTokenSecrets',
+  'DeploymentReplicaSetTerminatingReplicas',
+  'DRAAdminAccess',
+  'DRAConsumableCapacity',
+  'DRADeviceBindingConditions',
+  'DRADeviceTaints',
+  'DRAPartitionableDevices',
+  'DRAPrioritizedList',
+  'DRAResourceClaimGranularStatusAuthorization',
+  'DynamicResourceAllocation',
+  'EnvFiles',
+  'HostnameOverride',
   'HPAConfigurableTolerance',
+  'ImageVolume',
+  'InPlacePodLevelResourcesVerticalScaling',
+  'InPlacePodVerticalScalingInitContainers',
+  'MatchLabelKeysInPodTopologySpreadSelectorMerge',
+  'MaxUnavailableStatefulSet',
+  'MutableCSINodeAllocatableCount',
+  'MutablePodResourcesForSuspendedJobs',
+  'MutableSchedulingDirectivesForSuspendedJobs',
   'MutatingAdmissionPolicy',
+  'NodeDeclaredFeatures',
+  'NominatedNodeNameForExpectation',
   'PodLevelResources',
+  'PodObservedGenerationTracking',
+  'PodTopologyLabelsAdmission',
+  'PreferSameTrafficDistribution',
+  'RelaxedServiceNameValidation',
+  'RestartAllContainersOnContainerExits',
+  'StrictIPCIDRValidation',
+  'TokenRequestServiceAccountUIDValidation',
+  'VolumeAttributesClass',
   'WatchList',
 ] as const satisfies readonly UpstreamGate[]
 
 export type Gate = (typeof switchableGates)[number]
 
+export function isSwitchable(name: string): name is Gate {
+  return switchableGates.some((gate) => gate === name)
+}
+
 /** Gates that are on by default in some release, although Skedia lacks the feature. */
 export const missingGates: readonly UpstreamGate[] = [
   'APIServerTracing',
+  'ComponentFlagz',
+  'ComponentStatusz',
+  'ConstrainedImpersonation',
   'ContainerCheckpoint',
   'CPUManagerPolicyBetaOptions',
   'CPUManagerPolicyOptions',
+  'CustomCPUCFSQuotaPeriod',
+  'DRAExtendedResource',
   'ExternalServiceAccountTokenSigner',
   'GracefulNodeShutdown',
   'GracefulNodeShutdownBasedOnPodPriority',
   'ImageMaximumGCAge',
+  'KubeletCrashLoopBackOffMax',
+  'KubeletEnsureSecretPulledImages',
   'KubeletPodResourcesDynamicResources',
   'KubeletPodResourcesGet',
   'KubeletPodResourcesListUseActivePods',
+  'KubeletPSI',
   'KubeletServiceAccountTokenForCredentialProviders',
   'KubeletTracing',
   'NodeLogQuery',
   'NodeSwap',
+  'ReloadKubeletClientCAFile',
+  'ResourceHealthStatus',
+  'ResourceHealthStatusMessage',
   'SELinuxChangePolicy',
   'SELinuxMountReadWriteOncePod',
+  'SizeBasedListCostEstimate',
   'StructuredAuthenticationConfigurationEgressSelector',
   'SystemdWatchdog',
   'TopologyManagerPolicyBetaOptions',
@@ -46,4 +97,10 @@ export const missingGates: readonly UpstreamGate[] = [
 ]
 
 /** Skedia 0.3.0 had these features although they are off in Kubernetes 1.33. */
-export const gatesOf030: readonly Gate[] = ['HPAConfigurableTolerance', 'PodLevelResources', 'WatchList']
+export const gatesOf030: readonly Gate[] = [
+  'ContainerStopSignals',
+  'HPAConfigurableTolerance',
+  'MaxUnavailableStatefulSet',
+  'PodLevelResources',
+  'WatchList',
+]

@@ -131,6 +131,8 @@ export interface Kind<T = KubeObject> extends Resource<T> {
   readonly prepareForDeletion?: (object: T) => T
   /** A deprecation notice, sent as a `Warning` header with every response. */
   readonly deprecation?: string
+  /** The first minor release that sends the notice. By default, all do. */
+  readonly deprecatedSince?: number
   /** Objects expire this long after their last write (Events). */
   readonly ttlSeconds?: number
   /** Must be idempotent. */
@@ -145,6 +147,8 @@ export interface Kind<T = KubeObject> extends Resource<T> {
   readonly validateCreate?: (object: T, features: Features) => readonly FieldError[]
   /** Warnings for a valid object. Each starts with a field path. */
   readonly warnings?: (object: T, features: Features) => readonly string[]
+  /** The warnings that an update repeats, although the stored object had them too. */
+  readonly updateWarnings?: (next: T, previous: T, features: Features) => readonly string[]
   /** Finalizer names must be domain-qualified, as in `example.com/hold`. */
   readonly hasStrictFinalizers?: boolean
   /** Validates an update, for example its immutable fields. `validate(next)` also runs. */

@@ -14,7 +14,7 @@ import { createVerb } from './verbs/create.ts'
 import { deleteCollectionVerb, deleteVerb } from './verbs/delete.ts'
 import { getVerb } from './verbs/get.ts'
 import { listObjects } from './verbs/list.ts'
-import { parseListOptions, parseSelection } from './verbs/list-options.ts'
+import { parseListOptions, parseSelection, refuseInitialEvents } from './verbs/list-options.ts'
 import { listResponse } from './verbs/encode-list.ts'
 import { encodeContext, type ResourceExchange } from './verbs/resource-exchange.ts'
 import { updateVerb } from './verbs/update.ts'
@@ -28,7 +28,7 @@ export async function serveResource(parts: Parts, exchange: Exchange): Promise<H
     throw info.name === '' ? methodNotSupported(kind, info.verb) : pageNotFound()
   if (!kind.namespaced && info.namespace !== '' && !isNamespaceItself(info)) throw pageNotFound()
   const request = { ...exchange, kind }
-  if (kind.deprecation !== undefined) {
+  if (kind.deprecation !== undefined && parts.features.minor >= (kind.deprecatedSince ?? 0)) {
     exchange.warnings.push(kind.deprecation)
     recordDeprecatedUse(parts.platform.metrics, kind)
   }
@@ -149,6 +149,7 @@ async function watchVerb(parts: Parts, request: ResourceExchange): Promise<HttpR
   const { kind, info, signal } = request
   const context = encodeContext(parts, request)
   const options = parseListOptions(info.query, true)
+  if (!parts.features.gates.WatchList) refuseInitialEvents(options)
   const selection = parseSelection(kind, info.namespace, info.query)
   return await watchObjects(parts.platform, parts, { kind, selection, options, context, signal })
 }

@@ -15,6 +15,8 @@ import { trusted } from '../api/meta/json.ts'
 
 export interface InformerScope extends SelectorOptions {
   readonly namespace?: string | undefined
+  /** For a kind that an older apiserver neither serves nor grants access to. The cache is then empty. */
+  readonly isOptional?: boolean
 }
 
 export interface Informers {
@@ -67,6 +69,7 @@ export function createInformers(
             name,
             client: client.resource(resource, namespace),
             selectors: { labelSelector, fieldSelector },
+            isOptional: scope.isOptional,
             target: trimming(cache),
             resourceVersionOf: (object) => object.metadata.resourceVersion,
           },

@@ -31,6 +31,8 @@ export interface ReflectorOptions<T> {
   readonly client: Pick<ResourceClient<unknown, T>, 'list' | 'watch'>
   readonly selectors: SelectorOptions
   readonly target: ReflectorTarget<T>
+  /** See `InformerScope`. */
+  readonly isOptional?: boolean | undefined
   readonly resourceVersionOf: (object: T) => string
 }
 
@@ -39,6 +41,7 @@ const backoffOptions = { baseMs: 100, maxMs: 3000, jitterFactor: 1 } as const
 const watchSecondsMin = 300
 /** A shorter watch counts as a failure and triggers backoff. */
 const watchMsMin = 1000
+const unservedRetryMs = 30_000
 
 /** Runs until `signal` aborts. API and network errors are retried. */
 export async function runReflector<T>(
@@ -81,6 +84,22 @@ export async function runReflector<T>(
       await watchOnce(resourceVersion)
     } catch (error) {
       if (signal.aborted) return
+      if (
+        resourceVersion === undefined &&
+        options.isOptional &&
+        error instanceof ApiError &&
+        [403, 404].includes(error.code)
+      ) {
+        platform.log.debug('the resource is not available', {
+          resource: options.name,
+          error: messageOf(error),
+        })
+        options.target.replace([], '0')
+        await sleep(platform.clock, error.code === 404 ? unservedRetryMs : backoff.nextMs(), signal).catch(
+          () => {},
+        )
+        continue
+      }
       sometimes('reflector: an expired watch causes a relist', isGone(error))
       if (isGone(error)) resourceVersion = undefined
       const report = error instanceof ApiError && !isGone(error) && error.code < 500 ? 'warn' : 'debug'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { controllerRules } from '../apiserver/bootstrap/controller-roles.ts'
+import { defaultRulesOf } from '../apiserver/bootstrap/rbac-objects.ts'
 import { ServerWorld } from '../apiserver/server.fixture.ts'
 import { createAccountClients, createApiClient } from '../client/index.ts'
 import { simIdentity, simTokenKey, SimWorld } from '../platform/sim/index.ts'
@@ -13,7 +13,8 @@ void t.test('every controller has an account, and every account a role', (t) => 
   )
   for (const name of [...controllers.map((controller) => controller.name), ...cloud]) {
     const account = accountOf(name)
-    if (account !== undefined) t.ok(Object.hasOwn(controllerRules, account), `${name} acts as ${account}`)
+    if (account !== undefined)
+      t.ok(defaultRulesOf(`system:controller:${account}`).length > 0, `${name} acts as ${account}`)
   }
   t.end()
 })

@@ -10,6 +10,8 @@ import { clusterRoleAggregationController } from './cluster-role-aggregation.ts'
 import { cronJobController } from './cronjob/controller.ts'
 import { daemonSetController } from './daemonset/controller.ts'
 import { deploymentController } from './deployment/controller.ts'
+import { resourceClaimController } from './devices/claims.ts'
+import { deviceTaintEvictionController } from './devices/taint-eviction.ts'
 import { disruptionController } from './disruption/controller.ts'
 import { endpointsController, endpointSliceController } from './endpoints/controller.ts'
 import { endpointSliceMirroringController } from './endpoints/mirror.ts'
@@ -36,7 +38,11 @@ import { attachDetachController } from './volumes/attach-detach.ts'
 import { persistentVolumeBinder } from './volumes/binder.ts'
 import { ephemeralVolumeController } from './volumes/ephemeral.ts'
 import { volumeExpander } from './volumes/expansion.ts'
-import { claimProtectionController, volumeProtectionController } from './volumes/protection.ts'
+import {
+  attributesClassProtectionController,
+  claimProtectionController,
+  volumeProtectionController,
+} from './volumes/protection.ts'
 
 export const controllers: readonly Controller[] = [
   bootstrapSignerController,
@@ -47,6 +53,7 @@ export const controllers: readonly Controller[] = [
   cronJobController,
   daemonSetController,
   deploymentController,
+  deviceTaintEvictionController,
   disruptionController,
   endpointsController,
   endpointSliceController,
@@ -67,6 +74,7 @@ export const controllers: readonly Controller[] = [
   podGcController,
   replicaSetController,
   replicationControllerController,
+  resourceClaimController,
   resourceQuotaController,
   rootCaPublisher,
   serviceCidrController,
@@ -78,4 +86,5 @@ export const controllers: readonly Controller[] = [
   ttlAfterFinishedController,
   nodeTtlController,
   admissionPolicyStatusController,
+  attributesClassProtectionController,
 ]

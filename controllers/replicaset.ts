@@ -9,7 +9,7 @@
  * Source: Kubernetes pkg/controller/replicaset/replica_set.go.
  */
 import { replicaSets } from '../api/apps/replica-set.ts'
-import { isPodActive, isPodAvailable, isPodReady } from '../api/core/pod-conditions.ts'
+import { isPodActive, isPodAvailable, isPodReady, isPodTerminal } from '../api/core/pod-conditions.ts'
 import { pods as podResource } from '../api/core/pod.ts'
 import type { Resource } from '../api/kind.ts'
 import { removeCondition } from '../api/meta/conditions.ts'
@@ -43,6 +43,8 @@ export interface ObservedReplicaSet {
    * The active pods of all ReplicaSets with the same owner. Their distribution affects the deletion order.
    */
   readonly siblings: readonly Pod[]
+  /** How many of its pods are being deleted and still run, if the status reports that. */
+  readonly terminating?: number | undefined
   readonly nowMs: number
 }
 
@@ -78,6 +80,7 @@ export function replicaSetStatus(
     fullyLabeledReplicas: pods.filter((pod) => matchesLabels(templateLabels, pod.metadata.labels)).length,
     readyReplicas: pods.filter(isPodReady).length,
     availableReplicas: pods.filter((pod) => isPodAvailable(pod, minReadySeconds, nowMs)).length,
+    terminatingReplicas: observed.terminating,
     observedGeneration: metadata.generation,
     conditions: failureConditions(observed, failure, now),
   }
@@ -208,7 +211,19 @@ async function observe<O extends ApiObject>(
   const owner = controllerOf(object)
   const sets = owner ? context.informer(kind.resource).byIndex(controllerIndex, owner.uid) : [object]
   const siblings = sets.flatMap(({ metadata }) => pods.byIndex(controllerIndex, metadata.uid))
-  return { replicaSet, pods: owned, siblings: siblings.filter(isPodActive), nowMs: context.nowMs() }
+  const terminating =
+    kind.resource.kind === 'ReplicaSet' && context.features.gates.DeploymentReplicaSetTerminatingReplicas
+      ? pods
+          .byIndex(controllerIndex, object.metadata.uid)
+          .filter((pod) => pod.metadata.deletionTimestamp !== undefined && !isPodTerminal(pod)).length
+      : undefined
+  return {
+    replicaSet,
+    pods: owned,
+    terminating,
+    siblings: siblings.filter(isPodActive),
+    nowMs: context.nowMs(),
+  }
 }
 
 async function act<O extends ApiObject>(

@@ -23,14 +23,17 @@ import { ignoreNotFound } from './framework/errors.ts'
 import { addNodeNameIndex, nodeNameIndex } from './framework/pods-by-node.ts'
 
 /** The eviction time in Unix milliseconds; undefined if the taints are tolerated forever. Pure. */
-export function evictionMs(pod: Pod, taints: readonly Taint[], nowMs: number): number | undefined {
+export function evictionMs(
+  pod: Pod,
+  taints: readonly Taint[],
+  nowMs: number,
+  all = pod.spec?.tolerations ?? [],
+): number | undefined {
   const startedMs = parseTime(pod.status?.startTime) ?? parseTime(pod.metadata.creationTimestamp) ?? nowMs
   let earliest: number | undefined
   for (const taint of taints) {
     if (taint.effect !== 'NoExecute') continue
-    const tolerations = (pod.spec?.tolerations ?? []).filter((toleration) =>
-      toleratesTaint(toleration, taint),
-    )
+    const tolerations = all.filter((toleration) => toleratesTaint(toleration, taint))
     if (tolerations.length === 0) return nowMs
     const seconds = tolerations.flatMap(({ tolerationSeconds }) =>
       tolerationSeconds === undefined || tolerationSeconds === null ? [] : [Math.max(tolerationSeconds, 0)],
@@ -98,20 +101,31 @@ async function reconcile(
   if (atMs === undefined) return undefined
   sometimes('taint eviction: a toleration delays an eviction', atMs > context.nowMs())
   if (atMs > context.nowMs()) return { requeueAfterMs: atMs - context.nowMs() }
-  await evict(context, pod, signal)
+  await evictPod(
+    context,
+    pod,
+    { manager: 'TaintManager', component: 'taint-eviction-controller', label: 'Taint manager' },
+    signal,
+  )
   return undefined
 }
 
-async function evict(context: ControllerContext, pod: Pod, signal: AbortSignal): Promise<void> {
+/** The third argument holds the names by which upstream's events and conditions call the controller. */
+export async function evictPod(
+  context: ControllerContext,
+  pod: Pod,
+  { manager, component, label }: Readonly<Record<'manager' | 'component' | 'label', string>>,
+  signal: AbortSignal,
+): Promise<void> {
   const { name, namespace, uid } = pod.metadata
   const resource = context.client.resource(podResource, namespace)
   const message = `Marking for deletion Pod ${namespace}/${name}`
-  context.recorder('taint-eviction-controller').event(pod, 'Normal', 'TaintManagerEviction', message)
+  context.recorder(component).event(pod, 'Normal', `${manager}Eviction`, message)
   const target = {
     type: 'DisruptionTarget',
     status: 'True',
-    reason: 'DeletionByTaintManager',
-    message: 'Taint manager: deleting due to NoExecute taint',
+    reason: `DeletionBy${manager}`,
+    message: `${label}: deleting due to NoExecute taint`,
   }
   const conditions = setCondition(pod.status?.conditions, target, context.now())
   const marked = { ...pod, status: { ...pod.status, conditions } }

@@ -218,15 +218,16 @@ export function containerResources(
   nodeMemoryBytes: number,
 ): ContainerResources {
   const { limits, requests } = container.resources ?? {}
-  const cpuLimit = milli(limits?.cpu)
-  const cpuRequest = milli(requests?.cpu) ?? cpuLimit ?? 0
-  const memoryLimit = integerOf(limits?.memory)
+  const ofPod = pod.spec?.resources?.limits
+  const cpuLimit = milli(limits?.cpu ?? ofPod?.cpu)
+  const cpuRequest = milli(requests?.cpu ?? limits?.cpu) ?? 0
+  const memoryLimit = integerOf(limits?.memory ?? ofPod?.memory)
   return {
     cpuShares: cpuSharesOf(cpuRequest),
     cpuPeriodUs,
     ...(cpuLimit ? { cpuQuotaUs: cpuQuotaOf(cpuLimit) } : {}),
     ...(memoryLimit ? { memoryLimitBytes: memoryLimit } : {}),
-    oomScoreAdj: oomScoreAdjOf(pod, integerOf(requests?.memory) ?? memoryLimit ?? 0, nodeMemoryBytes),
+    oomScoreAdj: oomScoreAdjOf(pod, integerOf(requests?.memory ?? limits?.memory) ?? 0, nodeMemoryBytes),
   }
 }
 

@@ -116,13 +116,14 @@ async function specFor(context: WorkerContext, request: StartRequest, id: string
   const warn = (message: string): void =>
     context.events.eventFor(request.reference, 'Warning', 'MissingSecret', message)
   const resolvable = context.isSimulated
-    ? withoutHookSecrets(pod, container, objects.secret, warn)
+    ? withoutFileVariables(withoutHookSecrets(pod, container, objects.secret, warn))
     : container
   const environment = containerEnvironment(resolvable, {
     pod,
     facts,
     services: context.services(),
     ...objects,
+    file: (volume, path) => host.volumes.readFile(pod.metadata.uid, volume, path),
   })
   const own = await volumes.mountsOf(container, environment)
   return containerSpecOf({
@@ -137,11 +138,19 @@ async function specFor(context: WorkerContext, request: StartRequest, id: string
     environment,
     mounts: [...own, ...(await systemMounts(context, request, podIP, own))],
     blockDevices: volumes.devicesOf(container),
-    grants: (await context.devices?.prepare(pod, container, signal)) ?? [],
+    grants: [
+      ...((await context.devices?.prepare(pod, container, signal)) ?? []),
+      context.claims.grantOf(pod, container),
+    ].map((grant) => host.resolveCdi?.(grant) ?? grant),
     hugePages: context.hugePages,
     hostname: utsHostname(pod, config),
     nodeMemoryBytes: context.nodeMemoryBytes,
   })
+}
+
+/** On a simulated node, no init container writes the files. */
+function withoutFileVariables(container: Container): Container {
+  return { ...container, env: container.env?.filter(({ valueFrom }) => !valueFrom?.fileKeyRef) }
 }
 
 /** Selects the PID namespace to join: the pod's, or that of an ephemeral container's target. */

@@ -9,11 +9,12 @@ import {
   initContainersOf,
   isAlive,
   isSidecar,
+  isSuperseded,
   mainContainersOf,
   type PodObservation,
   presentRecord,
-  shouldRestart,
   reportedRecord,
+  shouldRestart,
 } from './pod-model.ts'
 import type { Pod } from './pod.ts'
 import type { ContainerKind, ContainerRecord, ResolvedUser } from './runtime/oci-runtime.ts'
@@ -85,6 +86,11 @@ function statesOf(
   }
   const isOver =
     input.phase === 'Succeeded' || input.phase === 'Failed' || input.observed.termination !== undefined
+  if (!isOver && kind !== 'ephemeral' && isSuperseded(record))
+    return {
+      state: { waiting: restartWaiting(input, container, record) ?? { reason: 'RestartingAllContainers' } },
+      last: terminated(record),
+    }
   const runsAgain = !isOver && shouldRestart(input.pod, container, kind, record.exitCode)
   const waiting = runsAgain ? restartWaiting(input, container, record) : undefined
   if (waiting === undefined) return { state: terminated(record), last: ofBefore }

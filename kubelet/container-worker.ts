@@ -28,7 +28,7 @@ import type {
 import type { PodAction } from './pod-plan.ts'
 import type { Pod } from './pod.ts'
 import { ContainerProbes } from './probes/container-probes.ts'
-import type { ContainerRecord } from './runtime/oci-runtime.ts'
+import type { ContainerRecord, ContainerResources, ResourceTexts } from './runtime/oci-runtime.ts'
 import type { PodVolumes } from './volumes/pod-volumes.ts'
 import type { WorkerContext } from './worker-context.ts'
 
@@ -194,8 +194,10 @@ export class ContainerWorker implements ContainerWork {
   async #pull(container: Container, attempt: number, signal: AbortSignal): Promise<void> {
     const pod = this.#parent.pod()
     const reference = referenceTo(pod, container)
-    const result = await ensureImage(this.#parent.context, { pod, container, reference, signal })
-    if ('waiting' in result) return this.#fail(result.waiting, slowBackoff)
+    for (const wanted of imagesOf(pod, container)) {
+      const result = await ensureImage(this.#parent.context, { pod, container: wanted, reference, signal })
+      if ('waiting' in result) return this.#fail(result.waiting, slowBackoff)
+    }
     this.#failure = undefined
     this.#imageReadyFor = attempt
   }
@@ -226,8 +228,8 @@ export class ContainerWorker implements ContainerWork {
     if ('waiting' in result) {
       this.#fail(result.waiting, result.isQuick ? quickBackoff : slowBackoff)
       // The image may have been garbage collected since it was pulled.
-      if ((await context.host.images.find(container.image ?? '')) === undefined)
-        this.#imageReadyFor = undefined
+      for (const { image = '' } of imagesOf(pod, container))
+        if ((await context.host.images.find(image)) === undefined) this.#imageReadyFor = undefined
       return
     }
     this.#failure = undefined
@@ -244,7 +246,7 @@ export class ContainerWorker implements ContainerWork {
       // The pod's cgroup must grow before its containers do, and shrink after them.
       await this.#updatePodGroup().catch(() => undefined)
       const resources = containerResources(pod, container, nodeMemoryBytes)
-      await runtime.update(record.id, resources, resourceTextsOf(container))
+      await updateResources(runtime, record, resources, resourceTextsOf(container))
       await this.#updatePodGroup()
       this.#failure = undefined
     } catch (error) {
@@ -322,4 +324,30 @@ export class ContainerWorker implements ContainerWork {
       signal: tasks.signal,
     })
   }
+}
+
+/** A container's own image and those of its image volumes. */
+function imagesOf(pod: Pod, container: Container): readonly Container[] {
+  const mounted = (pod.spec?.volumes ?? []).flatMap(({ name, image }) =>
+    image && container.volumeMounts?.some((mount) => mount.name === name)
+      ? [{ name: container.name, image: image.reference, imagePullPolicy: image.pullPolicy }]
+      : [],
+  )
+  return [container, ...mounted]
+}
+
+/** @throws Error if the new memory limit would have the container killed */
+export async function updateResources(
+  runtime: WorkerContext['host']['runtime'],
+  { id, containerName }: ContainerRecord,
+  resources: ContainerResources,
+  texts: ResourceTexts,
+): Promise<void> {
+  const limitBytes = resources.memoryLimitBytes
+  const usedBytes = limitBytes === undefined ? 0 : ((await runtime.usage(id))?.workingSetBytes ?? 0)
+  if (limitBytes !== undefined && usedBytes > limitBytes)
+    throw new Error(
+      `attempting to set container "${containerName}" memory limit (${limitBytes}) below current usage (${usedBytes})`,
+    )
+  await runtime.update(id, resources, texts)
 }

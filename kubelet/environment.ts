@@ -7,8 +7,16 @@
  */
 import { parseQuantity } from '../api/meta/quantity.ts'
 import type { Service } from '../api/persisted.ts'
-import type { ConfigMap, Container, EnvVarSource, ResourceFieldSelector, Secret } from '../api/types.ts'
+import type {
+  ConfigMap,
+  Container,
+  EnvVarSource,
+  FileKeySelector,
+  ResourceFieldSelector,
+  Secret,
+} from '../api/types.ts'
 import { messageOf } from '../platform/assert.ts'
+import { envFileValue } from './env-file.ts'
 import type { Pod } from './pod.ts'
 
 export interface EnvVariable {
@@ -42,6 +50,8 @@ export interface EnvironmentSources {
   /** Returns undefined if the object does not exist. */
   readonly configMap: (name: string) => ConfigMap | undefined
   readonly secret: (name: string) => Secret | undefined
+  /** Reads a file in one of the pod's volumes. */
+  readonly file?: (volume: string, path: string) => string | undefined
 }
 
 /** @throws ContainerConfigError */
@@ -107,6 +117,7 @@ function valueFrom(
   sources: EnvironmentSources,
 ): string | undefined {
   const { fieldRef, resourceFieldRef, configMapKeyRef, secretKeyRef } = source
+  if (source.fileKeyRef !== undefined) return fileValue(source.fileKeyRef, sources)
   if (fieldRef !== undefined) return fieldValue(fieldRef.fieldPath, sources.pod, sources.facts)
   if (resourceFieldRef !== undefined)
     return resourceValue(resourceFieldRef, container, sources.pod, sources.facts)
@@ -125,6 +136,20 @@ function valueFrom(
   throw new ContainerConfigError(
     'valueFrom has no supported source: use fieldRef, resourceFieldRef, configMapKeyRef or secretKeyRef',
   )
+}
+
+function fileValue(
+  { volumeName, path, key, optional }: FileKeySelector,
+  sources: EnvironmentSources,
+): string | undefined {
+  try {
+    const text = sources.file?.(volumeName, path)
+    const value = text && envFileValue(text, key)
+    if (value || optional === true) return value || undefined
+    throw new Error(text === undefined ? 'the file does not exist' : `key "${key}" not found`)
+  } catch (error) {
+    throw new ContainerConfigError(`env file "${path}" in volume "${volumeName}": ${messageOf(error)}`)
+  }
 }
 
 function keyOf(
@@ -203,7 +228,9 @@ export function resourceValue(
       `resourceFieldRef refers to ${selector.resource} of container ${selector.containerName}, which does not exist`,
     )
   }
-  const fallback = ['cpu', 'memory', 'ephemeral-storage'].includes(name) ? facts.allocatable[name] : undefined
+  const fallback = ['cpu', 'memory', 'ephemeral-storage'].includes(name)
+    ? (pod.spec?.resources?.limits?.[name] ?? facts.allocatable[name])
+    : undefined
   const text = named.resources?.[list]?.[name] ?? (list === 'limits' ? fallback : undefined) ?? '0'
   try {
     const amount = parseQuantity(text).nano

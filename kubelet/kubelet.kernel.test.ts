@@ -1,9 +1,17 @@
 /** Tests the kubelet with runc, overlayfs, cgroups and CNI. Needs root. */
 import t from 'tap'
+import { persistentVolumeClaims } from '../api/core/persistent-volume-claim.ts'
+import { persistentVolumes } from '../api/core/persistent-volume.ts'
 import { isPodReady } from '../api/core/pod-conditions.ts'
 import { isConflict } from '../api/meta/status.ts'
 import { runtimeClasses } from '../api/node/runtime-class.ts'
+import { resourceClaims } from '../api/resource/resource-claim.ts'
+import { defined } from '../platform/assert.ts'
+import { encodeMessage } from '../platform/protobuf/sparse.ts'
 import { skip } from '../platform/testing/skip.ts'
+import { methods } from './csi/messages.ts'
+import { resolveCdi } from './devices/cdi.ts'
+import { draMethods } from './devices/messages.ts'
 import { writeLayout } from './images/image-build.ts'
 import {
   stopContainersGracefully,
@@ -13,18 +21,21 @@ import {
   machineArchitecture,
   type NodeHost,
 } from './index.ts'
+import type { Method } from './rpc/method.ts'
+import { listenRpc } from './rpc/socket-rpc.ts'
 import { hasFeature, type OciRuntime } from './runtime/oci-runtime.ts'
 import { testCleanUp, testRuntime } from './runtime/runtime.conformance.ts'
 import { containerOf } from './testing/pod-fixtures.ts'
 import { RealNode, script } from './testing/real-node.ts'
 
-const node: RealNode<NodeHost<OciRuntime>> = new RealNode(() =>
-  createLinuxNodeHost(node.platform, {
+const node: RealNode<NodeHost<OciRuntime>> = new RealNode(async () => ({
+  ...(await createLinuxNodeHost(node.platform, {
     ...node.machine,
     runtimeRoot: `${node.dir}/runc`,
     runtimeHandlers: { second: 'runc' },
-  }),
-)
+  })),
+  resolveCdi: (grant) => resolveCdi(node.platform.files, grant, [node.dir]),
+}))
 
 t.before(async () => {
   await buildWebImages(node.platform, {
@@ -48,6 +59,117 @@ t.test('the exit code, stdout, stderr and an unterminated line are recorded', as
   t.match(await node.endOf('job'), { exitCode: 3, reason: 'Error' })
   const lines = (await node.logOf('job')).split('\n').map((line) => line.split(' ').slice(1).join(' '))
   t.same(lines.filter((line) => line !== '').sort(), ['stderr F err', 'stdout F out', 'stdout P tail'])
+})
+
+t.test('a container gets an image volume, a variable from a file and its hostnameOverride', async (t) => {
+  const volumeMounts = [{ name: 'shared', mountPath: '/shared' }]
+  await node.create('modern', {
+    hostnameOverride: 'db.example.com',
+    volumes: [
+      { name: 'shared', emptyDir: {} },
+      { name: 'model', image: { reference: 'skedia.local/web:2' } },
+    ],
+    initContainers: [containerOf('i', { ...script(`echo "A='from a file'" >/shared/env`), volumeMounts })],
+    containers: [
+      containerOf('c', {
+        ...script(
+          'echo $A; cat /proc/sys/kernel/hostname; test -d /model/bin && echo found; (: >/model/x) 2>/dev/null || echo read-only',
+        ),
+        env: [{ name: 'A', valueFrom: { fileKeyRef: { volumeName: 'shared', path: 'env', key: 'A' } } }],
+        volumeMounts: [{ name: 'model', mountPath: '/model' }],
+      }),
+    ],
+  })
+  await node.endOf('modern')
+  t.same(await node.linesOf('modern'), ['from a file', 'db.example.com', 'found', 'read-only'])
+})
+
+t.test('a DRA driver prepares a shared claim for each pod, and releases it after the last', async (t) => {
+  const calls: string[] = []
+  const driver = 'gpu.example.com'
+  const socket = `${node.machine.rootDir}/plugins_registry/gpu.sock`
+  const { metadata } = await node.api.resource(resourceClaims, 'default').create({
+    apiVersion: 'resource.k8s.io/v1',
+    kind: 'ResourceClaim',
+    metadata: { name: 'gpu' },
+    spec: {},
+    status: {
+      allocation: { devices: { results: [{ request: 'r', driver, pool: 'n1', device: 'a' }] } },
+      reservedFor: ['gpu-a', 'gpu-b'].map((name) => ({ resource: 'pods', name, uid: `uid-${name}` })),
+    },
+  })
+  const { prepare, unprepare } = draMethods('v1.DRAPlugin')
+  const answers: readonly (readonly [Method, Record<string, unknown>])[] = [
+    [methods.GetInfo, { type: 'DRAPlugin', name: driver, supportedVersions: ['v1.DRAPlugin'] }],
+    [methods.NotifyRegistrationStatus, {}],
+    [
+      prepare,
+      { claims: [{ uid: metadata.uid, result: { devices: [{ cdiDeviceIds: ['example.com/gpu=a'] }] } }] },
+    ],
+    [unprepare, { claims: [{ uid: metadata.uid, result: {} }] }],
+  ]
+  const containerEdits = { env: ['GPU=a=1'], deviceNodes: [{ path: '/dev/gpu0', hostPath: '/dev/zero' }] }
+  node.platform.files.write(
+    `${node.dir}/gpu.json`,
+    JSON.stringify({ kind: 'example.com/gpu', devices: [{ name: 'a', containerEdits }] }),
+  )
+  const listener = await listenRpc(node.platform.network, socket, (call) => {
+    const [method, answer] = defined(
+      answers.find(([{ path }]) => path === call.path),
+      call.path,
+    )
+    call.onMessage = () => {
+      calls.push(method.name)
+      call.reply(encodeMessage(method.response, answer))
+    }
+  })
+  t.teardown(() => listener.close())
+  const resourceClaimsOfPod = [{ name: 'gpu', resourceClaimName: 'gpu' }]
+  const using = (text: string) => ({
+    resourceClaims: resourceClaimsOfPod,
+    containers: [containerOf('c', { ...script(text), resources: { claims: [{ name: 'gpu' }] } })],
+  })
+  await node.create('gpu-a', using('sleep 600'))
+  await node.untilPod('gpu-a', 'to run', isPodReady)
+  await node.create('gpu-b', using('echo $GPU; test -c /dev/gpu0 && echo device'))
+  await node.endOf('gpu-b')
+  t.same(await node.linesOf('gpu-b'), ['a=1', 'device'])
+  await node.deletePod('gpu-b', 1)
+  t.same(calls.slice(2), ['NodePrepareResources', 'NodePrepareResources'])
+  await node.deletePod('gpu-a', 1)
+  t.same(calls.slice(4), ['NodeUnprepareResources'])
+})
+
+t.test('a local volume on a blank block device is formatted once', async (t) => {
+  const device = await node.shell(
+    `truncate -s 16M ${node.dir}/disk && losetup --find --show ${node.dir}/disk`,
+  )
+  if (device === '') return skip(t, 'no loop device is available')
+  t.teardown(() => node.shell(`losetup --detach ${device}`))
+  const claim = await node.api.resource(persistentVolumeClaims, 'default').create({
+    apiVersion: 'v1',
+    kind: 'PersistentVolumeClaim',
+    metadata: { name: 'disk', annotations: { 'pv.kubernetes.io/bind-completed': 'yes' } },
+    spec: { volumeName: 'disk' },
+    status: { phase: 'Bound' },
+  })
+  const spec = { local: { path: device }, claimRef: { uid: claim.metadata.uid } }
+  await node.api
+    .resource(persistentVolumes)
+    .create({ apiVersion: 'v1', kind: 'PersistentVolume', metadata: { name: 'disk' }, spec })
+  for (const name of ['first', 'second']) {
+    await node.create(name, {
+      volumes: [{ name: 'disk', persistentVolumeClaim: { claimName: 'disk' } }],
+      containers: [
+        containerOf('c', {
+          ...script(`echo ${name} >>/disk/log; cat /disk/log`),
+          volumeMounts: [{ name: 'disk', mountPath: '/disk' }],
+        }),
+      ],
+    })
+    await node.endOf(name)
+  }
+  t.same(await node.linesOf('second'), ['first', 'second'])
 })
 
 t.test('a container that exceeds its memory limit is OOMKilled', async (t) => {

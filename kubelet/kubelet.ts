@@ -9,7 +9,8 @@ import { pods } from '../api/core/pod.ts'
 import { isMirrorPod } from '../api/core/pod-conditions.ts'
 import { services } from '../api/core/service.ts'
 import { defaultFeatures } from '../api/features.ts'
-import type { Service } from '../api/persisted.ts'
+import { ApiError } from '../api/meta/status.ts'
+import type { Node, Service } from '../api/persisted.ts'
 import {
   createEventRecorder,
   createInformers,
@@ -19,12 +20,15 @@ import {
 } from '../client/index.ts'
 import { messageOf } from '../platform/assert.ts'
 import { sleep } from '../platform/clock.ts'
-import type { Listener } from '../platform/network.ts'
+import { type Listener, NetworkError } from '../platform/network.ts'
 import type { Component } from '../platform/platform.ts'
 import { TaskGroup } from '../platform/tasks.ts'
 import { CsiRegistry } from './csi/csi-registry.ts'
 import { CsiVolumes } from './csi/csi-volumes.ts'
+import { ClaimedDevices } from './devices/claimed-devices.ts'
 import { DeviceManager } from './devices/device-manager.ts'
+import { DraPlugins } from './devices/dra-plugins.ts'
+import { devicesAnnotation, publishSimulatedDevices, simulatedDriver } from './devices/simulated-devices.ts'
 import { EvictionManager } from './eviction/eviction-manager.ts'
 import type { KubeletConfig } from './kubelet-config.ts'
 import { runImageGc } from './images/image-gc.ts'
@@ -93,6 +97,8 @@ class RunningKubelet implements Kubelet {
   readonly #manager: PodManager
   readonly #eviction: EvictionManager
   readonly #drivers: CsiRegistry | undefined
+  readonly #csiVolumes: CsiVolumes | undefined
+  readonly #deviceDrivers: DraPlugins
   #server: Listener | undefined
   #subscription: { close(): void } | undefined
   #isRegistered = false
@@ -135,9 +141,16 @@ class RunningKubelet implements Kubelet {
         platform.log.info('node registered', { node: config.nodeName, runtime: runtime.version })
       },
     })
+    const common = { platform, client, nodeName: config.nodeName, tasks: this.#tasks }
+    this.#deviceDrivers = new DraPlugins(common)
     this.#drivers =
-      host.csi &&
-      new CsiRegistry({ platform, client, nodeName: config.nodeName, host: host.csi, tasks: this.#tasks })
+      host.csi && new CsiRegistry({ ...common, host: host.csi, deviceDrivers: this.#deviceDrivers })
+    this.#csiVolumes =
+      host.csi && this.#drivers && new CsiVolumes({ ...common, host: host.csi, registry: this.#drivers })
+    own.onChange({
+      add: (node) => this.#onNode(undefined, node),
+      update: (old, node) => this.#onNode(old, node),
+    })
     const allocatable = allocatableOf(config, capacityOf(config, parts.facts))
     this.#context = this.#contextOf(allocatable)
     this.#manager = new PodManager({
@@ -179,6 +192,7 @@ class RunningKubelet implements Kubelet {
     }
     await this.#context.devices?.start()
     await this.#manager.adopt()
+    this.#csiVolumes?.releaseOrphans((podUid) => this.#manager.has(podUid))
     this.#subscription = host.runtime.subscribe((podUid) => this.#manager.notify(podUid))
     this.#followFiles(hostProcesses)
     const set = (pod: Pod) => (isMirrorPod(pod) ? this.#mirrors.onMirror(pod) : this.#manager.set(pod))
@@ -206,6 +220,30 @@ class RunningKubelet implements Kubelet {
     await this.#status.close()
     await this.#tasks.close()
     await this.#events.close()
+  }
+
+  #onNode(old: Node | undefined, node: Node): void {
+    const isNew = old?.metadata.uid !== node.metadata.uid
+    if (isNew) this.#drivers?.republish()
+    const [before, now] = [isNew ? undefined : old, node].map(
+      (one) => one?.metadata.annotations?.[devicesAnnotation],
+    )
+    if (!this.#context.isSimulated || before === now) return
+    this.#tasks.run('simulated devices', async (signal) => {
+      for (; ; await sleep(this.#parts.platform.clock, filesPeriodMs, signal)) {
+        try {
+          return await publishSimulatedDevices(this.#context.client, this.#agent.node ?? node, signal)
+        } catch (error) {
+          if (isWorthRetrying(error)) continue
+          return this.#events.event(
+            node,
+            'Warning',
+            'InvalidSimulatedDevices',
+            `${devicesAnnotation}: ${messageOf(error)}`,
+          )
+        }
+      }
+    })
   }
 
   /** Manifests and mirror pods have separate tasks, so an unreachable apiserver cannot delay static pods. */
@@ -259,8 +297,7 @@ class RunningKubelet implements Kubelet {
         rootDir: config.rootDir,
         host: host.storage,
         volumes: host.volumes,
-        csi:
-          host.csi && this.#drivers && new CsiVolumes({ ...common, host: host.csi, registry: this.#drivers }),
+        csi: this.#csiVolumes,
       }),
       devices: runtime.isReal
         ? new DeviceManager({
@@ -271,6 +308,13 @@ class RunningKubelet implements Kubelet {
             onChange: () => this.#agent.notify(),
           })
         : undefined,
+      claims: new ClaimedDevices({
+        client: config.client,
+        driver: (name) => (runtime.isReal ? this.#deviceDrivers.get(name) : simulatedDriver),
+        checkpoint: runtime.isReal
+          ? { files: platform.files, path: `${config.rootDir}/claims.json` }
+          : undefined,
+      }),
       metrics: new KubeletMetrics(platform),
       events: this.#events,
       isSimulated: !runtime.isReal,
@@ -292,4 +336,8 @@ class RunningKubelet implements Kubelet {
       },
     }
   }
+}
+
+function isWorthRetrying(error: unknown): boolean {
+  return error instanceof NetworkError || (error instanceof ApiError && error.code !== 422)
 }

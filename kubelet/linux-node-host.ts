@@ -4,6 +4,7 @@ import type { Files } from '../platform/files.ts'
 import type { Platform } from '../platform/platform.ts'
 import { resolverText } from '../platform/resolver-file.ts'
 import { LinuxCsiHost } from './csi/linux-csi-host.ts'
+import { resolveCdi } from './devices/cdi.ts'
 import { openImageStore } from './images/index.ts'
 import type { RegistryOptions } from './images/registry.ts'
 import { createCniNetwork } from './network/cni-network.ts'
@@ -97,6 +98,7 @@ export async function createLinuxNodeHost(
       mtu: await uplinkMtu(processes),
       connectInside,
     }),
+    resolveCdi: (grant) => resolveCdi(files, grant),
     ...linuxMachineOf(platform, options, facts),
   }
 }

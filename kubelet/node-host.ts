@@ -3,6 +3,7 @@
  * finds the same containers. Implemented by `createLinuxNodeHost`, `createCriNodeHost` and
  * `createFakeNodeHost`.
  */
+import type { DeviceGrant } from './devices/messages.ts'
 import type { ImageService } from './images/image-service.ts'
 import type { PodNetwork } from './network/pod-network.ts'
 import type { Pod } from './pod.ts'
@@ -59,6 +60,8 @@ export interface NodeHost<Runtime = OciRuntime | RemoteRuntime> {
   /** Undefined if the host does not support CSI. */
   readonly csi: CsiHost | undefined
   readonly checkpoints: PodCheckpoints
+  /** Replaces CDI device names with what they stand for. Absent if the runtime does that itself. */
+  resolveCdi?(grant: DeviceGrant): DeviceGrant
   facts(): Promise<MachineFacts>
   usage(): Promise<MachineUsage>
   /** The node's /etc/resolv.conf, for pods with dnsPolicy Default. */

@@ -7,6 +7,7 @@
  */
 import { isPodTerminal } from '../api/core/pod-conditions.ts'
 import { qosClass } from '../api/core/pod-resources.ts'
+import { withoutDisabledFields } from '../api/gated-fields.ts'
 import { parseQuantity, toMilli } from '../api/meta/quantity.ts'
 import type { Node, PodStatus } from '../api/types.ts'
 import { messageOf } from '../platform/assert.ts'
@@ -110,7 +111,8 @@ export class PodManager {
   }
 
   /** Adds or updates a pod from the apiserver or a static manifest. */
-  set(pod: Pod): void {
+  set(stored: Pod): void {
+    const pod = withoutDisabledFields(this.#options.context.features, stored)
     const uid = pod.metadata.uid
     const entry = this.#entries.get(uid)
     if (entry !== undefined) {
@@ -253,9 +255,10 @@ export class PodManager {
   /** The admission input, excluding the pod with this uid from the other pods. */
   #admissionInput(node: Node | undefined, uid: string | undefined): Omit<AdmissionInput, 'pod'> {
     const { context, allocatable } = this.#options
-    const others = Array.from(this.#entries.values(), ({ worker }) => worker)
-      .filter((worker) => worker.pod.metadata.uid !== uid && !worker.isFinished)
-      .map((worker) => ({ ...worker.pod, status: worker.status }))
+    // The scheduler has already given away the share of a force-deleted pod.
+    const others = [...this.#entries.values()]
+      .filter(({ worker, isGone }) => worker.pod.metadata.uid !== uid && !worker.isFinished && !isGone)
+      .map(({ worker }) => ({ ...worker.pod, status: worker.status }))
     return {
       nodeName: context.config.nodeName,
       node,

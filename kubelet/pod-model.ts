@@ -2,6 +2,7 @@
  * A pod worker's observed state as plain data: the input of `pod-plan.ts` and `pod-status.ts`. Each container
  * name has at most one live record, and keeps the previous, exited one.
  */
+import { restartActionOf, restartsAfter } from '../api/core/restart-rules.ts'
 import type { Container, EphemeralContainer } from '../api/types.ts'
 import type { Backoff } from './backoff.ts'
 import type { Sandbox } from './network/pod-network.ts'
@@ -87,6 +88,7 @@ export interface PodView {
   readonly nowMs: number
 }
 
+const unknownExitCode = 137
 const criticalPriority = 2_000_000_000
 
 /** Critical pods are admitted under node pressure and are never evicted because of it. */
@@ -134,20 +136,35 @@ export function isAlive(record: ContainerRecord | undefined): boolean {
   return record !== undefined && record.state !== 'exited'
 }
 
-/** Applies the pod's restartPolicy to an exited container. */
+/** Applies the restart rules and policies to an exited container. */
 export function shouldRestart(
   pod: Pod,
   container: Container,
   kind: ContainerKind,
-  exitCode: number | undefined,
+  exitCode = unknownExitCode,
 ): boolean {
   if (kind === 'ephemeral') return false
-  if (isSidecar(container)) return true
+  if (kind === 'init' && isSidecar(container)) return true
   const policy = pod.spec?.restartPolicy ?? 'Always'
-  if (policy === 'Never') return false
-  const hasFailed = exitCode !== 0
-  if (kind === 'init' || policy === 'OnFailure') return hasFailed
-  return true
+  return restartsAfter(container, kind === 'init' && policy === 'Always' ? 'OnFailure' : policy, exitCode)
+}
+
+/** Whether a container's exit asks for the whole pod to start over, which has not happened yet. */
+export function mustRestartAll(pod: Pod, observed: PodObservation): boolean {
+  return [...initContainersOf(pod), ...mainContainersOf(pod)].some((container) => {
+    const record = container.restartPolicyRules && latestRecord(observed, container.name)
+    if (record?.state !== 'exited' || isSuperseded(record)) return false
+    return restartActionOf(container, record.exitCode ?? unknownExitCode) === 'RestartAllContainers'
+  })
+}
+
+/** When a pod starts over, its records count as those of an earlier sandbox, although the sandbox stays. */
+export function superseded(record: ContainerRecord): ContainerRecord {
+  return { ...record, sandboxId: '' }
+}
+
+export function isSuperseded(record: ContainerRecord): boolean {
+  return record.sandboxId === ''
 }
 
 /** Whether the container has an operation in flight. */

@@ -23,8 +23,10 @@ import {
   isBusy,
   isIdle,
   isSidecar,
+  isSuperseded,
   latestRecord,
   mainContainersOf,
+  mustRestartAll,
   type Failure,
   type PodObservation,
   type PodView,
@@ -40,6 +42,8 @@ import { containerSpecHash } from './spec-hash.ts'
 export type PodAction =
   | { readonly kind: 'create-sandbox' }
   | { readonly kind: 'remove-sandbox' }
+  /** Everything has stopped for a `RestartAllContainers` rule. */
+  | { readonly kind: 'start-over' }
   | { readonly kind: 'pull-image'; readonly container: Container; readonly attempt: number }
   | {
       readonly kind: 'start-container'
@@ -81,12 +85,12 @@ export function planPod(view: PodView): PodPlan {
 
 /** Whether no container will run again, which makes the phase Succeeded or Failed. */
 export function isPodDone(pod: Pod, observed: PodObservation): boolean {
-  if ((pod.spec?.restartPolicy ?? 'Always') === 'Always') return false
+  if (mustRestartAll(pod, observed)) return false
   const hasFailedInit = initContainersOf(pod).some((container) => {
     const record = latestRecord(observed, container.name)
     return (
       record?.state === 'exited' &&
-      !isSidecar(container) &&
+      !isSuperseded(record) &&
       record.exitCode !== 0 &&
       !shouldRestart(pod, container, 'init', record.exitCode)
     )
@@ -95,7 +99,7 @@ export function isPodDone(pod: Pod, observed: PodObservation): boolean {
   return mainContainersOf(pod).every((container) => {
     const record = latestRecord(observed, container.name)
     if (record?.state !== 'exited' || observed.work.get(container.name)?.replaced !== undefined) return false
-    return !shouldRestart(pod, container, 'main', record.exitCode)
+    return !isSuperseded(record) && !shouldRestart(pod, container, 'main', record.exitCode)
   })
 }
 
@@ -130,7 +134,11 @@ class Planning {
     }
     if (!sandbox.isReady) {
       sometimes('kubelet: a dead sandbox is replaced')
-      this.#discardSandbox()
+      this.#stopAll('SandboxChanged', { kind: 'remove-sandbox' })
+      return
+    }
+    if (mustRestartAll(this.#pod, this.#observed)) {
+      this.#stopAll('RestartingAllContainers', { kind: 'start-over' })
       return
     }
     // Ephemeral containers come first, so that a pod with a failing init container can be debugged.
@@ -182,11 +190,11 @@ class Planning {
     this.#actions.push({ kind: 'create-sandbox' })
   }
 
-  /** The sandbox is dead. Kills the remaining containers, then removes it so that a new one is created. */
-  #discardSandbox(): void {
+  /** Kills the remaining containers without a grace period, and then takes the action. */
+  #stopAll(reason: string, action: PodAction): void {
     const alive = this.#observed.containers.filter(isAlive)
-    for (const record of alive) this.#kill(record, this.#nowMs, 'SandboxChanged')
-    if (alive.length === 0 && isIdle(this.#observed)) this.#actions.push({ kind: 'remove-sandbox' })
+    for (const record of alive) this.#kill(record, this.#nowMs, reason)
+    if (alive.length === 0 && isIdle(this.#observed)) this.#actions.push(action)
   }
 
   /** True once the main containers may start. */
@@ -241,6 +249,7 @@ class Planning {
     if (record.state === 'running') {
       // An ordinary init container runs to completion, even if its image changes.
       if (type !== 'init' || isSidecar(container)) this.#keepRunning(container, record)
+      else this.#resize(container, record, 0)
       return
     }
     if (record.state === 'created') {
@@ -250,12 +259,12 @@ class Planning {
       return
     }
     const isOfOldSandbox = record.sandboxId !== this.#observed.sandbox?.id
-    const isInitAgain = type === 'init' && isOfOldSandbox
+    const isAgain = type === 'init' ? isOfOldSandbox : type === 'main' && isSuperseded(record)
     const work = this.#observed.work.get(container.name)
-    const mustRestart = isInitAgain || work?.replaced !== undefined
+    const mustRestart = isAgain || work?.replaced !== undefined
     if (!mustRestart && !shouldRestart(this.#pod, container, type, record.exitCode)) return
     const restartAtMs = retryAtMs(work?.crashBackoff, record.finishedAtMs ?? this.#nowMs)
-    if (!isOfOldSandbox && restartAtMs > this.#nowMs) {
+    if ((!isOfOldSandbox || isSuperseded(record)) && restartAtMs > this.#nowMs) {
       this.#wakeAt(restartAtMs)
       return
     }

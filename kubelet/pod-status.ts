@@ -18,6 +18,7 @@ import {
   isSidecar,
   latestRecord,
   mainContainersOf,
+  mustRestartAll,
   type PodObservation,
   presentRecord,
   reportedRecord,
@@ -38,6 +39,8 @@ export interface PodStatusInput {
   readonly previous: PodStatus | undefined
   /** Why a requested resize has not been allocated. */
   readonly resizePending?: ResizePending | undefined
+  /** The generation that the kubelet has seen, if the cluster tracks it. */
+  readonly observedGeneration?: number | undefined
   /** Everything has stopped and the sandbox is gone. */
   readonly isFinished: boolean
 }
@@ -52,6 +55,7 @@ export const ownConditions = [
   'ContainersReady',
   'PodResizePending',
   'PodResizeInProgress',
+  'AllContainersRestarting',
 ] as const
 
 export function podStatusOf(actual: PodStatusInput): PodStatus {
@@ -68,6 +72,7 @@ export function podStatusOf(actual: PodStatusInput): PodStatus {
     containerStatusOf(withRecords, container, 'ephemeral'),
   )
   return {
+    ...generationOf(input),
     phase,
     ...(message === undefined ? {} : { message }),
     ...(reason === undefined ? {} : { reason }),
@@ -167,23 +172,34 @@ function conditionsOf(input: WithPhase): readonly PodCondition[] {
     readyOf(input, containersReady),
     containersReady,
     ...resizeOfPod(input),
+    ...restartOf(input),
     ...evictionOf(input),
   ]
   let conditions: readonly PodCondition[] = (previous?.conditions ?? []).filter((condition) =>
     next.some((one) => one.type === condition.type),
   )
-  for (const condition of next) conditions = setCondition(conditions, condition, formatTime(nowMs))
+  for (const condition of next)
+    conditions = setCondition(conditions, { ...condition, ...generationOf(input) }, formatTime(nowMs))
   return conditions
+}
+
+function generationOf({ observedGeneration }: PodStatusInput): Pick<PodStatus, 'observedGeneration'> {
+  return observedGeneration === undefined ? {} : { observedGeneration }
+}
+
+function restartOf({ pod, observed, previous }: WithPhase): readonly PodCondition[] {
+  const type = 'AllContainersRestarting'
+  if (observed.termination === undefined && mustRestartAll(pod, observed))
+    return [{ type, status: 'True', reason: 'ContainerExited' }]
+  return findCondition(previous?.conditions, type) ? [{ type, status: 'False' }] : []
 }
 
 /** PodResizePending and PodResizeInProgress, which are present only while true. */
 function resizeOfPod({ pod, observed, resizePending }: WithPhase): readonly PodCondition[] {
-  const inFlight = [...initContainersOf(pod).filter(isSidecar), ...mainContainersOf(pod)].filter(
-    (container) => {
-      const record = reportedRecord(observed, container.name)
-      return record?.state === 'running' && resizeOf(container, record.resources) !== 'none'
-    },
-  )
+  const inFlight = [...initContainersOf(pod), ...mainContainersOf(pod)].filter((container) => {
+    const record = reportedRecord(observed, container.name)
+    return record?.state === 'running' && resizeOf(container, record.resources) !== 'none'
+  })
   const failure = inFlight.map(({ name }) => observed.work.get(name)?.failure?.waiting).find(Boolean)
   return [
     ...(resizePending === undefined ? [] : [{ type: 'PodResizePending', status: 'True', ...resizePending }]),

@@ -11,14 +11,22 @@ import { toHex } from '../platform/hex.ts'
 import { isPodTerminal } from '../api/core/pod-conditions.ts'
 import { qosClass } from '../api/core/pod-resources.ts'
 import { deepEqual } from '../api/meta/json.ts'
-import type { PodStatus } from '../api/types.ts'
+import type { PodStatus, ResourceRequirements } from '../api/types.ts'
 import { messageOf, unreachable } from '../platform/assert.ts'
 import { parseTime, sleep, type Timer } from '../platform/clock.ts'
 import { TaskGroup } from '../platform/tasks.ts'
 import { nextBackoff, retryAtMs } from './backoff.ts'
+import { containerResources } from './container-spec.ts'
 import { pullErrorShownMs } from './container-status.ts'
 import { podGroup } from './control-groups.ts'
-import { ContainerWorker, type PodWorkerHandle, type ProbeCount, quickBackoff } from './container-worker.ts'
+import {
+  ContainerWorker,
+  type PodWorkerHandle,
+  type ProbeCount,
+  quickBackoff,
+  updateResources,
+} from './container-worker.ts'
+import { ClaimError } from './devices/claimed-devices.ts'
 import type { Sandbox } from './network/pod-network.ts'
 import { newBackoffs, referenceTo } from './pod-events.ts'
 import {
@@ -27,6 +35,7 @@ import {
   isIdle,
   type PodObservation,
   type SandboxOperation,
+  superseded,
   type Termination,
 } from './pod-model.ts'
 import { isPodDone, graceSecondsOf, type PodAction, type PodPlan, planPod } from './pod-plan.ts'
@@ -70,6 +79,10 @@ export class PodWorker {
   readonly #handle: PodWorkerHandle
   /** By container name. */
   readonly #workers = new Map<string, ContainerWorker>()
+  /** The records from before the pod last started over. */
+  #superseded: ReadonlySet<string> = new Set()
+  /** The pod-level resources that the cgroups have. */
+  #podResources: ResourceRequirements | undefined
   #sandboxOperation: SandboxOperation | undefined
   #sandboxFailure: Failure | undefined
   #pod: Pod
@@ -108,6 +121,7 @@ export class PodWorker {
       client: context.client,
       readConfigMap: context.readConfigMap,
       host: context.host.volumes,
+      images: context.host.images,
       storage: context.storage,
       skipsTokens: context.config.skipsTokens ?? false,
       pod: () => this.#pod,
@@ -207,7 +221,10 @@ export class PodWorker {
     const { clock } = this.#context.platform
     const uid = this.#pod.metadata.uid
     this.#context.host.runtime.observePod?.(this.#pod)
-    const containers = await this.#context.host.runtime.list(uid)
+    const containers = (await this.#context.host.runtime.list(uid)).map((record) =>
+      this.#superseded.has(record.id) ? superseded(record) : record,
+    )
+    await this.#resizePod(containers)
     if (this.#sandbox?.isReady && this.#context.host.network.hasEnded?.(this.#sandbox.id))
       this.#sandbox = { ...this.#sandbox, isReady: false }
     this.#watchDeadline(containers)
@@ -215,7 +232,8 @@ export class PodWorker {
     const nowMs = clock.wallMs()
     const plan = planPod({ pod: this.#pod, observed: this.#observe(containers), nowMs })
     const mayStart = this.#context.mayStart() || isStaticPod(this.#pod)
-    for (const action of plan.actions) if (mayStart || !startActions.has(action.kind)) this.#begin(action)
+    for (const action of plan.actions)
+      if (mayStart || !startActions.has(action.kind)) this.#begin(action, containers)
     if (plan.isFinished && isIdle(this.#observe(containers))) await this.#finish()
     this.#report(this.#observe(containers), nowMs)
     this.#refreshVolumes(nowMs)
@@ -270,8 +288,37 @@ export class PodWorker {
     })
   }
 
-  #begin(action: PodAction): void {
+  /** Applies a change of the pod-level resources, which containers without limits of their own inherit. */
+  async #resizePod(records: readonly ContainerRecord[]): Promise<void> {
+    const pod = this.#pod
+    const wanted = pod.spec?.resources
+    if (!this.#sandbox?.isReady || this.#termination || deepEqual(wanted, this.#podResources)) return
+    const { host, config, nodeMemoryBytes, events } = this.#context
+    const { path, resources } = podGroup(pod, config.podPidsLimit)
+    try {
+      // The pod's cgroup must grow before its containers do, and shrink after them.
+      await host.runtime.setGroup(path, resources).catch(() => undefined)
+      for (const record of records.filter(({ state }) => state === 'running')) {
+        const actual = { name: record.containerName, resources: record.resources }
+        await updateResources(
+          host.runtime,
+          record,
+          containerResources(pod, actual, nodeMemoryBytes),
+          record.resources ?? {},
+        )
+      }
+      await host.runtime.setGroup(path, resources)
+      this.#podResources = wanted
+    } catch (error) {
+      events.eventFor(referenceTo(pod), 'Warning', 'ResizeError', messageOf(error))
+    }
+  }
+
+  #begin(action: PodAction, records: readonly ContainerRecord[]): void {
     switch (action.kind) {
+      case 'start-over':
+        this.#superseded = new Set(records.map(({ id }) => id))
+        return this.notify()
       case 'create-sandbox':
         return this.#operate('creating', () => this.#createSandbox())
       case 'remove-sandbox':
@@ -314,6 +361,7 @@ export class PodWorker {
     void this.#loadVolumes()
     const group = podGroup(this.#pod, this.#context.config.podPidsLimit)
     try {
+      await this.#context.claims.prepare(this.#pod, this.#tasks.signal)
       const runtimeHandler = await runtimeHandlerOf(this.#context, this.#pod, this.#tasks.signal)
       await this.#context.metrics.cgroup('create', () => host.runtime.setGroup(group.path, group.resources))
       this.#sandbox = await this.#context.metrics.runtime('run_podsandbox', () =>
@@ -330,11 +378,12 @@ export class PodWorker {
       this.#sandboxFailure = undefined
     } catch (error) {
       const message = messageOf(error)
+      const isOfClaim = error instanceof ClaimError
       events.eventFor(
         referenceTo(this.#pod),
         'Warning',
-        'FailedCreatePodSandBox',
-        `Failed to create pod sandbox: ${message}`,
+        isOfClaim ? 'FailedPrepareDynamicResources' : 'FailedCreatePodSandBox',
+        `Failed to ${isOfClaim ? 'prepare dynamic resources' : 'create pod sandbox'}: ${message}`,
       )
       const atMs = platform.clock.wallMs()
       this.#sandboxFailure = {
@@ -385,6 +434,7 @@ export class PodWorker {
     await this.#context.metrics.storage('volume_unmount', () =>
       this.#context.storage.removePod(this.#pod.metadata.uid),
     )
+    await this.#context.claims.release(this.#pod.metadata.uid, this.#tasks.signal)
     this.#isFinished = true
     this.#onFinished()
   }
@@ -400,7 +450,8 @@ export class PodWorker {
       this.#publish(known)
       return
     }
-    const status = podStatusOf({
+    const { gates } = this.#context.features
+    const base = podStatusOf({
       pod: this.#pod,
       observed,
       nowMs,
@@ -409,8 +460,13 @@ export class PodWorker {
       qosClass: qosClass(this.#pod),
       previous: this.#status,
       resizePending: this.#resizePending,
+      observedGeneration: gates.PodObservedGenerationTracking ? this.#pod.metadata.generation : undefined,
       isFinished: this.#isFinished,
     })
+    const resources = gates.InPlacePodLevelResourcesVerticalScaling ? this.#podResources : undefined
+    const status = resources
+      ? { ...base, resources, allocatedResources: this.#pod.spec?.resources?.requests }
+      : base
     for (const { container, message } of newBackoffs(this.#pod, this.#status, status))
       this.#context.events.eventFor(referenceTo(this.#pod, container), 'Warning', 'BackOff', message)
     const { metrics, platform } = this.#context

@@ -62,6 +62,7 @@ function withResourcesOf(pod: Pod, from: Pod): Pod {
     ...pod,
     spec: {
       ...spec,
+      ...((spec.resources ?? from.spec?.resources) && { resources: from.spec?.resources }),
       containers: keep(spec.containers, from.spec?.containers),
       ...(initContainers === undefined
         ? {}

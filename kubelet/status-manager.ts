@@ -234,6 +234,7 @@ export function withStatus(pod: Pod, status: PodStatus): Pod {
   const addresses = isFinished && podIP !== undefined ? { podIP, podIPs } : {}
   const final = isPodTerminal(pod) ? { ...addresses, ...(reason && { reason, message }) } : {}
   const conditions = [...(status.conditions ?? []), ...others]
+  const { resourceClaimStatuses } = pod.status ?? {}
   const startTime = pod.status?.startTime ?? status.startTime
   return {
     ...pod,
@@ -242,6 +243,7 @@ export function withStatus(pod: Pod, status: PodStatus): Pod {
       ...withFinalStatuses(pod, status),
       ...final,
       ...(startTime && { startTime }),
+      ...(resourceClaimStatuses && { resourceClaimStatuses }),
       conditions,
     },
   }

@@ -72,6 +72,7 @@ export class FamilyRules {
     const isForwarding = await kernel.forwardPackets(family).catch(() => false)
     if (!isForwarding)
       log.warn('cannot enable IP forwarding: pods cannot reach anything outside this node', { family })
+    await kernel.extendTimeouts?.()
     this.#isPrepared = true
   }
 

@@ -21,6 +21,8 @@ export interface KernelRules {
   deleteFlow(flow: StaleFlow, family?: IpFamily): Promise<void>
   /** Sends bridged traffic through netfilter. False if the kernel cannot. */
   filterBridges(family?: IpFamily): Promise<boolean>
+  /** Raises the conntrack timeouts of TCP to kube-proxy's defaults, where the kernel allows it. */
+  extendTimeouts?(): Promise<void>
   /** Enables IP forwarding. False if it cannot be enabled. */
   forwardPackets(family?: IpFamily): Promise<boolean>
 }

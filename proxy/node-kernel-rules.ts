@@ -17,6 +17,9 @@ const ipvsSysctls = ['conntrack', 'expire_nodest_conn', 'expire_quiescent_templa
   (name) => `/proc/sys/net/ipv4/vs/${name}`,
 )
 
+/** The kernel forgets a half-closed connection, and its translation, after an idle minute. */
+const tcpTimeoutSeconds = { close_wait: 3600, established: 86_400 }
+
 /** `namespace` is a path such as /run/netns/x. The default is this process's network namespace. */
 export function createKernelRules(
   processes: Processes,
@@ -72,6 +75,17 @@ export function createKernelRules(
     async deleteFlow(flow, family = 'IPv4') {
       // Exits with 1 when there was nothing to delete.
       await run('conntrack', [...conntrackArgs(flow), '-f', family.toLowerCase()], undefined, true)
+    },
+    async extendTimeouts() {
+      for (const [state, seconds] of Object.entries(tcpTimeoutSeconds)) {
+        const path = `/proc/sys/net/netfilter/nf_conntrack_tcp_timeout_${state}`
+        await run(
+          'sh',
+          ['-c', `[ "$(cat ${path})" -ge ${seconds} ] || echo ${seconds} > ${path}`],
+          undefined,
+          true,
+        )
+      }
     },
     filterBridges: (family = 'IPv4') => turnOn(bridgeSysctls[family]),
     forwardPackets: (family = 'IPv4') => turnOn(forwardSysctls[family]),

@@ -24,9 +24,9 @@ export function staleFlows(
   const flows: StaleFlow[] = []
   for (const service of previous) {
     if (service.protocol !== 'udp') continue
-    const remaining = new Set(targetsOf(nextById.get(service.id)).map(({ ip }) => ip))
-    for (const { ip } of targetsOf(service)) {
-      if (!remaining.has(ip)) flows.push(...flowsOf(service, ip))
+    const remaining = new Set(targetsOf(nextById.get(service.id)).map(({ ip, port }) => `${ip} ${port}`))
+    for (const { ip, port } of targetsOf(service)) {
+      if (!remaining.has(`${ip} ${port}`)) flows.push(...flowsOf(service, ip))
     }
   }
   for (const service of next) {

@@ -10,6 +10,7 @@ import { isPodTerminal } from '../api/core/pod-conditions.ts'
 import type { Namespace, Node, Pod } from '../api/persisted.ts'
 import type { Informer } from '../client/index.ts'
 import { podInfoOf } from './cache/pod-info.ts'
+import type { DeviceInformers } from './devices/device-view.ts'
 import type { ClusterChange } from './framework/cluster-change.ts'
 import { assignedPodChanges, nodeChanges } from './queue/pod-changes.ts'
 import type { SchedulerCore } from './scheduler-core.ts'
@@ -20,6 +21,7 @@ export interface Sources {
   readonly pods: Informer<Pod>
   readonly namespaces?: Informer<Namespace>
   readonly storage?: StorageInformers
+  readonly devices?: DeviceInformers | undefined
 }
 
 /** Registers the handlers, nodes before pods, and returns a function that removes them. */
@@ -47,6 +49,7 @@ export function feedCore(core: SchedulerCore, sources: Sources): () => void {
     update: labelsChanged,
   })
   if (sources.storage) detachers.push(...feedStorage(core, sources.storage))
+  if (sources.devices) detachers.push(...feedDevices(core, sources.devices))
   return () => {
     detachNamespaces?.()
     for (const detach of detachers) detach()
@@ -73,6 +76,27 @@ function feedStorage({ queue }: SchedulerCore, storage: StorageInformers): reado
     report(classes, 'storageClass'),
     report(csiNodes, 'csiNode'),
     report(capacities, 'csiStorageCapacity'),
+  ]
+}
+
+function feedDevices(
+  { queue }: SchedulerCore,
+  { claims, slices, classes }: DeviceInformers,
+): readonly (() => void)[] {
+  const report = <T>(informer: Informer<T>, resource: 'resourceSlice' | 'deviceClass') =>
+    informer.onChange({
+      add: () => queue.move({ resource, action: 'add' }),
+      update: () => queue.move({ resource, action: 'update' }),
+      delete: () => queue.move({ resource, action: 'delete' }),
+    })
+  return [
+    claims.onChange({
+      add: (next) => queue.move({ resource: 'resourceClaim', action: 'add', next }),
+      update: (previous, next) => queue.move({ resource: 'resourceClaim', action: 'update', previous, next }),
+      delete: (previous) => queue.move({ resource: 'resourceClaim', action: 'delete', previous }),
+    }),
+    report(slices, 'resourceSlice'),
+    report(classes, 'deviceClass'),
   ]
 }
 

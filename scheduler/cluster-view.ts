@@ -1,13 +1,22 @@
 /** The scheduler's informers, and a factory for cores that consume them. */
 import { nodes } from '../api/core/node.ts'
 import { pods } from '../api/core/pod.ts'
+import { defaultFeatures } from '../api/features.ts'
 import { type ApiClient, createInformers } from '../client/index.ts'
+import { messageOf } from '../platform/assert.ts'
+import { sleep } from '../platform/clock.ts'
 import type { TaskGroup } from '../platform/tasks.ts'
 import { feedCore } from './cluster-events.ts'
+import { ClaimWriter } from './devices/claim-writes.ts'
+import { deviceInformers, DeviceView } from './devices/device-view.ts'
 import { createListers } from './listers.ts'
 import { type CoreOptions, SchedulerCore } from './scheduler-core.ts'
 
+const takeOverRetryMs = 200
+
 export interface ClusterView {
+  /** Must precede `withCore` in each term as leader. @throws the signal's reason */
+  takeOver(signal: AbortSignal): Promise<void>
   /**
    * Waits for the informers and runs `work` with a new core, which is closed afterwards.
    * @throws the signal's reason
@@ -22,15 +31,31 @@ export function watchCluster(
   options: Omit<CoreOptions, 'listers' | 'findPod'>,
 ): ClusterView {
   const informers = createInformers(options.platform, client, tasks)
-  const listers = createListers(informers)
+  const { features = defaultFeatures, platform } = options
+  const view = features.gates.DynamicResourceAllocation
+    ? new DeviceView(deviceInformers(informers))
+    : undefined
+  const devices = view && { view, writer: new ClaimWriter(client, view) }
+  const listers = { ...createListers(informers), devices }
   const sources = {
     nodes: informers.for(nodes),
     pods: informers.for(pods),
     namespaces: listers.namespaces,
     storage: listers.storage.informers,
+    devices: view?.informers,
   }
   informers.start()
   return {
+    async takeOver(signal) {
+      for (; ; await sleep(platform.clock, takeOverRetryMs, signal)) {
+        try {
+          return await devices?.writer.takeOver(signal)
+        } catch (error) {
+          signal.throwIfAborted()
+          platform.log.warn('could not take over the allocation of devices', { error: messageOf(error) })
+        }
+      }
+    },
     async withCore(signal, work) {
       await informers.waitForSync(signal)
       const core = new SchedulerCore({

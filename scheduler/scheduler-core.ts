@@ -7,6 +7,7 @@
  * Invariants: no other pod is assumed between the snapshot and `assume`, so each decision sees all earlier
  * ones. A popped pod is bound, requeued, or dropped because it was deleted or assigned.
  */
+import { defaultFeatures, type Features } from '../api/features.ts'
 import { deepEqual } from '../api/meta/json.ts'
 import type { Pod } from '../api/persisted.ts'
 import type { PodCondition } from '../api/types.ts'
@@ -43,6 +44,7 @@ export type SchedulerPlatform = Pick<Platform, 'clock' | 'random' | 'network' | 
 
 export interface CoreOptions {
   readonly platform: SchedulerPlatform
+  readonly features?: Features | undefined
   readonly api: SchedulerApi
   readonly listers: Listers
   readonly settings: SchedulerSettings
@@ -83,6 +85,7 @@ export class SchedulerCore {
   readonly cache: SchedulerCache
   readonly queue: SchedulingQueue
   readonly #options: CoreOptions
+  readonly #features: Features
   readonly #profiles: ReadonlyMap<string, RunningProfile>
   readonly #extenders: Extenders
   readonly #explanations: TokenBucket
@@ -98,6 +101,7 @@ export class SchedulerCore {
   constructor(options: CoreOptions) {
     const { platform, api, listers, settings } = options
     this.#options = options
+    this.#features = options.features ?? defaultFeatures
     this.#tasks = new TaskGroup((error) => platform.fatal(error))
     this.#statuses = new StatusWriter({ api, tasks: this.#tasks, log: platform.log })
     this.#metrics = createSchedulerMetrics(platform.metrics)
@@ -117,6 +121,7 @@ export class SchedulerCore {
       hintsOf: (pod, plugin) => this.#frameworkOf(pod).hints.get(plugin) ?? otherHints.get(plugin) ?? [],
     })
     const handle: Omit<Handle, 'args' | 'filters'> = {
+      features: this.#features,
       snapshot: () => this.#snapshot,
       podNow: (pod) => this.#podNow(pod),
       nominator: this.queue.nominator,
@@ -248,6 +253,8 @@ export class SchedulerCore {
       this.#park(queued, rejectionFailure(rejection))
       return
     }
+    // Tells autoscalers, and the next leader, that the node is about to be used.
+    if (this.#announcesNode(state)) this.#statuses.write(queued.info, { nominatedNodeName: nodeName })
     const slots = state.waitsForOthers ? 0 : 1
     this.#bindings += slots
     this.#tasks.run(`bind ${pod.key}`, async (signal) => {
@@ -279,12 +286,17 @@ export class SchedulerCore {
       return
     }
     this.#unreserve(state, pod)
-    if (outcome.kind === 'failed') this.#park(queued, bindFailure(outcome.error))
+    const nominatedNodeName = this.#announcesNode(state) ? '' : undefined
+    if (outcome.kind === 'failed') this.#park(queued, { ...bindFailure(outcome.error), nominatedNodeName })
     else if (outcome.kind === 'rejected') this.#park(queued, rejectionFailure(outcome.rejection))
     else {
       this.#options.platform.log.info(`pod ${pod.key} was not bound to ${nodeName}: it is ${outcome.kind}`)
       this.queue.done(pod.uid)
     }
+  }
+
+  #announcesNode({ waitsForOthers }: CycleState): boolean {
+    return waitsForOthers && this.#features.gates.NominatedNodeNameForExpectation
   }
 
   /** Undoes reserve and assume, and requeues pods that may now fit. */
@@ -319,6 +331,9 @@ export class SchedulerCore {
     const condition: PodCondition = {
       type: 'PodScheduled',
       status: 'False',
+      observedGeneration: this.#features.gates.PodObservedGenerationTracking
+        ? info.pod.metadata.generation
+        : undefined,
       reason: failure.reason,
       message: failure.message,
       lastTransitionTime: previous?.status === 'False' ? (previous.lastTransitionTime ?? now) : now,

@@ -49,14 +49,16 @@ export async function startScheduler(
   // One per term, so that a former leader does not keep writing its queued events.
   let events: PodEvents | undefined
   const api = createSchedulerApi(client, (pod, event) => events?.record(pod, event))
-  const view = watchCluster(client, tasks, { platform, api, settings })
-  const lead = (signal: AbortSignal): Promise<void> =>
-    view.withCore(signal, (core) => {
+  const view = watchCluster(client, tasks, { platform, api, settings, features: config.features })
+  const lead = async (signal: AbortSignal): Promise<void> => {
+    await view.takeOver(signal)
+    await view.withCore(signal, (core) => {
       const own = new PodEvents(platform, client, settings)
       events = own
       platform.log.info('scheduling', { identity, nodes: core.cache.nodesTotal, ...core.queue.lengths })
       return core.run(signal).finally(() => own.close())
     })
+  }
   const election = isEnabled
     ? runLeaderElection(platform, {
         client,

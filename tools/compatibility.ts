@@ -1,8 +1,10 @@
 /** Renders `docs/compatibility.md` from the API catalog, the controller catalog and test results. */
 import { readFileSync } from 'node:fs'
+import { posix } from 'node:path'
 import { catalog } from '../api/catalog.ts'
-import { latestVersion } from '../api/features.ts'
+import { isOnByDefault, kubernetesVersions, latestVersion } from '../api/features.ts'
 import { gaps } from '../api/gaps.ts'
+import { missingGates, switchableGates } from '../api/gates.ts'
 import type { Kind } from '../api/kind.ts'
 import { subresourcesOf } from '../api/meta/kind-definition.ts'
 import { controllerCatalog } from '../controllers/index.ts'
@@ -14,7 +16,6 @@ const notes = `## Missing features
 
 | | what happens |
 | --- | --- |
-| resource.k8s.io (dynamic resource allocation), VolumeAttributesClass | not served |
 | componentstatuses | deprecated, and always empty; use \`skedia status\` |
 | an Ingress controller | none comes with the cluster, as upstream |`
 
@@ -57,6 +58,10 @@ function resourceRow(kind: Kind): readonly string[] {
   ]
 }
 
+function gateRow(gate: string): readonly string[] {
+  return [gate, ...kubernetesVersions.map((version) => (isOnByDefault(gate, version) ? 'on' : ''))]
+}
+
 /** A feature counts as working if `npm test` has a test for it. */
 function featureRow({ name, test, missing }: Feature): readonly string[] {
   if (test === undefined) return [name, 'absent', '']
@@ -70,10 +75,11 @@ function featureRow({ name, test, missing }: Feature): readonly string[] {
 /** A controller counts as working only if its test runs it in a simulated cluster. */
 function controllerRow([name, test]: readonly [string, string]): readonly string[] {
   if (!controllerCatalog.some((controller) => controller.name === name)) return [name, 'absent', '']
-  const file = `controllers/${test}`
+  const file = posix.join('controllers', test)
   // The cleaner shares its test file with two controllers that are run.
   const isRun =
-    name !== 'certificatesigningrequest-cleaner-controller' && /World\b/.test(readFileSync(file, 'utf8'))
+    name !== 'certificatesigningrequest-cleaner-controller' &&
+    /World\b|startCluster/.test(readFileSync(file, 'utf8'))
   return [name, isRun ? 'works' : 'only its logic is tested', `\`${file}\``]
 }
 
@@ -92,6 +98,12 @@ All verbs: create, delete, deletecollection, get, list, patch, update, watch. Cu
 \`status\` and \`scale\` if their definition enables them. An APIService adds the resources of another server.
 
 ${table(['group and version', 'resource', 'namespaced', 'verbs', 'subresources'], catalog.map(resourceRow))}
+
+## Feature gates
+
+${table(['gate', ...kubernetesVersions], switchableGates.map(gateRow))}
+
+Skedia lacks these features, although some release has them on: ${missingGates.join(', ')}.
 
 ## Accepted without effect
 

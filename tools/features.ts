@@ -1,4 +1,4 @@
-/** Features of Kubernetes 1.33 and their tests, for the compatibility page. */
+/** Features of Kubernetes and their tests, for the compatibility page. */
 
 export interface Feature {
   readonly name: string
@@ -34,6 +34,13 @@ export const admissionPlugins: readonly Feature[] = [
     test: ['apiserver/admission/webhooks/webhooks.test.ts', 'mutating webhooks run in order'],
     missing: 'a change to the options of exec, attach or a proxy is ignored',
   },
+  { name: 'PodTopologyLabels', test: ['library/pod-features.test.ts', "its node's zone"] },
+  { name: 'NodeDeclaredFeatureValidator', test: ['library/pod-features.test.ts', 'a resize is refused'] },
+  { name: 'PodResizeValidator', test: ['library/pod-features.test.ts', 'a resize is refused'] },
+  {
+    name: 'MutatingAdmissionPolicy',
+    test: ['apiserver/admission/policies/mutating-policies.test.ts', 'mutations'],
+  },
   { name: 'ValidatingAdmissionPolicy', test: ['apiserver/admission/policies/policies.test.ts', 'is denied'] },
   {
     name: 'ValidatingAdmissionWebhook',
@@ -67,7 +74,7 @@ export const access: readonly Feature[] = [
   },
 ]
 
-/** The default controllers of kube-controller-manager 1.33, each with its test file in `controllers/`. */
+/** The default controllers of kube-controller-manager, each with its test file in `controllers/`. */
 export const controllerTests: Readonly<Record<string, string>> = {
   'bootstrap-signer-controller': 'bootstrap-tokens/bootstrap-tokens.test.ts',
   'certificatesigningrequest-approving-controller': 'certificates/certificates.test.ts',
@@ -77,6 +84,7 @@ export const controllerTests: Readonly<Record<string, string>> = {
   'cronjob-controller': 'cronjob/controller.test.ts',
   'daemonset-controller': 'daemonset/plan.test.ts',
   'deployment-controller': 'manager.test.ts',
+  'device-taint-eviction-controller': '../library/devices.test.ts',
   'disruption-controller': 'disruption/controller.test.ts',
   'endpoints-controller': 'manager.test.ts',
   'endpointslice-controller': 'manager.test.ts',
@@ -97,6 +105,7 @@ export const controllerTests: Readonly<Record<string, string>> = {
   'pod-garbage-collector-controller': 'pod-gc.test.ts',
   'replicaset-controller': 'replicaset.test.ts',
   'replicationcontroller-controller': 'replication-controller.test.ts',
+  'resourceclaim-controller': '../library/devices.test.ts',
   'resourcequota-controller': 'resource-quota/controller.test.ts',
   'root-ca-certificate-publisher-controller': 'manager.test.ts',
   'service-cidr-controller': 'service-cidr/controller.test.ts',
@@ -108,4 +117,5 @@ export const controllerTests: Readonly<Record<string, string>> = {
   'ttl-after-finished-controller': 'ttl-after-finished.test.ts',
   'ttl-controller': 'node-ttl.test.ts',
   'validatingadmissionpolicy-status-controller': 'admission-policy-status.test.ts',
+  'volumeattributesclass-protection-controller': '../library/pod-features.test.ts',
 }

@@ -7,6 +7,7 @@ import { execFileSync } from 'node:child_process'
 import { existsSync, writeFileSync } from 'node:fs'
 import { schemaText } from '../api/generated/schema.ts'
 import { renderReleases } from './api-schema/releases.ts'
+import { renderRoles } from './api-schema/roles.ts'
 import { buildTable, removedFields, renderTable } from './api-schema/schema-table.ts'
 import { renderTypes } from './api-schema/types.ts'
 import { openApiDirectory, readUpstream } from './api-schema/upstream.ts'
@@ -31,6 +32,7 @@ function main(root: string | undefined): number {
   writeFileSync('api/generated/schema.ts', header + renderTable(table))
   writeFileSync('api/types.ts', header + format(renderTypes(upstream.definitions)))
   writeFileSync('api/generated/releases.ts', header + format(renderReleases(root)))
+  writeFileSync('api/generated/rbac.ts', header + renderRoles(root))
   return 0
 }
 

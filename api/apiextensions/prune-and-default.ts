@@ -10,6 +10,7 @@
 import type { KubeObject } from '../kind.ts'
 import { deepClone, isArray, isObject, setField, trusted } from '../meta/json.ts'
 import type { JsonObject } from '../meta/json.ts'
+import { definitionOf, objectMetaName } from '../meta/schema.ts'
 import { fieldSchema, metaFields, ownProperty, preserves, type Schema } from './json-schema.ts'
 
 export interface PruneOptions {
@@ -81,6 +82,15 @@ function normalizeList(
   return isChanged ? next : list
 }
 
+/** Prunes the metadata of an embedded resource. */
+function knownMetadata(metadata: JsonObject, path: string, { unknownFields }: PruneOptions): JsonObject {
+  const { fields } = definitionOf(objectMetaName)
+  const unknown = Object.keys(metadata).filter((name) => !fields.has(name))
+  if (unknown.length === 0) return metadata
+  unknownFields?.push(...unknown.map((name) => `${path}.${name}`))
+  return Object.fromEntries(Object.entries(metadata).filter(([name]) => fields.has(name)))
+}
+
 function normalizeObject(
   object: JsonObject,
   schema: Schema | undefined,
@@ -92,7 +102,10 @@ function normalizeObject(
   for (const name of Object.keys(object)) {
     const value = object[name]
     if (location.isResource && metaFields.has(name)) {
-      setField(result, name, value)
+      const isEmbedded = name === 'metadata' && location.path !== '' && isObject(value)
+      const kept = isEmbedded ? knownMetadata(value, `${location.path}.metadata`, options) : value
+      isChanged ||= kept !== value
+      setField(result, name, kept)
       continue
     }
     const path = location.path === '' ? name : `${location.path}.${name}`

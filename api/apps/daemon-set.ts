@@ -4,6 +4,7 @@
  * Source: kubernetes pkg/apis/apps/v1/defaults.go, validation, pkg/registry/apps/daemonset/strategy.go.
  */
 import { setPodTemplateDefaults } from '../core/pod-spec-defaults.ts'
+import type { Features } from '../features.ts'
 import { ageColumn, column, formatLabels, nameColumn, workloadColumns } from '../meta/columns.ts'
 import { type FieldError, invalidValue, notSupported, required } from '../meta/field-error.ts'
 import { deepEqual, withDefaults, withFields, withValueAt } from '../meta/json.ts'
@@ -60,10 +61,10 @@ function validateStrategy(strategy: DaemonSetUpdateStrategy | undefined): FieldE
   return problems
 }
 
-function validate({ spec }: DaemonSet): readonly FieldError[] {
+function validate({ spec }: DaemonSet, features: Features): readonly FieldError[] {
   if (spec === undefined) return [required('spec.selector')]
   return [
-    ...validateSelectorAndTemplate(spec, 'daemonset'),
+    ...validateSelectorAndTemplate(spec, 'daemonset', features),
     ...countProblems(spec.minReadySeconds, 'spec.minReadySeconds'),
     ...countProblems(spec.revisionHistoryLimit, 'spec.revisionHistoryLimit'),
     ...validateStrategy(spec.updateStrategy),

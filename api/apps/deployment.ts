@@ -5,6 +5,7 @@
  */
 import { setPodTemplateDefaults } from '../core/pod-spec-defaults.ts'
 import { hostnameWarnings } from '../core/pod-warnings.ts'
+import type { Features } from '../features.ts'
 import { ageColumn, column, nameColumn, workloadColumns } from '../meta/columns.ts'
 import { type FieldError, forbiddenField, invalidValue, notSupported, required } from '../meta/field-error.ts'
 import { withDefaults, withFields } from '../meta/json.ts'
@@ -73,14 +74,14 @@ function validateStrategy(strategy: DeploymentStrategy | undefined): FieldError[
   return problems
 }
 
-function validate(deployment: Deployment): readonly FieldError[] {
+function validate(deployment: Deployment, features: Features): readonly FieldError[] {
   const spec = deployment.spec
   if (spec === undefined) return [required('spec.selector')]
   const deadline = spec.progressDeadlineSeconds
   const minReady = spec.minReadySeconds ?? 0
   return [
     ...countProblems(spec.replicas, 'spec.replicas'),
-    ...validateSelectorAndTemplate(spec, 'deployment'),
+    ...validateSelectorAndTemplate(spec, 'deployment', features),
     ...validateStrategy(spec.strategy),
     ...countProblems(minReady, 'spec.minReadySeconds'),
     ...countProblems(spec.revisionHistoryLimit, 'spec.revisionHistoryLimit'),

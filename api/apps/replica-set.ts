@@ -5,6 +5,7 @@
  */
 import { setPodTemplateDefaults } from '../core/pod-spec-defaults.ts'
 import { hostnameWarnings } from '../core/pod-warnings.ts'
+import type { Features } from '../features.ts'
 import { ageColumn, column, nameColumn, workloadColumns } from '../meta/columns.ts'
 import { type FieldError, required } from '../meta/field-error.ts'
 import { withDefaults, withFields } from '../meta/json.ts'
@@ -20,12 +21,12 @@ function setDefaults(replicaSet: ReplicaSet): ReplicaSet {
   })
 }
 
-function validate({ spec }: ReplicaSet): readonly FieldError[] {
+function validate({ spec }: ReplicaSet, features: Features): readonly FieldError[] {
   if (spec === undefined) return [required('spec.selector')]
   return [
     ...countProblems(spec.replicas, 'spec.replicas'),
     ...countProblems(spec.minReadySeconds, 'spec.minReadySeconds'),
-    ...validateSelectorAndTemplate(spec, 'replicaset'),
+    ...validateSelectorAndTemplate(spec, 'replicaset', features),
   ]
 }
 

@@ -4,10 +4,12 @@
  * Source: kubernetes pkg/apis/apps/v1/defaults.go, validation, pkg/registry/apps/statefulset/strategy.go.
  */
 import { setClaimDefaults, withMirroredDataSource } from '../core/claim-defaults.ts'
+import { validateClaimSpec } from '../core/claim-validation.ts'
 import { setPodTemplateDefaults } from '../core/pod-spec-defaults.ts'
 import { fractionWarnings } from '../core/resource-validation.ts'
+import type { Features } from '../features.ts'
 import { ageColumn, column, nameColumn, workloadColumns } from '../meta/columns.ts'
-import { checkText } from '../meta/field-checks.ts'
+import { checkEach, checkText } from '../meta/field-checks.ts'
 import { type FieldError, forbiddenField, invalidValue, notSupported, required } from '../meta/field-error.ts'
 import { deepEqual, mapList, withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
@@ -72,7 +74,7 @@ function validateStrategy(strategy: StatefulSetUpdateStrategy | undefined): Fiel
   return countProblems(strategy?.rollingUpdate?.partition, `${field}.rollingUpdate.partition`)
 }
 
-function validate({ spec }: StatefulSet): readonly FieldError[] {
+function validate({ spec }: StatefulSet, features: Features): readonly FieldError[] {
   if (spec === undefined) return [required('spec.selector')]
   const policy = spec.podManagementPolicy ?? ''
   const { whenDeleted = '', whenScaled = '' } = spec.persistentVolumeClaimRetentionPolicy ?? {}
@@ -92,7 +94,7 @@ function validate({ spec }: StatefulSet): readonly FieldError[] {
     ...countProblems(spec.replicas, 'spec.replicas'),
     ...countProblems(spec.minReadySeconds, 'spec.minReadySeconds'),
     ...countProblems(spec.ordinals?.start, 'spec.ordinals.start'),
-    ...validateSelectorAndTemplate(spec, 'statefulset'),
+    ...validateSelectorAndTemplate(spec, 'statefulset', features),
   ]
 }
 
@@ -174,6 +176,10 @@ export const statefulSets = defineKind<StatefulSet>({
   },
   setDefaults,
   validate,
+  validateCreate: ({ spec }, { minor }) =>
+    checkEach('spec.volumeClaimTemplates', minor >= 34 ? spec?.volumeClaimTemplates : [], (at, claim) =>
+      validateClaimSpec(claim.spec, `${at}.spec`),
+    ),
   validateUpdate,
   warnings,
   columns: [

@@ -3,6 +3,7 @@
  *
  * Source: kubernetes pkg/apis/apps/validation/validation.go.
  */
+import type { Features } from '../features.ts'
 import type { FieldError } from '../meta/field-error.ts'
 import { invalidValue, required } from '../meta/field-error.ts'
 import { parsePercent } from '../meta/int-or-string.ts'
@@ -34,7 +35,11 @@ function withClaimVolumes({ template, volumeClaimTemplates }: Selecting): PodTem
 }
 
 /** Validates `spec.selector` and the template, and checks that they match. */
-export function validateSelectorAndTemplate(spec: Selecting, kindWord: string): FieldError[] {
+export function validateSelectorAndTemplate(
+  spec: Selecting,
+  kindWord: string,
+  features: Features,
+): FieldError[] {
   const { selector } = spec
   const problems: FieldError[] = []
   if (selector === undefined) problems.push(required('spec.selector'))
@@ -43,7 +48,7 @@ export function validateSelectorAndTemplate(spec: Selecting, kindWord: string): 
     problems.push(invalidValue('spec.selector', selector, `empty selector is invalid for ${kindWord}`))
   }
   if (isUsable(selector) && problems.length === 0) {
-    problems.push(...validateWorkloadTemplate(withClaimVolumes(spec), selector, 'spec.template'))
+    problems.push(...validateWorkloadTemplate(withClaimVolumes(spec), selector, 'spec.template', features))
   }
   return problems
 }

@@ -56,9 +56,9 @@ export const autoscalingV1HorizontalPodAutoscalers = defineKind<Autoscaler>({
   zeroStatus: { currentReplicas: 0, desiredReplicas: 0 },
   validateStatusUpdate: validateCounts({ counts: ['currentReplicas', 'desiredReplicas'] }),
   setDefaults,
-  validate: ({ spec }) =>
+  validate: ({ spec }, features) =>
     collect(
-      validateAutoscalerBounds(spec),
+      validateAutoscalerBounds(spec, features),
       checkRange('spec.targetCPUUtilizationPercentage', spec?.targetCPUUtilizationPercentage, 1),
     ),
   columns,

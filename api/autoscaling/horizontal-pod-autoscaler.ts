@@ -3,6 +3,7 @@
  *
  * Source: kubernetes pkg/apis/autoscaling/{v2/defaults,validation/validation}.go, printers.go.
  */
+import type { Features } from '../features.ts'
 import type { Column } from '../kind.ts'
 import { ageColumn, column, nameColumn, none, unknownText, unset } from '../meta/columns.ts'
 import { checkEach, collect } from '../meta/field-checks.ts'
@@ -13,6 +14,7 @@ import { pathSegmentProblems } from '../meta/names.ts'
 import { canonicalQuantity } from '../meta/quantity.ts'
 import { validateCounts } from '../meta/status-validation.ts'
 import type {
+  CrossVersionObjectReference,
   HorizontalPodAutoscaler,
   HorizontalPodAutoscalerBehavior,
   HorizontalPodAutoscalerSpec,
@@ -63,11 +65,11 @@ function setDefaults(autoscaler: HorizontalPodAutoscaler): HorizontalPodAutoscal
 interface Bounds {
   readonly minReplicas?: number | undefined
   readonly maxReplicas?: number | undefined
-  readonly scaleTargetRef?: { readonly kind?: string; readonly name?: string } | undefined
+  readonly scaleTargetRef?: Partial<CrossVersionObjectReference> | undefined
 }
 
 /** Validation shared by v1 and v2. */
-export function validateAutoscalerBounds(spec: Bounds | undefined): FieldError[] {
+export function validateAutoscalerBounds(spec: Bounds | undefined, { minor }: Features): FieldError[] {
   const { minReplicas, maxReplicas = 0, scaleTargetRef } = spec ?? {}
   const problems: FieldError[] = []
   if (minReplicas !== undefined && minReplicas < 1) {
@@ -85,6 +87,13 @@ export function validateAutoscalerBounds(spec: Bounds | undefined): FieldError[]
     if (value === '') problems.push(required(at))
     else problems.push(...pathSegmentProblems(value).map((text) => invalidValue(at, value, text)))
   }
+  const { apiVersion = '', kind } = scaleTargetRef ?? {}
+  // Of the core kinds, only ReplicationController can be scaled.
+  const form = kind === 'ReplicationController' ? /^[^/]*\/?[^/]*$/ : /^[^/]+\/[^/]*$/
+  if (minor >= 34 && !form.test(apiVersion))
+    problems.push(
+      invalidValue('spec.scaleTargetRef.apiVersion', apiVersion, 'apiVersion must specify API group'),
+    )
   return problems
 }
 
@@ -156,9 +165,9 @@ export const horizontalPodAutoscalers = defineKind<HorizontalPodAutoscaler>({
   zeroStatus: { desiredReplicas: 0 },
   validateStatusUpdate: validateCounts({ counts: ['currentReplicas', 'desiredReplicas'] }),
   setDefaults,
-  validate: ({ spec }) =>
+  validate: ({ spec }, features) =>
     collect(
-      validateAutoscalerBounds(spec),
+      validateAutoscalerBounds(spec, features),
       checkEach('spec.metrics', spec?.metrics, validateMetric),
       validateScalingRules('spec.behavior.scaleUp', spec?.behavior?.scaleUp),
       validateScalingRules('spec.behavior.scaleDown', spec?.behavior?.scaleDown),

@@ -63,6 +63,8 @@ export function validateScalingRules(at: string, rules: HPAScalingRules | undefi
   return collect(
     checkRange(`${at}.stabilizationWindowSeconds`, rules?.stabilizationWindowSeconds, 0, 3600),
     checkEnum(`${at}.selectPolicy`, rules?.selectPolicy, ['Disabled', 'Max', 'Min']),
+    (tryParseQuantity(rules?.tolerance)?.nano ?? 0n) < 0n &&
+      invalidValue(`${at}.tolerance`, rules?.tolerance, 'must be greater than or equal to 0'),
     rules?.policies?.length === 0 && required(`${at}.policies`, 'must specify at least one Policy'),
     checkEach(`${at}.policies`, rules?.policies, (field, { type, value, periodSeconds }) =>
       collect(

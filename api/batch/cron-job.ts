@@ -5,6 +5,7 @@
  */
 import { countProblems } from '../apps/workload-validation.ts'
 import { hostnameWarnings } from '../core/pod-warnings.ts'
+import type { Features } from '../features.ts'
 import { ageColumn, column, nameColumn, none, workloadColumns } from '../meta/columns.ts'
 import { forbidFields } from '../meta/field-checks.ts'
 import { type FieldError, invalidValue, notSupported, required } from '../meta/field-error.ts'
@@ -65,7 +66,7 @@ function zoneProblems(zone: string | undefined): FieldError[] {
   return isIanaName(zone) ? [] : [invalidValue(field, zone, `unknown time zone ${zone}`)]
 }
 
-function validate({ spec, metadata }: CronJob): readonly FieldError[] {
+function validate({ spec, metadata }: CronJob, features: Features): readonly FieldError[] {
   if (spec === undefined) return [required('spec.schedule')]
   const policy = spec.concurrencyPolicy ?? ''
   const name = metadata.name ?? ''
@@ -81,7 +82,7 @@ function validate({ spec, metadata }: CronJob): readonly FieldError[] {
       : [notSupported('spec.concurrencyPolicy', policy, concurrencyPolicies)]),
     ...(jobSpec === undefined
       ? [required('spec.jobTemplate.spec')]
-      : validateJobSpec(jobSpec, 'spec.jobTemplate.spec')),
+      : validateJobSpec(jobSpec, 'spec.jobTemplate.spec', features)),
     ...forbidFields(
       'spec.jobTemplate.spec',
       jobSpec,

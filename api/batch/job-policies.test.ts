@@ -1,4 +1,5 @@
 import t from 'tap'
+import { defaultFeatures } from '../features.ts'
 import type { JobSpec } from '../types.ts'
 import { setJobSpecDefaults, validateJobSpec } from './job-spec.ts'
 
@@ -8,7 +9,7 @@ const template = { spec: { restartPolicy: 'Never', containers: [container] } }
 /** Returns the field and message of each validation error. */
 function problemsOf(spec: Partial<JobSpec>): readonly string[] {
   const full = setJobSpecDefaults({ template, ...spec })
-  return validateJobSpec(full, 'spec').map(({ field, message }) => `${field} ${message}`)
+  return validateJobSpec(full, 'spec', defaultFeatures).map(({ field, message }) => `${field} ${message}`)
 }
 
 const rule = (fields: object) => ({ podFailurePolicy: { rules: [{ action: 'Ignore', ...fields }] } })

@@ -6,6 +6,7 @@
 import { countProblems } from '../apps/workload-validation.ts'
 import { setPodTemplateDefaults } from '../core/pod-spec-defaults.ts'
 import { validatePodTemplate } from '../core/pod-spec-validation.ts'
+import type { Features } from '../features.ts'
 import type { FieldError } from '../meta/field-error.ts'
 import { invalidValue, notSupported, required, tooLong } from '../meta/field-error.ts'
 import { mapList, withDefaults, withFields } from '../meta/json.ts'
@@ -58,7 +59,7 @@ function managerProblems(name: string, field: string): FieldError[] {
   return problems
 }
 
-export function validateJobSpec(spec: JobSpec, field: string): FieldError[] {
+export function validateJobSpec(spec: JobSpec, field: string, features: Features): FieldError[] {
   const policy = spec.template?.spec?.restartPolicy
   const mode = spec.completionMode ?? 'NonIndexed'
   const replacement = spec.podReplacementPolicy ?? 'Failed'
@@ -69,7 +70,7 @@ export function validateJobSpec(spec: JobSpec, field: string): FieldError[] {
     ...countProblems(spec.backoffLimit, `${field}.backoffLimit`),
     ...countProblems(spec.ttlSecondsAfterFinished, `${field}.ttlSecondsAfterFinished`),
     ...countProblems(spec.backoffLimitPerIndex, `${field}.backoffLimitPerIndex`),
-    ...validatePodTemplate(spec.template, `${field}.template`),
+    ...validatePodTemplate(spec.template, `${field}.template`, features),
   ]
   if (!completionModes.includes(mode))
     problems.push(notSupported(`${field}.completionMode`, mode, completionModes))

@@ -5,11 +5,12 @@
  */
 import { immutableProblems } from '../apps/workload-validation.ts'
 import { hostnameWarnings } from '../core/pod-warnings.ts'
+import type { Features } from '../features.ts'
 import { ageColumn, column, nameColumn, workloadColumns } from '../meta/columns.ts'
 import { isConditionTrue } from '../meta/conditions.ts'
 import { collect, type Problems } from '../meta/field-checks.ts'
 import { type FieldError, invalidValue, required } from '../meta/field-error.ts'
-import { withDefaults, withFields } from '../meta/json.ts'
+import { mapList, withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import { validateLabelSelector } from '../meta/label-selector-validation.ts'
 import { dns1123LabelProblems } from '../meta/names.ts'
@@ -51,10 +52,10 @@ function prepareForCreate(job: Job): Job {
   return { ...job, status: {}, spec: withGeneratedSelector(job, job.spec ?? { template: {} }) }
 }
 
-function validate(job: Job): readonly FieldError[] {
+function validate(job: Job, features: Features): readonly FieldError[] {
   const { spec } = job
   if (spec === undefined) return [required('spec.template')]
-  const problems = validateJobSpec(spec, 'spec')
+  const problems = validateJobSpec(spec, 'spec', features)
   if (spec.selector === undefined) problems.push(required('spec.selector'))
   else problems.push(...validateLabelSelector(spec.selector, 'spec.selector'))
   const selector = tryLabelSelectorFrom(spec.selector)
@@ -78,13 +79,17 @@ function validate(job: Job): readonly FieldError[] {
   )
 }
 
-function validateUpdate(next: Job, previous: Job): readonly FieldError[] {
+function validateUpdate(next: Job, previous: Job, { gates }: Features): readonly FieldError[] {
   const [after, before] = [next.spec, previous.spec]
-  // Scheduling directives are mutable while the Job is suspended and has not started.
-  const hasMutableScheduling = before?.suspend === true && previous.status?.startTime === undefined
-  const template = hasMutableScheduling
-    ? withSchedulingOf(before?.template, after?.template)
-    : before?.template
+  const { startTime, conditions, active } = previous.status ?? {}
+  const isUnstarted = before?.suspend === true && startTime === undefined
+  const isIdle =
+    before?.suspend === true && !active && (isUnstarted || isConditionTrue(conditions, 'Suspended'))
+  let template = before?.template
+  if (gates.MutableSchedulingDirectivesForSuspendedJobs ? isIdle : isUnstarted)
+    template = withSchedulingOf(template, after?.template)
+  if (gates.MutablePodResourcesForSuspendedJobs && isIdle)
+    template = withResourcesOf(template, after?.template)
   const isElastic = before?.completionMode === 'Indexed' && after?.completions === after?.parallelism
   return [
     ...(isElastic ? [] : immutableProblems(after?.completions, before?.completions, 'spec.completions')),
@@ -100,6 +105,25 @@ function validateUpdate(next: Job, previous: Job): readonly FieldError[] {
     ...immutableProblems(after?.successPolicy, before?.successPolicy, 'spec.successPolicy'),
     ...immutableProblems(after?.managedBy, before?.managedBy, 'spec.managedBy'),
   ]
+}
+
+function withResourcesOf(
+  template: PodTemplateSpec | undefined,
+  other: PodTemplateSpec | undefined,
+): PodTemplateSpec | undefined {
+  const spec = template?.spec
+  if (spec === undefined) return template
+  const resized = (list: 'containers' | 'initContainers') =>
+    mapList(spec[list], (container, index) =>
+      withFields(container, { resources: other?.spec?.[list]?.[index]?.resources }),
+    )
+  return {
+    ...template,
+    spec: withFields(spec, {
+      containers: resized('containers') ?? [],
+      initContainers: resized('initContainers'),
+    }),
+  }
 }
 
 /** Returns `template` with the scheduling directives, labels and annotations of `other`. */

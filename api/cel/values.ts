@@ -159,6 +159,16 @@ export class CelMap {
     )
   }
 
+  /** A map in which looking up any other key finds `fallback`. */
+  static withFallback(entries: Map<MapKey, CelValue>, fallback: CelValue): CelMap {
+    const keys = [...entries.keys()]
+    return new CelMap(
+      entries,
+      () => keys,
+      () => fallback,
+    )
+  }
+
   static fromJson(raw: JsonObject, type: CelType): CelMap {
     if (type.kind === 'object') return CelMap.#objectFromJson(raw, type)
     const valueType = type.kind === 'map' ? type.value : dyn

@@ -17,6 +17,14 @@ export type ExpansionStage =
   | { readonly state: 'waits-for-node'; readonly storage: string }
   | { readonly state: 'done'; readonly storage: string }
 
+/** The last two are set by an external resizer or another kubelet. */
+const resizeConditions = new Set([
+  'Resizing',
+  'FileSystemResizePending',
+  'ControllerResizeError',
+  'NodeResizeError',
+])
+
 /** Whether a bound claim requests more than its current capacity. */
 export function needsExpansion(claim: PersistentVolumeClaim): boolean {
   if (!isClaimBound(claim) || claim.status?.phase !== 'Bound') return false
@@ -57,7 +65,7 @@ export function expansionStatus(
         'Waiting for user to (re-)start a pod to finish file system resize of volume on node.',
       )
     case 'done': {
-      const left = removeCondition(removeCondition(status.conditions, 'Resizing'), 'FileSystemResizePending')
+      const left = status.conditions?.filter(({ type }) => !resizeConditions.has(type)) ?? []
       return withFields(status, {
         capacity: { ...status.capacity, storage: stage.storage },
         allocatedResources: { storage: stage.storage },
@@ -70,5 +78,8 @@ export function expansionStatus(
 
 /** Whether only the node-side resize remains. */
 export function waitsForNode({ status }: PersistentVolumeClaim): boolean {
-  return status?.allocatedResourceStatuses?.['storage']?.startsWith('Node') === true
+  return (
+    status?.allocatedResourceStatuses?.['storage']?.startsWith('Node') ??
+    status?.conditions?.some(({ type }) => type === 'FileSystemResizePending') === true
+  )
 }

@@ -6,6 +6,7 @@ import { checkEach, collect, type Problems } from '../meta/field-checks.ts'
 import { forbiddenField } from '../meta/field-error.ts'
 import type { ContainerStatus, Pod } from '../types.ts'
 import { userIdProblems } from './pod-safety-validation.ts'
+import { canRestartAll, restartsAfter } from './restart-rules.ts'
 
 export const containerStatusLists = [
   'containerStatuses',
@@ -37,9 +38,11 @@ export function finalStatusUndoneBy(
   const terminated = stored?.state?.terminated
   if (terminated === undefined || next.state?.terminated !== undefined) return undefined
   if (list === 'ephemeralContainerStatuses') return stored
-  const init = spec?.initContainers?.find(({ name }) => name === next.name)
-  const policy = init?.restartPolicy ?? spec?.restartPolicy ?? 'Always'
-  return policy === 'Always' || (policy === 'OnFailure' && terminated.exitCode) ? undefined : stored
+  if (!spec || canRestartAll(spec)) return undefined
+  const container = [...(spec.containers ?? []), ...(spec.initContainers ?? [])].find(
+    ({ name }) => name === next.name,
+  )
+  return restartsAfter(container ?? {}, spec.restartPolicy, terminated.exitCode ?? 0) ? undefined : stored
 }
 
 function userProblems(at: string, { user }: ContainerStatus, pod: Pod): Problems {

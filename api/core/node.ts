@@ -3,6 +3,7 @@
  *
  * Source: kubernetes pkg/apis/core/validation/validation.go (ValidateNode*), printers.go (printNode).
  */
+import type { Features } from '../features.ts'
 import type { Column } from '../kind.ts'
 import { ageColumn, column, nameColumn, none, unknownText } from '../meta/columns.ts'
 import { findCondition } from '../meta/conditions.ts'
@@ -130,13 +131,13 @@ const columns: readonly Column<Node>[] = [
   ),
 ]
 
-function validate(node: Node): Problems {
+function validate(node: Node, features: Features): Problems {
   const { taints, podCIDRs = [] } = node.spec ?? {}
   return collect(
     validateTaints(taints),
     checkEach('spec.podCIDRs', podCIDRs, ipBlockProblems),
     dualStackProblems('spec.podCIDRs', podCIDRs, 'CIDR'),
-    validateStatus(node),
+    validateStatus(node, features),
   )
 }
 
@@ -145,12 +146,30 @@ function withoutConfigSource(node: Node): Node {
   return withFields(node, { spec: node.spec && withFields(node.spec, { configSource: undefined }) })
 }
 
-function validateStatus({ status }: Node): Problems {
+function validateStatus({ status }: Node, { gates }: Features): Problems {
   return collect(
     validateAmounts('status.capacity', status?.capacity),
     validateAmounts('status.allocatable', status?.allocatable),
     checkUnique('status.addresses', status?.addresses),
+    gates.NodeDeclaredFeatures && declaredFeatureProblems(status?.declaredFeatures ?? []),
   )
+}
+
+function declaredFeatureProblems(names: readonly string[]): Problems {
+  return names.flatMap((name, index) => {
+    const at = `status.declaredFeatures[${index}]`
+    return collect(
+      (name.length > 253 || !/^[A-Z][a-zA-Z0-9]*(\/[a-zA-Z][a-zA-Z0-9]*)*$/.test(name)) &&
+        invalidValue(
+          at,
+          name,
+          'must have at most 253 characters, in the form MyFeature or MyFeature/mySubFeature',
+        ),
+      index > 0 &&
+        (names[index - 1] ?? '') >= name &&
+        invalidValue(at, name, 'list must be sorted alphabetically, without duplicates'),
+    )
+  })
 }
 
 function warnings({ spec }: Node): readonly string[] {
@@ -186,7 +205,7 @@ export const nodes = defineKind<Node>({
   prepareForCreate: withoutConfigSource,
   prepareForUpdate: (next, previous) => (previous.spec?.configSource ? next : withoutConfigSource(next)),
   validate,
-  validateStatusUpdate: validateStatus,
+  validateStatusUpdate: (next, _previous, features) => validateStatus(next, features),
   warnings,
   validateUpdate,
   columns,

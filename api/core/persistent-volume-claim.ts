@@ -4,6 +4,7 @@
  * Source: kubernetes pkg/apis/core/validation/validation.go (ValidatePersistentVolumeClaim*), printers.go.
  */
 import { immutableProblems } from '../apps/workload-validation.ts'
+import type { Features } from '../features.ts'
 import type { Column } from '../kind.ts'
 import { ageColumn, column, nameColumn, unset } from '../meta/columns.ts'
 import { checkEnum, checkText, collect, type Problems } from '../meta/field-checks.ts'
@@ -19,7 +20,7 @@ import type {
 } from '../types.ts'
 import { accessModesText } from './access-modes.ts'
 import { setClaimDefaults, withMirroredDataSource } from './claim-defaults.ts'
-import { validateClaimSpec } from './claim-validation.ts'
+import { classNameProblems, validateClaimSpec } from './claim-validation.ts'
 import { amountProblems, fractionWarnings, isExtended } from './resource-validation.ts'
 import { storageOf } from './volume-binding.ts'
 
@@ -64,7 +65,12 @@ function withMutableFieldsOf(
   return withFields(spec, {
     volumeName,
     storageClassName,
-    ...(isBound ? { resources: { ...spec.resources, requests } } : {}),
+    ...(isBound
+      ? {
+          resources: { ...spec.resources, requests },
+          volumeAttributesClassName: other.volumeAttributesClassName,
+        }
+      : {}),
   })
 }
 
@@ -95,6 +101,26 @@ function classProblems(next: PersistentVolumeClaim, previous: PersistentVolumeCl
   return collect(
     immutableProblems(after ?? (before && added), before, `metadata.annotations[${classAnnotation}]`),
     before !== undefined && immutableProblems(added ?? before, before, 'spec.storageClassName'),
+  )
+}
+
+/** Parameters that have been applied to a volume can be replaced, but not undone. */
+function attributesClassProblems(
+  next: PersistentVolumeClaim,
+  previous: PersistentVolumeClaim,
+  { gates }: Features,
+): Problems {
+  const field = 'spec.volumeAttributesClassName'
+  const name = next.spec?.volumeAttributesClassName
+  if (name === previous.spec?.volumeAttributesClassName) return []
+  if (!gates.VolumeAttributesClass)
+    return [
+      forbiddenField(field, 'update is forbidden when the VolumeAttributesClass feature gate is disabled'),
+    ]
+  return collect(
+    !name &&
+      previous.status?.currentVolumeAttributesClassName !== undefined &&
+      forbiddenField(field, 'cannot be removed while status.currentVolumeAttributesClassName is set'),
   )
 }
 
@@ -173,8 +199,18 @@ export const persistentVolumeClaims = defineKind<PersistentVolumeClaim>({
   setDefaults,
   prepareForCreate: (claim) => withDataSource({ ...claim, status: { phase: 'Pending' } }),
   prepareForUpdate: withDataSource,
-  validate: ({ spec }) => validateClaimSpec(spec, 'spec'),
-  validateUpdate: (next, previous) => collect(validateUpdate(next, previous), classProblems(next, previous)),
+  validate: ({ spec }, { gates }) =>
+    collect(
+      validateClaimSpec(spec, 'spec'),
+      gates.VolumeAttributesClass &&
+        classNameProblems(spec?.volumeAttributesClassName, 'spec.volumeAttributesClassName'),
+    ),
+  validateUpdate: (next, previous, features) =>
+    collect(
+      validateUpdate(next, previous),
+      classProblems(next, previous),
+      attributesClassProblems(next, previous, features),
+    ),
   validateStatusUpdate,
   warnings,
   columns,

@@ -4,6 +4,7 @@
  * Source: kubernetes pkg/apis/core/validation/validation.go (ValidatePersistentVolume), printers.go.
  */
 import { immutableProblems } from '../apps/workload-validation.ts'
+import type { Features } from '../features.ts'
 import type { Column } from '../kind.ts'
 import { ageColumn, column, nameColumn, unset } from '../meta/columns.ts'
 import { collect, type Problems, requireText } from '../meta/field-checks.ts'
@@ -95,6 +96,14 @@ function validate({ metadata, spec }: PersistentVolume): readonly FieldError[] {
     ...localProblems(spec),
     ...referenceProblems(spec),
   ]
+}
+
+function attributesClassProblems({ spec }: PersistentVolume, { gates }: Features): Problems {
+  if (!gates.VolumeAttributesClass || spec?.volumeAttributesClassName === undefined) return []
+  return collect(
+    requireText('spec.volumeAttributesClassName', spec.volumeAttributesClassName, dns1123SubdomainProblems),
+    !spec.csi && required('spec.csi', 'has to be specified when using volumeAttributesClassName'),
+  )
 }
 
 function validateUpdate(next: PersistentVolume, previous: PersistentVolume): readonly FieldError[] {
@@ -192,8 +201,14 @@ export const persistentVolumes = defineKind<PersistentVolume>({
   hasStatus: true,
   setDefaults,
   prepareForCreate: (volume) => ({ ...volume, status: { phase: 'Pending' } }),
-  validate,
-  validateUpdate,
+  validate: (volume, features) => collect(validate(volume), attributesClassProblems(volume, features)),
+  validateUpdate: (next, previous) =>
+    collect(
+      validateUpdate(next, previous),
+      previous.spec?.volumeAttributesClassName !== undefined &&
+        next.spec?.volumeAttributesClassName === undefined &&
+        forbiddenField('spec.volumeAttributesClassName', 'update from non-nil value to nil is forbidden'),
+    ),
   warnings,
   columns,
 })

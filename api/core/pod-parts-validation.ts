@@ -5,15 +5,17 @@
  * Source: kubernetes pkg/apis/core/validation/validation.go (ValidatePodResize,
  * ValidatePodEphemeralContainersUpdate, validateEphemeralContainers); KEP-1287, KEP-277.
  */
+import type { Features } from '../features.ts'
 import { type FieldError, fieldNotFound, forbiddenField, invalidValue } from '../meta/field-error.ts'
 import { deepEqual, isArray, isObject } from '../meta/json.ts'
 import { compareQuantities, parseQuantity } from '../meta/quantity.ts'
 import type { Container, EphemeralContainer, Pod, ResourceRequirements } from '../types.ts'
 import { isMirrorPod } from './pod-conditions.ts'
+import { hasPodResources } from './pod-level-resources.ts'
 import { qosClass } from './pod-resources.ts'
 
 /** Validates an in-place resize. */
-export function resizeProblems(next: Pod, previous: Pod): readonly FieldError[] {
+export function resizeProblems(next: Pod, previous: Pod, features: Features): readonly FieldError[] {
   if (isMirrorPod(previous)) return [forbiddenField('', 'static pods cannot be resized')]
   if (previous.spec?.os?.name === 'windows') return [forbiddenField('', 'windows pods cannot be resized')]
   const containers = { next: next.spec?.containers ?? [], previous: previous.spec?.containers ?? [] }
@@ -23,13 +25,26 @@ export function resizeProblems(next: Pod, previous: Pod): readonly FieldError[] 
     ...orderProblems('spec.initContainers', inits),
   ]
   if (order.length > 0) return order
+  // Skedia 0.3.0 resized the containers of such a pod.
+  if (
+    hasPodResources(next.spec) &&
+    !features.gates.InPlacePodLevelResourcesVerticalScaling &&
+    !features.isLenient
+  )
+    return [
+      forbiddenField(
+        '',
+        'resize of pods with pod-level resources is forbidden when InPlacePodLevelResourcesVerticalScaling is off',
+      ),
+    ]
   return [
     ...supportProblems(previous),
     ...(qosClass(next) === qosClass(previous)
       ? []
       : [invalidValue('spec', qosClass(next), 'Pod QOS Class may not change as a result of resizing')]),
-    ...containerProblems('spec.containers', containers),
-    ...containerProblems('spec.initContainers', inits),
+    ...containerProblems('spec.containers', containers, features),
+    ...containerProblems('spec.initContainers', inits, features),
+    ...resourceProblems('spec.resources', next.spec?.resources ?? {}, previous.spec?.resources ?? {}),
   ]
 }
 
@@ -57,16 +72,27 @@ function supportProblems({ status }: Pod): readonly FieldError[] {
   return [forbiddenField('spec', 'Pod running on node without support for resize')]
 }
 
-function containerProblems(field: string, { next, previous }: Change<Container>): readonly FieldError[] {
+function containerProblems(
+  field: string,
+  { next, previous }: Change<Container>,
+  { gates, minor }: Features,
+): readonly FieldError[] {
   return next.flatMap((container, index) => {
     const before = previous[index]
     const at = `${field}[${index}].resources`
     if (!before || deepEqual(container.resources ?? {}, before.resources ?? {})) return []
-    if (field === 'spec.initContainers' && before.restartPolicy !== 'Always')
+    if (
+      field === 'spec.initContainers' &&
+      before.restartPolicy !== 'Always' &&
+      !gates.InPlacePodVerticalScalingInitContainers
+    )
       return [forbiddenField(at, 'only sidecar containers can be resized')]
     return [
       ...resourceProblems(at, container.resources ?? {}, before.resources ?? {}),
-      ...shrinkProblems(`${at}.limits`, container, before),
+      ...(minor < 34 ? shrinkProblems(`${at}.limits`, container, before) : []),
+      ...(deepEqual(container.resources?.claims, before.resources?.claims)
+        ? []
+        : [forbiddenField(`${at}.claims`, 'only cpu and memory resources are mutable')]),
     ]
   })
 }
@@ -91,7 +117,9 @@ function resourceProblems(
   })
 }
 
-/** Lowering a memory limit requires a restart, because memory in use cannot be reclaimed. */
+/**
+ * Memory in use cannot be reclaimed. From 1.34, the kubelet compares the new limit with the usage instead.
+ */
 function shrinkProblems(field: string, next: Container, previous: Container): readonly FieldError[] {
   const after = next.resources?.limits?.['memory']
   const before = previous.resources?.limits?.['memory']
@@ -141,6 +169,7 @@ const notEphemeral = [
   'resizePolicy',
   'resources',
   'restartPolicy',
+  'restartPolicyRules',
   'startupProbe',
 ] as const
 const notEphemeralText = 'cannot be set for an Ephemeral Container'

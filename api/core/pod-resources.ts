@@ -46,7 +46,8 @@ function isSidecar(container: Container): boolean {
 
 type ResourceSide = 'requests' | 'limits'
 
-function aggregate(spec: PodSpec | undefined, side: ResourceSide): Resources {
+/** What the containers need together, without pod-level resources and overhead. */
+export function containerTotals(spec: PodSpec | undefined, side: ResourceSide): Resources {
   let running = noResources
   for (const container of spec?.containers ?? []) {
     running = addResources(running, parseResources(container.resources?.[side]))
@@ -61,11 +62,11 @@ function aggregate(spec: PodSpec | undefined, side: ResourceSide): Resources {
       starting = maxResources(starting, sidecars)
     } else starting = maxResources(starting, addResources(sidecars, own))
   }
-  const containers = maxResources(running, starting)
-  const podLevel = parseResources(spec?.resources?.[side])
-  const merged = new Map(containers)
-  for (const [name, quantity] of podLevel) merged.set(name, quantity)
-  return merged
+  return maxResources(running, starting)
+}
+
+function aggregate(spec: PodSpec | undefined, side: ResourceSide): Resources {
+  return new Map([...containerTotals(spec, side), ...parseResources(spec?.resources?.[side])])
 }
 
 /** The pod's total requests. Pod-level resources override the sum over containers. */

@@ -69,10 +69,14 @@ function setPortDefaults(port: ContainerPort, isHostNetwork: boolean): Container
 }
 
 function setEnvDefaults(env: EnvVar): EnvVar {
-  const fieldRef = env.valueFrom?.fieldRef
-  if (env.valueFrom === undefined || fieldRef === undefined) return env
-  const next = withDefaults(fieldRef, { apiVersion: 'v1' })
-  return withFields(env, { valueFrom: withFields(env.valueFrom, { fieldRef: next }) })
+  const { fieldRef, fileKeyRef } = env.valueFrom ?? {}
+  if (env.valueFrom === undefined) return env
+  return withFields(env, {
+    valueFrom: withFields(env.valueFrom, {
+      fieldRef: fieldRef && withDefaults(fieldRef, { apiVersion: 'v1' }),
+      fileKeyRef: fileKeyRef && withDefaults(fileKeyRef, { optional: false }),
+    }),
+  })
 }
 
 function setContainerDefaults<C extends Container | EphemeralContainer>(

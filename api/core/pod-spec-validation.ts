@@ -3,14 +3,16 @@
  *
  * Source: kubernetes pkg/apis/core/validation/validation.go (ValidatePodSpec, ValidatePodTemplateSpec).
  */
+import type { Features } from '../features.ts'
 import { checkEach, checkEnum, checkText, forbidFields } from '../meta/field-checks.ts'
 import { duplicate, type FieldError, invalidValue, notSupported, required } from '../meta/field-error.ts'
 import { annotationProblems, labelProblems } from '../meta/labels.ts'
 import { dns1123LabelProblems, dns1123SubdomainProblems, qualifiedNameProblems } from '../meta/names.ts'
 import { matchesLabels, tryLabelSelectorFrom } from '../meta/selector.ts'
-import type { Container, LabelSelector, PodSpec, PodTemplateSpec } from '../types.ts'
+import type { LabelSelector, PodSpec, PodTemplateSpec } from '../types.ts'
 import { validateContainer, validateHostPorts } from './container-validation.ts'
 import { podAnnotationProblems } from './pod-annotations.ts'
+import { podFeatureProblems } from './pod-feature-validation.ts'
 import { podSafetyProblems, userIdProblems } from './pod-safety-validation.ts'
 import { resourceNameProblems, validateAmounts, validateResources } from './resource-validation.ts'
 import { validateAffinity, validateTolerations, validateTopologySpread } from './scheduling-validation.ts'
@@ -39,14 +41,12 @@ function validateContainers(spec: PodSpec, field: string): FieldError[] {
   containers.forEach((container, index) => {
     const at = `${field}.containers[${index}]`
     checkName(container.name, at)
-    problems.push(...forbidFields(at, container, ['restartPolicy'], 'may not be set for non-init containers'))
     problems.push(...validateContainer(container, at, { pod: spec, probesForbidden: undefined }))
   })
   problems.push(...validateHostPorts(containers, `${field}.containers`))
   ;(spec.initContainers ?? []).forEach((container, index) => {
     const at = `${field}.initContainers[${index}]`
     checkName(container.name, at)
-    problems.push(...initPolicyProblems(container, at))
     const probesForbidden = container.restartPolicy === 'Always' ? undefined : initProbesText
     problems.push(...validateContainer(container, at, { pod: spec, probesForbidden }))
   })
@@ -61,11 +61,6 @@ function validateContainers(spec: PodSpec, field: string): FieldError[] {
     )
   })
   return problems
-}
-
-function initPolicyProblems(container: Container, at: string): FieldError[] {
-  if (container.restartPolicy === undefined || container.restartPolicy === 'Always') return []
-  return [notSupported(`${at}.restartPolicy`, container.restartPolicy, ['Always'])]
 }
 
 function validateNumbers(spec: PodSpec, field: string): FieldError[] {
@@ -115,7 +110,7 @@ function validateGates(spec: PodSpec, field: string): FieldError[] {
 }
 
 /** Expects a defaulted spec. */
-export function validatePodSpec(spec: PodSpec | undefined, field: string): FieldError[] {
+export function validatePodSpec(spec: PodSpec | undefined, field: string, features: Features): FieldError[] {
   if (spec === undefined) return [required(`${field}.containers`)]
   const problems = [...validateVolumes(spec.volumes, `${field}.volumes`), ...validateContainers(spec, field)]
   const restartPolicy = spec.restartPolicy ?? ''
@@ -142,18 +137,23 @@ export function validatePodSpec(spec: PodSpec | undefined, field: string): Field
     ...validateAmounts(`${field}.overhead`, spec.overhead, resourceNameProblems),
     ...validateAffinity(spec.affinity, `${field}.affinity`),
     ...validateTolerations(spec.tolerations, `${field}.tolerations`),
-    ...validateTopologySpread(spec.topologySpreadConstraints, `${field}.topologySpreadConstraints`),
+    ...validateTopologySpread(spec.topologySpreadConstraints, `${field}.topologySpreadConstraints`, features),
     ...validateGates(spec, field),
     ...podSafetyProblems(spec, field),
+    ...podFeatureProblems(spec, field, features),
   ]
 }
 
-export function validatePodTemplate(template: PodTemplateSpec | undefined, field: string): FieldError[] {
+export function validatePodTemplate(
+  template: PodTemplateSpec | undefined,
+  field: string,
+  features: Features,
+): FieldError[] {
   return [
     ...labelProblems(template?.metadata?.labels, `${field}.labels`),
     ...annotationProblems(template?.metadata?.annotations, `${field}.annotations`),
     ...podAnnotationProblems(`${field}.annotations`, template ?? {}),
-    ...validatePodSpec(template?.spec, `${field}.spec`),
+    ...validatePodSpec(template?.spec, `${field}.spec`, features),
     ...forbidFields(
       `${field}.spec`,
       template?.spec,
@@ -168,6 +168,7 @@ export function validateWorkloadTemplate(
   template: PodTemplateSpec | undefined,
   selector: LabelSelector,
   field: string,
+  features: Features,
 ): FieldError[] {
   const problems: FieldError[] = []
   const labels = template?.metadata?.labels
@@ -178,7 +179,7 @@ export function validateWorkloadTemplate(
       invalidValue(`${field}.metadata.labels`, labels ?? null, '`selector` does not match template `labels`'),
     )
   }
-  problems.push(...validatePodTemplate(template, field))
+  problems.push(...validatePodTemplate(template, field, features))
   const policy = template?.spec?.restartPolicy
   if (policy !== undefined && policy !== 'Always' && restartPolicies.includes(policy)) {
     problems.push(notSupported(`${field}.spec.restartPolicy`, policy, ['Always']))

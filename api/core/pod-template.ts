@@ -16,7 +16,7 @@ export const podTemplates = defineKind<PodTemplate>({
   deletionReturnsObject: true,
   hasGeneration: true,
   setDefaults: (object) => withFields(object, { template: setPodTemplateDefaults(object.template) }),
-  validate: ({ template }) => validatePodTemplate(template, 'template'),
+  validate: ({ template }, features) => validatePodTemplate(template, 'template', features),
   columns: [
     nameColumn(),
     column('Containers', 'Names of the containers.', ({ template }) =>

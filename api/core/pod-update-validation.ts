@@ -5,7 +5,16 @@
  *
  * Source: kubernetes pkg/apis/core/validation/validation.go (ValidatePodUpdate).
  */
-import { checkEach, checkText, collect, type Problems, requireText } from '../meta/field-checks.ts'
+import type { Features } from '../features.ts'
+import {
+  checkEach,
+  checkRange,
+  checkText,
+  checkUnique,
+  collect,
+  type Problems,
+  requireText,
+} from '../meta/field-checks.ts'
 import { type FieldError, forbiddenField, invalidValue } from '../meta/field-error.ts'
 import { dualStackProblems, ipAddressProblems } from '../meta/ip-validation.ts'
 import { deepEqual, mapList, withFields } from '../meta/json.ts'
@@ -98,7 +107,7 @@ export function validateMirrorAnnotation(next: Pod, previous: Pod): readonly Fie
   ]
 }
 
-export function validatePodStatusUpdate(next: Pod, previous: Pod): Problems {
+export function validatePodStatusUpdate(next: Pod, previous: Pod, { gates }: Features): Problems {
   const { status = {} } = next
   const [host] = status.hostIPs ?? []
   return collect(
@@ -106,9 +115,18 @@ export function validatePodStatusUpdate(next: Pod, previous: Pod): Problems {
     appArmorChangeProblems(next, previous),
     podAnnotationProblems('metadata.annotations', next),
     validateContainerStatuses(next, previous),
-    checkEach('status.conditions', status.conditions, (at, { type }) =>
-      requireText(`${at}.type`, type, qualifiedNameProblems),
+    checkEach('status.conditions', status.conditions, (at, { type, observedGeneration }) =>
+      collect(
+        requireText(`${at}.type`, type, qualifiedNameProblems),
+        checkRange(`${at}.observedGeneration`, observedGeneration, 0),
+      ),
     ),
+    checkRange('status.observedGeneration', status.observedGeneration, 0),
+    gates.DynamicResourceAllocation && claimStatusProblems(next),
+    gates.ClearingNominatedNodeNameAfterBinding &&
+      Boolean(previous.spec?.nodeName && status.nominatedNodeName) &&
+      status.nominatedNodeName !== previous.status?.nominatedNodeName &&
+      forbiddenField('status.nominatedNodeName', 'may not be set on pods that are already bound to a node'),
     checkText('status.nominatedNodeName', status.nominatedNodeName, dns1123SubdomainProblems),
     status.qosClass !== undefined &&
       status.qosClass !== qosClass(previous) &&
@@ -123,6 +141,20 @@ export function validatePodStatusUpdate(next: Pod, previous: Pod): Problems {
         dualStackProblems(`status.${list}`, addresses, 'IP'),
       )
     }),
+  )
+}
+
+function claimStatusProblems({ spec, status }: Pod): Problems {
+  const field = 'status.resourceClaimStatuses'
+  return collect(
+    checkUnique(field, status?.resourceClaimStatuses, 'name'),
+    checkEach(field, status?.resourceClaimStatuses, (at, { name, resourceClaimName }) =>
+      collect(
+        !spec?.resourceClaims?.some((claim) => claim.name === name) &&
+          invalidValue(`${at}.name`, name, 'must match the name of an entry in `spec.resourceClaims`'),
+        checkText(`${at}.resourceClaimName`, resourceClaimName, dns1123SubdomainProblems),
+      ),
+    ),
   )
 }
 

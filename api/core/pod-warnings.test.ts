@@ -76,7 +76,10 @@ void t.test(
 )
 
 void t.test('templates get the same warnings as pods, with the full field path', async (t) => {
-  const { spec } = pod({ terminationGracePeriodSeconds: -1, resourceClaims: [{ name: 'gpu' }] })
+  const { spec } = pod({
+    terminationGracePeriodSeconds: -1,
+    volumes: [{ name: 'v', nfs: { server: 's', path: '/' } }],
+  })
   const job = trusted<KubeObject>({
     apiVersion: 'batch/v1',
     kind: 'CronJob',
@@ -84,8 +87,6 @@ void t.test('templates get the same warnings as pods, with the full field path',
     spec: { jobTemplate: { spec: { template: { spec } } } },
   })
   t.match(warningsOf(job), [/^spec\.jobTemplate\.spec\.template\.spec\.terminationGracePeriodSeconds/])
-  t.match(gapWarnings(job), [
-    /^spec\.jobTemplate\.spec\.template\.spec\.resourceClaims: accepted, but devices/,
-  ])
+  t.match(gapWarnings(job), [/^spec\.jobTemplate\.spec\.template\.spec\.volumes.*: accepted, but /])
   t.same(gapWarnings(pod({})), [])
 })

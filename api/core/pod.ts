@@ -3,11 +3,13 @@
  *
  * Source: kubernetes pkg/apis/core/v1/defaults.go (SetDefaults_Pod), pkg/registry/core/pod/strategy.go.
  */
+import type { Features } from '../features.ts'
 import { collect, forbidFields, type Problems } from '../meta/field-checks.ts'
 import type { FieldError } from '../meta/field-error.ts'
 import { mapList, withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import type { Container, Pod, PodCondition, PodSpec, PodStatus } from '../types.ts'
+import { withMergedLabelKeys } from './label-keys.ts'
 import {
   appArmorChangeProblems,
   podAnnotationProblems,
@@ -15,6 +17,8 @@ import {
   withAnnotatedProfiles,
 } from './pod-annotations.ts'
 import { podColumns } from './pod-columns.ts'
+import { imageVolumeProblems } from './pod-feature-validation.ts'
+import { withPodResourceDefaults } from './pod-level-resources.ts'
 import { qosClass } from './pod-resources.ts'
 import { setPodSpecDefaults } from './pod-spec-defaults.ts'
 import { validatePodSpec } from './pod-spec-validation.ts'
@@ -49,12 +53,14 @@ function setDefaults(pod: Pod): Pod {
   const spec: PodSpec = setPodSpecDefaults(pod.spec ?? { containers: [] })
   return withFields(pod, {
     status: pod.status && setStatusDefaults(pod, pod.status),
-    spec: withFields(withDefaults(spec, { enableServiceLinks: true }), {
-      terminationGracePeriodSeconds:
-        (spec.terminationGracePeriodSeconds ?? 0) < 0 ? 1 : spec.terminationGracePeriodSeconds,
-      containers: mapList(spec.containers, requestsFromLimits) ?? [],
-      initContainers: mapList(spec.initContainers, requestsFromLimits),
-    }),
+    spec: withPodResourceDefaults(
+      withFields(withDefaults(spec, { enableServiceLinks: true }), {
+        terminationGracePeriodSeconds:
+          (spec.terminationGracePeriodSeconds ?? 0) < 0 ? 1 : spec.terminationGracePeriodSeconds,
+        containers: mapList(spec.containers, requestsFromLimits) ?? [],
+        initContainers: mapList(spec.initContainers, requestsFromLimits),
+      }),
+    ),
   })
 }
 
@@ -66,14 +72,21 @@ const gatedCondition: PodCondition = {
   message: 'Scheduling is blocked due to non-empty scheduling gates',
 }
 
-function prepareForCreate(pod: Pod): Pod {
+function prepareForCreate(pod: Pod, features: Features): Pod {
   const gated = pod.spec?.schedulingGates?.length ? { conditions: [gatedCondition] } : {}
   const spec = pod.spec && withAnnotatedProfiles(pod.metadata, pod.spec)
-  return { ...pod, spec, status: { phase: 'Pending', qosClass: qosClass(pod), ...gated } }
+  return withMergedLabelKeys(
+    { ...pod, spec, status: { phase: 'Pending', qosClass: qosClass(pod), ...gated } },
+    features,
+  )
 }
 
-function validate(pod: Pod): readonly FieldError[] {
-  return collect(podAnnotationProblems('metadata.annotations', pod), validatePodSpec(pod.spec, 'spec'))
+function validate(pod: Pod, features: Features): readonly FieldError[] {
+  return collect(
+    podAnnotationProblems('metadata.annotations', pod),
+    validatePodSpec(pod.spec, 'spec', features),
+    imageVolumeProblems(pod.spec, features),
+  )
 }
 
 function validateCreate(pod: Pod): Problems {
@@ -140,7 +153,8 @@ export const pods = defineKind<Pod>({
   warnings: (pod) => nameWarnings(pod.metadata, "the Pod's hostname"),
   validateUpdate: (next, previous) => [
     ...appArmorChangeProblems(next, previous),
-    ...validatePodUpdate(next, previous),
+    // The stored pod may predate a default.
+    ...validatePodUpdate(next, setDefaults(previous)),
     ...validateMirrorAnnotation(next, previous),
   ],
   validateStatusUpdate: validatePodStatusUpdate,

@@ -4,6 +4,7 @@
  * Source: kubernetes pkg/apis/core/v1/defaults.go (SetDefaults_ReplicationController), validation.go.
  */
 import { countProblems } from '../apps/workload-validation.ts'
+import type { Features } from '../features.ts'
 import { ageColumn, column, formatLabels, nameColumn, workloadColumns } from '../meta/columns.ts'
 import { type FieldError, required } from '../meta/field-error.ts'
 import { withDefaults, withFields } from '../meta/json.ts'
@@ -25,7 +26,7 @@ function setDefaults(controller: ReplicationController): ReplicationController {
   })
 }
 
-function validate({ spec }: ReplicationController): readonly FieldError[] {
+function validate({ spec }: ReplicationController, features: Features): readonly FieldError[] {
   const selector = spec?.selector ?? {}
   const problems = [
     ...countProblems(spec?.replicas, 'spec.replicas'),
@@ -34,7 +35,10 @@ function validate({ spec }: ReplicationController): readonly FieldError[] {
   problems.push(...labelProblems(spec?.selector, 'spec.selector'))
   if (Object.keys(selector).length === 0) problems.push(required('spec.selector'))
   if (spec?.template === undefined) problems.push(required('spec.template'))
-  else problems.push(...validateWorkloadTemplate(spec.template, { matchLabels: selector }, 'spec.template'))
+  else
+    problems.push(
+      ...validateWorkloadTemplate(spec.template, { matchLabels: selector }, 'spec.template', features),
+    )
   return problems
 }
 

@@ -1,4 +1,5 @@
 /** ResourceQuota (v1): limits total resource usage in a namespace. */
+import type { Features } from '../features.ts'
 import type { Column } from '../kind.ts'
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
 import { collect } from '../meta/field-checks.ts'
@@ -6,7 +7,7 @@ import { type FieldError, invalidValue, notSupported, required } from '../meta/f
 import { deepEqual } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import { qualifiedNameProblems } from '../meta/names.ts'
-import { canonicalQuantity } from '../meta/quantity.ts'
+import { canonicalQuantity, compareQuantities, parseQuantity } from '../meta/quantity.ts'
 import type { ResourceQuota, ResourceQuotaSpec } from '../types.ts'
 import { scopesOf } from './quota/scopes.ts'
 import { subjectOf } from './quota/usage.ts'
@@ -100,6 +101,22 @@ function validateUpdate(next: ResourceQuota, previous: ResourceQuota): readonly 
   return [invalidValue('spec.scopes', scopes, 'field is immutable')]
 }
 
+function warnings({ spec }: ResourceQuota, { minor }: Features): readonly string[] {
+  const hard = minor >= 35 ? (spec?.hard ?? {}) : {}
+  return ['cpu', 'memory', 'storage', 'ephemeral-storage'].flatMap((name) => {
+    const isShort = hard[`requests.${name}`] === undefined && !name.endsWith('storage')
+    const key = isShort ? name : `requests.${name}`
+    const [request, limit] = [hard[key], hard[`limits.${name}`]]
+    return request !== undefined &&
+      limit !== undefined &&
+      compareQuantities(parseQuantity(request), parseQuantity(limit)) > 0
+      ? [
+          `ResourceQuota ${key} (${canonicalQuantity(request)}) should be less than limits.${name} (${canonicalQuantity(limit)})`,
+        ]
+      : []
+  })
+}
+
 function usageText({ status }: ResourceQuota, wantsLimits: boolean): string {
   return Object.keys(status?.hard ?? {})
     .filter((name) => name.startsWith('limits.') === wantsLimits)
@@ -130,6 +147,7 @@ export const resourceQuotas = defineKind<ResourceQuota>({
   deletionReturnsObject: true,
   shortNames: ['quota'],
   hasStatus: true,
+  warnings,
   validate,
   validateUpdate,
   validateStatusUpdate: ({ status }) =>

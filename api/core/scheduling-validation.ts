@@ -3,6 +3,7 @@
  *
  * Source: kubernetes pkg/apis/core/validation/validation.go.
  */
+import type { Features } from '../features.ts'
 import { checkEach, checkEnum, checkText, collect, type Problems, requireEnum } from '../meta/field-checks.ts'
 import { type FieldError, forbiddenField, invalidValue, notSupported, required } from '../meta/field-error.ts'
 import { validateLabelSelector } from '../meta/label-selector-validation.ts'
@@ -197,6 +198,7 @@ export function validateAffinity(affinity: Affinity | undefined, field: string):
 export function validateTopologySpread(
   constraints: readonly TopologySpreadConstraint[] | undefined,
   field: string,
+  features: Features,
 ): FieldError[] {
   return (constraints ?? []).flatMap((constraint, index) => {
     const at = `${field}[${index}]`
@@ -214,7 +216,11 @@ export function validateTopologySpread(
       problems.push(invalidValue(`${at}.minDomains`, constraint.minDomains, 'must be greater than zero'))
     }
     const { labelSelector, matchLabelKeys } = constraint
-    const selected = tryLabelSelectorFrom(labelSelector)?.requirements.map(({ key }) => key) ?? []
+    const keys = tryLabelSelectorFrom(labelSelector)?.requirements.map(({ key }) => key) ?? []
+    // Merging adds each key to the selector once.
+    const selected = features.gates.MatchLabelKeysInPodTopologySpreadSelectorMerge
+      ? keys.filter((key, index) => keys.indexOf(key) < index)
+      : keys
     return collect(
       problems,
       checkEnum(`${at}.nodeAffinityPolicy`, constraint.nodeAffinityPolicy, inclusionPolicies),

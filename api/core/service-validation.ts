@@ -3,6 +3,7 @@
  *
  * Source: kubernetes pkg/apis/core/validation/validation.go (ValidateService, ValidateServiceUpdate).
  */
+import type { Features } from '../features.ts'
 import {
   duplicate,
   type FieldError,
@@ -27,7 +28,6 @@ const types = ['ClusterIP', 'ExternalName', 'LoadBalancer', 'NodePort']
 
 const affinities = ['ClientIP', 'None']
 const trafficPolicies = ['Cluster', 'Local']
-const distributions = ['PreferClose']
 const affinitySecondsMax = 86_400
 
 function isHeadless(spec: ServiceSpec): boolean {
@@ -119,9 +119,13 @@ function policyProblems(policy: string | undefined, field: string): FieldError[]
 }
 
 /** Expects a defaulted Service. */
-export function validateService({ spec }: Service): readonly FieldError[] {
+export function validateService({ spec }: Service, { gates }: Features): readonly FieldError[] {
   if (spec === undefined) return [required('spec.ports')]
   const type = spec.type ?? ''
+  const distributions = [
+    'PreferClose',
+    ...(gates.PreferSameTrafficDistribution ? ['PreferSameNode', 'PreferSameZone'] : []),
+  ]
   return [
     ...validatePorts(spec),
     ...validateAffinity(spec),

@@ -6,6 +6,7 @@
  *
  * Source: kubernetes pkg/apis/core/v1/defaults.go, pkg/registry/core/service/{strategy,storage}.
  */
+import type { Features } from '../features.ts'
 import type { Column } from '../kind.ts'
 import { ageColumn, column, formatLabels, nameColumn, none } from '../meta/columns.ts'
 import { forbiddenField } from '../meta/field-error.ts'
@@ -136,7 +137,7 @@ function withIpModes(service: Service): Service {
     : { ...service, status: { ...service.status, loadBalancer: { ingress } } }
 }
 
-function warnings({ metadata, spec = {} }: Service): readonly string[] {
+function warnings({ metadata, spec = {} }: Service, { minor }: Features): readonly string[] {
   const texts = (spec.loadBalancerSourceRanges ?? []).flatMap((range, index) =>
     ipBlockWarnings(`spec.loadBalancerSourceRanges[${index}]`, range),
   )
@@ -147,6 +148,18 @@ function warnings({ metadata, spec = {} }: Service): readonly string[] {
     texts.push('spec.externalIPs is ignored when spec.type is "ExternalName"')
   if (spec.type !== 'ExternalName' && spec.externalName)
     texts.push('spec.externalName is ignored when spec.type is not "ExternalName"')
+  const isHeadless = spec.type === 'ClusterIP' && spec.clusterIP === 'None'
+  const ignored = {
+    loadBalancerIP: spec.loadBalancerIP,
+    externalIPs: spec.externalIPs,
+    SessionAffinity: spec.sessionAffinity !== 'None',
+  }
+  for (const [field, isSet] of Object.entries(ignored))
+    if (minor >= 34 && isHeadless && isSet) texts.push(`spec.${field} is ignored for headless services`)
+  if (minor >= 35 && spec.trafficDistribution === 'PreferClose')
+    texts.push('spec.trafficDistribution: "PreferClose" is deprecated; use "PreferSameZone"')
+  if (minor >= 36 && spec.externalIPs && !isHeadless && spec.type !== 'ExternalName')
+    texts.push('spec.externalIPs is deprecated and may no longer be implemented in some clusters')
   return texts
 }
 
@@ -160,6 +173,7 @@ export const services = defineKind<Service>({
   deletionReturnsObject: true,
   createsOnUpdate: true,
   shortNames: ['svc'],
+  updateWarnings: (next, _, features) => warnings(next, features),
   categories: ['all'],
   storagePath: 'services/specs',
   nameFormat: 'service',

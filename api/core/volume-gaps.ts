@@ -14,6 +14,7 @@ const podVolumeTypes: ReadonlySet<string> = new Set([
   'emptyDir',
   'ephemeral',
   'hostPath',
+  'image',
   'persistentVolumeClaim',
   'projected',
   'secret',
@@ -43,7 +44,7 @@ function unmountableVolume(object: KubeObject): string | undefined {
 
 export const volumeGaps: readonly Gap[] = [
   {
-    what: 'pods: network storage volumes (nfs, iscsi, cephfs, …) and image volumes',
+    what: 'pods: network storage volumes (nfs, iscsi, cephfs, …)',
     instead:
       'the kubelet cannot mount this volume type, so the pod will not start; use a claim, hostPath or csi',
     fieldIn: unmountablePodVolume,

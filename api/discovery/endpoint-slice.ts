@@ -20,7 +20,7 @@ const addressTypes = ['FQDN', 'IPv4', 'IPv6']
 const endpointsMax = 1000
 const portsMax = 20_000
 const addressesMax = 100
-const zoneHintsMax = 8
+const hintsMax = 8
 const shownMax = 3
 
 function setDefaults(slice: EndpointSlice): EndpointSlice {
@@ -91,15 +91,18 @@ const columns: readonly Column<EndpointSlice>[] = [
 ]
 
 function hintProblems(at: string, { hints }: Endpoint): Problems {
-  const field = `${at}.hints.forZones`
-  const zones = hints?.forZones?.length ?? 0
-  return collect(
-    zones > zoneHintsMax && tooMany(field, zones, zoneHintsMax),
-    checkUnique(field, hints?.forZones, 'name'),
-    checkEach(field, hints?.forZones, (itemPath, { name }) =>
-      checkText(`${itemPath}.name`, name, labelValueProblems),
-    ),
-  )
+  const rules = [
+    ['forZones', labelValueProblems],
+    ['forNodes', dns1123SubdomainProblems],
+  ] as const
+  return rules.flatMap(([list, rule]) => {
+    const [field, names = []] = [`${at}.hints.${list}`, hints?.[list]]
+    return collect(
+      names.length > hintsMax && tooMany(field, names.length, hintsMax),
+      checkUnique(field, names, 'name'),
+      checkEach(field, names, (itemPath, { name }) => checkText(`${itemPath}.name`, name ?? '', rule)),
+    )
+  })
 }
 
 export const endpointSlices = defineKind<EndpointSlice>({

@@ -17,6 +17,9 @@ interface KindTypes {
   Pod: api.Pod
   PodDisruptionBudget: api.PodDisruptionBudget
   PriorityClass: api.PriorityClass
+  ResourceClaim: api.ResourceV1ResourceClaim
+  ResourceClaimTemplate: api.ResourceClaimTemplate
+  ResourceSlice: api.ResourceSlice
   ResourceQuota: api.ResourceQuota
   SelfSubjectAccessReview: api.SelfSubjectAccessReview
   Service: api.Service

@@ -10,6 +10,7 @@ import {
   notSupported,
   required,
   tooLong,
+  tooMany,
 } from './field-error.ts'
 import { canonicalJson } from './json.ts'
 
@@ -74,6 +75,10 @@ export function checkEach<T>(
   check: (at: string, item: T) => Problems,
 ): Problems {
   return items?.flatMap((item, index) => check(`${field}[${index}]`, item)) ?? []
+}
+
+export function checkCount(field: string, items: readonly unknown[] | undefined, max: number): Problems {
+  return items !== undefined && items.length > max ? [tooMany(field, items.length, max)] : []
 }
 
 /** Reports duplicates, comparing whole items or the field `key`. Items without that field are skipped. */

@@ -3,6 +3,7 @@
  *
  * Source: k8s.io/apimachinery pkg/api/validation/objectmeta.go.
  */
+import type { Features } from '../features.ts'
 import type { Kind, KubeObject } from '../kind.ts'
 import type { OwnerReference } from '../types.ts'
 import { checkEach, checkText, collect, type Problems, requireText } from './field-checks.ts'
@@ -12,14 +13,14 @@ import { nameProblems, qualifiedNameProblems } from './names.ts'
 
 const standardFinalizers = ['kubernetes', 'orphan', 'foregroundDeletion']
 
-export function metadataProblems(kind: Kind, { metadata }: KubeObject): Problems {
+export function metadataProblems(kind: Kind, { metadata }: KubeObject, features: Features): Problems {
+  const isRelaxed = kind.nameFormat === 'service' && features.gates.RelaxedServiceNameValidation
+  const format = isRelaxed ? 'label' : kind.nameFormat
   const { name, finalizers = [] } = metadata
   return collect(
-    checkText('metadata.generateName', metadata.generateName, (prefix) =>
-      nameProblems(kind.nameFormat, prefix, true),
-    ),
+    checkText('metadata.generateName', metadata.generateName, (prefix) => nameProblems(format, prefix, true)),
     name
-      ? checkText('metadata.name', name, (text) => nameProblems(kind.nameFormat, text))
+      ? checkText('metadata.name', name, (text) => nameProblems(format, text))
       : required('metadata.name', 'name or generateName is required'),
     kind.namespaced && requireText('metadata.namespace', metadata.namespace),
     labelProblems(metadata.labels, 'metadata.labels'),

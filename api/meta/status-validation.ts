@@ -83,16 +83,19 @@ export function validateConditionTypes(
 }
 
 /** Validates a list of `metav1.Condition`. */
-export function validateConditions(conditions: readonly Condition[] | undefined): Problems {
+export function validateConditions(
+  conditions: readonly Condition[] | undefined,
+  field = 'status.conditions',
+): Problems {
   const reasonProblems: TextRule = (reason) =>
     /^[A-Za-z]([\w,:]*\w)?$/.test(reason)
       ? []
       : ["a condition reason must start with a letter and consist of alphanumeric characters or '_,:'"]
   return collect(
-    validateConditionTypes(conditions),
-    checkEach('status.conditions', conditions, (at, condition) =>
+    checkUnique(field, conditions, 'type'),
+    checkEach(field, conditions, (at, condition) =>
       collect(
-        checkText(`${at}.type`, condition.type, qualifiedNameProblems),
+        requireText(`${at}.type`, condition.type, qualifiedNameProblems),
         requireEnum(`${at}.status`, condition.status, ['False', 'True', 'Unknown']),
         checkRange(`${at}.observedGeneration`, condition.observedGeneration, 0),
         requireText(`${at}.lastTransitionTime`, condition.lastTransitionTime),

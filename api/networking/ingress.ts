@@ -3,6 +3,7 @@
  *
  * Source: kubernetes pkg/apis/networking/validation/validation.go, printers.go (printIngress).
  */
+import type { Features } from '../features.ts'
 import type { Column } from '../kind.ts'
 import { ageColumn, column, nameColumn, none } from '../meta/columns.ts'
 import type { FieldError } from '../meta/field-error.ts'
@@ -12,6 +13,7 @@ import { defineKind } from '../meta/kind-definition.ts'
 import { validateBalancerStatus } from '../meta/status-validation.ts'
 import {
   dns1035LabelProblems,
+  dns1123LabelProblems,
   dns1123SubdomainProblems,
   portNameProblems,
   portNumberProblems,
@@ -22,7 +24,7 @@ import { referenceProblems } from './reference-validation.ts'
 
 const pathTypes = ['Exact', 'ImplementationSpecific', 'Prefix']
 
-function validateBackend(backend: IngressBackend | undefined, at: string): FieldError[] {
+function validateBackend(backend: IngressBackend | undefined, at: string, features: Features): FieldError[] {
   const { service, resource } = backend ?? {}
   if (service !== undefined && resource !== undefined) {
     return [invalidValue(at, '', 'cannot set both resource and service backends')]
@@ -32,9 +34,9 @@ function validateBackend(backend: IngressBackend | undefined, at: string): Field
   const problems: FieldError[] = []
   const name = service.name ?? ''
   const { name: portName = '', number = 0 } = service.port ?? {}
+  const nameRule = features.gates.RelaxedServiceNameValidation ? dns1123LabelProblems : dns1035LabelProblems
   if (name === '') problems.push(required(`${at}.service.name`))
-  else
-    problems.push(...dns1035LabelProblems(name).map((text) => invalidValue(`${at}.service.name`, name, text)))
+  else problems.push(...nameRule(name).map((text) => invalidValue(`${at}.service.name`, name, text)))
   if (portName !== '' && number !== 0)
     problems.push(invalidValue(at, '', 'cannot set both port name & port number'))
   else if (portName === '' && number === 0) problems.push(required(at, 'port name or number is required'))
@@ -61,7 +63,7 @@ function pathProblems(text: string, isStrict: boolean): readonly string[] {
   ]
 }
 
-function validatePath(path: HTTPIngressPath, at: string): FieldError[] {
+function validatePath(path: HTTPIngressPath, at: string, features: Features): FieldError[] {
   const problems: FieldError[] = []
   const type = path.pathType ?? ''
   if (type === '') problems.push(required(`${at}.pathType`, 'pathType must be specified'))
@@ -71,7 +73,7 @@ function validatePath(path: HTTPIngressPath, at: string): FieldError[] {
     const found = pathProblems(text, type !== 'ImplementationSpecific')
     problems.push(...found.map((problem) => invalidValue(`${at}.path`, text, problem)))
   }
-  return [...problems, ...validateBackend(path.backend, `${at}.backend`)]
+  return [...problems, ...validateBackend(path.backend, `${at}.backend`, features)]
 }
 
 /** A wildcard is allowed only as the first label. */
@@ -89,7 +91,7 @@ function validateTls(tls: IngressTLS, at: string): readonly FieldError[] {
   ]
 }
 
-function validateRule(rule: IngressRule, at: string): FieldError[] {
+function validateRule(rule: IngressRule, at: string, features: Features): FieldError[] {
   const host = rule.host ?? ''
   const problems = host === '' ? [] : hostProblems(host, `${at}.host`)
   if (parseIpAddress(host))
@@ -97,17 +99,20 @@ function validateRule(rule: IngressRule, at: string): FieldError[] {
   if (rule.http === undefined) return problems
   const paths = rule.http.paths ?? []
   if (paths.length === 0) problems.push(required(`${at}.http.paths`))
-  return [...problems, ...paths.flatMap((path, index) => validatePath(path, `${at}.http.paths[${index}]`))]
+  return [
+    ...problems,
+    ...paths.flatMap((path, index) => validatePath(path, `${at}.http.paths[${index}]`, features)),
+  ]
 }
 
-function validate({ spec }: Ingress): readonly FieldError[] {
+function validate({ spec }: Ingress, features: Features): readonly FieldError[] {
   const problems: FieldError[] = []
   const rules = spec?.rules ?? []
   if (rules.length === 0 && spec?.defaultBackend === undefined) {
     problems.push(invalidValue('spec', [], 'either `defaultBackend` or `rules` must be specified'))
   }
   if (spec?.defaultBackend !== undefined)
-    problems.push(...validateBackend(spec.defaultBackend, 'spec.defaultBackend'))
+    problems.push(...validateBackend(spec.defaultBackend, 'spec.defaultBackend', features))
   const name = spec?.ingressClassName
   if (name !== undefined)
     problems.push(
@@ -115,7 +120,7 @@ function validate({ spec }: Ingress): readonly FieldError[] {
     )
   return [
     ...problems,
-    ...rules.flatMap((rule, index) => validateRule(rule, `spec.rules[${index}]`)),
+    ...rules.flatMap((rule, index) => validateRule(rule, `spec.rules[${index}]`, features)),
     ...(spec?.tls ?? []).flatMap((tls, index) => validateTls(tls, `spec.tls[${index}]`)),
   ]
 }

@@ -29,6 +29,7 @@ export interface CreateVolumeRequest {
   readonly volumeCapabilities: readonly CsiVolumeCapability[]
   readonly parameters?: Readonly<Record<string, string>> | undefined
   readonly secrets?: Readonly<Record<string, string>> | undefined
+  readonly mutableParameters?: Readonly<Record<string, string>> | undefined
   readonly accessibilityRequirements?:
     | { readonly requisite: readonly CsiTopology[]; readonly preferred: readonly CsiTopology[] }
     | undefined
@@ -95,6 +96,10 @@ export interface CsiCalls {
       readonly nodeExpansionRequired?: boolean | undefined
     }
   }
+  readonly ControllerModifyVolume: {
+    readonly request: DeleteVolumeRequest & Pick<CreateVolumeRequest, 'mutableParameters'>
+    readonly response: Nothing
+  }
   readonly ControllerGetCapabilities: {
     readonly request: Nothing
     readonly response: {
@@ -118,6 +123,7 @@ const controllerMethods: readonly string[] = [
   'ControllerPublishVolume',
   'ControllerUnpublishVolume',
   'ControllerExpandVolume',
+  'ControllerModifyVolume',
   'ControllerGetCapabilities',
   'GetCapacity',
 ]

@@ -5,10 +5,19 @@
  */
 import { immutableProblems } from '../apps/workload-validation.ts'
 import { tokenLifetimeProblems } from '../core/volume-validation.ts'
+import type { Features } from '../features.ts'
 import type { Column } from '../kind.ts'
 import { ageColumn, column, nameColumn, unset } from '../meta/columns.ts'
-import { checkEach, checkEnum, checkUnique, collect, type Problems } from '../meta/field-checks.ts'
-import { withDefaults, withFields, withValueAt } from '../meta/json.ts'
+import {
+  checkEach,
+  checkEnum,
+  checkRange,
+  checkUnique,
+  collect,
+  type Problems,
+} from '../meta/field-checks.ts'
+import { invalidValue } from '../meta/field-error.ts'
+import { deepEqual, withDefaults, withFields, withValueAt } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import type { CSIDriver, CSIDriverSpec } from '../types.ts'
 
@@ -65,8 +74,18 @@ const columns: readonly Column<CSIDriver>[] = [
   ageColumn(),
 ]
 
-function validate({ spec }: CSIDriver): Problems {
+function validate({ spec }: CSIDriver, { gates }: Features): Problems {
   return collect(
+    gates.MutableCSINodeAllocatableCount &&
+      checkRange('spec.nodeAllocatableUpdatePeriodSeconds', spec.nodeAllocatableUpdatePeriodSeconds, 10),
+    gates.CSIServiceAccountTokenSecrets &&
+      spec.serviceAccountTokenInSecrets !== undefined &&
+      !spec.tokenRequests?.length &&
+      invalidValue(
+        'spec.serviceAccountTokenInSecrets',
+        spec.serviceAccountTokenInSecrets,
+        'serviceAccountTokenInSecrets is set but no tokenRequests are specified',
+      ),
     checkEnum('spec.fsGroupPolicy', spec.fsGroupPolicy, ['File', 'None', 'ReadWriteOnceWithFSType']),
     checkEach('spec.volumeLifecycleModes', spec.volumeLifecycleModes, (at, mode) =>
       checkEnum(at, mode, ['Ephemeral', 'Persistent']),
@@ -78,6 +97,16 @@ function validate({ spec }: CSIDriver): Problems {
   )
 }
 
+function warnings({ spec }: CSIDriver, { gates }: Features): readonly string[] {
+  return gates.CSIServiceAccountTokenSecrets &&
+    spec?.tokenRequests?.length &&
+    spec.serviceAccountTokenInSecrets === undefined
+    ? [
+        'spec.serviceAccountTokenInSecrets is unset; if supported by this CSI driver, set to true to prevent possible logging of tokens in volume attributes',
+      ]
+    : []
+}
+
 export const csiDrivers = defineKind<CSIDriver>({
   group: 'storage.k8s.io',
   version: 'v1',
@@ -87,6 +116,9 @@ export const csiDrivers = defineKind<CSIDriver>({
   deletionReturnsObject: true,
   definition: 'io.k8s.api.storage.v1.CSIDriver',
   hasGeneration: true,
+  warnings,
+  updateWarnings: (next, previous, features) =>
+    deepEqual(next.spec?.tokenRequests, previous.spec?.tokenRequests) ? [] : warnings(next, features),
   updatesUnconditionally: false,
   // Kubernetes counts a driver's generation from 0.
   prepareForCreate: (driver) => withValueAt(driver, ['metadata', 'generation'], undefined),

@@ -1,5 +1,6 @@
 /** CSINode (storage.k8s.io/v1): the storage drivers of one node. */
 import { driverNameProblems } from '../core/storage-source-validation.ts'
+import type { Features } from '../features.ts'
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
 import {
   checkEach,
@@ -11,7 +12,7 @@ import {
   requireText,
 } from '../meta/field-checks.ts'
 import { invalidValue } from '../meta/field-error.ts'
-import { deepEqual } from '../meta/json.ts'
+import { deepEqual, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import { qualifiedNameProblems } from '../meta/names.ts'
 import type { CSINode } from '../types.ts'
@@ -34,11 +35,14 @@ function validate({ spec }: CSINode): Problems {
   )
 }
 
-/** Driver entries can be added or removed, but not modified. */
-function validateUpdate(next: CSINode, previous: CSINode): Problems {
+/** Driver entries can be added or removed, but only their volume limit can be modified. */
+function validateUpdate(next: CSINode, previous: CSINode, { gates }: Features): Problems {
   return checkEach('spec.drivers', next.spec?.drivers, (at, driver) => {
     const before = previous.spec?.drivers?.find(({ name }) => name === driver.name)
-    return before && !deepEqual(before, driver) ? [invalidValue(at, driver, 'field is immutable')] : []
+    const allocatable = gates.MutableCSINodeAllocatableCount ? before?.allocatable : driver.allocatable
+    return before && !deepEqual(before, withFields(driver, { allocatable }))
+      ? [invalidValue(at, driver, 'field is immutable')]
+      : []
   })
 }
 

@@ -124,6 +124,10 @@ const bodies: Readonly<Record<string, Body>> = {
     },
   },
   'admissionregistration.k8s.io/mutatingadmissionpolicybindings': { spec: { policyName: 'web' } },
+  'resource.k8s.io/resourceslices': {
+    spec: { driver: 'gpu.example.com', nodeName: 'n1', pool: { name: 'n1', resourceSliceCount: 1 } },
+  },
+  'storage.k8s.io/volumeattributesclasses': { driverName: 'csi.example.com', parameters: { iops: '500' } },
   'apiregistration.k8s.io/apiservices': {
     spec: { group: 'example.com', version: 'v1', groupPriorityMinimum: 1000, versionPriority: 15 },
   },

@@ -152,7 +152,7 @@ void t.test('upstream plugins can be enabled and disabled by name', async (t) =>
     options: { enabled: admissionPluginNames },
   })
   const names = admissionPlugins(parts).map(({ name }) => name)
-  const own = ['ObjectWarnings', 'ParameterAccess', 'RbacEscalation']
+  const own = ['DeviceAccess', 'ObjectWarnings', 'ParameterAccess', 'RbacEscalation']
   t.same(names.filter((name) => !own.includes(name)).sort(), admissionPluginNames)
   const without = { ...parts, options: { disabled: ['Priority'] } }
   t.same(admissionPlugins(without).length, names.length - 3)

@@ -20,6 +20,7 @@ import { defaultStorageClass } from './default-storage-class.ts'
 import { defaultTolerationSeconds } from './default-toleration-seconds.ts'
 import { denyPrivileged } from './deny-privileged.ts'
 import { denyServiceExternalIPs } from './deny-service-external-ips.ts'
+import { deviceAccess } from './device-access.ts'
 import { limitRanger } from './limit-ranger.ts'
 import { equivalentsIn } from './matching/equivalents.ts'
 import { pluginTimer } from './measured-plugins.ts'
@@ -29,7 +30,9 @@ import { objectWarnings } from './object-warnings.ts'
 import { parameterAccess } from './parameter-access.ts'
 import { persistentVolumeClaimResize } from './persistent-volume-claim-resize.ts'
 import { type Admission, admissionChain, type AdmissionPlugin } from './plugin.ts'
+import { nodeDeclaredFeatureValidator, podResizeValidator } from './pod-resize.ts'
 import { podSecurity } from './pod-security/pod-security.ts'
+import { podTopologyLabels } from './pod-topology-labels.ts'
 import { mutatingPolicies } from './policies/mutating-policies.ts'
 import { validatingPolicies } from './policies/validating-policies.ts'
 import { priority } from './priority.ts'
@@ -82,6 +85,10 @@ export function admissionPlugins(parts: AdmissionParts): readonly AdmissionPlugi
     certificateSubjectRestriction(),
     defaultIngressClass(parts),
     denyServiceExternalIPs(),
+    ...(parts.features.gates.PodTopologyLabelsAdmission ? [podTopologyLabels(parts)] : []),
+    nodeDeclaredFeatureValidator(parts),
+    podResizeValidator(parts),
+    deviceAccess(parts),
     rbacEscalation(parts),
     parameterAccess(parts),
     ...(parts.features.gates.MutatingAdmissionPolicy ? [mutatingPolicies(webhookParts)] : []),

@@ -50,6 +50,10 @@ const checks: Readonly<Record<string, Check>> = {
   nodes: nodeProblem,
   persistentvolumeclaims: claimProblem,
   pods: podProblem,
+  'resourceslices.resource.k8s.io': (node, { object, oldObject }) =>
+    fieldOf((oldObject ?? object)?.['spec'], 'nodeName') === node
+      ? undefined
+      : 'can only access ResourceSlice with the same NodeName as the requesting node',
 }
 
 /** Runs the checks that need only the request. Returns the reason for rejection, if any. */
@@ -182,7 +186,10 @@ function mirrorProblem(node: string, { metadata, spec }: Pod): string | undefine
 function podStatusProblem(who: string, { object, oldObject }: Attributes): string | undefined {
   if (!deepEqual(oldObject?.metadata.labels ?? {}, object?.metadata.labels ?? {}))
     return `${who} cannot update labels through pod status`
-  const claims = (pod: KubeObject | undefined) => fieldOf(pod?.['status'], 'resourceClaimStatuses') ?? []
+  const claims = (pod: KubeObject | undefined) =>
+    ['resourceClaimStatuses', 'extendedResourceClaimStatus'].map(
+      (field) => fieldOf(pod?.['status'], field) ?? [],
+    )
   if (!deepEqual(claims(oldObject), claims(object))) return `${who} cannot update resource claim statuses`
   return undefined
 }

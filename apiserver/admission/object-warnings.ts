@@ -25,7 +25,8 @@ export function objectWarnings(features: Features): AdmissionPlugin {
       if (object === undefined || subresource !== '' || kind.schema !== undefined) return
       const found = warningsFor(kind, object, features)
       const known = new Set(oldObject && found.length > 0 ? warningsFor(kind, oldObject, features) : [])
-      warnings?.push(...found.filter((text) => !known.has(text)))
+      const repeated = (oldObject && kind.updateWarnings?.(object, oldObject, features)) ?? []
+      warnings?.push(...found.filter((text) => !known.has(text) || repeated.includes(text)))
     },
   }
 }

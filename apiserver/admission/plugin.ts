@@ -25,6 +25,8 @@ export interface Attributes<T = KubeObject> {
   /** Undefined for CREATE. */
   readonly oldObject: T | undefined
   readonly fieldManager?: string
+  /** The verb that was authorized, such as `patch`. Undefined for the apiserver's own writes. */
+  readonly verb?: string | undefined
   /** Set only for DELETE. */
   readonly deleteOptions?: JsonObject
   /** Receives the cost of the CEL expressions evaluated for this request. */

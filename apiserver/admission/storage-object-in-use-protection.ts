@@ -4,25 +4,27 @@
  * Source: k8s.io/kubernetes plugin/pkg/admission/storage/storageobjectinuseprotection.
  */
 import { claimProtection, volumeProtection } from '../../api/core/volume-protection.ts'
-import { type AdmissionPlugin, isCore } from './plugin.ts'
+import { attributesClassFinalizer } from '../../api/storage/volume-attributes-class.ts'
+import type { AdmissionPlugin } from './plugin.ts'
 
-const finalizerOf = {
-  persistentvolumeclaims: claimProtection,
-  persistentvolumes: volumeProtection,
-} as const
-const resources = ['persistentvolumeclaims', 'persistentvolumes'] as const
+/** By `group/resource`. */
+const finalizerOf = new Map([
+  ['/persistentvolumeclaims', claimProtection],
+  ['/persistentvolumes', volumeProtection],
+  ['storage.k8s.io/volumeattributesclasses', attributesClassFinalizer],
+])
 
 export function storageObjectInUseProtection(): AdmissionPlugin {
   return {
     name: 'StorageObjectInUseProtection',
     async mutate(attributes, object) {
       if (attributes.operation !== 'CREATE' || attributes.subresource !== '') return object
-      const resource = resources.find((one) => isCore(attributes, one))
+      const finalizer = finalizerOf.get(`${attributes.kind.group}/${attributes.kind.resource}`)
       const { finalizers = [] } = object.metadata
-      if (resource === undefined || finalizers.includes(finalizerOf[resource])) return object
+      if (finalizer === undefined || finalizers.includes(finalizer)) return object
       return {
         ...object,
-        metadata: { ...object.metadata, finalizers: [...finalizers, finalizerOf[resource]] },
+        metadata: { ...object.metadata, finalizers: [...finalizers, finalizer] },
       }
     },
   }

@@ -3,12 +3,7 @@ import type { KubeObject } from '../../api/kind.ts'
 import { trusted } from '../../api/meta/json.ts'
 import type { PolicyRule } from '../../api/types.ts'
 import type { User } from '../authn/user.ts'
-import {
-  clusterRoleBindingObjects,
-  clusterRoleObjects,
-  roleBindingObjects,
-  roleObjects,
-} from '../bootstrap/rbac-objects.ts'
+import { rbacObjects } from '../bootstrap/rbac-objects.ts'
 import { type AccessAttributes, forbiddenText } from './authorizer.ts'
 import { refersTo } from './pod-references.ts'
 import { RbacAuthorizer, ruleAllows } from './rbac.ts'
@@ -40,12 +35,12 @@ function askPath(who: User, verb: string, path: string): AccessAttributes {
 }
 
 function authorizerOf(more: readonly KubeObject[] = []) {
-  const of = (kind: string) => more.filter((object) => object.kind === kind)
+  const of = (kind: string) => [...rbacObjects(), ...more].filter((object) => object.kind === kind)
   const objects = {
-    roles: [...roleObjects(), ...of('Role')],
-    rolebindings: [...roleBindingObjects(), ...of('RoleBinding')],
-    clusterroles: [...clusterRoleObjects(), ...of('ClusterRole')],
-    clusterrolebindings: [...clusterRoleBindingObjects(), ...of('ClusterRoleBinding')],
+    roles: of('Role'),
+    rolebindings: of('RoleBinding'),
+    clusterroles: of('ClusterRole'),
+    clusterrolebindings: of('ClusterRoleBinding'),
   }
   let changes = 1
   return {
@@ -105,7 +100,7 @@ void t.test('the default roles allow what upstream allows, and no more', async (
     [access(scheduler, 'update', 'pods/status', 'dev'), true],
     [access(scheduler, 'get', 'secrets', 'dev'), false],
     [access(scheduler, 'update', 'leases.coordination.k8s.io', 'kube-system', 'kube-scheduler'), true],
-    [access(scheduler, 'update', 'leases.coordination.k8s.io', 'kube-system', 'other'), false],
+    [access(scheduler, 'update', 'leases.coordination.k8s.io', 'dev', 'other'), false],
     [access(manager, 'list', 'anything.example.com'), true],
     [access(manager, 'create', 'serviceaccounts/token', 'kube-system'), true],
     [access(proxy, 'watch', 'endpointslices.discovery.k8s.io'), true],

@@ -13,6 +13,8 @@ import { isMirrorPod } from '../../api/core/pod-conditions.ts'
 import { pods } from '../../api/core/pod.ts'
 import { asKind } from '../../api/meta/as-kind.ts'
 import type { Pod } from '../../api/persisted.ts'
+import { claimNamesOf } from '../../api/resource/pod-claims.ts'
+import { resourceSlices } from '../../api/resource/resource-slice.ts'
 import { volumeAttachments } from '../../api/storage/volume-attachment.ts'
 import type { PersistentVolume } from '../../api/types.ts'
 import type { CacherSet } from '../cacher/cacher-set.ts'
@@ -85,6 +87,12 @@ async function isRelated(read: Read, node: string, object: NamedObject): Promise
       return (await read(volumeAttachments, undefined))
         .map((stored) => asKind('VolumeAttachment', stored.object()))
         .some((attachment) => attachment.metadata?.name === name && attachment.spec.nodeName === node)
+    case 'resourceclaims':
+      return (await grantingPodsOf(read, node, namespace)).some((pod) => claimNamesOf(pod).includes(name))
+    case 'resourceslices':
+      return (await read(resourceSlices, undefined))
+        .map((stored) => asKind('ResourceSlice', stored.object()))
+        .some((slice) => slice.metadata.name === name && slice.spec.nodeName === node)
     case 'secrets':
       return (await hasPodThatRefers(read, node, object)) || (await hasSecretOfVolume(read, node, object))
     default:

@@ -60,7 +60,7 @@ void t.test('requests that a kubelet is never allowed to make', (t) => {
     'update secrets s in a',
     'list persistentvolumes',
     'create serviceaccounts in a',
-    'get serviceaccounts sa in a',
+    'list serviceaccounts in a',
     'get leases.coordination.k8s.io n2 in kube-node-lease',
     'get leases.coordination.k8s.io n1 in kube-system',
     'list leases.coordination.k8s.io in kube-node-lease',
@@ -80,6 +80,7 @@ void t.test('access to pod dependencies requires a relationship to the node', (t
     'patch persistentvolumeclaims/status c in a',
     'get persistentvolumes v',
     'create serviceaccounts/token sa in a',
+    'get serviceaccounts sa in a',
     'get volumeattachments.storage.k8s.io v',
   ])
     t.equal(verdict(text), 'related', text)

@@ -6,7 +6,7 @@
  * 1.32).
  */
 import type { PolicyRule } from '../../api/types.ts'
-import { systemNodeRules } from '../bootstrap/node-rules.ts'
+import { defaultRulesOf } from '../bootstrap/rbac-objects.ts'
 import type { User } from '../authn/user.ts'
 import type { AccessAttributes, Authorizer, Decision } from './authorizer.ts'
 import type { NodeRelations } from './node-relations.ts'
@@ -63,13 +63,18 @@ const checks: Readonly<Record<string, (node: string, attributes: AccessAttribute
     attributes.subresource === 'status' ? statusOfRelated(attributes) : getOfRelated(attributes),
   persistentvolumes: (_node, attributes) => getOfRelated(attributes),
   pods: ownPods,
+  'resourceclaims.resource.k8s.io': (_node, attributes) => getOfRelated(attributes),
+  'resourceslices.resource.k8s.io': ownSlices,
   secrets: readOfRelated,
   serviceaccounts: (_node, { verb, subresource }) =>
-    verb === 'create' && subresource === 'token'
+    (verb === 'create' && subresource === 'token') || (verb === 'get' && subresource === '')
       ? 'related'
       : no('can only create tokens for individual service accounts'),
   'volumeattachments.storage.k8s.io': (_node, attributes) => getOfRelated(attributes),
 }
+
+/** A cache of a pure computation. */
+let nodeRules: readonly PolicyRule[] | undefined
 
 /** Authorizes from the request attributes alone, without reading objects. */
 export function verdictOf(node: string, attributes: AccessAttributes): Verdict {
@@ -77,7 +82,8 @@ export function verdictOf(node: string, attributes: AccessAttributes): Verdict {
   const key = group === '' ? resource : `${resource}.${group}`
   const verdict = isResource && Object.hasOwn(checks, key) ? checks[key] : undefined
   if (verdict) return verdict(node, attributes)
-  return systemNodeRules.some((rule: PolicyRule) => ruleAllows(rule, attributes)) ? yes : no('')
+  nodeRules ??= defaultRulesOf('system:node')
+  return nodeRules.some((rule) => ruleAllows(rule, attributes)) ? yes : no('')
 }
 
 function readOfRelated(_node: string, { verb, subresource, namespace }: AccessAttributes): Verdict {
@@ -126,15 +132,27 @@ const podWrites = new Set([
 ])
 
 function ownPods(node: string, attributes: AccessAttributes): Verdict {
-  const { verb, subresource, name, fieldSelector = [] } = attributes
+  const { verb, subresource, name } = attributes
   const path = subresource === '' ? 'pods' : `pods/${subresource}`
   if (podWrites.has(`${verb} ${path}`)) return yes
   if (subresource !== '') return no('')
   if (verb === 'get') return 'related'
   if (verb !== 'list' && verb !== 'watch') return no('')
-  const isOwn = fieldSelector.some(
+  if (selectsNode(node, attributes)) return yes
+  return name === '' ? no('can only list/watch pods with spec.nodeName field selector') : 'related'
+}
+
+function selectsNode(node: string, { fieldSelector = [] }: AccessAttributes): boolean {
+  return fieldSelector.some(
     ({ field, operator, value }) => field === 'spec.nodeName' && operator === '=' && value === node,
   )
-  if (isOwn) return yes
-  return name === '' ? no('can only list/watch pods with spec.nodeName field selector') : 'related'
+}
+
+/** NodeRestriction checks the node of a new slice. */
+function ownSlices(node: string, attributes: AccessAttributes): Verdict {
+  const { verb, subresource } = attributes
+  if (subresource !== '') return no('cannot authorize ResourceSlice subresources')
+  if (['get', 'update', 'patch', 'delete'].includes(verb)) return 'related'
+  if (verb === 'create' || selectsNode(node, attributes)) return yes
+  return no('can only list/watch/deletecollection resourceslices with nodeName field selector')
 }

@@ -4,7 +4,7 @@ import { uncovered } from '../authz/cover.ts'
 import { ServerWorld } from '../server.fixture.ts'
 import { withDefaults } from './bootstrap.ts'
 import { liveAddresses, sliceObjects } from './identity.ts'
-import { clusterRoleData } from './cluster-roles.ts'
+import { defaultRulesOf as rules } from './rbac-objects.ts'
 
 function worldOf(): ServerWorld {
   return new ServerWorld({ world: new SimWorld(11n), identity: simIdentity, tokenKey: simTokenKey })
@@ -110,7 +110,6 @@ void t.test('reconciliation adds missing defaults, keeps user additions and resp
 })
 
 void t.test('cluster-admin covers admin, admin covers edit, and edit covers view', (t) => {
-  const rules = (name: string) => clusterRoleData.find((role) => role.name === name)?.rules ?? []
   t.same(uncovered(rules('edit'), rules('view')), [])
   t.same(uncovered(rules('admin'), rules('edit')), [])
   t.same(uncovered(rules('cluster-admin'), rules('admin')), [])

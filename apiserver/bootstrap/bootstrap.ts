@@ -20,12 +20,7 @@ import type { Parts } from '../parts.ts'
 import { firstAddress, parseIpRanges } from '../registry/ip-range.ts'
 import { objectKey } from '../storage/keys.ts'
 import { ensureDefaultStorageClass } from './default-storage-class.ts'
-import {
-  clusterRoleBindingObjects,
-  clusterRoleObjects,
-  roleBindingObjects,
-  roleObjects,
-} from './rbac-objects.ts'
+import { rbacObjects } from './rbac-objects.ts'
 import { ensureFlowObjects } from './flow-control.ts'
 import { namespaceObjects, priorityClassObjects } from './system-objects.ts'
 import { createIfMissing, ensureObject } from './writer.ts'
@@ -39,11 +34,19 @@ type MergedField = 'rules' | 'subjects'
 /** @throws StoreError or ApiError, after which the caller should retry */
 export async function bootstrap(parts: Parts): Promise<void> {
   await ensureAll(parts, anyKind(namespaces), namespaceObjects())
+  const rbac = rbacObjects()
+  const ensureRbac = (kind: Kind, mergedField: MergedField) =>
+    ensureAll(
+      parts,
+      kind,
+      rbac.filter((object) => object.kind === kind.kind),
+      mergedField,
+    )
   await Promise.all([
-    ensureAll(parts, anyKind(clusterRoles), clusterRoleObjects(), 'rules'),
-    ensureAll(parts, anyKind(clusterRoleBindings), clusterRoleBindingObjects(), 'subjects'),
-    ensureAll(parts, anyKind(roles), roleObjects(), 'rules'),
-    ensureAll(parts, anyKind(roleBindings), roleBindingObjects(), 'subjects'),
+    ensureRbac(anyKind(clusterRoles), 'rules'),
+    ensureRbac(anyKind(clusterRoleBindings), 'subjects'),
+    ensureRbac(anyKind(roles), 'rules'),
+    ensureRbac(anyKind(roleBindings), 'subjects'),
     ensureAll(parts, anyKind(priorityClasses), priorityClassObjects()),
     ensureFlowObjects(parts),
     ensureAll(parts, anyKind(services), [kubernetesService(parts)]),

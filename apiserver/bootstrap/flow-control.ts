@@ -73,6 +73,8 @@ async function ensureUntilChange(parts: Parts, signal: AbortSignal): Promise<voi
   }
 }
 
+const removedIn134 = new Set<string | undefined>(['endpoint-controller', 'workload-leader-election'])
+
 /** Reconciles once, writing only what differs. @throws StoreError, ApiError */
 export async function ensureFlowObjects(parts: Parts): Promise<void> {
   await ensureSpecs(
@@ -83,7 +85,9 @@ export async function ensureFlowObjects(parts: Parts): Promise<void> {
   await ensureSpecs(
     parts,
     schemaKind,
-    flowSchemaObjects.map((schema) => ({ ...schema })),
+    flowSchemaObjects
+      .filter(({ metadata }) => parts.features.minor < 34 || !removedIn134.has(metadata.name))
+      .map((schema) => ({ ...schema })),
   )
   const [levels, schemas] = await Promise.all([listOf(parts, levelKind), listOf(parts, flowSchemas)])
   const names = new Set(levels.map(({ metadata }) => metadata.name))

@@ -1,6 +1,6 @@
 /**
- * GET /version. Unlike kube-apiserver, Skedia reports the emulated release in `gitVersion` too, because that is
- * what Helm charts and operators compare.
+ * GET /version. Unlike kube-apiserver, Skedia reports the emulated release in `gitVersion` too, because that
+ * is what Helm charts and operators compare.
  */
 import { type Features, gitVersionOf } from '../../api/features.ts'
 import { version } from '../../platform/version.ts'

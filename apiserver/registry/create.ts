@@ -7,7 +7,6 @@
  */
 import type { KubeObject } from '../../api/kind.ts'
 import { judge } from '../../api/leniency.ts'
-import { metadataProblems } from '../../api/meta/metadata-validation.ts'
 import { generateName } from '../../api/meta/names.ts'
 import {
   alreadyExists,
@@ -21,6 +20,7 @@ import { StoreError } from '../../store/client/store-client.ts'
 import type { Attributes } from '../admission/plugin.ts'
 import { objectKey } from '../storage/keys.ts'
 import { encodeForStore, type StoredObject } from '../storage/stored-object.ts'
+import { commonProblems, gated } from './universal-rules.ts'
 import { toStorage } from './conversion.ts'
 import { recordManager } from './field-managers.ts'
 import { hookKey, type Prepared, unprepared, type Validated, withHook } from './hooks.ts'
@@ -82,9 +82,9 @@ async function prepareCreate(parts: RegistryParts, scope: WriteScope, given: Kub
   const requested = recordManager(parts, scope, undefined, kind.setDefaults(placed))
   const admitted = (await parts.admission.mutate(createAttributes(scope, requested))) ?? requested
   const filled = fillSystemFields(parts, kind, ensureNamespace(scope, admitted))
-  const object = kind.setDefaults(kind.prepareForCreate(filled, features))
+  const object = kind.setDefaults(kind.prepareForCreate(gated(features, scope, filled), features))
   const problems = judge(features, scope, (release) => [
-    ...metadataProblems(kind, object),
+    ...commonProblems(kind, object, release),
     ...kind.validate(object, release, scope.onCost),
     ...(kind.validateCreate?.(object, release) ?? []),
   ])

@@ -2,6 +2,7 @@
 import type { Clock } from '../../platform/clock.ts'
 import type { Random } from '../../platform/random.ts'
 import type { ObjectStorage } from '../storage/object-storage.ts'
+import { resourceClaimHook, resourceSliceHook } from './device-hooks.ts'
 import type { ResourceHook, ResourceHooks } from './hooks.ts'
 import { definitionHook } from '../custom-resources/definition-hook.ts'
 import { certificateSigningRequestHook } from './csr-hook.ts'
@@ -27,6 +28,8 @@ export function createHooks(parts: HookParts): ResourceHooks {
     ['nodes', nodeHook],
     ['persistentvolumes', persistentVolumeHook(parts.clock)],
     ['pods', podHook(parts.clock)],
+    ['resourceclaims.resource.k8s.io', resourceClaimHook()],
+    ['resourceslices.resource.k8s.io', resourceSliceHook(parts.clock)],
     ['services', serviceHook(parts)],
   ])
 }

@@ -12,6 +12,7 @@ export interface WriteScope {
   readonly namespace: string
   readonly subresource: string
   readonly user: User
+  readonly verb?: string
   readonly dryRun: boolean
   readonly fieldManager: string
   /** Whether the request is a server-side apply. */
@@ -37,10 +38,33 @@ export interface WriteOutcome {
 
 /** Builds the admission attributes of a write. */
 export function attributesOf(
-  { kind, subresource, namespace, user, dryRun, fieldManager, warnings, annotations, onCost }: WriteScope,
+  {
+    kind,
+    subresource,
+    namespace,
+    user,
+    verb,
+    dryRun,
+    fieldManager,
+    warnings,
+    annotations,
+    onCost,
+  }: WriteScope,
   write: Pick<Attributes, 'operation' | 'name' | 'object' | 'oldObject' | 'deleteOptions'>,
 ): Attributes {
-  return { kind, subresource, namespace, user, dryRun, fieldManager, warnings, annotations, onCost, ...write }
+  return {
+    kind,
+    subresource,
+    namespace,
+    user,
+    verb,
+    dryRun,
+    fieldManager,
+    warnings,
+    annotations,
+    onCost,
+    ...write,
+  }
 }
 
 /** The outcome of a write that reached the store. The object is decoded only if a caller reads it. */

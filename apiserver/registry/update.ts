@@ -11,7 +11,6 @@
 import type { Features } from '../../api/features.ts'
 import type { KubeObject } from '../../api/kind.ts'
 import { judge } from '../../api/leniency.ts'
-import { metadataProblems } from '../../api/meta/metadata-validation.ts'
 import { inFormOf } from '../../api/meta/same-form.ts'
 import { ApiError, conflict, invalid, notFound } from '../../api/meta/status.ts'
 import type { Persisted } from '../../api/persisted.ts'
@@ -19,6 +18,7 @@ import { sometimes } from '../../platform/coverage.ts'
 import type { Attributes } from '../admission/plugin.ts'
 import { objectKey } from '../storage/keys.ts'
 import { encodeForStore, type StoredObject } from '../storage/stored-object.ts'
+import { commonProblems, gated } from './universal-rules.ts'
 import { isStoredForm, readStored, toStorage } from './conversion.ts'
 import { createOnce, leaseOf } from './create.ts'
 import { isDeletable } from './deletion.ts'
@@ -145,10 +145,10 @@ async function prepareUpdate(
     admitted === requested
       ? requested
       : inFormOf(kind.definition, keepUid(ensureNamespace(scope, admitted), current), current)
-  const shaped = shapeOf(parts, scope, mutated, current)
+  const shaped = shapeOf(parts, scope, gated(parts.features, scope, mutated, current), current)
   const object = bumpGeneration(scope, kind.setDefaults(shaped), current)
   const problems = judge(parts.features, scope, (release) => [
-    ...addedProblems(metadataProblems(kind, object), () => metadataProblems(kind, current)),
+    ...addedProblems(commonProblems(kind, object, release), () => commonProblems(kind, current, release)),
     ...metadataUpdateProblems(object, current),
     ...problemsOf(release, scope, object, current),
   ])

@@ -3,12 +3,13 @@
  * once. Any second binding is a conflict, even to the same node.
  * Source: k8s.io/kubernetes pkg/registry/core/pod/storage/storage.go.
  */
+import type { Features } from '../../api/features.ts'
 import { asKind } from '../../api/meta/as-kind.ts'
 import { decode } from '../../api/meta/codec.ts'
 import { pods } from '../../api/core/pod.ts'
 import { anyKind } from '../../api/meta/kind-definition.ts'
 import { setCondition } from '../../api/meta/conditions.ts'
-import { fieldOf } from '../../api/meta/json.ts'
+import { fieldOf, withFields } from '../../api/meta/json.ts'
 import { badRequest, conflict, methodNotSupported, success } from '../../api/meta/status.ts'
 import type { KubeObject } from '../../api/kind.ts'
 import type { Persisted } from '../../api/persisted.ts'
@@ -28,6 +29,7 @@ export interface BindingRequest {
   readonly node: string
   readonly uid: string | undefined
   readonly annotations: Readonly<Record<string, string>>
+  readonly labels?: Readonly<Record<string, string>> | undefined
 }
 
 /** @throws ApiError 400, 404, 409 */
@@ -61,7 +63,7 @@ async function bindPod(parts: Parts, request: ResourceExchange, sent: KubeObject
   const binding = parseBinding(await admitted(parts, request, { object: sent, dryRun: scope.dryRun }))
   const nowText = formatTime(parts.platform.clock.wallMs())
   await updateObject(parts.registry, scope, request.info.name, {
-    apply: (pod) => bind(request, pod, binding, nowText),
+    apply: (pod) => bind({ kind: request.kind, features: parts.features }, pod, binding, nowText),
   })
   return encodedResponse({ ...context.representation, as: 'none' }, 201, { ...success(), code: 201 })
 }
@@ -74,18 +76,22 @@ function parseBinding(object: KubeObject): BindingRequest {
     throw badRequest('target.name: Required value: must be the name of the node')
   if (kind !== undefined && kind !== '' && kind !== 'Node')
     throw badRequest(`target.kind: Unsupported value: ${JSON.stringify(kind)}: supported values: "Node"`)
-  return { node, uid: object.metadata.uid, annotations: object.metadata.annotations ?? {} }
+  return {
+    node,
+    uid: object.metadata.uid,
+    annotations: object.metadata.annotations ?? {},
+    labels: object.metadata.labels,
+  }
 }
 
 /** Returns the bound pod. @throws ApiError 409 if it is already bound, is terminating, or has another UID */
 export function bind(
-  request: Pick<ResourceExchange, 'kind'>,
+  { kind, features: { gates } }: Pick<ResourceExchange, 'kind'> & { readonly features: Features },
   pod: Persisted<KubeObject>,
   binding: BindingRequest,
   nowText: string,
 ): KubeObject {
   const { name } = pod.metadata
-  const { kind } = request
   if (binding.uid && binding.uid !== pod.metadata.uid)
     throw conflict(
       kind,
@@ -103,11 +109,18 @@ export function bind(
     throw conflict(kind, name, `pod ${name} has non-empty .spec.schedulingGates`)
   const scheduled = { type: 'PodScheduled', status: 'True' } as const
   const conditions: readonly PodCondition[] = setCondition(status?.conditions ?? [], scheduled, nowText)
+  const labels =
+    gates.PodTopologyLabelsAdmission && binding.labels
+      ? { ...pod.metadata.labels, ...binding.labels }
+      : pod.metadata.labels
+  const nominatedNodeName = gates.ClearingNominatedNodeNameAfterBinding
+    ? undefined
+    : status?.nominatedNodeName
   return {
     ...pod,
-    metadata: { ...pod.metadata, annotations: mergedAnnotations(pod, binding) },
+    metadata: { ...withFields(pod.metadata, { labels }), annotations: mergedAnnotations(pod, binding) },
     spec: { ...spec, nodeName: binding.node },
-    status: { ...status, conditions },
+    status: withFields(status ?? {}, { conditions, nominatedNodeName }),
   }
 }
 

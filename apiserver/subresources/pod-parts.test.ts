@@ -45,12 +45,12 @@ void t.test('a resize validates CPU and memory like a create', async (t) => {
       /only cpu and/,
     ],
     ['removed', { limits: { cpu: null } }, /cannot be removed/],
-    ['memory limit decreased', { limits: { memory: '100Mi' } }, /cannot be decreased/],
   ]
   for (const [name, resources, message] of rows) {
     const response = await resize(resources)
     t.match([response.status, response.json['message']], [422, message], name)
   }
+  t.equal((await resize({ limits: { memory: '100Mi' } })).status, 200, 'a memory limit can be lowered')
   t.equal((await resize({}, 'new')).status, 422, 'a resize cannot add a container')
   const limits = { limits: [{ type: 'Container', max: { cpu: '160m' } }] }
   const range = { apiVersion: 'v1', kind: 'LimitRange', metadata: { name: 'r' }, spec: limits }

@@ -4,6 +4,7 @@
  * Source: KEP-277, KEP-1287; k8s.io/kubernetes pkg/registry/core/pod/strategy.go.
  */
 import { ephemeralProblems, resizeProblems } from '../../api/core/pod-parts-validation.ts'
+import type { Features } from '../../api/features.ts'
 import { asKind } from '../../api/meta/as-kind.ts'
 import type { FieldError } from '../../api/meta/field-error.ts'
 import { invalid, methodNotSupported } from '../../api/meta/status.ts'
@@ -18,8 +19,8 @@ import { writeCall, writeResponse } from '../verbs/write-scope.ts'
 
 /** Defines which fields a subresource copies, and how it validates the change. */
 interface PodSubresource {
-  readonly takeOver: (current: Pod, given: Pod) => Pod
-  readonly problemsOf: (next: Pod, previous: Pod) => readonly FieldError[]
+  readonly takeOver: (current: Pod, given: Pod, features: Features) => Pod
+  readonly problemsOf: (next: Pod, previous: Pod, features: Features) => readonly FieldError[]
 }
 
 const ephemeralContainersSubresource: PodSubresource = {
@@ -53,9 +54,9 @@ async function servePart(
   const outcome = await updateObject(parts.registry, call.scope, info.name, {
     apply: (current) => {
       const given = request.kind.setDefaults(change.apply(current))
-      const before = asKind('Pod', current)
-      const pod = subresource.takeOver(before, asKind('Pod', given))
-      const problems = subresource.problemsOf(pod, before)
+      const before = asKind('Pod', request.kind.setDefaults(current))
+      const pod = subresource.takeOver(before, asKind('Pod', given), parts.features)
+      const problems = subresource.problemsOf(pod, before, parts.features)
       if (problems.length > 0) throw invalid({ group: '', resource: 'Pod' }, info.name, problems)
       const { resourceVersion } = given.metadata
       const { managedFields } = (call.scope.isApply ? given : current).metadata
@@ -77,11 +78,17 @@ function withEphemeralContainers(current: Pod, given: Pod): Pod {
  * Copies the resources from `given`. The result has the container order and count of `given`, so that
  * validation can reject changes to them.
  */
-function withResources(current: Pod, given: Pod): Pod {
+function withResources(current: Pod, given: Pod, { gates }: Features): Pod {
   const resized = (present: readonly Container[] = [], wanted: readonly Container[] = []) =>
     wanted.map((container) => {
       const same = present.find(({ name }) => name === container.name)
-      return same ? { ...same, resources: container.resources ?? {} } : container
+      return same
+        ? {
+            ...same,
+            resources: container.resources ?? {},
+            ...(container.resizePolicy && { resizePolicy: container.resizePolicy }),
+          }
+        : container
     })
   const { containers, initContainers } = current.spec ?? {}
   const inits = resized(initContainers, given.spec?.initContainers)
@@ -89,6 +96,7 @@ function withResources(current: Pod, given: Pod): Pod {
     ...current,
     spec: {
       ...current.spec,
+      ...(gates.InPlacePodLevelResourcesVerticalScaling && { resources: given.spec?.resources }),
       containers: resized(containers, given.spec?.containers),
       ...(inits.length === 0 ? {} : { initContainers: inits }),
     },

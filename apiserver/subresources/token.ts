@@ -38,6 +38,13 @@ export async function serveToken(parts: Parts, request: ResourceExchange): Promi
   const account = await lookUp(parts, request, request.kind, request.info.name)
   if (!parts.tokens.isValidBinding(account))
     throw conflict(request.kind, request.info.name, 'the service account is being deleted')
+  const { uid = account.metadata.uid } = given.metadata
+  if (uid !== account.metadata.uid && parts.features.gates.TokenRequestServiceAccountUIDValidation)
+    throw conflict(
+      request.kind,
+      request.info.name,
+      `the UID in the token request (${uid}) does not match the UID of the service account (${account.metadata.uid})`,
+    )
   const wanted = asKind('TokenRequest', given).spec
   const seconds = expirationOf(wanted?.expirationSeconds)
   const spec = await tokenSpec(parts, request, account, wanted, seconds)

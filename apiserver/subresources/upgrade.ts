@@ -10,6 +10,7 @@ import type { Parts } from '../parts.ts'
 import type { Exchange } from '../pipeline/exchange.ts'
 import { readBody } from '../pipeline/read-body.ts'
 import { isTrue } from '../pipeline/request-info.ts'
+import { authorizeCreate } from '../verbs/write-scope.ts'
 import { logOptions } from './log-options.ts'
 import { containerOf, findSubject, kubeletError, kubeletUrl } from './kubelet-connection.ts'
 import { serveProxyUpgrade } from './proxy.ts'
@@ -43,6 +44,13 @@ export async function serveUpgrade(parts: Parts, exchange: Exchange): Promise<Ht
   const verb = streams.get(info.subresource)
   if (kind.group !== '' || kind.resource !== 'pods' || verb === undefined)
     throw methodNotSupported(kind, 'upgrade')
+  // A WebSocket upgrade is a GET, which a role that may only read would allow.
+  if (
+    verb !== 'containerLogs' &&
+    info.verb !== 'create' &&
+    parts.features.gates.AuthorizePodWebsocketUpgradeCreatePermission
+  )
+    await authorizeCreate(parts, { ...exchange, kind })
   const pod = await findSubject(parts, { ...exchange, kind })
   await admitConnect(parts.registry.admission, exchange, kind)
   const path = [verb, info.namespace, info.name].map(encodeURIComponent)

@@ -80,6 +80,15 @@ function parseMatch(text: string): ListOptions['match'] {
   ])
 }
 
+/** Clients fall back to a list and a watch. @throws ApiError 422 */
+export function refuseInitialEvents({ sendInitialEvents }: ListOptions): void {
+  if (sendInitialEvents === undefined) return
+  const message = 'sendInitialEvents is forbidden for watch unless the WatchList feature gate is enabled'
+  throw invalid({ group: 'meta.k8s.io', resource: 'ListOptions' }, '', [
+    problem('sendInitialEvents', message),
+  ])
+}
+
 function problem(field: string, message: string): FieldError {
   return { type: 'FieldValueForbidden', field, message: `Forbidden: ${message}` }
 }

@@ -30,6 +30,7 @@ export function writeCall(request: ResourceExchange, subresource: string): Write
       namespace,
       subresource,
       user,
+      verb: info.verb,
       dryRun,
       fieldManager,
       isApply,

@@ -5,7 +5,7 @@
  *
  * Several servers on one `FakeCluster` are replicas of one control plane.
  */
-import { catalog } from '../../api/catalog.ts'
+import { catalog, commonKinds } from '../../api/catalog.ts'
 import type { Kind, KubeObject } from '../../api/kind.ts'
 import { anyKind } from '../../api/meta/kind-definition.ts'
 import type { Identified, Persisted } from '../../api/persisted.ts'
@@ -71,7 +71,7 @@ export class FakeCluster {
   }) => Interception | undefined = () => undefined
   /** Called on each create, before the object is stored (default labels and the like). */
   admit: (object: KubeObject) => KubeObject = (object) => object
-  /** The served kinds. Discovery lists only those that are not built in. */
+  /** The served kinds. Discovery omits the common ones, which clients know. */
   kinds: readonly Kind[] = catalog
   /** Serves GETs of other paths, such as aggregated APIs. */
   serve: (path: string) => unknown = () => undefined
@@ -318,9 +318,9 @@ async function respond(
   return response
 }
 
-/** An APIGroupDiscoveryList of the custom kinds, each in its own group. */
+/** An APIGroupDiscoveryList of the other kinds, each in its own group. */
 function discoveryOf(kinds: readonly Kind[]): unknown {
-  const custom = kinds.filter((kind) => !catalog.includes(kind))
+  const custom = kinds.filter((kind) => !commonKinds.includes(kind))
   return {
     items: custom.map(({ group, version, kind, resource, namespaced, verbs }) => {
       const scope = namespaced ? 'Namespaced' : 'Cluster'

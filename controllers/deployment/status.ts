@@ -79,6 +79,9 @@ export function countedStatus(draft: Draft): DeploymentStatus {
     readyReplicas: sum(sets, (set) => set.status?.readyReplicas ?? 0),
     availableReplicas: available,
     unavailableReplicas: Math.max(sum(sets, sizeOf) - available, 0),
+    terminatingReplicas: sets.some(({ status }) => status?.terminatingReplicas !== undefined)
+      ? sum(sets, (set) => set.status?.terminatingReplicas ?? 0)
+      : undefined,
     collisionCount: deployment.status?.collisionCount,
   }
   return withCondition(counted, {

@@ -15,7 +15,7 @@ import {
   type SliceOwner,
   type SlicePlan,
 } from './slices.ts'
-import { hintedZones, zoneLabel } from './zone-hints.ts'
+import { hintedZones, isTopologyAware, zoneLabel } from './zone-hints.ts'
 
 export const managedBy = 'endpointslice-controller.k8s.io'
 export const headlessLabel = 'service.kubernetes.io/headless'
@@ -90,9 +90,15 @@ function withHints(
     groups.flatMap(({ endpoints }) => endpoints),
     nodes,
   )
+  const prefersNode = service.spec?.trafficDistribution === 'PreferSameNode' && !isTopologyAware(service)
   const hinted = (endpoint: Endpoint): Endpoint => {
     const name = zones.get(endpoint)
-    return name === undefined ? endpoint : { ...endpoint, hints: { forZones: [{ name }] } }
+    const { nodeName, conditions } = endpoint
+    const hints = {
+      ...(name !== undefined && { forZones: [{ name }] }),
+      ...(prefersNode && nodeName && conditions?.ready && { forNodes: [{ name: nodeName }] }),
+    }
+    return Object.keys(hints).length === 0 ? endpoint : { ...endpoint, hints }
   }
   return groups.map(({ ports, endpoints }) => ({ ports, endpoints: endpoints.map(hinted) }))
 }

@@ -33,7 +33,7 @@ export function hintedZones(
   const ready = endpoints.filter(({ conditions }) => conditions?.ready)
   if (isTopologyAware(service)) return proportionalZones(ready, nodes())
   return new Map(
-    service.spec?.trafficDistribution === 'PreferClose'
+    ['PreferClose', 'PreferSameZone', 'PreferSameNode'].includes(service.spec?.trafficDistribution ?? '')
       ? ready.map((endpoint) => [endpoint, endpoint.zone])
       : [],
   )

@@ -14,9 +14,17 @@ import { csiNodes } from '../../api/storage/csi-node.ts'
 import { volumeCapabilityOf } from '../../api/storage/csi-volumes.ts'
 import { storageClasses } from '../../api/storage/storage-class.ts'
 import type { Node, PersistentVolumeClaim, Unsaved } from '../../api/persisted.ts'
+import { volumeAttributesClasses } from '../../api/storage/volume-attributes-class.ts'
 import type { SecretReference, VolumeNodeAffinity } from '../../api/types.ts'
+import { messageOf } from '../../platform/assert.ts'
 import type { ControllerContext } from '../framework/controller.ts'
-import { callAnywhere, type ProvisionedSpec, type ProvisionRequest, type StorageDriver } from './drivers.ts'
+import {
+  callAnywhere,
+  NoControllerService,
+  type ProvisionedSpec,
+  type ProvisionRequest,
+  type StorageDriver,
+} from './drivers.ts'
 
 /** StorageClass parameters with this prefix are not passed to the driver. */
 const ownPrefix = 'csi.storage.k8s.io/'
@@ -25,10 +33,10 @@ type TextMap = Readonly<Record<string, string>>
 
 export function csiStorageDriver(context: ControllerContext, driver: string): StorageDriver {
   return {
-    refusal: ({ claim }) =>
-      (claim.spec?.dataSourceRef ?? claim.spec?.dataSource) === undefined
-        ? undefined
-        : 'claim.spec.dataSource is not supported: only empty volumes can be provisioned',
+    refusal: () => undefined,
+    blamesNode: ({ node }, error) =>
+      topologyFor(context, driver, node) !== undefined &&
+      messageOf(error).includes('code = ResourceExhausted'),
     create: (request, signal) => create(context, driver, request, signal),
     expand: async ({ spec = {} }, sizeBytes, signal) => {
       const { csi } = spec
@@ -66,6 +74,10 @@ async function create(
   signal: AbortSignal,
 ): Promise<ProvisionedSpec> {
   const { name, claim, storageClass, node } = requested
+  // Snapshots, clones and populators are the work of the driver's own provisioner.
+  if ((claim.spec?.dataSourceRef ?? claim.spec?.dataSource) !== undefined)
+    throw new NoControllerService(driver)
+  const attributesClass = claim.spec?.volumeAttributesClassName || undefined
   const { parameters = {}, mountOptions } = storageClass
   const fsType = parameters[`${ownPrefix}fstype`]
   const { accessModes, volumeMode } = claim.spec ?? {}
@@ -79,6 +91,10 @@ async function create(
     parameters: driverParameters(parameters),
     secrets: await secretOf(context, reference('provisioner'), signal),
     accessibilityRequirements: topologyFor(context, driver, node),
+    mutableParameters:
+      attributesClass === undefined
+        ? undefined
+        : await mutableParametersOf(context, driver, attributesClass, signal),
   }
   const preferred = node?.metadata.name
   const call = { driver, method: 'CreateVolume', request } as const
@@ -93,12 +109,29 @@ async function create(
       fsType,
       controllerExpandSecretRef: reference('controller-expand'),
       controllerPublishSecretRef: reference('controller-publish'),
+      nodeExpandSecretRef: reference('node-expand'),
       nodePublishSecretRef: reference('node-publish'),
       nodeStageSecretRef: reference('node-stage'),
     },
+    volumeAttributesClassName: attributesClass,
     nodeAffinity: affinityOf(volume.accessibleTopology),
     ...(isLarger ? { capacity: { storage: formatQuantity(quantityOf(capacityBytes, 'BinarySI')) } } : {}),
   }
+}
+
+/** @throws ApiError 404; Error if the class is another driver's */
+export async function mutableParametersOf(
+  context: ControllerContext,
+  driver: string,
+  className: string,
+  signal: AbortSignal,
+): Promise<TextMap | undefined> {
+  const { driverName, parameters } = await context.client
+    .resource(volumeAttributesClasses)
+    .get(className, { signal })
+  if (driverName !== driver)
+    throw new Error(`VolumeAttributesClass "${className}" is for the driver ${driverName}, not ${driver}`)
+  return parameters
 }
 
 /** The StorageClass parameters for the driver. Pure. */

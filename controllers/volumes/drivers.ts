@@ -40,6 +40,8 @@ export interface StorageDriver {
   readonly refusal: (request: ProvisionRequest) => string | undefined
   /** Idempotent by name. */
   readonly create: (request: ProvisionRequest, signal: AbortSignal) => Promise<ProvisionedSpec>
+  /** Whether another node could avoid the error of `create`. By default, one could. */
+  readonly blamesNode?: (request: ProvisionRequest, error: unknown) => boolean
   /** Makes the volume at least this large. Idempotent. */
   readonly expand: (volume: PersistentVolume, sizeBytes: number, signal: AbortSignal) => Promise<Expanded>
   /** Idempotent. */

@@ -27,6 +27,7 @@ import type { Controller, ControllerContext } from '../framework/controller.ts'
 import { setClaimStatus } from './binding.ts'
 import { driverFor } from './driver-choice.ts'
 import { NoControllerService, type StorageDriver } from './drivers.ts'
+import { modifyVolume, needsModification } from './modification.ts'
 
 const component = 'volume_expand'
 
@@ -40,7 +41,11 @@ export const volumeExpander: Controller = {
     const queue = context.reconciler('volume-expansion', {
       reconcile: (key, signal) => reconcile(context, key, signal),
     })
+    const modifications = context.reconciler('volume-modification', {
+      reconcile: (key, signal) => modifyVolume(context, key, signal),
+    })
     const syncContext = (claim: PersistentVolumeClaim) => {
+      if (needsModification(claim)) modifications.add(keyOf(claim))
       if (needsExpansion(claim)) queue.add(keyOf(claim))
     }
     claims.onChange({ add: syncContext, update: (_, claim) => syncContext(claim) })

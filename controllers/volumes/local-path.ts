@@ -21,6 +21,8 @@ export function localPath(client: ApiClient): StorageDriver {
       if (accessModes.some((mode) => !mode.startsWith('ReadWriteOnce')))
         return 'local-path volumes are node-local: only ReadWriteOnce and ReadWriteOncePod access modes are supported'
       if (volumeMode === 'Block') return 'local-path volumes are directories: volumeMode must be Filesystem'
+      if (claim.spec?.volumeAttributesClassName)
+        return 'claim.spec.volumeAttributesClassName is not supported'
       if (selector !== undefined) return 'claim.spec.selector is not supported'
       if ((dataSourceRef ?? dataSource) !== undefined) return 'claim.spec.dataSource is not supported'
       return (storageClass.mountOptions ?? []).length > 0 ? 'mountOptions are not supported' : undefined

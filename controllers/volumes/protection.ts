@@ -11,6 +11,10 @@ import { pods as podResource } from '../../api/core/pod.ts'
 import { claimNameOf } from '../../api/core/volume-claims.ts'
 import { claimProtection, volumeProtection } from '../../api/core/volume-protection.ts'
 import type { PersistentVolume, PersistentVolumeClaim, Pod } from '../../api/persisted.ts'
+import {
+  attributesClassFinalizer,
+  volumeAttributesClasses,
+} from '../../api/storage/volume-attributes-class.ts'
 import type { ObjectMeta, Volume } from '../../api/types.ts'
 import { keyOf, listAll, splitKey } from '../../client/index.ts'
 import { sometimes } from '../../platform/coverage.ts'
@@ -110,5 +114,43 @@ export const volumeProtectionController: Controller = {
     })
     const syncContext = (volume: PersistentVolume) => queue.add(keyOf(volume))
     volumes.onChange({ add: syncContext, update: (_, volume) => syncContext(volume) })
+  },
+}
+
+/** Removes the finalizer from terminating VolumeAttributesClasses that no volume or claim refers to. */
+export const attributesClassProtectionController: Controller = {
+  name: 'volumeattributesclass-protection-controller',
+  gate: 'VolumeAttributesClass',
+  start: (context) => {
+    const classes = context.informer(volumeAttributesClasses, { isOptional: true })
+    const [volumes, claims] = [context.informer(persistentVolumes), context.informer(persistentVolumeClaims)]
+    const queue = context.reconciler('attributes-class-protection', {
+      reconcile: async (name, signal) => {
+        const found = classes.get(undefined, name)
+        if (found === undefined) return
+        const isUsed =
+          volumes.list().some(({ spec }) => spec?.volumeAttributesClassName === name) ||
+          claims
+            .list()
+            .some(({ spec, status }) =>
+              [
+                spec?.volumeAttributesClassName,
+                status?.currentVolumeAttributesClassName,
+                status?.modifyVolumeStatus?.targetVolumeAttributesClassName,
+              ].includes(name),
+            )
+        const finalizers = planProtection(found.metadata, attributesClassFinalizer, isUsed)
+        if (finalizers === undefined) return
+        const next = { ...found, metadata: { ...found.metadata, finalizers } }
+        await ignoreNotFound(context.client.resource(volumeAttributesClasses).update(next, { signal }))
+      },
+    })
+    const enqueueTerminating = (): void => {
+      for (const one of classes.list())
+        if (one.metadata.deletionTimestamp !== undefined) queue.add(keyOf(one))
+    }
+    classes.onChange({ add: (one) => queue.add(keyOf(one)), update: (_, one) => queue.add(keyOf(one)) })
+    for (const users of [volumes, claims])
+      users.onChange({ update: enqueueTerminating, delete: enqueueTerminating })
   },
 }

@@ -115,7 +115,7 @@ async function makeVolume(context: ControllerContext, work: Work, signal: AbortS
     signal.throwIfAborted()
     if (error instanceof NoControllerService) throw error
     recorder.event(claim, 'Warning', 'ProvisioningFailed', describe(messageOf(error)))
-    await requestRescheduling(context, claim, signal)
+    if (driver.blamesNode?.(request, error) ?? true) await requestRescheduling(context, claim, signal)
     throw error
   }
   const volume = volumeFrom(request, spec)

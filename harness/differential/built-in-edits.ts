@@ -21,20 +21,9 @@ const mapKeys = ['a', 'cpu', 'memory', 'example.test/a', 'constructor']
 
 /** Fields that identify the object, or that the server sets. */
 const serverFields = /ObjectMeta\.(?!labels|annotations|finalizers|ownerReferences)/
-/** Fields that are gated or unknown in kube-apiserver 1.33. It drops them; Skedia supports them or warns. */
-const gatedFields = new RegExp(
-  `\\.(${[
-    'PodSpec.resources|Volume.image|ResourceRequirements.claims|resourceClaims|resourceClaimStatuses|stopSignal',
-    'Pod(Status|Condition).observedGeneration|terminatingReplicas|tolerance|clusterTrustBundle|errorCode',
-    '(currentV|v)olumeAttributesClassName|modifyVolumeStatus|TypedObjectReference.namespace|allocatedResourcesStatus',
-    'LeaseSpec.(strategy|preferredHolder)|RollingUpdateStatefulSetStrategy.maxUnavailable|forNodes',
-    'nodeAllocatableUpdatePeriodSeconds|hostnameOverride|workloadRef|restartPolicyRules|fileKeyRef|podCertificate',
-    'declaredFeatures|extendedResourceClaimStatus|PodStatus.(allocatedR|r)esources|serviceAccountTokenInSecrets',
-  ].join('|')})$`,
-)
 
 function fieldsOf(name: string): readonly FieldSchema[] {
-  const isExcluded = (field: string) => serverFields.test(field) || gatedFields.test(field)
+  const isExcluded = (field: string) => serverFields.test(field)
   return [...definitionOf(name).fields.values()].filter((field) => !isExcluded(`${name}.${field.name}`))
 }
 

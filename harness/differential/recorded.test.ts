@@ -3,14 +3,14 @@ import { readFileSync } from 'node:fs'
 import t from 'tap'
 import { parseJsonText } from '../../api/meta/json-text.ts'
 import { trusted } from '../../api/meta/json.ts'
-import { startSkedia } from '../upstream/servers.ts'
+import { featuresOf, startSkedia } from '../upstream/servers.ts'
 import { Player } from './player.ts'
 import { type Difference, valuesAt } from './search.ts'
 
 const lines = readFileSync('harness/differential/recorded.jsonl', 'utf8').trimEnd().split('\n')
 
 void t.test('each recorded sequence ends as it does on kube-apiserver', async (t) => {
-  await using server = await startSkedia()
+  await using server = await startSkedia(featuresOf('1.33', true))
   const player = new Player(server)
   for (const [index, line] of lines.entries()) {
     const recorded = trusted<Difference>(parseJsonText(line))

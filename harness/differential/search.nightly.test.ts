@@ -1,5 +1,6 @@
 import { randomInt } from 'node:crypto'
 import t from 'tap'
+import { latestVersion } from '../../api/features.ts'
 import { stringifyJson } from '../../api/meta/json-text.ts'
 import { skip } from '../../platform/testing/skip.ts'
 import { findKubeApiserver } from '../e2e/kube-apiserver.ts'
@@ -15,7 +16,7 @@ void t.test('few generated sequences end differently than on kube-apiserver', { 
   if (findKubeApiserver() === undefined) return skip(t, 'needs kube-apiserver')
   const seed = randomInt(2 ** 31)
   let found = 0
-  for await (const difference of findDifferences(seed, sequences)) {
+  for await (const difference of findDifferences({ version: latestVersion, seed, count: sequences })) {
     found += 1
     t.comment(stringifyJson(difference))
   }

@@ -1,7 +1,8 @@
 /** Sends generated sequences to both servers, and shrinks each one on which they differ. */
 import fc from 'fast-check'
-import { deepEqual, withValueAt } from '../../api/meta/json.ts'
-import { type Server, startSkedia, startUpstream } from '../upstream/servers.ts'
+import type { KubernetesVersion } from '../../api/features.ts'
+import { deepEqual, fieldOf, withValueAt } from '../../api/meta/json.ts'
+import { featuresOf, type Server, startSkedia, startUpstream } from '../upstream/servers.ts'
 import { customSubject } from './custom-subjects.ts'
 import { deliberate } from './deliberate.ts'
 import { changesOf, type Observation } from './observation.ts'
@@ -24,12 +25,17 @@ const sequencesPerSchema = 40
 
 /** A third of the sequences use custom resources. The rest are spread evenly over built-in kinds. */
 export async function* findDifferences(
-  seed: number,
-  count: number,
+  {
+    version,
+    seed,
+    count,
+  }: { readonly version: KubernetesVersion; readonly seed: number; readonly count: number },
   onDeliberate: (name: string) => void = () => {},
 ): AsyncGenerator<Difference> {
-  await using upstream = await startUpstream()
-  await using skedia = await startSkedia()
+  await using upstream = await startUpstream(version)
+  // A change that has no feature gate shows in every release that a kube-apiserver emulates.
+  const minor = Number(fieldOf((await upstream.send('GET', '/version')).body, 'minor'))
+  await using skedia = await startSkedia({ ...featuresOf(version), minor })
   await copyDefaultClass(skedia, upstream)
   const players = [new Player(upstream), new Player(skedia)] as const
   const customs = fc.sample(customSubject, {
@@ -39,7 +45,7 @@ export async function* findDifferences(
   })
   // kube-apiserver delays creates for the first seconds of a definition, so all are installed at the start.
   for (const subject of customs) await players[0].prepare(subject)
-  const targets = [...builtInTargets]
+  const targets = [...builtInTargets].filter(([, { since = version }]) => since <= version)
   const builtIn = fc
     .constantFrom(...new Set(targets.map(([, { object }]) => object.kind)))
     .chain((kind) =>

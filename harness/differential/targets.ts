@@ -1,5 +1,6 @@
 /** Resolves the subject of a sequence to its object, its URL, and what must exist before it. */
 import { catalog } from '../../api/catalog.ts'
+import type { KubernetesVersion } from '../../api/features.ts'
 import type { KubeObject } from '../../api/kind.ts'
 import { hashOf } from '../../api/meta/hash.ts'
 import { apiVersionOf } from '../../api/meta/owner.ts'
@@ -9,6 +10,7 @@ import type { CustomSubject, Sequence } from './sequence.ts'
 
 export interface Target {
   readonly object: KubeObject
+  readonly since?: KubernetesVersion | undefined
   readonly collection: string
   /** Undefined for a custom resource. */
   readonly type: TypeSchema | undefined
@@ -21,12 +23,13 @@ const excludedKinds =
 
 export const builtInTargets: ReadonlyMap<string, Target> = new Map(
   topics()
-    .flatMap(subjectsOf)
-    .flatMap(({ name, object }): [string, Target][] => {
+    .flatMap((topic) => subjectsOf(topic))
+    .flatMap(({ name, object, since }): [string, Target][] => {
       const kind = catalog.find((one) => one.kind === object.kind && apiVersionOf(one) === object.apiVersion)
       if (!kind || kind.isAction || excludedKinds.test(kind.kind)) return []
       const root = kind.group === '' ? '/api/v1' : `/apis/${object.apiVersion}`
       const target: Target = {
+        since,
         object: { ...object, metadata: { ...object.metadata } },
         collection: `${root}${kind.namespaced ? `/namespaces/${name}` : ''}/${kind.resource}`,
         type: { kind: 'struct', name: kind.definition },

@@ -12,6 +12,7 @@ import {
   tokenCleanerInvariant,
 } from './credentials.ts'
 import { autoscalerInvariant, deploymentInvariant } from './deployments.ts'
+import { deviceTaintInvariant, resourceClaimInvariant } from './devices.ts'
 import type { Invariant } from './invariant.ts'
 import {
   disruptionInvariant,
@@ -44,6 +45,7 @@ import {
 } from './services.ts'
 import {
   attachDetachInvariant,
+  attributesClassInvariant,
   binderInvariant,
   claimProtectionInvariant,
   ephemeralVolumeInvariant,
@@ -62,6 +64,7 @@ export const invariants: Readonly<Record<string, Invariant>> = {
   'cronjob-controller': cronJobInvariant,
   'daemonset-controller': daemonSetInvariant,
   'deployment-controller': deploymentInvariant,
+  'device-taint-eviction-controller': deviceTaintInvariant,
   'disruption-controller': disruptionInvariant,
   'endpoints-controller': endpointsInvariant,
   'endpointslice-controller': endpointSliceInvariant,
@@ -82,6 +85,7 @@ export const invariants: Readonly<Record<string, Invariant>> = {
   'pod-garbage-collector-controller': podCollectorInvariant,
   'replicaset-controller': replicaSetInvariant,
   'replicationcontroller-controller': replicationControllerInvariant,
+  'resourceclaim-controller': resourceClaimInvariant,
   'resourcequota-controller': quotaInvariant,
   'root-ca-certificate-publisher-controller': rootCaInvariant,
   'service-cidr-controller': serviceCidrInvariant,
@@ -93,4 +97,5 @@ export const invariants: Readonly<Record<string, Invariant>> = {
   'ttl-after-finished-controller': ttlAfterFinishedInvariant,
   'ttl-controller': nodeTtlInvariant,
   'validatingadmissionpolicy-status-controller': policyStatusInvariant,
+  'volumeattributesclass-protection-controller': attributesClassInvariant,
 }

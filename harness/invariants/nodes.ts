@@ -15,6 +15,7 @@ import type { Node, Pod, Taint } from '../../api/types.ts'
 import { keyOf } from '../../client/index.ts'
 import type { ObjectChange, ObjectLog } from '../objects/object-log.ts'
 import { outOfServiceTaint, silentZone, zoneLabel } from '../workloads/outages.ts'
+import { allocationRules } from './devices.ts'
 import {
   beginsDeletion,
   firstProblem,
@@ -93,6 +94,7 @@ function bindingProblem(pod: Persisted<Pod>, view: View, change: ObjectChange<Po
 
 export const schedulerInvariant: Invariant = {
   safety: [
+    ...allocationRules,
     onUpdate(pods, (before, after, view, change) =>
       nodeOf(before) === nodeOf(after) ? undefined : bindingProblem(after, view, change),
     ),

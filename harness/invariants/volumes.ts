@@ -8,6 +8,7 @@ import { claimProtection, volumeProtection } from '../../api/core/volume-protect
 import { parseQuantity, toNumber } from '../../api/meta/quantity.ts'
 import type { PersistentVolumeClaim, Pod } from '../../api/persisted.ts'
 import { volumeAttachments } from '../../api/storage/volume-attachment.ts'
+import { volumeAttributesClasses } from '../../api/storage/volume-attributes-class.ts'
 import type { PersistentVolume } from '../../api/types.ts'
 import { keyOf } from '../../client/index.ts'
 import type { ObjectLog } from '../objects/object-log.ts'
@@ -256,4 +257,30 @@ export const attachDetachInvariant: Invariant = {
         `has attachments to [${own.map(({ spec }) => spec.nodeName)}], and pods on [${wanted}]`,
       )
     }),
+}
+
+export const attributesClassInvariant: Invariant = {
+  safety: [
+    on(volumeAttributesClasses, (change, view) => {
+      const users = view.lasting(
+        persistentVolumeClaims,
+        undefined,
+        ({ spec }) => spec?.volumeAttributesClassName === change.key,
+      )
+      return unless(
+        !removesFinalizer(change, 'kubernetes.io/vac-protection') || users.length === 0,
+        'was released while a claim uses it',
+      )
+    }),
+  ],
+  findWork: (objects) =>
+    firstProblem(objects.list(volumeAttributesClasses), (one) =>
+      unless(
+        isLive(one) ||
+          objects
+            .list(persistentVolumeClaims)
+            .some(({ spec }) => spec?.volumeAttributesClassName === one.metadata.name),
+        'is terminating, although nothing uses it',
+      ),
+    ),
 }

@@ -47,6 +47,7 @@ export interface Effect {
 
 const collectorFinalizers = { Orphan: ['orphan'], Foreground: ['foregroundDeletion'], Background: [] }
 const protections: Readonly<Record<string, string>> = {
+  volumeattributesclasses: 'kubernetes.io/vac-protection',
   persistentvolumeclaims: 'kubernetes.io/pvc-protection',
   persistentvolumes: 'kubernetes.io/pv-protection',
 }

@@ -2,13 +2,6 @@
  * The file format for recorded kube-apiserver outcomes: one line per field, listing the label and outcome of
  * each variation.
  */
-import type { Subject } from './subjects.ts'
-import type { Trial } from './trials.ts'
-
-/** `pod create spec.hostname = "other"` */
-export function keyOf(subject: Subject, { verb, variation }: Trial): string {
-  return `${subject.name} ${verb} ${variation.path.join('.')} = ${variation.label}`
-}
 
 export function formatOutcomes(outcomes: ReadonlyMap<string, string>): string {
   const lines = new Map<string, string>()

@@ -11,7 +11,7 @@ export const atField = ' here'
 
 /** Fields that vary between runs or clusters. */
 const volatile =
-  /^metadata\.(uid|resourceVersion|managedFields)|(creationTimestamp|last\w+Time)$|^spec\.(username|groups|extra)|^status\.(\w*[rR]ules|reason|error|incomplete|allowed)\b/
+  /^metadata\.(uid|resourceVersion|managedFields)|(creationTimestamp|timeAdded|last\w+Time)$|^spec\.(username|groups|extra)|^status\.(\w*[rR]ules|reason|error|incomplete|allowed)\b/
 const drawn = /(clusterIP|clusterIPs\.0|[nN]odePort|controller-uid)$/
 
 export function outcomeOf({ variation, expected, reply: { status, body, warnings } }: Trial): string {

@@ -1,6 +1,6 @@
 /** The two servers that are compared: Skedia's apiserver in virtual time, and a real kube-apiserver. */
 import { tmpdir } from 'node:os'
-import { resolveFeatures } from '../../api/features.ts'
+import { type Features, type KubernetesVersion, resolveFeatures } from '../../api/features.ts'
 import { ServerWorld } from '../../apiserver/server.fixture.ts'
 import { sleep } from '../../platform/clock.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
@@ -16,10 +16,18 @@ export interface Server extends AsyncDisposable {
   readonly wait: (ms: number) => Promise<void>
 }
 
-export async function startSkedia(...disabledPlugins: string[]): Promise<Server> {
+/** Both servers also serve the alpha version of the mutating policies, which is the only one in 1.33. */
+export function featuresOf(version: KubernetesVersion, isLenient = false): Features {
+  return resolveFeatures({ version, isLenient, gates: { MutatingAdmissionPolicy: true } })
+}
+
+export const runtimeConfig = { 'admissionregistration.k8s.io/v1alpha1': true }
+
+export async function startSkedia(features: Features, ...disabledPlugins: string[]): Promise<Server> {
   const world = new ServerWorld({ world: new SimWorld(1n), identity: simIdentity, tokenKey: simTokenKey })
   await world.start('a1', {
-    features: resolveFeatures({ version: '1.33', isLenient: true, gates: { MutatingAdmissionPolicy: true } }),
+    features,
+    runtimeConfig,
     admission: { disabled: ['ServiceAccount', ...disabledPlugins] },
   })
   return {
@@ -38,7 +46,7 @@ export async function startSkedia(...disabledPlugins: string[]): Promise<Server>
 }
 
 /** @throws if etcd or kube-apiserver is missing */
-export async function startUpstream(): Promise<Server> {
+export async function startUpstream(version: KubernetesVersion): Promise<Server> {
   const binary = findKubeApiserver()
   if (!binary || !hasEtcd())
     throw new Error('this needs etcd, and a kube-apiserver on the PATH or in SKEDIA_KUBE_APISERVER')
@@ -47,6 +55,7 @@ export async function startUpstream(): Promise<Server> {
   const etcd = new StoreCluster({ program: 'etcd', dir: `${dir}-etcd`, basePort: 11_010 })
   const flags = [
     '--allow-privileged',
+    `--emulated-version=${version}`,
     '--feature-gates=MutatingAdmissionPolicy=true',
     '--runtime-config=admissionregistration.k8s.io/v1alpha1=true',
   ]

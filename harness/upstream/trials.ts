@@ -1,6 +1,5 @@
 /** Sends every variation of a subject to an API server as a dry-run create, update or status update. */
-import { servedKinds } from '../../api/catalog.ts'
-import { resolveFeatures } from '../../api/features.ts'
+import { catalog, prereleaseKinds } from '../../api/catalog.ts'
 import type { Kind, KubeObject } from '../../api/kind.ts'
 import { fieldOf, withValueAt } from '../../api/meta/json.ts'
 import { apiVersionOf } from '../../api/meta/owner.ts'
@@ -28,9 +27,7 @@ export interface Trial {
   readonly reply: Reply
 }
 
-export const comparedKinds: readonly Kind[] = servedKinds(
-  resolveFeatures({ version: '1.33', gates: { MutatingAdmissionPolicy: true } }),
-)
+const comparedKinds: readonly Kind[] = [...catalog, ...prereleaseKinds]
 
 const unchanged: Variation = { path: ['unchanged'], label: 'valid', value: undefined, isPlausible: true }
 
@@ -105,4 +102,9 @@ function accepted({ status, body }: Reply): unknown {
   if (status !== 200 && status !== 201)
     throw new Error(`a valid object was rejected with ${status}: ${JSON.stringify(body)}`)
   return body
+}
+
+/** `pod create spec.hostname = "other"` */
+export function keyOf(subject: Subject, { verb, variation }: Trial): string {
+  return `${subject.name} ${verb} ${variation.path.join('.')} = ${variation.label}`
 }

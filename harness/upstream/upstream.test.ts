@@ -1,26 +1,24 @@
-/** Compares defaulting, validation and warnings with responses recorded from kube-apiserver 1.33.4. */
-
-import { readFileSync } from 'node:fs'
+/** Compares the latest release with responses recorded from kube-apiserver. */
 import t from 'tap'
+import { servedKinds } from '../../api/catalog.ts'
+import { latestVersion } from '../../api/features.ts'
 import { withValueAt } from '../../api/meta/json.ts'
 import { apiVersionOf } from '../../api/meta/owner.ts'
-import { keyOf, parseOutcomes } from './outcome-file.ts'
-import { atField, outcomeOf } from './outcome.ts'
-import { requestOutcomes } from './requests.ts'
-import { startSkedia } from './servers.ts'
-import { outcomesPath, subjectsOf, topics } from './subjects.ts'
-import { comparedKinds, prepareSubject, trialsOf } from './trials.ts'
+import { replayConformance } from './replay.conformance.ts'
+import { featuresOf, runtimeConfig, startSkedia } from './servers.ts'
+import { subjectsOf, topics } from './subjects.ts'
+import { prepareSubject } from './trials.ts'
 
-const differences = parseOutcomes(readFileSync(outcomesPath('differences'), 'utf8'))
+const features = featuresOf(latestVersion)
 
 void t.test('every kind that can be updated has a subject', async (t) => {
   const covered = new Set(
     topics()
-      .flatMap(subjectsOf)
+      .flatMap((topic) => subjectsOf(topic))
       .map(({ object }) => `${object.apiVersion} ${object.kind}`),
   )
   t.same(
-    comparedKinds
+    servedKinds(features, runtimeConfig)
       .filter(({ verbs }) => verbs.includes('update'))
       .map((kind) => `${apiVersionOf(kind)} ${kind.kind}`)
       .filter((name) => !covered.has(name)),
@@ -28,20 +26,13 @@ void t.test('every kind that can be updated has a subject', async (t) => {
   )
 })
 
-void t.test('verbs and options behave as upstream, except for known differences', async (t) => {
-  const recorded = parseOutcomes(readFileSync(outcomesPath('requests'), 'utf8'))
-  await using server = await startSkedia()
-  const outcomes = await requestOutcomes((...request) => server.wait(200).then(() => server.send(...request)))
-  for (const [key, found] of outcomes) t.equal(found, differences.get(key) ?? recorded.get(key), key)
-})
-
 void t.test(
   'every kind can migrate from client-side to server-side apply, and reapplying is a no-op',
   async (t) => {
     // Disable this plugin: as upstream, an apply cannot remove the tolerations that it adds to a pod.
-    await using server = await startSkedia('DefaultTolerationSeconds')
+    await using server = await startSkedia(features, 'DefaultTolerationSeconds')
     const headers = { 'content-type': 'application/apply-patch+yaml' }
-    for (const subject of topics().flatMap(subjectsOf)) {
+    for (const subject of topics().flatMap((topic) => subjectsOf(topic))) {
       const { kind, object, collection } = await prepareSubject(server.send, subject)
       if (kind.isAction) continue
       const annotation = ['metadata', 'annotations', 'kubectl.kubernetes.io/last-applied-configuration']
@@ -65,24 +56,4 @@ void t.test(
   },
 )
 
-t.setTimeout(600_000)
-for (const topic of topics()) {
-  void t.test(
-    `${topic}: every variation behaves as upstream, except for known differences`,
-    { timeout: 300_000 },
-    async (t) => {
-      const recorded = parseOutcomes(readFileSync(outcomesPath(topic), 'utf8'))
-      await using server = await startSkedia()
-      for (const subject of subjectsOf(topic)) {
-        const surprises: object[] = []
-        for await (const trial of trialsOf(server.send, subject)) {
-          const key = keyOf(subject, trial)
-          const [found, wanted] = [outcomeOf(trial), differences.get(key) ?? recorded.get(key)]
-          // It is acceptable to name the varied field where upstream names a different one.
-          if (found !== wanted && found !== `${wanted}${atField}`) surprises.push({ key, found, wanted })
-        }
-        t.same(surprises, [], subject.name)
-      }
-    },
-  )
-}
+replayConformance(t, features)

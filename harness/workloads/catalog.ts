@@ -10,6 +10,7 @@ import {
   statefulSetsWorkload,
 } from './applications.ts'
 import { csiWorkload } from './csi.ts'
+import { attributesWorkload, devicesWorkload } from './devices.ts'
 import {
   containersWorkload,
   endpointsWorkload,
@@ -66,6 +67,8 @@ export const clusterWorkloads: readonly Workload[] = [
   replicationWorkload,
   credentialsWorkload,
   certificatesWorkload,
+  devicesWorkload,
+  attributesWorkload,
 ]
 
 /** For a cluster on the model API, which also has a CSI driver and in which minutes pass quickly. */

@@ -27,8 +27,8 @@ export class CsiDriver {
   /** Connects lazily. */
   constructor({ network, rootDir, endpoint }: CsiDriverOptions) {
     this.#rootDir = rootDir
-    this.#isInPod = rootDir !== defaultKubeletRoot && endpoint.startsWith(`${defaultKubeletRoot}/`)
-    const host = this.#isInPod ? `${rootDir}${endpoint.slice(defaultKubeletRoot.length)}` : endpoint
+    const host = hostPathOf(rootDir, endpoint)
+    this.#isInPod = host !== endpoint
     this.#client = new RpcClient(network, host)
   }
 
@@ -48,4 +48,11 @@ export class CsiDriver {
   close(): void {
     this.#client.close()
   }
+}
+
+/** A plugin in a pod sees the kubelet's root directory at the default path. */
+export function hostPathOf(rootDir: string, path: string): string {
+  return path.startsWith(`${defaultKubeletRoot}/`) && !path.startsWith(`${rootDir}/`)
+    ? `${rootDir}${path.slice(defaultKubeletRoot.length)}`
+    : path
 }

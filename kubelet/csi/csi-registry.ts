@@ -18,7 +18,8 @@ import type { Clock, Timer } from '../../platform/clock.ts'
 import type { Log } from '../../platform/log.ts'
 import type { Network } from '../../platform/network.ts'
 import type { TaskGroup } from '../../platform/tasks.ts'
-import { CsiDriver } from './csi-driver.ts'
+import type { DraPlugins } from '../devices/dra-plugins.ts'
+import { CsiDriver, hostPathOf } from './csi-driver.ts'
 import type { CsiHost } from './csi-host.ts'
 
 const retryMs = 5000
@@ -34,6 +35,8 @@ export interface CsiRegistryOptions {
   readonly nodeName: string
   readonly host: CsiHost
   readonly tasks: TaskGroup
+  /** DRA drivers register in the same directory. */
+  readonly deviceDrivers: Pick<DraPlugins, 'has' | 'add' | 'retain'>
 }
 
 /** A driver that is ready for calls. */
@@ -69,6 +72,12 @@ export class CsiRegistry {
     this.#watch = host.watchSockets(() => this.#requestSync())
     tasks.signal.addEventListener('abort', () => this.#close(), { once: true })
     this.#requestSync()
+  }
+
+  /** Writes the CSINode again, which is deleted along with its Node. */
+  republish(): void {
+    this.#isWritten = false
+    if (this.#watch !== undefined) this.#requestSync()
   }
 
   get(name: string): RegisteredDriver | undefined {
@@ -111,9 +120,10 @@ export class CsiRegistry {
       this.#isWritten = false
       this.#options.platform.log.info('CSI driver deregistered', { driver: name })
     }
+    this.#options.deviceDrivers.retain(sockets)
     let failure: unknown
     for (const socket of sockets) {
-      if (this.#registrations.has(socket)) continue
+      if (this.#registrations.has(socket) || this.#options.deviceDrivers.has(socket)) continue
       try {
         await this.#register(socket, signal)
       } catch (error) {
@@ -129,10 +139,19 @@ export class CsiRegistry {
     const { network, log } = platform
     const registrar = new CsiDriver({ network, rootDir: host.rootDir, endpoint: socket })
     try {
-      const { type, name = '', endpoint = '' } = await registrar.call<PluginInfo>('GetInfo', {}, signal)
+      const info = await registrar.call<PluginInfo>('GetInfo', {}, signal)
+      const { type, name = '', endpoint = socket, supportedVersions = [] } = info
       if (type !== 'CSIPlugin') {
-        const error = `unsupported plugin type ${type}: expected CSIPlugin`
-        await registrar.call('NotifyRegistrationStatus', { error }, signal)
+        const error =
+          type === 'DRAPlugin'
+            ? this.#options.deviceDrivers.add(
+                socket,
+                name,
+                hostPathOf(host.rootDir, endpoint),
+                supportedVersions,
+              )
+            : `unsupported plugin type ${type}: expected CSIPlugin or DRAPlugin`
+        await registrar.call('NotifyRegistrationStatus', { pluginRegistered: !error, error }, signal)
         return
       }
       const driver = new CsiDriver({ network, rootDir: host.rootDir, endpoint })
@@ -174,6 +193,7 @@ interface PluginInfo {
   readonly type?: string
   readonly name?: string
   readonly endpoint?: string
+  readonly supportedVersions?: readonly string[]
 }
 
 interface NodeInfo {

@@ -21,9 +21,12 @@ import type {
   SecretReference,
 } from '../../api/types.ts'
 import type { ApiClient } from '../../client/index.ts'
-import type { Crypto } from '../../platform/crypto.ts'
+import { messageOf } from '../../platform/assert.ts'
+import { sleep } from '../../platform/clock.ts'
 import { grpcCodes } from '../../platform/grpc.ts'
 import { toHex } from '../../platform/hex.ts'
+import type { TaskGroup } from '../../platform/tasks.ts'
+import type { KubeletPlatform } from '../platform.ts'
 import type { Pod } from '../pod.ts'
 import { requestPodToken } from '../volumes/pod-token.ts'
 import { VolumeError } from '../volumes/volume-content.ts'
@@ -33,10 +36,11 @@ import type { CsiRegistry, RegisteredDriver } from './csi-registry.ts'
 
 export interface CsiVolumesOptions {
   readonly client: ApiClient
-  readonly crypto: Pick<Crypto, 'digest'>
   readonly nodeName: string
   readonly host: CsiHost
   readonly registry: CsiRegistry
+  readonly platform: Pick<KubeletPlatform, 'clock' | 'crypto' | 'log'>
+  readonly tasks: TaskGroup
 }
 
 /** A volume to be mounted for a pod. */
@@ -52,12 +56,16 @@ export interface CsiMount {
   readonly isReadOnly: boolean
 }
 
+const unstageRetryMs = 2000
+
 type TextMap = Readonly<Record<string, string>>
 
 export class CsiVolumes {
   readonly #options: CsiVolumesOptions
   /** Mounts made by this process. Recorded ones may have been lost in a reboot. */
   readonly #mounted = new Set<string>()
+  /** The targets whose unstaging waits for another try. */
+  readonly #unstaging = new Set<string>()
   /** The tail of each volume's operation queue. */
   readonly #queues = new Map<string, Promise<unknown>>()
 
@@ -190,12 +198,14 @@ export class CsiVolumes {
       await driver.call('NodeStageVolume', { ...request, ...staging }, signal)
     }
     host.makeDirectory(parentOf(publication.target))
+    const tokens = await this.#tokens(pod, features, signal)
+    const areSecret = features.serviceAccountTokenInSecrets === true
     const publish = {
-      secrets: await this.#secret(csi.nodePublishSecretRef, signal),
+      secrets: { ...(await this.#secret(csi.nodePublishSecretRef, signal)), ...(areSecret && tokens) },
       stagingTargetPath,
       targetPath: driver.toDriverPath(publication.target),
       readonly: mount.isReadOnly,
-      volumeContext: { ...request.volumeContext, ...(await this.#tokens(pod, features, signal)) },
+      volumeContext: { ...request.volumeContext, ...(!areSecret && tokens) },
     }
     await driver.call('NodePublishVolume', { ...request, ...publish }, signal)
     if (features.requiresRepublish !== true) this.#mounted.add(publication.target)
@@ -205,16 +215,47 @@ export class CsiVolumes {
   async #unmount(publication: Publication): Promise<void> {
     const { host } = this.#options
     const { driver } = this.#driver(publication.driver)
-    const { volumeHandle: volumeId, target, staging } = publication
+    const { volumeHandle: volumeId, target } = publication
     await driver.call('NodeUnpublishVolume', { volumeId, targetPath: driver.toDriverPath(target) })
+    this.#mounted.delete(target)
+    await host.removeDirectory(target)
+    // The pod may go now. The record stays, and keeps the volume attached, until the volume is unstaged.
+    await this.#unstage(publication).catch((error: unknown) => this.#unstageLater(publication, error))
+  }
+
+  #unstageLater(publication: Publication, error: unknown): void {
+    const { tasks, platform } = this.#options
+    platform.log.warn('failed to unstage a volume; retrying', {
+      volume: publication.volumeHandle,
+      error: messageOf(error),
+    })
+    if (this.#unstaging.has(publication.target)) return
+    this.#unstaging.add(publication.target)
+    tasks.run('unstage a volume', async (signal) => {
+      await sleep(platform.clock, unstageRetryMs, signal)
+      this.#unstaging.delete(publication.target)
+      await this.#serialized(publication, () => this.#unmount(publication)).catch((again: unknown) =>
+        this.#unstageLater(publication, again),
+      )
+    })
+  }
+
+  /** Finishes the unmounts that an earlier kubelet left, of pods that it had already forgotten. */
+  releaseOrphans(isKnown: (podUid: string) => boolean): void {
+    for (const publication of this.#options.host.publications())
+      if (!isKnown(publication.podUid)) this.#unstageLater(publication, new Error('its pod is gone'))
+  }
+
+  async #unstage(publication: Publication): Promise<void> {
+    const { host } = this.#options
+    const { driver } = this.#driver(publication.driver)
+    const { volumeHandle: volumeId, target, staging } = publication
     const isShared = host.publications().some((one) => one.staging === staging && one.target !== target)
     if (staging !== '' && !isShared) {
       await driver.call('NodeUnstageVolume', { volumeId, stagingTargetPath: driver.toDriverPath(staging) })
       await host.removeDirectory(staging)
       await host.removeDirectory(parentOf(staging))
     }
-    this.#mounted.delete(target)
-    await host.removeDirectory(target)
     host.forget(publication)
   }
 
@@ -230,8 +271,8 @@ export class CsiVolumes {
 
   /** The publish context from the VolumeAttachment. @throws VolumeError until the volume is attached */
   async #attachment({ csi, specName }: CsiMount, signal: AbortSignal): Promise<TextMap> {
-    const { client, crypto, nodeName } = this.#options
-    const name = attachmentNameOf(csi, nodeName, (text) => toHex(crypto.digest(text)))
+    const { client, platform, nodeName } = this.#options
+    const name = attachmentNameOf(csi, nodeName, (text) => toHex(platform.crypto.digest(text)))
     try {
       const { status } = await client.resource(volumeAttachments).get(name, { signal })
       if (status?.attached === true) return status.attachmentMetadata ?? {}
@@ -263,8 +304,8 @@ export class CsiVolumes {
 
   /** The staging path. The handle is hashed because it can contain any character. */
   #stagingOf({ driver, volumeHandle }: CSIPersistentVolumeSource): string {
-    const { host, crypto } = this.#options
-    const name = toHex(crypto.digest(volumeHandle))
+    const { host, platform } = this.#options
+    const name = toHex(platform.crypto.digest(volumeHandle))
     return `${host.rootDir}/plugins/kubernetes.io/csi/${driver}/${name}/globalmount`
   }
 }

@@ -17,6 +17,7 @@ import {
   one,
 } from '../../platform/protobuf/sparse.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
+import { DraPlugins } from '../devices/dra-plugins.ts'
 import { CsiTestDriver, type TestDriverOptions } from '../testing/csi-test-driver.ts'
 import { MemoryApi } from '../testing/memory-api.ts'
 import { podOf } from '../testing/pod-fixtures.ts'
@@ -67,7 +68,8 @@ async function nodeWithDriver(
   const tasks = new TaskGroup((error) => {
     throw error
   })
-  const registry = new CsiRegistry({ platform, client, nodeName: 'n1', host, tasks })
+  const common = { platform, client, nodeName: 'n1', host, tasks }
+  const registry = new CsiRegistry({ ...common, deviceDrivers: new DraPlugins(common) })
   const driver = new CsiTestDriver({
     platform,
     name,
@@ -87,7 +89,7 @@ async function nodeWithDriver(
     while (!condition()) await new Promise((resolve) => setImmediate(resolve))
   }
   await until(() => driver.methodsCalled().includes('NotifyRegistrationStatus'))
-  const volumes = new CsiVolumes({ client, crypto: platform.crypto, nodeName: 'n1', host, registry })
+  const volumes = new CsiVolumes({ ...common, registry })
   return { rootDir, client, host, registry, driver, volumes, until }
 }
 
@@ -174,6 +176,18 @@ t.test('a failed mount is still torn down, and a failed teardown keeps its recor
   driver.failing = {}
   await volumes.release('uid-a')
   t.same(host.publications(), [])
+})
+
+t.test('a pod does not wait for its volume to be unstaged, which is retried', async (t) => {
+  const { client, driver, volumes, host, until } = await nodeWithDriver(t)
+  await client.resource(csiDrivers).create(withoutAttaching)
+  await volumes.mount(mountOf('a'), signal)
+  driver.failing = { NodeUnstageVolume: 'busy' }
+  await volumes.release('uid-a')
+  t.equal(host.publications().length, 1)
+  driver.failing = {}
+  await until(() => host.publications().length === 0)
+  t.equal(driver.methodsCalled().at(-1), 'NodeUnstageVolume')
 })
 
 t.test('paths are translated for a driver in a pod', async (t) => {

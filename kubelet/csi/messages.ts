@@ -143,6 +143,7 @@ export const methods = {
       parameters: map(4),
       secrets: map(5),
       accessibilityRequirements: one(7, { requisite: many(1, topology), preferred: many(2, topology) }),
+      mutableParameters: map(8),
     },
     { volume: one(1, volume) },
   ),
@@ -176,6 +177,12 @@ export const methods = {
       volumeCapability: one(4, capability),
     },
     { capacityBytes: int(1), nodeExpansionRequired: flag(2) },
+  ),
+  ControllerModifyVolume: method(
+    controller,
+    'ControllerModifyVolume',
+    { volumeId: text(1), secrets: map(2), mutableParameters: map(3) },
+    nothing,
   ),
   GetCapacity: method(
     controller,

@@ -1,6 +1,6 @@
 /** Protobuf tables for the device plugin API. Source: k8s.io/kubelet, deviceplugin/v1beta1/api.proto. */
 import { flag, int, repeated, text } from '../../platform/protobuf/field.ts'
-import { many, map, type MessageOf } from '../../platform/protobuf/sparse.ts'
+import { many, map, type MessageOf, one } from '../../platform/protobuf/sparse.ts'
 import { method } from '../rpc/method.ts'
 
 export const pluginVersion = 'v1beta1'
@@ -40,4 +40,25 @@ export const deviceMethods = {
   ),
   allocate: method(plugin, 'Allocate', { containers: many(1, ids) }, { containers: many(1, grant) }),
   preStart: method(plugin, 'PreStartContainer', ids, {}),
+}
+
+const claims = { claims: many(1, { namespace: text(1), uid: text(2), name: text(3) }) }
+const prepared = { requestNames: repeated(text(1)), cdiDeviceIds: repeated(text(4)) }
+
+export type PreparedDevice = MessageOf<typeof prepared>
+
+/** The versions of the DRA plugin protocol, preferred first. Their messages are the same. */
+export const draServices = ['v1.DRAPlugin', 'v1beta1.DRAPlugin']
+
+/** The responses are maps by claim uid. */
+export function draMethods(version: string) {
+  const service = `k8s.io.kubelet.pkg.apis.dra.${version}`
+  return {
+    prepare: method(service, 'NodePrepareResources', claims, {
+      claims: many(1, { uid: text(1), result: one(2, { devices: many(1, prepared), error: text(2) }) }),
+    }),
+    unprepare: method(service, 'NodeUnprepareResources', claims, {
+      claims: many(1, { uid: text(1), result: one(2, { error: text(1) }) }),
+    }),
+  }
 }

@@ -36,7 +36,7 @@ t.test('unused pulled images are collected, largest first', async (t) => {
   )
 })
 
-async function cleaned(usedAtFirst: number): Promise<readonly string[]> {
+async function cleaned(usedAtFirst: number, mounted: readonly string[] = []): Promise<readonly string[]> {
   const removed: string[] = []
   let used = usedAtFirst
   await cleanOnce(silentLog, {
@@ -51,6 +51,7 @@ async function cleaned(usedAtFirst: number): Promise<readonly string[]> {
       },
     },
     runtime: { list: async () => [recordOf('c', { imageId: 'used' })] },
+    volumes: { mountedImages: () => mounted },
     usage: async () => ({
       memoryAvailableBytes: 0,
       processesAvailable: 0,
@@ -65,4 +66,5 @@ t.test('garbage collection starts above 85% disk usage and stops at 80%', async 
   t.same(await cleaned(84), [])
   t.same(await cleaned(95), ['large'])
   t.same(await cleaned(100), ['large'])
+  t.notOk((await cleaned(100, ['large'])).includes('large'), 'an image volume keeps its image')
 })

@@ -43,7 +43,7 @@ export function removable(
 
 export async function cleanOnce(
   log: Log,
-  host: Pick<NodeHost, 'images' | 'runtime' | 'usage'>,
+  host: Pick<NodeHost, 'images' | 'runtime' | 'volumes' | 'usage'>,
 ): Promise<void> {
   if (shareUsed(await host.usage()) < highShare) return
   await removeUnusedImages(log, host, async () => shareUsed(await host.usage()) < lowShare)
@@ -52,10 +52,13 @@ export async function cleanOnce(
 /** Deletes unused images one at a time until enough space is free. */
 export async function removeUnusedImages(
   log: Log,
-  host: Pick<NodeHost, 'images' | 'runtime'>,
+  host: Pick<NodeHost, 'images' | 'runtime' | 'volumes'>,
   isEnough: () => Promise<boolean>,
 ): Promise<void> {
-  const usedIds = new Set((await host.runtime.list()).map((record) => record.imageId))
+  const usedIds = new Set([
+    ...(await host.runtime.list()).map((record) => record.imageId),
+    ...host.volumes.mountedImages(),
+  ])
   for (const image of removable(await host.images.list(), usedIds)) {
     if (await host.images.remove(image.id))
       log.info('removed an unused image to free disk space', { image: image.names[0] ?? image.id })

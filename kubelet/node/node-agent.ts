@@ -6,7 +6,7 @@
 import { leases } from '../../api/coordination/lease.ts'
 import { nodes } from '../../api/core/node.ts'
 import { deepEqual } from '../../api/meta/json.ts'
-import { isAlreadyExists, isConflict, isNotFound } from '../../api/meta/status.ts'
+import { ApiError, isAlreadyExists, isConflict, isNotFound } from '../../api/meta/status.ts'
 import type { Node } from '../../api/persisted.ts'
 import type { Lease } from '../../api/types.ts'
 import type { ApiClient } from '../../client/index.ts'
@@ -121,13 +121,18 @@ export class NodeAgent {
   async #repeat(what: string, signal: AbortSignal, work: () => Promise<void>): Promise<void> {
     const { clock, log } = this.#options.platform
     let retryMs = retryMinMs
+    let reported = ''
     while (!signal.aborted) {
       try {
         await work()
         retryMs = retryMinMs
       } catch (error) {
         if (signal.aborted) return
-        log.debug(`failed to update the ${what}; retrying`, { error: messageOf(error) })
+        // A refusal needs a person's attention, unlike an outage or a conflict.
+        const isRefused = error instanceof ApiError && [400, 401, 403, 413, 422].includes(error.code)
+        const isNews = isRefused && retryMs === retryMaxMs && reported !== messageOf(error)
+        if (isNews) reported = messageOf(error)
+        log[isNews ? 'warn' : 'debug'](`failed to update the ${what}; retrying`, { error: messageOf(error) })
         await sleep(clock, jitter(this.#random, retryMs, 0.4), signal)
         retryMs = Math.min(retryMs * 2, retryMaxMs)
       }

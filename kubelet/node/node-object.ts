@@ -2,6 +2,7 @@
  * Builds the Node object and its status. Pure.
  * Source: kubelet `nodestatus/setters.go`; well-known labels.
  */
+import { declaredFeaturesOf } from '../../api/core/declared-features.ts'
 import { defaultFeatures, gitVersionOf } from '../../api/features.ts'
 import { setCondition } from '../../api/meta/conditions.ts'
 import {
@@ -159,6 +160,7 @@ export function withNodeStatus(node: Node, observation: NodeObservation): Node {
         features: { recursiveReadOnlyMounts: false, userNamespaces: hasFeature(runtime, 'userNamespaces') },
       })),
       features: { supplementalGroupsPolicy: hasFeature(runtime, 'supplementalGroupsPolicy') },
+      declaredFeatures: declaredFeaturesOf(config.features ?? defaultFeatures),
       images: imagesOf(observation.images),
       volumesInUse: observation.volumesInUse?.length ? observation.volumesInUse : undefined,
     },

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { defaultFeatures } from '../../api/features.ts'
 import type { Container } from '../../api/types.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
 import { SimWorld } from '../../platform/sim/index.ts'
@@ -23,7 +24,7 @@ function probed(more: Partial<Container>, wasReady = false) {
     network: Object.assign(Object.create(fake.network) as typeof fake.network, { get }),
   } // unsafe: the fake's network with another `get`
   const tasks = new TaskGroup(() => {})
-  const context = { platform, host } as unknown as WorkerContext // unsafe: probes use nothing else of it
+  const context = { platform, host, features: defaultFeatures } as unknown as WorkerContext // unsafe: probes use nothing else of it
   const probes = new ContainerProbes({
     context,
     container: containerOf('c', more),

@@ -4,12 +4,15 @@
  */
 import { canonicalPath } from '../../platform/canonical-path.ts'
 import type { Files } from '../../platform/files.ts'
-import { mountPointsUnder } from '../../platform/mounts.ts'
+import { isMountPoint, mountPointsUnder } from '../../platform/mounts.ts'
 import type { Processes } from '../../platform/processes.ts'
-import type { StorageHost } from './storage-host.ts'
+import { Semaphore } from '../../platform/semaphore.ts'
+import type { DeviceMount, StorageHost } from './storage-host.ts'
 
 /** Trees may be large. */
 const treeTimeoutMs = 600_000
+const formattable = new Set(['ext2', 'ext3', 'ext4', 'xfs'])
+const blkidNothingFound = 2
 const groupBits = 0o2070
 
 export class LinuxStorageHost implements StorageHost {
@@ -17,6 +20,8 @@ export class LinuxStorageHost implements StorageHost {
   readonly #processes: Processes
   readonly #volumesDir: string
   readonly #pods: string
+  /** Two pods can start on the same blank device. */
+  readonly #formatting = new Semaphore(1)
 
   constructor(options: { readonly files: Files; readonly processes: Processes; readonly rootDir: string }) {
     this.#files = options.files
@@ -45,16 +50,46 @@ export class LinuxStorageHost implements StorageHost {
     await this.#processes.run({ command: 'rm', args, timeoutMs: treeTimeoutMs })
   }
 
-  async applyFsGroup(path: string, group: number): Promise<void> {
-    const run = (command: string, ...args: string[]) =>
-      this.#processes.run({ command, args, timeoutMs: treeTimeoutMs })
-    await run('chgrp', '-R', '-h', String(group), '--', path)
-    await run('chmod', '-R', 'g+rwX', '--', path)
-    await run('find', path, '-type', 'd', '-exec', 'chmod', 'g+s', '{}', '+')
+  async mountDevice(
+    podUid: string,
+    volume: string,
+    { path, fsType, options }: DeviceMount,
+  ): Promise<string | undefined> {
+    const target = `${this.#pods}/${podUid}/volumes/${volume}`
+    const found = await this.#run('stat', ['-L', '-c', '%F', '--', path], true)
+    if (!found.stdout.startsWith('block')) return undefined
+    if (this.#files.exists(target) && isMountPoint(this.#files, target)) return target
+    if (!formattable.has(fsType)) throw new Error(`fsType must be one of ${[...formattable].join(', ')}`)
+    await this.#formatting.run(async () => {
+      // Any signature, such as a partition table, means that the device holds data. So might a read error.
+      const probe = await this.#run('blkid', ['--probe', path], true)
+      if (probe.code === blkidNothingFound && probe.stderr === '')
+        await this.#run(`mkfs.${fsType}`, ['-q', path])
+    })
+    this.#files.makeDirectory(target)
+    try {
+      await this.#run('mount', ['-t', fsType, '-o', ['defaults', ...options].join(','), path, target])
+    } catch (error) {
+      await this.#run('rmdir', [target], true)
+      throw error
+    }
+    return target
+  }
+
+  async growFilesystem(device: string, path: string): Promise<void> {
+    const { stdout } = await this.#run('stat', ['-f', '-c', '%T', '--', path])
+    await (stdout.trim() === 'xfs' ? this.#run('xfs_growfs', [path]) : this.#run('resize2fs', [device]))
+  }
+
+  async applyFsGroup(link: string, group: number): Promise<void> {
+    const path = canonicalPath(this.#files, link)
+    await this.#run('chgrp', ['-R', '-h', String(group), '--', path])
+    await this.#run('chmod', ['-R', 'g+rwX', '--', path])
+    await this.#run('find', [path, '-type', 'd', '-exec', 'chmod', 'g+s', '{}', '+'])
   }
 
   hasFsGroup(path: string, group: number): boolean {
-    const found = this.#files.stat(path)
+    const found = this.#files.stat(canonicalPath(this.#files, path))
     return found?.gid === group && (found.mode & groupBits) === groupBits
   }
 
@@ -62,6 +97,10 @@ export class LinuxStorageHost implements StorageHost {
     const directory = `${this.#pods}/${podUid}/volumes`
     this.#files.makeDirectory(directory)
     this.#files.symlink(path, `${directory}/${volume}`)
+  }
+
+  #run(command: string, args: readonly string[], allowFailure = false) {
+    return this.#processes.run({ command, args, allowFailure, timeoutMs: treeTimeoutMs })
   }
 
   /** @throws Error unless the path is a direct child of the volumes directory */

@@ -5,9 +5,11 @@
  * the visible names link through `..data`. An update writes a new directory and swaps that one link.
  * Source: kubelet `volume/util/atomic_writer.go`, `volume/emptydir`, `subpath`.
  */
+import { fieldOf } from '../../api/meta/json.ts'
 import type { Files } from '../../platform/files.ts'
 import { isMountPoint, unmountUnder } from '../../platform/mounts.ts'
 import type { Processes } from '../../platform/processes.ts'
+import { mountOverlay } from '../runtime/oci/bundle.ts'
 import type { NodeView } from '../runtime/oci/container-logs.ts'
 import { readFilesystemStats } from '../runtime/oci/machine.ts'
 import { openInside } from '../runtime/oci/open-inside.ts'
@@ -22,6 +24,7 @@ export interface LinuxVolumeHostOptions {
 }
 
 const mountTimeoutMs = 30_000
+const envFileBytesMax = 1 << 20
 const measureTimeoutMs = 120_000
 
 export class LinuxVolumeHost implements VolumeHost {
@@ -53,7 +56,8 @@ export class LinuxVolumeHost implements VolumeHost {
       await this.#processes.run({ command: 'mount', args, timeoutMs: mountTimeoutMs })
     }
     if (options.fsGroup !== undefined) this.#files.chown(path, 0, options.fsGroup)
-    this.#files.chmod(path, options.fsGroup === undefined ? 0o777 : 0o2777)
+    const sticky = medium === 'memory' ? 0o1000 : 0
+    this.#files.chmod(path, (options.fsGroup === undefined ? 0o777 : 0o2777) | sticky)
     return path
   }
 
@@ -164,6 +168,55 @@ export class LinuxVolumeHost implements VolumeHost {
     } finally {
       opened.close()
     }
+  }
+
+  readFile(podUid: string, volume: string, path: string): string | undefined {
+    try {
+      const opened = openInside(this.#volume(podUid, volume), path, {
+        createsMissing: false,
+        onEscape: 'refuse',
+      })
+      try {
+        return opened.readText(envFileBytesMax)
+      } finally {
+        opened.close()
+      }
+    } catch (error) {
+      if (fieldOf(error, 'code') === 'ENOENT') return undefined
+      throw error
+    }
+  }
+
+  async mountImage(
+    podUid: string,
+    volume: string,
+    { id, layers }: Parameters<VolumeHost['mountImage']>[2],
+  ): Promise<string> {
+    const path = this.#volume(podUid, volume)
+    if (this.#files.exists(path) && isMountPoint(this.#files, path)) return path
+    if (layers.length === 0) throw new Error('image volumes need the built-in runtime, not a CRI runtime')
+    // This directory keeps the image from being collected. It is also the second layer that overlayfs needs.
+    const marker = `${this.#root}/${podUid}/images/${volume}/${id.replace(':', '=')}`
+    for (const directory of [path, marker]) this.#files.makeDirectory(directory)
+    const platform = { files: this.#files, processes: this.#processes }
+    await mountOverlay(platform, {
+      source: 'overlay',
+      layers: [marker, ...layers],
+      options: 'ro,nosuid,nodev',
+      target: path,
+    })
+    return path
+  }
+
+  mountedImages(): readonly string[] {
+    return this.#files
+      .list(this.#root)
+      .map((podUid) => `${this.#root}/${podUid}/images`)
+      .filter((directory) => this.#files.exists(directory))
+      .flatMap((directory) =>
+        this.#files.list(directory).flatMap((name) => this.#files.list(`${directory}/${name}`)),
+      )
+      .map((name) => name.replace('=', ':'))
   }
 
   async writePodFile(podUid: string, name: string, content: string): Promise<string> {

@@ -106,14 +106,23 @@ export class NodeStorage {
       const specName = bound.metadata.name
       const mount = { pod, volume: volume.name, specName, spec, csi, isEphemeral: false, isReadOnly }
       const path = await this.#mountCsi(mount, isMounted, signal)
-      if (waitsForNode(claim)) await this.#expand(mount, claim, signal)
+      await this.#expand(claim, (sizeBytes) => this.#options.csi?.expand(mount, sizeBytes, signal), signal)
       return path
     }
-    const path = await this.#pathOf(bound)
+    const { host } = this.#options
+    const { local, mountOptions: options = [] } = spec
+    const device = local && !isBlock && { path: local.path, fsType: local.fsType || 'ext4', options }
+    const onDevice = device ? await host.mountDevice?.(podUid, volume.name, device) : undefined
+    const path = onDevice ?? (await this.#pathOf(bound))
+    const grow = async () => {
+      if (device && onDevice) await host.growFilesystem?.(device.path, onDevice)
+      return 0
+    }
+    await this.#expand(claim, grow, signal)
     if (isMounted) return path
     // fsGroup does not apply to hostPath or block volumes.
     if (spec.hostPath === undefined && !isBlock) await this.#applyFsGroup(pod, path)
-    this.#options.host.remember(podUid, volume.name, path)
+    if (onDevice === undefined) host.remember(podUid, volume.name, path)
     return path
   }
 
@@ -148,10 +157,15 @@ export class NodeStorage {
   }
 
   /** Expands the filesystem after a controller-side expansion, and updates the PVC's status. */
-  async #expand(mount: CsiMount, claim: PersistentVolumeClaim, signal: AbortSignal): Promise<void> {
-    const { csi, client, clock } = this.#options
+  async #expand(
+    claim: PersistentVolumeClaim,
+    grow: (sizeBytes: number) => Promise<number> | undefined,
+    signal: AbortSignal,
+  ): Promise<void> {
+    if (!waitsForNode(claim)) return
+    const { client, clock } = this.#options
     const wanted = requestedStorage(claim)
-    const sizeBytes = (await csi?.expand(mount, toWhole(wanted), signal)) ?? 0
+    const sizeBytes = (await grow(toWhole(wanted))) ?? 0
     const grown = sizeBytes > toWhole(wanted) ? quantityOf(sizeBytes, 'BinarySI') : wanted
     const now = formatTime(clock.wallMs())
     const status = expansionStatus(claim, { state: 'done', storage: formatQuantity(grown) }, now)

@@ -8,6 +8,7 @@ import type { Pod } from '../pod.ts'
 /** At most 63 characters, not ending in `-` or `.`. */
 export function hostnameOf(pod: Pod, nodeName: string): string {
   if (pod.spec?.hostNetwork === true) return nodeName
+  if (pod.spec?.hostnameOverride) return pod.spec.hostnameOverride
   const wanted = pod.spec?.hostname || pod.metadata.name || 'pod'
   return wanted.slice(0, 63).replace(/[-.]+$/, '')
 }
@@ -31,7 +32,9 @@ export function utsHostnameOf(pod: Pod, hostname: string, clusterDomain: string)
 /** Pods with a subdomain have a name in the cluster's DNS. */
 function domainOf(pod: Pod, clusterDomain: string): string {
   const subdomain = pod.spec?.subdomain
-  return subdomain ? `${subdomain}.${pod.metadata.namespace}.svc.${clusterDomain}` : ''
+  return subdomain && !pod.spec?.hostnameOverride
+    ? `${subdomain}.${pod.metadata.namespace}.svc.${clusterDomain}`
+    : ''
 }
 
 /** Generates /etc/hosts, including hostAliases. A `hostNetwork` pod starts from the node's file. */

@@ -11,6 +11,7 @@ import { messageOf } from '../../platform/assert.ts'
 import { type Clock, parseTime } from '../../platform/clock.ts'
 import { NetworkError } from '../../platform/network.ts'
 import { ContainerConfigError, expand, type EnvVariable, type PodFacts } from '../environment.ts'
+import type { ImageService } from '../images/image-service.ts'
 import { allContainersOf } from '../pod-model.ts'
 import type { Pod } from '../pod.ts'
 import type { ContainerDevice, ContainerMount } from '../runtime/oci-runtime.ts'
@@ -42,6 +43,7 @@ export class PodVolumes {
   readonly #client: ApiClient
   readonly #readConfigMap: ConfigMapReader
   readonly #host: VolumeHost
+  readonly #images: Pick<ImageService, 'find'>
   readonly #storage: NodeStorage
   readonly #skipsTokens: boolean
   readonly #currentPod: () => Pod
@@ -55,6 +57,7 @@ export class PodVolumes {
     readonly client: ApiClient
     readonly readConfigMap: ConfigMapReader
     readonly host: VolumeHost
+    readonly images: Pick<ImageService, 'find'>
     readonly storage: NodeStorage
     readonly skipsTokens: boolean
     /** Returns the current pod, because downward API volumes track its labels and annotations. */
@@ -64,6 +67,7 @@ export class PodVolumes {
     this.#client = options.client
     this.#readConfigMap = options.readConfigMap
     this.#host = options.host
+    this.#images = options.images
     this.#storage = options.storage
     this.#skipsTokens = options.skipsTokens
     this.#currentPod = options.pod
@@ -121,7 +125,7 @@ export class PodVolumes {
    * @throws VolumeError, ApiError, NetworkError
    */
   async refresh(facts: PodFacts, signal: AbortSignal): Promise<void> {
-    const volumes = this.#pod.spec?.volumes ?? []
+    const volumes = this.#pod.spec?.volumes?.filter(({ image }) => image === undefined) ?? []
     if (volumes.length === 0) return
     try {
       await this.#makeAll(volumes, facts, signal)
@@ -165,7 +169,7 @@ export class PodVolumes {
     const values = new Map(environment.map(({ name, value }) => [name, value]))
     const mounts: ContainerMount[] = []
     for (const [index, mount] of (container.volumeMounts ?? []).entries()) {
-      const path = this.#paths.get(mount.name)
+      const path = this.#paths.get(mount.name) ?? (await this.#mountImage(mount.name))
       if (path === undefined)
         throw new ContainerConfigError(
           `volumeMounts refers to "${mount.name}", which is not a volume of the pod`,
@@ -207,6 +211,16 @@ export class PodVolumes {
     })
   }
 
+  /** An image volume is pulled and mounted with the first container that uses it. */
+  async #mountImage(name: string): Promise<string | undefined> {
+    const reference = this.#pod.spec?.volumes?.find((one) => one.name === name)?.image?.reference
+    if (reference === undefined) return undefined
+    const image = await this.#images.find(reference)
+    if (image === undefined)
+      throw new ContainerConfigError(`image "${reference}" was removed from this node after it was pulled`)
+    return await this.#host.mountImage(this.#pod.metadata.uid, name, image)
+  }
+
   async #mountSubPath(
     container: Container,
     index: number,
@@ -231,7 +245,8 @@ export class PodVolumes {
     if (volume?.persistentVolumeClaim?.readOnly === true) return true
     return (
       volume !== undefined &&
-      (volume.configMap ?? volume.secret ?? volume.projected ?? volume.downwardAPI) !== undefined
+      (volume.configMap ?? volume.secret ?? volume.projected ?? volume.downwardAPI ?? volume.image) !==
+        undefined
     )
   }
 

@@ -1,10 +1,23 @@
 /** The host interface for persistent volumes: local-path directories and fsGroup ownership. */
 
+export interface DeviceMount {
+  readonly path: string
+  readonly fsType: string
+  readonly options: readonly string[]
+}
+
 export interface StorageHost {
   /** Creates a world-writable volume directory if it does not exist, and returns its host path. */
   createVolumeDirectory(name: string): Promise<string>
   /** Deletes a volume directory recursively. Idempotent. @throws Error for any other path */
   removeVolumeDirectory(path: string): Promise<void>
+  /**
+   * Mounts the file system of a block device as a volume of the pod, and returns its host path. A blank
+   * device is formatted first. Returns undefined if the path is not a block device.
+   */
+  mountDevice?(podUid: string, volume: string, device: DeviceMount): Promise<string | undefined>
+  /** Grows a mounted file system to the size of its device. */
+  growFilesystem?(device: string, path: string): Promise<void>
   /** Applies fsGroup recursively: group ownership, group write access, and setgid on directories. */
   applyFsGroup(path: string, group: number): Promise<void>
   /** Whether fsGroup is already applied to the volume's root. */

@@ -2,6 +2,7 @@
  * The host interface for pod volumes: directories, tmpfs mounts and files. Their content is computed by
  * `volume-content.ts`. The fake host stores nothing.
  */
+import type { Image } from '../images/image-service.ts'
 
 /** A file of a volume, its path relative to the volume. */
 export interface VolumeFile {
@@ -65,6 +66,12 @@ export interface VolumeHost {
     readonly volumePath: string
     readonly subPath: string
   }): Promise<string>
+  /** Undefined if the file does not exist. @throws Error if the path escapes the volume */
+  readFile(podUid: string, volume: string, path: string): string | undefined
+  /** Mounts an image read-only, unless the volume exists already, and returns its host path. */
+  mountImage(podUid: string, volume: string, image: Pick<Image, 'id' | 'layers'>): Promise<string>
+  /** The ids of the images that are mounted as volumes. */
+  mountedImages(): readonly string[]
   /** Writes a per-pod file, such as /etc/hosts, and returns its host path. */
   writePodFile(podUid: string, name: string, content: string): Promise<string>
   /** Unmounts and removes all of a pod's volumes. Idempotent. */

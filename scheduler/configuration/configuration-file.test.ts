@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs'
 import t from 'tap'
+import { trusted } from '../../api/meta/json.ts'
 import { extensionPoints } from '../framework/extension-points.ts'
 import { catalog } from '../plugins/catalog.ts'
 import { configurationOf } from '../testing/configured-cluster.ts'
@@ -22,8 +23,9 @@ void t.test('the output of kube-scheduler --write-config-to means the same as no
 })
 
 void t.test("the catalog lists each plugin's name and extension points", async (t) => {
+  const handle = fakeHandle()
   for (const { name, points, create } of catalog) {
-    const plugin = create(fakeHandle())
+    const plugin = create({ ...handle, listers: { ...handle.listers, devices: trusted({}) } })
     t.same(
       [name, points],
       [plugin.name, extensionPoints.filter((point) => plugin[point === 'queueSort' ? 'less' : point])],
@@ -46,6 +48,7 @@ profiles:
       'TaintToleration 3',
       'NodeAffinity 7',
       'NodeResourcesFit 1',
+      'DynamicResources 2',
       'NodeResourcesBalancedAllocation 1',
     ],
   )

@@ -1,5 +1,6 @@
 /** Reads a profile's `pluginConfig`. Source: the `…Args` types of kubescheduler.config.k8s.io/v1. */
 import { validateNodeAffinity, validateTopologySpread } from '../../api/core/scheduling-validation.ts'
+import { defaultFeatures } from '../../api/features.ts'
 import { decodePart } from '../../api/meta/field-decoding.ts'
 import { textAt } from '../../api/meta/file-fields.ts'
 import { isObject, trusted } from '../../api/meta/json.ts'
@@ -25,11 +26,13 @@ export function readPluginArguments(
 ): PluginArguments {
   const entries = profile.sections('pluginConfig', ['name', 'args'])
   const names = entries.map(
-    (entry) => entry.choice('name', Object.keys(defaults)) ?? entry.refuse('name', 'is required'),
+    (entry) =>
+      entry.choice('name', [...Object.keys(defaults), 'DynamicResources']) ??
+      entry.refuse('name', 'is required'),
   )
   profile.checkDistinct('pluginConfig', names)
   const of =
-    (name: keyof PluginArguments): Open =>
+    (name: keyof PluginArguments | 'DynamicResources'): Open =>
     (allowed) => {
       const entry = entries[names.indexOf(name)]
       const args = new Section(entry?.value('args'), entry?.pathOf('args') ?? name, [
@@ -40,6 +43,8 @@ export function readPluginArguments(
       args.choice('kind', [`${name}Args`])
       return args
     }
+  // kube-scheduler writes these into every configuration. The allocator has fixed limits instead.
+  of('DynamicResources')(['filterTimeout', 'bindingTimeout'])
   const bindTimeoutSeconds = of('VolumeBinding')(['bindTimeoutSeconds']).integer('bindTimeoutSeconds', {
     max: 86_400,
   })
@@ -134,7 +139,7 @@ function readSpread(open: Open): PluginArguments['PodTopologySpread'] {
   const constraints = args.list('defaultConstraints', (item, path) =>
     readCoreType<TopologySpreadConstraint>(item, { type: 'TopologySpreadConstraint', path }),
   )
-  checkValid(validateTopologySpread(constraints, args.pathOf('defaultConstraints')))
+  checkValid(validateTopologySpread(constraints, args.pathOf('defaultConstraints'), defaultFeatures))
   if (constraints.some(({ labelSelector }) => labelSelector !== undefined))
     args.refuse(
       'defaultConstraints',

@@ -4,7 +4,7 @@
  *
  * Source: KEP-4247 (per-plugin queueing hints).
  */
-import type { Node, PersistentVolumeClaim, Pod } from '../../api/persisted.ts'
+import type { Node, PersistentVolumeClaim, Pod, ResourceClaim } from '../../api/persisted.ts'
 import type { PodInfo } from '../cache/pod-info.ts'
 
 export type NodeAction =
@@ -12,11 +12,17 @@ export type NodeAction =
   | 'delete'
   | 'updateAllocatable'
   | 'updateAnnotation'
+  | 'updateDeclaredFeatures'
   | 'updateLabel'
   | 'updateTaint'
   | 'updateCondition'
 export type AssignedPodAction = 'add' | 'delete' | 'updateLabel' | 'updateScaleDown'
-export type OwnPodAction = 'updateLabel' | 'updateScaleDown' | 'updateTolerations' | 'updateGates'
+export type OwnPodAction =
+  | 'updateLabel'
+  | 'updateScaleDown'
+  | 'updateTolerations'
+  | 'updateGates'
+  | 'updateClaims'
 export type NamespaceAction = 'add' | 'delete' | 'update'
 /** Deleting storage never makes a pod schedulable. */
 export type StorageAction = 'add' | 'update'
@@ -52,6 +58,13 @@ export type ClusterChange =
       readonly resource: 'persistentVolume' | 'storageClass' | 'csiNode' | 'csiStorageCapacity'
       readonly action: StorageAction
     }
+  | {
+      readonly resource: 'resourceClaim'
+      readonly action: 'add' | 'update' | 'delete'
+      readonly previous?: ResourceClaim
+      readonly next?: ResourceClaim
+    }
+  | { readonly resource: 'resourceSlice' | 'deviceClass'; readonly action: 'add' | 'update' | 'delete' }
   /** Requeues every unschedulable pod, regardless of hints. */
   | { readonly resource: '*'; readonly action: 'all' }
 

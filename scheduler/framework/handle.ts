@@ -1,4 +1,5 @@
 /** The scheduler services available to plugins. Passed to each plugin factory when the framework is built. */
+import type { Features } from '../../api/features.ts'
 import type { Pod, PodDisruptionBudget } from '../../api/persisted.ts'
 import type { Selector } from '../../api/meta/selector.ts'
 import type { Clock } from '../../platform/clock.ts'
@@ -8,6 +9,8 @@ import type { TaskGroup } from '../../platform/tasks.ts'
 import type { PodInfo } from '../cache/pod-info.ts'
 import type { Snapshot } from '../cache/snapshot.ts'
 import type { PluginArguments } from '../configuration/settings.ts'
+import type { ClaimWriter } from '../devices/claim-writes.ts'
+import type { DeviceView } from '../devices/device-view.ts'
 import type { Extenders } from '../extenders/extenders.ts'
 import type { Nominator } from '../queue/nominator.ts'
 import type { SchedulerApi } from '../scheduler-api.ts'
@@ -22,11 +25,14 @@ export interface Listers {
   defaultSelector(pod: PodInfo): Selector
   namespaceLabels(namespace: string): Readonly<Record<string, string>> | undefined
   readonly storage: StorageView
+  /** Undefined if dynamic resource allocation is off. */
+  readonly devices?: { readonly view: DeviceView; readonly writer: ClaimWriter } | undefined
 }
 
 export interface Handle {
   /** The arguments from the plugin's profile. */
   readonly args: PluginArguments
+  readonly features: Features
   readonly extenders: Extenders
   /** The current cycle's snapshot. */
   snapshot(): Snapshot

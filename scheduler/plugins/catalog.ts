@@ -5,9 +5,11 @@
 import type { CatalogEntry } from '../framework/handle.ts'
 import { defaultBinder } from './default-binder.ts'
 import { defaultPreemption } from './default-preemption.ts'
+import { dynamicResources } from './dynamic-resources.ts'
 import { imageLocality } from './image-locality.ts'
 import { interPodAffinity } from './inter-pod-affinity.ts'
 import { nodeAffinity } from './node-affinity.ts'
+import { nodeDeclaredFeatures } from './node-declared-features.ts'
 import { nodeName } from './node-name.ts'
 import { nodePorts } from './node-ports.ts'
 import { nodeResourcesBalancedAllocation } from './node-resources-balanced-allocation.ts'
@@ -37,8 +39,15 @@ export const catalog: readonly CatalogEntry[] = [
   { name: 'VolumeZone', create: volumeZone, points: ['filter'] },
   { name: 'PodTopologySpread', create: podTopologySpread, points: ['filter', 'score'], weight: 2 },
   { name: 'InterPodAffinity', create: interPodAffinity, points: ['filter', 'score'], weight: 2 },
+  {
+    name: 'DynamicResources',
+    create: dynamicResources,
+    points: ['filter', 'postFilter', 'score', 'reserve', 'preBind'],
+    weight: 2,
+  },
   { name: 'DefaultPreemption', create: defaultPreemption, points: ['preEnqueue', 'postFilter'] },
   { name: 'NodeResourcesBalancedAllocation', create: nodeResourcesBalancedAllocation, points: ['score'] },
   { name: 'ImageLocality', create: imageLocality, points: ['score'] },
+  { name: 'NodeDeclaredFeatures', create: nodeDeclaredFeatures, points: ['filter'] },
   { name: 'DefaultBinder', create: defaultBinder, points: ['bind'] },
 ]

@@ -18,6 +18,8 @@ export function ownPodChanges(previous: Pod, next: Pod): readonly ClusterChange[
   if (!deepEqual(previous.spec?.tolerations, next.spec?.tolerations)) {
     changes.push({ resource: 'ownPod', action: 'updateTolerations', previous, next })
   }
+  if (!deepEqual(previous.status?.resourceClaimStatuses, next.status?.resourceClaimStatuses))
+    changes.push({ resource: 'ownPod', action: 'updateClaims', previous, next })
   if ((previous.spec?.schedulingGates?.length ?? 0) > (next.spec?.schedulingGates?.length ?? 0)) {
     changes.push({ resource: 'ownPod', action: 'updateGates', previous, next })
   }
@@ -42,6 +44,7 @@ export function nodeChanges(previous: Node, next: Node): readonly ClusterChange[
   const actions: NodeAction[] = []
   if (differs((node) => node.status?.allocatable)) actions.push('updateAllocatable')
   if (differs((node) => node.metadata.annotations)) actions.push('updateAnnotation')
+  if (differs((node) => node.status?.declaredFeatures)) actions.push('updateDeclaredFeatures')
   if (differs((node) => node.metadata.labels)) actions.push('updateLabel')
   if (differs((node) => node.spec?.taints) || differs((node) => node.spec?.unschedulable ?? false)) {
     actions.push('updateTaint')

@@ -1,4 +1,5 @@
 /** An empty plugin handle for tests. */
+import { defaultFeatures } from '../../api/features.ts'
 import { nothing } from '../../api/meta/selector.ts'
 import { silentLog } from '../../platform/log.ts'
 import { seededRandom } from '../../platform/random.ts'
@@ -15,6 +16,7 @@ import { ManualClock } from './manual-clock.ts'
 export function fakeHandle(parts: Partial<Handle> = {}): Handle {
   return {
     args: defaultArguments,
+    features: defaultFeatures,
     extenders: new Extenders([], silentLog),
     snapshot: () => emptySnapshot,
     podNow: (pod) => pod.pod,

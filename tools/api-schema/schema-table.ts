@@ -53,10 +53,11 @@ const pointerScalars = new Set([
   'JobStatus.ready',
   'JobStatus.terminating',
   'ReplicaSetStatus.terminatingReplicas',
+  'DeploymentStatus.terminatingReplicas',
 ])
 /** String fields for which '' differs from absent. Go encodes '' for every unset non-pointer string. */
 const emptyTexts = new Set(
-  `*.storageClassName *.volumeAttributesClassName *.holderIdentity TypedLocalObjectReference.apiGroup TypedObjectReference.apiGroup *.ingressClassName
+  `*.resourceClaimName *.resourceClaimTemplateName *.storageClassName *.volumeAttributesClassName *.holderIdentity TypedLocalObjectReference.apiGroup TypedObjectReference.apiGroup *.ingressClassName
   HostPathVolumeSource.type GRPCAction.service discovery.v1.EndpointPort.protocol EndpointPort.name
   Preconditions.uid Preconditions.resourceVersion EnvVar.value
   *.runtimeClassName *.localhostProfile IngressClassParametersReference.namespace

@@ -28,10 +28,10 @@ class Amount {
   }
 }
 
-const quantityType = 'kubernetes.Quantity'
+export const quantityType = 'kubernetes.Quantity'
 const unit = 1_000_000_000n
 
-function quantityValue(quantity: Quantity): Opaque {
+export function quantityValue(quantity: Quantity): Opaque {
   return new Opaque(quantityType, String(quantity.nano), new Amount(quantity))
 }
 
@@ -134,7 +134,7 @@ function comparisons(
 }
 
 const semverType = 'kubernetes.Semver'
-const semverShape =
+export const semverShape =
   /^(0|[1-9]\d*)\.(0|[1-9]\d*)\.(0|[1-9]\d*)(?:-((?:0|[1-9]\d*|\d*[a-zA-Z-][0-9a-zA-Z-]*)(?:\.(?:0|[1-9]\d*|\d*[a-zA-Z-][0-9a-zA-Z-]*))*))?(?:\+([0-9a-zA-Z-]+(?:\.[0-9a-zA-Z-]+)*))?$/
 
 class Semver {
@@ -155,7 +155,7 @@ function normalizedVersion(text: string): string {
   return parts.join('.') + rest
 }
 
-function readSemver(text: CelValue | undefined, isNormalized?: CelValue): Opaque {
+export function readSemver(text: CelValue | undefined, isNormalized?: CelValue): Opaque {
   const source = isNormalized === true ? normalizedVersion(textOf(text)) : textOf(text)
   const match = semverShape.exec(source)
   if (match === null) throw new CelError(`Invalid semantic version ${JSON.stringify(text)}`)

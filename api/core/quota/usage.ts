@@ -17,7 +17,7 @@ import type { KubeObject } from '../../kind.ts'
 import { asKind } from '../../meta/as-kind.ts'
 import type { Quantity } from '../../meta/quantity.ts'
 import { maxQuantity, quantityOf, toWhole, tryParseQuantity } from '../../meta/quantity.ts'
-import type { PersistentVolumeClaim, Pod, Service } from '../../types.ts'
+import type { PersistentVolumeClaim, Pod, ResourceV1ResourceClaim, Service } from '../../types.ts'
 import { podLimits, podRequests } from '../pod-resources.ts'
 import type { Resources } from '../pod-resources.ts'
 
@@ -30,6 +30,9 @@ export interface QuotaSubject {
 
 const one = quantityOf(1)
 const classSuffix = '.storageclass.storage.k8s.io/'
+const deviceSuffix = '.deviceclass.resource.k8s.io/devices'
+const deviceClaims = { group: 'resource.k8s.io', resource: 'resourceclaims' }
+const claimDevicesMax = 32
 /** Resources that also have a legacy quota name without the `count/` prefix. */
 const namedKinds = new Set(['configmaps', 'secrets', 'resourcequotas', 'replicationcontrollers'])
 const nativeResources = ['cpu', 'memory', 'ephemeral-storage']
@@ -116,9 +119,28 @@ function claimUsage(claim: PersistentVolumeClaim): Resources {
   ])
 }
 
+/** The most devices of each class that the claim can be allocated. */
+function deviceUsage({ spec }: ResourceV1ResourceClaim): Resources {
+  const totals = new Map<string, number>()
+  for (const { exactly, firstAvailable = exactly ? [exactly] : [] } of spec?.devices?.requests ?? []) {
+    const worst = new Map<string, number>()
+    for (const { deviceClassName, allocationMode, count = 1 } of firstAvailable) {
+      const name = `${deviceClassName}${deviceSuffix}`
+      worst.set(
+        name,
+        Math.max(worst.get(name) ?? 0, allocationMode === 'All' ? claimDevicesMax : Number(count)),
+      )
+    }
+    for (const [name, count] of worst) totals.set(name, (totals.get(name) ?? 0) + count)
+  }
+  return new Map([...totals].map(([name, count]) => [name, quantityOf(count)]))
+}
+
 /** An object's full usage, independent of any particular quota. `nowMs` is wall-clock time. */
 export function quotaUsage(subject: QuotaSubject, object: KubeObject, nowMs: number): Resources {
   const count = [countName(subject), one] as const
+  if (subject.group === deviceClaims.group && subject.resource === deviceClaims.resource)
+    return new Map([count, ...deviceUsage(asKind('ResourceClaim', object))])
   if (subject.group !== '') return new Map([count])
   switch (subject.resource) {
     case 'pods':
@@ -143,6 +165,7 @@ export function subjectOf(name: string): QuotaSubject | undefined {
   const counted = /^count\/([^.]+)(?:\.(.+))?$/.exec(name)
   if (counted !== null) return { group: counted[2] ?? '', resource: counted[1] ?? '' }
   if (namedKinds.has(name)) return { group: '', resource: name }
+  if (name.endsWith(deviceSuffix)) return deviceClaims
   if (serviceNames.has(name)) return { group: '', resource: 'services' }
   if (claimNames.some((own) => name === own || name.endsWith(`${classSuffix}${own}`))) {
     return { group: '', resource: 'persistentvolumeclaims' }

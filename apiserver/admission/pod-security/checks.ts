@@ -1,5 +1,5 @@
 /**
- * The Pod Security Standards controls as of Kubernetes 1.33.
+ * The Pod Security Standards controls.
  *
  * Each control is a function that returns a violation with upstream's message, or undefined. `minor` is the
  * namespace's policy version, such as 29 for v1.29. All versions read the seccomp field, because the
@@ -34,7 +34,10 @@ interface Control {
   readonly replaces?: Control['check']
 }
 
-type AnyContainer = Pick<Container, 'name' | 'securityContext' | 'ports'>
+type AnyContainer = Pick<
+  Container,
+  'name' | 'securityContext' | 'ports' | 'lifecycle' | `${'liveness' | 'readiness' | 'startup'}Probe`
+>
 
 function containersOf({ spec }: PodLike): readonly AnyContainer[] {
   return [...(spec.initContainers ?? []), ...spec.containers, ...(spec.ephemeralContainers ?? [])]
@@ -222,6 +225,29 @@ function windowsHostProcess(pod: PodLike): Violation | undefined {
   }
 }
 
+/** With a host, a probe makes the kubelet send requests to any address that the node can reach. */
+function probeHosts(pod: PodLike): Violation | undefined {
+  const hostsOf = ({ livenessProbe, readinessProbe, startupProbe, lifecycle }: AnyContainer) =>
+    [livenessProbe, readinessProbe, startupProbe, lifecycle?.postStart, lifecycle?.preStop]
+      .flatMap((handler) => [handler?.httpGet?.host ?? '', handler?.tcpSocket?.host ?? ''])
+      .filter((host) => host !== '')
+  const bad = containersOf(pod).filter((container) => hostsOf(container).length > 0)
+  if (bad.length === 0) return undefined
+  const reason = 'probe or lifecycle host'
+  const hosts = distinct(bad.flatMap(hostsOf))
+  return {
+    reason,
+    detail: `${named(bad)} ${plural('uses', 'use', bad.length)} ${plural(reason, `${reason}s`, hosts.length)} ${quoted(hosts)}`,
+  }
+}
+
+/** From v1.35, root in a user namespace does not count as root. */
+function unlessUserNamespace(check: Control['check']): Control['check'] {
+  return (pod, minor) => (minor >= 35 && pod.spec.hostUsers === false ? undefined : check(pod, minor))
+}
+
+const baselineProcMount = unlessUserNamespace(procMount)
+
 /** Violations are reported in this order. */
 const baseline: readonly Control[] = [
   { check: appArmor },
@@ -229,8 +255,9 @@ const baseline: readonly Control[] = [
   { check: hostNamespaces },
   { check: hostPaths },
   { check: hostPorts },
+  { check: probeHosts, since: 34 },
   { check: privileged },
-  { check: procMount },
+  { check: baselineProcMount },
   { check: seLinux },
   { check: badSeccomp },
   { check: sysctls },
@@ -333,12 +360,11 @@ const restricted: readonly Control[] = [
   { check: unlessWindows(privilegeEscalation), since: 8 },
   { check: unlessWindows(restrictedCapabilities), since: 22, replaces: baselineCapabilities },
   { check: restrictedVolumes, replaces: hostPaths },
-  { check: nonRoot },
-  { check: rootUser, since: 23 },
+  { check: procMount, since: 35, replaces: baselineProcMount },
+  { check: unlessUserNamespace(nonRoot) },
+  { check: unlessUserNamespace(rootUser), since: 23 },
   { check: unlessWindows(seccomp), since: 19, replaces: badSeccomp },
 ]
-
-const latestMinor = 33
 
 const controls: Readonly<Record<Level, readonly Control[]>> = {
   privileged: [],
@@ -346,7 +372,11 @@ const controls: Readonly<Record<Level, readonly Control[]>> = {
   restricted: [...baseline, ...restricted],
 }
 
-export function violationsOf(pod: PodLike, { level, version }: LevelVersion): readonly Violation[] {
+export function violationsOf(
+  pod: PodLike,
+  { level, version }: LevelVersion,
+  latestMinor: number,
+): readonly Violation[] {
   const minor =
     version === 'latest' ? latestMinor : Math.min(latestMinor, Number(version.slice('v1.'.length)))
   const inForce = controls[level].filter(({ since = 0 }) => since <= minor)

@@ -24,7 +24,7 @@ function text(
     { name: 'c', image: 'x', ...(securityContext === undefined ? {} : { securityContext }) },
   ]
   const pod = { metadata: { annotations }, spec: trusted<PodSpec>({ containers, ...spec }) }
-  return violationText(violationsOf(pod, { level, version: 'latest' }))
+  return violationText(violationsOf(pod, { level, version: 'latest' }, 36))
 }
 
 void t.test('each baseline control reports its violation', async (t) => {

@@ -6,6 +6,7 @@
  */
 import { pods } from '../../../api/core/pod.ts'
 import { podIn } from '../../../api/core/pod-warnings.ts'
+import type { Features } from '../../../api/features.ts'
 import type { KubeObject } from '../../../api/kind.ts'
 import { asKind } from '../../../api/meta/as-kind.ts'
 import { forbidden, invalid } from '../../../api/meta/status.ts'
@@ -43,7 +44,7 @@ const ignoredSubresources = new Set([
 ])
 
 export function podSecurity(
-  parts: Lookup & { readonly log: Log },
+  parts: Lookup & { readonly log: Log; readonly features: Features },
   config: PodSecurityConfig = {},
 ): AdmissionPlugin {
   const { defaults = privilegedPolicy, exemptions = {} } = config
@@ -98,7 +99,7 @@ function isSignificant(next: PodSpec, before: PodSpec | undefined): boolean {
 const auditPrefix = 'pod-security.kubernetes.io'
 
 function validatePod(
-  { log }: { readonly log: Log },
+  { log, features }: { readonly log: Log; readonly features: Features },
   attributes: Attributes,
   subject: PodLike,
   { enforce, audit, warn }: Policy,
@@ -106,7 +107,7 @@ function validatePod(
   const { kind, name, namespace, warnings, annotations = {} } = attributes
   if (isCore(attributes, 'pods')) {
     annotations[`${auditPrefix}/enforce-policy`] = policyText(enforce)
-    const found = violationsOf(subject, enforce)
+    const found = violationsOf(subject, enforce, features.minor)
     if (found.length > 0) {
       throw forbidden(
         kind,
@@ -117,9 +118,9 @@ function validatePod(
   }
   const wouldViolate = (policy: LevelVersion, found: readonly Violation[]): string =>
     `would violate PodSecurity ${JSON.stringify(policyText(policy))}: ${violationText(found)}`
-  const warned = violationsOf(subject, warn)
+  const warned = violationsOf(subject, warn, features.minor)
   if (warned.length > 0) warnings?.push(wouldViolate(warn, warned))
-  const audited = violationsOf(subject, audit)
+  const audited = violationsOf(subject, audit, features.minor)
   if (audited.length === 0) return
   annotations[`${auditPrefix}/audit-violations`] = wouldViolate(audit, audited)
   const object = { resource: kind.resource, namespace, name }
@@ -128,7 +129,7 @@ function validatePod(
 
 /** Rejects newly invalid labels, and checks existing pods against a stricter level. */
 async function validateNamespace(
-  parts: Lookup,
+  parts: Lookup & { readonly features: Features },
   attributes: Attributes,
   { defaults, isExempt }: { readonly defaults: Policy; readonly isExempt: boolean },
 ): Promise<void> {
@@ -152,7 +153,7 @@ async function validateNamespace(
   const isStricter = levels.indexOf(enforce.level) > levels.indexOf(before.policy.enforce.level)
   if (oldObject === undefined || !isStricter || isExempt) return
   const running = await listObjectsOf(parts, pods, name)
-  warnings?.push(...namespaceWarnings(name, enforce, running))
+  warnings?.push(...namespaceWarnings(name, enforce, running, parts.features.minor))
 }
 
 /** Lists the pods that violate the new level, grouping those with identical violations. */
@@ -160,11 +161,12 @@ export function namespaceWarnings(
   namespace: string,
   enforce: LevelVersion,
   running: readonly Named<Pod>[],
+  minor: number,
 ): readonly string[] {
   const checked = running.slice(0, podsMax)
   const names = new Map<string, string[]>()
   for (const { metadata, spec } of checked) {
-    const found = spec === undefined ? [] : violationsOf({ metadata, spec }, enforce)
+    const found = spec === undefined ? [] : violationsOf({ metadata, spec }, enforce, minor)
     if (found.length === 0) continue
     const reasons = found.map(({ reason }) => reason).join(', ')
     names.set(reasons, [...(names.get(reasons) ?? []), metadata.name])

@@ -20,7 +20,6 @@
       phase: Running
       qosClass: BestEffort
       conditions: [{type: example.com/ready, status: 'True'}]
-      nominatedNodeName: n1
       podIP: 10.1.0.1
       podIPs: [{ip: 10.1.0.1}, {ip: 'fd00::1'}]
       hostIP: 10.0.0.1

@@ -46,10 +46,6 @@ export async function makeBundle(
 ): Promise<Bundle> {
   const { files, cgroups, privileges, rootDir, architecture } = platform
   const { directory, cgroupsPath } = paths
-  if (spec.cdiDevices.length > 0)
-    throw new Error(
-      `a device plugin requested the CDI device ${spec.cdiDevices[0]}, which requires a CRI runtime; configure the plugin to return device paths`,
-    )
   const hugePageLimits = spec.hugePageLimits.length > 0 && cgroups.has('hugetlb') ? spec.hugePageLimits : []
   for (const name of ['upper', 'work', 'rootfs']) files.makeDirectory(`${directory}/${name}`)
   const rootfs = await mountRoot(platform, spec, directory)
@@ -139,41 +135,41 @@ export function rootMountNameOf(id: string): string {
   return `skedia-${id.slice(0, 12)}`
 }
 
-async function mountRoot(
-  { files, processes }: BundlePlatform,
-  spec: ContainerSpec,
-  directory: string,
-): Promise<string> {
-  const rootfs = `${directory}/rootfs`
+async function mountRoot(platform: BundlePlatform, spec: ContainerSpec, directory: string): Promise<string> {
+  const target = `${directory}/rootfs`
+  const escaped = directory.replace(/[,:\\]/g, '\\$&')
+  const options = `upperdir=${escaped}/upper,workdir=${escaped}/work`
+  await mountOverlay(platform, { source: rootMountNameOf(spec.id), layers: spec.layers, options, target })
+  return target
+}
+
+/** `layers` are listed lowest first. */
+export async function mountOverlay(
+  { files, processes }: Pick<BundlePlatform, 'files' | 'processes'>,
+  {
+    source,
+    layers,
+    options,
+    target,
+  }: Readonly<Record<'source' | 'options' | 'target', string> & { layers: readonly string[] }>,
+): Promise<void> {
   // overlayfs lists the top layer first. Mount options must fit in one page, so the paths are relative.
-  const [top = ''] = spec.layers
+  const top = layers.at(-1) ?? ''
   const parent = top.slice(0, top.lastIndexOf('/'))
-  const names = spec.layers.map((layer) =>
+  const names = layers.map((layer) =>
     layer.startsWith(`${parent}/`) ? layer.slice(parent.length + 1) : layer,
   )
   // overlayfs rejects a repeated layer. The topmost occurrence shadows the others anyway.
   const lower = [...new Set(names.reverse())].join(':')
-  const escaped = directory.replace(/[,:\\]/g, '\\$&')
   // Only the host's root may use the default `trusted.overlay.*` attributes.
-  const xattr = isInUserNamespace(files) ? ',userxattr' : ''
-  const data = `lowerdir=${lower},upperdir=${escaped}/upper,workdir=${escaped}/work${xattr}`
+  const data = `lowerdir=${lower},${options}${isInUserNamespace(files) ? ',userxattr' : ''}`
   await processes.run({
     // util-linux 2.39 and later default to fsconfig(2), which limits an option to 256 bytes.
     command: 'env',
-    args: [
-      'LIBMOUNT_FORCE_MOUNT2=always',
-      'mount',
-      '-t',
-      'overlay',
-      rootMountNameOf(spec.id),
-      '-o',
-      data,
-      rootfs,
-    ],
+    args: ['LIBMOUNT_FORCE_MOUNT2=always', 'mount', '-t', 'overlay', source, '-o', data, target],
     cwd: parent,
     timeoutMs: mountTimeoutMs,
   })
-  return rootfs
 }
 
 /** Each volume starts as a copy of the image's directory, including ownership and modes. */

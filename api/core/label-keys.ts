@@ -1,0 +1,33 @@
+/**
+ * Writes a new pod's values of `matchLabelKeys` and `mismatchLabelKeys` into the selectors next to them, so
+ * that a later change of its labels does not change what it selects (KEP-3633, KEP-3243).
+ */
+import type { Features } from '../features.ts'
+import { mapFields } from '../meta/field-pattern.ts'
+import { fieldOf, trusted } from '../meta/json.ts'
+import type { Pod, PodAffinityTerm } from '../types.ts'
+
+const affinities = 'spec.affinity.podAffinity|podAntiAffinity'
+
+export function withMergedLabelKeys(pod: Pod, { gates }: Features): Pod {
+  const merge = (value: unknown): unknown => {
+    const term = trusted<Partial<PodAffinityTerm>>(value)
+    const requirements = (keys: readonly string[] | undefined, operator: string) =>
+      (keys ?? []).flatMap((key) => {
+        const label = fieldOf(pod.metadata.labels, key)
+        return typeof label === 'string' ? [{ key, operator, values: [label] }] : []
+      })
+    const added = [
+      ...requirements(term.matchLabelKeys, 'In'),
+      ...requirements(term.mismatchLabelKeys, 'NotIn'),
+    ]
+    if (!term.labelSelector || added.length === 0) return term
+    const matchExpressions = [...(term.labelSelector.matchExpressions ?? []), ...added]
+    return { ...term, labelSelector: { ...term.labelSelector, matchExpressions } }
+  }
+  return [
+    `${affinities}.requiredDuringSchedulingIgnoredDuringExecution.*`,
+    `${affinities}.preferredDuringSchedulingIgnoredDuringExecution.*.podAffinityTerm`,
+    ...(gates.MatchLabelKeysInPodTopologySpreadSelectorMerge ? ['spec.topologySpreadConstraints.*'] : []),
+  ].reduce((merged, pattern) => mapFields(merged, pattern, merge), pod)
+}

@@ -1,0 +1,179 @@
+/**
+ * The fields that exist only while a feature gate is on. As upstream, the apiserver drops them from a write
+ * unless the stored object already uses the feature, so that turning a gate off loses no data.
+ */
+import { anyContainer, inKind, inPodSpecs, type KindFields, podSpecPaths } from './core/pod-paths.ts'
+import { type Features, isOnByDefault } from './features.ts'
+import { isSwitchable, type UpstreamGate } from './gates.ts'
+import type { KubeObject } from './kind.ts'
+import { findFields, mapFields } from './meta/field-pattern.ts'
+import { fieldOf, isArray } from './meta/json.ts'
+
+const anyStatus = 'status.containerStatuses|initContainerStatuses|ephemeralContainerStatuses.*'
+const devices = (...patterns: readonly string[]): KindFields =>
+  inKind('ResourceSlice', ...patterns.map((pattern) => `spec.devices.*.${pattern}`))
+const inClaimSpecs = (pattern: string): KindFields => [
+  ['ResourceClaim', `spec.devices.${pattern}`],
+  ['ResourceClaimTemplate', `spec.spec.devices.${pattern}`],
+]
+const requests = (name: string): KindFields => [
+  ...inClaimSpecs(`requests.*.exactly.${name}`),
+  ...inClaimSpecs(`requests.*.firstAvailable.*.${name}`),
+]
+const results = (name: string): KindFields =>
+  inKind('ResourceClaim', `status.allocation.devices.results.*.${name}`)
+const claims = (name: string): KindFields => inKind('PersistentVolumeClaim', name)
+
+const gatedFields: Partial<Record<UpstreamGate, KindFields>> = {
+  ClusterTrustBundleProjection: inPodSpecs('volumes.*.projected.sources.*.clusterTrustBundle'),
+  ContainerRestartRules: inPodSpecs(`${anyContainer}.restartPolicyRules`),
+  ContainerStopSignals: inPodSpecs(`${anyContainer}.lifecycle.stopSignal`),
+  CoordinatedLeaderElection: inKind('Lease', 'spec.strategy|preferredHolder'),
+  CRDObservedGenerationTracking: inKind(
+    'CustomResourceDefinition',
+    'status.observedGeneration',
+    'status.conditions.*.observedGeneration',
+  ),
+  CSIServiceAccountTokenSecrets: inKind('CSIDriver', 'spec.serviceAccountTokenInSecrets'),
+  DeploymentReplicaSetTerminatingReplicas: ['Deployment', 'ReplicaSet'].map((kind) => [
+    kind,
+    'status.terminatingReplicas',
+  ]),
+  DRAAdminAccess: [...inClaimSpecs('requests.*.exactly.adminAccess'), ...results('adminAccess')],
+  DRAConsumableCapacity: [
+    ...devices('allowMultipleAllocations', 'capacity.*.requestPolicy'),
+    ...requests('capacity'),
+    ...inClaimSpecs('constraints.*.distinctAttribute'),
+    ...results('shareID|consumedCapacity'),
+    ...inKind('ResourceClaim', 'status.devices.*.shareID'),
+  ],
+  DRADeviceBindingConditions: [
+    ...devices('bindsToNode|bindingConditions|bindingFailureConditions'),
+    ...results('bindingConditions|bindingFailureConditions'),
+    ...inKind('ResourceClaim', 'status.allocation.allocationTimestamp'),
+  ],
+  DRADeviceTaints: [...devices('taints'), ...requests('tolerations'), ...results('tolerations')],
+  DRAExtendedResource: [
+    ...inKind('DeviceClass', 'spec.extendedResourceName'),
+    ...inKind('Pod', 'status.extendedResourceClaimStatus'),
+  ],
+  DRAListTypeAttributes: devices('attributes.*.bools|ints|strings|versions'),
+  DRANodeAllocatableResources: [
+    ...devices('nodeAllocatableResourceMappings'),
+    ...inKind('Pod', 'status.nodeAllocatableResourceClaimStatuses'),
+  ],
+  DRAPartitionableDevices: [
+    ...inKind('ResourceSlice', 'spec.sharedCounters|perDeviceNodeSelection'),
+    ...devices('consumesCounters|nodeName|nodeSelector|allNodes'),
+  ],
+  DRAPrioritizedList: inClaimSpecs('requests.*.firstAvailable'),
+  DynamicResourceAllocation: [
+    ...inPodSpecs('resourceClaims', `${anyContainer}.resources.claims`),
+    ...inKind('Pod', 'status.resourceClaimStatuses'),
+  ],
+  EnvFiles: inPodSpecs(`${anyContainer}.env.*.valueFrom.fileKeyRef`),
+  GenericWorkload: inPodSpecs('workloadRef|schedulingGroup'),
+  HostnameOverride: inPodSpecs('hostnameOverride'),
+  HPAConfigurableTolerance: inKind('HorizontalPodAutoscaler', 'spec.behavior.scaleUp|scaleDown.tolerance'),
+  ImageVolume: inPodSpecs('volumes.*.image'),
+  ImageVolumeWithDigest: inKind('Pod', `${anyStatus}.volumeMounts.*.volumeStatus`),
+  InPlacePodLevelResourcesVerticalScaling: inKind('Pod', 'status.resources|allocatedResources'),
+  MaxUnavailableStatefulSet: inKind('StatefulSet', 'spec.updateStrategy.rollingUpdate.maxUnavailable'),
+  MutableCSINodeAllocatableCount: [
+    ...inKind('CSIDriver', 'spec.nodeAllocatableUpdatePeriodSeconds'),
+    ...inKind('VolumeAttachment', 'status.attachError|detachError.errorCode'),
+  ],
+  NodeDeclaredFeatures: inKind('Node', 'status.declaredFeatures'),
+  PodCertificateRequest: inPodSpecs('volumes.*.projected.sources.*.podCertificate'),
+  PodLevelResources: inPodSpecs('resources'),
+  PodObservedGenerationTracking: inKind(
+    'Pod',
+    'status.observedGeneration',
+    'status.conditions.*.observedGeneration',
+  ),
+  PreferSameTrafficDistribution: inKind('EndpointSlice', 'endpoints.*.hints.forNodes'),
+  ResourceHealthStatus: inKind('Pod', `${anyStatus}.allocatedResourcesStatus`),
+  VolumeAttributesClass: [
+    ...inKind('PersistentVolume', 'spec.volumeAttributesClassName'),
+    ...claims('spec.volumeAttributesClassName'),
+    ...claims('status.currentVolumeAttributesClassName|modifyVolumeStatus'),
+  ],
+  VolumeLimitScaling: inKind('CSIDriver', 'spec.preventPodSchedulingIfMissing'),
+}
+
+interface DisabledFeature {
+  readonly gate: string
+  readonly patterns: readonly string[]
+}
+
+/** A cache of a pure computation, by kind. */
+const disabledByFeatures = new WeakMap<Features, Map<string, readonly DisabledFeature[]>>()
+
+function disabledIn(features: Features, kind: string): readonly DisabledFeature[] {
+  const byKind = disabledByFeatures.get(features) ?? new Map<string, readonly DisabledFeature[]>()
+  disabledByFeatures.set(features, byKind)
+  const disabled =
+    byKind.get(kind) ??
+    Object.entries(gatedFields)
+      .filter(
+        ([gate]) => !(isSwitchable(gate) ? features.gates[gate] : isOnByDefault(gate, features.version)),
+      )
+      .map(([gate, fields]) => ({
+        gate,
+        patterns: fields.filter(([own]) => own === kind).map(([, pattern]) => pattern),
+      }))
+      .filter(({ patterns }) => patterns.length > 0)
+  byKind.set(kind, disabled)
+  return disabled
+}
+
+/**
+ * Applies the gates to a write of a built-in kind, with a warning for each feature that it loses. A lenient
+ * apiserver stores the fields that are off by default, as Skedia 0.3.0 did.
+ */
+export function withGatesApplied(
+  features: Features,
+  given: KubeObject,
+  { previous, warnings }: { readonly previous: KubeObject | undefined; readonly warnings: string[] },
+): KubeObject {
+  let object = given
+  for (const feature of disabledIn(features, given.kind)) {
+    const { gate, patterns } = feature
+    const [used] = patterns.flatMap((pattern) => findFields(object, pattern))
+    if (!used || patterns.some((pattern) => findFields(previous, pattern).length > 0)) continue
+    const isKept = features.isLenient && !isOnByDefault(gate, features.version)
+    warnings.push(
+      `${used.field}: accepted, but ${isKept ? 'it has no effect' : 'dropped'}, because the feature gate ${gate} is off`,
+    )
+    if (!isKept) object = without(object, feature)
+  }
+  return object
+}
+
+/** The object as a component should act on it. */
+export function withoutDisabledFields<T extends { readonly kind: string }>(features: Features, object: T): T {
+  return disabledIn(features, object.kind).reduce(without, object)
+}
+
+function without<T extends { readonly kind: string }>(object: T, { gate, patterns }: DisabledFeature): T {
+  const spec = podSpecPaths.get(object.kind)
+  if (gate === 'ImageVolume' && spec) return withoutImageVolumes(object, spec)
+  return patterns.reduce((left, pattern) => mapFields(left, pattern, () => undefined), object)
+}
+
+/** A volume without a source would become an emptyDir, so the whole volume goes, and its mounts. */
+function withoutImageVolumes<T>(object: T, spec: string): T {
+  const names = findFields(object, `${spec}.volumes.*`)
+    .filter(({ value }) => fieldOf(value, 'image') !== undefined)
+    .map(({ value }) => fieldOf(value, 'name'))
+  if (names.length === 0) return object
+  const others = (list: unknown): unknown => {
+    const left = isArray(list) ? list.filter((item) => !names.includes(fieldOf(item, 'name'))) : []
+    return left.length > 0 ? left : undefined
+  }
+  return mapFields(
+    mapFields(object, `${spec}.volumes`, others),
+    `${spec}.${anyContainer}.volumeMounts`,
+    others,
+  )
+}

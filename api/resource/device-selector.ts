@@ -1,0 +1,90 @@
+/**
+ * Compiles and evaluates the CEL expressions that select devices.
+ *
+ * Source: k8s.io/dynamic-resource-allocation cel/compile.go.
+ */
+import type { Extent } from '../cel/call-estimate.ts'
+import { CompileError } from '../cel/errors.ts'
+import { quantityType, quantityValue, readSemver } from '../cel/library/amounts.ts'
+import { compile, costPerCallMax, type Program } from '../cel/program.ts'
+import { bool, dyn, int, mapOf, objectOf, opaque, string } from '../cel/types.ts'
+import { CelMap, type CelValue, fromJson, type MapKey } from '../cel/values.ts'
+import { checkCount, checkEach, checkLength, collect, type Problems } from '../meta/field-checks.ts'
+import { forbiddenField, invalidValue, required } from '../meta/field-error.ts'
+import { parseQuantity } from '../meta/quantity.ts'
+import type { Device, DeviceAttribute, DeviceSelector } from '../types.ts'
+import { qualify } from './names.ts'
+
+const selectorsMax = 32
+const expressionBytesMax = 10 * 1024
+
+const deviceType = objectOf('kubernetes.DRADevice', {
+  driver: string,
+  allowMultipleAllocations: bool,
+  attributes: mapOf(string, mapOf(string, dyn)),
+  capacity: mapOf(string, mapOf(string, opaque(quantityType))),
+})
+
+/** @throws CompileError */
+export function compileSelector(expression: string): Program {
+  return compile(expression, { variables: new Map([['device', deviceType]]), resultTypes: [bool] })
+}
+
+/**
+ * The value of `device`. An unknown domain is an empty map, so that `has()` works for any driver's device.
+ */
+export function deviceVariable(driver: string, device: Device): CelValue {
+  const byDomain = <T>(entries: Readonly<Record<string, T>> | undefined, valueOf: (entry: T) => CelValue) => {
+    const domains = new Map<string, Map<MapKey, CelValue>>()
+    for (const [name, entry] of Object.entries(entries ?? {})) {
+      const [domain = '', id = ''] = qualify(driver, name).split('/')
+      domains.set(domain, (domains.get(domain) ?? new Map<MapKey, CelValue>()).set(id, valueOf(entry)))
+    }
+    const maps = new Map<MapKey, CelValue>(
+      [...domains].map(([domain, values]) => [domain, CelMap.of(values)]),
+    )
+    return CelMap.withFallback(maps, CelMap.of(new Map()))
+  }
+  return CelMap.lazy(
+    new Map<string, () => CelValue>([
+      ['driver', () => driver],
+      ['allowMultipleAllocations', () => device.allowMultipleAllocations === true],
+      ['attributes', () => byDomain(device.attributes, attributeValue)],
+      ['capacity', () => byDomain(device.capacity, ({ value }) => quantityValue(parseQuantity(value ?? 0)))],
+    ]),
+  )
+}
+
+function attributeValue(attribute: DeviceAttribute): CelValue {
+  if (attribute.version !== undefined) return readSemver(attribute.version)
+  return attribute.int === undefined
+    ? (attribute.bool ?? attribute.string ?? null)
+    : fromJson(attribute.int, int)
+}
+
+export function selectorProblems(field: string, selectors: readonly DeviceSelector[] | undefined): Problems {
+  return collect(
+    checkCount(field, selectors, selectorsMax),
+    checkEach(field, selectors, (at, { cel }) =>
+      cel ? expressionProblems(`${at}.cel.expression`, cel.expression ?? '') : [required(`${at}.cel`)],
+    ),
+  )
+}
+
+function expressionProblems(field: string, expression: string): Problems {
+  const tooLong = checkLength(field, expression, expressionBytesMax)
+  if (tooLong.length > 0) return tooLong
+  try {
+    const program = compileSelector(expression)
+    return collect(
+      program.estimateCost(deviceExtent) > costPerCallMax &&
+        forbiddenField(field, 'too complex, exceeds cost limit'),
+    )
+  } catch (error) {
+    if (!(error instanceof CompileError)) throw error
+    return [invalidValue(field, expression, `compilation failed: ${error.message}`)]
+  }
+}
+
+/** A device has at most 32 attributes and capacities. */
+const deviceExtent: Extent = { size: 32, part: () => deviceExtent }

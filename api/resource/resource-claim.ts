@@ -1,0 +1,163 @@
+/** ResourceClaim (resource.k8s.io/v1): a request for devices, and the devices allocated to it (KEP-4381). */
+import { immutableProblems } from '../apps/workload-validation.ts'
+import { validateNodeSelector } from '../core/scheduling-validation.ts'
+import { allMetadata } from '../kind.ts'
+import { ageColumn, column, nameColumn } from '../meta/columns.ts'
+import {
+  checkCount,
+  checkEach,
+  checkLength,
+  checkText,
+  checkUnique,
+  collect,
+  type Problems,
+  requireEnum,
+  requireText,
+} from '../meta/field-checks.ts'
+import { forbiddenField, invalidValue } from '../meta/field-error.ts'
+import { ipBlockProblems } from '../meta/ip-validation.ts'
+import { withFields } from '../meta/json.ts'
+import { defineKind } from '../meta/kind-definition.ts'
+import { validateConditions } from '../meta/status-validation.ts'
+import type {
+  AllocatedDeviceStatus,
+  AllocationResult,
+  DeviceClaim,
+  ResourceV1ResourceClaim,
+} from '../types.ts'
+import {
+  claimDevicesMax,
+  claimSpecProblems,
+  configProblems,
+  rawObjectProblems,
+  referenceProblems,
+  requestNameProblems,
+  setClaimSpecDefaults,
+} from './claim-spec.ts'
+import { bindingConditionProblems } from './device-validation.ts'
+import { deviceIdOf, type DeviceName, deviceNameProblems } from './names.ts'
+
+type Claim = ResourceV1ResourceClaim
+
+/** The number of pods that can share a claim. */
+export const consumersMax = 256
+
+/** Identifies one allocation of a device, which may have several. */
+export function shareIdOf(share: DeviceName & { readonly shareID?: string | undefined }): string {
+  return `${deviceIdOf(share)}/${share.shareID ?? ''}`
+}
+
+function validateStatusUpdate({ metadata, spec, status = {} }: Claim, previous: Claim): Problems {
+  const { allocation, reservedFor = [], devices } = status
+  const before = previous.status ?? {}
+  const isAdded = reservedFor.some(({ uid }) => !before.reservedFor?.some((known) => known.uid === uid))
+  const allocated = allocation?.devices?.results?.map(shareIdOf) ?? []
+  const field = 'status.reservedFor'
+  return collect(
+    checkCount(field, reservedFor, consumersMax),
+    checkUnique(field, reservedFor, 'uid'),
+    checkEach(field, reservedFor, (at, consumer) =>
+      (['resource', 'name', 'uid'] as const).flatMap((name) => requireText(`${at}.${name}`, consumer[name])),
+    ),
+    reservedFor.length > 0 &&
+      !allocation &&
+      forbiddenField(field, 'may not be specified when `allocation` is not set'),
+    isAdded &&
+      metadata.deletionTimestamp !== undefined &&
+      forbiddenField(field, 'new entries may not be added while `deletionTimestamp` is set'),
+    allocation && before.allocation && immutableProblems(allocation, before.allocation, 'status.allocation'),
+    allocation && allocationProblems('status.allocation', allocation, spec.devices ?? {}),
+    checkUnique('status.devices', devices?.map(shareIdOf)),
+    checkEach('status.devices', devices, (at, device) =>
+      collect(
+        !allocated.includes(shareIdOf(device)) &&
+          invalidValue(at, deviceIdOf(device), 'must be an allocated device in the claim'),
+        deviceStatusProblems(at, device),
+      ),
+    ),
+  )
+}
+
+function allocationProblems(
+  at: string,
+  { devices = {}, nodeSelector }: AllocationResult,
+  claim: DeviceClaim,
+): Problems {
+  const isUuid = (text: string) => /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/.test(text)
+  return collect(
+    checkCount(`${at}.devices.results`, devices.results, claimDevicesMax),
+    checkEach(`${at}.devices.results`, devices.results, (field, result) =>
+      collect(
+        requestNameProblems(`${field}.request`, result.request, claim),
+        deviceNameProblems(field, result),
+        bindingConditionProblems(field, result),
+        checkText(`${field}.shareID`, result.shareID, (id) =>
+          isUuid(id) ? [] : ['must be a UUID in lower case'],
+        ),
+      ),
+    ),
+    checkCount(`${at}.devices.config`, devices.config, 2 * claimDevicesMax),
+    checkEach(`${at}.devices.config`, devices.config, (field, config) =>
+      collect(
+        requireEnum(`${field}.source`, config.source, ['FromClaim', 'FromClass']),
+        referenceProblems(`${field}.requests`, config.requests, claim),
+        configProblems(field, config),
+      ),
+    ),
+    nodeSelector && validateNodeSelector(`${at}.nodeSelector`, nodeSelector),
+  )
+}
+
+function deviceStatusProblems(
+  at: string,
+  { conditions, data, networkData = {} }: AllocatedDeviceStatus,
+): Problems {
+  const network = `${at}.networkData`
+  return collect(
+    checkCount(`${at}.conditions`, conditions, 8),
+    validateConditions(conditions, `${at}.conditions`),
+    data && rawObjectProblems(`${at}.data`, data),
+    checkLength(`${network}.interfaceName`, networkData.interfaceName, 256),
+    checkLength(`${network}.hardwareAddress`, networkData.hardwareAddress, 128),
+    checkCount(`${network}.ips`, networkData.ips, 16),
+    checkUnique(`${network}.ips`, networkData.ips),
+    checkEach(`${network}.ips`, networkData.ips, ipBlockProblems),
+  )
+}
+
+function stateText({ metadata, status }: Claim): string {
+  const isDeleted = metadata.deletionTimestamp !== undefined
+  const states = {
+    deleted: isDeleted,
+    pending: !isDeleted && !status?.allocation,
+    allocated: status?.allocation,
+    reserved: status?.reservedFor?.length,
+  }
+  return Object.entries(states)
+    .flatMap(([state, applies]) => (applies ? [state] : []))
+    .join(',')
+}
+
+export const resourceClaims = defineKind<Claim>({
+  group: 'resource.k8s.io',
+  version: 'v1',
+  gate: 'DynamicResourceAllocation',
+  kind: 'ResourceClaim',
+  resource: 'resourceclaims',
+  namespaced: true,
+  definition: 'io.k8s.api.resource.v1.ResourceClaim',
+  deletionReturnsObject: true,
+  hasStatus: true,
+  statusKeeps: allMetadata,
+  setDefaults: (claim) => withFields(claim, { spec: setClaimSpecDefaults(claim.spec) }),
+  validate: ({ spec }) => claimSpecProblems('spec', spec),
+  // The spec is immutable, so its selectors need not be compiled again.
+  judgesChanges: true,
+  validateUpdate: (next, previous) => immutableProblems(next.spec, previous.spec, 'spec'),
+  validateStatusUpdate,
+  columns: [
+    nameColumn(),
+    column('State', 'Whether the claim is allocated and in use.', stateText),
+    ageColumn(),
+  ],
+})

@@ -1,0 +1,28 @@
+/** The rules that the registry applies to objects of every kind, besides the kind's own. */
+import type { Features } from '../../api/features.ts'
+import { withGatesApplied } from '../../api/gated-fields.ts'
+import type { Kind, KubeObject } from '../../api/kind.ts'
+import type { Problems } from '../../api/meta/field-checks.ts'
+import { metadataProblems } from '../../api/meta/metadata-validation.ts'
+import { strictAddressProblems } from '../../api/strict-addresses.ts'
+import type { WriteScope } from './scope.ts'
+
+/** Drops the fields whose feature gate is off. */
+export function gated(
+  features: Features,
+  { kind, warnings }: WriteScope,
+  object: KubeObject,
+  previous?: KubeObject,
+): KubeObject {
+  return isCustom(kind) ? object : withGatesApplied(features, object, { previous, warnings })
+}
+
+export function commonProblems(kind: Kind, object: KubeObject, features: Features): Problems {
+  const problems = metadataProblems(kind, object, features)
+  return isCustom(kind) ? problems : [...problems, ...strictAddressProblems(object, features)]
+}
+
+/** A custom kind may have the name of a built-in one. */
+function isCustom(kind: Kind): boolean {
+  return kind.storedForm !== undefined
+}

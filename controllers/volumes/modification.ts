@@ -1,0 +1,65 @@
+/** Applies a bound claim's new VolumeAttributesClass through its CSI driver, as the external resizer does. */
+import { persistentVolumes } from '../../api/core/persistent-volume.ts'
+import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.ts'
+import { withFields } from '../../api/meta/json.ts'
+import { isConflict, isNotFound } from '../../api/meta/status.ts'
+import type { PersistentVolumeClaim } from '../../api/persisted.ts'
+import { splitKey } from '../../client/index.ts'
+import { messageOf } from '../../platform/assert.ts'
+import type { ControllerContext } from '../framework/controller.ts'
+import { setClaimStatus } from './binding.ts'
+import { mutableParametersOf, secretOf } from './csi-driver.ts'
+import { callAnywhere, NoControllerService } from './drivers.ts'
+
+export function needsModification({ spec, status }: PersistentVolumeClaim): boolean {
+  if (status?.phase !== 'Bound') return false
+  const wanted = spec?.volumeAttributesClassName || undefined
+  return (
+    status.modifyVolumeStatus !== undefined ||
+    (wanted !== undefined && wanted !== status.currentVolumeAttributesClassName)
+  )
+}
+
+export async function modifyVolume(
+  context: ControllerContext,
+  key: string,
+  signal: AbortSignal,
+): Promise<void> {
+  const { namespace, name } = splitKey(key)
+  const claim = context.informer(persistentVolumeClaims).get(namespace, name)
+  const volume = context.informer(persistentVolumes).get(undefined, claim?.spec?.volumeName ?? '')
+  if (!claim || !needsModification(claim) || volume?.spec?.claimRef?.uid !== claim.metadata.uid) return
+  const recorder = context.recorder('volume_modify')
+  const target = claim.spec?.volumeAttributesClassName
+  const write = (fields: PersistentVolumeClaim['status']) =>
+    setClaimStatus(context, claim, withFields(claim.status ?? {}, fields ?? {}), signal)
+  const { csi } = volume.spec
+  if (!target) return void (await write({ modifyVolumeStatus: undefined }))
+  if (!csi) return recorder.event(claim, 'Warning', 'VolumeModifyFailed', 'only CSI volumes have attributes')
+  try {
+    const request = {
+      volumeId: csi.volumeHandle,
+      secrets: await secretOf(context, csi.controllerExpandSecretRef, signal),
+      mutableParameters: await mutableParametersOf(context, csi.driver, target, signal),
+    }
+    await callAnywhere(context, { driver: csi.driver, method: 'ControllerModifyVolume', request }, { signal })
+    const spec = { ...volume.spec, volumeAttributesClassName: target }
+    await context.client.resource(persistentVolumes).update({ ...volume, spec }, { signal })
+    await write({ currentVolumeAttributesClassName: target, modifyVolumeStatus: undefined })
+    recorder.event(claim, 'Normal', 'VolumeModifySuccessful', `The volume has the attributes of "${target}"`)
+  } catch (error) {
+    if (signal.aborted || isConflict(error)) throw error
+    if (error instanceof NoControllerService)
+      return recorder.event(
+        claim,
+        'Normal',
+        'ExternalModifying',
+        'waiting for an external controller to modify this PVC',
+      )
+    recorder.event(claim, 'Warning', 'VolumeModifyFailed', messageOf(error))
+    const isRefused = messageOf(error).includes('code = InvalidArgument')
+    const status = isNotFound(error) ? 'Pending' : isRefused ? 'Infeasible' : 'InProgress'
+    await write({ modifyVolumeStatus: { targetVolumeAttributesClassName: target, status } })
+    throw error
+  }
+}

@@ -1,0 +1,91 @@
+/** Workloads for dynamic resource allocation and VolumeAttributesClasses. */
+import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.ts'
+import { pods } from '../../api/core/pod.ts'
+import { deviceClasses } from '../../api/resource/device-class.ts'
+import { resourceClaims } from '../../api/resource/resource-claim.ts'
+import { resourceClaimTemplates } from '../../api/resource/resource-claim-template.ts'
+import { resourceSlices } from '../../api/resource/resource-slice.ts'
+import { volumeAttributesClasses } from '../../api/storage/volume-attributes-class.ts'
+import { indexes } from './applications.ts'
+import { claimSpec, templateOf } from './manifests.ts'
+import type { User } from './user.ts'
+import { flag, verb, type Workload } from './workload.ts'
+
+const driver = 'gpu.example.com'
+const devicesOf = (count: number) => Array.from({ length: count }, (_, index) => ({ name: `gpu-${index}` }))
+const wanting = (count: number) => ({
+  devices: { requests: [{ name: 'gpu', exactly: { deviceClassName: 'gpu', count } }] },
+})
+const createPod = (user: User, claim: object, index = 0) =>
+  user.create(pods, `gpu-${user.serial}-${index}`, {
+    ...templateOf('gpu', 1, { resourceClaims: [{ name: 'gpu', ...claim }] }),
+  })
+
+/** Pods on all nodes compete for three network-attached devices. */
+export const devicesWorkload: Workload = {
+  name: 'devices',
+  controllers: [
+    'resourceclaim-controller',
+    'device-taint-eviction-controller',
+    'garbage-collector-controller',
+  ],
+  setUp: async (user) => {
+    const pool = { name: 'rack', generation: 1, resourceSliceCount: 1 }
+    await user.ensure(deviceClasses, 'gpu', { spec: {} })
+    await user.ensure(resourceSlices, 'rack', {
+      spec: { driver, pool, allNodes: true, devices: devicesOf(3) },
+    })
+    for (const count of [1, 2])
+      await user.ensure(resourceClaimTemplates, `gpus-${count}`, { spec: { spec: wanting(count) } })
+  },
+  verbs: {
+    use: verb({ count: [1, 1, 2], pods: [1, 3] }, (user, values) =>
+      Promise.all(
+        Array.from({ length: values.pods }, (_, index) =>
+          createPod(user, { resourceClaimTemplateName: `gpus-${values.count}` }, index),
+        ),
+      ),
+    ),
+    share: verb({}, async (user) => {
+      await user.ensure(resourceClaims, 'shared', { spec: wanting(1) })
+      await createPod(user, { resourceClaimName: 'shared' })
+    }),
+    'delete-pod': verb({ index: indexes, isForced: flag }, (user, { index, isForced }) =>
+      user.withOne(pods, index, ({ metadata }) =>
+        user.delete(pods, metadata.name, isForced ? { gracePeriodSeconds: 0 } : {}),
+      ),
+    ),
+    'delete-claim': verb({}, (user) => user.delete(resourceClaims, 'shared')),
+    taint: verb({ effect: ['NoSchedule', 'NoExecute'] }, (user, { effect }) => {
+      const devices = devicesOf(3).map((device, index) =>
+        index === 0
+          ? { ...device, taints: [{ key: 'hot', effect, timeAdded: '2026-01-01T00:00:00Z' }] }
+          : device,
+      )
+      return user.patch(resourceSlices, 'rack', { spec: { devices } })
+    }),
+  },
+  // With enough devices, and without the claim that may be gone, every pod must run.
+  finish: async (user) => {
+    await user.patch(resourceSlices, 'rack', { spec: { devices: devicesOf(128) } })
+    for (const { metadata, spec } of user.all(pods))
+      if (spec?.resourceClaims?.[0]?.resourceClaimName) await user.delete(pods, metadata.name)
+  },
+}
+
+export const attributesWorkload: Workload = {
+  name: 'attributes',
+  controllers: ['volumeattributesclass-protection-controller', 'persistentvolumeclaim-protection-controller'],
+  verbs: {
+    use: verb({ name: ['fast-a', 'fast-b'] }, async (user, { name }) => {
+      await user.ensure(volumeAttributesClasses, 'fast', { driverName: driver, parameters: { iops: '9' } })
+      await user.create(persistentVolumeClaims, name, {
+        spec: { ...claimSpec('none'), volumeAttributesClassName: 'fast' },
+      })
+    }),
+    'delete-class': verb({}, (user) => user.delete(volumeAttributesClasses, 'fast')),
+    'delete-claim': verb({ name: ['fast-a', 'fast-b'] }, (user, { name }) =>
+      user.delete(persistentVolumeClaims, name),
+    ),
+  },
+}

@@ -1,0 +1,137 @@
+/**
+ * Has DRA drivers prepare a pod's ResourceClaims before it starts, and release each claim when the last pod
+ * on this node is done with it. A claim is recorded before its driver is called, so a crash leaks nothing.
+ */
+import { claimNameOf } from '../../api/resource/pod-claims.ts'
+import { resourceClaims } from '../../api/resource/resource-claim.ts'
+import type { Container } from '../../api/types.ts'
+import type { ApiClient } from '../../client/index.ts'
+import { trusted } from '../../api/meta/json.ts'
+import { messageOf } from '../../platform/assert.ts'
+import type { Files } from '../../platform/files.ts'
+import { Semaphore } from '../../platform/semaphore.ts'
+import type { Pod } from '../pod.ts'
+import type { DeviceGrant, PreparedDevice } from './messages.ts'
+
+export interface ClaimReference {
+  readonly namespace: string
+  readonly name: string
+  readonly uid: string
+}
+
+/** Both calls are idempotent. */
+export interface DeviceDriver {
+  prepare(claim: ClaimReference, signal: AbortSignal): Promise<readonly PreparedDevice[]>
+  unprepare(claim: ClaimReference, signal: AbortSignal): Promise<void>
+}
+
+export class ClaimError extends Error {
+  override readonly name = 'ClaimError'
+}
+
+/** One pod's use of a claim. */
+interface Use {
+  readonly podUid: string
+  readonly claim: ClaimReference
+  readonly drivers: readonly string[]
+  /** Absent until every driver has answered. */
+  readonly devices?: readonly PreparedDevice[]
+}
+
+export interface ClaimedDevicesOptions {
+  readonly client: ApiClient
+  readonly driver: (name: string) => DeviceDriver | undefined
+  /** Simulated nodes have none. */
+  readonly checkpoint: { readonly files: Files; readonly path: string } | undefined
+}
+
+export class ClaimedDevices {
+  readonly #options: ClaimedDevicesOptions
+  /** Keeps one pod from releasing a claim while another prepares it. */
+  readonly #turn = new Semaphore(1)
+  #uses: readonly Use[] = []
+
+  constructor(options: ClaimedDevicesOptions) {
+    this.#options = options
+    const { checkpoint } = options
+    if (checkpoint?.files.exists(checkpoint.path))
+      this.#uses = trusted(JSON.parse(checkpoint.files.readText(checkpoint.path)))
+  }
+
+  /**
+   * For a new sandbox. The drivers are always asked, because a reboot undoes their work.
+   * @throws ClaimError
+   */
+  async prepare(pod: Pod, signal: AbortSignal): Promise<void> {
+    for (const entry of pod.spec?.resourceClaims ?? []) {
+      const name = claimNameOf(pod, entry)
+      if (name === undefined)
+        throw new ClaimError(`the ResourceClaim for "${entry.name}" has not been created`)
+      if (name === null) continue
+      await this.#turn
+        .run(() => this.#prepare(pod, name, signal), signal)
+        .catch((error: unknown) => {
+          throw new ClaimError(`ResourceClaim ${name}: ${messageOf(error)}`, { cause: error })
+        })
+    }
+  }
+
+  /** The devices of the claims and requests that a container names. */
+  grantOf(pod: Pod, container: Container): DeviceGrant {
+    const names = (container.resources?.claims ?? []).flatMap(({ name, request }) => {
+      const entry = pod.spec?.resourceClaims?.find((one) => one.name === name)
+      const claimName = entry && claimNameOf(pod, entry)
+      const use = this.#uses.find(
+        ({ podUid, claim }) => podUid === pod.metadata.uid && claim.name === claimName,
+      )
+      return (use?.devices ?? [])
+        .filter(
+          ({ requestNames: served = [] }) =>
+            !request || served.length === 0 || served.some((one) => one.split('/')[0] === request),
+        )
+        .flatMap(({ cdiDeviceIds = [] }) => cdiDeviceIds)
+    })
+    return { cdiDevices: [...new Set(names)].map((name) => ({ name })) }
+  }
+
+  /** @throws Error if a driver fails or is missing, in which case the pod keeps its claim */
+  async release(podUid: string, signal: AbortSignal): Promise<void> {
+    for (const use of this.#uses.filter((one) => one.podUid === podUid))
+      await this.#turn.run(async () => {
+        const others = this.#uses.filter((one) => one !== use)
+        if (!others.some(({ claim }) => claim.uid === use.claim.uid))
+          for (const name of use.drivers) await this.#driver(name).unprepare(use.claim, signal)
+        this.#save(others)
+      }, signal)
+  }
+
+  async #prepare(pod: Pod, name: string, signal: AbortSignal): Promise<void> {
+    const { namespace = '', uid: podUid } = pod.metadata
+    const { metadata, status } = await this.#options.client
+      .resource(resourceClaims, namespace)
+      .get(name, { signal })
+    if (!status?.reservedFor?.some(({ uid }) => uid === podUid))
+      throw new Error('it is not reserved for this pod')
+    const claim = { namespace, name, uid: metadata.uid }
+    const drivers = [...new Set(status.allocation?.devices?.results?.map(({ driver }) => driver))]
+    // A pod whose driver never appears has nothing to release, and can be deleted.
+    const registered = drivers.map((driver) => this.#driver(driver))
+    const others = this.#uses.filter((use) => use.podUid !== podUid || use.claim.uid !== claim.uid)
+    this.#save([...others, { podUid, claim, drivers }])
+    const devices: PreparedDevice[] = []
+    for (const driver of registered) devices.push(...(await driver.prepare(claim, signal)))
+    this.#save([...others, { podUid, claim, drivers, devices }])
+  }
+
+  #driver(name: string): DeviceDriver {
+    const driver = this.#options.driver(name)
+    if (driver === undefined) throw new Error(`DRA driver ${name} is not registered on this node`)
+    return driver
+  }
+
+  #save(uses: readonly Use[]): void {
+    const { checkpoint } = this.#options
+    checkpoint?.files.write(checkpoint.path, JSON.stringify(uses), { mode: 0o600 })
+    this.#uses = uses
+  }
+}

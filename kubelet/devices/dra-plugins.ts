@@ -1,0 +1,103 @@
+/** The DRA drivers that have registered on this node. */
+import { resourceSlices } from '../../api/resource/resource-slice.ts'
+import type { ApiClient } from '../../client/index.ts'
+import { type Clock, sleep } from '../../platform/clock.ts'
+import type { Network } from '../../platform/network.ts'
+import type { TaskGroup } from '../../platform/tasks.ts'
+import { RpcClient } from '../rpc/socket-rpc.ts'
+import type { DeviceDriver } from './claimed-devices.ts'
+import { draMethods, draServices } from './messages.ts'
+
+/** A driver that returns within this time keeps its ResourceSlices. */
+const withdrawAfterMs = 30_000
+
+export interface DraPluginsOptions {
+  readonly platform: { readonly clock: Clock; readonly network: Pick<Network, 'grpcChannel'> }
+  readonly client: ApiClient
+  readonly nodeName: string
+  readonly tasks: TaskGroup
+}
+
+interface Plugin {
+  readonly name: string
+  readonly rpc: RpcClient
+  readonly service: string
+}
+
+export class DraPlugins {
+  readonly #options: DraPluginsOptions
+  /** By registration socket. During a rolling update, a driver has two. */
+  readonly #plugins = new Map<string, Plugin>()
+
+  constructor(options: DraPluginsOptions) {
+    this.#options = options
+    const close = () => {
+      for (const { rpc } of this.#plugins.values()) rpc.close()
+    }
+    options.tasks.signal.addEventListener('abort', close, { once: true })
+  }
+
+  has(socket: string): boolean {
+    return this.#plugins.has(socket)
+  }
+
+  /** Returns the reason if the driver is refused. */
+  add(socket: string, name: string, endpoint: string, versions: readonly string[]): string | undefined {
+    const service = draServices.find((one) => versions.includes(one))
+    if (service === undefined) return `the driver supports none of ${draServices.join(', ')}`
+    this.#plugins.set(socket, { name, service, rpc: new RpcClient(this.#options.platform.network, endpoint) })
+    return undefined
+  }
+
+  /** Forgets the drivers whose sockets are gone. */
+  retain(sockets: readonly string[]): void {
+    for (const [socket, { name, rpc }] of this.#plugins) {
+      if (sockets.includes(socket)) continue
+      rpc.close()
+      this.#plugins.delete(socket)
+      this.#options.tasks.run('withdraw devices', (signal) => this.#withdraw(name, signal))
+    }
+  }
+
+  get(name: string): DeviceDriver | undefined {
+    const plugin = [...this.#plugins.values()].findLast((one) => one.name === name)
+    if (plugin === undefined) return undefined
+    const { prepare, unprepare } = draMethods(plugin.service)
+    return {
+      prepare: async (claim, signal) =>
+        resultOf(name, claim.uid, await plugin.rpc.call(prepare, { claims: [claim] }, { signal }))?.devices ??
+        [],
+      unprepare: async (claim, signal) => {
+        resultOf(name, claim.uid, await plugin.rpc.call(unprepare, { claims: [claim] }, { signal }))
+      },
+    }
+  }
+
+  /** Keeps the scheduler from allocating devices that nothing can prepare. */
+  async #withdraw(name: string, signal: AbortSignal): Promise<void> {
+    const { platform, client, nodeName } = this.#options
+    await sleep(platform.clock, withdrawAfterMs, signal)
+    if (this.get(name) !== undefined) return
+    const slices = client.resource(resourceSlices)
+    const { items } = await slices.list({
+      fieldSelector: `spec.nodeName=${nodeName},spec.driver=${name}`,
+      signal,
+    })
+    for (const { metadata } of items) await slices.delete(metadata.name, { signal })
+  }
+}
+
+function resultOf<T extends { readonly error?: string | undefined }>(
+  driver: string,
+  uid: string,
+  response: {
+    readonly claims?:
+      | readonly { readonly uid?: string | undefined; readonly result?: T | undefined }[]
+      | undefined
+  },
+): T | undefined {
+  const entry = response.claims?.find((one) => one.uid === uid)
+  const error = entry === undefined ? 'its response omits the claim' : entry.result?.error
+  if (error) throw new Error(`DRA driver ${driver} failed: ${error}`)
+  return entry?.result
+}

@@ -1,0 +1,106 @@
+/**
+ * The scheduler's writes to ResourceClaims. An allocation takes two: the finalizer, then the status. Removing
+ * the finalizer therefore changes the claim's resourceVersion even if no allocation is stored yet, which
+ * makes any status write that is still in flight fail.
+ */
+import { deepEqual } from '../../api/meta/json.ts'
+import { ApiError, isConflict } from '../../api/meta/status.ts'
+import type { ResourceClaim } from '../../api/persisted.ts'
+import { claimFinalizer, deviceIdOf } from '../../api/resource/names.ts'
+import { resourceClaims } from '../../api/resource/resource-claim.ts'
+import { type ApiClient, keyOf, listAll } from '../../client/index.ts'
+import { sometimes } from '../../platform/coverage.ts'
+import type { PodInfo } from '../cache/pod-info.ts'
+import type { DeviceView } from './device-view.ts'
+
+const conflictsMax = 10
+const timeoutMs = 10_000
+
+export class ClaimWriter {
+  readonly #client: ApiClient
+  readonly #view: DeviceView
+
+  constructor(client: ApiClient, view: DeviceView) {
+    this.#client = client
+    this.#view = view
+  }
+
+  /** Stores the allocation of `planned` unless it is stored already, and reserves the claim for the pod. */
+  async reserve(planned: ResourceClaim, pod: PodInfo, signal: AbortSignal): Promise<void> {
+    for (let attempt = 1; ; attempt += 1) {
+      try {
+        return await this.#reserveOnce(planned, pod, signal)
+      } catch (error) {
+        if (!isConflict(error) || attempt === conflictsMax) throw error
+      }
+    }
+  }
+
+  /** Frees the devices of a claim that no running pod uses. @throws Conflict if it has changed */
+  async deallocate(claim: ResourceClaim, signal: AbortSignal): Promise<void> {
+    const cleared = await this.#resource(claim).updateStatus({ ...claim, status: {} }, { signal, timeoutMs })
+    this.#view.assume(await this.#withoutFinalizer(cleared, signal))
+  }
+
+  /**
+   * Prepares a term as leader. The former leader's allocations may be missing from the cache, or may still be
+   * in flight.
+   */
+  async takeOver(signal: AbortSignal): Promise<void> {
+    this.#view.reset()
+    const { items } = await listAll(this.#client.resource(resourceClaims), { signal }).catch(
+      (error: unknown) => {
+        // An apiserver of a release without claims.
+        if (error instanceof ApiError && [403, 404].includes(error.code)) return { items: [] }
+        throw error
+      },
+    )
+    for (const claim of items) {
+      const isPending =
+        !claim.status?.allocation && claim.metadata.finalizers?.includes(claimFinalizer) === true
+      sometimes('scheduler: a new leader fences an allocation', isPending)
+      this.#view.assume(isPending ? await this.#withoutFinalizer(claim, signal) : claim)
+    }
+  }
+
+  async #reserveOnce(planned: ResourceClaim, pod: PodInfo, signal: AbortSignal): Promise<void> {
+    const [resource, options] = [this.#resource(planned), { signal, timeoutMs }]
+    let claim = await resource.get(planned.metadata.name, options)
+    if (claim.metadata.uid !== planned.metadata.uid || claim.metadata.deletionTimestamp !== undefined)
+      throw new Error(`resourceclaim ${keyOf(claim)} was deleted in the meantime`)
+    const { allocation = planned.status?.allocation, reservedFor = [] } = claim.status ?? {}
+    const devicesOf = (of: typeof allocation) => [
+      of?.devices?.results?.map(deviceIdOf) ?? [],
+      of?.nodeSelector === undefined,
+    ]
+    if (!deepEqual(devicesOf(allocation), devicesOf(planned.status?.allocation)))
+      throw new Error(`resourceclaim ${keyOf(claim)} got a different allocation in the meantime`)
+    if (reservedFor.some(({ uid }) => uid === pod.uid)) return this.#view.assume(claim)
+    const { finalizers = [] } = claim.metadata
+    if (!claim.status?.allocation && !finalizers.includes(claimFinalizer))
+      claim = await resource.update(
+        { ...claim, metadata: { ...claim.metadata, finalizers: [...finalizers, claimFinalizer] } },
+        options,
+      )
+    const consumer = { resource: 'pods', name: pod.name, uid: pod.uid }
+    this.#view.assume({ ...claim, status: { ...claim.status, allocation } })
+    this.#view.assume(
+      await resource.updateStatus(
+        { ...claim, status: { ...claim.status, allocation, reservedFor: [...reservedFor, consumer] } },
+        options,
+      ),
+    )
+  }
+
+  #withoutFinalizer(claim: ResourceClaim, signal: AbortSignal): Promise<ResourceClaim> {
+    const finalizers = claim.metadata.finalizers?.filter((name) => name !== claimFinalizer)
+    return this.#resource(claim).update(
+      { ...claim, metadata: { ...claim.metadata, finalizers } },
+      { signal, timeoutMs },
+    )
+  }
+
+  #resource({ metadata }: ResourceClaim) {
+    return this.#client.resource(resourceClaims, metadata.namespace)
+  }
+}

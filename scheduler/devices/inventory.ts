@@ -1,0 +1,107 @@
+/**
+ * The devices that ResourceSlices offer. A pool counts only once all slices of its newest generation have
+ * arrived, because a device may be moving from one slice to another.
+ */
+import { CelError } from '../../api/cel/errors.ts'
+import type { Program } from '../../api/cel/program.ts'
+import { matchesNodeSelector } from '../../api/core/node-affinity.ts'
+import { messageOf } from '../../platform/assert.ts'
+import { compileSelector, deviceVariable } from '../../api/resource/device-selector.ts'
+import { deviceIdOf, type DeviceName } from '../../api/resource/names.ts'
+import type { CounterSet, Device, Node, ResourceSlice, ResourceSliceSpec } from '../../api/types.ts'
+
+export interface Offer extends DeviceName {
+  readonly id: string
+  readonly spec: Device
+  readonly placement: Pick<ResourceSliceSpec, 'nodeName' | 'nodeSelector'>
+  /** Those of its pool. */
+  readonly counterSets: readonly CounterSet[]
+}
+
+export class Inventory {
+  readonly #byId = new Map<string, Offer>()
+  readonly #byNode = new Map<string | undefined, Offer[]>()
+  readonly #selectors = new Map<
+    string,
+    { readonly program: Program; readonly verdicts: Map<Offer, boolean> }
+  >()
+
+  constructor(slices: readonly Pick<ResourceSlice, 'metadata' | 'spec'>[]) {
+    const pools = new Map<string, ResourceSliceSpec[]>()
+    for (const { spec } of slices.toSorted((a, b) =>
+      (a.metadata.name ?? '') < (b.metadata.name ?? '') ? -1 : 1,
+    )) {
+      const key = `${spec.driver}/${spec.pool.name}`
+      pools.set(key, [...(pools.get(key) ?? []), spec])
+    }
+    for (const offer of [...pools.values()].flatMap(offersOf)) {
+      const { nodeName } = offer.placement
+      const others = this.#byNode.get(nodeName) ?? []
+      others.push(offer)
+      this.#byNode.set(nodeName, others)
+      this.#byId.set(offer.id, offer)
+    }
+  }
+
+  find(name: DeviceName): Offer | undefined {
+    return this.#byId.get(deviceIdOf(name))
+  }
+
+  /** The node's own devices first, and those that need no waiting before those that do. */
+  offersFor(node: Node): readonly Offer[] {
+    const remote = (this.#byNode.get(undefined) ?? []).filter(
+      ({ placement: { nodeSelector } }) => !nodeSelector || matchesNodeSelector(nodeSelector, node),
+    )
+    const waits = ({ spec }: Offer): number => Number(spec.bindingConditions !== undefined)
+    return [...(this.#byNode.get(node.metadata.name ?? '') ?? []), ...remote].sort(
+      (a, b) => waits(a) - waits(b),
+    )
+  }
+
+  /** @throws Error if the expression fails, for example on an attribute that the device lacks */
+  matches(offer: Offer, expression: string): boolean {
+    const selector = this.#selectors.get(expression) ?? {
+      program: compileSelector(expression),
+      verdicts: new Map<Offer, boolean>(),
+    }
+    // The limit holds for a cluster in which every claim has a selector of its own.
+    if (this.#selectors.size >= selectorsMax) this.#selectors.clear()
+    this.#selectors.set(expression, selector)
+    try {
+      const verdict =
+        selector.verdicts.get(offer) ??
+        selector.program.evaluate(new Map([['device', deviceVariable(offer.driver, offer.spec)]])) === true
+      selector.verdicts.set(offer, verdict)
+      return verdict
+    } catch (cause) {
+      if (!(cause instanceof CelError)) throw cause
+      throw new Error(
+        `selector ${JSON.stringify(expression)} on device ${offer.id}: CEL runtime error: ${messageOf(cause)}`,
+        { cause },
+      )
+    }
+  }
+}
+
+const selectorsMax = 256
+
+/** None for a pool that is incomplete or names a device twice. */
+function offersOf(pool: readonly ResourceSliceSpec[]): readonly Offer[] {
+  const generation = Math.max(...pool.map((slice) => slice.pool.generation))
+  const slices = pool.filter((slice) => slice.pool.generation === generation)
+  if (slices.some((slice) => slice.pool.resourceSliceCount !== slices.length)) return []
+  const counterSets = slices.flatMap(({ sharedCounters = [] }) => sharedCounters)
+  const offers = slices.flatMap((slice) =>
+    (slice.devices ?? []).map((spec) => {
+      const name = { driver: slice.driver, pool: slice.pool.name, device: spec.name }
+      return {
+        ...name,
+        id: deviceIdOf(name),
+        spec,
+        counterSets,
+        placement: slice.perDeviceNodeSelection ? spec : slice,
+      }
+    }),
+  )
+  return new Set(offers.map(({ id }) => id)).size === offers.length ? offers : []
+}
