@@ -54,8 +54,8 @@ export const planeBugs: readonly Patch[] = [
   {
     name: 'a-leader-ignores-its-lease-expiry',
     file: 'client/leader-election.ts',
-    find: 'this.#holdUntil(startMs + heldMs)',
-    replace: 'this.#holdUntil(startMs + 10 * heldMs)',
+    find: 'this.#heldUntilMs - clock.monotonicMs()',
+    replace: 'this.#heldUntilMs + 9 * this.#timings.renewDeadlineMs - clock.monotonicMs()',
   },
   {
     name: 'a-statefulset-deletes-by-force',
