@@ -56,6 +56,13 @@ export async function bootstrap(parts: Parts): Promise<void> {
   ])
 }
 
+/** Recreates what a user can delete and every node or pod needs. @throws StoreError, ApiError */
+export async function restoreSystemObjects(parts: Parts): Promise<void> {
+  const deletable = namespaceObjects().filter(({ metadata }) => metadata.name === 'kube-node-lease')
+  await ensureAll(parts, anyKind(namespaces), deletable)
+  await ensureAll(parts, anyKind(services), [kubernetesService(parts)])
+}
+
 async function ensureAll(
   parts: Parts,
   kind: Kind,

@@ -18,6 +18,7 @@ import { formatMicroTime, parseTime, sleep, withDeadline } from '../../platform/
 import type { Address } from '../../platform/network.ts'
 import type { Parts } from '../parts.ts'
 import { collectionPrefix } from '../storage/keys.ts'
+import { restoreSystemObjects } from './bootstrap.ts'
 import { deleteIfPresent, ensureObject } from './writer.ts'
 
 const namespace = 'kube-system'
@@ -35,8 +36,11 @@ export async function runIdentity(parts: Parts, signal: AbortSignal): Promise<vo
     try {
       await renew(parts)
       await reconcileEndpoints(parts)
+      await restoreSystemObjects(parts)
     } catch (error) {
-      parts.platform.log.warn('failed to update the identity Lease or endpoints', { error: messageOf(error) })
+      parts.platform.log.warn('failed to update the identity Lease or the kubernetes Service', {
+        error: messageOf(error),
+      })
     }
     await sleep(parts.platform.clock, renewMs, signal)
   }

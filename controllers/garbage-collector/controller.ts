@@ -76,6 +76,7 @@ export const garbageCollectorController: Controller = {
       put,
       remove,
       discover,
+      reportUnknown: (uid, kind) => reportUnknownKind(collector, uid, kind),
       lookAgain: (uid) => collector.deletions.add(uid),
     })
     const collector: Collector = {
@@ -117,7 +118,8 @@ function removeNode(collector: Collector, uid: string): void {
 /** If the kind is unknown, `uid` is requeued once it is discovered. */
 function kindOf({ found }: Collector, identity: Identity, uid: string): Resource | undefined {
   const { group, version } = parseApiVersion(identity.apiVersion)
-  return findKindByGvk(group, version, identity.kind) ?? found.find(identity, uid)
+  const builtIn = findKindByGvk(group, version, identity.kind)
+  return builtIn?.verbs.includes('get') ? builtIn : found.find(identity, uid)
 }
 
 /** Reads the live object; undefined if it was deleted or recreated with another uid. */
@@ -188,6 +190,17 @@ async function enqueueOwner(collector: Collector, { reference, live, signal }: E
   }
   const isTerminating = owner.metadata.deletionTimestamp !== undefined
   return isTerminating && owner.metadata.finalizers?.includes(foregroundFinalizer) ? 'waiting' : 'solid'
+}
+
+function reportUnknownKind({ context, graph }: Collector, uid: string, unknown: string): void {
+  const node = graph.get(uid)
+  const message = `an ownerRef has the kind ${unknown.replace(/\.$/, '')}, which the cluster does not serve; until the reference is corrected, this object is not collected and may block its owner's deletion`
+  for (const { identity } of node?.isVirtual === false ? [node] : graph.dependentsOf(uid)) {
+    const { apiVersion, kind, ...metadata } = identity
+    context
+      .recorder('garbage-collector-controller')
+      .event({ apiVersion, kind, metadata }, 'Warning', 'OwnerRefUnknownKind', message)
+  }
 }
 
 /** Records an event if a reference points to an object in another namespace. */

@@ -62,7 +62,9 @@ function policyOf({ metadata }: ApiObject): PropagationPolicy {
 
 /** The dependents that block a foreground deletion. */
 export function blockingDependents(uid: string, dependents: readonly GraphNode[]): readonly GraphNode[] {
-  return dependents.filter(({ owners }) =>
-    owners.some((owner) => owner.uid === uid && owner.blockOwnerDeletion === true),
+  // An object that owns itself would wait for ever.
+  return dependents.filter(
+    ({ owners, identity }) =>
+      identity.uid !== uid && owners.some((owner) => owner.uid === uid && owner.blockOwnerDeletion === true),
   )
 }

@@ -22,6 +22,8 @@ export interface ObjectSink {
   lookAgain(uid: string): void
   /** An owner has an unknown kind, probably from a new CRD: `refresh` should run soon. */
   discover(): void
+  /** Discovery does not list the kind that this object, or one of its owners, has. */
+  reportUnknown(uid: string, kind: string): void
 }
 
 export class FoundKinds {
@@ -30,6 +32,7 @@ export class FoundKinds {
   /** By group and kind. */
   readonly #known = new Map<string, Resource>()
   readonly #watches = new Map<string, AbortController>()
+  readonly #unreported: (readonly [uid: string, kind: string])[] = []
   readonly #waiting = new Map<string, Set<string>>()
 
   constructor(context: ControllerContext, sink: ObjectSink) {
@@ -45,12 +48,14 @@ export class FoundKinds {
     if (known) return known
     if (!this.#waiting.has(name)) this.#sink.discover()
     const waiting = this.#waiting.get(name) ?? new Set()
+    if (!waiting.has(uid)) this.#unreported.push([uid, name])
     this.#waiting.set(name, waiting.add(uid))
     return undefined
   }
 
   /** Syncs the watches with discovery. @throws ApiError, NetworkError */
   async refresh(signal: AbortSignal): Promise<void> {
+    const askedCount = this.#unreported.length
     const { resources, unknown } = await discoverResources(this.#context.client, signal)
     const served = new Map(resources.filter(isCollectable).map((resource) => [nameOf(resource), resource]))
     for (const [name, resource] of served) {
@@ -63,6 +68,8 @@ export class FoundKinds {
       for (const uid of this.#waiting.get(name) ?? []) this.#sink.lookAgain(uid)
       this.#waiting.delete(name)
     }
+    for (const [uid, name] of this.#unreported.splice(0, askedCount))
+      if (!served.has(name)) this.#sink.reportUnknown(uid, name)
     for (const [name, watch] of this.#watches) {
       const { group = '', version = '' } = this.#known.get(name) ?? {}
       if (served.has(name) || unknown.includes(`${group}/${version}`)) continue
