@@ -26,13 +26,13 @@ export interface ProcessResult extends ProcessExit {
 
 /** A command could not be started, or failed. */
 export class ProcessError extends Error {
-  /** ENOENT when the program is missing; else EXIT. */
+  /** ENOENT when the program is missing, ETIMEDOUT when it ran for too long; else EXIT. */
   readonly code: string
   readonly result: ProcessResult | undefined
   constructor(options: { command: string; code: string; result?: ProcessResult; cause?: unknown }) {
     const { command, code, result } = options
     const found = result
-      ? `exit ${result.code ?? result.signal}: ${(result.stderr || result.stdout).trim().slice(-2000)}`
+      ? `${code === 'ETIMEDOUT' ? 'timed out' : `exit ${result.code ?? result.signal}`}: ${(result.stderr || result.stdout).trim().slice(-2000)}`
       : code
     super(`${command}: ${found}`, { cause: options.cause })
     this.name = 'ProcessError'

@@ -10,10 +10,12 @@ import { requireControl } from '../../cluster/supervisor/control-client.ts'
 import { lastError } from '../../cluster/supervisor/log-files.ts'
 import type { Action } from '../../cluster/supervisor/supervisor.ts'
 import { sleep } from '../../platform/clock.ts'
+import { stretchMs } from '../../platform/slowdown.ts'
 import { addClusterFlags, type ClusterFlags, openCluster } from '../commands/cluster-flags.ts'
 import { integer } from '../integer-flag.ts'
 import type { Subcommand } from '../subcommand.ts'
 
+const readyTimeoutMs = 15_000
 const pollMs = 50
 
 export function recoveryCommand(options: { readonly action: Action; readonly done: string }): Subcommand {
@@ -21,21 +23,24 @@ export function recoveryCommand(options: { readonly action: Action; readonly don
     define: (command, choose) => {
       addClusterFlags(command)
         .argument('<target>', 'leader, or a process: m1, a1, c1, s1, n1, p1, f1')
-        .option('--timeout <seconds>', 'how long to wait until it is ready', integer(1, 86_400), 60)
+        .option(
+          '--timeout <seconds>',
+          'how long to wait until it is ready (default: 15, or longer on a slow machine)',
+          integer(1, 86_400),
+        )
         .option('--json', 'print the result as JSON')
         .action((target: string) =>
           choose(async (shell) => {
-            const flags = command.opts<ClusterFlags & { json?: boolean; timeout: number }>()
+            const flags = command.opts<ClusterFlags & { json?: boolean; timeout?: number }>()
             const { platform, found } = openCluster(shell, flags)
-            const control = requireControl(platform, found, flags.timeout * 1000)
+            const timeoutMs = flags.timeout && flags.timeout * 1000
+            const limitMs = () => timeoutMs ?? stretchMs(readyTimeoutMs, platform.clock.slowdown())
+            const control = requireControl(platform, found, timeoutMs)
             const startMs = platform.clock.monotonicMs()
             const acted = await control.act(options.action, target)
             let status = await control.status()
             while (!serves(status, acted.name)) {
-              if (
-                platform.clock.monotonicMs() - startMs > flags.timeout * 1000 ||
-                isHopeless(status, acted.name)
-              )
+              if (platform.clock.monotonicMs() - startMs > limitMs() || isHopeless(status, acted.name))
                 throw notServing(
                   acted.name,
                   Math.round((platform.clock.monotonicMs() - startMs) / 1000),

@@ -1,6 +1,7 @@
 /** A client of the health endpoints. An unreachable process is a result, not an error. */
 import type { Clock } from '../../platform/clock.ts'
 import { formatAddress, type HttpClient } from '../../platform/network.ts'
+import { stretched } from '../../platform/slowdown.ts'
 import { type ProcessSpec, portOf } from '../definition/cluster-file.ts'
 import type { HealthStatus } from './health-server.ts'
 import { fetchText } from './http-text.ts'
@@ -13,12 +14,11 @@ export async function fetchHealth(
   platform: { readonly clock: Clock },
   client: HttpClient,
   spec: ProcessSpec,
-  timeoutMs: number = healthTimeoutMs,
 ): Promise<HealthStatus | undefined> {
   try {
-    const { status, text } = await fetchText(platform, client, {
+    const { status, text } = await fetchText({ clock: stretched(platform.clock) }, client, {
       url: `${healthUrl(spec)}/status`,
-      timeoutMs,
+      timeoutMs: healthTimeoutMs,
     })
     if (status !== 200) return undefined
     const parsed: unknown = JSON.parse(text)
@@ -40,7 +40,7 @@ export async function actOn(
   },
 ): Promise<string | undefined> {
   try {
-    const { status, text } = await fetchText(platform, client, {
+    const { status, text } = await fetchText({ clock: stretched(platform.clock) }, client, {
       method: 'POST',
       url: `${options.url}/${options.action}`,
       headers: { authorization: `Bearer ${options.token}` },

@@ -102,7 +102,7 @@ async function requestGrant(
   })
   const request = { ...own, version, secretDigest: digestOf(platform.crypto, machineSecret(platform, dir)) }
   try {
-    return await client.call<JoinGrant>(server.host, '/join', request, timeoutMs)
+    return await client.call<JoinGrant>(server.host, '/join', request, { timeoutMs })
   } catch (cause) {
     throw cause instanceof CliError ? cause : unreachable(server, cause)
   } finally {
@@ -127,7 +127,7 @@ async function discover(
       server.host,
       '/discover',
       {},
-      timeoutMs,
+      { timeoutMs },
     )
     // Only the pinned certificate may be trusted, not others that follow it in the same text.
     const [certificate = ''] = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/.exec(text) ?? []

@@ -3,7 +3,7 @@
  * machine, and applies changes of the registry to `cluster.json`, the overlay and the load balancer.
  */
 import { messageOf } from '../../platform/assert.ts'
-import { DeadlineExceeded } from '../../platform/clock.ts'
+import { DeadlineExceeded, sleep } from '../../platform/clock.ts'
 import { type StoreClient, StoreError } from '../../store/client/index.ts'
 import { CliError } from '../messages/cli-error.ts'
 import { isWorker, type MachineRecord, type Registry } from '../definition/cluster-file.ts'
@@ -45,6 +45,7 @@ export class MachineAgent implements RemoteMachines {
   readonly #managed: ManagedCluster
   readonly #endpoint: LoadBalancer
   readonly #client: MachineClient
+  readonly #startedMs: number
   /** By machine number: exchanges in flight. An unreachable machine must not delay the others. */
   readonly #exchanges = new Map<number, Promise<void>>()
   #local: Pick<MachineReport, 'observations' | 'etcd'> = { observations: [] }
@@ -61,6 +62,7 @@ export class MachineAgent implements RemoteMachines {
   constructor(managed: ManagedCluster, endpoint: LoadBalancer) {
     this.#managed = managed
     this.#endpoint = endpoint
+    this.#startedMs = managed.platform.clock.wallMs()
     this.#client = machineClientOf(managed.platform, managed)
     this.reports = new Reports(managed.platform.clock)
   }
@@ -108,6 +110,8 @@ export class MachineAgent implements RemoteMachines {
     return {
       ...this.#local,
       version,
+      startedMs: this.#startedMs,
+      isRebuilding: this.#managed.journal.entries().some(({ intent }) => intent.kind === 'rebuild'),
       registryVersion: cluster.registry?.version ?? 0,
       wallMs: clock.wallMs(),
       monotonicMs: clock.monotonicMs(),
@@ -125,9 +129,36 @@ export class MachineAgent implements RemoteMachines {
       })
     if (machine.role === 'worker' || isWorker(this.#managed.cluster))
       throw refusal('workers do not send or accept commands; run it there')
-    return this.#client.call<T>(machine.address, route, body, timeoutMs).catch((error: unknown) => {
+    const ended = new AbortController()
+    const call = this.#client.call<T>(machine.address, route, body, { timeoutMs, signal: ended.signal })
+    try {
+      return await Promise.race([call, this.#lossOf(machine, ended.signal)])
+    } catch (error) {
       throw error instanceof CliError ? error : refusal(messageOf(error))
-    })
+    } finally {
+      ended.abort()
+    }
+  }
+
+  /** A connection to a machine that has lost power stays open, so only its heartbeats show the loss. */
+  async #lossOf(machine: MachineRecord, signal: AbortSignal): Promise<never> {
+    const { startedMs } = this.reports.of(machine) ?? {}
+    for (;;) {
+      await sleep(this.#managed.platform.clock, heartbeatTimeoutMinMs, signal)
+      const report = this.reports.of(machine)
+      if (report === undefined) throw new Error('it is unreachable')
+      if (report.startedMs !== (startedMs ?? report.startedMs)) throw new Error('it has restarted')
+    }
+  }
+
+  async announce(): Promise<void> {
+    const inFlight = () =>
+      Promise.all(this.reachable().flatMap((number) => this.#exchanges.get(number) ?? []))
+    await this.#observe()
+    await inFlight()
+    this.#exchangeAll()
+    await inFlight()
+    if (this.#isRemoved) await this.#leave()
   }
 
   async changeRegistry(change: (registry: Registry) => Registry, timeoutMs?: number): Promise<void> {
@@ -217,7 +248,7 @@ export class MachineAgent implements RemoteMachines {
         peer.address,
         '/heartbeat',
         sent,
-        timeoutMs,
+        { timeoutMs },
       )
       this.#timeoutsMs.set(peer.number, Math.max(heartbeatTimeoutMinMs, 0.9 * timeoutMs))
       // The peer read its clock during the round trip. Only a difference beyond that is certain.

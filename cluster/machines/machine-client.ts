@@ -29,7 +29,12 @@ export function machineSecret({ files, crypto }: Pick<Platform, 'files' | 'crypt
 
 export interface MachineClient {
   /** @throws CliError as the server threw it; NetworkError; DeadlineExceeded */
-  call<T>(address: string, route: string, body: unknown, timeoutMs?: number): Promise<T>
+  call<T>(
+    address: string,
+    route: string,
+    body: unknown,
+    options?: { readonly timeoutMs?: number | undefined; readonly signal?: AbortSignal },
+  ): Promise<T>
   close(): void
 }
 
@@ -49,13 +54,14 @@ export function openMachineClient(
 ): MachineClient {
   const http = platform.network.httpClient({ tls, connectTimeoutMs })
   return {
-    call: async (host, route, body, timeoutMs = defaultTimeoutMs) => {
+    call: async (host, route, body, { timeoutMs = defaultTimeoutMs, signal } = {}) => {
       const { status, text } = await fetchText(platform, http, {
         method: 'POST',
         url: `https://${formatAddress({ host, port })}${route}`,
         headers: { authorization: `Bearer ${credential}`, 'content-type': 'application/json' },
         body: JSON.stringify(body),
         timeoutMs,
+        signal,
       })
       if (text.startsWith('{"kind":"Status"'))
         throw new Error(

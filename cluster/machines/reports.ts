@@ -17,6 +17,10 @@ import { version } from '../version.ts'
 
 export interface MachineReport {
   readonly version: string
+  /** When its supervisor started, by its wall clock. Since release 0.4.0. */
+  readonly startedMs?: number | undefined
+  /** It is replacing its store. Since release 0.4.0. */
+  readonly isRebuilding?: boolean | undefined
   readonly registryVersion: number
   readonly wallMs: number
   readonly monotonicMs: number
@@ -39,11 +43,13 @@ const staleAfterMaxMs = 30_000
 
 export class Reports {
   readonly #clock: Clock
+  readonly #sinceMs: number
   /** By machine number. */
   readonly #received = new Map<number, Received>()
 
   constructor(clock: Clock) {
     this.#clock = clock
+    this.#sinceMs = clock.monotonicMs()
   }
 
   receive(machine: MachineRecord, report: MachineReport): void {
@@ -71,11 +77,14 @@ export class Reports {
   summarize(cluster: ClusterFile): RemoteState {
     const all = cluster.registry?.machines ?? []
     const isSelf = ({ number }: MachineRecord) => number === cluster.machine?.number
-    // Workers exchange no heartbeats with each other.
-    const peers = all.filter((one) => !isSelf(one) && (one.role !== 'worker' || !isWorker(cluster)))
+    // Workers exchange no heartbeats with each other, and need a moment to find a new supervisor.
+    const isNew = this.#clock.monotonicMs() - this.#sinceMs < staleAfterMinMs
+    const isHeard = (one: MachineRecord) => !isWorker(cluster) && (!isNew || this.#received.has(one.number))
+    const peers = all.filter((one) => !isSelf(one) && (one.role !== 'worker' || isHeard(one)))
     const [etcd] = peers.flatMap((peer) => (this.of(peer)?.etcd ? [this.of(peer)?.etcd] : []))
     return {
       etcd,
+      rebuilding: peers.flatMap((peer) => (this.of(peer)?.isRebuilding ? peer.address : [])),
       observations: peers.flatMap((peer) => this.#observationsOf(peer, !cluster.etcd && !etcd)),
       problems: peers.flatMap((peer) => problemsOf(cluster, peer, this.of(peer))),
       machines: all.map((one) => ({

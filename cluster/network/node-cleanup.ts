@@ -9,6 +9,7 @@ import { unmountUnder } from '../../platform/mounts.ts'
 import type { Platform } from '../../platform/platform.ts'
 import type { ClusterFile } from '../definition/cluster-file.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
+import { CliError } from '../messages/cli-error.ts'
 import { findVirtualHost, insideVirtualHost, removeVirtualHost } from '../rootless/virtual-host.ts'
 import { removeHostRules } from './host-rules.ts'
 import { removeNodeNetwork } from './node-network.ts'
@@ -64,7 +65,10 @@ export async function endPods(platform: CleanupPlatform, target: CleanupTarget):
     if (pids.size === 0) return
     for (const pid of pids) platform.processes.kill(pid, 'SIGKILL')
     if (platform.clock.monotonicMs() > deadlineMs)
-      throw new Error(`pod processes ${[...pids].join(' ')} did not exit after SIGKILL`)
+      throw new CliError({
+        code: 'E_TIMEOUT',
+        message: `pod processes ${[...pids].join(' ')} did not exit after SIGKILL`,
+      })
     await sleep(platform.clock, pollMs)
   }
 }

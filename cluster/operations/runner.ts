@@ -13,6 +13,7 @@ import { sometimes } from '../../platform/coverage.ts'
 import { DiskError } from '../../platform/disk.ts'
 import { FilesError } from '../../platform/files.ts'
 import type { Platform } from '../../platform/platform.ts'
+import { stretchMs } from '../../platform/slowdown.ts'
 import { CliError, describeError, type Fix } from '../messages/cli-error.ts'
 import { quoted } from '../messages/hints.ts'
 import { subjectOf, titleOf } from './intent.ts'
@@ -150,7 +151,8 @@ class Run {
   #charge(step: Step | Wait, elapsedMs: number, found: string | undefined): void {
     const spentMs = (this.#spentMs.get(step.name) ?? 0) + elapsedMs
     this.#spentMs.set(step.name, spentMs)
-    const limitMs = this.#attempt.timeoutMs ?? step.timeoutMs ?? defaultStepTimeoutMs
+    const { timeoutMs, platform } = this.#attempt
+    const limitMs = timeoutMs ?? stretchMs(step.timeoutMs ?? defaultStepTimeoutMs, platform.clock.slowdown())
     if (spentMs < limitMs) return
     const what = isWait(step) ? step.name.replace('wait', 'waiting') : `trying to ${step.name}`
     throw new CliError({

@@ -144,6 +144,7 @@ export async function summarize(
   startMs: number,
 ): Promise<Omit<RunningCluster, keyof Services>> {
   const { platform, cluster, dir, supervisor } = managed
+  await supervisor.remote?.announce()
   return {
     cluster,
     dir,

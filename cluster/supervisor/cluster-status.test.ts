@@ -205,3 +205,25 @@ void t.test('a missing scheduler leader is the headline', async (t) => {
   const status = statusOf([leading, { ...down, view: { ...down.view, kind: 'scheduler' } }])
   t.match(renderStatus(status, ''), /^ ✗ no scheduler is the leader.*\n +fix +skedia start s1/)
 })
+
+const advice = (...members: readonly Observation[]) =>
+  statusOf(members).problems.flatMap(({ fixes }) =>
+    fixes.map(({ command }) => command.replace(' --dir /d', '')),
+  )
+const survivor = member('m1', { role: 'candidate' })
+const wiped = (name: string) => ({ ...member(name, {}), hasData: false })
+
+void t.test('a recovery is advised only when a majority is known to have lost its data', async (t) => {
+  t.same(advice(survivor, wiped('m2'), wiped('m3')), ['skedia recover'])
+  t.same(advice(survivor, wiped('m2'), member('m3', {})), ['skedia start m3', 'skedia start m3'])
+  t.same(advice(survivor, wiped('m2'), { ...member('m3', {}), isUnreachable: true }), ['skedia status'])
+  t.same(advice(survivor, member('m2', { role: 'candidate' }), wiped('m3')), ['skedia status'])
+  t.same(advice(wiped('m1')), ['skedia down', 'skedia up --restore FILE'])
+})
+
+void t.test('members that are silent for lack of CPU are not blamed', async (t) => {
+  const silent = (name: string) => ({ ...member(name, { role: 'follower' }), health: undefined })
+  const members = [survivor, silent('m2'), silent('m3')]
+  t.match(statusOf(members).problems, [{ code: 'no-quorum' }])
+  t.same(statusOf(members.map((one) => ({ ...one, isStarved: true }))).problems, [])
+})

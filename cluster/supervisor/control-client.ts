@@ -4,6 +4,7 @@ import { messageOf } from '../../platform/assert.ts'
 import { DeadlineExceeded } from '../../platform/clock.ts'
 import type { ByteSource } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
+import { stretched } from '../../platform/slowdown.ts'
 import { CliError, type ErrorCode, errorCodes, type Fix } from '../messages/cli-error.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
 import type { ActiveImpairment, Impairment, Partition } from '../faults/impairment.ts'
@@ -43,15 +44,17 @@ export interface ControlClient {
 export function connectControl(
   platform: ControlPlatform,
   found: FoundCluster,
-  timeoutMs: number = defaultTimeoutMs,
+  userTimeoutMs?: number,
 ): ControlClient | undefined {
   const path = clusterPaths(found.dir).control
   const control = readControlFile(platform, path)
   if (control === undefined) return undefined
+  const timeoutMs = userTimeoutMs ?? defaultTimeoutMs
+  const clock = userTimeoutMs ? platform.clock : stretched(platform.clock)
   const client = platform.network.httpClient({ connectTimeoutMs: timeoutMs })
   const isAlive = () => readControlFile(platform, path)?.pid === control.pid
   const call = <T>(method: string, route: string, body?: unknown): Promise<T> =>
-    fetchText(platform, client, {
+    fetchText({ clock }, client, {
       method,
       ...addressed(control, route),
       ...(body === undefined ? {} : { body: JSON.stringify(body) }),

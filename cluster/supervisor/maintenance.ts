@@ -56,7 +56,7 @@ export function resumeInBackground(managed: ManagedCluster): void {
 
 /** Starts when the cluster is ready. */
 export function startMaintenance(managed: ManagedCluster): void {
-  const { platform, supervisor, paths } = managed
+  const { platform, paths } = managed
   const warning = (code: string, message: string, command: string): Problem => ({
     code,
     severity: 'warning',
@@ -67,7 +67,6 @@ export function startMaintenance(managed: ManagedCluster): void {
     warning('log-rotation-failed', 'cannot rotate the logs', `ls -l ${quoted(paths.logs)}`),
     checkMs,
     async () => {
-      supervisor.sampleCpu()
       rotateLogs(platform, paths.logs)
     },
   )

@@ -14,6 +14,8 @@ export interface Observation {
   readonly isUnreachable?: boolean
   /** Of a member: whether its directory has data. Undefined if it need not have any yet. */
   readonly hasData?: boolean | undefined
+  /** Of a member: it has not been seen to vote yet. */
+  readonly isJoining?: boolean | undefined
   /** Its machine is short of CPU, so silence does not show a failure. */
   readonly isStarved?: boolean | undefined
   /** The last error in its log, while it is not working. */

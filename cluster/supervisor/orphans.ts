@@ -7,6 +7,8 @@ import type { Clock } from '../../platform/clock.ts'
 import { sleep } from '../../platform/clock.ts'
 import type { Files } from '../../platform/files.ts'
 import type { Processes } from '../../platform/processes.ts'
+import { stretchMs } from '../../platform/slowdown.ts'
+import { CliError } from '../messages/cli-error.ts'
 
 /** An entry of `run/processes.json`. */
 export interface RecordedChild {
@@ -43,15 +45,20 @@ export async function killOrphans(
     platform.processes.find(child.pid)?.startTicks === child.startTicks
   const alive = readRecorded(platform.files, path).filter(isAlive)
   for (const child of alive) platform.processes.kill(child.pid, 'SIGKILL')
-  const deadlineMs = platform.clock.monotonicMs() + waitMaxMs
+  const startMs = platform.clock.monotonicMs()
   while (alive.some(isAlive)) {
-    if (platform.clock.monotonicMs() > deadlineMs) {
-      throw new Error(
-        `${alive
-          .filter(isAlive)
-          .map((child) => `${child.name} (pid ${child.pid})`)
-          .join(', ')} did not exit after SIGKILL`,
-      )
+    if (platform.clock.monotonicMs() - startMs > stretchMs(waitMaxMs, platform.clock.slowdown())) {
+      const left = alive.filter(isAlive)
+      throw new CliError({
+        code: 'E_TIMEOUT',
+        message: `${left.map((child) => `${child.name} (pid ${child.pid})`).join(', ')} did not exit after SIGKILL`,
+        fixes: [
+          {
+            command: `ps -o pid,stat,wchan -p ${left.map(({ pid }) => pid).join(',')}`,
+            why: 'see what blocks it',
+          },
+        ],
+      })
     }
     await sleep(platform.clock, pollMs)
   }

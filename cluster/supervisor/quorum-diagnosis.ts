@@ -7,7 +7,7 @@ import { memberStatusOf, type Observation } from './observation.ts'
 export interface QuorumDiagnosis {
   /**
    * `missing`: a member that may have data is stopped, partitioned or on an unreachable machine. `electing`:
-   * a majority runs. `lost`: only a minority has data. `empty`: no member has.
+   * a majority runs, or did a moment ago. `lost`: only a minority has data. `empty`: no member has.
    */
   readonly verdict: 'missing' | 'electing' | 'lost' | 'empty'
   readonly voters: readonly string[]
@@ -27,8 +27,16 @@ export function diagnoseQuorum(members: readonly Observation[]): QuorumDiagnosis
     !lossOf(one) && (one.hasData !== false || voters.includes(one.view.name))
   const missing = members.filter((one) => !up.includes(one) && canHelp(one))
   const hasData = up.some((one) => (memberStatusOf(one)?.activity?.lastIndex ?? 1) > 0)
+  // Reports from other machines are a moment old, but a voter soon forgets a leader that has no quorum.
+  const hasLeader = up.some((one) => memberStatusOf(one)?.leaderId && !memberStatusOf(one)?.isLearner)
   const verdict =
-    responding >= majority ? 'electing' : missing.length > 0 ? 'missing' : hasData ? 'lost' : 'empty'
+    responding >= majority || (hasLeader && missing.length === 0)
+      ? 'electing'
+      : missing.length > 0
+        ? 'missing'
+        : hasData
+          ? 'lost'
+          : 'empty'
   return { verdict, voters, majority, responding, missing }
 }
 
@@ -44,8 +52,8 @@ export function votersAmong(members: readonly Observation[]): readonly string[] 
 /** Why a member that does not respond can never serve again with its directory, if that is known. */
 export function lossOf(one: Observation): 'wiped' | 'removed' | 'corrupt' | undefined {
   if (one.isUnreachable || memberStatusOf(one)) return undefined
-  if (one.hasData === false) return 'wiped'
   const cause = isHeldDown(one) ? '' : (one.lastError ?? '')
+  if (one.hasData === false && (!one.isJoining || cause.includes('has started before'))) return 'wiped'
   if (/was removed/.test(cause)) return 'removed'
   return /damaged|corrupt|checksum|identity/i.test(cause) && !/ENOSPC|EDQUOT|EACCES|EROFS/.test(cause)
     ? 'corrupt'

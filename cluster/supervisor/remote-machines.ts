@@ -18,6 +18,8 @@ export interface RemoteState {
   readonly machines: readonly MachineRow[]
   readonly observations: readonly Observation[]
   readonly problems: readonly Problem[]
+  /** The addresses of the machines that are replacing their store. */
+  readonly rebuilding: readonly string[]
   /** For workers, which have no access to an external etcd. */
   readonly etcd: readonly EtcdEndpointView[] | undefined
 }
@@ -27,6 +29,8 @@ export interface RemoteMachines {
   state(): RemoteState
   /** The numbers of the other machines that send heartbeats. */
   reachable(): readonly number[]
+  /** Exchanges reports with the reachable machines now. @throws CliError if they have removed this one */
+  announce(): Promise<void>
   /** Sends a control request to another control-plane machine. @throws CliError */
   forward<T>(
     machine: MachineRecord,

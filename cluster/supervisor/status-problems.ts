@@ -18,6 +18,13 @@ interface Evidence {
 /** etcd warns at the same difference. */
 const clockSkewMaxMs = 1_000
 
+export const cpuProblem: Problem = {
+  code: 'cpu-shortage',
+  severity: 'warning',
+  message: 'this machine is short of CPU, so everything is slow',
+  fixes: [{ command: 'top', why: 'find what else uses the CPU, or raise the limit of this container' }],
+}
+
 export function findProblems(evidence: Evidence): readonly Problem[] {
   const { observations } = evidence
   return [

@@ -13,6 +13,7 @@
 import { messageOf } from '../../platform/assert.ts'
 import type { Clock, Timer } from '../../platform/clock.ts'
 import type { ChildProcess, Processes, ProcessExit } from '../../platform/processes.ts'
+import { stretched } from '../../platform/slowdown.ts'
 
 export type Phase = 'stopped' | 'running' | 'waiting' | 'down'
 
@@ -115,7 +116,7 @@ export class SupervisedProcess {
   /** SIGTERM, then SIGKILL after `graceMs`. Resolves when the process has ended. */
   async stop(graceMs: number): Promise<void> {
     if (this.#isPaused) this.#child?.kill('SIGCONT')
-    const timer = this.#options.clock.setTimer(graceMs, () => this.#child?.kill('SIGKILL'))
+    const timer = stretched(this.#options.clock).setTimer(graceMs, () => this.#child?.kill('SIGKILL'))
     await this.#end('stopped', 'SIGTERM')
     timer.cancel()
   }

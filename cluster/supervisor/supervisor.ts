@@ -4,6 +4,7 @@
  */
 import type { HttpClient } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
+import { slowdownMax, stretchMs } from '../../platform/slowdown.ts'
 import type { StoreClient } from '../../store/client/index.ts'
 import { CliError } from '../messages/cli-error.ts'
 import {
@@ -31,12 +32,12 @@ import { holdsMembers } from '../operations/rebuild/rebuild-plan.ts'
 import { hasMemberData } from '../store/member-data.ts'
 import { membersOf } from '../store/store-members.ts'
 import { clusterStatus, type ClusterStatus } from './cluster-status.ts'
-import { CpuShortage, cpuProblem } from './cpu-shortage.ts'
 import { lastError } from './log-files.ts'
 import { metricsTokenOf } from './metrics-relay.ts'
 import { memberStatusOf, type Observation } from './observation.ts'
 import { recordChildren, type RecordedChild } from './orphans.ts'
 import type { RemoteMachines } from './remote-machines.ts'
+import { cpuProblem } from './status-problems.ts'
 import { type CommandLine, healthyRunMs, type ProcessView, SupervisedProcess } from './supervised-process.ts'
 
 /** What can be done to a process. */
@@ -80,7 +81,8 @@ const stopOrder: readonly (readonly ProcessKind[])[] = [
   ['store'],
 ]
 const stopGraceMs = 5_000
-const starvedHealthTimeoutMs = 20_000
+/** From this slowdown on, a process that is silent is probably just waiting for a CPU. */
+const starvedSlowdown = 5
 const etcdTimeoutMs = 1_000
 /** Further consecutive exits of a process are not reported. */
 const notesInRowMax = 3
@@ -97,7 +99,6 @@ export class Supervisor {
   readonly #options: SupervisorOptions
   readonly #processes = new Map<string, SupervisedProcess>()
   readonly #problemSources: (() => readonly Problem[])[] = []
-  readonly #cpu: CpuShortage
   readonly #cut = new Set<string>()
   readonly #health: HttpClient
   /** Set if the store is an external etcd. */
@@ -111,8 +112,9 @@ export class Supervisor {
     this.#options = options
     this.#cluster = options.cluster
     this.metricsToken = metricsTokenOf(options.platform.crypto, options.faultToken)
-    this.#health = options.platform.network.httpClient({ connectTimeoutMs: starvedHealthTimeoutMs })
-    this.#cpu = new CpuShortage(options.platform)
+    this.#health = options.platform.network.httpClient({
+      connectTimeoutMs: stretchMs(healthTimeoutMs, slowdownMax),
+    })
     const { etcd } = options.cluster
     this.#etcd = etcd && openEtcdEngine(options.platform, etcd)
     for (const spec of options.cluster.processes) this.#processes.set(spec.name, this.#supervise(spec))
@@ -176,17 +178,7 @@ export class Supervisor {
 
   /** The problems of this machine that do not follow from the state of a process. */
   localProblems(): readonly Problem[] {
-    const { share } = this.#cpu
-    return [
-      ...(share === undefined ? [] : [cpuProblem(share)]),
-      ...this.#problemSources.flatMap((source) => source()),
-    ]
-  }
-
-  /** Called regularly, so that `status` judges a recent period. */
-  sampleCpu(): void {
-    const servers = this.views().filter(({ kind }) => kind === 'store' || kind === 'apiserver')
-    this.#cpu.sample([this.#options.platform.processes.pid, ...servers.flatMap(({ pid }) => pid ?? [])])
+    return [...(this.#isStarved() ? [cpuProblem] : []), ...this.#problemSources.flatMap((source) => source())]
   }
 
   /** The processes of all machines. */
@@ -213,10 +205,7 @@ export class Supervisor {
       (spec) => kinds === undefined || kinds.includes(spec.kind),
     )
     const observations = await Promise.all(selected.map((spec) => this.#observe(spec)))
-    this.sampleCpu()
-    return this.#cpu.share === undefined
-      ? observations
-      : observations.map((one) => ({ ...one, isStarved: true }))
+    return this.#isStarved() ? observations.map((one) => ({ ...one, isStarved: true })) : observations
   }
 
   /** The status of an external etcd's members. Undefined with the built-in store. */
@@ -303,16 +292,14 @@ export class Supervisor {
     const { platform, dir } = this.#options
     const process = this.#process(spec.name)
     const view = process.view()
-    const timeoutMs = this.#cpu.share === undefined ? healthTimeoutMs : starvedHealthTimeoutMs
     const health =
-      view.phase === 'running' && !view.isPaused
-        ? await fetchHealth(platform, this.#health, spec, timeoutMs)
-        : undefined
+      view.phase === 'running' && !view.isPaused ? await fetchHealth(platform, this.#health, spec) : undefined
     const observation = {
       view: process.view(),
       health,
       isCut: this.#cut.has(spec.name),
       hasData: this.#hasData(spec),
+      isJoining: spec.name === this.#cluster.membership?.joining,
     }
     const isWorking = spec.kind === 'store' ? memberStatusOf(observation)?.leaderId : health?.ready
     if (isWorking) return observation
@@ -348,6 +335,10 @@ export class Supervisor {
     const { membership } = this.#cluster
     if (kind !== 'store' || membership === undefined) return undefined
     return hasMemberData(platform, dir, name)
+  }
+
+  #isStarved(): boolean {
+    return this.#options.platform.clock.slowdown() >= starvedSlowdown
   }
 
   #journal(): readonly Entry[] {

@@ -4,6 +4,7 @@ import type { ClusterFile } from '../definition/cluster-file.ts'
 import { raisedSettings } from '../definition/settings.ts'
 import { lockDirectory } from '../directory/directory.ts'
 import { findCluster } from '../directory/location.ts'
+import { openStoreOf } from '../faults/probe-targets.ts'
 import { CliError, describeError } from '../messages/cli-error.ts'
 import { type RunningNetwork, startClusterNetwork } from '../network/cluster-network.ts'
 import type { Upgrade } from '../operations/intent.ts'
@@ -71,6 +72,8 @@ async function handOver(
   const { platform, dir, signal, stepTimeoutMs: timeoutMs } = options
   const local = await managed.waitFor('the operation in progress', async () => lockOperations(platform, dir))
   const old = requireControl(platform, managed, timeoutMs)
+  const { machine, membership } = managed.cluster
+  const store = machine && membership && openStoreOf(platform, managed)
   try {
     const earlier = new Journal(platform, dir).entries()
     if (earlier.some((entry) => entry.intent.kind === 'rebuild'))
@@ -81,7 +84,7 @@ async function handOver(
         managed.cluster.processes.map(({ name }) => name),
       )
     const attempt = { platform, dir, signal, timeoutMs, lock: openStoreLock(platform, managed, 'upgrade') }
-    await runOperation(attempt, newEntry(intent), upgradeOperation({ managed, old, intent, onMoved }))
+    await runOperation(attempt, newEntry(intent), upgradeOperation({ managed, old, store, intent, onMoved }))
   } catch (cause) {
     // Only this supervisor can run the processes now.
     if (!old.isAlive() && managed.supervisor.views().every(({ phase }) => phase !== 'stopped')) return
@@ -95,6 +98,7 @@ async function handOver(
     })
   } finally {
     old.close()
+    await store?.close()
     local.release()
   }
 }

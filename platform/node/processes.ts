@@ -96,7 +96,11 @@ async function run(options: RunOptions): Promise<ProcessResult> {
   child.stdin.on('error', () => {}) // the child may exit before reading everything
   await started(child, options.command)
   child.stdin.end(options.input)
-  const timer = setTimeout(() => child.kill('SIGKILL'), options.timeoutMs)
+  let code = 'EXIT'
+  const timer = setTimeout(() => {
+    code = 'ETIMEDOUT'
+    child.kill('SIGKILL')
+  }, options.timeoutMs)
   const onAbort = () => child.kill('SIGKILL')
   options.signal?.addEventListener('abort', onAbort, { once: true })
   if (options.signal?.aborted) onAbort()
@@ -106,7 +110,7 @@ async function run(options: RunOptions): Promise<ProcessResult> {
   if (options.signal?.aborted) throw options.signal.reason
   const result = { ...exit, stdout: stdout(), stderr: stderr() }
   if (exit.code === undefined || (exit.code !== 0 && !options.allowFailure)) {
-    throw new ProcessError({ command: [options.command, ...options.args].join(' '), code: 'EXIT', result })
+    throw new ProcessError({ command: [options.command, ...options.args].join(' '), code, result })
   }
   return result
 }

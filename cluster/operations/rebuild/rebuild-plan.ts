@@ -4,6 +4,7 @@
  *
  *     stop ─ (copy ─ salvage) ─ build each member ─ stage ═ commit ═ set aside ─ install ─ start ─ clean up
  */
+import { CliError } from '../../messages/cli-error.ts'
 import type { Progress } from '../journal.ts'
 import { once, type Step } from '../step.ts'
 
@@ -12,6 +13,8 @@ export interface RebuildFacts {
   readonly active: readonly string[]
   /** The member whose data the new store is to have. Undefined if a backup or another machine has it. */
   readonly survivor: string | undefined
+  /** Other machines that are replacing their store too. */
+  readonly rivals: readonly string[]
   /** The members to build from the snapshot. */
   readonly founders: readonly string[]
 }
@@ -41,10 +44,19 @@ const installation: readonly RebuildStep[] = [
   { kind: 'clean-up', name: 'remove the staging directory' },
 ]
 
+/** @throws CliError */
 export function planRebuild(
-  { active, survivor, founders }: RebuildFacts,
+  { active, survivor, rivals, founders }: RebuildFacts,
   progress: Progress,
 ): RebuildStep | undefined {
+  // Without a quorum there is no lock. Each machine announces its rebuild before it looks, so one sees the
+  // other.
+  if (rivals.length > 0 && !progress.isCommitted)
+    throw new CliError({
+      code: 'E_OPERATION',
+      message: `machine ${rivals.join(' and ')} is recovering the store too`,
+      fixes: [{ command: 'skedia status' }],
+    })
   // A member that ran after its data was copied could acknowledge a write that the new store lacks.
   if (active.length > 0 && holdsMembers(progress))
     return { kind: 'stop', name: 'stop the members and apiservers', isPreparation: true }

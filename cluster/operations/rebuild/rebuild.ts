@@ -69,7 +69,10 @@ export function rebuildOperation(
 ): Operation<RebuildFacts, RebuildStep> {
   const rebuilder = new Rebuilder(site, intent, parts)
   return {
-    observe: async () => rebuilder.facts(),
+    observe: async () => {
+      await parts.managed?.supervisor.remote?.announce()
+      return rebuilder.facts()
+    },
     plan: planRebuild,
     perform: (step) =>
       rebuilder.perform(step).catch((error: unknown) => Promise.reject(asCliError(error, site.dir))),
@@ -121,6 +124,7 @@ class Rebuilder {
         phase === 'stopped' || phase === 'down' ? [] : name,
       ),
       survivor: source && 'survivor' in source ? source.survivor : undefined,
+      rivals: this.#parts.managed?.supervisor.remote?.state().rebuilding ?? [],
       founders: (source && cluster?.membership?.founders) ?? [],
     }
   }

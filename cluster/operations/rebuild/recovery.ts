@@ -21,7 +21,9 @@ import { rebuildOperation } from './rebuild.ts'
 
 /** @throws CliError if recovery is unnecessary or impossible */
 export async function planRecovery(managed: ManagedCluster): Promise<RecoveryPlan> {
-  const { supervisor, platform, dir, cluster } = managed
+  const { supervisor, platform, dir } = managed
+  await supervisor.remote?.announce()
+  const { cluster } = managed
   if (cluster.isRemoved) throw removedError(cluster)
   if (managed.journal.entries().some(({ intent }) => intent.kind === 'rebuild'))
     throw refusal('an earlier recovery has not finished', { command: 'skedia status' })
@@ -34,8 +36,8 @@ export async function planRecovery(managed: ManagedCluster): Promise<RecoveryPla
       command: 'skedia member replace NAME',
     })
   const members = observations.filter(({ view }) => view.kind === 'store')
-  const { majority, responding } = diagnoseQuorum(members)
-  if (responding >= majority)
+  const { majority, verdict } = diagnoseQuorum(members)
+  if (verdict === 'electing')
     throw refusal('a majority of members is running, and will elect a leader', { command: 'skedia status' })
   const { name, revision, lastIndex } = chooseSurvivor(cluster, members)
   const unreachable = status.members.filter(({ term }) => term === null)

@@ -68,6 +68,10 @@ export async function restoreCluster(
   )
   const source = { snapshot: backup.snapshot }
   const material = { cluster, files, source, formerRevision }
+  if ((existing?.registry?.machines.length ?? 0) > (cluster.registry?.machines.length ?? 0))
+    options.onNote(
+      'other control-plane machines must join again with a new token; what they write until they reach this one is discarded',
+    )
   await runOperation(
     { platform, dir, signal: options.signal },
     newEntry(intent),
@@ -77,10 +81,6 @@ export async function restoreCluster(
   options.onNote(
     `restored the backup of ${backup.createdAt}; it contains no volume data or images${previous}`,
   )
-  if ((existing?.registry?.machines.length ?? 0) > (cluster.registry?.machines.length ?? 0))
-    options.onNote(
-      'other control-plane machines must join again with a new token; what they write until they reach this one is discarded',
-    )
   return defined(readClusterFile(platform.files, dir), 'the restored cluster.json')
 }
 

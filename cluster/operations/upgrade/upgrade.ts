@@ -5,11 +5,11 @@
 import { defined, unreachable } from '../../../platform/assert.ts'
 import { sleep } from '../../../platform/clock.ts'
 import type { Platform } from '../../../platform/platform.ts'
+import type { StoreClient } from '../../../store/client/index.ts'
 import { takeBackup } from '../../backup/backup.ts'
 import { type ClusterFile, isWorker, readClusterFile } from '../../definition/cluster-file.ts'
 import { replan } from '../../definition/cluster-plan.ts'
 import { writeConfiguration } from '../../definition/configuration.ts'
-import { openStoreOf } from '../../faults/probe-targets.ts'
 import { fileTimestamp } from '../../store/member-data.ts'
 import { foundedMembership, membersOf } from '../../store/store-members.ts'
 import type { ControlClient } from '../../supervisor/control-client.ts'
@@ -24,6 +24,8 @@ import { inUpgradeOrder, planUpgrade, type UpgradeFacts, type UpgradeStep } from
 interface Handover {
   readonly managed: ManagedCluster
   readonly old: ControlClient
+  /** Set if members run on other machines. */
+  readonly store: StoreClient | undefined
   readonly intent: Upgrade
   readonly onMoved: (name: string) => void
 }
@@ -42,7 +44,7 @@ export function upgradeOperation(handover: Handover): Operation<UpgradeFacts, Up
       const [status, processes, unhealthyMembers] = await Promise.all([
         old.isAlive() ? old.status() : undefined,
         supervisor.observe(),
-        findUnhealthyMembers(managed, timeoutMs),
+        findUnhealthyMembers(handover, timeoutMs),
       ])
       leaders ??= [
         status?.leader ?? '',
@@ -83,16 +85,17 @@ export async function restartReleased(old: ControlClient, names: readonly string
   for (const { name } of down) if (names.includes(name)) await old.act('start', name)
 }
 
-async function findUnhealthyMembers(managed: ManagedCluster, timeoutMs: number): Promise<readonly string[]> {
-  const { platform, cluster } = managed
-  if (cluster.machine === undefined || cluster.etcd || isWorker(cluster)) return []
-  const store = openStoreOf(platform, managed)
-  const statuses = await store.status({ timeoutMs }).finally(() => store.close())
+async function findUnhealthyMembers(
+  { managed, store }: Handover,
+  timeoutMs: number,
+): Promise<readonly string[]> {
+  if (store === undefined) return []
+  const statuses = await store.status({ timeoutMs })
   const leader = statuses.find(({ status }) => status?.role === 'leader')?.status?.id
   const following = statuses.flatMap(({ status }) =>
     leader && status?.leaderId === leader ? status.name : [],
   )
-  return membersOf(cluster).flatMap(({ name }) => (following.includes(name) ? [] : name))
+  return membersOf(managed.cluster).flatMap(({ name }) => (following.includes(name) ? [] : name))
 }
 
 async function perform({ managed, old, onMoved }: Handover, step: UpgradeStep): Promise<void> {
