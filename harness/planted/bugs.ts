@@ -1,15 +1,19 @@
 /** All planted bugs. Those that only remove or negate a guard are left to `mutants/`. */
+import { operationsBugs } from './operations-bugs.ts'
 import type { Bug, Patch } from './patch.ts'
 import { planeBugs } from './plane-bugs.ts'
 import { raftBugs } from './raft-bugs.ts'
 import { storeBugs } from './store-bugs.ts'
 
-export const bugs: readonly Bug[] = [...raftBugs, ...storeBugs, ...planeBugs].map((patch) => ({
-  ...patch,
-  layers: layersOf(patch),
-}))
+export const bugs: readonly Bug[] = [...raftBugs, ...storeBugs, ...planeBugs, ...operationsBugs].map(
+  (patch) => ({
+    ...patch,
+    layers: layersOf(patch),
+  }),
+)
 
 function layersOf({ file }: Patch): readonly string[] {
+  if (file.startsWith('cluster/')) return ['operations']
   if (file.startsWith('raft/wal/')) return ['wal', 'store']
   if (/^(raft\/driver|store\/(client|server))\//.test(file)) return ['store']
   if (file.startsWith('raft/')) return ['raft']

@@ -62,6 +62,13 @@ export const layers: readonly LayerEntry[] = [
     testSeeds: 2,
     load: async () => (await import('../plane/layer.ts')).planeLayer,
   },
+  {
+    name: 'operations',
+    summary: 'supervisors that repair, restore and upgrade a cluster on simulated machines',
+    share: 3,
+    testSeeds: 8,
+    load: async () => (await import('../operations/layer.ts')).operationsLayer,
+  },
 ]
 
 /** @throws RangeError */

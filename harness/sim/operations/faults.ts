@@ -1,0 +1,88 @@
+/**
+ * One fault, which strikes a machine at a chosen step of an operation, or between two of that step's disk
+ * changes.
+ */
+import { sometimes } from '../../../platform/coverage.ts'
+import { pick, type Random } from '../../../platform/random.ts'
+import type { SimWorld } from '../../../platform/sim/index.ts'
+import type { Host, HostProcess } from './host.ts'
+
+const kinds = ['kill', 'power cut', 'power cut everywhere', 'full disk', 'partition', 'stall'] as const
+
+export class StepFault {
+  readonly #world: SimWorld
+  readonly #hosts: () => readonly Host[]
+  readonly #kind: (typeof kinds)[number]
+  #stepsLeft: number
+  #changesLeft: number
+  /** The process whose step has begun. */
+  #victim: HostProcess | undefined
+  #state: 'armed' | 'struck' | 'ended' = 'armed'
+
+  /** `steps` is about how many the operation has. */
+  constructor(
+    world: SimWorld,
+    hosts: () => readonly Host[],
+    { random, steps }: { readonly random: Random; readonly steps: number },
+  ) {
+    this.#world = world
+    this.#hosts = hosts
+    this.#kind = pick(random, kinds)
+    this.#stepsLeft = 1 + random.int(steps)
+    this.#changesLeft = pick(random, [0, 1, 1, 2, 3, 1 + random.int(12)])
+  }
+
+  get hasStruck(): boolean {
+    return this.#state === 'struck'
+  }
+
+  onStep(process: HostProcess, host: Host): void {
+    if (this.#victim === process || (--this.#stepsLeft === 0 && this.#changesLeft === 0))
+      this.#strike(process, host)
+    else if (this.#stepsLeft === 0) this.#victim = process
+  }
+
+  onChange(process: HostProcess, host: Host): void {
+    if (this.#victim === process && --this.#changesLeft === 0) this.#strike(process, host)
+  }
+
+  /** Ends partitions and stalls. A disk stays full until the operator is advised to look at it. */
+  end(): void {
+    this.#state = 'ended'
+    this.#world.network.links.healAll()
+    for (const host of this.#hosts()) for (const { pid } of host.processes()) host.signal(pid, 'SIGCONT')
+  }
+
+  #strike(process: HostProcess, host: Host): void {
+    if (this.#state !== 'armed') return
+    this.#state = 'struck'
+    this.#world.log('world', 'fault', `${this.#kind} at ${host.address}`)
+    sometimes(
+      'operations: a fault strikes inside a step',
+      this.#victim !== undefined && this.#changesLeft === 0,
+    )
+    switch (this.#kind) {
+      case 'kill':
+        return void host.signal(process.pid, 'SIGKILL')
+      case 'power cut':
+        return host.cutPower()
+      case 'power cut everywhere':
+        return this.#hosts().forEach((each) => each.cutPower())
+      case 'full disk':
+        host.machine.disk.faults.freeBytes = 0
+        return
+      case 'partition':
+        return isolate(this.#world, host, this.#hosts())
+      case 'stall':
+        // Every wait of the operation then times out.
+        for (const { name, pid } of host.processes()) if (/^[ma]\d/.test(name)) host.signal(pid, 'SIGSTOP')
+    }
+  }
+}
+
+export function isolate({ network }: SimWorld, host: Host, hosts: readonly Host[]): void {
+  for (const { machine } of hosts.filter((other) => other !== host)) {
+    network.links.cut(host.machine.name, machine.name)
+    network.links.cut(machine.name, host.machine.name)
+  }
+}

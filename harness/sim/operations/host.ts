@@ -1,0 +1,237 @@
+/**
+ * A simulated machine with a process table, on which the supervisor's own code starts, signals and watches
+ * processes.
+ */
+import type { ClusterPlatform } from '../../../cluster/host/cluster-platform.ts'
+import type { Shell } from '../../../cluster/host/shell.ts'
+import { messageOf } from '../../../platform/assert.ts'
+import { type Deferred, deferred } from '../../../platform/deferred.ts'
+import type { Log } from '../../../platform/log.ts'
+import type { Address } from '../../../platform/network.ts'
+import {
+  type ChildProcess,
+  ProcessError,
+  type Processes,
+  type ProcessExit,
+  type SpawnOptions,
+} from '../../../platform/processes.ts'
+import type { SimMachine, SimProcess, SimWorld } from '../../../platform/sim/index.ts'
+import { simX509 } from './certificates.ts'
+import { filesOn, watchedDisk } from './disk-files.ts'
+import { fileBackendHost } from './file-backend.ts'
+import type { Lan } from './lan.ts'
+
+export interface HostProcess {
+  readonly pid: number
+  /** `supervisor`, `cli`, or a name such as `m1`. */
+  readonly name: string
+  readonly platform: ClusterPlatform
+  readonly exited: Promise<ProcessExit>
+  /** Handles SIGTERM. */
+  onTerminate: () => void
+  end(code: number): void
+}
+
+export interface HostOptions {
+  readonly world: SimWorld
+  readonly lan: Lan
+  readonly address: string
+  /** Runs a component's command line in its process. */
+  readonly run: (host: Host, process: HostProcess, args: readonly string[]) => Promise<void>
+  readonly apiserverFor: (host: Host) => Address
+  /** A supervisor or command is about to perform a step of an operation, or to change its disk. */
+  readonly onStep: (process: HostProcess, host: Host, step: string) => void
+  readonly onChange: (process: HostProcess, host: Host) => void
+}
+
+interface Entry {
+  readonly sim: SimProcess
+  readonly process: HostProcess
+  readonly parent: number | undefined
+  readonly exit: Deferred<ProcessExit>
+}
+
+export const stateHome = '/state/skedia'
+export const clusterDirectory = `${stateHome}/skedia`
+const spawnMs = 30
+const roomyBytes = 2 ** 34
+
+export class Host {
+  readonly machine: SimMachine
+  readonly shell: Shell
+  readonly #options: HostOptions
+  readonly #table = new Map<number, Entry>()
+  #address: string
+  #lastPid = 100
+
+  constructor(options: HostOptions) {
+    this.#options = options
+    this.#address = options.address
+    // The name is the first address, which is what a server sees a joining machine connect from.
+    this.machine = options.world.machine(options.address)
+    options.lan.hosts.set(options.address, this.machine.name)
+    const output = { isTty: false, columns: () => 100, write: () => {} }
+    this.shell = {
+      ...{ args: [], env: { XDG_STATE_HOME: '/state' }, cwd: '/', uid: 0, platform: 'linux x64' },
+      ...{
+        nodePath: 'node',
+        nodeVersion: '20',
+        entry: 'skedia',
+        root: '/skedia',
+        stdout: output,
+        stderr: output,
+      },
+      onSignal: () => () => {},
+      exit: () => {
+        throw new Error('a supervisor must not exit through its shell')
+      },
+    }
+  }
+
+  get address(): string {
+    return this.#address
+  }
+
+  set address(address: string) {
+    this.#options.lan.hosts.delete(this.#address)
+    this.#options.lan.hosts.set(address, this.machine.name)
+    this.#address = address
+  }
+
+  processes(): readonly HostProcess[] {
+    return [...this.#table.values()].map(({ process }) => process)
+  }
+
+  /** `logFile` receives its warnings and errors. */
+  start(
+    name: string,
+    { parent, logFile }: { readonly parent?: number; readonly logFile?: string | undefined } = {},
+  ): HostProcess {
+    const { world, lan, apiserverFor, onChange } = this.#options
+    const pid = ++this.#lastPid
+    const exit = deferred<ProcessExit>()
+    const onCrash = (error: unknown) => {
+      // A member exits if its log cannot be written. Any other uncaught error is a bug.
+      if (!/ENOSPC|no space/.test(messageOf(error)) || !name.startsWith('m'))
+        world.violate(`${sim.name}: ${error instanceof Error ? error.stack : messageOf(error)}`)
+      process.end(70)
+    }
+    const sim = world.startProcess({ name: `${this.machine.name}/${name}`, machine: this.machine, onCrash })
+    const disk = watchedDisk(sim.platform.disk, () => {
+      if (sim.isAlive) onChange(process, this)
+      // Its code runs on until the end of the event, and must have no effect.
+      if (!sim.isAlive) throw new Error(`${sim.name} is dead`)
+    })
+    const platform: ClusterPlatform = {
+      ...sim.platform,
+      disk,
+      files: filesOn(disk),
+      network: lan.view(sim.platform.network, this.machine.name, () => apiserverFor(this)),
+      processes: this.#processesOf(pid, sim),
+      log: this.#logOf(sim, pid, logFile),
+      x509: simX509(sim.platform),
+      backendAt: (directory) => fileBackendHost({ clock: sim.platform.clock, disk }, directory),
+      spaceAt: () => ({ freeBytes: this.machine.disk.faults.freeBytes ?? roomyBytes, device: 1 }),
+    }
+    const process: HostProcess = {
+      ...{ pid, name, platform, exited: exit.promise },
+      onTerminate: () => this.signal(pid, 'SIGKILL'),
+      end: (code) => this.#end(pid, { code, signal: undefined }),
+    }
+    this.#table.set(pid, { sim, process, parent, exit })
+    return process
+  }
+
+  /** False if there is no such process. */
+  signal(pid: number, signal: string): boolean {
+    const { world } = this.#options
+    const entry = this.#table.get(pid)
+    if (entry === undefined) return false
+    if (signal === 'SIGKILL') this.#end(pid, { code: undefined, signal })
+    else if (signal === 'SIGSTOP') world.pause(entry.sim)
+    else if (signal === 'SIGCONT') world.resume(entry.sim)
+    else entry.process.platform.clock.setTimer(0, () => entry.process.onTerminate())
+    return true
+  }
+
+  /** The machine boots again at once, with no process. */
+  cutPower(): void {
+    const { world } = this.#options
+    const entries = [...this.#table.values()]
+    this.#table.clear()
+    world.cutPower(this.machine)
+    for (const { exit } of entries) exit.resolve({ code: undefined, signal: 'SIGKILL' })
+  }
+
+  #end(pid: number, outcome: ProcessExit): void {
+    const entry = this.#table.get(pid)
+    if (entry === undefined) return
+    this.#table.delete(pid)
+    this.#options.world.kill(entry.sim)
+    entry.exit.resolve(outcome)
+    // A child notices that its standard input has closed, unless it is paused.
+    for (const { parent, process } of this.#table.values())
+      if (parent === pid) process.platform.clock.setTimer(spawnMs, () => process.end(0))
+  }
+
+  #processesOf(pid: number, owner: SimProcess): Processes {
+    return {
+      pid,
+      spawn: (options) =>
+        owner.isAlive ? Promise.resolve(this.#spawn(pid, owner, options)) : new Promise(() => {}),
+      run: async ({ command, args }) => {
+        if (command === 'ss' || args.includes('firewalld'))
+          throw new ProcessError({ command, code: 'ENOENT' })
+        const hasAddress = args.join(' ') === `-4 address show to ${this.#address}`
+        return { code: 0, signal: undefined, stdout: hasAddress ? '2: eth0: <UP> mtu 1500' : '', stderr: '' }
+      },
+      find: (other) => (this.#table.has(other) ? { startTicks: other } : undefined),
+      kill: (other, signal) => owner.isAlive && this.signal(other, signal),
+    }
+  }
+
+  #spawn(parent: number, owner: SimProcess, { args, output }: SpawnOptions): ChildProcess {
+    const logFile = typeof output === 'object' ? output.file : undefined
+    const child = this.start(/(\w+)\.log$/.exec(logFile ?? '')?.[1] ?? 'child', { parent, logFile })
+    child.platform.clock.setTimer(spawnMs, () =>
+      this.#options
+        .run(this, child, args.slice(args.indexOf(this.shell.entry) + 1))
+        .catch((error: unknown) => {
+          child.platform.log.error(`${child.name} cannot start`, { found: messageOf(error) })
+          child.end(1)
+        }),
+    )
+    const exited = child.exited.then(
+      (exit) => new Promise<ProcessExit>((resolve) => owner.platform.clock.setTimer(0, () => resolve(exit))),
+    )
+    return {
+      pid: child.pid,
+      exited,
+      kill: (signal) => owner.isAlive && this.signal(child.pid, signal),
+      onLine: () => {},
+    }
+  }
+
+  #logOf(sim: SimProcess, pid: number, logFile: string | undefined): Log {
+    const files = filesOn(sim.platform.disk)
+    const level =
+      (name: 'info' | 'warn' | 'error'): Log['info'] =>
+      (msg, fields) => {
+        const process = this.#table.get(pid)?.process
+        if (process === undefined) return
+        if (name !== 'info' || logFile === undefined) sim.platform.log[name](msg, fields)
+        if (msg === 'step')
+          this.#options.onStep(process, this, `${fields?.['operation']}: ${fields?.['step']}`)
+        if (logFile && name !== 'info' && this.machine.disk.faults.freeBytes === undefined)
+          files.write(logFile, `${JSON.stringify({ level: name, msg, pid, ...fields })}\n`, { append: true })
+      }
+    const log: Log = {
+      child: () => log,
+      debug: () => {},
+      info: level('info'),
+      warn: level('warn'),
+      error: level('error'),
+    }
+    return log
+  }
+}
