@@ -3,6 +3,7 @@ import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdirSync, symlinkSync } from 'node:fs'
 
 export const release020 = 'efd9ecd'
+export const release030 = '36820ac3'
 
 /** Returns the path of its `bin/skedia.js`; undefined if the clone lacks the commit. */
 export function buildRelease(commit: string, directory: string): string | undefined {

@@ -1,6 +1,8 @@
 /** Three control-plane machines and a worker survive the loss of the first machine. */
 import t from 'tap'
 import { readdirSync } from 'node:fs'
+import { fetchText } from '../../cluster/health/http-text.ts'
+import { clusterIdentity } from '../../cluster/pki/identities.ts'
 import { skip } from '../../platform/testing/skip.ts'
 import { testTimeoutMs } from './cluster.ts'
 import { Lan, serveFrom } from './machines.ts'
@@ -35,6 +37,15 @@ void t.test(
 
     const edited = (await first.joinArguments('worker')).map((arg) => arg.replace('worker', 'control-plane'))
     t.match(await worker.skedia('join', ...edited, '--detach'), { code: 1, stderr: /did not issue it/ })
+    const revoked = await first.joinArguments('worker')
+    await second.mustSkedia('token', 'revoke', String(revoked.at(-1)))
+    t.match(await third.mustSkedia('token', 'list'), /worker .* revoked\n/)
+    t.match(await worker.skedia('join', ...revoked, '--detach'), { code: 1, stderr: /it was revoked/ })
+    const atApiPort = (await first.joinArguments('worker')).map((arg) => arg.replace(':6453', ':6443'))
+    t.match(await worker.skedia('join', ...atApiPort, '--detach'), {
+      code: 1,
+      stderr: /machines join on port 6453/,
+    })
     await worker.join(first, 'worker')
     t.same(
       readdirSync(`${worker.dir}/pki`).filter((name) => name.endsWith('.key')),
@@ -43,6 +54,8 @@ void t.test(
 
     const url = await serveFrom(second, 'n4')
     await second.waitFor('the Service across machines', 60_000, () => responsesOf(second, url, 1, 'n2'))
+    const node = `--net=/run/netns/sk-${worker.file.id}-n4`
+    t.match((await worker.run('nsenter', [node, 'ip', 'link', 'show', 'cni0'])).stdout, 'mtu 1450')
     t.match(await second.status(), { toleratesLosing: 1, machines: { length: 4 } })
     load.start(() => second.user.client)
     await second.waitFor('writes', 30_000, async () => load.acknowledged.length > 5)
@@ -60,5 +73,17 @@ void t.test(
     await load.stop()
     t.same(await load.lost(third.user.client), [])
     t.same(await third.user.readyNodes(), ['n2', 'n3', 'n4'])
+
+    const statusFor = async (identity: string) => {
+      const tls = clusterIdentity(worker.platform.files, worker.dir, identity)
+      const client = worker.platform.network.httpClient({ tls, connectTimeoutMs: 30_000 })
+      const request = { url: `${third.endpoint}/api`, timeoutMs: 30_000 }
+      return (await fetchText(worker.platform, client, request).finally(() => client.close())).status
+    }
+    t.equal(await statusFor('n4'), 200)
+    await worker.mustSkedia('down')
+    await third.mustSkedia('machine', 'remove', worker.address, '--force')
+    t.same([await statusFor('n4'), await statusFor('p4')], [401, 401], 'its certificates are revoked')
+    t.match(await worker.skedia('up', '--detach'), { code: 1, stderr: /^✗ this machine has been removed/ })
   },
 )

@@ -22,7 +22,7 @@ function ip(lines: readonly string[], namespace?: string): void {
 }
 
 export class Machine extends E2eCluster {
-  readonly address: string
+  address: string
   readonly namespace: string
   readonly user: User = new User(this)
 
@@ -52,6 +52,14 @@ export class Machine extends E2eCluster {
 
   async join(through: Machine, role: MachineRole): Promise<void> {
     await this.mustSkedia('join', ...(await through.joinArguments(role)), '--detach')
+  }
+
+  /** As after a new DHCP lease. */
+  changeAddress(): void {
+    const next = `${subnet}.${Number(this.address.split('.')[3]) + 10}`
+    ip([`addr del ${this.address}/24 dev eth0`, `addr add ${next}/24 dev eth0`], this.namespace)
+    this.address = next
+    this.user.close()
   }
 
   /** While it is disconnected, packets vanish without an error. */

@@ -1,0 +1,71 @@
+/** Real clusters as the operator of `operator/advice.ts` reaches them: through the `skedia` command alone. */
+import type { Fix } from '../../cluster/messages/cli-error.ts'
+import { type Outcome, type Site, tendOnce } from '../operator/advice.ts'
+import { type E2eCluster, parsed, type Status } from './cluster.ts'
+
+const extraFlags: Readonly<Record<string, readonly string[]>> = {
+  up: ['--json', '--detach'],
+  join: ['--json', '--detach'],
+  recover: ['--json', '--yes'],
+  token: [],
+}
+
+export class RealSite implements Site {
+  /** The commands that were run, other than `status`. */
+  readonly history: string[] = []
+  readonly #clusters: () => ReadonlyMap<string, E2eCluster>
+
+  /** `clusters` has one entry for each machine, by its current address. */
+  constructor(clusters: () => ReadonlyMap<string, E2eCluster>) {
+    this.#clusters = clusters
+  }
+
+  machines(): readonly string[] {
+    return [...this.#clusters().keys()]
+  }
+
+  async run(machine: string, [command = '', ...args]: readonly string[]): Promise<Outcome> {
+    const cluster = this.#clusters().get(machine)
+    if (cluster === undefined) throw new Error(`there is no machine ${machine}`)
+    // A machine is not Ready without the others, which the operator starts next.
+    const timeout = command === 'up' ? ['--timeout=10'] : []
+    const { code, stdout, stderr } = await cluster.skedia(
+      command,
+      ...args,
+      ...timeout,
+      ...(extraFlags[command] ?? ['--json']),
+    )
+    if (command !== 'status') this.history.push(`${machine}: ${command} ${args[0] ?? ''} → ${code}`)
+    if (`${stdout}${stderr}`.includes('E_BUG')) throw new Error(`skedia ${command}: ${stdout}${stderr}`)
+    const error = stdout.split('\n').find((line) => line.startsWith('{"v":1,"type":"error"'))
+    if (error) return { isOk: false, advice: [parsed<{ fix: readonly Fix[] }>(error).fix] }
+    if (command !== 'status')
+      return { isOk: code === 0, advice: [], printed: command === 'token' ? stdout.trim() : undefined }
+    // The machine that runs the test may be short of either.
+    const problems = parsed<Status>(stdout).problems.filter(
+      ({ code }) => code !== 'disk-low' && code !== 'cpu-shortage',
+    )
+    return { isOk: code === 0, advice: problems.map(({ fixes }) => fixes) }
+  }
+
+  isPermanentlyLost(): boolean {
+    return false
+  }
+
+  valueOf(placeholder: string, machine: string): string | undefined {
+    return placeholder === 'IP' ? machine : undefined
+  }
+
+  repair(): void {}
+
+  /** Follows the advice until no machine has a problem or an unfinished operation. */
+  async settle(): Promise<void> {
+    const clusters = [...this.#clusters().values()]
+    const isIdle = () =>
+      clusters.every(({ platform, dir }) => !platform.files.exists(`${dir}/operations.json`))
+    await clusters[0]?.waitFor('a healthy cluster', 240_000, async () => {
+      const wasIdle = isIdle()
+      return (await tendOnce(this)) && wasIdle && isIdle()
+    })
+  }
+}
