@@ -143,6 +143,14 @@ void t.test('UDP flows become stale when their endpoint is removed or the first 
   )
   t.same(staleFlows(at('10.0.0.1'), at('10.0.0.1')), [])
   t.equal(staleFlows(at('10.0.0.1'), []).length, 2)
+  const targets = [{ ip: '10.0.0.1', port: 5353 }]
+  const moved = at('10.0.0.1').map((one) => ({
+    ...one,
+    internal: targets,
+    external: targets,
+    cluster: targets,
+  }))
+  t.equal(staleFlows(at('10.0.0.1'), moved).length, 2, 'a new targetPort')
   const tcp = rules([serviceOf({ name: 'web' })], [sliceOf('web', [{ ip: '10.0.0.1' }])])
   t.same(staleFlows(tcp, []), [])
   t.end()

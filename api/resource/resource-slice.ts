@@ -11,10 +11,10 @@ import {
   requireText,
 } from '../meta/field-checks.ts'
 import { invalidValue } from '../meta/field-error.ts'
-import { withDefaults, withFields } from '../meta/json.ts'
+import { mapList, withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import { dns1123LabelProblems } from '../meta/names.ts'
-import type { ResourceSlice } from '../types.ts'
+import type { Device, ResourceSlice } from '../types.ts'
 import { counterProblems, deviceProblems, placementProblems } from './device-validation.ts'
 import { driverProblems, poolProblems } from './names.ts'
 
@@ -60,7 +60,24 @@ function validate({ spec }: ResourceSlice): Problems {
 function setDefaults(slice: ResourceSlice): ResourceSlice {
   const spec = withDefaults(slice.spec ?? {}, { driver: '' })
   const pool = withDefaults(spec.pool ?? {}, { name: '', generation: 0, resourceSliceCount: 0 })
-  return withFields(slice, { spec: withFields(spec, { pool }) })
+  return withFields(slice, {
+    spec: withFields(spec, { pool, devices: mapList(spec.devices, setDeviceDefaults) }),
+  })
+}
+
+function setDeviceDefaults(device: Device): Device {
+  const withValues = <T extends { readonly value?: unknown }>(
+    amounts: Readonly<Record<string, T>> | undefined,
+  ) =>
+    amounts && Object.values(amounts).some(({ value }) => value === undefined)
+      ? Object.fromEntries(Object.entries(amounts).map(([name, amount]) => [name, { value: '0', ...amount }]))
+      : amounts
+  return withFields(device, {
+    capacity: withValues(device.capacity),
+    consumesCounters: mapList(device.consumesCounters, (one) =>
+      withFields(one, { counters: withValues(one.counters) }),
+    ),
+  })
 }
 
 export const resourceSlices = defineKind<ResourceSlice>({

@@ -11,7 +11,7 @@ import { authorizeCreate, writeCall, writeResponse } from './write-scope.ts'
 
 /** @throws ApiError 400, 403, 404, 409, 413, 415, 422 */
 export async function updateVerb(
-  parts: Pick<Parts, 'authorizer' | 'platform' | 'registry'>,
+  parts: Pick<Parts, 'authorizer' | 'features' | 'platform' | 'registry'>,
   request: ResourceExchange,
 ): Promise<HttpResponse> {
   const { name, subresource } = request.info
@@ -19,7 +19,9 @@ export async function updateVerb(
   const call = writeCall(request, subresource)
   const { apply, create } = await readChange(parts, request, call)
   const createIfMissing = async (): Promise<KubeObject> => {
-    const object = create && asNew(request, create())
+    // Before 1.34, a stale UID was a conflict even where an update cannot create.
+    const mayCreate = call.scope.isApply || request.kind.createsOnUpdate || parts.features.minor < 34
+    const object = mayCreate && create && asNew(request, create())
     if (!object || subresource !== '') throw notFound(request.kind, name)
     await authorizeCreate(parts, request)
     return object

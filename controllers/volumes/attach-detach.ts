@@ -10,7 +10,6 @@ import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.t
 import { persistentVolumes } from '../../api/core/persistent-volume.ts'
 import { pods as podResource } from '../../api/core/pod.ts'
 import { csiDrivers } from '../../api/storage/csi-driver.ts'
-import { csiNodes } from '../../api/storage/csi-node.ts'
 import { attachmentNameOf } from '../../api/storage/csi-volumes.ts'
 import { volumeAttachments } from '../../api/storage/volume-attachment.ts'
 import type { PersistentVolume, Pod, Unsaved, VolumeAttachment } from '../../api/persisted.ts'
@@ -27,6 +26,7 @@ import { nodeIndex, reportAttached } from './attached-volumes.ts'
 import { planAttachments } from './attachment-plan.ts'
 import { syncAttachment } from './attacher.ts'
 import { addClaimIndex, claimKeysOf, podsUsing } from './claim-pods.ts'
+import { watchDrivers } from './drivers.ts'
 
 const component = 'attachdetach-controller'
 const volumeIndex = 'volume'
@@ -50,7 +50,7 @@ export const attachDetachController: Controller = {
     const attachments = context.informer(volumeAttachments)
     const volumes = context.informer(persistentVolumes)
     context.informer(nodes)
-    context.informer(csiNodes)
+    watchDrivers(context)
     context.informer(csiDrivers)
     addClaimIndex(pods)
     attachments.addIndex(volumeIndex, ({ spec }) => [spec.source.persistentVolumeName ?? ''])

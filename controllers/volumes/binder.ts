@@ -12,7 +12,6 @@ import { pods as podResource } from '../../api/core/pod.ts'
 import { nodes } from '../../api/core/node.ts'
 import { claimClassOf, volumeClassOf, unboundVolume } from '../../api/core/volume-binding.ts'
 import { isConflict, isNotFound } from '../../api/meta/status.ts'
-import { csiNodes } from '../../api/storage/csi-node.ts'
 import { defaultStorageClassOf, storageClasses } from '../../api/storage/storage-class.ts'
 import type { PersistentVolume, PersistentVolumeClaim } from '../../api/persisted.ts'
 import { keyOf, objectKey, splitKey, type WorkQueue } from '../../client/index.ts'
@@ -22,6 +21,7 @@ import { addClaimIndex, podsUsing } from './claim-pods.ts'
 import { publishCapacities } from './capacity.ts'
 import { bind, setClaimStatus, setVolumePhase, statusWithoutVolume } from './binding.ts'
 import { type ClaimPlan, planClaim } from './claim-plan.ts'
+import { watchDrivers } from './drivers.ts'
 import { provision, removeStorage } from './provisioning.ts'
 import { planVolume } from './volume-plan.ts'
 
@@ -47,7 +47,7 @@ export const persistentVolumeBinder: Controller = {
     const classes = context.informer(storageClasses)
     const pods = context.informer(podResource)
     context.informer(nodes)
-    context.informer(csiNodes)
+    watchDrivers(context)
     claims.addIndex(classIndex, (claim) => [claimClassOf(claim)])
     volumes.addIndex(classIndex, (volume) => [volumeClassOf(volume)])
     volumes.addIndex(claimIndex, (volume) => [reservedKey(volume)])

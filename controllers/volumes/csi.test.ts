@@ -7,9 +7,11 @@ import { csiDrivers } from '../../api/storage/csi-driver.ts'
 import { csiNodes } from '../../api/storage/csi-node.ts'
 import { storageClasses } from '../../api/storage/storage-class.ts'
 import { volumeAttachments } from '../../api/storage/volume-attachment.ts'
-import { notFound } from '../../api/meta/status.ts'
+import { internalError, notFound } from '../../api/meta/status.ts'
 import type { VolumeAttachment } from '../../api/persisted.ts'
+import { volumeAttributesClasses } from '../../api/storage/volume-attributes-class.ts'
 import { persistedMeta } from '../../api/testing/persisted-meta.ts'
+import { defined } from '../../platform/assert.ts'
 import { ClusterWorld } from '../testing/cluster-world.ts'
 import { nodeOf, podOf } from '../testing/objects.ts'
 import { planAttachments } from './attachment-plan.ts'
@@ -156,6 +158,91 @@ t.test('a CSI volume is provisioned, attached, detached and deleted', async (t) 
     calls.filter((method) => method !== 'ControllerGetCapabilities'),
     ['CreateVolume', 'ControllerPublishVolume', 'ControllerUnpublishVolume', 'DeleteVolume'],
   )
+})
+
+/** A cluster whose node n2 serves the driver. */
+async function worldWithDriver(topologyKeys: readonly string[] = []) {
+  const controllers = ['persistentvolume-binder-controller', 'persistentvolume-expander-controller']
+  const world = await ClusterWorld.start(1n, { controllers })
+  const { cluster } = world
+  const spec = { drivers: [{ name: driver, nodeID: 'n2', topologyKeys }] }
+  cluster.set(nodes, nodeOf('n2'))
+  cluster.set(csiNodes, { apiVersion: 'storage.k8s.io/v1', kind: 'CSINode', metadata: { name: 'n2' }, spec })
+  cluster.set(storageClasses, classOf('disks', { provisioner: driver }))
+  const claim = () => defined(cluster.get(persistentVolumeClaims, 'default', 'c'), 'the claim')
+  return { world, cluster, claim, calls: serveDriver(world) }
+}
+
+t.test('a volume is created with the attributes of its class, and follows a change of class', async (t) => {
+  const { world, cluster, claim, calls } = await worldWithDriver()
+  const addClass = (name: string) =>
+    cluster.set(volumeAttributesClasses, {
+      apiVersion: 'storage.k8s.io/v1',
+      kind: 'VolumeAttributesClass',
+      metadata: { name },
+      driverName: driver,
+      parameters: { tier: name },
+    })
+  addClass('slow')
+  cluster.set(
+    persistentVolumeClaims,
+    claimOf('c', { storageClassName: 'disks', volumeAttributesClassName: 'slow' }),
+  )
+  await world.until(
+    () => claim().status?.currentVolumeAttributesClassName === 'slow',
+    'the claim to be bound',
+  )
+  cluster.set(persistentVolumeClaims, {
+    ...claim(),
+    spec: { ...claim().spec, volumeAttributesClassName: 'fast' },
+  })
+  await world.until(
+    () => claim().status?.modifyVolumeStatus?.status === 'Pending',
+    'the missing class to be reported',
+  )
+  addClass('fast')
+  await world.until(() => claim().status?.currentVolumeAttributesClassName === 'fast', 'the modification')
+  t.equal(claim().status?.modifyVolumeStatus, undefined)
+  t.equal(cluster.all(persistentVolumes)[0]?.spec?.volumeAttributesClassName, 'fast')
+  t.same(calls, ['CreateVolume', 'ControllerModifyVolume'])
+})
+
+t.test('the built-in provisioner stands back for a driver that brings its own', async (t) => {
+  for (const [named, expected] of [
+    [driver, []],
+    [`other.${driver}`, ['CreateVolume']],
+  ] as const) {
+    const { world, cluster, calls } = await worldWithDriver()
+    const containers = [
+      { name: 'plugin', image: 'plugin:1', args: [`--drivername=${named}`] },
+      { name: 'sidecar', image: 'registry.k8s.io/sig-storage/csi-provisioner:v5' },
+    ]
+    cluster.set(pods, podOf({ name: 'driver', spec: { containers } }))
+    await world.base.world.run(1000)
+    cluster.set(persistentVolumeClaims, claimOf('c', { storageClassName: 'disks' }))
+    await world.base.world.run(10_000)
+    t.same(calls, expected, named)
+  }
+})
+
+t.test('only a lack of space in its topology costs a claim its selected node', async (t) => {
+  const selected = 'volume.kubernetes.io/selected-node'
+  for (const [code, keys, node] of [
+    ['Internal', ['zone'], 'n2'],
+    ['ResourceExhausted', [], 'n2'],
+    ['ResourceExhausted', ['zone'], undefined],
+  ] as const) {
+    const { world, cluster, claim } = await worldWithDriver(keys)
+    const error = internalError(`CreateVolume: rpc error: code = ${code} desc = no`)
+    cluster.intercept = ({ target }) =>
+      target.subresource === 'storage' ? { type: 'refuse', error } : undefined
+    cluster.set(
+      persistentVolumeClaims,
+      claimOf('c', { storageClassName: 'disks' }, { annotations: { [selected]: 'n2' } }),
+    )
+    await world.base.world.run(10_000)
+    t.equal(claim().metadata.annotations?.[selected], node, `${code} with [${keys}]`)
+  }
 })
 
 t.test('an attachment of this controller does not outlive its volume, unlike that of a user', async (t) => {

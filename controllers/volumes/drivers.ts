@@ -3,6 +3,8 @@
  * (`api/storage/csi-calls.ts`), so the controller-manager needs no direct connection to them.
  */
 import { nodes } from '../../api/core/node.ts'
+import { isPodActive } from '../../api/core/pod-conditions.ts'
+import { pods } from '../../api/core/pod.ts'
 import { trusted } from '../../api/meta/json.ts'
 import { isNotFound } from '../../api/meta/status.ts'
 import { type CsiCall, type CsiCalls, type CsiMethod, storagePath } from '../../api/storage/csi-calls.ts'
@@ -48,7 +50,7 @@ export interface StorageDriver {
   readonly remove: (volume: PersistentVolume, signal: AbortSignal) => Promise<void>
 }
 
-/** No node serves the driver's controller service, so an external sidecar is responsible. */
+/** An external sidecar is responsible: the driver has its own, or no node serves its controller service. */
 export class NoControllerService extends Error {
   constructor(driver: string) {
     super(`no node offers the controller service of storage driver ${driver}`)
@@ -86,6 +88,44 @@ export function nodesWithDriver(
   return [...names.filter((name) => name === preferred), ...names.filter((name) => name !== preferred)]
 }
 
+const sidecars: Readonly<Record<CsiMethod, string>> = {
+  CreateVolume: 'csi-provisioner',
+  DeleteVolume: 'csi-provisioner',
+  GetCapacity: 'csi-provisioner',
+  ControllerGetCapabilities: 'csi-attacher',
+  ControllerPublishVolume: 'csi-attacher',
+  ControllerUnpublishVolume: 'csi-attacher',
+  ControllerExpandVolume: 'csi-resizer',
+  ControllerModifyVolume: 'csi-resizer',
+}
+const sidecarIndex = 'csi-sidecar'
+
+/** Call this when a controller that calls drivers starts. */
+export function watchDrivers(context: ControllerContext): void {
+  context.informer(csiNodes)
+  context
+    .informer(pods)
+    .addIndex(sidecarIndex, ({ spec }) =>
+      (spec?.containers ?? []).flatMap(
+        ({ image = '' }) => /(csi-(?:provisioner|attacher|resizer))(?:[:@]|$)/.exec(image)?.[1] ?? [],
+      ),
+    )
+}
+
+/** Nothing in the API ties a sidecar to its driver, but its pod names the driver, or the driver's socket. */
+export function hasOwnSidecar(context: ControllerContext, driver: string, method: CsiMethod): boolean {
+  return context
+    .informer(pods)
+    .byIndex(sidecarIndex, sidecars[method])
+    .some(
+      (pod) =>
+        isPodActive(pod) &&
+        JSON.stringify(pod.spec)
+          .split(/[^\w.-]+/)
+          .includes(driver),
+    )
+}
+
 /**
  * Calls a driver's controller service, trying each node: only some may serve it, and some may be down.
  * @throws the driver's error; NoControllerService
@@ -95,6 +135,7 @@ export async function callAnywhere<M extends CsiMethod>(
   call: CsiCall<M>,
   options: { readonly preferred?: string | undefined; readonly signal: AbortSignal },
 ): Promise<CsiCalls[M]['response']> {
+  if (hasOwnSidecar(context, call.driver, call.method)) throw new NoControllerService(call.driver)
   let lastError: unknown
   for (const nodeName of nodesWithDriver(context, call.driver, options.preferred)) {
     try {

@@ -18,7 +18,6 @@ import { persistentVolumes } from '../../api/core/persistent-volume.ts'
 import { provisionedByAnnotation, requestedStorage, storageOf } from '../../api/core/volume-binding.ts'
 import { isConflict } from '../../api/meta/status.ts'
 import { compareQuantities, formatQuantity, quantityOf, toWhole } from '../../api/meta/quantity.ts'
-import { csiNodes } from '../../api/storage/csi-node.ts'
 import { storageClasses } from '../../api/storage/storage-class.ts'
 import type { PersistentVolume, PersistentVolumeClaim } from '../../api/persisted.ts'
 import { keyOf, splitKey } from '../../client/index.ts'
@@ -26,7 +25,7 @@ import { messageOf } from '../../platform/assert.ts'
 import type { Controller, ControllerContext } from '../framework/controller.ts'
 import { setClaimStatus } from './binding.ts'
 import { driverFor } from './driver-choice.ts'
-import { NoControllerService, type StorageDriver } from './drivers.ts'
+import { hasOwnSidecar, NoControllerService, type StorageDriver, watchDrivers } from './drivers.ts'
 import { modifyVolume, needsModification } from './modification.ts'
 
 const component = 'volume_expand'
@@ -36,7 +35,7 @@ export const volumeExpander: Controller = {
   start: (context) => {
     const claims = context.informer(persistentVolumeClaims)
     context.informer(persistentVolumes)
-    context.informer(csiNodes)
+    watchDrivers(context)
     context.informer(storageClasses)
     const queue = context.reconciler('volume-expansion', {
       reconcile: (key, signal) => reconcile(context, key, signal),
@@ -60,7 +59,8 @@ async function reconcile(context: ControllerContext, key: string, signal: AbortS
   if (volume === undefined || volume.spec?.claimRef?.uid !== claim.metadata.uid) return
   const recorder = context.recorder(component)
   const driver = driverFor(context, volume.metadata.annotations?.[provisionedByAnnotation] ?? '')
-  if (driver === undefined) return reportExternal(context, claim)
+  if (driver === undefined || hasOwnSidecar(context, volume.spec.csi?.driver ?? '', 'ControllerExpandVolume'))
+    return reportExternal(context, claim)
   // Only the kubelet's filesystem expansion remains.
   if (waitsForNode(claim)) return
   const write = (of: PersistentVolumeClaim, growth: ExpansionStage) =>

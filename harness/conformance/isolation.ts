@@ -1,6 +1,7 @@
 /**
  * Keeps the suite's traffic on this machine. The run has a network namespace whose only way out would be
- * loopback, and a mount namespace in which the DNS server is a stub that knows no name.
+ * loopback, and a mount namespace in which the DNS server is a stub that knows no name. It has a PID
+ * namespace too, because storage tests enter the mount namespace of process 1.
  */
 import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
@@ -8,14 +9,18 @@ import type { Files } from '../../platform/files.ts'
 
 const resolverAddress = '127.0.0.53'
 
-/** `$0` is the directory with the replacement files. */
+/** `$0` is the directory with the replacement files. The shell stays, as process 1, to reap orphans. */
 const setup = `set -e
 ip link set lo up
 mkdir -p /run/netns
 mount -t tmpfs tmpfs /run/netns
 for file in resolv.conf nsswitch.conf; do mount --bind "$0/$file" "/etc/$file"; done
 mount --make-rshared /
-exec "$@"`
+set +e
+"$@" &
+trap 'kill $!; isInterrupted=1' TERM
+while isInterrupted=; wait $!; code=$?; [ "$isInterrupted" ]; do :; done
+exit $code`
 
 /** The arguments of `unshare` that run `command` in new namespaces. Writes two files to `directory`. */
 export function isolatedArguments(
@@ -27,7 +32,14 @@ export function isolatedArguments(
   // Other sources, such as systemd-resolved, are reached through Unix sockets, which cross the namespace.
   const sources = files.readText('/etc/nsswitch.conf').replace(/^hosts:.*$/m, 'hosts: files dns')
   files.write(`${directory}/nsswitch.conf`, sources)
-  return ['--net', '--mount', '--propagation', 'private', 'sh', '-c', setup, directory, ...command]
+  const namespaces = ['--net', '--mount', '--propagation', 'private', '--pid', '--kill-child', '--mount-proc']
+  return [...namespaces, 'sh', '-c', setup, directory, ...command]
+}
+
+/** `unshare` does not pass signals on. */
+export function stopIsolated(files: Files, unsharePid: number): void {
+  const init = Number(files.readText(`/proc/${unsharePid}/task/${unsharePid}/children`))
+  process.kill(init > 0 ? init : unsharePid, 'SIGTERM')
 }
 
 const headerBytes = 12

@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { messageOf } from '../../platform/assert.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
-import { isolatedArguments } from './isolation.ts'
+import { isolatedArguments, stopIsolated } from './isolation.ts'
 import type { RunOptions } from './run.ts'
 
 const usage = `Usage: npm run conformance -- --e2e-test FILE [options]
@@ -97,7 +97,7 @@ async function runIsolated(options: RunOptions): Promise<number> {
     stdio: 'inherit',
   })
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
-    process.on(signal, () => child.kill('SIGTERM'))
+    process.on(signal, () => child.pid && stopIsolated(files, child.pid))
   await once(child, 'exit')
   return child.exitCode ?? 2
 }
