@@ -16,6 +16,7 @@ import type {
 } from '../types.ts'
 import { resourceProblems, updateProblems } from './custom-validation.ts'
 import { asSchema, type Schema } from './json-schema.ts'
+import { numberFormatProblems } from './number-formats.ts'
 import { printerColumns } from './printer-columns.ts'
 import { normalizeResource } from './prune-and-default.ts'
 import { compareVersions } from './versions.ts'
@@ -95,12 +96,19 @@ export function customKind(
       hasStrictFinalizers: false,
       setDefaults: (object) => normalizeResource(object, schema, { keepsNulls: true }),
       prepareForCreate: hasStatus ? withoutStatus : (object) => object,
-      validate: (object, _features, onCost) => resourceProblems(object, { ...problems, onCost }),
+      validate: (object, features, onCost) => [
+        ...resourceProblems(object, { ...problems, onCost }),
+        ...numberFormatProblems(features, schema, object),
+      ],
       judgesChanges: true,
-      validateUpdate: (next, previous, _features, onCost) =>
-        updateProblems(next, previous, { ...problems, onCost }),
-      validateStatusUpdate: (next, previous, _features, onCost) =>
-        updateProblems(next, previous, { ...problems, onCost, part: 'status' }),
+      validateUpdate: (next, previous, features, onCost) => [
+        ...updateProblems(next, previous, { ...problems, onCost }),
+        ...numberFormatProblems(features, schema, next, previous),
+      ],
+      validateStatusUpdate: (next, previous, features, onCost) => [
+        ...updateProblems(next, previous, { ...problems, onCost, part: 'status' }),
+        ...numberFormatProblems(features, schema, next, previous),
+      ],
       columns: printerColumns(version.additionalPrinterColumns),
       selectableFields: selectableFields(version),
     }),

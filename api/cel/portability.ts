@@ -12,7 +12,7 @@ import { compilePattern } from './library/regex.ts'
 type Types = ReadonlyMap<Expression, CelType>
 
 /** Extensions of cel-go that Kubernetes does not enable. */
-const unavailable = /^(math\.\w+|lists\.range|distinct|flatten|reverse|slice|sort)$/
+const unavailable = /^math\.\w+$/
 const conversions = new Set(['bool', 'bytes', 'double', 'duration', 'int', 'string', 'timestamp', 'uint'])
 const patternFunctions = new Set(['matches', 'find', 'findAll'])
 const inputs = new Set(['object', 'oldObject', 'params', 'self', 'oldSelf'])
