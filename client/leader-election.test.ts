@@ -107,6 +107,20 @@ t.test('a starved leader lengthens its Lease, which a healthy candidate honours'
   t.equal(leaseSeconds(world), 15)
 })
 
+t.test('a slow renewal lengthens the Lease only on a machine that is short of CPU', async (t) => {
+  for (const slowdown of [1, 2]) {
+    const world = await testWorld(6n)
+    const first = candidate(world, 'c1')
+    first.process.platform.clock.slowdown = () => slowdown
+    await world.world.run(5000)
+    for (const server of world.servers) world.world.pause(server)
+    await world.world.run(4000)
+    for (const server of world.servers) world.world.resume(server)
+    await world.world.run(3000)
+    t.equal(leaseSeconds(world) > 25, slowdown > 1, `${leaseSeconds(world)} s at a slowdown of ${slowdown}`)
+  }
+})
+
 t.test('a leader whose Lease was shortened without its knowledge stops in time', async (t) => {
   const world = await testWorld(5n)
   const first = candidate(world, 'c1')

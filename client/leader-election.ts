@@ -225,6 +225,18 @@ class Elector {
     this.#onHeldUntilChange?.()
   }
 
+  /**
+   * A candidate is mostly idle, so its own slowdown can be far below that of the apiserver beside it. Once
+   * the machine is known to be slow, one slow renewal is therefore taken for a trend, and not for a fault.
+   */
+  #slowdown(): number {
+    const local = this.#platform.clock.slowdown()
+    return Math.max(
+      local,
+      this.#roundTrip.slowdownFor(this.#timings.retryPeriodMs, local > 1 ? 'longest' : 'shortest'),
+    )
+  }
+
   /** The duration of the observed Lease, but at least the configured one. */
   #observedDurationMs(): number {
     return Math.max(this.#timings.leaseDurationMs, (this.#observed?.spec?.leaseDurationSeconds ?? 0) * 1000)
@@ -244,10 +256,9 @@ class Elector {
    */
   async #tryHold(signal: AbortSignal): Promise<boolean> {
     const { clock } = this.#platform
-    const { renewDeadlineMs, retryPeriodMs } = this.#timings
     const startMs = clock.monotonicMs()
-    const slowdown = Math.max(clock.slowdown(), this.#roundTrip.slowdownFor(retryPeriodMs))
-    const heldMs = stretchMs(renewDeadlineMs, slowdown)
+    const slowdown = this.#slowdown()
+    const heldMs = stretchMs(this.#timings.renewDeadlineMs, slowdown)
     const timeoutMs = heldMs / 2
     try {
       if (!this.isLeading || !this.#observed) await this.#observe({ signal, timeoutMs })

@@ -26,5 +26,6 @@ void t.test('across a slow and lossy network, writes succeed and leaders stay', 
   t.ok((outcome.durationsMs[0] ?? 0) > 200, 'even the fastest write needed a round trip between machines')
   t.same(outcome.failures, [])
   t.ok(outcome.elections <= 1, 'at most one election after the first minute')
-  t.equal(outcome.leaseChanges, 0)
+  t.equal(outcome.leaseMoves, 0)
+  t.equal(outcome.missedRenewals, 0)
 })

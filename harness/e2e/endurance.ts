@@ -20,8 +20,10 @@ export interface Endurance {
   readonly failures: readonly string[]
   /** After the first minute. */
   readonly elections: number
-  /** How often a controller-manager or scheduler gained or lost its Lease. */
-  readonly leaseChanges: number
+  /** How many more controller-managers and schedulers have led than the two that must. */
+  readonly leaseMoves: number
+  /** How often one of them had to stop, after the first minute, because it could not renew its Lease. */
+  readonly missedRenewals: number
 }
 
 /** Each write uses a new connection, as kubectl does. The logs are read because asking would add load. */
@@ -51,13 +53,19 @@ export async function endure(
   const lines = machines.flatMap(logLinesOf)
   const count = (sinceMs: number, pattern: RegExp): number =>
     lines.filter((line) => pattern.test(line) && timeOf(line) >= sinceMs).length
-  if (count(0, electionPattern) === 0 || count(0, leasePattern) === 0)
+  const holders = new Set(
+    lines
+      .filter((line) => line.includes('"became leader"'))
+      .map((line) => fieldOf(JSON.parse(line), 'identity')),
+  )
+  if (count(0, electionPattern) === 0)
     throw new Error('the logs do not show the first election, so they cannot show later ones')
   return {
     durationsMs: durationsMs.sort((a, b) => a - b),
     failures,
     elections: count(startMs + settlingMs, electionPattern),
-    leaseChanges: count(startMs, leasePattern),
+    leaseMoves: holders.size - 2,
+    missedRenewals: count(startMs + settlingMs, /"lost leadership"/),
   }
 }
 
@@ -68,7 +76,6 @@ export function describeWrites({ durationsMs, failures, elections }: Endurance):
 }
 
 const electionPattern = /"reason":"won"/
-const leasePattern = /"(became leader|lost leadership)"/
 
 function logLinesOf({ dir }: E2eCluster): readonly string[] {
   return readdirSync(`${dir}/logs`).flatMap((name) => readFileSync(`${dir}/logs/${name}`, 'utf8').split('\n'))

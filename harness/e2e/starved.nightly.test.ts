@@ -59,5 +59,6 @@ void t.test('with 120 busy loops on its CPU, writes succeed and leaders stay', {
   t.comment(describeWrites(outcome))
   t.same(outcome.failures, [])
   t.ok(outcome.elections <= 1, 'at most one election after the first minute')
-  t.equal(outcome.leaseChanges, 0)
+  t.equal(outcome.leaseMoves, 0)
+  t.equal(outcome.missedRenewals, 0)
 })
