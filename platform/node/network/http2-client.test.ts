@@ -140,3 +140,14 @@ t.test('the clients of one process have at most eight handshakes in progress wit
   await Promise.all(failures)
   t.equal(sockets.length, 9, 'a client that is closed while it waits never dials')
 })
+
+t.test('after a handshake has timed out, the next one gets much longer', async (t) => {
+  const server = createTcpServer((socket) => socket.resume()).listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  const client = createHttpClient({ connectTimeoutMs: 20, prefersHttp2: true })
+  const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}/`
+  await t.rejects(client.request({ method: 'GET', url }), { message: /within 20 ms/ })
+  await t.rejects(client.request({ method: 'GET', url }), { message: /within 160 ms/ })
+  client.close()
+  await new Promise((resolve) => server.close(resolve))
+})

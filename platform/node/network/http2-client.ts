@@ -26,10 +26,11 @@ const streamsMax = 100
 /** client-go's value. */
 const pingTimeoutMs = 15_000
 /**
- * The connect timeout doubles after each timeout, up to this factor. Otherwise a crowd of reconnecting
- * clients could keep a server busy with handshakes that they have already abandoned.
+ * After one timeout, the connect timeout is this many times longer until a handshake succeeds. The first is
+ * short, so that a frozen server is left soon. But a slow one, or one with a crowd of reconnecting clients,
+ * must not be kept busy with handshakes that have already been abandoned.
  */
-const connectTimeoutFactorMax = 4
+const connectTimeoutBackoff = 8
 
 /**
  * A process may hold hundreds of clients, such as fake nodes. If all of them reconnected at once, their
@@ -163,7 +164,7 @@ export class Http2Pool {
   #secure(socket: TLSSocket): Promise<void> {
     const timeoutMs = this.#connectTimeoutMs * this.#connectTimeoutFactor
     const timer = this.#clock.setTimer(timeoutMs, () => {
-      this.#connectTimeoutFactor = Math.min(connectTimeoutFactorMax, this.#connectTimeoutFactor * 2)
+      this.#connectTimeoutFactor = connectTimeoutBackoff
       socket.destroy(Object.assign(new Error(`no connection within ${timeoutMs} ms`), { code: 'ETIMEDOUT' }))
     })
     return new Promise<void>((resolve, reject) => {
