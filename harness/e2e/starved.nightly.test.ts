@@ -4,6 +4,7 @@ import { once } from 'node:events'
 import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import t from 'tap'
+import { sleep } from '../../platform/clock.ts'
 import { skip } from '../../platform/testing/skip.ts'
 import { E2eCluster, parsed, testTimeoutMs } from './cluster.ts'
 import { describeWrites, endure, enduranceMs } from './endurance.ts'
@@ -43,6 +44,15 @@ function starve(pids: readonly number[]): () => Promise<void> {
   }
 }
 
+/** Whether the processes together use less than a fifth of a core for five seconds. */
+async function isIdle({ platform }: E2eCluster, pids: readonly number[]): Promise<boolean> {
+  const usedNs = (pid: number) => Number.parseInt(readFileSync(`/proc/${pid}/schedstat`, 'utf8'), 10)
+  const usedMs = () => pids.reduce((sum, pid) => sum + usedNs(pid) / 1e6, 0)
+  const beforeMs = usedMs()
+  await sleep(platform.clock, 5000)
+  return usedMs() - beforeMs < 1000
+}
+
 void t.test('with 120 busy loops on its CPU, writes succeed and leaders stay', { timeout }, async (t) => {
   if (process.getuid?.() !== 0) return skip(t, 'needs root')
   if (availableParallelism() < 2) return skip(t, 'needs two cores')
@@ -54,11 +64,16 @@ void t.test('with 120 busy loops on its CPU, writes succeed and leaders stay', {
     parsed<{ pid: number }>(read('supervisor')),
     ...parsed<{ pid: number }[]>(read('processes')),
   ]
-  const release = starve(processes.map(({ pid }) => pid))
-  const outcome = await endure([cluster], [cluster, cluster]).finally(release)
+  const pids = processes.map(({ pid }) => pid)
+  await cluster.waitFor('the cluster to be idle', 120_000, () => isIdle(cluster, pids))
+  t.teardown(starve(pids))
+  const outcome = await endure([cluster], [cluster, cluster])
   t.comment(describeWrites(outcome))
   t.same(outcome.failures, [])
   t.ok(outcome.elections <= 1, 'at most one election after the first minute')
   t.equal(outcome.leaseMoves, 0)
   t.equal(outcome.missedRenewals, 0)
+  const problems = JSON.stringify((await cluster.status()).problems)
+  t.match(problems, /cpu-shortage/)
+  t.notMatch(problems, /no-quorum|recover/)
 })
