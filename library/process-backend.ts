@@ -28,6 +28,8 @@ const closeTimeoutMs = 30_000
 const connectTimeoutMs = 10_000
 
 export async function startProcessBackend(settings: Settings): Promise<Backend> {
+  if (process.platform === 'win32')
+    throw new Error('Skedia cannot start a cluster on native Windows: run the tests in WSL2')
   const platform = createNodePlatform({ component: 'library', logLevel: 'silent' })
   const ports = await claimPortBlock(platform)
   const dir = mkdtempSync(`${tmpdir()}/skedia-`)

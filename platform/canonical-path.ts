@@ -1,5 +1,5 @@
 /** Resolves a path to the form in which the kernel reports it, so that two paths can be compared as text. */
-import { type Files, FilesError } from './files.ts'
+import { type Files, FilesError, type FileStat } from './files.ts'
 
 /** Linux's MAXSYMLINKS. */
 const symlinksMax = 40
@@ -25,6 +25,19 @@ export function canonicalPath(files: Files, path: string): string {
     }
   }
   return resolved || '/'
+}
+
+export type FileKind = FileStat['type'] | NonNullable<FileStat['special']> | 'nothing'
+
+/** What a path leads to, after symbolic links. A path that cannot be followed leads to nothing. */
+export function kindAt(files: Files, path: string): FileKind {
+  try {
+    const stat = files.stat(canonicalPath(files, path))
+    return stat?.special ?? stat?.type ?? 'nothing'
+  } catch (error) {
+    if (error instanceof FilesError) return 'nothing'
+    throw error
+  }
 }
 
 function isSymlink(files: Files, path: string): boolean {

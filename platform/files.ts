@@ -4,6 +4,8 @@
  */
 export interface FileStat {
   readonly type: 'file' | 'directory' | 'symlink' | 'other'
+  /** What a file of type `other` is. */
+  readonly special?: 'socket' | 'block device' | 'character device' | 'pipe'
   readonly sizeBytes: number
   /** Permission bits only. */
   readonly mode: number

@@ -62,7 +62,8 @@ export interface Processes {
   /** @throws ProcessError ENOENT, EACCES */
   spawn(options: SpawnOptions): Promise<ChildProcess>
   /**
-   * Runs a command to completion and returns its output, up to 16 MiB.
+   * Runs a command to completion and returns its output, up to 16 MiB. It runs in the C locale, so that the
+   * output can be parsed.
    * @throws ProcessError if it cannot start, is killed by a signal, exceeds `timeoutMs`, or exits with a
    * non-zero code without `allowFailure`
    */

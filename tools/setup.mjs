@@ -12,6 +12,11 @@ import { dirname, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { removeServicePolicy, withServicesDenied } from './service-policy.mjs'
 
+if (process.platform === 'win32') {
+  console.error('Skedia does not run on native Windows. Use WSL2: https://learn.microsoft.com/windows/wsl/install')
+  process.exit(64)
+}
+
 const root = dirname(dirname(fileURLToPath(import.meta.url)))
 const sourceDirectories = ['platform', 'raft', 'store', 'api', 'client', 'apiserver', 'controllers', 'scheduler', 'kubelet', 'proxy', 'dns', 'cloud', 'cluster', 'cli', 'dashboard', 'harness', 'library', 'tools']
 

@@ -42,6 +42,7 @@ export const image: Subcommand = {
 
 async function runLoad(shell: Shell, flags: ImageFlags, path: string): Promise<number> {
   const { platform, found } = openCluster(shell, flags)
+  if (!needsImages(shell, flags)) return exitCodes.ok
   const absolute = path.startsWith('/') ? path : `${shell.cwd}/${path}`
   try {
     const images = await loadClusterImages(platform, shell, found, {
@@ -63,11 +64,20 @@ async function runLoad(shell: Shell, flags: ImageFlags, path: string): Promise<n
 
 async function runImport(shell: Shell, flags: ImageFlags, names: readonly string[]): Promise<number> {
   const { platform, found } = openCluster(shell, flags)
+  if (!needsImages(shell, flags)) return exitCodes.ok
   const programs = flags.from === undefined ? ['docker', 'podman'] : [flags.from]
   const images: string[] = []
   for (const name of names) images.push(...(await importImage(platform, shell, found, { name, programs })))
   printLoaded(shell, flags, images)
   return exitCodes.ok
+}
+
+/** Only Linux runs containers. Elsewhere, a script that loads its images must still be able to go on. */
+function needsImages(shell: Shell, flags: ImageFlags): boolean {
+  if (shell.platform.startsWith('linux ')) return true
+  shell.stderr.write(' · nothing was loaded: pods are simulated on this system, and need no image\n')
+  printLoaded(shell, flags, [])
+  return false
 }
 
 function printLoaded(shell: Shell, flags: ImageFlags, names: readonly string[]): void {

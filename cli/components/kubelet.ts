@@ -44,6 +44,8 @@ export const kubelet: Subcommand = {
 
 function runKubelet(shell: Shell, flags: KubeletFlags): Promise<number> {
   const isMany = flags.fakeNodes !== undefined
+  // Containers that are not root must be able to read their root directory and volumes.
+  process.umask(0o022)
   return runComponent({
     shell,
     name: isMany ? 'fake' : flags.hostnameOverride,

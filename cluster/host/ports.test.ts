@@ -1,5 +1,6 @@
 import t from 'tap'
-import { type Network, NetworkError } from '../../platform/network.ts'
+import { type ByteConnection, type Network, NetworkError } from '../../platform/network.ts'
+import { portBlockSize } from '../definition/cluster-plan.ts'
 import { CliError } from '../messages/cli-error.ts'
 import { chooseBasePort, defaultBasePort } from './ports.ts'
 import { FakeProcesses } from '../testing/fakes.ts'
@@ -40,6 +41,23 @@ void t.test('the default range is used if it is free', async (t) => {
     plan,
   })
   t.same(chosen, { basePort: defaultBasePort, conflict: undefined })
+})
+
+void t.test('a port that answers is busy, even if it can be bound as on macOS', async (t) => {
+  const platform = platformWith([])
+  const answering = { cancel: () => {} } as ByteConnection
+  const network: Network = {
+    ...platform.network,
+    dialBytes: (options) =>
+      options.address.port === defaultBasePort
+        ? Promise.resolve(answering)
+        : platform.network.dialBytes(options),
+  }
+  const chosen = await chooseBasePort(
+    { ...platform, network },
+    { requested: undefined, reserved: new Set(), plan },
+  )
+  t.match(chosen, { basePort: defaultBasePort + portBlockSize, conflict: { port: defaultBasePort } })
 })
 
 void t.test('a busy port is reported, and moves the cluster to the next range', async (t) => {

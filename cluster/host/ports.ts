@@ -11,6 +11,7 @@ import { portBlockSize } from '../definition/cluster-plan.ts'
 export const defaultBasePort = 6443
 /** Blocks tried before giving up. */
 const blocksMax = 64
+const probeTimeoutMs = 250
 
 export interface NamedPort {
   readonly name: string
@@ -46,11 +47,13 @@ async function isFree(network: Network, port: number): Promise<boolean> {
 
 /** Reserves a loopback port by listening on it. Undefined if it is in use. */
 export async function holdPort(network: Network, port: number): Promise<Listener | undefined> {
+  const address = { host: '127.0.0.1', port }
+  // macOS lets a process bind 127.0.0.1 beside another's wildcard listener, and take its traffic.
+  const answered = await network.dialBytes({ address, timeoutMs: probeTimeoutMs }).catch(() => undefined)
+  answered?.cancel()
+  if (answered !== undefined) return undefined
   try {
-    return await network.listenBytes({
-      address: { host: '127.0.0.1', port },
-      onConnection: (connection) => connection.cancel(),
-    })
+    return await network.listenBytes({ address, onConnection: (connection) => connection.cancel() })
   } catch (error) {
     if (error instanceof NetworkError && (error.code === 'EADDRINUSE' || error.code === 'EACCES'))
       return undefined

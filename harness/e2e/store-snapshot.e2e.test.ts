@@ -51,7 +51,7 @@ if (!hasEtcd()) {
     const keys = await store.keys(etcd.endpoint, ...root)
     const [ours, theirs] = await Promise.all([
       store.skedia('snapshot', 'status', file),
-      store.etcdctl(etcd.endpoint, 'snapshot', 'status', file),
+      store.etcdutl('snapshot', 'status', file),
     ])
     t.equal(ours.stdout, theirs.stdout)
     await etcd.stop()
@@ -108,13 +108,12 @@ if (!hasEtcd()) {
     const keys = await store.keys(skedia.endpoint, ...root)
     await skedia.stop()
     for (const each of [file, `${store.dir}/own.snap`]) {
-      const theirs = await store.etcdctl('', 'snapshot', 'status', each)
+      const theirs = await store.etcdutl('snapshot', 'status', each)
       t.match(theirs, { code: 0 })
       t.equal((await store.skedia('snapshot', 'status', each)).stdout, theirs.stdout)
     }
     const cluster = ['--name=e1', '--initial-cluster=e1=http://127.0.0.1:28214']
-    const restored = await store.etcdctl(
-      '',
+    const restored = await store.etcdutl(
       'snapshot',
       'restore',
       file,

@@ -87,6 +87,11 @@ export class StoreProcesses {
     return run('etcdctl', [`--endpoints=${endpoint}`, ...args])
   }
 
+  /** Runs an offline command with etcdutl, or with etcdctl if that is older than 3.5 and still has them. */
+  etcdutl(...args: readonly string[]): Promise<CommandOutput> {
+    return run('sh', ['-c', 'exec "$(command -v etcdutl || echo etcdctl)" "$@"', 'sh', ...args])
+  }
+
   /** Runs the `skedia` command. */
   skedia(...args: readonly string[]): Promise<CommandOutput> {
     return run(process.execPath, ['bin/skedia.js', ...args])

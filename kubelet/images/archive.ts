@@ -3,6 +3,7 @@
  * Source: OCI image-spec image-layout.md; Docker image spec v1.2 "Combined Image JSON + Filesystem
  * Changeset".
  */
+import { kindAt } from '../../platform/canonical-path.ts'
 import type { Crypto } from '../../platform/crypto.ts'
 import type { Files } from '../../platform/files.ts'
 import type { Processes } from '../../platform/processes.ts'
@@ -53,12 +54,7 @@ export async function loadArchive(
 }
 
 async function open(platform: LoadPlatform, path: string, directory: string): Promise<string> {
-  const { stdout } = await platform.processes.run({
-    command: 'stat',
-    args: ['-L', '-c', '%F', path],
-    timeoutMs: 10_000,
-  })
-  if (stdout.trim() === 'directory') return path
+  if (kindAt(platform.files, path) === 'directory') return path
   const target = `${directory}/archive`
   platform.files.makeDirectory(target)
   const result = await platform.processes.run({
@@ -85,6 +81,8 @@ async function loadLayout(
     throw new ImageError('ErrImagePull', `cannot load ${options.path}: index.json is not an image index`)
   const images: Image[] = []
   for (const entry of index.manifests) {
+    // Docker lists an image's attestations and signatures beside it.
+    if (entry.annotations['io.containerd.manifest.subject'] !== undefined) continue
     const manifest = imageManifest(platform, source, entry, options)
     const name =
       options.name ??

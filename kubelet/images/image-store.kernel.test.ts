@@ -161,3 +161,14 @@ t.test('an archive with an escaping path is rejected', async (t) => {
   )
   await t.rejects(loadImages(platform, config, { path: `${directory}/evil` }), /outside of it/)
 })
+
+t.test('an attestation that Docker saved beside an image is not taken for one', async (t) => {
+  const { directory, config } = setUp(t)
+  await writeLayout(platform, `${directory}/layout`, [description('skedia.local/a:1', [hello])])
+  const path = `${directory}/layout/index.json`
+  const index = JSON.parse(files.readText(path))
+  const [image] = index.manifests
+  index.manifests.push({ ...image, annotations: { 'io.containerd.manifest.subject': image.digest } })
+  files.write(path, JSON.stringify(index))
+  t.equal((await loadImages(platform, config, { path: `${directory}/layout` })).length, 1)
+})

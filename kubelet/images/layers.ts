@@ -7,7 +7,7 @@
  */
 import { type Pack, pack } from 'tar-stream'
 import type { Files } from '../../platform/files.ts'
-import type { Processes } from '../../platform/processes.ts'
+import { ProcessError, type Processes } from '../../platform/processes.ts'
 import { isInUserNamespace } from '../../platform/user-namespace.ts'
 import { impliedBy } from './implied-directories.ts'
 
@@ -24,10 +24,14 @@ export async function unpackLayer(
 ): Promise<readonly string[]> {
   const { archive, directory, signal } = options
   const names = `${directory}.names`
-  const extract = (path: string): Promise<unknown> =>
+  const run = (path: string): Promise<unknown> =>
     platform.processes.run({
-      command: 'tar',
+      command: 'sh',
       args: [
+        // The umask decides the mode of the directories that the archive only implies.
+        '-c',
+        'umask 022 && chmod 755 "$0" && exec tar "$@"',
+        directory,
         '--extract',
         '--file',
         path,
@@ -45,6 +49,10 @@ export async function unpackLayer(
       ],
       timeoutMs: unpackTimeoutMs,
       signal,
+    })
+  const extract = (path: string): Promise<unknown> =>
+    run(path).catch((error: unknown) => {
+      if (!isInUserNamespace(platform.files) || !isAboutDevicesOnly(error)) throw error
     })
   try {
     await extract(archive)
@@ -66,6 +74,18 @@ export async function unpackLayer(
   platform.files.remove(names)
   await convertWhiteouts(platform, directory)
   return implied
+}
+
+/**
+ * A user namespace cannot create device nodes. tar unpacks everything else, and the runtime mounts its own
+ * /dev anyway. containerd skips them too.
+ */
+function isAboutDevicesOnly(error: unknown): boolean {
+  if (!(error instanceof ProcessError) || error.code !== 'EXIT') return false
+  const complaints = error.result?.stderr.trim().split('\n') ?? []
+  const isHarmless =
+    /: Cannot mknod: Operation not permitted$|^tar: (Exiting with failure status|Removing leading)/
+  return complaints.length > 1 && complaints.every((line) => isHarmless.test(line))
 }
 
 const zstdMagic = [0x28, 0xb5, 0x2f, 0xfd] as const
@@ -114,27 +134,23 @@ async function convertWhiteouts(
   const xattr = `${isInUserNamespace(platform.files) ? 'user' : 'trusted'}.overlay.opaque`
   const archive = pack()
   for (const path of found) {
-    const slash = path.lastIndexOf('/')
-    const parent = slash === -1 ? '' : path.slice(0, slash)
-    const name = path.slice(slash + 1)
+    const parent = path.slice(0, path.lastIndexOf('/') + 1)
+    const name = path.slice(parent.length)
     platform.files.remove(`${directory}/${path}`)
-    if (name === opaque) {
-      const stat = platform.files.stat(`${directory}/${parent}`)
+    const hidden = name === opaque ? `./${parent}` : `./${parent}${name.slice(prefix.length)}`
+    // A whiteout hides only what lower layers have. This layer's own entry of that name stays.
+    const own = platform.files.stat(`${directory}/${hidden}`)
+    if (own === undefined)
+      archive.entry({ name: hidden, type: 'character-device', devmajor: 0, devminor: 0, mode: 0 })
+    else if (own.type === 'directory') {
+      const { mode, uid, gid } = own
       archive.entry({
-        name: `${parent || '.'}/`,
+        name: hidden,
         type: 'directory',
-        mode: stat?.mode ?? 0o755,
-        uid: stat?.uid ?? 0,
-        gid: stat?.gid ?? 0,
+        mode,
+        uid,
+        gid,
         pax: { [`SCHILY.xattr.${xattr}`]: 'y' },
-      })
-    } else {
-      archive.entry({
-        name: `${parent === '' ? '' : `${parent}/`}${name.slice(prefix.length)}`,
-        type: 'character-device',
-        devmajor: 0,
-        devminor: 0,
-        mode: 0,
       })
     }
   }

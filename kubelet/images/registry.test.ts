@@ -134,6 +134,37 @@ t.test('a challenge is answered with a token, once', async (t) => {
   )
 })
 
+/** Challenges with unquoted values and no service. Its token service is busy for `busyCount` requests. */
+function busyTokenService(busyCount: number): Responder {
+  let asked = 0
+  return (path, { headers }): HttpResponse | undefined => {
+    if (path.startsWith('/token')) {
+      asked += 1
+      return { status: asked > busyCount ? 200 : 429, headers: {}, body: '{"token":"abc"}' }
+    }
+    if (headers.authorization === 'Bearer abc') return undefined
+    const challenge = 'Bearer realm="http://127.0.0.1:5000/token",scope=repository:other:pull'
+    return { status: 401, headers: { 'www-authenticate': challenge }, body: '' }
+  }
+}
+
+t.test(
+  'a busy token service is asked again, with the parameters of the challenge and no others',
+  async (t) => {
+    const { fetch, requests } = await registryWith(busyTokenService(2))
+    await fetch('127.0.0.1:5000/web:1')
+    t.same(
+      requests.filter((path) => path.startsWith('/token')),
+      Array.from({ length: 3 }, () => '/token?scope=repository%3Aother%3Apull'),
+    )
+  },
+)
+
+t.test('a token service that stays busy is not reported as a refusal', async (t) => {
+  const { fetch } = await registryWith(busyTokenService(Number.POSITIVE_INFINITY))
+  await t.rejects(fetch('127.0.0.1:5000/web:1'), /the token service .*: too many requests \(HTTP 429\)/)
+})
+
 /** Requires a token that expires after `uses` requests. */
 function shortLived(uses: number): Responder {
   const left = new Map<string, number>()

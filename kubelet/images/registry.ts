@@ -323,10 +323,16 @@ class Session {
         redirects += 1
         url = new URL(headers.location, url).toString()
       } else if (status === 401 && challenge !== undefined && !challenged.has(origin)) {
-        challenged.add(origin)
         // The pod's credentials are for this registry, not for a host that it redirects to.
         const credentials = origin === new URL(start).origin ? this.#fetch.credentials : undefined
-        this.#authorizations.set(origin, await this.#authorize(challenge, credentials, signal))
+        const granted = await this.#authorize(challenge, credentials, { signal, canRetry })
+        if (typeof granted === 'string') {
+          challenged.add(origin)
+          this.#authorizations.set(origin, granted)
+        } else {
+          await sleep(clock, this.#waitMs(granted.retryAfter, busyTries), signal)
+          busyTries += 1
+        }
       } else if (isTransient(status) && canRetry) {
         await sleep(clock, waitMs, signal)
         redirects = 0
@@ -347,11 +353,12 @@ class Session {
     )
   }
 
+  /** The value of the Authorization header, or when to ask a busy token service again. */
   async #authorize(
     challenge: string,
     credentials: RegistryCredentials | undefined,
-    signal: AbortSignal,
-  ): Promise<string> {
+    { signal, canRetry }: { readonly signal: AbortSignal; readonly canRetry: boolean },
+  ): Promise<string | { readonly retryAfter: string | undefined }> {
     const basic = credentials && `Basic ${btoa(`${credentials.username}:${credentials.password}`)}`
     if (/^basic/i.test(challenge)) {
       if (basic === undefined)
@@ -362,7 +369,10 @@ class Session {
       return basic
     }
     const parameters = new Map(
-      [...challenge.matchAll(/(\w+)="([^"]*)"/g)].map((match) => [match[1] ?? '', match[2] ?? '']),
+      [...challenge.matchAll(/(\w+)=(?:"([^"]*)"|([^\s,]+))/g)].map(([, name = '', quoted, bare]) => [
+        name.toLowerCase(),
+        quoted ?? bare,
+      ]),
     )
     const realm = parameters.get('realm')
     if (realm === undefined)
@@ -371,7 +381,8 @@ class Session {
         `the registry's authentication challenge has no realm: ${challenge}`,
       )
     const url = new URL(realm)
-    url.searchParams.set('service', parameters.get('service') ?? '')
+    const service = parameters.get('service')
+    if (service) url.searchParams.set('service', service)
     url.searchParams.set('scope', parameters.get('scope') ?? `repository:${this.#reference.repository}:pull`)
     const response = await this.#client.request({
       method: 'GET',
@@ -381,6 +392,10 @@ class Session {
     })
     const body = new TextDecoder().decode(await readDocument(response, 65_536))
     const [, token] = /"(?:access_)?token"\s*:\s*"([^"]+)"/.exec(body) ?? []
+    if (isTransient(response.status)) {
+      if (canRetry) return { retryAfter: response.headers['retry-after'] }
+      throw new ImageError('ErrImagePull', statusText(response.status, `the token service ${realm}`, body))
+    }
     if (response.status !== 200 || token === undefined) {
       throw new ImageError(
         'ErrImagePull',

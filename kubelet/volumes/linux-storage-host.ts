@@ -2,7 +2,7 @@
  * Local-path volumes, stored in `<rootDir>/volumes/<name>`. They survive restarts of pods, the kubelet and
  * the machine, and are deleted only with their PersistentVolume or the node's directory.
  */
-import { canonicalPath } from '../../platform/canonical-path.ts'
+import { canonicalPath, kindAt } from '../../platform/canonical-path.ts'
 import type { Files } from '../../platform/files.ts'
 import { isMountPoint, mountPointsUnder } from '../../platform/mounts.ts'
 import type { Processes } from '../../platform/processes.ts'
@@ -56,8 +56,7 @@ export class LinuxStorageHost implements StorageHost {
     { path, fsType, options }: DeviceMount,
   ): Promise<string | undefined> {
     const target = `${this.#pods}/${podUid}/volumes/${volume}`
-    const found = await this.#run('stat', ['-L', '-c', '%F', '--', path], true)
-    if (!found.stdout.startsWith('block')) return undefined
+    if (kindAt(this.#files, path) !== 'block device') return undefined
     if (this.#files.exists(target) && isMountPoint(this.#files, target)) return target
     if (!formattable.has(fsType)) throw new Error(`fsType must be one of ${[...formattable].join(', ')}`)
     await this.#formatting.run(async () => {

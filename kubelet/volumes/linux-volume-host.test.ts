@@ -54,7 +54,7 @@ t.test('a host path is checked by its type', async (t) => {
   const host = hostIn(t)
   const path = t.testdir({ file: 'x' })
   await host.checkHostPath(`${path}/file`, 'File')
-  await t.rejects(host.checkHostPath(`${path}/file`, 'Directory'), /is not a directory but regular file/)
+  await t.rejects(host.checkHostPath(`${path}/file`, 'Directory'), /is not a directory but file/)
   await t.rejects(host.checkHostPath(`${path}/none`, 'File'), /is not a file but nothing/)
   await host.checkHostPath(`${path}/new`, 'DirectoryOrCreate')
   t.equal(files.stat(`${path}/new`)?.type, 'directory')

@@ -6,6 +6,7 @@
  * Source: kubelet `volume/util/atomic_writer.go`, `volume/emptydir`, `subpath`.
  */
 import { fieldOf } from '../../api/meta/json.ts'
+import { type FileKind, kindAt } from '../../platform/canonical-path.ts'
 import type { Files } from '../../platform/files.ts'
 import { isMountPoint, unmountUnder } from '../../platform/mounts.ts'
 import type { Processes } from '../../platform/processes.ts'
@@ -125,15 +126,8 @@ export class LinuxVolumeHost implements VolumeHost {
       this.#files.makeDirectory(path)
     if (type === 'FileOrCreate' && !this.#files.exists(path)) this.#files.write(path, '')
     if (type === '') return
-    const { stdout, code } = await this.#processes.run({
-      command: 'stat',
-      args: ['-L', '-c', '%F', path],
-      timeoutMs: 10_000,
-      allowFailure: true,
-    })
-    const found = code === 0 ? stdout.trim() : 'nothing'
-    const wanted = hostPathTypes[type]
-    if (wanted === undefined || wanted.some((one) => found.includes(one))) return
+    const found = kindAt(this.#files, path)
+    if (found === (hostPathTypes[type] ?? found)) return
     throw new Error(
       `hostPath type check failed: ${path} is not a ${type.replace('OrCreate', '').toLowerCase()} but ${found}`,
     )
@@ -274,14 +268,14 @@ export class LinuxVolumeHost implements VolumeHost {
   }
 }
 
-const hostPathTypes: Readonly<Record<string, readonly string[]>> = {
-  Directory: ['directory'],
-  DirectoryOrCreate: ['directory'],
-  File: ['regular'],
-  FileOrCreate: ['regular'],
-  Socket: ['socket'],
-  CharDevice: ['character special'],
-  BlockDevice: ['block special'],
+const hostPathTypes: Readonly<Record<string, FileKind>> = {
+  Directory: 'directory',
+  DirectoryOrCreate: 'directory',
+  File: 'file',
+  FileOrCreate: 'file',
+  Socket: 'socket',
+  CharDevice: 'character device',
+  BlockDevice: 'block device',
 }
 
 function equalBytes(a: Uint8Array, b: Uint8Array): boolean {

@@ -16,10 +16,13 @@ function guarded<T>(attempted: string, path: string, work: () => T): T {
   }
 }
 
-function typeOf(stat: fs.Stats): FileStat['type'] {
-  if (stat.isFile()) return 'file'
-  if (stat.isDirectory()) return 'directory'
-  return stat.isSymbolicLink() ? 'symlink' : 'other'
+function typeOf(stat: fs.Stats): Pick<FileStat, 'type' | 'special'> {
+  if (stat.isFile()) return { type: 'file' }
+  if (stat.isDirectory()) return { type: 'directory' }
+  if (stat.isSymbolicLink()) return { type: 'symlink' }
+  if (stat.isSocket()) return { type: 'other', special: 'socket' }
+  if (stat.isBlockDevice()) return { type: 'other', special: 'block device' }
+  return { type: 'other', special: stat.isCharacterDevice() ? 'character device' : 'pipe' }
 }
 
 function readRange(path: string, position: number, length: number): Uint8Array {
@@ -72,7 +75,7 @@ function statOf(path: string): FileStat | undefined {
   const stat = fs.lstatSync(path, { throwIfNoEntry: false })
   return (
     stat && {
-      type: typeOf(stat),
+      ...typeOf(stat),
       sizeBytes: stat.size,
       mode: stat.mode & 0o7777,
       uid: stat.uid,

@@ -17,6 +17,9 @@ const installCommands: Readonly<Record<string, string>> = {
 
 const timeoutMs = 180_000
 
+/** Unlike a developer's machine: tools print German where it is installed, and the clock is 12:45 from UTC. */
+const unusualEnvironment = { LC_ALL: 'C.UTF-8', LANGUAGE: 'de', TZ: 'Pacific/Chatham' }
+
 export class Terminal {
   readonly directory = mkdtempSync(`${tmpdir()}/my café-`)
   #machine: ChildProcess | undefined
@@ -53,13 +56,16 @@ export class Terminal {
     )
     const env = {
       ...Object.fromEntries(inherited),
+      ...unusualEnvironment,
       PATH: `${directory}/node_modules/.bin:${dirname(process.execPath)}:${process.env['PATH']}`,
       KUBECONFIG: `${directory}/state/kubeconfig`,
       KUBECACHEDIR: `${directory}/.kube`,
       XDG_STATE_HOME: `${directory}/.state`,
     }
     const options = { cwd: directory, env, timeout: timeoutMs }
-    return (await promisify(execFile)('env', [...enter, 'sh', '-ec', script], options)).stdout.trim()
+    return (
+      await promisify(execFile)('env', [...enter, 'sh', '-ec', `umask 077; ${script}`], options)
+    ).stdout.trim()
   }
 
   /** Repeats `script` until its output matches. @throws with the last output and the cluster's events */

@@ -163,6 +163,8 @@ export function createHttpClient(
     options.prefersHttp2 && !options.proxyFor
       ? new Http2Pool(trust, clock, options.connectTimeoutMs)
       : undefined
+  // By default Node gives up on every address of a name but the last after 250 ms, which a distant host needs.
+  const patience = { autoSelectFamilyAttemptTimeout: Math.max(250, Math.ceil(options.connectTimeoutMs / 2)) }
   const tunnels = new Map<string, TlsAgent>()
   const pool: Pool = {
     clock,
@@ -171,7 +173,7 @@ export function createHttpClient(
       const settings = {
         ...trust,
         proxy,
-        proxyRequestOptions: trust,
+        proxyRequestOptions: { ...trust, ...patience },
         keepAlive: true,
         timeout: options.connectTimeoutMs,
       }
@@ -180,8 +182,8 @@ export function createHttpClient(
       return agent
     },
     connectTimeoutMs: options.connectTimeoutMs,
-    plain: new PlainAgent({ keepAlive: true, timeout: idleMs, noDelay: true }),
-    secure: new TlsAgent({ keepAlive: true, timeout: idleMs, noDelay: true, ...trust }),
+    plain: new PlainAgent({ keepAlive: true, timeout: idleMs, noDelay: true, ...patience }),
+    secure: new TlsAgent({ keepAlive: true, timeout: idleMs, noDelay: true, ...trust, ...patience }),
   }
   for (const agent of [pool.plain, pool.secure]) configureAgent?.(agent)
   return {

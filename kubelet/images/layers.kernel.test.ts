@@ -1,0 +1,84 @@
+/** Unpacks layers that real image builders produce, with real tar. Needs root. */
+import t from 'tap'
+import { type Pack, pack } from 'tar-stream'
+import { createNodePlatform } from '../../platform/node/platform.ts'
+import type { Processes } from '../../platform/processes.ts'
+import { packed, unpackLayer } from './layers.ts'
+
+const platform = createNodePlatform({ component: 'test', logLevel: 'error' })
+const { files, processes } = platform
+
+type Entry = Parameters<Pack['entry']>[0]
+
+async function layerOf(root: string, entries: readonly Entry[]) {
+  const archive = pack()
+  for (const entry of entries) archive.entry(entry, entry.type === undefined ? 'content' : '')
+  archive.finalize()
+  files.write(`${root}/blob`, await packed(archive))
+  files.makeDirectory(`${root}/layer`)
+  return { archive: `${root}/blob`, directory: `${root}/layer` }
+}
+
+async function isOpaque(path: string): Promise<boolean> {
+  const args = ['--create', '--xattrs', '--xattrs-include=*', '--no-recursion', '--file=-', '-C', path, '.']
+  const { stdout } = await processes.run({ command: 'tar', args, timeoutMs: 30_000 })
+  return stdout.includes('trusted.overlay.opaque=y')
+}
+
+t.test("a whiteout hides what lower layers have, and keeps the layer's own entry", async (t) => {
+  const names = ['.wh.app', 'app/new', '.wh.file', 'file', 'etc/.wh.gone', 'var/.wh..wh..opq']
+  const layer = await layerOf(
+    t.testdir(),
+    names.map((name) => ({ name })),
+  )
+  await unpackLayer(platform, layer)
+  const { directory } = layer
+  t.same(files.list(directory), ['app', 'etc', 'file', 'var'])
+  t.equal(files.readText(`${directory}/app/new`), 'content')
+  t.equal(files.readText(`${directory}/file`), 'content')
+  t.equal(files.stat(`${directory}/etc/gone`)?.special, 'character device')
+  t.same(await Promise.all(['app', 'var', 'etc'].map((name) => isOpaque(`${directory}/${name}`))), [
+    true,
+    true,
+    false,
+  ])
+})
+
+t.test('no mode depends on the umask', async (t) => {
+  const umask = process.umask(0o077)
+  t.teardown(() => void process.umask(umask))
+  const layer = await layerOf(t.testdir(), [{ name: 'usr/bin/app', mode: 0o755 }])
+  await unpackLayer(platform, layer)
+  for (const path of ['', 'usr', 'usr/bin', 'usr/bin/app'])
+    t.equal(files.stat(`${layer.directory}/${path}`)?.mode, 0o755, `/${path}`)
+})
+
+/** Runs programs in a user namespace, and shows the caller that namespace's id map. */
+const inUserNamespace = {
+  files: {
+    ...files,
+    readText: (path: string) => (path === '/proc/self/uid_map' ? '0 1000 1\n' : files.readText(path)),
+  },
+  processes: {
+    ...processes,
+    run: (options) =>
+      processes.run({
+        ...options,
+        command: 'unshare',
+        args: ['--map-root-user', options.command, ...options.args],
+      }),
+  } satisfies Processes,
+}
+const device: Entry = { name: 'dev/console', type: 'character-device', devmajor: 5, devminor: 1 }
+
+t.test('a user namespace skips device nodes', async (t) => {
+  const layer = await layerOf(t.testdir(), [device, { name: 'etc/hello' }])
+  await unpackLayer(inUserNamespace, layer)
+  t.same(files.list(`${layer.directory}/dev`), [])
+  t.equal(files.readText(`${layer.directory}/etc/hello`), 'content')
+})
+
+t.test('another failure beside a device node still fails the layer', async (t) => {
+  const layer = await layerOf(t.testdir(), [device, { name: 'link', type: 'link', linkname: 'missing' }])
+  await t.rejects(unpackLayer(inUserNamespace, layer), /Cannot hard link/)
+})
