@@ -167,3 +167,17 @@ void t.test('a damaged backup is refused, and an intact one restores objects and
   t.same(await load.lost(user.client), [], 'read with the old client certificate')
   t.same(await user.readyNodes(), ['n2'])
 })
+
+void t.test("etcd's timeout flags are checked, reach every member and are remembered", options, async (t) => {
+  await cluster.mustSkedia('down')
+  t.match(await cluster.skedia('up', '--detach', '--heartbeat-interval=300', '--election-timeout=900'), {
+    code: 64,
+    stderr: /at least 5 times/,
+  })
+  await cluster.up('--heartbeat-interval=100', '--election-timeout=900')
+  await cluster.mustSkedia('upgrade')
+  for (const { name, pid } of (await cluster.status()).members) {
+    const { stdout } = await cluster.run('ps', ['-ww', '-o', 'args=', '-p', `${pid}`])
+    t.match(stdout, /--heartbeat-interval=100 --election-timeout=900/, name)
+  }
+})

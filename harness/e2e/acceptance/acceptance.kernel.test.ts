@@ -69,6 +69,12 @@ await step('logs and exec work', async (t) => {
 
 await step('a pod reaches a Service on another node by name', (t) => eventually(t, fetchWeb, webPage))
 
+await step('the DNS Service returns after it is deleted', async (t) => {
+  await run('kubectl delete service kube-dns -n kube-system')
+  await eventually(t, 'kubectl get service kube-dns -n kube-system -o name', /^service\/kube-dns$/)
+  await eventually(t, fetchWeb, webPage)
+})
+
 await step('the host reaches a LoadBalancer address', async (t) => {
   const query = 'kubectl get service web -o "jsonpath={.status.loadBalancer.ingress[0].ip}"'
   const address = await terminal.waitFor(query, /^[\d.]+$/)

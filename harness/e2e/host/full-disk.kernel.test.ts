@@ -1,0 +1,41 @@
+/** A cluster on a small file system of its own. Needs root, to mount it. */
+import { execFileSync } from 'node:child_process'
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statfsSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import t from 'tap'
+import { E2eCluster, testTimeoutMs } from '../cluster.ts'
+
+const mebibyte = 2 ** 20
+const basePort = 27_900
+const cluster = new E2eCluster('full-disk', basePort)
+const scratch = mkdtempSync(`${tmpdir()}/skedia-full-disk-`)
+const disk = `${scratch}/disk`
+const dir = `${disk}/state`
+const skedia = (...args: readonly string[]) =>
+  cluster.run(process.execPath, ['bin/skedia.js', ...args, '--dir', dir])
+
+mkdirSync(disk)
+execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=320m', 'tmpfs', disk])
+t.setTimeout(testTimeoutMs)
+t.teardown(async () => {
+  await skedia('down', '--purge')
+  execFileSync('umount', [disk])
+  rmSync(scratch, { recursive: true })
+})
+
+void t.test('a backup leaves the store the space that it needs', { timeout: testTimeoutMs }, async (t) => {
+  t.match(await skedia('up', '--detach', '--minimal', '--runtime=fake', `--base-port=${basePort}`), {
+    code: 0,
+  })
+  const { bavail, bsize } = statfsSync(disk)
+  writeFileSync(`${disk}/filler`, new Uint8Array(bavail * bsize - 110 * mebibyte))
+
+  t.match(await skedia('backup', `${disk}/backup.tar`), {
+    stderr: /leave the store less than 128 MiB.*E_BACKUP/s,
+  })
+  t.same(readdirSync(disk), ['filler', 'state'])
+  t.match(await skedia('backup', `${scratch}/backup.tar`), { code: 0 }, 'another file system takes it')
+  rmSync(`${disk}/filler`)
+  t.match(await skedia('backup', `${disk}/backup.tar`), { code: 0 }, 'so does this one, with free space')
+  t.ok(existsSync(`${disk}/backup.tar`))
+})
