@@ -1,4 +1,7 @@
-/** A cluster whose processes get less than 1 % of a core each is slow, but stays available. */
+/**
+ * A cluster whose processes get less than 1 % of a core each is slow, but stays available. Needs two
+ * otherwise idle cores: the cluster and the loops together have the weight of one other session.
+ */
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs'
