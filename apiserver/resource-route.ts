@@ -1,8 +1,10 @@
 /** Routes a resource request: resolves the kind, checks that it supports the verb, and calls the handler. */
+import { componentStatuses } from '../api/core/component-status.ts'
 import { subresourcesOf } from '../api/meta/kind-definition.ts'
 import { methodNotSupported, pageNotFound } from '../api/meta/status.ts'
 import type { Kind, Verb } from '../api/kind.ts'
 import type { HttpResponse } from '../platform/network.ts'
+import { serveComponentStatuses } from './component-statuses.ts'
 import { recordDeprecatedUse } from './endpoints/server-metrics.ts'
 import type { Exchange } from './pipeline/exchange.ts'
 import type { RequestInfo } from './pipeline/request-info.ts'
@@ -35,6 +37,7 @@ export async function serveResource(parts: Parts, exchange: Exchange): Promise<H
   if (info.subresource !== '') return await serveSubresource(parts, request)
   if (!kind.verbs.some((verb) => verb === info.verb) || isMisplaced(info))
     throw methodNotSupported(kind, info.verb)
+  if (kind.definition === componentStatuses.definition) return await serveComponentStatuses(parts, request)
   if (kind.group === metricsGroup) return await serveResourceMetrics(parts, request)
   return await serveVerb(parts, request, asVerb(info.verb))
 }

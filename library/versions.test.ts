@@ -20,6 +20,18 @@ for (const kubernetesVersion of kubernetesVersions)
     },
   )
 
+void t.test('componentstatuses show which component has no leader', async (t) => {
+  await using cluster = await startCluster({ isolation: 'sim', members: 1, nodes: 0 })
+  const health = async () =>
+    (await cluster.client.resource(resources.componentStatuses).list()).items.map(
+      ({ metadata, conditions }) => `${metadata.name} ${conditions?.[0]?.status}`,
+    )
+  await cluster.waitFor('leaders', async () => (await health()).every((line) => line.endsWith('True')))
+  for (const name of ['s1', 's2']) await cluster.faults.kill(name)
+  await cluster.waitFor('the Lease to expire', async () => (await health()).includes('scheduler False'))
+  t.same(await health(), ['controller-manager True', 'etcd-0 True', 'scheduler False'])
+})
+
 void t.test('an unknown release or an impossible gate is refused before anything starts', async (t) => {
   await t.rejects(startCluster(JSON.parse('{"kubernetesVersion":1.35}')), /must be a string out of 1.33, /)
   await t.rejects(startCluster({ featureGates: { GangScheduling: true } }), /does not implement/)

@@ -16,7 +16,6 @@ const notes = `## Missing features
 
 | | what happens |
 | --- | --- |
-| componentstatuses | deprecated, and always empty; use \`skedia status\` |
 | an Ingress controller | none comes with the cluster, as upstream |`
 
 function conformanceSection(): string {

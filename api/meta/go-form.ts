@@ -3,7 +3,13 @@
  * `omitempty`. Skedia does not store them, but patches and field ownership must behave as if they were there.
  */
 import { isArray, isObject, type JsonObject, mapList, withDefaults, withFields } from './json.ts'
-import { type Definition, type FieldSchema, findDefinition, type TypeSchema } from './schema.ts'
+import {
+  type Definition,
+  type FieldSchema,
+  findDefinition,
+  objectMetaName,
+  type TypeSchema,
+} from './schema.ts'
 
 /** Zero values that cannot be derived from the OpenAPI schema, by `Type.field`. Undefined means omitted. */
 const exceptions = new Map<string, unknown>([
@@ -11,7 +17,7 @@ const exceptions = new Map<string, unknown>([
   HorizontalPodAutoscalerStatus.currentMetrics ProjectedVolumeSource.sources ResourcePolicyRule.namespaces
   Role.rules TypedLocalObjectReference.apiGroup TypedObjectReference.apiGroup HTTPIngressPath.pathType
   IngressClassParametersReference.scope AzureFilePersistentVolumeSource.secretNamespace ControllerRevision.data
-  ObjectMeta.creationTimestamp Event.eventTime EventSeries.lastObservedTime`
+  AllocatedDeviceStatus.conditions ObjectMeta.creationTimestamp Event.eventTime EventSeries.lastObservedTime`
     .split(/\s+/)
     .map((name) => [name, null] as const),
   ['ResourceFieldSelector.divisor', '0'],
@@ -53,7 +59,7 @@ function zerosOf(definition: Definition): JsonObject {
 }
 
 /** Fills in the always-serialized fields of one struct. Other values are returned unchanged. */
-export function withGoZeros(value: unknown, type: TypeSchema | undefined): unknown {
+function withGoZeros(value: unknown, type: TypeSchema | undefined): unknown {
   const definition = type?.kind === 'struct' ? findDefinition(type.name) : undefined
   if (!definition || !isObject(value)) return value
   const filled = withDefaults(value, zerosOf(definition))
@@ -76,4 +82,9 @@ export function inGoForm(value: unknown, type: TypeSchema | undefined): unknown 
     inGoForm(field, fields?.get(name)?.type),
   ])
   return withFields(filled, Object.fromEntries(entries))
+}
+
+/** Since Kubernetes 1.34, nobody owns an empty `creationTimestamp`. A JSON patch may still name it. */
+export function withOwnedZeros(value: unknown, type: TypeSchema | undefined): unknown {
+  return type?.kind === 'struct' && type.name === objectMetaName ? value : withGoZeros(value, type)
 }

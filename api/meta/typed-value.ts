@@ -10,7 +10,7 @@
 import { fieldSchema, metaFields, ownProperty, type Schema } from '../apiextensions/json-schema.ts'
 import type { FieldSet } from './field-set.ts'
 import { emptySet, formatPath, isEmptySet, leafSet } from './field-set.ts'
-import { withGoZeros } from './go-form.ts'
+import { withOwnedZeros } from './go-form.ts'
 import type { JsonObject } from './json.ts'
 import { canonicalJson, deepEqual, isArray, isObject, setField, trusted } from './json.ts'
 import type { FieldSchema, TypeSchema } from './schema.ts'
@@ -238,8 +238,8 @@ export function compareValues(before: unknown, after: unknown, typed: Typed, add
   const [oldShape, newShape] = [shapeOf(before, typed), shapeOf(after, typed)]
   if (oldShape === atomic && newShape === atomic)
     return deepEqual(before, after) ? noDifference : { ...noDifference, modified: leafSet }
-  const oldChildren = childrenOf(addsZeros ? withGoZeros(before, typed.type) : before, typed, oldShape)
-  const newChildren = childrenOf(addsZeros ? withGoZeros(after, typed.type) : after, typed, newShape)
+  const oldChildren = childrenOf(addsZeros ? withOwnedZeros(before, typed.type) : before, typed, oldShape)
+  const newChildren = childrenOf(addsZeros ? withOwnedZeros(after, typed.type) : after, typed, newShape)
   const added = new Map<string, FieldSet>()
   const modified = new Map<string, FieldSet>()
   const removed = new Map<string, FieldSet>()
@@ -271,7 +271,11 @@ function allPathsOf(value: unknown, typed: Typed, addsZeros: boolean): FieldSet 
   const shape = shapeOf(value, typed)
   if (shape === atomic) return leafSet
   const children = new Map<string, FieldSet>()
-  for (const child of childrenOf(addsZeros ? withGoZeros(value, typed.type) : value, typed, shape).values())
+  for (const child of childrenOf(
+    addsZeros ? withOwnedZeros(value, typed.type) : value,
+    typed,
+    shape,
+  ).values())
     children.set(child.element, allPathsOf(child.value, child.typed, addsZeros))
   return { isMember: true, children }
 }

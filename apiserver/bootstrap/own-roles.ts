@@ -13,6 +13,7 @@ const callDrivers = [
   rule('create', '', 'nodes/storage'),
   rule('get', '', 'secrets'),
   rule(read, storage, 'csinodes storageclasses'),
+  rule('get', storage, 'volumeattributesclasses'),
 ]
 
 /** Added to the ClusterRole of this name, which is created if Kubernetes has none. */

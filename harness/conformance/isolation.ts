@@ -8,10 +8,13 @@ import { once } from 'node:events'
 import type { Files } from '../../platform/files.ts'
 
 const resolverAddress = '127.0.0.53'
+/** Where the nodes, which have namespaces of their own, reach the run's. */
+export const runAddress = '198.18.0.1'
 
 /** `$0` is the directory with the replacement files. The shell stays, as process 1, to reap orphans. */
 const setup = `set -e
 ip link set lo up
+ip address add ${runAddress}/32 dev lo
 mkdir -p /run/netns
 mount -t tmpfs tmpfs /run/netns
 for file in resolv.conf nsswitch.conf; do mount --bind "$0/$file" "/etc/$file"; done

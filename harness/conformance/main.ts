@@ -14,6 +14,8 @@ const usage = `Usage: npm run conformance -- --e2e-test FILE [options]
   --e2e-test FILE    Kubernetes' e2e.test binary
   --images PATH      an OCI layout or Docker archive to load; repeatable
   --stand-ins        record that the images are not upstream's
+  --kubernetes-version 1.N
+                     the release that the clusters act as
   --kubectl FILE     the kubectl that the tests use (default: from the PATH)
   --focus REGEXP     run the tests that match; repeatable (default: \\[Conformance\\])
   --skip REGEXP      leave out the tests that match; repeatable
@@ -31,6 +33,7 @@ function parseOptions(): RunOptions | 'help' {
       'e2e-test': { type: 'string' },
       images: { type: 'string', multiple: true, default: [] },
       'stand-ins': { type: 'boolean', default: false },
+      'kubernetes-version': { type: 'string' },
       kubectl: { type: 'string' },
       focus: { type: 'string', multiple: true, default: [String.raw`\[Conformance\]`] },
       skip: { type: 'string', multiple: true, default: [] },
@@ -49,6 +52,7 @@ function parseOptions(): RunOptions | 'help' {
   const options = {
     e2eTest: existing('--e2e-test', values['e2e-test']),
     images: values.images.map((path) => existing('--images', path)),
+    kubernetesVersion: values['kubernetes-version'],
     hasStandIns: values['stand-ins'],
     kubectl: values.kubectl === undefined ? 'kubectl' : existing('--kubectl', values.kubectl),
     focus: values.focus,

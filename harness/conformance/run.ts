@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { execPath } from 'node:process'
 import type { Platform } from '../../platform/platform.ts'
 import { type E2eBinary, listTests, logOf, runTests, suiteVersion } from './e2e-test.ts'
+import { mirroredRegistry, startLayoutRegistry } from './layout-registry.ts'
 import { committedResultsPath, formatResults, parseResults, type Result, tally } from './results.ts'
 import { type Batch, planSchedule, runSchedule } from './schedule.ts'
 
@@ -11,6 +12,8 @@ export interface RunOptions {
   readonly e2eTest: string
   readonly images: readonly string[]
   readonly hasStandIns: boolean
+  /** Undefined for the default of `skedia up`. */
+  readonly kubernetesVersion?: string | undefined
   readonly kubectl: string
   readonly focus: readonly string[]
   readonly skip: readonly string[]
@@ -86,6 +89,12 @@ async function withClusters(
   const run = (command: string, ...args: readonly string[]) =>
     processes.run({ command, args, timeoutMs: commandTimeoutMs })
   const skedia = (...args: readonly string[]) => run(execPath, 'bin/skedia.js', ...args)
+  using registry = await startLayoutRegistry(options.images)
+  const settings = [
+    ...['--nodes', '2', '--runtime', 'runc', '--timeout', '300'],
+    ...['--registry-mirror', `${mirroredRegistry}=${registry.url}`],
+    ...(options.kubernetesVersion ? ['--kubernetes-version', options.kubernetesVersion] : []),
+  ]
   const clusters: string[] = []
   const remove = async (cluster: string, index: number): Promise<void> => {
     if (files.exists(`${cluster}/logs`))
@@ -98,7 +107,6 @@ async function withClusters(
       const name = `conformance-${processes.pid}-${clusters.length + 1}`
       const cluster = `${tmpdir()}/skedia-${name}`
       clusters.push(cluster)
-      const settings = ['--nodes', '2', '--runtime', 'runc', '--timeout', '300']
       await skedia('up', '--detach', '--name', name, '--dir', cluster, ...settings)
       for (const path of options.images) await skedia('image', 'load', path, '--dir', cluster)
       print(`cluster ${clusters.length} is ready: ${cluster}/kubeconfig`)

@@ -1,6 +1,6 @@
 /** The two servers that are compared: Skedia's apiserver in virtual time, and a real kube-apiserver. */
 import { tmpdir } from 'node:os'
-import { type Features, type KubernetesVersion, resolveFeatures } from '../../api/features.ts'
+import { type Features, type KubernetesVersion, latestVersion, resolveFeatures } from '../../api/features.ts'
 import { ServerWorld } from '../../apiserver/server.fixture.ts'
 import { sleep } from '../../platform/clock.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
@@ -57,6 +57,8 @@ export async function startUpstream(version: KubernetesVersion): Promise<Server>
     '--allow-privileged',
     `--emulated-version=${version}`,
     '--feature-gates=MutatingAdmissionPolicy=true',
+    // When 1.36 emulates an earlier release, this plugin waits for a version that is not served.
+    ...(version === latestVersion ? [] : ['--disable-admission-plugins=MutatingAdmissionPolicy']),
     '--runtime-config=admissionregistration.k8s.io/v1alpha1=true',
   ]
   const server = new KubeApiserver(platform, {
