@@ -21,7 +21,8 @@ export async function updateVerb(
   const createIfMissing = async (): Promise<KubeObject> => {
     // Before 1.34, a stale UID was a conflict even where an update cannot create.
     const mayCreate = call.scope.isApply || request.kind.createsOnUpdate || parts.features.minor < 34
-    const object = mayCreate && create && asNew(request, create())
+    const decoded = create?.()
+    const object = mayCreate && decoded && asNew(request, decoded)
     if (!object || subresource !== '') throw notFound(request.kind, name)
     await authorizeCreate(parts, request)
     return object

@@ -319,7 +319,7 @@ async function respond(
 }
 
 /** An APIGroupDiscoveryList of the other kinds, each in its own group. */
-function discoveryOf(kinds: readonly Kind[]): unknown {
+export function discoveryOf(kinds: readonly Kind[]): unknown {
   const custom = kinds.filter((kind) => !commonKinds.includes(kind))
   return {
     items: custom.map(({ group, version, kind, resource, namespaced, verbs }) => {

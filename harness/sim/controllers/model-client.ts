@@ -1,8 +1,10 @@
 /** A client of the model API, with the failures that the real client can report. */
+import { catalog } from '../../../api/catalog.ts'
 import type { KubeObject } from '../../../api/kind.ts'
 import { trusted } from '../../../api/meta/json.ts'
 import { expired, pageNotFound, serviceUnavailable } from '../../../api/meta/status.ts'
 import type { ApiClient, CallOptions, WatchEvent, WatchOptions, WatchStream } from '../../../client/index.ts'
+import { discoveryOf } from '../../../client/testing/fake-apiserver.ts'
 import { assert } from '../../../platform/assert.ts'
 import { sleep } from '../../../platform/clock.ts'
 import { NetworkError } from '../../../platform/network.ts'
@@ -23,7 +25,7 @@ const lost = (): NetworkError =>
 export const emptyClient: ApiClient = {
   resource: () => trusted(new Proxy({}, { get: () => () => Promise.reject(pageNotFound()) })),
   read: async (path) => {
-    if (path === '/apis') return { items: [] }
+    if (path === '/apis') return discoveryOf(catalog)
     const [, value] = /^\/apis\/external\.metrics\.k8s\.io\/.*\/load-(\d+)$/.exec(path) ?? []
     if (value === undefined) throw pageNotFound()
     return { items: [{ value }] }
