@@ -122,8 +122,9 @@ function implicitlyCreated(write: Write, context: WriteContext): KubeObject {
   const { kind, verb, name, subresource, options } = write
   const isReplacement = verb === 'update' && subresource === ''
   const isApply = options.type === 'apply' && subresource === ''
-  const isFullObject = isApply || (verb === 'update' && (subresource === '' || subresource === 'status'))
-  if (isFullObject && valueAt(write.body, ['metadata', 'uid']) && kind.kind !== 'Node')
+  const isFullUpdate = verb === 'update' && (subresource === '' || subresource === 'status')
+  const mayCreate = isApply || (isFullUpdate && kind.createsOnUpdate)
+  if (mayCreate && valueAt(write.body, ['metadata', 'uid']) && kind.kind !== 'Node')
     throw conflict(kind, name)
   if (isApply) return applied(write, undefined, context)
   if (isReplacement && kind.createsOnUpdate) return decoded(kind, write.body)
