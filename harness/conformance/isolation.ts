@@ -5,6 +5,7 @@
  */
 import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
+import { kill } from 'node:process'
 import type { Files } from '../../platform/files.ts'
 
 const resolverAddress = '127.0.0.53'
@@ -42,7 +43,7 @@ export function isolatedArguments(
 /** `unshare` does not pass signals on. */
 export function stopIsolated(files: Files, unsharePid: number): void {
   const init = Number(files.readText(`/proc/${unsharePid}/task/${unsharePid}/children`))
-  process.kill(init > 0 ? init : unsharePid, 'SIGTERM')
+  kill(init > 0 ? init : unsharePid, 'SIGTERM')
 }
 
 const headerBytes = 12
