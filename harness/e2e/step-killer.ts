@@ -3,6 +3,7 @@
  * records it. It works by a preloaded script, so Skedia has no test hook for it.
  */
 import { existsSync, rmSync, writeFileSync } from 'node:fs'
+import { ProcessError } from '../../platform/processes.ts'
 
 const script = `const fs = require('node:fs'), rename = fs.renameSync, armed = __dirname + '/armed'
 fs.renameSync = (from, to) => {
@@ -34,6 +35,10 @@ export class StepKiller {
     try {
       await action()
       return this.hasKilled
+    } catch (error) {
+      // The killed process was the command itself.
+      if (this.hasKilled && error instanceof ProcessError && error.result?.signal === 'SIGKILL') return true
+      throw error
     } finally {
       rmSync(this.#armed, { force: true })
     }
