@@ -59,6 +59,7 @@ async function runProxy(shell: Shell, command: Command): Promise<number> {
     shell,
     name: flags.hostnameOverride.replace(/^n(\d+)$/, 'p$1'),
     flags,
+    pages: new Map([['/proxyMode', flags.proxyMode]]),
     start: (platform) => {
       for (const field of ignoredFields) platform.log.warn(`${flags.config}: ${field} has no effect`)
       return start(platform, flags)

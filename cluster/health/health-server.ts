@@ -109,13 +109,18 @@ function text(status: number, body: string): HttpResponse {
   return { status, headers: { 'content-type': 'text/plain; charset=utf-8' }, body: `${body}\n` }
 }
 
-/** Serves only `/metrics`. @throws NetworkError EADDRINUSE */
+/** Serves `/metrics`, and fixed texts by path. @throws NetworkError EADDRINUSE */
 export function listenMetrics(
   { network, metrics }: { readonly network: Network; readonly metrics: Metrics },
   address: Address,
+  pages: ReadonlyMap<string, string> = new Map(),
 ): Promise<Listener> {
-  const request = async ({ url }: HttpRequest): Promise<HttpResponse> =>
-    url.split('?')[0] === '/metrics' ? exposition(metrics) : text(404, 'paths: /metrics')
+  const request = async ({ url }: HttpRequest): Promise<HttpResponse> => {
+    const [path = ''] = url.split('?')
+    const page = pages.get(path)
+    if (page !== undefined) return { status: 200, headers: { 'content-type': 'text/plain' }, body: page }
+    return path === '/metrics' ? await exposition(metrics) : text(404, 'paths: /metrics')
+  }
   return network.listenHttp({ address, tls: undefined, handler: { request } })
 }
 

@@ -75,6 +75,14 @@ await step('the DNS Service returns after it is deleted', async (t) => {
   await eventually(t, fetchWeb, webPage)
 })
 
+await step("a node's proxy answers on its loopback interface", async (t) => {
+  const script = 'wget -qO- 127.0.0.1:10256/healthz && wget -qO- 127.0.0.1:10249/proxyMode'
+  const flags = `--image=skedia.local/web:1 --restart=Never --overrides='{"spec":{"hostNetwork":true}}'`
+  await run(`kubectl run local ${flags} --command -- sh -c '${script}'`)
+  await eventually(t, 'kubectl logs local', /(nftables|iptables|userspace)$/)
+  await run('kubectl delete pod local')
+})
+
 await step('the host reaches a LoadBalancer address', async (t) => {
   const query = 'kubectl get service web -o "jsonpath={.status.loadBalancer.ingress[0].ip}"'
   const address = await terminal.waitFor(query, /^[\d.]+$/)
