@@ -17,7 +17,7 @@ import {
 } from '../../kubelet/index.ts'
 import { sleep } from '../../platform/clock.ts'
 import type { TlsIdentity } from '../../platform/network.ts'
-import { createNodeFiles } from '../../platform/node/files.ts'
+import { createNodeFiles, setUmask } from '../../platform/node/files.ts'
 import type { Component, Platform } from '../../platform/platform.ts'
 import { Semaphore } from '../../platform/semaphore.ts'
 import type { Subcommand } from '../subcommand.ts'
@@ -45,7 +45,7 @@ export const kubelet: Subcommand = {
 function runKubelet(shell: Shell, flags: KubeletFlags): Promise<number> {
   const isMany = flags.fakeNodes !== undefined
   // Containers that are not root must be able to read their root directory and volumes.
-  process.umask(0o022)
+  setUmask(0o022)
   return runComponent({
     shell,
     name: isMany ? 'fake' : flags.hostnameOverride,

@@ -86,6 +86,11 @@ function statOf(path: string): FileStat | undefined {
   )
 }
 
+/** Applies to this process, and to those that it starts from now on. */
+export function setUmask(mask: number): void {
+  process.umask(mask)
+}
+
 export function createNodeFiles(): Files {
   return {
     readText: (path) => guarded('read', path, () => decodeText(fs.readFileSync(path))),

@@ -17,7 +17,7 @@ const installCommands: Readonly<Record<string, string>> = {
 
 const timeoutMs = 180_000
 
-/** Unlike a developer's machine: tools print German where it is installed, and the clock is 12:45 from UTC. */
+/** Tools print German, where it is installed, and local time is not a whole number of hours from UTC. */
 const unusualEnvironment = { LC_ALL: 'C.UTF-8', LANGUAGE: 'de', TZ: 'Pacific/Chatham' }
 
 export class Terminal {

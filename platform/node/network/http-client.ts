@@ -163,7 +163,7 @@ export function createHttpClient(
     options.prefersHttp2 && !options.proxyFor
       ? new Http2Pool(trust, clock, options.connectTimeoutMs)
       : undefined
-  // By default Node gives up on every address of a name but the last after 250 ms, which a distant host needs.
+  // Node's default abandons all but a name's last address after 250 ms, too soon for a distant host.
   const patience = { autoSelectFamilyAttemptTimeout: Math.max(250, Math.ceil(options.connectTimeoutMs / 2)) }
   const tunnels = new Map<string, TlsAgent>()
   const pool: Pool = {
