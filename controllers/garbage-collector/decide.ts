@@ -62,7 +62,7 @@ function policyOf({ metadata }: ApiObject): PropagationPolicy {
 
 /** The dependents that block a foreground deletion. */
 export function blockingDependents(uid: string, dependents: readonly GraphNode[]): readonly GraphNode[] {
-  // An object that owns itself would wait for ever.
+  // An object that owns itself would wait forever.
   return dependents.filter(
     ({ owners, identity }) =>
       identity.uid !== uid && owners.some((owner) => owner.uid === uid && owner.blockOwnerDeletion === true),
