@@ -51,6 +51,9 @@ interface Entry {
   readonly exit: Deferred<ProcessExit>
 }
 
+/** Unwinds the stack of a process that the simulation killed in the middle of an event. */
+class Killed extends Error {}
+
 export const stateHome = '/state/skedia'
 export const clusterDirectory = `${stateHome}/skedia`
 const spawnMs = 30
@@ -111,6 +114,7 @@ export class Host {
     const pid = ++this.#lastPid
     const exit = deferred<ProcessExit>()
     const onCrash = (error: unknown) => {
+      if (error instanceof Killed) return
       // A member exits if its log cannot be written. Any other uncaught error is a bug.
       if (!/ENOSPC|no space/.test(messageOf(error)) || !name.startsWith('m'))
         world.violate(`${sim.name}: ${error instanceof Error ? error.stack : messageOf(error)}`)
@@ -120,7 +124,7 @@ export class Host {
     const disk = watchedDisk(sim.platform.disk, () => {
       if (sim.isAlive) onChange(process, this)
       // Its code runs on until the end of the event, and must have no effect.
-      if (!sim.isAlive) throw new Error(`${sim.name} is dead`)
+      if (!sim.isAlive) throw new Killed(`${sim.name} is dead`)
     })
     const platform: ClusterPlatform = {
       ...sim.platform,
