@@ -75,7 +75,7 @@ export class MachineAgent implements RemoteMachines {
     await this.#observe()
     this.#exchangeAll()
     await Promise.all(this.#exchanges.values())
-    await this.#adopt(this.#newest)
+    await this.adopt(this.#newest)
     if (this.#isRemoved) await this.#leave()
   }
 
@@ -171,7 +171,7 @@ export class MachineAgent implements RemoteMachines {
       await obsolete?.client.close()
     }
     const registry = await updateRegistry(platform.crypto, this.#store.client, cluster, { change, timeoutMs })
-    if (this.#managed.cluster.token === cluster.token) await this.#adopt(registry)
+    if (this.#managed.cluster.token === cluster.token) await this.adopt(registry)
   }
 
   /**
@@ -220,7 +220,7 @@ export class MachineAgent implements RemoteMachines {
     if (this.#isRemoved) return this.#leave()
     await this.#observe()
     this.#exchangeAll()
-    await this.#adopt(this.#newest)
+    await this.adopt(this.#newest)
     await this.#connectMachines()
   }
 
@@ -267,7 +267,8 @@ export class MachineAgent implements RemoteMachines {
     }
   }
 
-  async #adopt(registry: Registry | undefined): Promise<void> {
+  /** Takes over a newer registry, and leaves the cluster if that does not list this machine. */
+  async adopt(registry: Registry | undefined): Promise<void> {
     const { cluster } = this.#managed
     if (newerRegistry(cluster.registry, registry) === cluster.registry) return
     if (registry?.machines.some((one) => isSameMachine(one, cluster.machine)))

@@ -6,6 +6,7 @@
  *     /join            holder of a join token     JoinGrant
  *     /heartbeat       any machine                HeartbeatResponse
  *     /certificates    any machine                certificates for its own node
+ *     /dismiss         control-plane machines     an error, once this machine has left the cluster
  *     /act, /operate   control-plane machines     as on the control port
  */
 import { valueAt } from '../../api/meta/json.ts'
@@ -13,7 +14,7 @@ import { messageOf } from '../../platform/assert.ts'
 import { formatAddress, type HttpRequest, type HttpResponse } from '../../platform/network.ts'
 import type { Component } from '../../platform/platform.ts'
 import { CliError, errorObject } from '../messages/cli-error.ts'
-import type { MachineRecord } from '../definition/cluster-file.ts'
+import type { MachineRecord, Registry } from '../definition/cluster-file.ts'
 import { machineApiPort } from '../definition/cluster-plan.ts'
 import type { LoadBalancer } from '../load-balancer/load-balancer.ts'
 import { ManagedCluster } from '../operations/managed-cluster.ts'
@@ -105,6 +106,8 @@ async function route(managed: ManagedCluster, agent: MachineAgent, request: Http
       registry: isCallerBehind ? registry : undefined,
     } satisfies HeartbeatResponse
   }
+  if (caller.role === 'control-plane' && request.url === '/dismiss')
+    return agent.adopt(valueAt(body, ['registry']) as Registry) // unsafe: as in its heartbeat responses
   if (caller.role === 'control-plane' && request.url === '/operate')
     return (await import('../operations/operations.ts')).runRequest(managed, body)
   if (caller.role === 'control-plane' && request.url === '/act') {
