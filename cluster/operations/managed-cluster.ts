@@ -28,7 +28,7 @@ interface ManagedOptions {
   readonly platform: ClusterPlatform
   readonly shell: Shell
   readonly dir: string
-  /** How long `waitFor` waits by default. */
+  /** The timeout of the command that starts the supervisor. Later commands give `waitFor` their own. */
   readonly timeoutMs: number
   readonly onNote: (note: string) => void
 }

@@ -1,7 +1,7 @@
 /** The life cycle of a cluster on several machines, under API writes and HTTP traffic to a Service. */
 import t from 'tap'
 import { execFileSync } from 'node:child_process'
-import { existsSync, mkdtempSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import type { MachineRole } from '../../cluster/definition/cluster-file.ts'
 import { messageOf } from '../../platform/assert.ts'
@@ -153,10 +153,14 @@ void t.test('a cluster moves to an external etcd, gains a machine, and moves bac
   await first.mustSkedia('down')
   const [url, peerUrl] = [`http://${lan.address}:23790`, `http://${lan.address}:23800`]
   execFileSync('tar', ['-xf', 'own.tar', 'store.db'], { cwd: scratch })
-  execFileSync('etcdctl', ['snapshot', 'restore', 'store.db', '--data-dir=etcd'], {
-    cwd: scratch,
-    stdio: 'pipe',
-  })
+  execFileSync(
+    'sh',
+    ['-c', '"$(command -v etcdutl || echo etcdctl)" snapshot restore store.db --data-dir=etcd'],
+    {
+      cwd: scratch,
+      stdio: 'pipe',
+    },
+  )
   const etcd = await first.spawn('etcd', [
     `--data-dir=${scratch}/etcd`,
     `--listen-client-urls=${url}`,
@@ -179,4 +183,15 @@ void t.test('a cluster moves to an external etcd, gains a machine, and moves bac
   await second.up('--restore', `${scratch}/etcd.tar`)
   t.match(await second.status(), { store: 'skedia', quorum: true })
   t.same(await load.lost(second.user.client), [])
+})
+
+void t.test('a restore stops the other control-plane machines before it serves', options, async (t) => {
+  const first = await founder()
+  const second = await joined(first)
+  await first.mustSkedia('backup', `${scratch}/pair.tar`)
+  await first.mustSkedia('down')
+  await first.up('--restore', `${scratch}/pair.tar`)
+  t.match(await second.skedia('status'), { stdout: /has been removed/ })
+  const changedMs = (path: string) => statSync(path).mtimeMs
+  t.ok(changedMs(`${second.dir}/cluster.json`) < changedMs(`${first.dir}/run/fault-token`))
 })

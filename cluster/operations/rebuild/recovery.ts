@@ -2,6 +2,7 @@
  * `skedia recover`: rebuilds the store from one surviving member after a majority is lost. The new store has
  * a new cluster id, which locks out old members, and higher revisions, which makes every watcher list again.
  */
+import { stretchMs } from '../../../platform/slowdown.ts'
 import { type ClusterFile, numberOf } from '../../definition/cluster-file.ts'
 import { replan } from '../../definition/cluster-plan.ts'
 import { machineOf, registryAfterReset, removedError } from '../../machines/registry.ts'
@@ -17,6 +18,7 @@ import { newEntry } from '../journal.ts'
 import type { ManagedCluster } from '../managed-cluster.ts'
 import type { RecoveryPlan } from '../protocol.ts'
 import { type Attempt, runOperation } from '../runner.ts'
+import { defaultStepTimeoutMs } from '../step.ts'
 import { rebuildOperation } from './rebuild.ts'
 
 /** @throws CliError if recovery is unnecessary or impossible */
@@ -92,7 +94,7 @@ export async function recoverStore(
       const processes = await supervisor.observe(['store', 'apiserver'])
       return users.every(({ name }) => planReady({ processes }, name) === undefined)
     },
-    attempt.timeoutMs,
+    attempt.timeoutMs ?? stretchMs(defaultStepTimeoutMs, platform.clock.slowdown()),
   )
   const next = cluster.machine ? '. Other control-plane machines must join again with a new token' : ''
   return `recovered the store from ${survivor}; the old data is in ${intent.aside}${next}`
