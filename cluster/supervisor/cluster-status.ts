@@ -85,6 +85,7 @@ export function clusterStatus(input: {
   readonly machines?: readonly MachineRow[] | undefined
   /** An operation has stopped processes on purpose, so their state says nothing. */
   readonly isInterrupted?: boolean
+  readonly isRebuiltElsewhere?: boolean
   readonly nowMs: number
 }): ClusterStatus {
   const { cluster, observations, etcd } = input
@@ -109,6 +110,7 @@ export function clusterStatus(input: {
     isEtcd: etcd !== undefined,
     impairments: base.impairments,
     addressOf,
+    isRebuiltElsewhere: input.isRebuiltElsewhere,
   }
   const problems = [...(input.problems ?? []), ...(input.isInterrupted ? [] : findProblems(evidence))]
     .map((problem) => ({ ...problem, fixes: withClusterFlag(problem.fixes, flag) }))

@@ -10,6 +10,8 @@ interface Evidence {
   readonly members: readonly { readonly name: string; readonly role: string; readonly healthy: boolean }[]
   readonly quorum: boolean
   readonly isEtcd: boolean
+  /** Another machine is already recovering or restoring the store. */
+  readonly isRebuiltElsewhere?: boolean | undefined
   /** The address of the machine that runs a process. */
   readonly addressOf: (name: string) => string | undefined
   readonly impairments: readonly ActiveImpairment[]
@@ -51,7 +53,8 @@ export function clockSkewProblems(name: string, offsetMs: number, fix: Fix): rea
   ]
 }
 
-function quorumProblems({ quorum, members, isEtcd, observations, addressOf }: Evidence): readonly Problem[] {
+function quorumProblems(evidence: Evidence): readonly Problem[] {
+  const { quorum, members, isEtcd, observations, addressOf } = evidence
   if (quorum) return []
   const up = members.filter(({ role }) => /leader|follower|candidate/.test(role)).length
   const problem = (text: string, ...fixes: readonly Fix[]): readonly Problem[] => [
@@ -68,6 +71,8 @@ function quorumProblems({ quorum, members, isEtcd, observations, addressOf }: Ev
   // The shortage is reported instead.
   const slow = missing.filter(isSlow).length
   if (stores.some(({ isStarved }) => isStarved) && responding + slow >= majority) return []
+  if (evidence.isRebuiltElsewhere && verdict === 'lost')
+    return problem('and another machine is recovering the store')
   const fixOf = (one: Observation): Fix =>
     one.isUnreachable ? { command: 'skedia status', why: `on ${addressOf(one.view.name)}` } : stateOf(one).fix
   switch (verdict) {

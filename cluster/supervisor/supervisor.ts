@@ -229,6 +229,7 @@ export class Supervisor {
     return clusterStatus({
       cluster,
       isInterrupted,
+      isRebuiltElsewhere: (remote?.rebuilding.length ?? 0) > 0,
       problems: [...this.localProblems(), ...(isInterrupted ? [] : (remote?.problems ?? []))],
       machines: remote?.machines,
       dir,
