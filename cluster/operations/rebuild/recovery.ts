@@ -38,8 +38,9 @@ export async function planRecovery(managed: ManagedCluster): Promise<RecoveryPla
       command: 'skedia member replace NAME',
     })
   const members = observations.filter(({ view }) => view.kind === 'store')
-  const { majority, verdict } = diagnoseQuorum(members)
-  if (verdict === 'electing')
+  const { majority, verdict, responding } = diagnoseQuorum(members)
+  // On one machine the observations are current, even if a leader has not yet noticed that it is alone.
+  if (cluster.machine === undefined ? responding >= majority : verdict === 'electing')
     throw refusal('a majority of members is running, and will elect a leader', { command: 'skedia status' })
   const { name, revision, lastIndex } = chooseSurvivor(cluster, members)
   const unreachable = status.members.filter(({ term }) => term === null)
