@@ -1,5 +1,6 @@
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
+import { promisify } from 'node:util'
 import t from 'tap'
 import { defined } from '../../../platform/assert.ts'
 import { silentLog } from '../../../platform/log.ts'
@@ -43,6 +44,25 @@ void t.test('a database whose creation was cut short by a power cut is created a
   const backend = await createLevelHost({ directory, clock }).open('db-1', events)
   t.equal(backend.get(key('a')), undefined)
   await backend.close()
+})
+
+void t.test('a flush whose table lost its name in a power cut is undone, and loses nothing', async (t) => {
+  const [directory, cut] = [freshDirectory(), freshDirectory()]
+  const backend = await createLevelHost({ directory, clock }).open('db-1', events)
+  const checkpoint = promisify(backend.checkpoint.bind(backend))
+  backend.write([{ key: key('a'), value: key('1') }])
+  await checkpoint()
+  backend.write([{ key: key('b'), value: key('2') }])
+  // A scan waits until the batch is in LevelDB's log.
+  for await (const entries of backend.scan({ start: key('a'), end: key('c') })) t.equal(entries.length, 2)
+  cpSync(directory, cut, { recursive: true })
+  await checkpoint()
+  await backend.close()
+  const manifest = `db-1/${readFileSync(`${cut}/db-1/CURRENT`, 'utf8').trim()}`
+  cpSync(`${directory}/${manifest}`, `${cut}/${manifest}`)
+  const recovered = await createLevelHost({ directory: cut, clock }).open('db-1', events)
+  t.same([recovered.get(key('a')), recovered.get(key('b'))], [key('1'), key('2')])
+  await recovered.close()
 })
 
 void t.test('on a full disk, writes are buffered, reads continue, and recovery is automatic', async (t) => {

@@ -31,7 +31,7 @@ import {
   type BackendWrite,
   weightOf,
 } from '../backend.ts'
-import { liveTables } from './live-tables.ts'
+import { liveTables, undoUnfinishedEdit } from './manifest.ts'
 import { findTableCorruption } from './table-check.ts'
 
 /** Approximate size limit of a group. Submitting one to LevelDB blocks the event loop. */
@@ -120,6 +120,7 @@ export function createLevelHost(options: LevelHostOptions): BackendHost {
       const path = pathOf(database)
       if ((await mkdir(path, { recursive: true })) !== undefined) await syncDirectory(options.directory)
       abandonUnfinishedCreation(path)
+      undoUnfinishedEdit(path)
       await checkTables(path)
       const handle = newHandle(path)
       try {

@@ -4,7 +4,7 @@ import t from 'tap'
 import { defined } from '../../../platform/assert.ts'
 import { createNodeClock } from '../../../platform/node/clock.ts'
 import { createLevelHost } from './level-backend.ts'
-import { liveTables } from './live-tables.ts'
+import { liveTables } from './manifest.ts'
 import { findTableCorruption } from './table-check.ts'
 
 const clock = createNodeClock()
