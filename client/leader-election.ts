@@ -157,7 +157,8 @@ class Elector {
   async #acquire(signal: AbortSignal): Promise<void> {
     const random = this.#platform.random.fork(`leader-election/${this.#options.identity}`)
     while (!signal.aborted) {
-      if (await this.#tryHold(signal)) return
+      // An attempt can take so long that its term is over when it ends.
+      if ((await this.#tryHold(signal)) && this.#platform.clock.monotonicMs() < this.#heldUntilMs) return
       // Retry quickly until the API first responds, so that a starting cluster gets a leader soon.
       const periodMs = this.#observed
         ? this.#retryPeriodMs()

@@ -6,7 +6,7 @@
  *     /join            holder of a join token     JoinGrant
  *     /heartbeat       any machine                HeartbeatResponse
  *     /certificates    any machine                certificates for its own node
- *     /dismiss         control-plane machines     an error, once this machine has left the cluster
+ *     /dismiss         control-plane machines     nothing, once this machine has left the cluster
  *     /act, /operate   control-plane machines     as on the control port
  */
 import { valueAt } from '../../api/meta/json.ts'

@@ -71,7 +71,7 @@ function quorumProblems(evidence: Evidence): readonly Problem[] {
   // The shortage is reported instead.
   const slow = missing.filter(isSlow).length
   if (stores.some(({ isStarved }) => isStarved) && responding + slow >= majority) return []
-  if (evidence.isRebuiltElsewhere && verdict === 'lost')
+  if (evidence.isRebuiltElsewhere && (verdict === 'lost' || verdict === 'empty'))
     return problem('and another machine is recovering the store')
   const fixOf = (one: Observation): Fix =>
     one.isUnreachable ? { command: 'skedia status', why: `on ${addressOf(one.view.name)}` } : stateOf(one).fix

@@ -2,7 +2,8 @@
  * Plans a recovery, a restore or the installation of a join. Everything new is prepared in `data/staging`,
  * and nothing else changes before the commit. `harness/spec/tla/Rebuild.tla` specifies the rules. Pure.
  *
- *     stop ─ (copy ─ salvage) ─ build each member ─ stage ═ commit ═ set aside ─ install ─ start ─ clean up
+ *     stop ─ (copy ─ salvage) ─ build each member ─ stage ═ commit ═ set aside ─ install files ─
+ *     (dismiss) ─ install members ─ start ─ clean up
  */
 import { CliError } from '../../messages/cli-error.ts'
 import type { Progress } from '../journal.ts'
@@ -17,6 +18,8 @@ export interface RebuildFacts {
   readonly rivals: readonly string[]
   /** The members to build from the snapshot. */
   readonly founders: readonly string[]
+  /** Other machines may run the old store, and no heartbeat has told them that it is being replaced. */
+  readonly hasUnawareMachines: boolean
 }
 
 export type RebuildStep = Step &
@@ -28,6 +31,7 @@ export type RebuildStep = Step &
           | 'stage'
           | 'set-aside'
           | 'install-files'
+          | 'dismiss'
           | 'install-members'
           | 'start'
           | 'clean-up'
@@ -39,6 +43,7 @@ const installMembers: RebuildStep = { kind: 'install-members', name: 'install th
 const installation: readonly RebuildStep[] = [
   { kind: 'set-aside', name: 'move the old data aside' },
   { kind: 'install-files', name: 'install the keys and cluster.json' },
+  { kind: 'dismiss', name: 'stop the old store on the other machines' },
   installMembers,
   { kind: 'start', name: 'start the members and apiservers' },
   { kind: 'clean-up', name: 'remove the staging directory' },
@@ -46,7 +51,7 @@ const installation: readonly RebuildStep[] = [
 
 /** @throws CliError */
 export function planRebuild(
-  { active, survivor, rivals, founders }: RebuildFacts,
+  { active, survivor, rivals, founders, hasUnawareMachines }: RebuildFacts,
   progress: Progress,
 ): RebuildStep | undefined {
   // Without a quorum there is no lock. Each machine announces its rebuild before it looks, so one sees the
@@ -73,7 +78,7 @@ export function planRebuild(
   const steps = progress.isCommitted
     ? installation
     : [...preparation.map((step) => ({ ...step, isPreparation: true })), ...installation]
-  return steps.find((step) => once(progress, step))
+  return steps.find((step) => (step.kind !== 'dismiss' || hasUnawareMachines) && once(progress, step))
 }
 
 /** While this holds, no member may start on this machine. */

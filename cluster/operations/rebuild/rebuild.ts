@@ -7,6 +7,7 @@
  */
 import { defined, unreachable } from '../../../platform/assert.ts'
 import { sometimes } from '../../../platform/coverage.ts'
+import { stretchMs } from '../../../platform/slowdown.ts'
 import {
   type ByteSource,
   defaultBumpRevision,
@@ -18,12 +19,17 @@ import {
   type ClusterFile,
   clusterFileText,
   clusterPaths,
+  type MachineRecord,
   parseClusterFile,
+  readClusterFile,
   storeTokenOf,
   writeClusterFile,
 } from '../../definition/cluster-file.ts'
 import { replan } from '../../definition/cluster-plan.ts'
 import type { ClusterPlatform } from '../../host/cluster-platform.ts'
+import { machineClientOf } from '../../machines/machine-client.ts'
+import { controlPlaneOf } from '../../machines/registry.ts'
+import { CliError, describeError } from '../../messages/cli-error.ts'
 import {
   copyMember,
   createPrivateFile,
@@ -57,10 +63,12 @@ interface Parts {
   /** Set while the cluster runs. */
   readonly managed?: ManagedCluster
   readonly signal?: AbortSignal
+  readonly onNote?: (note: string) => void
 }
 
 /** More than a store can sustain. The apiserver accepts 15 digits, which lasts until the year 2286. */
 const revisionsPerMs = 100
+const dismissalTimeoutMs = 4_000
 
 export function rebuildOperation(
   site: Site,
@@ -126,6 +134,7 @@ class Rebuilder {
       survivor: source && 'survivor' in source ? source.survivor : undefined,
       rivals: this.#parts.managed?.supervisor.remote?.state().rebuilding ?? [],
       founders: (source && cluster?.membership?.founders) ?? [],
+      hasUnawareMachines: this.#intent.cause === 'restore' && this.#formerPeers().length > 0,
     }
   }
 
@@ -157,6 +166,8 @@ class Rebuilder {
       }
       case 'install-files':
         return this.#installFiles()
+      case 'dismiss':
+        return this.#dismiss()
       case 'install-members':
         return this.#installMembers()
       case 'start':
@@ -264,6 +275,41 @@ class Rebuilder {
       ({ kind }) =>
         kind !== 'rebuild' && (this.#intent.cause !== 'recover' || /^(member|machine)/.test(kind)),
     )
+  }
+
+  /** Known once `cluster.json` has been set aside, unless its damage is the reason for the restore. */
+  #former(): ClusterFile | undefined {
+    try {
+      return readClusterFile(this.#site.platform.files, this.#intent.aside)
+    } catch (error) {
+      if (error instanceof CliError) return undefined
+      throw error
+    }
+  }
+
+  #formerPeers(): readonly MachineRecord[] {
+    const former = this.#former()
+    return former ? controlPlaneOf(former).filter(({ number }) => number !== former.machine?.number) : []
+  }
+
+  /** A machine that misses this, or runs an earlier release, finds out when its next heartbeat arrives here. */
+  async #dismiss(): Promise<void> {
+    const { platform, dir } = this.#site
+    const client = machineClientOf(platform, {
+      cluster: defined(this.#former(), 'the old cluster.json'),
+      dir,
+    })
+    const body = { registry: readClusterFile(platform.files, dir)?.registry }
+    const limits = { timeoutMs: stretchMs(dismissalTimeoutMs, platform.clock.slowdown()) }
+    const dismiss = ({ address }: MachineRecord) =>
+      client.call(address, '/dismiss', body, limits).catch((error: unknown) => {
+        const cause = describeError(error)
+        this.#parts.onNote?.(
+          `machine ${address} may still run the old store (${cause}); run skedia down there`,
+        )
+      })
+    await Promise.all(this.#formerPeers().map(dismiss))
+    client.close()
   }
 
   #installMembers(): void {

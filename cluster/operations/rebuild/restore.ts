@@ -17,8 +17,7 @@ import {
 import { planNodeNetwork, replan } from '../../definition/cluster-plan.ts'
 import type { UpOptions } from '../../definition/up-options.ts'
 import type { ClusterPlatform } from '../../host/cluster-platform.ts'
-import { machineClientOf } from '../../machines/machine-client.ts'
-import { controlPlaneOf, registryAfterReset, withRevocationsOf } from '../../machines/registry.ts'
+import { registryAfterReset, withRevocationsOf } from '../../machines/registry.ts'
 import { CliError } from '../../messages/cli-error.ts'
 import { openEtcdEngine } from '../../store/etcd-engine.ts'
 import { newAsidePath } from '../../store/member-data.ts'
@@ -45,8 +44,6 @@ interface RestoreOptions {
   readonly onNote: (note: string) => void
   readonly signal: AbortSignal
 }
-
-const dismissalTimeoutMs = 4_000
 
 /** Installs the backup's data and keys, and returns the cluster to start. @throws CliError */
 export async function restoreCluster(
@@ -78,32 +75,13 @@ export async function restoreCluster(
   await runOperation(
     { platform, dir, signal: options.signal },
     newEntry(intent),
-    rebuildOperation(options, intent, { material }),
+    rebuildOperation(options, intent, { material, onNote: options.onNote }),
   )
-  if (existing?.machine) await dismissOthers(options, existing, cluster)
   const previous = platform.disk.exists(intent.aside) ? `. The previous data is in ${intent.aside}` : ''
   options.onNote(
     `restored the backup of ${backup.createdAt}; it contains no volume data or images${previous}`,
   )
   return defined(readClusterFile(platform.files, dir), 'the restored cluster.json')
-}
-
-/**
- * Stops the old store before the new one serves. A machine that is unreachable, or runs an earlier release,
- * finds out from its next heartbeat that arrives here.
- */
-async function dismissOthers(
-  { platform, dir, signal }: RestoreOptions,
-  before: ClusterFile,
-  { registry }: ClusterFile,
-): Promise<void> {
-  const client = machineClientOf(platform, { cluster: before, dir })
-  const others = controlPlaneOf(before).filter(({ number }) => number !== before.machine?.number)
-  const limits = { timeoutMs: dismissalTimeoutMs, signal }
-  await Promise.allSettled(
-    others.map(({ address }) => client.call(address, '/dismiss', { registry }, limits)),
-  )
-  client.close()
 }
 
 function define(

@@ -161,5 +161,5 @@ export function simGrpcChannel(
 /** Why the server's certificate is not accepted. */
 function serverError(tls: Partial<TlsIdentity> | undefined, certificate: string): string | undefined {
   if (tls === undefined) return undefined
-  return checkIdentity(tls.certificateAuthority ?? '', { certificate }).error
+  return checkIdentity(tls.certificateAuthority ?? '', certificate).error
 }

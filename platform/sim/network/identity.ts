@@ -17,9 +17,9 @@ export interface SimPeer {
 }
 
 /** Verifies a presented certificate against a CA. */
-export function checkIdentity(authority: string, presented: Partial<TlsIdentity> | undefined): SimPeer {
-  if (presented?.certificate === undefined) return { identity: undefined, error: undefined }
-  const parsed = JSON.parse(presented.certificate) as PeerIdentity & { authority: string } // unsafe: written by simIdentity
+export function checkIdentity(authority: string, certificate: string | undefined): SimPeer {
+  if (certificate === undefined) return { identity: undefined, error: undefined }
+  const parsed = JSON.parse(certificate) as PeerIdentity & { authority: string } // unsafe: written by simIdentity
   if (!authority.split('\n').includes(parsed.authority))
     return { identity: undefined, error: 'unable to verify the first certificate' }
   const identity = { commonName: parsed.commonName, organizations: parsed.organizations }

@@ -220,6 +220,8 @@ export class SimNetwork {
     protocol: SimProtocol
   }): SimEnd {
     const { owner, host, address, tls, protocol } = options
+    // Read now, because the client may have lost its files by the time the packet arrives.
+    const presented = tls?.certificate
     const near = this.#newEnd(owner, host)
     // The far end's owner is known only when the packet arrives: look the listener up now for the event's
     // owner (so that a paused process holds it), and again on arrival (it may be gone by then).
@@ -237,7 +239,7 @@ export class SimNetwork {
         const peer =
           listener?.authority === undefined
             ? { identity: undefined, error: undefined }
-            : checkIdentity(listener.authority, tls)
+            : checkIdentity(listener.authority, presented)
         if (listener === undefined || listener.owner !== farOwner) {
           far.close('refused')
           return
@@ -306,7 +308,7 @@ export class SimNetwork {
           const certificate = new TextDecoder().decode(bytes)
           const { identity } =
             tls?.certificateAuthority !== undefined && certificate !== ''
-              ? checkIdentity(tls.certificateAuthority, { certificate })
+              ? checkIdentity(tls.certificateAuthority, certificate)
               : { identity: undefined }
           resolve({ end, identity })
         },
