@@ -1,9 +1,12 @@
 /** Implements `Cluster` on top of any backend: waiting, resolving fault targets, and idempotent closing. */
+import { readObjects } from '../cluster/backup/rewind.ts'
 import { messageOf } from '../platform/assert.ts'
 import type { Backend, ProcessAction } from './backend.ts'
 import { Attachments } from './clients/attachments.ts'
 import { applyObjects, readManifests } from './manifests.ts'
+import { resetCluster } from './reset.ts'
 import type { Settings } from './settings.ts'
+import { openSnapshot, requireCompatible, Snapshot } from './snapshot.ts'
 import type { Cluster, Faults, ProcessState } from './types.ts'
 
 const pollMs = 25
@@ -39,6 +42,7 @@ export function createCluster(base: Backend, settings: Settings): Cluster {
     }
     return waitFor(what, probe, options)
   }
+  const faults = createFaults(open, leader)
   return {
     client: backend.client,
     get kubeconfig() {
@@ -47,8 +51,15 @@ export function createCluster(base: Backend, settings: Settings): Cluster {
     get kubeconfigPath() {
       return open().kubeconfigPath()
     },
-    faults: createFaults(open, leader),
+    faults,
     apply: async (...manifests) => applyObjects({ client: open().client, waitFor }, readManifests(manifests)),
+    snapshot: async () => new Snapshot(await backend.track(readObjects(open().store())), settings),
+    reset: async (source) => {
+      const snapshot = await openSnapshot(source)
+      requireCompatible(snapshot, settings)
+      await faults.heal()
+      await attached().suspendInvariants(() => resetCluster(base, snapshot))
+    },
     status: async () => open().status(),
     connect: async (options) => (await attached().connect(options)).handle,
     runController: async (name, program, options) => attached().runController(name, program, options),

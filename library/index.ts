@@ -16,9 +16,11 @@ export { startCluster } from './start-cluster.ts'
 export type {
   Cluster,
   ClusterOptions,
+  ClusterSnapshot,
   Faults,
   KubernetesVersion,
   Manifest,
   ProcessState,
+  SnapshotSource,
   WaitOptions,
 } from './types.ts'

@@ -4,6 +4,7 @@
  */
 import type { ApiClient } from '../client/index.ts'
 import { sleep } from '../platform/clock.ts'
+import type { StoreClient } from '../store/client/index.ts'
 import type { Backend } from './backend.ts'
 import type { MemoryCluster } from './memory-cluster.ts'
 
@@ -14,12 +15,13 @@ export function memoryBackend(
   track: Track,
 ): Omit<Backend, 'kubeconfig' | 'kubeconfigPath' | 'close'> {
   const { clock } = cluster.platform
+  let store: StoreClient | undefined
   return {
     client: trackedClient(cluster.client, track),
     clock,
     platform: cluster.platform,
     send: (call) => cluster.send(call),
-    store: () => cluster.openStore(cluster.platform),
+    store: () => (store ??= cluster.openStore(cluster.platform)),
     track,
     adopt: (client) => trackedClient(client, track),
     status: async () => cluster.status(),

@@ -3,6 +3,8 @@
  */
 import type { Apiserver } from '../apiserver/index.ts'
 import type { ApiClient } from '../client/index.ts'
+import { restoredOf } from '../cluster/backup/rewind-plan.ts'
+import { writeAll } from '../cluster/backup/rewind.ts'
 import * as components from '../harness/sim/components.ts'
 import { guardService } from '../harness/sim/zombie-guard.ts'
 import { defined } from '../platform/assert.ts'
@@ -37,6 +39,7 @@ export class MemoryCluster {
   readonly #processes = new Map<string, SimProcess>()
   readonly #members = new WeakMap<SimProcess, StoreMember>()
   readonly #http: { readonly admin: HttpClient; readonly anonymous: HttpClient }
+  readonly #from: Settings['from']
   #lastApiserver: Apiserver | undefined
 
   /** `apiserverNetwork` can give apiservers access to the real network. */
@@ -44,6 +47,7 @@ export class MemoryCluster {
     const apiservers = numbered('a', settings.apiservers)
     const features = featuresOf(settings)
     this.#world = world
+    this.#from = settings.from
     this.#memberNames = numbered('m', settings.members)
     this.#apiservers = apiservers
     this.platform = this.#newProcess('test').platform
@@ -97,11 +101,20 @@ export class MemoryCluster {
    * API clients start last. Before the RBAC roles exist, they would be rejected and back off for a second.
    */
   start(): void {
-    for (const name of [...this.#memberNames, ...this.#apiservers]) this.act('start', name)
-    this.#startClients().catch(this.platform.fatal)
+    for (const name of this.#memberNames) this.act('start', name)
+    this.#startAboveStore().catch(this.platform.fatal)
   }
 
-  async #startClients(): Promise<void> {
+  async #startAboveStore(): Promise<void> {
+    if (this.#from) {
+      const store = this.openStore(this.platform)
+      await writeAll(
+        store,
+        Array.from(restoredOf(this.#from.objects), ([key, value]) => ({ key, value })),
+      )
+      await store.close()
+    }
+    for (const name of this.#apiservers) this.act('start', name)
     while (!this.#lastApiserver?.isReady()) await sleep(this.platform.clock, 5)
     for (const name of this.#programs.keys()) this.act('start', name)
   }

@@ -33,6 +33,7 @@ export async function startProcessBackend(settings: Settings): Promise<Backend> 
   const platform = createNodePlatform({ component: 'library', logLevel: 'silent' })
   const ports = await claimPortBlock(platform)
   const dir = mkdtempSync(`${tmpdir()}/skedia-`)
+  const backup = `${dir}.tar`
   let child: ChildProcess | undefined
   const stop = async (): Promise<void> => {
     const timer = platform.clock.setTimer(closeTimeoutMs, () => child?.kill('SIGKILL'))
@@ -62,6 +63,10 @@ export async function startProcessBackend(settings: Settings): Promise<Backend> 
     if (settings.kubernetesVersion) flags.push(`--kubernetes-version=${settings.kubernetesVersion}`)
     for (const [gate, isOn] of Object.entries(settings.featureGates))
       flags.push(`--feature-gates=${gate}=${isOn}`)
+    if (settings.from) {
+      await settings.from.save(backup)
+      flags.push(`--restore=${backup}`)
+    }
     const start = async (): Promise<void> => {
       child = await platform.processes.spawn(skedia('up', '--ephemeral', '--json', '--quiet', ...flags))
       await waitForReady(child, settings.signal)
@@ -72,6 +77,8 @@ export async function startProcessBackend(settings: Settings): Promise<Backend> 
   } catch (error) {
     await stop()
     throw error
+  } finally {
+    platform.files.remove(backup)
   }
 }
 

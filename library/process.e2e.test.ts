@@ -6,10 +6,13 @@ import t from 'tap'
 import { createNodeProcesses } from '../platform/node/processes.ts'
 import { clusterConformance } from './cluster.conformance.ts'
 import { startCluster } from './index.ts'
+import { snapshotConformance } from './snapshot.conformance.ts'
 
 const timeout = 300_000
 
 t.test('a cluster of real processes', { timeout }, (t) => clusterConformance(t, { isolation: 'process' }))
+
+t.test('snapshots of real processes', { timeout }, (t) => snapshotConformance(t, { isolation: 'process' }))
 
 t.test('two clusters start concurrently, and a killed test leaves nothing behind', { timeout }, async (t) => {
   const program = `

@@ -7,9 +7,11 @@ import {
   resolveFeatures,
 } from '../api/features.ts'
 import { apiserversMax, nodesMax } from '../cluster/definition/cluster-plan.ts'
+import { requireCompatible, type Snapshot } from './snapshot.ts'
 import type { ClusterOptions } from './types.ts'
 
-export type Settings = Required<Omit<ClusterOptions, 'signal' | 'kubernetesVersion'>> & {
+export type Settings = Required<Omit<ClusterOptions, 'signal' | 'kubernetesVersion' | 'from'>> & {
+  readonly from: Snapshot | undefined
   readonly kubernetesVersion: KubernetesVersion | undefined
   readonly signal: AbortSignal | undefined
   /** As for `--controllers`. Internal, and only for in-memory clusters. */
@@ -17,6 +19,7 @@ export type Settings = Required<Omit<ClusterOptions, 'signal' | 'kubernetesVersi
 }
 
 const defaults: Settings = {
+  from: undefined,
   kubernetesVersion: undefined,
   featureGates: {},
   isolation: 'process',
@@ -31,7 +34,9 @@ const defaults: Settings = {
 }
 
 /** @throws TypeError that names the option, its value and the valid values */
-export function settingsOf(options: ClusterOptions): Settings {
+export function settingsOf(
+  options: Omit<ClusterOptions, 'from'> & Partial<Pick<Settings, 'from'>>,
+): Settings {
   const given = Object.entries(options).filter(([, value]) => value !== undefined)
   for (const [name] of given) {
     if (!Object.hasOwn(defaults, name))
@@ -39,7 +44,7 @@ export function settingsOf(options: ClusterOptions): Settings {
         `startCluster has no option ${name}; valid options are ${Object.keys(defaults).join(', ')}`,
       )
   }
-  const settings: Settings = { ...defaults, ...Object.fromEntries(given) }
+  const settings: Settings = { ...defaults, ...options.from?.origin, ...Object.fromEntries(given) }
   const check = (name: keyof Settings, holds: boolean, expected: string): void => {
     if (!holds) throw new TypeError(`startCluster: ${name} must be ${expected}, found ${settings[name]}`)
   }
@@ -73,6 +78,7 @@ export function settingsOf(options: ClusterOptions): Settings {
     'an object of booleans',
   )
   featuresOf(settings)
+  if (settings.from) requireCompatible(settings.from, settings)
   checkInteger('apiservers', 1, apiserversMax)
   checkInteger('nodes', 0, nodesMax)
   checkInteger('seed', Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER)

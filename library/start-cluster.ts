@@ -6,6 +6,7 @@ import type { Backend } from './backend.ts'
 import { createCluster } from './cluster.ts'
 import { readManifests } from './manifests.ts'
 import { type Settings, settingsOf } from './settings.ts'
+import { openSnapshot } from './snapshot.ts'
 import type { Cluster, ClusterOptions } from './types.ts'
 
 /**
@@ -13,7 +14,8 @@ import type { Cluster, ClusterOptions } from './types.ts'
  * applied. If it rejects, nothing is left running.
  */
 export async function startCluster(options: ClusterOptions = {}): Promise<Cluster> {
-  return (await openCluster(settingsOf(options))).cluster
+  const from = options.from === undefined ? undefined : await openSnapshot(options.from)
+  return (await openCluster(settingsOf({ ...options, from }))).cluster
 }
 
 export async function openCluster(settings: Settings): Promise<{ cluster: Cluster; backend: Backend }> {

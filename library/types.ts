@@ -17,7 +17,21 @@ export type Manifest =
 
 export type KubernetesVersion = '1.33' | '1.34' | '1.35' | '1.36'
 
+/** The API objects of a cluster at one moment. */
+export interface ClusterSnapshot {
+  /** Writes a backup file, which holds the Secrets but none of the cluster's keys. */
+  save(path: string | URL): Promise<void>
+}
+
+/** A snapshot, or the path of a file from its `save` or from `skedia backup`. */
+export type SnapshotSource = ClusterSnapshot | string | URL
+
 export interface ClusterOptions {
+  /**
+   * Starts with these objects, and with keys of its own. The snapshot also sets the defaults of
+   * `kubernetesVersion`, `featureGates` and `nodes`.
+   */
+  readonly from?: SnapshotSource
   /**
    * The release to behave exactly like. By default the cluster is the latest one, but only warns about
    * requests that Skedia 0.3.0 accepted.
@@ -106,6 +120,12 @@ export interface Cluster {
    * reject; `close` rejects if no other method has.
    */
   invariant(name: string, check: Invariant): Promise<void>
+  snapshot(): Promise<ClusterSnapshot>
+  /**
+   * Undoes every fault, and returns the objects to a snapshot. The address and credentials stay, and watches
+   * see ordinary changes.
+   */
+  reset(snapshot: SnapshotSource): Promise<void>
   status(): Promise<readonly ProcessState[]>
   /** Waits for a store leader other than `not`. @returns its name */
   leader(options?: WaitOptions & { readonly not?: string }): Promise<string>

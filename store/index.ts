@@ -19,6 +19,7 @@ export {
   restoreSnapshot,
 } from './snapshot-file/snapshot-restore.ts'
 export { type LogEnd, type OfflineMember, readLogEnd, salvageSnapshot } from './server/offline.ts'
+export { type KeyValues, readSnapshotKeys, snapshotOfKeys } from './snapshot-file/snapshot-keys.ts'
 export { fetchSnapshot, SnapshotRefused } from './snapshot-file/snapshot-fetch.ts'
 export { readSnapshotStatus, type SnapshotStatus } from './snapshot-file/snapshot-status.ts'
 export { type ClusterCalls, clusterCalls, type ListedMember } from './members/cluster-calls.ts'

@@ -69,6 +69,21 @@ export class Attachments {
     this.throwIfViolated()
   }
 
+  /** For `work` that passes through states which no client could have produced. */
+  async suspendInvariants(work: () => Promise<void>): Promise<void> {
+    const observer = this.#observer
+    if (observer === undefined) return work()
+    await this.#catchUp(observer)
+    this.throwIfViolated()
+    observer.isSuspended = true
+    try {
+      await work()
+      await this.#catchUp(observer)
+    } finally {
+      observer.isSuspended = false
+    }
+  }
+
   throwIfViolated(): void {
     if (this.#observer?.failure === undefined) return
     this.#isFailureReported = true

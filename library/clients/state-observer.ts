@@ -25,6 +25,8 @@ export class StateObserver {
   /** The first violation, or the error that ended the watch. */
   failure: Error | undefined
   revision = 0
+  /** While set, no invariant is checked. */
+  isSuspended = false
   readonly #store: StoreClient
   readonly #objects = new Map<string, ApiObject>()
   readonly #invariants: (readonly [string, Invariant])[] = []
@@ -105,7 +107,7 @@ export class StateObserver {
 
   #check(when: string): void {
     for (const [name, invariant] of this.#invariants) {
-      if (this.failure) return
+      if (this.failure || this.isSuspended) return
       const message = `invariant "${name}" was violated ${when}`
       try {
         const result: unknown = invariant(this.#state)

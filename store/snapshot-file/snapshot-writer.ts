@@ -194,7 +194,7 @@ export function writeSnapshot(
   return writeSteps(file, factsOf(state), recordIds, (recordId) => readRecord(snapshot, recordId, path))
 }
 
-function* writeSteps(
+export function* writeSteps(
   file: Pick<DiskFile, 'write'>,
   facts: SnapshotFacts,
   recordIds: Iterable<RecordId>,

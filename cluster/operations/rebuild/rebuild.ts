@@ -292,7 +292,9 @@ class Rebuilder {
     return former ? controlPlaneOf(former).filter(({ number }) => number !== former.machine?.number) : []
   }
 
-  /** A machine that misses this, or runs an earlier release, finds out when its next heartbeat arrives here. */
+  /**
+   * A machine that misses this, or runs an earlier release, finds out when its next heartbeat arrives here.
+   */
   async #dismiss(): Promise<void> {
     const { platform, dir } = this.#site
     const client = machineClientOf(platform, {

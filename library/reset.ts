@@ -1,0 +1,16 @@
+/** Returns a running cluster to a snapshot. */
+import { rewind } from '../cluster/backup/rewind.ts'
+import { uuid } from '../platform/random.ts'
+import type { Backend } from './backend.ts'
+import type { Snapshot } from './snapshot.ts'
+
+/** The controllers and schedulers restart, so that nothing of what they remember outlives the reset. */
+export async function resetCluster(backend: Backend, { objects }: Snapshot): Promise<void> {
+  const writers = (await backend.status()).map(({ name }) => name).filter((name) => /^[cs]\d+$/.test(name))
+  await Promise.all(writers.map((name) => backend.act('kill', name)))
+  try {
+    await backend.track(rewind(backend.store(), objects, () => uuid(backend.platform.random)))
+  } finally {
+    await Promise.all(writers.map((name) => backend.act('start', name)))
+  }
+}
