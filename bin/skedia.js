@@ -7,6 +7,7 @@
 // Line 2 is both shell and JavaScript. It starts Node with the settings in cluster/definition/memory-settings.ts, which
 // `env -S` cannot do under BusyBox or pnpm.
 import { setMaxListeners } from 'node:events'
+import { existsSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 
@@ -60,11 +61,7 @@ const shell = {
   exit: (code) => process.exit(code),
 }
 
-let main
-try {
-  ;({ main } = await import(pathToFileURL(built).href))
-} catch (error) {
-  if (error.code !== 'ERR_MODULE_NOT_FOUND' || !String(error.message).includes(built)) throw error
+if (!existsSync(built)) {
   process.stderr.write(
     `✗ skedia is not built — ${built} is missing\n` +
       '  fix    npm run build\n' +
@@ -72,6 +69,11 @@ try {
   )
   process.exit(70)
 }
+// Imported only now, because it needs a Node of the version that was checked above.
+const { main } =
+  built === bundle
+    ? (await import('./code-cache.js')).loadBundle(dirname(bundle), shell.args[0])
+    : await import(pathToFileURL(built).href)
 // Flush both streams, then exit even if a detached child would keep the event loop alive.
 const code = await main(shell)
 process.stdout.write('', () => process.stderr.write('', () => process.exit(code)))

@@ -6,6 +6,7 @@ import { type Command, CommanderError } from 'commander'
 import { CliError, errorObject, exitCodes, formatError } from '../cluster/messages/cli-error.ts'
 import { forSameCluster } from '../cluster/messages/hints.ts'
 import type { Shell } from '../cluster/host/shell.ts'
+import { fullDiskError } from '../cluster/messages/full-disk.ts'
 import { version } from '../cluster/version.ts'
 import { messageOf } from '../platform/assert.ts'
 import { catalog } from './catalog.ts'
@@ -95,29 +96,32 @@ function usage(error: unknown, subcommand: string, unknown: readonly string[]): 
 }
 
 function report(shell: Shell, error: unknown): number {
-  const { code, message, found, fixes, exitCode } =
-    error instanceof CliError
-      ? error
-      : isTimeout(error)
-        ? new CliError({
-            code: 'E_TIMEOUT',
-            message: `skedia ${shell.args[0] ?? ''} timed out`,
-            found: messageOf(error),
-            fixes: [{ command: 'skedia status' }],
-            cause: error,
-          })
-        : new CliError({
-            code: 'E_BUG',
-            message: `skedia ${shell.args[0] ?? ''} failed with an unexpected error`,
-            found: error instanceof Error ? (error.stack ?? error.message) : messageOf(error),
-            fixes: [{ command: 'skedia logs', why: 'read the process logs' }],
-            cause: error,
-          })
+  const { code, message, found, fixes, exitCode } = classify(error, shell.args[0] ?? '')
   const shown = new CliError({ code, message, found, exitCode, fixes: forSameCluster(fixes, shell.args) })
   const isJson = shell.args.includes('--json')
   if (isJson) shell.stdout.write(`${JSON.stringify(errorObject(shown))}\n`)
   else shell.stderr.write(formatError(shown))
   return shown.exitCode
+}
+
+function classify(error: unknown, command: string): CliError {
+  if (error instanceof CliError) return error
+  if (isTimeout(error))
+    return new CliError({
+      code: 'E_TIMEOUT',
+      message: `skedia ${command} timed out`,
+      found: messageOf(error),
+      fixes: [{ command: 'skedia status' }],
+    })
+  return (
+    fullDiskError(error) ??
+    new CliError({
+      code: 'E_BUG',
+      message: `skedia ${command} failed with an unexpected error`,
+      found: error instanceof Error ? (error.stack ?? error.message) : messageOf(error),
+      fixes: [{ command: 'skedia logs', why: 'read the process logs' }],
+    })
+  )
 }
 
 /** Deadlines, sockets, the store and child processes each have their own error for it. */

@@ -35,6 +35,7 @@ export function commandLineOf(input: ArgumentsInput, spec: ProcessSpec): Command
   const { nodes, fakeNodes } = input.cluster.shape
   const args = [
     ...componentV8Flags(spec.kind, nodes + fakeNodes),
+    ...(usesPublicCas(input.cluster, spec) ? [] : ['--use-openssl-ca']),
     input.entry,
     spec.kind,
     ...flagsOf(input, spec),
@@ -50,6 +51,17 @@ export function commandLineOf(input: ArgumentsInput, spec: ProcessSpec): Command
   return input.cluster.runtime.rootless
     ? { command: 'sh', args: [input.paths.enterScript, 'nsenter', ...inNode] }
     : { command: 'nsenter', args: inNode }
+}
+
+/** Overrides of the supervisor's environment. Parsing the public CAs is a sixth of a small process's start. */
+export function environmentOf(cluster: ClusterFile, spec: ProcessSpec): Readonly<Record<string, string>> {
+  return usesPublicCas(cluster, spec) ? {} : { SSL_CERT_FILE: '/dev/null', NODE_EXTRA_CA_CERTS: '' }
+}
+
+/** For webhooks, image registries and scheduler extenders. */
+function usesPublicCas({ runtime, schedulerConfig }: ClusterFile, { kind }: ProcessSpec): boolean {
+  if (kind === 'kubelet') return runtime.kind === 'runc'
+  return kind === 'apiserver' || (kind === 'scheduler' && schedulerConfig !== undefined)
 }
 
 function flagsOf(input: ArgumentsInput, spec: ProcessSpec): readonly string[] {

@@ -15,7 +15,7 @@ import { FilesError } from '../../platform/files.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { stretchMs } from '../../platform/slowdown.ts'
 import { CliError, describeError, type Fix } from '../messages/cli-error.ts'
-import { quoted } from '../messages/hints.ts'
+import { fullDiskError } from '../messages/full-disk.ts'
 import { subjectOf, titleOf } from './intent.ts'
 import { type Entry, Journal, type Progress } from './journal.ts'
 import { defaultStepTimeoutMs, type Step, type Wait, waitFor } from './step.ts'
@@ -196,11 +196,8 @@ function failureOf(
 
 export function asCliError(error: unknown, dir: string): CliError {
   if (error instanceof CliError) return error
-  const isFull = /ENOSPC|EDQUOT|no space left/i.test(messageOf(error))
-  return new CliError({
-    code: isFull ? 'E_DISK_FULL' : 'E_OPERATION',
-    message: messageOf(error),
-    fixes: isFull ? [{ command: `df -h ${quoted(dir)}`, why: 'free space on this file system' }] : [],
-    cause: error,
-  })
+  return (
+    fullDiskError(error, dir) ??
+    new CliError({ code: 'E_OPERATION', message: messageOf(error), cause: error })
+  )
 }

@@ -170,7 +170,7 @@ export function supervisorOf(
     nodePath: shell.nodePath,
     entry: shell.entry,
     faultToken: platform.files.readText(`${clusterPaths(dir).run}/fault-token`),
-    env: childEnvironment(shell, dir),
+    env: childEnvironment(shell),
     kubeletEnv,
     onNote,
   })
@@ -236,17 +236,12 @@ async function sampleImages(options: BringUpOptions): Promise<void> {
   }
 }
 
-/**
- * `SKEDIA_SUPERVISED` makes a process exit with its supervisor. `NODE_COMPILE_CACHE` speeds up later starts
- * on Node 22 and newer.
- */
-function childEnvironment(shell: Shell, dir: string): Readonly<Record<string, string>> {
+/** `SKEDIA_SUPERVISED` makes a process exit with its supervisor. */
+function childEnvironment(shell: Shell): Readonly<Record<string, string>> {
   const inherited = Object.entries(shell.env).flatMap(([name, value]) =>
     value === undefined ? [] : [[name, value] as const],
   )
-  const cache = `${clusterPaths(dir).run}/compile-cache`
   return {
-    NODE_COMPILE_CACHE: cache,
     ...mallocEnvironment('supervised'),
     ...Object.fromEntries(inherited),
     SKEDIA_SUPERVISED: '1',

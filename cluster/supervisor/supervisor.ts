@@ -25,7 +25,7 @@ import { clusterFlag } from '../messages/hints.ts'
 import { hostProcessesOf } from '../host/host-processes.ts'
 import { machineOf, removedError } from '../machines/registry.ts'
 import type { Problem } from '../messages/problem.ts'
-import { commandLineOf } from '../definition/process-arguments.ts'
+import { commandLineOf, environmentOf } from '../definition/process-arguments.ts'
 import { isChange } from '../operations/intent.ts'
 import { type Entry, Journal } from '../operations/journal.ts'
 import { holdsMembers } from '../operations/rebuild/rebuild-plan.ts'
@@ -438,7 +438,11 @@ export class Supervisor {
       name: spec.name,
       kind: spec.kind,
       commandLine: () => this.commandLineOf(spec.name),
-      env: { ...this.#options.env, ...(spec.kind === 'kubelet' ? this.#options.kubeletEnv : {}) },
+      env: {
+        ...this.#options.env,
+        ...environmentOf(this.#cluster, spec),
+        ...(spec.kind === 'kubelet' ? this.#options.kubeletEnv : {}),
+      },
       logFile: `${paths.logs}/${spec.name}.log`,
       clock: platform.clock,
       processes: platform.processes,

@@ -10,6 +10,7 @@ import { enroll } from '../../../cluster/machines/join.ts'
 import { defaultTokenTtlMs } from '../../../cluster/machines/join-token.ts'
 import { issueToken } from '../../../cluster/machines/token-list.ts'
 import { CliError } from '../../../cluster/messages/cli-error.ts'
+import { fullDiskError } from '../../../cluster/messages/full-disk.ts'
 import { describeRecovery, operationNames } from '../../../cluster/operations/protocol.ts'
 import { bringUp } from '../../../cluster/supervisor/bring-up.ts'
 import { connectControl, requireControl } from '../../../cluster/supervisor/control-client.ts'
@@ -45,7 +46,8 @@ export function runCommand(host: Host, args: readonly string[], hooks: CommandHo
       if (!isSupervisor) process.end(0)
       return result
     },
-    (error: unknown): Outcome => {
+    (thrown: unknown): Outcome => {
+      const error = fullDiskError(thrown) ?? thrown
       if (!isAlive()) return killed
       process.end(1)
       if (!(error instanceof CliError) || error.code === 'E_BUG') throw error

@@ -1,0 +1,93 @@
+/**
+ * Runs the bundle with V8's code cache, so that a command parses and compiles only what its earlier runs did not.
+ * Node 20 has no such cache for ES modules, and only a script can be serialized after it has run. Each chunk is
+ * therefore converted to a script when it is first loaded.
+ *
+ * The caches are written at exit, next to the bundle: whoever can write them can write the code too, and a rebuild or
+ * reinstall removes them. Without write access there is no cache. A stale or damaged one is ignored.
+ */
+import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
+import { pathToFileURL } from 'node:url'
+import { deserialize, serialize } from 'node:v8'
+import { Script } from 'node:vm'
+import { crc32 } from 'node:zlib'
+
+/** Runs differ, for example between a leader and a standby, so the first few all add to the cache. */
+const runsToLearn = 4
+
+/** Returns the exports of `main.js` in `directory`. Each command has its own cache. */
+export function loadBundle(directory, command) {
+  const require = createRequire(`${directory}/main.js`)
+  // V8 accepts only the code of its own version and flags, and `main.js` names every chunk by its hash.
+  const path = `${directory}/${crc32([command, process.version, process.arch, ...process.execArgv].join(' '))}.cache`
+  const build = crc32(readFileSync(`${directory}/main.js`))
+  const cache = readCache(path, build)
+  const loaded = new Map()
+  let isComplete = cache.runs >= runsToLearn
+
+  function load(name) {
+    if (!name.startsWith('./')) return require(name)
+    if (loaded.has(name)) return loaded.get(name).exports
+    const file = `${directory}/${name.slice(2)}`
+    const { source, code } = cache.chunks.get(name) ?? { source: toScript(readFileSync(file, 'utf8')) }
+    cache.chunks.delete(name)
+    const url = pathToFileURL(file).href
+    const script = new Script(source, { filename: url, cachedData: code })
+    if (script.cachedDataRejected !== false) isComplete = false
+    const loadLater = async (other) => (other.startsWith('./') ? load(other) : import(other))
+    const exports = script.runInThisContext()(load, loadLater, { url })
+    loaded.set(name, { source, script, exports, isRejected: script.cachedDataRejected === true })
+    return exports
+  }
+
+  process.once('exit', () => isComplete || writeCache(path, build, loaded))
+  return load('./main.js')
+}
+
+/**
+ * Rewrites the imports and exports that esbuild generates, and keeps every line number. Bindings are copied, which is
+ * enough because chunks form no cycle and export no variable that changes.
+ */
+export function toScript(module) {
+  const body = module
+    .replace(/^import (?:(\{[^}]*\}|\w+) from )?(["'][^"']+["']);?$/gm, (_, names, from) =>
+      names ? `const ${names.replaceAll(' as ', ': ')} = $load(${from});` : `$load(${from});`,
+    )
+    .replace(/^export (\{[^}]*\});$/m, (_, names) => `return ${names.replace(/(\S+) as ([^\s,]+)/g, '$2: $1')};`)
+    .replace(/\bimport\((?="\.\/)|(?<=await )import\(/g, '$loadLater(')
+    .replaceAll('import.meta.url', '$meta.url')
+  return `(function ($load, $loadLater, $meta) { 'use strict'; ${body}\n})`
+}
+
+/** V8 does not verify what it deserializes, so the file begins with a checksum. */
+function readCache(path, build) {
+  try {
+    const bytes = readFileSync(path)
+    if (bytes.readUInt32LE(0) === crc32(bytes.subarray(4), build)) return deserialize(bytes.subarray(4))
+  } catch {
+    // There is none yet.
+  }
+  return { runs: 0, chunks: new Map() }
+}
+
+/** Adds to what another process has written meanwhile. Of two versions of a chunk, the larger has more functions. */
+function writeCache(path, build, loaded) {
+  const part = `${path}.${process.pid}.cache`
+  try {
+    writeFileSync(part, '')
+    const { runs, chunks } = readCache(path, build)
+    for (const [name, { source, script, isRejected }] of loaded) {
+      const code = script.createCachedData()
+      if (isRejected || code.length > (chunks.get(name)?.code.length ?? 0)) chunks.set(name, { source, code })
+    }
+    const body = serialize({ runs: runs + 1, chunks })
+    const checksum = Buffer.alloc(4)
+    checksum.writeUInt32LE(crc32(body, build))
+    writeFileSync(part, Buffer.concat([checksum, body]))
+    renameSync(part, path)
+  } catch (error) {
+    // The installation is read-only, or the disk is full.
+    if (error.code === 'ENOSPC' || error.code === 'EDQUOT') rmSync(part, { force: true })
+  }
+}

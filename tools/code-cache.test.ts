@@ -1,0 +1,44 @@
+import { execFileSync } from 'node:child_process'
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { pathToFileURL } from 'node:url'
+import { Script } from 'node:vm'
+import t from 'tap'
+
+const loader = pathToFileURL('bin/code-cache.js').href
+
+t.test('every chunk of the bundle becomes a script with the same lines and no import', async (t) => {
+  const { toScript }: { toScript: (module: string) => string } = await import(loader)
+  const chunks = readdirSync('dist/bundle').filter((name) => name.endsWith('.js'))
+  const faulty = chunks.filter((name) => {
+    const module = readFileSync(`dist/bundle/${name}`, 'utf8')
+    const source = toScript(module)
+    new Script(source, { filename: name }).runInThisContext()
+    // Methods may be named `import`, and comments may mention it.
+    const hasImport = /^(?! *(\*|\/\*|(static )?(async )?import\(.*\) \{$)).*[^.\w]import\(/m.test(source)
+    return hasImport || source.split('\n').length !== module.split('\n').length + 1
+  })
+  t.ok(chunks.length > 100)
+  t.same(faulty, [])
+})
+
+t.test('a cache is used, unless it is damaged or from another build', async (t) => {
+  const main = (text: string) =>
+    `import { a as b } from "./chunk.js";\nconst text = "${text}" + b;\nexport {\n  text\n};\n`
+  const chunk = (text: string) => `const x = "${text}";\nexport {\n  x as a\n};\n`
+  const directory = t.testdir({ 'main.js': main('one '), 'chunk.js': chunk('cached') })
+  const program = `import { loadBundle } from '${loader}'
+    process.stdout.write(loadBundle(${JSON.stringify(directory)}, 'test').text)`
+  const run = () =>
+    execFileSync(process.execPath, ['--input-type=module', '-e', program], { encoding: 'utf8' })
+  t.equal(run(), 'one cached')
+  // A real chunk would get another name too, and so change main.js.
+  writeFileSync(`${directory}/chunk.js`, chunk('read'))
+  t.equal(run(), 'one cached')
+
+  const cache = `${directory}/${readdirSync(directory).find((name) => name.endsWith('.cache'))}`
+  writeFileSync(cache, readFileSync(cache).fill(0, 300, 310))
+  t.equal(run(), 'one read')
+
+  writeFileSync(`${directory}/main.js`, main('two '))
+  t.equal(run(), 'two read')
+})
