@@ -25,7 +25,7 @@ import type { Component } from '../platform/platform.ts'
 import { RoundTrip } from '../platform/round-trip.ts'
 import { stretchMs } from '../platform/slowdown.ts'
 import { TaskGroup } from '../platform/tasks.ts'
-import type { ApiClient, ClientPlatform, ResourceClient } from './api-client.ts'
+import type { ApiClient, ClientPlatform, GetOptions, ResourceClient } from './api-client.ts'
 
 export interface LeaderElectionTimings {
   /** A lease unchanged for this long may be taken. */
@@ -262,7 +262,9 @@ class Elector {
     const heldMs = stretchMs(this.#timings.renewDeadlineMs, slowdown)
     const timeoutMs = heldMs / 2
     try {
-      if (!this.isLeading || !this.#observed) await this.#observe({ signal, timeoutMs })
+      // The apiserver's cache will do, because a claim that rests on a stale Lease fails with a conflict.
+      const resourceVersion = this.#observed?.metadata.resourceVersion
+      if (!this.isLeading || !this.#observed) await this.#observe({ signal, timeoutMs, resourceVersion })
       const next = this.#claim(startMs, slowdown)
       if (!next) return false
       // A write that shortens the Lease may succeed even if its response is lost.
@@ -290,7 +292,7 @@ class Elector {
   }
 
   /** Reads the Lease. The observation time advances only if it has changed. */
-  async #observe(options: { signal: AbortSignal; timeoutMs: number }): Promise<void> {
+  async #observe(options: GetOptions): Promise<void> {
     const found = await this.#leases.get(this.#options.leaseName, options).catch((error: unknown) => {
       if (isNotFound(error)) return undefined
       throw error

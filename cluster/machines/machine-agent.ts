@@ -5,7 +5,7 @@
 import { messageOf } from '../../platform/assert.ts'
 import { DeadlineExceeded, sleep } from '../../platform/clock.ts'
 import { type StoreClient, StoreError } from '../../store/client/index.ts'
-import { CliError } from '../messages/cli-error.ts'
+import { CliError, describeError } from '../messages/cli-error.ts'
 import { isWorker, type MachineRecord, type Registry } from '../definition/cluster-file.ts'
 import { replan } from '../definition/cluster-plan.ts'
 import { openStoreOf } from '../faults/probe-targets.ts'
@@ -76,7 +76,7 @@ export class MachineAgent implements RemoteMachines {
     this.#exchangeAll()
     await Promise.all(this.#exchanges.values())
     await this.adopt(this.#newest)
-    if (this.#isRemoved) await this.#leave()
+    await this.#requireListed()
   }
 
   startHeartbeats(): void {
@@ -88,6 +88,11 @@ export class MachineAgent implements RemoteMachines {
       fixes: [],
     }
     managed.supervisor.remote = this
+    managed.supervisor.addProblemSource(() => {
+      if (!managed.cluster.isRemoved) return []
+      const removal = removedError(managed.cluster)
+      return [{ ...onFailure, message: describeError(removal), fixes: removal.fixes }]
+    })
     managed.repeat(onFailure, heartbeatMs, () => this.#beat())
     // Heartbeats spread changes too, but the machine that made one may be lost before it sends any.
     if (!isWorker(managed.cluster)) managed.repeat(onFailure, 5 * heartbeatMs, () => this.#readRegistry())
@@ -158,7 +163,7 @@ export class MachineAgent implements RemoteMachines {
     await inFlight()
     this.#exchangeAll()
     await inFlight()
-    if (this.#isRemoved) await this.#leave()
+    await this.#requireListed()
   }
 
   async changeRegistry(change: (registry: Registry) => Registry, timeoutMs?: number): Promise<void> {
@@ -277,7 +282,7 @@ export class MachineAgent implements RemoteMachines {
       )
     this.#isUnlisted = true
     this.#newest = registry
-    await this.#leave().catch(() => {}) // `#beat` repeats it, and reports the removal
+    await this.#leave().catch(() => {}) // `#beat` repeats it
   }
 
   async #connectMachines(): Promise<void> {
@@ -291,9 +296,9 @@ export class MachineAgent implements RemoteMachines {
 
   /**
    * A removed machine must not register its node again, run pods that have been rescheduled, or form a quorum
-   * of an abandoned store. @throws CliError E_MEMBER_REMOVED
+   * of an abandoned store.
    */
-  async #leave(): Promise<never> {
+  async #leave(): Promise<void> {
     const managed = this.#managed
     const { platform, supervisor } = managed
     const running = supervisor.views().filter(({ phase }) => phase !== 'stopped')
@@ -308,6 +313,12 @@ export class MachineAgent implements RemoteMachines {
         return replan(current, { isRemoved: true, registry: { ...registry, machines } })
       })
     if (running.length > 0) await stopPods(platform, managed)
-    throw removedError(managed.cluster)
+  }
+
+  /** @throws CliError E_MEMBER_REMOVED, after it has left */
+  async #requireListed(): Promise<void> {
+    if (!this.#isRemoved) return
+    await this.#leave()
+    throw removedError(this.#managed.cluster)
   }
 }

@@ -6,7 +6,7 @@
  *     /join            holder of a join token     JoinGrant
  *     /heartbeat       any machine                HeartbeatResponse
  *     /certificates    any machine                certificates for its own node
- *     /dismiss         control-plane machines     nothing, once this machine has left the cluster
+ *     /dismiss         control-plane machines     {}, once this machine has left the cluster
  *     /act, /operate   control-plane machines     as on the control port
  */
 import { valueAt } from '../../api/meta/json.ts'
@@ -106,8 +106,10 @@ async function route(managed: ManagedCluster, agent: MachineAgent, request: Http
       registry: isCallerBehind ? registry : undefined,
     } satisfies HeartbeatResponse
   }
-  if (caller.role === 'control-plane' && request.url === '/dismiss')
-    return agent.adopt(valueAt(body, ['registry']) as Registry) // unsafe: as in its heartbeat responses
+  if (caller.role === 'control-plane' && request.url === '/dismiss') {
+    await agent.adopt(valueAt(body, ['registry']) as Registry) // unsafe: as in its heartbeat responses
+    return {}
+  }
   if (caller.role === 'control-plane' && request.url === '/operate')
     return (await import('../operations/operations.ts')).runRequest(managed, body)
   if (caller.role === 'control-plane' && request.url === '/act') {

@@ -63,7 +63,7 @@ interface Parts {
   /** Set while the cluster runs. */
   readonly managed?: ManagedCluster
   readonly signal?: AbortSignal
-  readonly onNote?: (note: string) => void
+  readonly onNote?: ((note: string) => void) | undefined
 }
 
 /** More than a store can sustain. The apiserver accepts 15 digits, which lasts until the year 2286. */
@@ -91,11 +91,11 @@ export function rebuildOperation(
 /**
  * Finishes or undoes a rebuild that a crash interrupted. No process of the cluster may run. @throws CliError
  */
-export async function settleRebuild(site: Site, attempt: Attempt): Promise<void> {
+export async function settleRebuild(site: Site & Pick<Parts, 'onNote'>, attempt: Attempt): Promise<void> {
   for (const entry of new Journal(site.platform, site.dir).entries()) {
     if (entry.intent.kind !== 'rebuild') continue
     sometimes('operations: a start finishes a rebuild', entry.isCommitted)
-    const operation = rebuildOperation(site, entry.intent, {})
+    const operation = rebuildOperation(site, entry.intent, { onNote: site.onNote })
     await (entry.isCommitted
       ? runOperation(attempt, entry, operation)
       : undoOperation(attempt, entry, operation))
