@@ -24,7 +24,7 @@ export const catalog: readonly SubcommandEntry[] = [
   {
     name: 'image',
     group: 'Cluster',
-    summary: 'load, import and list container images',
+    summary: 'load, import, list and remove container images',
     load: async () => (await import('./commands/image.ts')).image,
   },
   {

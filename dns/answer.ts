@@ -33,7 +33,7 @@ export interface Reply {
 }
 
 /** Short, because endpoints change often. */
-const ttlSeconds = 5
+export const ttlSeconds = 5
 const schemaVersion = '1.1.0'
 const schemaTtlSeconds = 28_800
 
@@ -207,7 +207,7 @@ function ofPod({ question, labels }: ZoneQuery): Reply {
 }
 
 /** Keeps the addresses of the queried family. An empty result is NODATA. */
-function withAddresses({ name, type }: Question, addresses: readonly string[]): Reply {
+export function withAddresses({ name, type }: Question, addresses: readonly string[]): Reply {
   return found(addressRecords(name, addresses).filter((record) => record.type === type))
 }
 

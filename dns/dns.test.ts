@@ -13,6 +13,11 @@ import { serviceOf, sliceOf } from './testing/objects.ts'
 import { lookUp, type Question, startUpstream } from './testing/resolver.ts'
 
 const address: Address = { host: 'n1', port: 53 }
+const aliases = [
+  ['db.test', '192.0.2.1'],
+  ['*.test', 'web.default.svc.cluster.local'],
+  ['loop.example', 'loop.example'],
+] as const
 const stateFile = '/node/names.json'
 
 interface Setup {
@@ -42,6 +47,7 @@ async function setup(seed: bigint, upstreams: readonly Address[] = []): Promise<
       upstreams,
       stateFile,
       informers,
+      aliases,
     })
     informers?.start()
     return { process, dns }
@@ -172,4 +178,12 @@ void t.test('resolvers on the host’s loopback are reached through the relay', 
   t.same(answer.records, ['A 192.0.2.1'])
   await world.settle(relay.close())
   t.same(world.world.violations, [])
+})
+
+void t.test('an alias resolves to its address, or through its name', async (t) => {
+  const { query } = await setup(9n)
+  t.same((await query('DB.test')).records, ['A 192.0.2.1'])
+  t.match(await query('db.test', { type: 'AAAA' }), { code: 'NOERROR', records: { length: 0 } })
+  t.same((await query('a.b.test')).records, ['CNAME web.default.svc.cluster.local', 'A 10.96.3.4'])
+  t.notMatch((await query('loop.example')).records.join(), /\bA /)
 })

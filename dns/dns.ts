@@ -9,6 +9,7 @@ import type { Address } from '../platform/network.ts'
 import type { Component, Platform } from '../platform/platform.ts'
 import { uuid } from '../platform/random.ts'
 import { TaskGroup } from '../platform/tasks.ts'
+import type { HostAlias } from './host-aliases.ts'
 import { LastKnownNames, type WatchedNames, watchNames } from './name-sources.ts'
 import { NameServer } from './name-server.ts'
 import type { Names } from './names.ts'
@@ -23,6 +24,7 @@ export interface DnsConfig {
   readonly upstreams: readonly Address[] | undefined
   /** The address of `startRelay`, for hosts whose resolver is on the loopback. */
   readonly relay?: string | undefined
+  readonly aliases?: readonly HostAlias[] | undefined
   /** Where the primary saves its records. */
   readonly stateFile: string | undefined
   /** Undefined for the standby. The caller starts them. */
@@ -50,6 +52,7 @@ export function startDns(platform: DnsPlatform, config: DnsConfig): Dns {
   const server = new NameServer(platform, {
     zone: { domain: config.domain.toLowerCase(), serverAddress: config.address.host },
     identity,
+    aliases: config.aliases,
     upstreams: followUpstreams(platform, {
       named: config.upstreams,
       relay: config.relay,

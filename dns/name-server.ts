@@ -2,11 +2,12 @@
  * Turns a query into a response: cluster names through `answerQuestion`, all others through the forwarder.
  * Names in the cluster domain are never forwarded.
  */
-import type { Answer, RecordType } from 'dns-packet'
+import type { Answer, Question, RecordType } from 'dns-packet'
 import { withDeadline } from '../platform/clock.ts'
 import type { Address } from '../platform/network.ts'
 import { answerQuestion, authorityOf, type Reply, type Zone } from './answer.ts'
 import { Forwarder, type ForwarderOptions, type ForwarderPlatform } from './forwarder.ts'
+import { answerAlias, type HostAlias } from './host-aliases.ts'
 import {
   type Query,
   queryFor,
@@ -25,6 +26,7 @@ export type Transport = 'udp' | 'tcp'
 export interface NameServerOptions extends ForwarderOptions {
   /** Undefined for a server that only forwards. */
   readonly zone: Zone | undefined
+  readonly aliases?: readonly HostAlias[] | undefined
   /** Waits until records are available, and returns the latest. */
   readonly names: (signal: AbortSignal) => Promise<Names>
   /** The response to `id.server. CH TXT`, which identifies the serving process. */
@@ -64,11 +66,15 @@ export class NameServer {
     if (zone !== undefined) {
       const names = await this.#names()
       if (names === undefined) return { code: 'SERVFAIL', isAuthoritative: false }
-      const reply = answerQuestion(zone, names, question)
+      const reply = this.#lookUp(zone, names, question)
       if (reply !== undefined) return this.#complete({ zone, names, reply, type: question.type })
     }
     if (this.#forwarder.isUpstream(from.host)) return { code: 'REFUSED', isAuthoritative: false }
     return (await this.#forwarder.forward(query)) ?? { code: 'SERVFAIL', isAuthoritative: false }
+  }
+
+  #lookUp(zone: Zone, names: Names, question: Question): Reply | undefined {
+    return answerQuestion(zone, names, question) ?? answerAlias(this.#options.aliases ?? [], question)
   }
 
   #answerIdentity({ question }: Query): ReplyRecords {
@@ -103,7 +109,7 @@ export class NameServer {
     let { code, follow } = reply
     for (let count = 0; follow !== undefined && count < cnameChainMax; count += 1) {
       const question = { name: follow, type, class: 'IN' } as const
-      const next = answerQuestion(zone, names, question)
+      const next = this.#lookUp(zone, names, question)
       if (next === undefined) {
         const outside = await this.#forwarder.forward(queryFor(follow, type))
         if (outside === undefined) return { code: 'SERVFAIL', isAuthoritative: false, answers }

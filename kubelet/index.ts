@@ -18,6 +18,7 @@ export {
   type FakeNodeHost,
   type FakeNodeHostOptions,
 } from './runtime/fake/fake-node-host.ts'
+export { readContainer } from './runtime/oci/container-directory.ts'
 export { machineArchitecture } from './runtime/oci/machine.ts'
 export { killShim, runningShimOf } from './runtime/oci/shim-process.ts'
 export { stopContainersGracefully } from './runtime/oci/shutdown.ts'

@@ -20,7 +20,8 @@ import type { RuntimePrograms } from './runtime/oci/runc.ts'
 import { LinuxStorageHost } from './volumes/linux-storage-host.ts'
 import { LinuxVolumeHost } from './volumes/linux-volume-host.ts'
 
-export interface LinuxNodeHostOptions extends Pick<RegistryOptions, 'environment' | 'hostGateway'> {
+export interface LinuxNodeHostOptions
+  extends Pick<RegistryOptions, 'environment' | 'hostGateway' | 'hostLoopback'> {
   /** The kubelet's state directory. */
   readonly rootDir: string
   readonly podCidr: string
@@ -56,7 +57,7 @@ export async function createLinuxNodeHost(
   options: LinuxNodeHostOptions,
 ): Promise<NodeHost<OciRuntime>> {
   const { clock, files, processes, log, network } = platform
-  const { rootDir, logDir = logDirDefault } = options
+  const { rootDir, logDir = logDirDefault, imagesDir = `${rootDir}/images` } = options
   checkPrograms(files, options.runtime ?? 'runc')
   files.makeDirectory(rootDir, { mode: 0o711 })
   if (isOnOverlayfs(rootDir))
@@ -79,12 +80,14 @@ export async function createLinuxNodeHost(
   return {
     runtime,
     images: openImageStore(platform, {
-      directory: options.imagesDir ?? `${rootDir}/images`,
+      directory: imagesDir,
       architecture: facts.architecture,
       registryMirrors: options.registryMirrors,
       certificateAuthority: options.registryCa,
       environment: options.environment,
       hostGateway: options.hostGateway,
+      hostLoopback: options.hostLoopback,
+      loginFiles: [`${rootDir}/config.json`, `${imagesDir}/config.json`],
     }),
     network: createCniNetwork({
       clock,

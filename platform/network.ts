@@ -282,6 +282,8 @@ export interface Network {
     readonly connectTimeoutMs: number
     /** Requests share one connection where the server speaks HTTP/2. Upgrades never do. */
     readonly prefersHttp2?: boolean
+    /** Accepts what Go's client does from hand-written servers: bare line feeds, and very large headers. */
+    readonly isLenient?: boolean
     /** Chooses the HTTP proxy for a request, if any. Disables HTTP/2. Ignored in simulations. */
     readonly proxyFor?: (url: URL) => URL | undefined
   }): HttpClient

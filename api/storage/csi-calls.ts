@@ -9,6 +9,8 @@
 
 /** The local directory driver built into every kubelet. */
 export const localPathDriver = 'skedia.dev/local-path'
+/** Nodes with the same value of this label share a file system, and so their local-path volumes. */
+export const machineLabel = 'skedia.dev/machine'
 
 /** The name of both the node subresource and the kubelet endpoint. */
 export const storagePath = 'storage'

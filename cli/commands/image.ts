@@ -1,12 +1,20 @@
-/** `skedia image load`, `import` and `ls`: the images that a cluster's nodes share. */
-
-import { CliError, exitCodes } from '../../cluster/messages/cli-error.ts'
+/** `skedia image`: the images that a cluster's nodes share. */
+import type { Command } from 'commander'
+import { humanDuration } from '../../api/meta/time.ts'
 import { clusterPaths } from '../../cluster/definition/cluster-file.ts'
-import { loadClusterImages, ociArchitecture } from '../../cluster/directory/image-directory.ts'
+import {
+  loadClusterImages,
+  needsUserNamespace,
+  ociArchitecture,
+  runImageCommand,
+} from '../../cluster/directory/image-directory.ts'
 import { importImage } from '../../cluster/directory/image-import.ts'
+import { pruneImages, removeImages } from '../../cluster/directory/image-removal.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
-import { openImageStore } from '../../kubelet/images/index.ts'
+import { CliError, exitCodes } from '../../cluster/messages/cli-error.ts'
+import { type Image, openImageStore } from '../../kubelet/images/index.ts'
 import { messageOf } from '../../platform/assert.ts'
+import { formatTime } from '../../platform/clock.ts'
 import { renderTable } from '../output/table.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { addClusterFlags, type ClusterFlags, openCluster } from './cluster-flags.ts'
@@ -14,29 +22,37 @@ import { addClusterFlags, type ClusterFlags, openCluster } from './cluster-flags
 interface ImageFlags extends ClusterFlags {
   readonly tag?: string
   readonly from?: string
+  readonly all?: boolean
   readonly json?: boolean
 }
 
 export const image: Subcommand = {
   define: (command, choose) => {
-    const load = command
-      .command('load')
-      .description('load an OCI layout (directory or tar) or a `docker save` archive')
-    addClusterFlags(load)
+    const child = (name: string, description: string): Command =>
+      addClusterFlags(command.command(name).description(description)).option(
+        '--json',
+        'print the result as JSON',
+      )
+    const load = child('load', 'load an OCI layout (directory or tar) or a `docker save` archive')
+    load
       .argument('<path>', 'the archive or directory')
       .option('--tag <name>', 'name for an image that has none')
-      .option('--json', 'print the result as JSON')
       .action((path: string) => choose((shell) => runLoad(shell, load.opts<ImageFlags>(), path)))
-    const copy = command.command('import').description("copy images from this machine's docker or podman")
-    addClusterFlags(copy)
+    const copy = child('import', "copy images from this machine's docker or podman")
+    copy
       .argument('<image...>', 'image names, such as myapp:dev')
       .option('--from <program>', 'where to import from (default: docker, then podman)')
-      .option('--json', 'print the result as JSON')
       .action((names: string[]) => choose((shell) => runImport(shell, copy.opts<ImageFlags>(), names)))
-    const list = command.command('ls').description("list the cluster's images")
-    addClusterFlags(list)
-      .option('--json', 'print the result as JSON')
-      .action(() => choose((shell) => runList(shell, list.opts<ImageFlags>())))
+    const list = child('ls', "list the cluster's images, newest first")
+    list.action(() => choose((shell) => runList(shell, list.opts<ImageFlags>())))
+    const remove = child('rm', 'remove images that no pod uses')
+    remove
+      .argument('<image...>', 'names or ids')
+      .action((names: string[]) => choose((shell) => runRemove(shell, remove.opts<ImageFlags>(), names)))
+    const prune = child('prune', 'remove unused images that have no name or can be pulled again')
+    prune
+      .option('--all', 'also remove unused images that were loaded or imported')
+      .action(() => choose((shell) => runRemove(shell, prune.opts<ImageFlags>(), undefined)))
   },
 }
 
@@ -44,22 +60,20 @@ async function runLoad(shell: Shell, flags: ImageFlags, path: string): Promise<n
   const { platform, found } = openCluster(shell, flags)
   if (!needsImages(shell, flags)) return exitCodes.ok
   const absolute = path.startsWith('/') ? path : `${shell.cwd}/${path}`
-  try {
-    const images = await loadClusterImages(platform, shell, found, {
-      path: absolute,
-      ...(flags.tag ? { name: flags.tag } : {}),
-    })
-    printLoaded(shell, flags, images)
-    return exitCodes.ok
-  } catch (error) {
+  const archive = { path: absolute, ...(flags.tag ? { name: flags.tag } : {}) }
+  const names = await loadClusterImages(platform, shell, found, archive).catch((error: unknown) => {
     throw new CliError({
       code: 'E_IMAGE',
       message: `cannot load images from ${absolute}`,
-      found: messageOf(error).replace(`cannot load ${absolute}: `, ''),
+      found: (error instanceof CliError ? String(error.found) : messageOf(error)).replace(
+        `cannot load ${absolute}: `,
+        '',
+      ),
       fixes: [{ command: 'skedia image import NAME', why: 'import from docker or podman instead' }],
       cause: error,
     })
-  }
+  })
+  return reportLoaded(shell, flags, names)
 }
 
 async function runImport(shell: Shell, flags: ImageFlags, names: readonly string[]): Promise<number> {
@@ -68,45 +82,78 @@ async function runImport(shell: Shell, flags: ImageFlags, names: readonly string
   const programs = flags.from === undefined ? ['docker', 'podman'] : [flags.from]
   const images: string[] = []
   for (const name of names) images.push(...(await importImage(platform, shell, found, { name, programs })))
-  printLoaded(shell, flags, images)
-  return exitCodes.ok
+  return reportLoaded(shell, flags, images)
 }
 
 /** Only Linux runs containers. Elsewhere, a script that loads its images must still be able to go on. */
 function needsImages(shell: Shell, flags: ImageFlags): boolean {
   if (shell.platform.startsWith('linux ')) return true
   shell.stderr.write(' · nothing was loaded: pods are simulated on this system, and need no image\n')
-  printLoaded(shell, flags, [])
+  printNames(shell, flags, [])
   return false
 }
 
-function printLoaded(shell: Shell, flags: ImageFlags, names: readonly string[]): void {
+async function reportLoaded(shell: Shell, flags: ImageFlags, names: readonly string[]): Promise<number> {
+  printNames(shell, flags, names)
+  const own = ociArchitecture(shell)
+  for (const { names: all, architecture } of await listImages(shell, flags)) {
+    const name = all.find((one) => names.includes(one))
+    if (name && architecture && architecture !== own)
+      shell.stderr.write(
+        ` ! ${name} is for ${architecture}, and runs here only under emulation; build it with --platform linux/${own}\n`,
+      )
+  }
+  return exitCodes.ok
+}
+
+/** Without `names`, it prunes. */
+async function runRemove(
+  shell: Shell,
+  flags: ImageFlags,
+  names: readonly string[] | undefined,
+): Promise<number> {
+  const site = { ...openCluster(shell, flags), shell }
+  const args = names ? ['rm', '--', ...names] : ['prune', ...(flags.all ? ['--all'] : [])]
+  const removed = needsUserNamespace(shell, site.found)
+    ? await runImageCommand(site.platform, shell, site.found, args)
+    : await (names ? removeImages(site, names) : pruneImages(site, flags.all === true))
+  printNames(shell, flags, removed, 'removed ')
+  if (removed.length === 0 && !flags.json) shell.stdout.write(' · nothing to remove\n')
+  return exitCodes.ok
+}
+
+function printNames(shell: Shell, flags: ImageFlags, names: readonly string[], prefix = ''): void {
   shell.stdout.write(
     flags.json
       ? `${JSON.stringify({ v: 1, images: names })}\n`
-      : names.map((name) => ` ✓ ${name}\n`).join(''),
+      : names.map((name) => ` ✓ ${prefix}${name}\n`).join(''),
   )
 }
 
-async function runList(shell: Shell, flags: ImageFlags): Promise<number> {
+function listImages(shell: Shell, flags: ImageFlags): Promise<readonly Image[]> {
   const { platform, found } = openCluster(shell, flags)
-  const store = openImageStore(platform, {
-    directory: clusterPaths(found.dir).images,
-    architecture: ociArchitecture(shell),
-  })
-  const images = await store.list()
+  const directory = clusterPaths(found.dir).images
+  return openImageStore(platform, { directory, architecture: ociArchitecture(shell) }).list()
+}
+
+async function runList(shell: Shell, flags: ImageFlags): Promise<number> {
+  const images = (await listImages(shell, flags))
+    .map(({ id, names, sizeBytes, addedMs = 0 }) => ({ id, names, sizeBytes, addedMs }))
+    .sort((one, other) => other.addedMs - one.addedMs)
   if (flags.json) {
-    const rows = images.map(({ id, names, sizeBytes }) => ({ id, names, sizeBytes }))
+    const rows = images.map(({ addedMs, ...row }) => ({ ...row, addedAt: formatTime(addedMs) }))
     shell.stdout.write(`${JSON.stringify({ v: 1, images: rows })}\n`)
     return exitCodes.ok
   }
-  const rows = images.flatMap((one) =>
-    one.names.map((name) => [
+  const nowMs = openCluster(shell, flags).platform.clock.wallMs()
+  const rows = images.flatMap(({ id, names, sizeBytes, addedMs }) =>
+    (names.length > 0 ? names : ['<none>']).map((name) => [
       name,
-      one.id.replace('sha256:', '').slice(0, 12),
-      `${(one.sizeBytes / 1e6).toFixed(1)} MB`,
+      id.replace('sha256:', '').slice(0, 12),
+      `${(sizeBytes / 1e6).toFixed(1)} MB`,
+      humanDuration(nowMs - addedMs),
     ]),
   )
-  shell.stdout.write(renderTable([['image', 'id', 'size'], ...rows]))
+  shell.stdout.write(renderTable([['image', 'id', 'size', 'age'], ...rows]))
   return exitCodes.ok
 }

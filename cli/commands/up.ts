@@ -23,7 +23,7 @@ import { type Address, formatAddress } from '../../platform/network.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
 import { watchParent } from '../../platform/node/parent.ts'
 import { createNodePlatform, installFatalHandlers } from '../../platform/node/platform.ts'
-import { parseUpstreams } from '../components/dns-flags.ts'
+import { addHostAliasFlag, parseUpstreams } from '../components/dns-flags.ts'
 import { addVersionFlags, type Switches } from '../components/feature-flags.ts'
 import { describeStore, parseServers } from '../components/store-access.ts'
 import { integer } from '../integer-flag.ts'
@@ -129,13 +129,18 @@ export const up: Subcommand = {
       .option('--no-color', 'disable colours')
       .option('-q, --quiet', 'print only errors and the summary')
       .action(() => choose((shell) => runUp(shell, command.opts<UpFlags>())))
-    addOperationsFlags(addNodeSettingsFlags(addVersionFlags(command)))
+    addOperationsFlags(addHostAliasFlag(addNodeSettingsFlags(addVersionFlags(command))))
   },
 }
 
 function addOperationsFlags(command: Command): void {
   addBackupFlags(command)
     .option('--advertise-address <ip>', "this machine's IPv4 address in a cluster of several machines")
+    .option(
+      '--publish-address <ip>',
+      'where to serve NodePorts, LoadBalancer ports and hostPorts; 0.0.0.0 opens them to other machines (default: 127.0.0.1)',
+      parseIpv4,
+    )
     .option(
       '--tls-san <name,…>',
       "additional names or addresses for the API's certificate (repeatable)",
@@ -154,6 +159,11 @@ function addOperationsFlags(command: Command): void {
     .option('--restore <file>', 'start from a file made by skedia backup; existing data is moved aside')
     .addOption(new Option('--take-over', 'used by skedia upgrade').hideHelp())
     .addOption(new Option('--step-timeout <seconds>', 'used by skedia upgrade').argParser(Number).hideHelp())
+}
+
+function parseIpv4(text: string): string {
+  if (parseIpAddress(text)?.family === 'IPv4') return text
+  throw new InvalidArgumentError('expected an IPv4 address.')
 }
 
 function collectSans(text: string, before: readonly string[] = []): readonly string[] {

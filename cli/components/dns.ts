@@ -22,6 +22,7 @@ export function startDnsWith(
     domain: flags.clusterDomain,
     upstreams: flags.dnsUpstream,
     relay: flags.dnsRelay,
+    aliases: flags.hostAlias,
     stateFile: flags.dnsStateFile,
     informers,
   })

@@ -1,6 +1,6 @@
 /**
- * `skedia front`: a TCP load balancer for several apiservers (`--listen-address`), a forwarder of NodePorts
- * (`--kubeconfig`) and a DNS relay (`--dns-relay`). Each part is optional.
+ * `skedia front`: a TCP load balancer for several apiservers (`--listen-address`), a publisher of the cluster's
+ * ports (`--kubeconfig`) and a DNS relay (`--dns-relay`). Each part is optional.
  */
 
 import { CliError } from '../../cluster/messages/cli-error.ts'
@@ -33,6 +33,8 @@ interface FrontFlags extends ComponentFlags {
   readonly kubeconfig?: string
   readonly master?: readonly string[]
   readonly dnsRelay?: string
+  readonly publishAddress: string
+  readonly nodeName?: string
 }
 
 export const front: Subcommand = {
@@ -51,7 +53,9 @@ export const front: Subcommand = {
       .option('--cert-file <file>', 'client certificate for /readyz checks')
       .option('--key-file <file>', 'private key for --cert-file')
       .option('--dns-relay <ip>', "address on which to relay DNS queries to the host's loopback resolver")
-      .option('--kubeconfig <file>', 'kubeconfig for watching Services; enables NodePorts on loopback')
+      .option('--kubeconfig <file>', 'kubeconfig for watching Services and pods, whose ports it publishes')
+      .option('--publish-address <ip>', 'address on which to publish them', '127.0.0.1')
+      .option('--node-name <name>', "publish only this node's hostPorts, and prefer it for Services")
       .option('--master <url,…>', 'apiservers to use for watching Services', (text: string) =>
         text.split(','),
       )
@@ -70,7 +74,7 @@ export const front: Subcommand = {
               .then(() => startHostServices(platform, flags))
               .catch((error: unknown) => {
                 if (!closing.signal.aborted)
-                  platform.log.error('cannot start NodePort forwarding and the DNS relay', {
+                  platform.log.error('cannot publish ports or start the DNS relay', {
                     error: messageOf(error),
                   })
               })
@@ -121,7 +125,7 @@ async function untilReady(
 
 /** Started only after an apiserver is ready, so that it does not delay the load balancer. */
 async function startHostServices(platform: Platform, flags: FrontFlags): Promise<Component> {
-  const started = [await relayNames(platform, flags), await followNodePorts(platform, flags)]
+  const started = [await relayNames(platform, flags), await publishPorts(platform, flags)]
   return {
     close: async () => {
       for (const service of started) await service?.close()
@@ -135,17 +139,17 @@ async function relayNames(platform: Platform, { dnsRelay }: FrontFlags): Promise
   return startRelay(platform, { host: dnsRelay, port: dnsPort })
 }
 
-async function followNodePorts(platform: Platform, flags: FrontFlags): Promise<Component | undefined> {
-  const { kubeconfig, master } = flags
+async function publishPorts(platform: Platform, flags: FrontFlags): Promise<Component | undefined> {
+  const { kubeconfig, master, publishAddress, nodeName } = flags
   if (kubeconfig === undefined) return undefined
   const { apiClientFrom } = await import('./api-access.ts')
   const { createEventRecorder, createInformers } = await import('../../client/index.ts')
-  const { startNodePorts } = await import('../../cluster/load-balancer/node-ports.ts')
+  const { startPortPublisher } = await import('../../cluster/load-balancer/port-publisher.ts')
   const client = await apiClientFrom(platform, { kubeconfig, ...(master ? { master } : {}) }, 'skedia-front')
-  const tasks = new TaskGroup((error) => platform.log.warn('NodePort forwarding has stopped', { error }))
+  const tasks = new TaskGroup((error) => platform.log.warn('ports are no longer published', { error }))
   const informers = createInformers(platform, client, tasks)
   const events = createEventRecorder(platform, client, { component: 'front' })
-  const running = startNodePorts(platform, { informers, events, host: '127.0.0.1' })
+  const running = startPortPublisher(platform, { informers, events, host: publishAddress, nodeName })
   informers.start()
   return {
     close: async () => {

@@ -37,6 +37,7 @@ export interface KubeletFlags extends ComponentFlags, FeatureFlags, ApiAccessFla
   readonly hostProcessesFile?: string
   readonly cniBinDir?: string
   readonly hostGateway?: string
+  readonly hostLoopback?: string
   readonly fakeNodes?: number
   readonly config?: string
   readonly bootstrapKubeconfig?: string
@@ -93,6 +94,7 @@ export function addKubeletFlags(command: Command): Command {
     .option('--pod-max-pids <n>', 'maximum number of processes per pod', integer(1))
     .option('--cni-bin-dir <path,…>', 'directories with CNI plugins (default: the usual locations)')
     .option('--host-gateway <ip>', "the host's address; a registry there may use plain HTTP")
+    .option('--host-loopback <ip>', "the address of the host's loopback, for pulls from localhost")
     .option('--runtime-root <path>', "runc's state directory", '/run/runc')
     .option('--cgroup-root <path>', "parent cgroup of the node's pods", '/skedia/node')
     .option('--pod-manifest-path <path>', 'static pod manifest, or a directory of them')

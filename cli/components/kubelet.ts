@@ -158,6 +158,7 @@ async function hostOf(platform: Platform, flags: KubeletFlags, shell: Shell): Pr
     ...machine,
     environment: shell.env,
     hostGateway: flags.hostGateway,
+    hostLoopback: flags.hostLoopback,
     cniBinDirs: flags.cniBinDir?.split(','),
     imagesDir: flags.imageDir,
     runtimeRoot: flags.runtimeRoot,

@@ -7,7 +7,7 @@ import { defined, messageOf } from '../../platform/assert.ts'
 import type { Files } from '../../platform/files.ts'
 import { CliError } from '../messages/cli-error.ts'
 import { quoted } from '../messages/hints.ts'
-import type { NodeSettings } from './node-settings.ts'
+import type { NodeSettings, Pairs } from './node-settings.ts'
 
 /** Any other format version is refused. */
 export const clusterFileVersion = 1
@@ -161,6 +161,10 @@ export interface ClusterSettings {
   readonly tlsSans?: readonly string[] | undefined
   readonly heartbeatIntervalMs?: number | undefined
   readonly electionTimeoutMs?: number | undefined
+  /** Where NodePorts, LoadBalancer ports and hostPorts are served. Default: 127.0.0.1. */
+  readonly publishAddress?: string | undefined
+  /** Additional DNS names, each with an address or another name. */
+  readonly hostAliases?: Pairs | undefined
 }
 
 interface CommonFields extends ClusterSettings {
@@ -259,10 +263,10 @@ function required<T>(value: T | undefined, field: string): T {
 
 export function settingsOf(from: ClusterSettings): ClusterSettings {
   const { kubernetesVersion, isVersionNamed, featureGates, dnsUpstreams, schedulerConfig } = from
-  const { nodeSettings, tlsSans, heartbeatIntervalMs, electionTimeoutMs } = from
+  const { nodeSettings, tlsSans, heartbeatIntervalMs, electionTimeoutMs, publishAddress, hostAliases } = from
   return {
     ...{ kubernetesVersion, isVersionNamed, featureGates, dnsUpstreams, schedulerConfig },
-    ...{ nodeSettings, tlsSans, heartbeatIntervalMs, electionTimeoutMs },
+    ...{ nodeSettings, tlsSans, heartbeatIntervalMs, electionTimeoutMs, publishAddress, hostAliases },
   }
 }
 

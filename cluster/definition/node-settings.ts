@@ -7,7 +7,7 @@ import { messageOf } from '../../platform/assert.ts'
 import type { Files } from '../../platform/files.ts'
 import { CliError } from '../messages/cli-error.ts'
 
-type Pairs = readonly (readonly [key: string, value: string])[]
+export type Pairs = readonly (readonly [key: string, value: string])[]
 
 /** The field names are commander's names for the flags. */
 export interface NodeSettings {

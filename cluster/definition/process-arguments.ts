@@ -2,6 +2,7 @@
  * Builds each process's command line. Pure. The flags are those of the upstream components, so the same
  * commands work without a supervisor.
  */
+import { machineLabel } from '../../api/storage/csi-calls.ts'
 import { formatAddress } from '../../platform/network.ts'
 import {
   type ClusterFile,
@@ -15,6 +16,7 @@ import {
 import { etcdFlags } from '../store/etcd-engine.ts'
 import { mirrorNodeOf } from '../host/host-processes.ts'
 import { componentV8Flags } from './memory-settings.ts'
+import { hostAddressOf } from '../network/network-plan.ts'
 import { cgroupOf } from '../network/node-cleanup.ts'
 import { nodeSettingsFlags } from './node-settings.ts'
 import { nodeTunnelOf } from '../rootless/node-tunnel.ts'
@@ -208,11 +210,13 @@ function kubeletFlags(input: ArgumentsInput, spec: ProcessSpec): readonly string
       ? [
           `--pod-cidr=${both(network.podCidr, network.ipv6?.podCidr)}`,
           `--host-gateway=${hostSeenFrom(cluster)}`,
+          `--host-loopback=${hostAddressOf(cluster)}`,
           `--cgroup-root=${cgroupOf(cluster)}/${spec.node}`,
         ]
       : [`--pod-cidr=10.244.${Number(spec.node.slice(1)) - 1}.0/24`]),
     ...dnsFlags(input, spec),
     ...nodeSettingsFlags(cluster.nodeSettings),
+    `--node-labels=${machineLabel}=${cluster.id}`,
     `--pod-manifest-path=${paths.manifests}/${spec.node}`,
     `--host-processes-file=${paths.hostProcesses}`,
     // Mirror pods must not reduce the capacity for the user's pods.
@@ -258,7 +262,9 @@ function dnsFlags({ cluster, paths }: ArgumentsInput, spec: ProcessSpec): readon
     '--cluster-domain=cluster.local',
     `--dns-state-file=${paths.run}/${spec.node}-names.json`,
     `--dns-relay=${cluster.network.bridgeAddress}`,
-    ...(cluster.dnsUpstreams ? [`--dns-upstream=${cluster.dnsUpstreams.join(',')}`] : []),
+    `--host-alias=host.skedia.internal=${hostAddressOf(cluster)}`,
+    ...(cluster.hostAliases ?? []).map((alias) => `--host-alias=${alias.join('=')}`),
+    ...(cluster.dnsUpstreams?.length ? [`--dns-upstream=${cluster.dnsUpstreams.join(',')}`] : []),
   ]
 }
 
@@ -267,13 +273,15 @@ function both(ipv4: string, ipv6: string | undefined): string {
   return ipv6 === undefined ? ipv4 : `${ipv4},${ipv6}`
 }
 
-/** f1 connects the host to the nodes: NodePorts on loopback, and the relay to the host's DNS servers. */
+/** f1 connects the host to the nodes: published ports, and the relay to the host's DNS servers. */
 function frontFlags(input: ArgumentsInput): readonly string[] {
   const { cluster } = input
   const [proxy] = processesOfKind(cluster, 'proxy')
   return [
     ...(cluster.network && !cluster.runtime.rootless ? [`--dns-relay=${cluster.network.bridgeAddress}`] : []),
-    // A proxy's permissions are sufficient for forwarding NodePorts.
+    ...(cluster.publishAddress ? [`--publish-address=${cluster.publishAddress}`] : []),
+    ...(cluster.machine ? [`--node-name=${proxy?.node}`] : []),
+    // A proxy's permissions are sufficient for publishing ports.
     ...(cluster.network && proxy ? clientFlags(input, proxy.name, apiserverUrls(cluster, '127.0.0.1')) : []),
   ]
 }

@@ -11,7 +11,7 @@ import { absolute } from '../directory/location.ts'
 import type { Shell } from '../host/shell.ts'
 import { CliError } from '../messages/cli-error.ts'
 import type { ClusterSettings } from './cluster-file.ts'
-import { type NodeSettings, resolveNodeSettings } from './node-settings.ts'
+import { type NodeSettings, type Pairs, resolveNodeSettings } from './node-settings.ts'
 import { schedulerConfigurationAt } from './scheduler-configuration.ts'
 
 /** An undefined option keeps its previous value, or gets the default. */
@@ -25,6 +25,8 @@ export interface SettingOptions extends NodeSettings {
   /** In milliseconds; 0 restores the default. */
   readonly heartbeatInterval?: number | undefined
   readonly electionTimeout?: number | undefined
+  readonly publishAddress?: string | undefined
+  readonly hostAlias?: Pairs | undefined
 }
 
 /** etcd's rule, which the members enforce too. */
@@ -65,6 +67,8 @@ export async function resolveSettings(
     tlsSans: requested.tlsSan ?? before?.tlsSans,
     heartbeatIntervalMs: (requested.heartbeatInterval ?? before?.heartbeatIntervalMs) || undefined,
     electionTimeoutMs: (requested.electionTimeout ?? before?.electionTimeoutMs) || undefined,
+    publishAddress: requested.publishAddress ?? before?.publishAddress,
+    hostAliases: requested.hostAlias ?? before?.hostAliases,
   })
 }
 

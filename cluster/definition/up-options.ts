@@ -1,7 +1,9 @@
 /** Combines the options of `skedia up` with the existing cluster's settings. */
 
+import { messageOf } from '../../platform/assert.ts'
 import { formatTime, sleep } from '../../platform/clock.ts'
 import { toHex } from '../../platform/hex.ts'
+import { NetworkError } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { CliError } from '../messages/cli-error.ts'
 import {
@@ -65,6 +67,7 @@ export async function resolveCluster(
   const { requested, existing, runtime } = options
   const settings = await resolveSettings(platform.files, shell, requested, options.settings ?? existing)
   const machine = await resolveMachine(platform, options)
+  if (requested.publishAddress) await requirePublishable(platform, requested.publishAddress, runtime)
   if (existing && isWorker(existing) && (requested.backupEvery || requested.etcd))
     throw new CliError({
       code: 'E_USAGE',
@@ -144,6 +147,29 @@ async function resolvePorts(
     plan: (basePort) => hostPorts(planAt(basePort)),
   })
   return { cluster: planAt(chosen.basePort), conflict: conflict ?? chosen.conflict }
+}
+
+/** @throws CliError */
+async function requirePublishable(
+  { network }: Platform,
+  host: string,
+  runtime: RuntimeChoice,
+): Promise<void> {
+  if (host === '127.0.0.1') return
+  try {
+    if (runtime.kind === 'fake') throw new Error('simulated pods have no ports')
+    await (
+      await network.listenBytes({ address: { host, port: 0 }, onConnection: (one) => one.cancel() })
+    ).close()
+  } catch (cause) {
+    throw new CliError({
+      code: 'E_USAGE',
+      message: `cannot publish ports on ${host}`,
+      found: cause instanceof NetworkError ? 'it is not an address of this machine' : messageOf(cause),
+      fixes: [{ command: 'skedia up --publish-address 127.0.0.1' }],
+      cause,
+    })
+  }
 }
 
 function resolveBackups(

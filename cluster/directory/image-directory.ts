@@ -5,12 +5,18 @@ import type { FoundCluster } from './location.ts'
 import { findStaticBusybox, isStaticExecutable } from '../host/prerequisites.ts'
 import { runInUserNamespace } from '../rootless/user-namespace.ts'
 import { findVirtualHost, insideVirtualHost } from '../rootless/virtual-host.ts'
+import { CliError, type Fix } from '../messages/cli-error.ts'
 import type { Shell } from '../host/shell.ts'
 
 /** The machine's architecture as OCI names it. */
 export function ociArchitecture(shell: Shell): string {
   const name = shell.platform.split(' ')[1] ?? 'x64'
   return name === 'x64' ? 'amd64' : name
+}
+
+/** Exists once the sample images are built. */
+export function sampleMarkerOf(dir: string): string {
+  return `${clusterPaths(dir).images}/.first-images-static`
 }
 
 /**
@@ -23,7 +29,7 @@ export async function ensureSampleImages(
   dir: string,
 ): Promise<string | undefined> {
   const { images } = clusterPaths(dir)
-  const marker = `${images}/.first-images-static`
+  const marker = sampleMarkerOf(dir)
   if (platform.files.exists(marker)) return undefined
   const busyboxPath = findStaticBusybox(shell, platform.files)
   if (busyboxPath === undefined)
@@ -48,25 +54,58 @@ export async function ensureSampleImages(
 export async function loadClusterImages(
   platform: Platform,
   shell: Shell,
-  { cluster, dir }: FoundCluster,
+  found: FoundCluster,
   archive: { readonly path: string; readonly name?: string },
 ): Promise<readonly string[]> {
-  if (!cluster.runtime.rootless || shell.uid === 0) {
-    const { loadImages } = await import('../../kubelet/images/index.ts')
-    const config = { directory: clusterPaths(dir).images, architecture: ociArchitecture(shell) }
-    return (await loadImages(platform, config, archive)).flatMap((image) => image.names)
-  }
-  // Unpacking sets file owners, which an ordinary user can do only inside a user namespace.
-  const args = [
+  if (needsUserNamespace(shell, found))
+    return runImageCommand(platform, shell, found, [
+      'load',
+      archive.path,
+      ...(archive.name ? [`--tag=${archive.name}`] : []),
+    ])
+  const { loadImages } = await import('../../kubelet/images/index.ts')
+  const config = { directory: clusterPaths(found.dir).images, architecture: ociArchitecture(shell) }
+  return (await loadImages(platform, config, archive)).flatMap((image) => image.names)
+}
+
+/** Layers contain files of many owners, which an ordinary user can change only inside a user namespace. */
+export function needsUserNamespace({ uid }: Shell, { cluster }: FoundCluster): boolean {
+  return cluster.runtime.rootless === true && uid !== 0
+}
+
+/** Runs `skedia image` in a user namespace, and returns the names that it prints. @throws CliError */
+export async function runImageCommand(
+  platform: Platform,
+  shell: Shell,
+  { dir }: FoundCluster,
+  [subcommand = '', ...args]: readonly string[],
+): Promise<readonly string[]> {
+  const command = [
+    shell.nodePath,
+    shell.entry,
     'image',
-    'load',
-    archive.path,
+    subcommand,
     `--dir=${dir}`,
     '--json',
-    ...(archive.name ? [`--tag=${archive.name}`] : []),
-  ]
-  const { stdout, stderr } = await runInUserNamespace(platform, [shell.nodePath, shell.entry, ...args])
-  const result: { readonly images?: readonly string[]; readonly found?: string } = JSON.parse(stdout || '{}')
-  if (result.images === undefined) throw new Error(result.found ?? stderr)
-  return result.images
+    ...args,
+  ] as const
+  // Only the virtual host shows which layers are mounted.
+  const { stdout, stderr } =
+    subcommand !== 'load' && findVirtualHost(platform, dir)
+      ? await insideVirtualHost(platform, dir).processes.run({
+          command: shell.nodePath,
+          args: command.slice(1),
+          timeoutMs: 30 * 60_000,
+          allowFailure: true,
+        })
+      : await runInUserNamespace(platform, command)
+  const result: {
+    readonly images?: readonly string[]
+    readonly message?: string
+    readonly found?: string
+    readonly fix?: readonly Fix[]
+  } = JSON.parse(stdout || '{}')
+  const { images, message = `skedia image ${subcommand} failed`, found = stderr, fix = [] } = result
+  if (images === undefined) throw new CliError({ code: 'E_IMAGE', message, found, fixes: fix })
+  return images
 }

@@ -1,9 +1,8 @@
 /** Imports images into a cluster with `docker save` or `podman save`. */
 import { openImageStore } from '../../kubelet/images/index.ts'
-import { messageOf } from '../../platform/assert.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { ProcessError } from '../../platform/processes.ts'
-import { CliError } from '../messages/cli-error.ts'
+import { CliError, describeError } from '../messages/cli-error.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
 import { loadClusterImages, ociArchitecture } from './image-directory.ts'
 import type { FoundCluster } from './location.ts'
@@ -31,7 +30,7 @@ export async function importImage(
       return await loadClusterImages(platform, shell, found, { path, name })
     } catch (error) {
       const isMissing = error instanceof ProcessError && error.code === 'ENOENT'
-      failures.push(isMissing ? `${command} is not installed` : messageOf(error))
+      failures.push(isMissing ? `${command} is not installed` : describeError(error))
     } finally {
       platform.files.remove(path)
     }

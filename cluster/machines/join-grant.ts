@@ -35,6 +35,8 @@ export function grantFor(files: Files, { cluster, dir }: FoundCluster, machine: 
   const isControlPlane = machine.role === 'control-plane'
   const settings = {
     ...settingsOf(cluster),
+    // Any other address belongs to this machine alone.
+    publishAddress: cluster.publishAddress === '0.0.0.0' ? cluster.publishAddress : undefined,
     createdAt,
     basePort,
     registry,

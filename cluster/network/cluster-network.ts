@@ -8,7 +8,7 @@ import { CliError } from '../messages/cli-error.ts'
 import { type ClusterFile, type ClusterNetwork, clusterPaths } from '../definition/cluster-file.ts'
 import { ensureOverlay } from '../machines/overlay.ts'
 import { type NetworkOptions, startRootlessNetwork } from '../rootless/rootless-network.ts'
-import { ensureHostRules, loadBridgeNetfilter } from './host-rules.ts'
+import { ensureHostRules, hasHostTable, loadBridgeNetfilter, writeHostTable } from './host-rules.ts'
 import { ensureNodeNetwork } from './node-network.ts'
 import { proxyEnvironment, relayForNodes } from './registry-proxy.ts'
 
@@ -40,6 +40,7 @@ export async function startClusterNetwork(
   }
   await loadBridgeNetfilter(platform)
   await ensureNodeNetwork(platform, network)
+  await writeHostTable(platform, network, cluster)
   await ensureOverlay(platform, cluster)
   await ensureHostRules(platform, network, clusterPaths(dir).run)
 
@@ -50,7 +51,7 @@ export async function startClusterNetwork(
     relays.push(relay)
     return relay.address.port
   })
-  tasks.run('host rules', (signal) => resyncHostRules(options, network, signal))
+  tasks.run('host rules', (signal) => resyncHostRules(options, network, cluster, signal))
   return {
     kubeletEnv,
     close: async () => {
@@ -62,12 +63,14 @@ export async function startClusterNetwork(
 async function resyncHostRules(
   { platform, dir, onNote }: NetworkOptions,
   network: ClusterNetwork,
+  cluster: ClusterFile,
   signal: AbortSignal,
 ): Promise<void> {
   let hasFailed = false
   for (;;) {
     await sleep(platform.clock, resyncMs, signal)
     try {
+      if (!(await hasHostTable(platform, network))) await writeHostTable(platform, network, cluster)
       await ensureHostRules(platform, network, clusterPaths(dir).run)
       hasFailed = false
     } catch (error) {

@@ -5,7 +5,7 @@
  * A packet must be accepted by every nftables table that it passes, so Skedia's own table cannot override a
  * drop by Docker, ufw or firewalld. The exceptions have to go into their chains.
  */
-import type { ClusterNetwork } from '../definition/cluster-file.ts'
+import type { ClusterFile, ClusterNetwork } from '../definition/cluster-file.ts'
 import { firewallRules, hostRules, hostTableOf, tableRemoval } from './network-plan.ts'
 import { type NetworkPlatform, runTool, tryTool } from './network-tools.ts'
 
@@ -14,8 +14,29 @@ const forwardingPath = '/proc/sys/net/ipv4/ip_forward'
 /** Exists while br_netfilter is loaded. */
 export const bridgeSysctlDirectory = '/proc/sys/net/bridge'
 
+/** Replaces the cluster's table, which an earlier start may have left with other rules. @throws CliError */
+export async function writeHostTable(
+  platform: NetworkPlatform,
+  network: ClusterNetwork,
+  cluster: ClusterFile,
+): Promise<void> {
+  await runTool(platform, ['nft', '-f', '-'], { input: hostRules(network, cluster) })
+  routeLoopback(platform, network, cluster.machine === undefined)
+}
+
+/** Whether packets from the bridge may be translated to the host's loopback. */
+function routeLoopback({ files }: NetworkPlatform, { bridge }: ClusterNetwork, isOn: boolean): void {
+  const path = `/proc/sys/net/ipv4/conf/${bridge}/route_localnet`
+  if (files.exists(path)) files.write(path, isOn ? '1' : '0', { append: true })
+}
+
+/** Whether the table survived: starting or reloading a firewall can delete it. @throws CliError */
+export async function hasHostTable(platform: NetworkPlatform, network: ClusterNetwork): Promise<boolean> {
+  return (await runTool(platform, ['nft', 'list', 'tables'])).stdout.includes(hostTableOf(network))
+}
+
 /**
- * Adds whatever is missing. `runDir` records whether this cluster enabled IP forwarding.
+ * Adds whatever is missing outside that table. `runDir` records whether this cluster enabled IP forwarding.
  * @throws CliError E_NETWORK_SETUP
  */
 export async function ensureHostRules(
@@ -28,21 +49,19 @@ export async function ensureHostRules(
     files.write(`${runDir}/ip-forward`, 'net.ipv4.ip_forward was 0 before this cluster\n')
     files.write(forwardingPath, '1', { append: true })
   }
-  const { stdout: tables } = await runTool(platform, ['nft', 'list', 'tables'])
-  if (!tables.includes(hostTableOf(network)))
-    await runTool(platform, ['nft', '-f', '-'], { input: hostRules(network) })
   for (const { program, rule, isPresent } of await listFirewallRules(platform, network))
     if (!isPresent) await runTool(platform, [program, '--wait', '--insert', ...rule.split(' ')])
   if ((await isInFirewalld(platform, network)) === false)
     await runTool(platform, ['firewall-cmd', '--zone=trusted', `--change-interface=${network.bridge}`])
 }
 
-/** Reverts `ensureHostRules`. Idempotent, and safe while another process does the same. */
+/** Reverts `writeHostTable` and `ensureHostRules`. Idempotent, and safe while another process does the same. */
 export async function removeHostRules(
   platform: NetworkPlatform,
   network: ClusterNetwork,
   runDir: string,
 ): Promise<void> {
+  routeLoopback(platform, network, false)
   await runTool(platform, ['nft', '-f', '-'], { input: tableRemoval(hostTableOf(network)) })
   for (const { program, rule, isPresent } of await listFirewallRules(platform, network))
     if (isPresent) await tryTool(platform, [program, '--wait', '--delete', ...rule.split(' ')])

@@ -34,14 +34,14 @@ void t.test('a node has a route to every other node’s pods and none to its own
   if (network === undefined) throw new Error('no network')
   const [first] = network.nodes
   if (first === undefined) throw new Error('no node')
-  const routes = nodeLines(network, first).filter((line) => line.startsWith('route replace 10.'))
+  const routes = nodeLines(network, first).filter((line) => line.startsWith('route replace 10.244.'))
   t.equal(routes.length, network.nodes.length - 1)
   t.notOk(routes.some((line) => line.includes(first.podCidr)))
 })
 
 void t.test('the host gets one table of its own, which can be applied twice', async (t) => {
   if (network === undefined) throw new Error('no network')
-  const rules = hostRules(network)
+  const rules = hostRules(network, { basePort: 6443 })
   t.ok(rules.startsWith('table ip skedia_abc123\ndelete table ip skedia_abc123\n'))
   t.notMatch(rules, /table (ip|inet) (nat|filter)\b/)
 })

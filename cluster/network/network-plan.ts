@@ -8,9 +8,29 @@
  * Each node serves cluster DNS on its own loopback. Nodes and the host have a route to every pod range.
  * Service and NetworkPolicy rules exist only in the nodes' namespaces.
  */
-import type { ClusterNetwork, NodeNetworkSpec } from '../definition/cluster-file.ts'
+import type { ClusterFile, ClusterNetwork, NodeNetworkSpec } from '../definition/cluster-file.ts'
+import { portBlockSize } from '../definition/cluster-plan.ts'
 
 const nodePrefixLength = 16
+
+/** An unused /24 of the node range, without its last number. It cannot conflict with the host's routes. */
+export function uplinkOf({ bridgeAddress }: ClusterNetwork): string {
+  return bridgeAddress.replace(/\.\d+\.\d+$/, '.127')
+}
+
+/**
+ * The address of `host.skedia.internal`. On a single machine it leads to the host's loopback. The bridge of
+ * several machines is open to their network, so there it is only the bridge's own address.
+ */
+export function hostAddressOf({ network, machine }: ClusterFile): string {
+  if (network === undefined) return '127.0.0.1'
+  return machine ? network.bridgeAddress : `${uplinkOf(network)}.2`
+}
+
+/** The ports that `host.skedia.internal` does not reach, because health endpoints are among them. */
+export function ownPortsOf({ basePort }: Pick<ClusterFile, 'basePort'>): string {
+  return `${basePort + 1}-${basePort + portBlockSize - 1}`
+}
 
 /** The host's end of a node's veth pair; at most 15 characters. */
 export function hostLinkOf(network: ClusterNetwork, node: NodeNetworkSpec): string {
@@ -60,6 +80,7 @@ export function nodeLines(network: ClusterNetwork, node: NodeNetworkSpec): reado
     `addr add ${node.address}/${nodePrefixLength} dev eth0`,
     'link set eth0 up',
     `route replace default via ${network.bridgeAddress}`,
+    `route replace ${uplinkOf(network)}.2 via ${network.bridgeAddress}`,
     // Only a Service's ports are translated. Other traffic to a load balancer would loop back to the host.
     `rule add iif eth0 to ${network.balancerCidr} unreachable`,
     ...others.map((other) => `route replace ${other.podCidr} via ${other.address}`),
@@ -91,15 +112,35 @@ export function removalLines(network: ClusterNetwork, only?: string): readonly s
   ]
 }
 
-/** The host's table, which masquerades traffic that leaves the cluster. */
-export function hostRules(network: ClusterNetwork): string {
+/** The host's table, which masquerades traffic that leaves the cluster and serves `hostAddressOf`. */
+export function hostRules(
+  network: ClusterNetwork,
+  cluster: Pick<ClusterFile, 'basePort' | 'machine'>,
+): string {
+  const fromBridge = `iifname "${network.bridge}"`
+  const toHost = `${fromBridge} ip daddr ${uplinkOf(network)}.2 meta l4proto { tcp, udp }`
+  // Servers on the loopback often accept only clients from there.
+  const loopback = `
+    chain prerouting {
+      type nat hook prerouting priority dstnat
+      ${toHost} th dport != ${ownPortsOf(cluster)} dnat to 127.0.0.1
+    }
+    chain guard {
+      type filter hook prerouting priority raw
+      ${fromBridge} ip daddr 127.0.0.0/8 drop
+      ${fromBridge} ip saddr 127.0.0.0/8 drop
+    }
+    chain input {
+      type nat hook input priority 100
+      ${fromBridge} ip daddr 127.0.0.1 snat to 127.0.0.1
+    }`
   const inside = `{ ${network.nodeCidr}, ${network.podCidr} }`
   return tableReplacement(
     hostTableOf(network),
     `chain postrouting {
       type nat hook postrouting priority srcnat
       ip saddr ${inside} ip daddr != ${inside} oifname != "${network.bridge}" masquerade
-    }`,
+    }${cluster.machine ? '' : loopback}`,
   )
 }
 

@@ -9,7 +9,7 @@ import type { Component, Platform } from '../../platform/platform.ts'
 import { type ClusterNetwork, clusterPaths } from '../definition/cluster-file.ts'
 import { apiserversMax, metricsRelayPortOf } from '../definition/cluster-plan.ts'
 import { v8Flags } from '../definition/memory-settings.ts'
-import { tableReplacement } from '../network/network-plan.ts'
+import { ownPortsOf, tableReplacement, uplinkOf } from '../network/network-plan.ts'
 import { type Command, runIpBatch, runTool } from '../network/network-tools.ts'
 import { ensureNodeNetwork } from '../network/node-network.ts'
 import type { Shell } from '../host/shell.ts'
@@ -32,8 +32,7 @@ export async function startRootlessNetwork(
   const { platform, shell, dir } = options
   const { pid } = await ensureVirtualHost(platform, dir)
   const inside = insideVirtualHost(platform, dir)
-  // An unused part of the node range, which is known not to conflict with the host's routes.
-  const uplink = network.bridgeAddress.replace(/\.\d+\.\d+$/, '.127')
+  const uplink = uplinkOf(network)
   await ensureNodeNetwork(inside, network)
   await runIpBatch(inside, ['ip'], uplinkLines(uplink), /busy/)
   await runTool(inside, ['sh', '-c', 'echo 1 > /proc/sys/net/ipv4/ip_forward && nft -f -'], {
@@ -73,7 +72,7 @@ function uplinkLines(uplink: string): readonly string[] {
 /**
  * slirp4netns maps address 2 to the host's loopback and address 3 to its resolver. The bridge's address
  * stands for both. Nodes may use every loopback port, for registries and proxies; pods only those of the
- * apiservers and the metrics relay.
+ * apiservers and the metrics relay. Address 2 itself is `host.skedia.internal`.
  */
 function uplinkRules({ bridgeAddress, nodeCidr }: ClusterNetwork, uplink: string, basePort: number): string {
   const toHost = `ip daddr ${bridgeAddress}`
@@ -88,6 +87,7 @@ function uplinkRules({ bridgeAddress, nodeCidr }: ClusterNetwork, uplink: string
     chain forward {
       type filter hook forward priority filter
       ct status dnat accept
+      ip daddr ${uplink}.2 meta l4proto { tcp, udp } th dport != ${ownPortsOf({ basePort })} accept
       ip daddr ${uplink}.0/24 drop
     }
     chain postrouting {

@@ -12,6 +12,8 @@ import { clusterIdentity } from '../pki/identities.ts'
 interface Addon {
   /** The collection's URL path. */
   readonly path: string
+  /** It is created only while the cluster starts, and the cluster is Ready without it. */
+  readonly isOptional?: boolean
   readonly object: Readonly<Record<string, unknown>> & {
     readonly metadata: { readonly name: string; readonly labels?: Readonly<Record<string, string>> }
   }
@@ -20,7 +22,8 @@ interface Addon {
 const timeoutMs = 30_000
 
 export function addonsOf(cluster: ClusterFile): readonly Addon[] {
-  return cluster.network === undefined || isWorker(cluster) ? [] : [dnsService(cluster.network.dnsAddress)]
+  if (cluster.network === undefined || isWorker(cluster)) return []
+  return [dnsService(cluster.network.dnsAddress), ...(cluster.machine ? [] : [registryHosting])]
 }
 
 /** @throws Error if an object is missing and cannot be created */
@@ -28,28 +31,45 @@ export async function ensureAddons(
   platform: Pick<Platform, 'clock' | 'files' | 'network'>,
   { cluster, dir }: FoundCluster,
   signal: AbortSignal,
+  { isStarting = false } = {},
 ): Promise<void> {
-  for (const { path, object } of addonsOf(cluster)) {
-    const tls = clusterIdentity(platform.files, dir, 'admin')
-    const client = platform.network.httpClient({ tls, connectTimeoutMs: timeoutMs })
+  const addons = addonsOf(cluster).filter(({ isOptional }) => isStarting || !isOptional)
+  if (addons.length === 0) return
+  const tls = clusterIdentity(platform.files, dir, 'admin')
+  const client = platform.network.httpClient({ tls, connectTimeoutMs: timeoutMs })
+  const ensure = async ({ path, object, isOptional }: Addon): Promise<void> => {
     const [url, { name }] = [endpointOf(cluster) + path, object.metadata]
-    try {
-      // A duplicate Service would be refused for its address, before its name is checked.
-      if ((await fetchText(platform, client, { url: `${url}/${name}`, timeoutMs, signal })).status === 200)
-        continue
-      const headers = { 'content-type': 'application/json' }
-      const request = { method: 'POST', url, headers, body: JSON.stringify(object), timeoutMs, signal }
-      const { status, text } = await fetchText(platform, client, request)
-      // Another machine was faster, or the user's own DNS Service has the address.
-      if (status !== 201 && status !== 409 && !text.includes('already allocated'))
-        throw new AddonRefused(
-          `${name} was refused: ${/"message":"(.*?)","/.exec(text)?.[1] ?? status}`,
-          status,
-        )
-    } finally {
-      client.close()
-    }
+    // A duplicate Service would be refused for its address, before its name is checked.
+    if ((await fetchText(platform, client, { url: `${url}/${name}`, timeoutMs, signal })).status === 200)
+      return
+    const headers = { 'content-type': 'application/json' }
+    const request = { method: 'POST', url, headers, body: JSON.stringify(object), timeoutMs, signal }
+    const { status, text } = await fetchText(platform, client, request)
+    // Another machine was faster, or the user's own DNS Service has the address.
+    if (status === 201 || status === 409 || text.includes('already allocated')) return
+    const refusal = new AddonRefused(
+      `${name} was refused: ${/"message":"(.*?)","/.exec(text)?.[1] ?? status}`,
+      status,
+    )
+    if (!isOptional || !refusal.isFinal) throw refusal
   }
+  try {
+    for (const addon of addons) await ensure(addon)
+  } finally {
+    client.close()
+  }
+}
+
+/** Tells Tilt, Skaffold and other tools where to push images (KEP-1755). */
+const registryHosting: Addon = {
+  path: '/api/v1/namespaces/kube-public/configmaps',
+  isOptional: true,
+  object: {
+    apiVersion: 'v1',
+    kind: 'ConfigMap',
+    metadata: { name: 'local-registry-hosting' },
+    data: { 'localRegistryHosting.v1': 'host: "localhost:5000"\n' },
+  },
 }
 
 export class AddonRefused extends Error {

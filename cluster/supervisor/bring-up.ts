@@ -104,7 +104,7 @@ export async function bringUp(options: BringUpOptions): Promise<RunningCluster> 
       supervisor: managed.supervisor,
       adminTls,
       ensureAddons: () =>
-        ensureAddons(platform, { cluster, dir }, signal).then(
+        ensureAddons(platform, { cluster, dir }, signal, { isStarting: true }).then(
           () => true,
           // `status` reports a refusal.
           (error: unknown) => error instanceof AddonRefused && error.isFinal,

@@ -3,7 +3,7 @@ import { nodes } from '../../api/core/node.ts'
 import { requestedStorage } from '../../api/core/volume-binding.ts'
 import { toWhole } from '../../api/meta/quantity.ts'
 import { isNotFound } from '../../api/meta/status.ts'
-import { localPathDriver } from '../../api/storage/csi-calls.ts'
+import { localPathDriver, machineLabel } from '../../api/storage/csi-calls.ts'
 import type { PersistentVolumeSpec } from '../../api/types.ts'
 import type { ApiClient } from '../../client/index.ts'
 import { defined } from '../../platform/assert.ts'
@@ -11,15 +11,16 @@ import { callDriver, type StorageDriver } from './drivers.ts'
 
 const hostnameLabel = 'kubernetes.io/hostname'
 
-/** Like local-path-provisioner, it creates a directory on one node, with no size limit. */
+/**
+ * Like local-path-provisioner, it creates a directory on one node, with no size limit. The other nodes of that
+ * machine can use it too, if its access mode allows that.
+ */
 export function localPath(client: ApiClient): StorageDriver {
   return {
     refusal: ({ claim, storageClass, node }) => {
-      const { accessModes = [], selector, volumeMode, dataSource, dataSourceRef } = claim.spec ?? {}
+      const { selector, volumeMode, dataSource, dataSourceRef } = claim.spec ?? {}
       if (node === undefined)
         return 'volumeBindingMode must be WaitForFirstConsumer: a local-path volume is created on the node of its pod'
-      if (accessModes.some((mode) => !mode.startsWith('ReadWriteOnce')))
-        return 'local-path volumes are node-local: only ReadWriteOnce and ReadWriteOncePod access modes are supported'
       if (volumeMode === 'Block') return 'local-path volumes are directories: volumeMode must be Filesystem'
       if (claim.spec?.volumeAttributesClassName)
         return 'claim.spec.volumeAttributesClassName is not supported'
@@ -41,11 +42,15 @@ export function localPath(client: ApiClient): StorageDriver {
       const call = { driver: localPathDriver, method: 'CreateVolume', request } as const
       const { volume } = await callDriver(client, nodeName, call, signal)
       const hostname = labels?.[hostnameLabel] ?? nodeName
-      const matchExpressions = [{ key: hostnameLabel, operator: 'In', values: [hostname] }]
-      return {
-        local: { path: volume.volumeId },
-        nodeAffinity: { required: { nodeSelectorTerms: [{ matchExpressions }] } },
-      }
+      const term = (key: string, value: string) => ({
+        matchExpressions: [{ key, operator: 'In', values: [value] }],
+      })
+      const machine = claim.spec?.accessModes?.some((mode) => mode.endsWith('Many')) && labels?.[machineLabel]
+      const nodeSelectorTerms = [
+        term(hostnameLabel, hostname),
+        ...(machine ? [term(machineLabel, machine)] : []),
+      ]
+      return { local: { path: volume.volumeId }, nodeAffinity: { required: { nodeSelectorTerms } } }
     },
     // Capacity is not enforced, so there is nothing to expand.
     expand: async (_volume, sizeBytes) => ({ sizeBytes, needsNode: false }),

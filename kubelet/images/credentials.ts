@@ -19,8 +19,22 @@ export function matchingCredentials(
   image: Pick<ImageReference, 'registry' | 'repository'>,
   secrets: readonly Pick<Secret, 'type' | 'data'>[],
 ): readonly RegistryCredentials[] {
-  return secrets
-    .flatMap(loginsIn)
+  return matching(image, secrets.flatMap(loginsIn))
+}
+
+/** The same for the text of a Docker `config.json`. @throws SyntaxError */
+export function credentialsInConfig(
+  image: Pick<ImageReference, 'registry' | 'repository'>,
+  text: string,
+): readonly RegistryCredentials[] {
+  return matching(image, loginsOf(record(JSON.parse(text)).auths))
+}
+
+function matching(
+  image: Pick<ImageReference, 'registry' | 'repository'>,
+  logins: readonly Login[],
+): readonly RegistryCredentials[] {
+  return logins
     .filter(({ scope }) => fits(scope, image))
     .sort((a, b) => (a.scope < b.scope ? 1 : a.scope > b.scope ? -1 : 0))
     .map(({ credentials }) => credentials)
@@ -30,7 +44,10 @@ export function matchingCredentials(
 function loginsIn({ data }: Pick<Secret, 'data'>): readonly Login[] {
   const current = data?.['.dockerconfigjson']
   const old = data?.['.dockercfg']
-  const entries = current !== undefined ? parse(current).auths : old !== undefined ? parse(old) : undefined
+  return loginsOf(current !== undefined ? parse(current).auths : old !== undefined ? parse(old) : undefined)
+}
+
+function loginsOf(entries: unknown): readonly Login[] {
   return Object.entries(record(entries)).flatMap(([key, value]) => {
     const credentials = credentialsOf(record(value))
     const scope = key.replace(/^https?:\/\//, '').replace(/\/(v1|v2)?\/?$/, '')

@@ -27,6 +27,10 @@ export interface Image {
   readonly config: ImageConfig
   /** Directories of unpacked layers, lowest first. */
   readonly layers: readonly string[]
+  /** The OCI name, if known. */
+  readonly architecture?: string | undefined
+  /** When it was last pulled or loaded, if known. */
+  readonly addedMs?: number | undefined
 }
 
 export type ImageSummary = Omit<Image, 'config' | 'layers'>

@@ -8,6 +8,7 @@
  *            images/<64 hex>    image metadata, named by the config digest
  *            names/<name>       the config digest that a name refers to
  *            tmp/<pid>-<64 hex> a layer download, from which a failed pull resumes
+ *            tmp/….claim        see `download-claim.ts`
  *
  * Content is verified before it is used, and an entry in images/ always has all of its layers.
  */
@@ -17,7 +18,9 @@ import type { Crypto } from '../../platform/crypto.ts'
 import type { Files } from '../../platform/files.ts'
 import type { Log } from '../../platform/log.ts'
 import type { Processes } from '../../platform/processes.ts'
+import { Semaphore } from '../../platform/semaphore.ts'
 import { digestOf, type LayerArchive } from './blob.ts'
+import { withClaim } from './download-claim.ts'
 import { type Image, ImageError, type ImageService, type RegistryCredentials } from './image-service.ts'
 import { corrections, writeDirectories } from './implied-directories.ts'
 import { unpackLayer } from './layers.ts'
@@ -27,6 +30,8 @@ import type { Registry } from './registry.ts'
 
 /** How long the downloads of a failed pull are kept for a retry. */
 const archiveKeptMs = 3_600_000
+/** For each registry, so that one that hangs does not block the others. */
+const layersAtOnce = 3
 
 export interface ImageStoreOptions {
   readonly clock: Clock
@@ -45,14 +50,18 @@ interface StoredImage {
   /** Earlier releases did not store `volumes`. */
   readonly config: Omit<Image['config'], 'volumes'> & Partial<Pick<Image['config'], 'volumes'>>
   readonly layers: readonly string[]
+  /** Absent before release 0.4.0. */
+  readonly architecture?: string
 }
 
 export class ImageStore implements ImageService {
   readonly #options: ImageStoreOptions
   readonly #files: Files
-  readonly #pulls = new Map<string, Promise<Image>>()
-  /** The paths of downloads in progress. */
-  readonly #archives = new Set<string>()
+  readonly #pulls = new Map<string, { readonly image: Promise<Image>; readonly signal: AbortSignal }>()
+  /** By digest, for the layers that are being stored. */
+  readonly #layerTurns = new Map<string, Semaphore>()
+  /** By registry. */
+  readonly #downloads = new Map<string, Semaphore>()
   #sequence = 0
 
   /** Creates the directories and cleans up after crashed processes. */
@@ -74,28 +83,51 @@ export class ImageStore implements ImageService {
     options: { readonly credentials?: RegistryCredentials | undefined; readonly signal: AbortSignal },
   ): Promise<Image> {
     const running = this.#pulls.get(name)
-    if (running !== undefined) return running
-    const pulling = this.#pull(name, options).finally(() => this.#pulls.delete(name))
-    this.#pulls.set(name, pulling)
-    return pulling
+    // The pod that started the pull may be deleted before it ends.
+    if (running !== undefined)
+      return running.image.catch((error: unknown) =>
+        running.signal.aborted && !options.signal.aborted ? this.pull(name, options) : Promise.reject(error),
+      )
+    const image = this.#pull(name, options).finally(() => this.#pulls.delete(name))
+    this.#pulls.set(name, { image, signal: options.signal })
+    return image
   }
 
   async list(): Promise<readonly Image[]> {
+    const names = this.#names()
     return this.#files
       .list(`${this.#options.directory}/images`)
-      .map((hex) => this.#image(`sha256:${hex}`))
+      .filter((hex) => !hex.includes('.'))
+      .map((hex) => this.#image(`sha256:${hex}`, names))
       .filter((image) => image !== undefined)
   }
 
   async remove(id: string): Promise<boolean> {
     const image = this.#image(id)
     if (image === undefined) return true
-    if (image.layers.some((layer) => this.#isMounted(layer))) return false
+    const used = new Set((await this.list()).flatMap((other) => (other.id === id ? [] : other.layers)))
+    const own = image.layers.filter((layer) => !used.has(layer))
+    if (own.some((layer) => this.#isMounted(layer))) return false
     for (const name of [...image.names, ...image.digests]) this.#files.remove(this.#namePath(name))
     this.#files.remove(this.#imagePath(id))
-    const used = new Set((await this.list()).flatMap((other) => other.layers))
-    for (const layer of image.layers) if (!used.has(layer)) this.#removeLayer(layer)
+    for (const layer of own) this.#removeLayer(layer)
     return true
+  }
+
+  /** Removes one name of an image, and returns it in full. */
+  untag(name: string): string {
+    const full = formatReference(parseReference(name))
+    this.#files.remove(this.#namePath(full))
+    return full
+  }
+
+  /** Removes the layers of pulls and loads that failed, unless one may be in progress. */
+  async removeOrphanLayers(): Promise<void> {
+    const { directory } = this.#options
+    const layers = this.#files.list(`${directory}/layers`).map((name) => `${directory}/layers/${name}`)
+    if (this.#files.list(`${directory}/tmp`).some((name) => !/^\d+-[0-9a-f]{64}$/.test(name))) return
+    const used = new Set((await this.list()).flatMap((image) => image.layers))
+    for (const layer of layers) if (!used.has(layer) && !this.#isMounted(layer)) this.#removeLayer(layer)
   }
 
   /** Whether any container on this machine, of any node, has the layer mounted. */
@@ -127,7 +159,7 @@ export class ImageStore implements ImageService {
   }): Promise<Image> {
     const { crypto } = this.#options
     const id = digestOf(crypto, options.config)
-    const { config, diffIds } = parseConfigFile(options.config)
+    const { config, diffIds, architecture } = parseConfigFile(options.config)
     if (diffIds.length !== options.layers.length) {
       throw new ImageError(
         'ErrImagePull',
@@ -147,6 +179,7 @@ export class ImageStore implements ImageService {
       id,
       sizeBytes: options.layers.reduce((sum, layer) => sum + layer.sizeBytes, options.config.length),
       config,
+      architecture,
       layers: layers.map((path) => path.slice(path.lastIndexOf('/') + 1)),
     }
     this.#files.write(this.#imagePath(id), JSON.stringify(stored))
@@ -178,30 +211,43 @@ export class ImageStore implements ImageService {
     const { directory, processes, clock } = this.#options
     for (const name of this.#files.list(`${directory}/tmp`)) {
       const path = `${directory}/tmp/${name}`
-      if (!new RegExp(`^${processes.pid}-[0-9a-f]{64}`).test(name) || this.#archives.has(path)) continue
+      if (!new RegExp(`^${processes.pid}-[0-9a-f]{64}$`).test(name)) continue
+      if (this.#layerTurns.has(`sha256:${name.slice(-64)}`)) continue
       const ageMs = clock.wallMs() - (this.#files.stat(path)?.modifiedMs ?? 0)
       if (ageMs > archiveKeptMs) this.#files.remove(path)
     }
   }
 
-  /** Reserves download paths for one pull. Concurrent pulls of the same layer get different paths. */
-  #openArchives(): { pathOf(digest: string): string; close(): void } {
-    const paths = new Map<string, string>()
-    const base = `${this.#options.directory}/tmp/${this.#options.processes.pid}`
-    return {
-      pathOf: (digest) => {
-        const known = paths.get(digest)
-        if (known !== undefined) return known
-        let path = `${base}-${digest.slice('sha256:'.length)}`
-        while (this.#archives.has(path)) path += 'x'
-        this.#archives.add(path)
-        paths.set(digest, path)
-        return path
-      },
-      close: () => {
-        for (const path of paths.values()) this.#archives.delete(path)
-      },
+  /** Downloads and unpacks a layer, unless another pull, of any kubelet, has done so when its turn comes. */
+  async #storeLayer(
+    {
+      digest,
+      registry,
+      signal,
+    }: { readonly digest: string; readonly registry: string; readonly signal: AbortSignal },
+    download: (path: string) => Promise<void>,
+  ): Promise<void> {
+    const isStored = (): boolean => this.#files.exists(this.#layerPath(digest))
+    if (isStored()) return
+    const [directory, hex] = [`${this.#options.directory}/tmp`, digest.slice('sha256:'.length)]
+    const path = `${directory}/${this.#options.processes.pid}-${hex}`
+    const store = async (): Promise<void> => {
+      if (isStored()) return
+      await download(path)
+      await this.#unpack({ digest, path, sizeBytes: 0 }, signal).finally(() => this.#files.remove(path))
     }
+    const turn = this.#layerTurns.get(digest) ?? new Semaphore(1)
+    const downloads = this.#downloads.get(registry) ?? new Semaphore(layersAtOnce)
+    this.#layerTurns.set(digest, turn)
+    this.#downloads.set(registry, downloads)
+    await turn.run(async () => {
+      try {
+        if (!isStored())
+          await downloads.run(() => withClaim(this.#options, { directory, hex, signal }, store), signal)
+      } finally {
+        if (!turn.hasWaiters) this.#layerTurns.delete(digest)
+      }
+    }, signal)
   }
 
   async #pull(
@@ -210,7 +256,6 @@ export class ImageStore implements ImageService {
   ): Promise<Image> {
     const reference = parseReference(name)
     this.#clearArchives()
-    const archives = this.#openArchives()
     try {
       const local = await this.find(name)
       const prefix = `${reference.registry}/${reference.repository}@`
@@ -219,8 +264,8 @@ export class ImageStore implements ImageService {
         localDigests: local?.digests
           .filter((one) => one.startsWith(prefix))
           .map((one) => one.slice(prefix.length)),
-        hasLayer: (digest) => this.#files.exists(this.#layerPath(digest)),
-        archivePath: archives.pathOf,
+        storeLayer: (digest, download) =>
+          this.#storeLayer({ digest, registry: reference.registry, signal: options.signal }, download),
       })
       if (fetched === undefined) {
         assert(local !== undefined, `${name} is up to date, but there is no local copy`)
@@ -240,8 +285,6 @@ export class ImageStore implements ImageService {
         `failed to pull and unpack image "${formatReference(reference)}": ${messageOf(error)}`,
         { cause: error },
       )
-    } finally {
-      archives.close()
     }
   }
 
@@ -249,6 +292,8 @@ export class ImageStore implements ImageService {
   async #unpack(layer: LayerArchive, signal: AbortSignal | undefined): Promise<string> {
     const target = this.#layerPath(layer.digest)
     if (this.#files.exists(target)) return target
+    if (layer.path === '')
+      throw new ImageError('ErrImagePull', `layer ${layer.digest} was removed during the pull`)
     await this.#verify(layer)
     const directory = this.temporaryPath()
     this.#files.makeDirectory(directory)
@@ -282,8 +327,12 @@ export class ImageStore implements ImageService {
     return target
   }
 
+  /** The rename keeps a half-deleted layer from being used. */
   #removeLayer(layer: string): void {
-    this.#files.remove(layer)
+    if (!this.#files.exists(layer)) return
+    const aside = this.temporaryPath()
+    this.#files.rename(layer, aside)
+    this.#files.remove(aside)
     this.#files.remove(this.#impliedPath(layer))
   }
 
@@ -306,13 +355,13 @@ export class ImageStore implements ImageService {
     }
   }
 
-  #image(id: string): Image | undefined {
+  #image(id: string, all = this.#names()): Image | undefined {
     const path = this.#imagePath(id)
     if (!this.#files.exists(path)) return undefined
     const stored = JSON.parse(this.#files.readText(path)) as StoredImage // unsafe: only `add` writes the file
     const layers = stored.layers.map((name) => `${this.#options.directory}/layers/${name}`)
     if (!layers.every((layer) => this.#files.exists(layer))) return undefined
-    const names = this.#namesOf(id)
+    const names = all.get(id) ?? []
     return {
       id,
       names: names.filter((name) => !name.includes('@')),
@@ -320,15 +369,25 @@ export class ImageStore implements ImageService {
       sizeBytes: stored.sizeBytes,
       config: { ...stored.config, volumes: stored.config.volumes ?? [] },
       layers,
+      architecture: stored.architecture,
+      addedMs: this.#files.stat(path)?.modifiedMs,
     }
   }
 
-  #namesOf(id: string): readonly string[] {
+  /** By image id. */
+  #names(): ReadonlyMap<string, readonly string[]> {
     const directory = `${this.#options.directory}/names`
-    return this.#files
-      .list(directory)
-      .filter((file) => !file.endsWith('.new') && this.#files.readText(`${directory}/${file}`).trim() === id)
-      .map(decodeURIComponent)
+    const found = new Map<string, readonly string[]>()
+    for (const file of this.#files.list(directory).filter((one) => !one.endsWith('.new'))) {
+      try {
+        const id = this.#files.readText(`${directory}/${file}`).trim()
+        found.set(id, [...(found.get(id) ?? []), decodeURIComponent(file)])
+      } catch (error) {
+        // Another process may have just removed it.
+        if (this.#files.exists(`${directory}/${file}`)) throw error
+      }
+    }
+    return found
   }
 
   #namePath(name: string): string {

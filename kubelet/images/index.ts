@@ -12,7 +12,8 @@ export { webImageNames } from './web-image.ts'
 
 export type ImagePlatform = Pick<Platform, 'clock' | 'crypto' | 'files' | 'log' | 'network' | 'processes'>
 
-export interface ImageStoreConfig extends Pick<RegistryOptions, 'environment' | 'hostGateway'> {
+export interface ImageStoreConfig
+  extends Pick<RegistryOptions, 'environment' | 'hostGateway' | 'hostLoopback' | 'loginFiles'> {
   /** May be shared by the nodes of a machine. */
   readonly directory: string
   /** `amd64`, `arm64` */
@@ -35,6 +36,8 @@ export function openImageStore(platform: ImagePlatform, config: ImageStoreConfig
     certificateAuthority: config.certificateAuthority,
     environment: config.environment,
     hostGateway: config.hostGateway,
+    hostLoopback: config.hostLoopback,
+    loginFiles: config.loginFiles,
   })
   return new ImageStore({ clock, files, processes, crypto, log, directory: config.directory, registry })
 }

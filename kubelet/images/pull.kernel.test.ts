@@ -135,3 +135,62 @@ t.test('errors name the proxy and the cause', async (t) => {
   await t.rejects(puller(directory, { NODE_EXTRA_CA_CERTS: undefined })('registry.test/app'), /certificate/)
   await t.rejects(puller(directory)('other.test/app'), /altnames/)
 })
+
+t.test('simultaneous pulls download a shared layer once, and parse the CAs once', async (t) => {
+  const directory = t.testdir()
+  latest = await publish('shared')
+  let secureClients = 0
+  const network: typeof platform.network = {
+    ...platform.network,
+    httpClient: (options) => {
+      if (options.tls) secureClients += 1
+      return platform.network.httpClient(options)
+    },
+  }
+  const url = `http://user:p%40ss@${proxyHost}`
+  const config = {
+    directory,
+    architecture: 'amd64',
+    certificateAuthority: ca.certificate,
+    environment: { HTTPS_PROXY: url, HTTP_PROXY: url },
+  }
+  // Two kubelets of one machine.
+  const stores = [process.pid, process.ppid].map((pid) =>
+    openImageStore({ ...platform, network, processes: { ...platform.processes, pid } }, config),
+  )
+  const { signal } = new AbortController()
+  const images = await Promise.all(
+    stores.flatMap((store) => ['a', 'b', 'c'].map((name) => store.pull(`registry.test/${name}`, { signal }))),
+  )
+  const layer = images[0]?.layers[0]?.slice(-16) ?? ''
+  t.equal(requests.filter((line) => line.startsWith(`GET cdn.test/sha256:${layer}`)).length, 1)
+  t.equal(secureClients, stores.length)
+  t.same(platform.files.list(`${directory}/tmp`), [])
+})
+
+t.test('a pull goes on for the second pod when the first is deleted', async (t) => {
+  const environment = { HTTP_PROXY: `http://user:p%40ss@${proxyHost}` }
+  const config = { directory: t.testdir(), architecture: 'amd64', environment }
+  const store = openImageStore(platform, { ...config, registryMirrors: { '*': ['http://mirror.test'] } })
+  const deleted = new AbortController()
+  const first = store.pull('app', { signal: deleted.signal })
+  const second = store.pull('app', { signal: new AbortController().signal })
+  deleted.abort(new Error('deleted'))
+  await t.rejects(first, /deleted/)
+  t.same((await second).names, ['docker.io/library/app:latest'])
+})
+
+t.test("a pull without a Secret logs in with the node's config.json", async (t) => {
+  const directory = t.testdir({
+    'config.json': JSON.stringify({ auths: { 'registry.test': { auth: btoa('node:secret') } } }),
+  })
+  const url = `http://user:p%40ss@${proxyHost}`
+  await openImageStore(platform, {
+    directory,
+    architecture: 'amd64',
+    certificateAuthority: ca.certificate,
+    environment: { HTTPS_PROXY: url, HTTP_PROXY: url },
+    loginFiles: [`${directory}/missing.json`, `${directory}/config.json`],
+  }).pull('registry.test/app', { signal: new AbortController().signal })
+  t.ok(requests.includes(`GET registry.test/token Basic ${btoa('node:secret')}`))
+})

@@ -80,8 +80,7 @@ async function registryWith(respond: Responder, mirrors: Readonly<Record<string,
   const fetch = async (name: string): Promise<FetchedImage> => {
     const options: Parameters<Registry['fetch']>[1] = {
       signal: new AbortController().signal,
-      hasLayer: () => false,
-      archivePath: () => '/tmp/layer',
+      storeLayer: (_, download) => download('/tmp/layer'),
     }
     let isSettled = false
     const fetching = registry.fetch(parseReference(name), options).finally(() => {
@@ -231,18 +230,27 @@ t.test('a mirror is tried before the registry', async (t) => {
 })
 
 t.test('only local registries use plain HTTP, and skedia.local has no endpoint', async (t) => {
-  t.same(endpointsOf(parseReference('localhost:5000/a'), {}), ['http://localhost:5000'])
-  t.same(endpointsOf(parseReference('nginx'), { '*': ['https://m/'] }), [
+  t.same(endpointsOf(parseReference('localhost:5000/a'), { mirrors: {} }), ['http://localhost:5000'])
+  t.same(endpointsOf(parseReference('nginx'), { mirrors: { '*': ['https://m/'] } }), [
     'https://m',
     'https://registry-1.docker.io',
   ])
   const gateway = '10.64.0.1'
-  t.same(endpointsOf(parseReference('10.64.0.1:5000/a'), {}, gateway), [
+  t.same(endpointsOf(parseReference('10.64.0.1:5000/a'), { mirrors: {}, hostGateway: gateway }), [
     'https://10.64.0.1:5000',
     'http://10.64.0.1:5000',
   ])
-  t.same(endpointsOf(parseReference('127.example/a'), {}, gateway), ['https://127.example'])
-  t.same(endpointsOf(parseReference('skedia.local/web'), {}), [])
+  t.same(endpointsOf(parseReference('127.example/a'), { mirrors: {}, hostGateway: gateway }), [
+    'https://127.example',
+  ])
+  t.same(endpointsOf(parseReference('skedia.local/web'), { mirrors: {} }), [])
+  const node = { mirrors: { 'docker.io': ['http://127.0.0.1:5001'] }, hostLoopback: '10.64.127.2' }
+  t.same(endpointsOf(parseReference('localhost:5000/a'), node), [
+    'http://localhost:5000',
+    'http://10.64.127.2:5000',
+  ])
+  t.same(endpointsOf(parseReference('host.skedia.internal:5000/a'), node), ['http://10.64.127.2:5000'])
+  t.equal(endpointsOf(parseReference('nginx'), node)[1], 'http://10.64.127.2:5001')
   const { fetch } = await registryWith(asUsual)
   await t.rejects(
     fetch('skedia.local/other:1'),

@@ -2,38 +2,34 @@
  * A pull client for the OCI distribution protocol.
  *
  * Mirrors are tried in order, then the registry itself; the error lists every endpoint's failure. Registries
- * use HTTPS, except on loopback and, as a fallback, at the host gateway.
+ * use HTTPS, except on loopback and, as a fallback, at the host gateway. A node has its own loopback, so the
+ * host's is tried after it.
  * Source: OCI distribution-spec "Pull"; Docker token authentication.
  */
 import { messageOf } from '../../platform/assert.ts'
 import type { Clock } from '../../platform/clock.ts'
 import { sleep, withDeadline } from '../../platform/clock.ts'
 import type { Crypto } from '../../platform/crypto.ts'
-import type { Files } from '../../platform/files.ts'
-import type { HttpClient, HttpClientResponse, Network } from '../../platform/network.ts'
+import type { HttpClient, HttpClientResponse } from '../../platform/network.ts'
 import { readAll } from '../../platform/read-all.ts'
 import { ImageError, type RegistryCredentials } from './image-service.ts'
 import { digestOf, type LayerArchive } from './blob.ts'
+import { credentialsInConfig } from './credentials.ts'
 import { downloadLayer } from './layer-download.ts'
 import { type Descriptor, mediaTypes, parseManifest, pickPlatform } from './manifest.ts'
-import { type Environment, isLoopback, proxyFor } from './proxy-rules.ts'
+import { isLoopback } from './proxy-rules.ts'
 import type { ImageReference } from './reference.ts'
+import { createRegistryClient, type RegistryClientOptions } from './registry-client.ts'
 
-export interface RegistryOptions {
+export interface RegistryOptions extends RegistryClientOptions {
   readonly clock: Clock
   readonly crypto: Crypto
-  readonly files: Files
-  readonly network: Network
   /** The OCI name, such as `amd64`. */
   readonly architecture: string
   /** Mirror URLs by registry. `*` matches every registry. */
   readonly mirrors: Readonly<Record<string, readonly string[]>>
-  /** PEM CA certificates to trust in addition to the system's. */
-  readonly certificateAuthority: string | undefined
-  /** The source of the proxy variables, SSL_CERT_FILE and NODE_EXTRA_CA_CERTS. */
-  readonly environment?: Environment | undefined
-  /** The host's address as seen from the node. Like loopback, it is never proxied and may use plain HTTP. */
-  readonly hostGateway?: string | undefined
+  /** Docker `config.json` files, for a pull without credentials. They need not exist. */
+  readonly loginFiles?: readonly string[] | undefined
 }
 
 export interface FetchedImage {
@@ -47,9 +43,8 @@ export interface FetchOptions {
   readonly signal: AbortSignal
   /** The manifest digests of the local copy of the image. */
   readonly localDigests?: readonly string[] | undefined
-  readonly hasLayer: (digest: string) => boolean
-  /** The download path of a layer. Bytes that are already there are not fetched again. */
-  readonly archivePath: (digest: string) => string
+  /** Stores a layer. If it is missing, `download` completes the file at a path, and keeps what is there. */
+  readonly storeLayer: (digest: string, download: (path: string) => Promise<void>) => Promise<void>
 }
 
 export interface Registry {
@@ -59,9 +54,9 @@ export interface Registry {
 
 /** The pseudo-registry of images that are built in or added by `skedia image load`. */
 export const localRegistry = 'skedia.local'
+const hostName = 'host.skedia.internal'
 const documentBytesMax = 4 * 1024 * 1024
 const requestTimeoutMs = 30_000
-const layersAtOnce = 3
 const redirectsMax = 5
 const busyTriesMax = 6
 const busyWaitMs = 1000
@@ -76,15 +71,6 @@ const manifestTypes = [
   mediaTypes.dockerList,
 ].join(', ')
 
-/** Debian, Fedora (two generations), openSUSE and Alpine. */
-const systemCaBundles = [
-  '/etc/ssl/certs/ca-certificates.crt',
-  '/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem',
-  '/etc/pki/tls/certs/ca-bundle.crt',
-  '/etc/ssl/ca-bundle.pem',
-  '/etc/ssl/cert.pem',
-] as const
-
 interface RegistryRequest {
   readonly method?: 'GET' | 'HEAD'
   readonly accept: string
@@ -96,20 +82,21 @@ interface RegistryRequest {
 
 /** Connections are opened only by `fetch`. */
 export function createRegistry(options: RegistryOptions): Registry {
+  const client = createRegistryClient(options)
   return {
     fetch: async (reference, fetchOptions) => {
-      const endpoints = endpointsOf(reference, options.mirrors, options.hostGateway)
+      const credentials = fetchOptions.credentials ?? nodeCredentials(options, reference)
       const failures: string[] = []
-      for (const endpoint of endpoints) {
-        const session = new Session(options, endpoint, reference, fetchOptions)
+      for (const endpoint of endpointsOf(reference, options)) {
         try {
-          return await session.fetch()
+          return await new Session({ ...options, client }, endpoint, reference, {
+            ...fetchOptions,
+            credentials,
+          }).fetch()
         } catch (error) {
           if (fetchOptions.signal.aborted) throw error
           failures.push(`${endpoint}: ${messageOf(error)}`)
           if (error instanceof ImageError && error.reason !== 'ErrImagePull') throw error
-        } finally {
-          session.close()
         }
       }
       throw new ImageError('ErrImagePull', failureText(reference, failures))
@@ -117,69 +104,76 @@ export function createRegistry(options: RegistryOptions): Registry {
   }
 }
 
-function failureText(reference: ImageReference, failures: readonly string[]): string {
-  if (reference.registry === localRegistry && failures.length === 0) {
+/** @throws ImageError if a file is malformed */
+function nodeCredentials(
+  { files, loginFiles = [] }: RegistryOptions,
+  reference: ImageReference,
+): RegistryCredentials | undefined {
+  return loginFiles.flatMap((path) => {
+    try {
+      return files.exists(path) ? credentialsInConfig(reference, files.readText(path)) : []
+    } catch {
+      // The parser's message would quote the file.
+      throw new ImageError('ErrImagePull', `cannot read ${path} as a Docker config.json`)
+    }
+  })[0]
+}
+
+function failureText({ registry }: ImageReference, failures: readonly string[]): string {
+  if (registry === localRegistry && failures.length === 0) {
     return `the image is not on this node, and ${localRegistry} images cannot be pulled: add it with "skedia image load <archive>"`
   }
-  return `${failures.join('; ')}; check the name, add the image with "skedia image load <archive>" or "skedia image import <name>", or set --registry-mirror`
+  const advice = isLoopback(registry.replace(/:\d+$/, ''))
+    ? `check that a registry listens on the host's ${registry} and has the image`
+    : 'check the name, add the image with "skedia image load <archive>" or "skedia image import <name>", or set --registry-mirror'
+  return `${failures.join('; ')}; ${advice}`
 }
 
 /** The base URLs to try: mirrors first, then the registry. */
 export function endpointsOf(
-  reference: ImageReference,
-  mirrors: RegistryOptions['mirrors'],
-  hostGateway?: string,
+  { registry }: ImageReference,
+  { mirrors, hostGateway, hostLoopback }: Pick<RegistryOptions, 'mirrors' | 'hostGateway' | 'hostLoopback'>,
 ): readonly string[] {
-  const { registry } = reference
+  const own = (): readonly string[] => {
+    if (registry === localRegistry) return []
+    if (registry === 'docker.io') return ['https://registry-1.docker.io']
+    const hostname = registry.replace(/:\d+$/, '')
+    if (hostname === hostGateway) return [`https://${registry}`, `http://${registry}`]
+    return [`${isLoopback(hostname) || hostname === hostName ? 'http' : 'https'}://${registry}`]
+  }
   const configured = [...(mirrors[registry] ?? []), ...(mirrors['*'] ?? [])]
-  const tried = configured.map((endpoint) => endpoint.replace(/\/$/, ''))
-  if (registry === localRegistry) return tried
-  if (registry === 'docker.io') return [...tried, 'https://registry-1.docker.io']
-  const hostname = registry.replace(/:\d+$/, '')
-  if (hostname === hostGateway) return [...tried, `https://${registry}`, `http://${registry}`]
-  return [...tried, `${isLoopback(hostname) ? 'http' : 'https'}://${registry}`]
+  const all = [...configured, ...own()].flatMap((url) => [
+    ...(hostLoopback && new URL(url).hostname === hostName ? [] : [url]),
+    onHost(url, hostLoopback),
+  ])
+  return [...new Set(all.map((url) => url.replace(/\/$/, '')))]
 }
 
-function createClient(options: RegistryOptions): HttpClient {
-  const { files, network, environment = {}, hostGateway } = options
-  const exists = (path: string | undefined): path is string => path !== undefined && files.exists(path)
-  const paths = [
-    systemCaBundles.find(exists),
-    environment['SSL_CERT_FILE'],
-    environment['NODE_EXTRA_CA_CERTS'],
-  ]
-  const bundles = [
-    options.certificateAuthority ?? '',
-    ...paths.filter(exists).map((path) => files.readText(path)),
-  ]
-  const certificateAuthority = bundles.join('\n').trim()
-  return network.httpClient({
-    tls: certificateAuthority === '' ? undefined : { certificateAuthority },
-    connectTimeoutMs: 10_000,
-    proxyFor: (url) => (url.hostname === hostGateway ? undefined : proxyFor(environment, url)),
-  })
+/** Moves a plain HTTP URL from the node's loopback to the host's. */
+function onHost(text: string, hostLoopback: string | undefined): string {
+  const url = new URL(text)
+  const isLocal = url.protocol === 'http:' && (isLoopback(url.hostname) || url.hostname === hostName)
+  if (hostLoopback === undefined || !isLocal) return text
+  url.hostname = hostLoopback
+  return url.href
 }
+
+type SessionOptions = RegistryOptions & { readonly client: Pick<HttpClient, 'request'> }
 
 /** Pulls one image from one endpoint. */
 class Session {
-  readonly #options: RegistryOptions
+  readonly #options: SessionOptions
   readonly #endpoint: string
   readonly #reference: ImageReference
   readonly #fetch: FetchOptions
-  readonly #client: HttpClient
   /** Authorization headers by origin. */
   readonly #authorizations = new Map<string, string>()
 
-  constructor(options: RegistryOptions, endpoint: string, reference: ImageReference, fetch: FetchOptions) {
+  constructor(options: SessionOptions, endpoint: string, reference: ImageReference, fetch: FetchOptions) {
     this.#options = options
     this.#endpoint = endpoint
     this.#reference = reference
     this.#fetch = fetch
-    this.#client = createClient(options)
-  }
-
-  close(): void {
-    this.#client.close()
   }
 
   async fetch(): Promise<FetchedImage | undefined> {
@@ -257,29 +251,27 @@ class Session {
     })
   }
 
-  /** Downloads each missing layer once, with limited concurrency. */
+  /** The store limits how many download at once. After a failure, no further download starts. */
   async #layers(wanted: readonly Descriptor[]): Promise<readonly LayerArchive[]> {
-    const missing = [...new Map(wanted.map((layer) => [layer.digest, layer])).values()].filter(
-      (layer) => !this.#fetch.hasLayer(layer.digest),
+    const failures: unknown[] = []
+    const store = (layer: Descriptor): Promise<void> =>
+      this.#fetch.storeLayer(layer.digest, (path) =>
+        failures.length > 0 ? Promise.reject(failures[0]) : this.#layer(layer, path),
+      )
+    const distinct = new Map(wanted.map((layer) => [layer.digest, layer]))
+    await Promise.all(
+      [...distinct.values()].map((layer) => store(layer).catch((error) => failures.push(error))),
     )
-    const fetched = new Set(missing.map((layer) => layer.digest))
-    const worker = async () => {
-      for (let layer = missing.shift(); layer !== undefined; layer = missing.shift()) await this.#layer(layer)
-    }
-    await Promise.all(Array.from({ length: layersAtOnce }, worker))
-    return wanted.map(({ digest, size }) => ({
-      digest,
-      path: fetched.has(digest) ? this.#fetch.archivePath(digest) : '',
-      sizeBytes: size,
-    }))
+    if (failures.length > 0) throw failures[0]
+    return wanted.map(({ digest, size }) => ({ digest, path: '', sizeBytes: size }))
   }
 
-  async #layer({ digest, size }: Descriptor): Promise<void> {
+  async #layer({ digest, size }: Descriptor, path: string): Promise<void> {
     const { clock, files } = this.#options
     await downloadLayer({
       clock,
       files,
-      path: this.#fetch.archivePath(digest),
+      path,
       sizeBytes: size,
       signal: this.#fetch.signal,
       get: (position, signal) => this.#request(`blobs/${digest}`, { accept: '*/*', position, signal }),
@@ -302,7 +294,7 @@ class Session {
     for (let busyTries = 0; ; ) {
       const { origin } = new URL(url)
       const authorization = this.#authorizations.get(origin)
-      const response = await this.#client.request({
+      const response = await this.#options.client.request({
         method,
         url,
         headers: {
@@ -321,7 +313,7 @@ class Session {
       const canRetry = busyTries < busyTriesMax && clock.monotonicMs() + waitMs < retryUntilMs
       if (status >= 300 && status < 400 && headers.location !== undefined && redirects < redirectsMax) {
         redirects += 1
-        url = new URL(headers.location, url).toString()
+        url = this.#followed(new URL(headers.location, url).href)
       } else if (status === 401 && challenge !== undefined && !challenged.has(origin)) {
         // The pod's credentials are for this registry, not for a host that it redirects to.
         const credentials = origin === new URL(start).origin ? this.#fetch.credentials : undefined
@@ -340,6 +332,12 @@ class Session {
         url = start
       } else throw new ImageError('ErrImagePull', statusText(status, path, body))
     }
+  }
+
+  /** A registry on the host means the host when it refers to localhost. */
+  #followed(url: string): string {
+    const { hostLoopback } = this.#options
+    return new URL(this.#endpoint).hostname === hostLoopback ? onHost(url, hostLoopback) : url
   }
 
   /** Uses Retry-After (seconds or a date) if present, and exponential backoff otherwise. */
@@ -380,11 +378,11 @@ class Session {
         'ErrImagePull',
         `the registry's authentication challenge has no realm: ${challenge}`,
       )
-    const url = new URL(realm)
+    const url = new URL(this.#followed(realm))
     const service = parameters.get('service')
     if (service) url.searchParams.set('service', service)
     url.searchParams.set('scope', parameters.get('scope') ?? `repository:${this.#reference.repository}:pull`)
-    const response = await this.#client.request({
+    const response = await this.#options.client.request({
       method: 'GET',
       url: url.toString(),
       headers: basic === undefined ? {} : { authorization: basic },

@@ -30,7 +30,7 @@ export interface CniNetworkOptions {
   readonly bridge: string
   readonly mtu: number | undefined
   /** Connects to 127.0.0.1 inside the network namespace at `networkPath`. */
-  readonly connectInside: (networkPath: string, port: number) => PodConnection
+  readonly connectInside: (networkPath: string, port: number) => Promise<PodConnection>
 }
 
 interface StoredSandbox {
@@ -119,7 +119,7 @@ class CniNetwork implements PodNetwork {
     return this.#readAll().map((stored) => this.#sandboxOf(stored, this.#isIntact(stored, mounts)))
   }
 
-  async get(request: PodHttpRequest): Promise<{ readonly status: number; readonly body: string }> {
+  async get(request: PodHttpRequest): Promise<{ readonly status: number }> {
     return await httpGet(this.#options, request)
   }
 
@@ -135,7 +135,7 @@ class CniNetwork implements PodNetwork {
     } catch (error) {
       if (inside === undefined || !isRefused(error)) throw error
       const { networkPath } = inside.namespaces
-      if (networkPath !== undefined) return connectInside(networkPath, port)
+      if (networkPath !== undefined) return await connectInside(networkPath, port)
       return await network.dialBytes({ address: { host: '127.0.0.1', port }, timeoutMs, signal })
     }
   }

@@ -1,18 +1,24 @@
-/** The HTTP GET of probes and hooks. It follows same-host redirects and does not verify certificates. */
+/**
+ * The HTTP GET of probes and hooks. It follows same-host redirects and does not verify certificates. The
+ * status alone decides, so it does not wait for the body.
+ */
 import { type Clock, withDeadline } from '../../platform/clock.ts'
 import type { HttpClient, Network } from '../../platform/network.ts'
 import type { PodHttpRequest } from './pod-network.ts'
 
 const redirectsMax = 10
-const bodyBytesMax = 10 * 1024
 
 /** @throws NetworkError, DeadlineExceeded */
 export async function httpGet(
   platform: { readonly clock: Clock; readonly network: Network },
   request: PodHttpRequest,
-): Promise<{ readonly status: number; readonly body: string }> {
+): Promise<{ readonly status: number }> {
   const { url, timeoutMs, signal } = request
-  const client = platform.network.httpClient({ tls: { isUnverified: true }, connectTimeoutMs: timeoutMs })
+  const client = platform.network.httpClient({
+    tls: { isUnverified: true },
+    connectTimeoutMs: timeoutMs,
+    isLenient: true,
+  })
   try {
     return await withDeadline(
       { clock: platform.clock, timeoutMs, attempted: `Get "${url}"`, parent: signal },
@@ -27,18 +33,13 @@ async function follow(client: HttpClient, request: PodHttpRequest, signal: Abort
   let url = request.url
   for (let step = 0; step <= redirectsMax; step += 1) {
     const response = await client.request({ method: 'GET', url, headers: request.headers, signal })
-    const location = response.headers.location
-    if (response.status >= 300 && response.status < 400 && location !== undefined) {
-      const next = new URL(location, url)
-      response.body.cancel()
-      // A redirect to another host is not followed; its own status is the result.
-      if (next.hostname !== new URL(url).hostname) return { status: response.status, body: '' }
-      url = next.toString()
-      continue
-    }
-    const chunk = await response.body.read()
+    const { status, headers } = response
     response.body.cancel()
-    return { status: response.status, body: new TextDecoder().decode(chunk?.subarray(0, bodyBytesMax)) }
+    const next =
+      status >= 300 && status < 400 && headers.location ? new URL(headers.location, url) : undefined
+    // A redirect to another host is not followed; its own status is the result.
+    if (next?.hostname !== new URL(url).hostname) return { status }
+    url = next.toString()
   }
-  return { status: 310, body: `stopped after ${redirectsMax} redirects` }
+  return { status: 310 }
 }

@@ -59,7 +59,7 @@ export interface PodNetwork {
   /** Whether the sandbox's pause process has exited, if it has one. */
   hasEnded?(sandboxId: string): boolean
   /** Sends a probe's or hook's HTTP GET. @throws NetworkError, DeadlineExceeded */
-  get(request: PodHttpRequest): Promise<{ readonly status: number; readonly body: string }>
+  get(request: PodHttpRequest): Promise<{ readonly status: number }>
   /** Runs a gRPC health check. @throws Error with a message for the probe's event */
   checkHealth(request: HealthRequest): Promise<void>
   /**

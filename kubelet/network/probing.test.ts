@@ -15,12 +15,41 @@ t.test('an HTTPS probe accepts any certificate', async (t) => {
   const listener = await network.listenHttp({
     address,
     tls: { certificateAuthority: ca.certificate, ...leaf },
-    handler: { request: async ({ headers }) => ({ status: 200, headers: {}, body: headers['user-agent'] }) },
+    handler: {
+      request: async ({ headers }) => ({
+        status: headers['user-agent'] === 'kube-probe/1.33' ? 200 : 400,
+        headers: {},
+      }),
+    },
   })
   const url = `https://127.0.0.1:${listener.address.port}/readyz`
   const request = { url, headers: { 'user-agent': 'kube-probe/1.33' }, timeoutMs: 5000, signal }
-  t.same(await httpGet({ clock, network }, request), { status: 200, body: 'kube-probe/1.33' })
+  t.same(await httpGet({ clock, network }, request), { status: 200 })
   await listener.close()
+})
+
+t.test('an HTTP probe takes the status of a server that breaks the rules', async (t) => {
+  const responses = {
+    'bare line feeds': 'HTTP/1.1 200 OK\nContent-Type: text/plain\n\nok\n',
+    'a body that never comes': 'HTTP/1.1 200 OK\r\nContent-Length: 10\r\n\r\n',
+    'more body than announced': 'HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nokay\n',
+    'a very large header': `HTTP/1.0 200 OK\r\nSet-Cookie: ${'a'.repeat(100_000)}\r\n\r\n`,
+    'no reason phrase': 'HTTP/1.1 200\r\n\r\n',
+  }
+  for (const [name, text] of Object.entries(responses)) {
+    const listener = await network.listenBytes({
+      address,
+      onConnection: (connection) => void connection.write(new TextEncoder().encode(text)),
+    })
+    const request = {
+      url: `http://127.0.0.1:${listener.address.port}/`,
+      headers: {},
+      timeoutMs: 30_000,
+      signal,
+    }
+    t.same(await httpGet({ clock, network }, request).catch(String), { status: 200 }, name)
+    await listener.close()
+  }
 })
 
 t.test('a gRPC probe distinguishes serving, not serving and unimplemented', async (t) => {

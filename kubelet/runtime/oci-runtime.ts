@@ -207,7 +207,7 @@ export interface ExecSession {
   endInput(): void
   resize(size: { readonly width: number; readonly height: number }): void
   readonly exited: Promise<number>
-  /** Sends SIGKILL. */
+  /** The client has gone. The command gets SIGHUP, as when a terminal closes. */
   close(): void
 }
 

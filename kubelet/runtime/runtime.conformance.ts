@@ -22,13 +22,8 @@ function starting(node: RealNode): void {
     const readinessProbe = { httpGet: { port: 8080 }, periodSeconds: 1 }
     await node.create('web', { containers: [containerOf('web', { readinessProbe })] })
     const pod = await node.untilPod('web', 'to be ready', isPodReady)
-    const { body } = await node.host.network.get({
-      url: `http://${pod.status?.podIP}:8080/`,
-      headers: {},
-      timeoutMs: 5000,
-      signal: new AbortController().signal,
-    })
-    t.equal(body, 'web version 1 on pod web\n')
+    const body = await node.shell(`busybox wget -Y off -qO- http://${pod.status?.podIP}:8080/`)
+    t.equal(body, 'web version 1 on pod web')
     t.match(
       await node.logOf('web', 'web'),
       /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d+(Z|[+-]\d\d:\d\d) stdout F web version 1 listening on port 8080 as web\n/,

@@ -1,10 +1,12 @@
 /**
  * `kubectl port-forward` over SPDY, directly or tunneled through a WebSocket. Each forwarded connection has
  * two streams: `data`, which is connected to the pod's port, and `error`, on which the kubelet reports
- * failures.
+ * failures. kubectl ends the whole session at the first such report, so there is none for a connection that
+ * the server resets, or that it refuses while it restarts.
  * Source: KEP-4006; kubelet `portforward/httpstream.go`.
  */
 import { messageOf } from '../../platform/assert.ts'
+import type { Clock } from '../../platform/clock.ts'
 import type { TaskGroup } from '../../platform/tasks.ts'
 import type { PodConnection } from '../network/pod-network.ts'
 import type { SpdyEvent, SpdySession } from './spdy-session.ts'
@@ -16,12 +18,19 @@ export const tunnelProtocol = `SPDY/3.1+${portForwardProtocol}`
 
 const dialTimeoutMs = 10_000
 const streamsMax = 1000
+/** SPDY has no flow control here. Above this backlog for one connection, all of them wait. */
+const backlogBytesMax = 4 * 1024 * 1024
+/** The connection is then dropped if its server reads nothing for this long. */
+const stallMs = 15_000
 
 export interface PortForwardOptions {
-  /** Connects to a port of the pod. */
+  readonly clock: Clock
+  /** Connects to a port of the pod. @throws PodGone, Error */
   readonly dial: (port: number, timeoutMs: number) => Promise<PodConnection>
   readonly tasks: TaskGroup
 }
+
+export class PodGone extends Error {}
 
 /** The message for the error stream. */
 export function forwardingProblem(port: number, error: unknown): string {
@@ -36,8 +45,11 @@ export async function servePortForward(session: SpdySession, options: PortForwar
 interface Forwarded {
   /** Set once the connection to the pod is established. */
   pod: PodConnection | undefined
-  /** Settles when the dial completes. Writes wait for it. */
+  /** Settles when the dial and all queued writes have completed. */
   writing: Promise<void>
+  backlogBytes: number
+  /** Called when the backlog shrinks, or the connection ends. */
+  onProgress: () => void
   isClosed: boolean
 }
 
@@ -47,6 +59,8 @@ class Tunnel {
   /** Error streams by request, waiting for their data stream. */
   readonly #errorStreams = new Map<string, number>()
   readonly #forwarded = new Map<number, Forwarded>()
+  /** The ports that have accepted a connection. */
+  readonly #servedPorts = new Set<number>()
 
   constructor(session: SpdySession, options: PortForwardOptions) {
     this.#session = session
@@ -58,16 +72,16 @@ class Tunnel {
       for (let event = await this.#session.read(); event !== undefined; event = await this.#session.read())
         await this.#handle(event)
     } finally {
-      for (const { pod } of this.#forwarded.values()) pod?.cancel()
+      for (const streamId of this.#forwarded.keys()) this.#end(streamId)
       await this.#session.close()
     }
   }
 
   async #handle(event: SpdyEvent): Promise<void> {
     if (event.kind === 'opened') this.#open(event.streamId, event.headers)
-    else if (event.kind === 'data') await this.#forward(event.streamId, (pod) => pod.write(event.bytes))
+    else if (event.kind === 'data') await this.#forward(event.streamId, event.bytes)
     else if (event.isReset) this.#end(event.streamId)
-    else await this.#forward(event.streamId, async (pod) => pod.end())
+    else await this.#forward(event.streamId, undefined)
   }
 
   #open(streamId: number, headers: ReadonlyMap<string, string>): void {
@@ -79,13 +93,21 @@ class Tunnel {
     const errorStream = this.#errorStreams.get(request)
     this.#errorStreams.delete(request)
     if (errorStream === undefined || this.#forwarded.size >= streamsMax) return
-    const forwarded: Forwarded = { pod: undefined, writing: Promise.resolve(), isClosed: false }
+    const forwarded: Forwarded = {
+      pod: undefined,
+      writing: Promise.resolve(),
+      backlogBytes: 0,
+      onProgress: () => {},
+      isClosed: false,
+    }
     this.#forwarded.set(streamId, forwarded)
     const port = Number(headers.get('port'))
     const opening = this.#options.dial(port, dialTimeoutMs)
     forwarded.writing = opening.then(
       (pod) => {
         forwarded.pod = pod
+        this.#servedPorts.add(port)
+        if (forwarded.isClosed) pod.cancel()
       },
       () => {}, // reported on the error stream by #pump
     )
@@ -106,22 +128,32 @@ class Tunnel {
       for (let bytes = await pod.read(); bytes !== undefined; bytes = await pod.read())
         await this.#session.write(streamId, bytes)
     } catch (error) {
-      problem = forwardingProblem(port, error)
+      if (error instanceof PodGone || !this.#servedPorts.has(port)) problem = forwardingProblem(port, error)
     }
     this.#end(streamId)
     await this.#session.end(streamId).catch(() => undefined)
     await this.#session.end(errorStream, new TextEncoder().encode(problem)).catch(() => undefined)
   }
 
-  /** Forwards client data in order. The tunnel waits for each write, which applies backpressure. */
-  async #forward(streamId: number, act: (pod: PodConnection) => Promise<void>): Promise<void> {
+  /** Queues client data, or its end, and waits while the backlog is too long. */
+  async #forward(streamId: number, bytes: Uint8Array | undefined): Promise<void> {
     const forwarded = this.#forwarded.get(streamId)
     if (forwarded === undefined) return
-    await forwarded.writing
-    try {
-      if (forwarded.pod) await act(forwarded.pod)
-    } catch {
-      this.#end(streamId)
+    const copy = bytes?.slice()
+    forwarded.backlogBytes += copy?.length ?? 0
+    forwarded.writing = forwarded.writing.then(async () => {
+      // After a failed write, the server's response can still be read.
+      if (copy) await forwarded.pod?.write(copy).catch(() => undefined)
+      else forwarded.pod?.end()
+      forwarded.backlogBytes -= copy?.length ?? 0
+      forwarded.onProgress()
+    })
+    while (forwarded.backlogBytes > backlogBytesMax && !forwarded.isClosed) {
+      const timer = this.#options.clock.setTimer(stallMs, () => this.#end(streamId))
+      await new Promise<void>((resolve) => {
+        forwarded.onProgress = resolve
+      })
+      timer.cancel()
     }
   }
 
@@ -129,6 +161,7 @@ class Tunnel {
     const forwarded = this.#forwarded.get(streamId)
     if (forwarded === undefined || forwarded.isClosed) return
     forwarded.isClosed = true
+    forwarded.onProgress()
     forwarded.pod?.cancel()
     this.#forwarded.delete(streamId)
   }

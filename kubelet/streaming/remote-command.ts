@@ -20,6 +20,7 @@ export async function serveExec(streams: CommandStreams, session: ExecSession): 
     session.close()
     await streams.finish({ kind: 'failed', message: messageOf(error) }).catch(() => undefined)
   }
+  session.close()
   await streams.close()
   await input
 }

@@ -21,6 +21,7 @@ import { configz, nodeLogs, runningPods } from './introspection.ts'
 import { LogSource } from './logs.ts'
 import { isEnabled, wantedStreams } from './command-streams.ts'
 import { permissionsFor } from './permissions.ts'
+import { PodGone } from './port-forward.ts'
 import { portsOf } from './port-channels.ts'
 import { relayStream } from './relay.ts'
 import { serveAttach, serveExec } from './remote-command.ts'
@@ -173,10 +174,14 @@ class KubeletServer {
     const dial = async (port: number, timeoutMs: number): Promise<PodConnection> => {
       // The session outlives the pod, whose IP is then unreachable or belongs to another pod.
       const isRunning = (await runtime.list(sandbox.podUid)).some(({ state }) => state === 'running')
-      if (!isRunning || worker.sandbox?.id !== sandbox.id) throw new Error(`pod "${name}" is not running`)
+      if (!isRunning || worker.sandbox?.id !== sandbox.id) throw new PodGone(`pod "${name}" is not running`)
       return await network.dial({ host, port, timeoutMs, signal, inside: sandbox })
     }
-    return upgradePortForward(request, query, { dial, tasks: this.#tasks })
+    return upgradePortForward(request, query, {
+      clock: this.#context.platform.clock,
+      dial,
+      tasks: this.#tasks,
+    })
   }
 
   async #exec({ path, query, request }: UpgradeRequest): Promise<HttpResponse | HttpUpgrade | Refusal> {

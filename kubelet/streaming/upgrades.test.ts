@@ -198,7 +198,11 @@ function forward(headers: Readonly<Record<string, string>>, query: string): Http
     if (port !== 80) throw new Error('connection refused')
     return shoutingPort()
   }
-  return upgradePortForward(requestWith(headers), new URLSearchParams(query), { dial, tasks })
+  return upgradePortForward(requestWith(headers), new URLSearchParams(query), {
+    clock: createNodeClock(),
+    dial,
+    tasks,
+  })
 }
 
 void t.test('port-forward over SPDY forwards data and reports dial errors', async (t) => {

@@ -9,6 +9,7 @@ import { installClinic } from '../../../platform/node/profiling/clinic.ts'
 import { skipFile } from '../../../platform/testing/skip.ts'
 import { testTimeoutMs } from '../cluster.ts'
 import { hasKubectl } from '../user.ts'
+import { checkExec, checkPortForward, checkProbes, startRudePod } from './rude-programs.ts'
 import { Terminal } from './terminal.ts'
 
 if (!hasKubectl()) skipFile(t, 'needs kubectl')
@@ -65,6 +66,12 @@ await step('an image is pulled by name and a claim is provisioned', async (t) =>
 await step('logs and exec work', async (t) => {
   await eventually(t, 'kubectl logs deploy/web', /listening on port 8080/)
   t.equal(await run('echo saved | kubectl exec -i deploy/web -- tee /data/file'), 'saved')
+})
+
+await step('probes, exec and port-forward cope with badly behaved programs', async (t) => {
+  await startRudePod(terminal)
+  for (const check of [checkPortForward, checkExec, checkProbes]) await check(t, terminal)
+  await run('kubectl delete pod rude')
 })
 
 await step('a pod reaches a Service on another node by name', (t) => eventually(t, fetchWeb, webPage))

@@ -1,13 +1,15 @@
 /**
  * Runs in new network and mount namespaces and makes them look like a user's machine: a stub resolver on
- * 127.0.0.53 as with systemd-resolved, Docker's FORWARD policy, and an HTTPS registry at `registry.test`.
+ * 127.0.0.53 as with systemd-resolved, Docker's FORWARD policy, and a distant HTTPS registry at `registry.test`.
  * It prints one line when it is ready, and exits when its standard input closes.
  */
 import { execFileSync } from 'node:child_process'
 import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { createReadStream, readFileSync, statSync, writeFileSync } from 'node:fs'
+import type { IncomingMessage, ServerResponse } from 'node:http'
 import { createServer } from 'node:https'
+import { createServer as createTcpServer } from 'node:net'
 import dns from 'dns-packet'
 import { writeLayout } from '../../../kubelet/images/image-build.ts'
 import { createCa, issueCertificate } from '../../../platform/node/certificates.ts'
@@ -15,6 +17,8 @@ import { createNodePlatform } from '../../../platform/node/platform.ts'
 import { debianImage } from '../workloads/debian-images.ts'
 
 const registry = { name: 'registry.test', address: '198.51.100.1' }
+/** Of every response, and of the TLS handshake. */
+const latencyMs = 300
 
 writeFileSync('resolv.conf', 'nameserver 127.0.0.53\n')
 execFileSync('sh', [
@@ -53,7 +57,10 @@ await writeLayout(createNodePlatform({ component: 'registry', logLevel: 'silent'
   debianImage('node'),
 ])
 const [manifest] = JSON.parse(readFileSync('layout/index.json', 'utf8')).manifests
-const server = createServer({ cert: certificate, key: privateKey }, ({ url = '' }, response) => {
+const server = createServer({ cert: certificate, key: privateKey }, (request, response) => {
+  setTimeout(respond, latencyMs, request, response)
+})
+function respond({ url = '' }: IncomingMessage, response: ServerResponse): void {
   const digest = url === '/v2/node/manifests/1' ? manifest.digest : /sha256:\w+$/.exec(url)?.[0]
   if (digest === undefined) return void response.writeHead(url === '/v2/' ? 200 : 404).end()
   const path = `layout/blobs/${digest.replace(':', '/')}`
@@ -63,8 +70,11 @@ const server = createServer({ cert: certificate, key: privateKey }, ({ url = '' 
     'docker-content-digest': digest,
   })
   createReadStream(path).pipe(response)
+}
+const door = createTcpServer({ pauseOnConnect: true }, (socket) => {
+  setTimeout(() => server.emit('connection', socket), latencyMs)
 })
-await once(server.listen(443, registry.address), 'listening')
+await once(door.listen(443, registry.address), 'listening')
 
 console.log('ready')
 process.stdin.on('end', () => process.exit()).resume()

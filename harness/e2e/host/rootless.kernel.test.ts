@@ -1,7 +1,7 @@
 /** Real containers for an ordinary user. cgroup delegation needs systemd, so only the VM test covers it. */
 import t from 'tap'
 import { enterUserMachine, proxyPort, userId } from './user-machine.ts'
-import { checkWorkload, upFlags } from './workload.ts'
+import { checkHost, checkWorkload, upFlags } from './workload.ts'
 
 const machine = await enterUserMachine(t)
 const { home, layout, sh, until } = machine
@@ -22,6 +22,33 @@ await t.test('up runs rootless containers and states what it cannot enforce', li
   await checkWorkload(t, machine)
 })
 
+await t.test(
+  "ports, a registry and a name connect the cluster with the user's machine",
+  limits,
+  async (t) => {
+    await checkHost(t, machine)
+    const [, advice] =
+      /run "(.*)"/.exec(await until('kubectl events --for service/server | grep privileged')) ?? []
+    await sh(String(advice))
+    t.match(
+      await until('busybox wget -qO- 127.0.0.1'),
+      /pod server/,
+      'port 80, after the advice of the event',
+    )
+  },
+)
+
+await t.test('image rm and prune remove only what no pod uses', limits, async (t) => {
+  await t.rejects(sh('skedia image rm loaded.test/app:1'), /the pod default\/\w+ uses it/)
+  await t.rejects(
+    sh('skedia image rm skedia.local/web:2 missing'),
+    /cannot remove missing — there is no such/,
+  )
+  t.match(await sh('skedia image prune --all'), /nothing to remove/)
+  t.equal(await sh('skedia image rm skedia.local/web:2'), ' ✓ removed skedia.local/web:2\n')
+  t.notMatch(await sh('skedia image ls'), 'web:2')
+})
+
 await t.test('logs and port-forward reach a pod', limits, async (t) => {
   t.match(await sh('kubectl logs server'), /listening on port 8080/)
   const forward = 'kubectl port-forward server 8081:8080 > /dev/null & trap "kill $!" EXIT'
@@ -32,7 +59,7 @@ await t.test('logs and port-forward reach a pod', limits, async (t) => {
 })
 
 await t.test(
-  "pods reach the apiserver and the metrics relay, but no other port of the host's loopback",
+  "at the bridge's address, pods reach only the apiserver and the metrics relay",
   limits,
   async (t) => {
     const targets = `"kubernetes 443" "10.64.0.1 6463" "10.64.0.1 ${proxyPort}"`

@@ -2,7 +2,7 @@
 import { execSync } from 'node:child_process'
 import t from 'tap'
 import { enterUserMachine } from './user-machine.ts'
-import { checkWorkload, upFlags } from './workload.ts'
+import { checkHost, checkWorkload, upFlags } from './workload.ts'
 
 const machine = await enterUserMachine(t)
 const { home, sh, until } = machine
@@ -23,6 +23,15 @@ await t.test('the user can use a cluster that was started with sudo', limits, as
 })
 
 await t.test('pulls and pod traffic pass the firewall', limits, (t) => checkWorkload(t, machine))
+
+await t.test(
+  "ports, a registry and a name connect the cluster with the user's machine",
+  limits,
+  async (t) => {
+    await checkHost(t, machine)
+    t.match(await machine.until('busybox wget -qO- 127.0.0.1'), /pod server/, 'port 80')
+  },
+)
 
 await t.test('every added rule names the bridge, and returns after a firewall reload', limits, async (t) => {
   const added = hostState()

@@ -1,12 +1,12 @@
 /**
  * A typical developer machine, built inside private network and mount namespaces: an ordinary account with
- * sudo, a firewall that drops by default, a stub resolver and an HTTP proxy on the loopback, a TLS registry,
- * and a web server one hop away. Nothing here touches the real host or its network.
+ * sudo, a firewall that drops by default, a stub resolver and an HTTP proxy on the loopback, a TLS registry
+ * and a local one, and a web server one hop away. Nothing here touches the real host or its network.
  */
 import { execFileSync, spawnSync } from 'node:child_process'
 import { createSocket } from 'node:dgram'
 import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
-import { createServer } from 'node:http'
+import { createServer, type RequestListener } from 'node:http'
 import { createServer as createTlsServer } from 'node:https'
 import { connect } from 'node:net'
 import { pipeline } from 'node:stream'
@@ -167,10 +167,11 @@ async function serveRegistry(layout: string, caFile: string): Promise<void> {
     days: 1,
   })
   writeFileSync(caFile, certificate)
-  const server = createTlsServer({ cert: certificate, key: privateKey }, ({ url = '' }, response) => {
+  const serve: RequestListener = ({ url = '' }, response) => {
     const digest: string = /sha256:\w+$/.exec(url)?.[0] ?? manifest.digest
     response.setHeader('content-type', manifest.mediaType).setHeader('docker-content-digest', digest)
     response.end(readFileSync(`${layout}/blobs/${digest.replace(':', '/')}`))
-  })
-  server.listen(registryPort, hostAddress).unref()
+  }
+  createTlsServer({ cert: certificate, key: privateKey }, serve).listen(registryPort, hostAddress).unref()
+  createServer(serve).listen(registryPort, '127.0.0.1').unref()
 }

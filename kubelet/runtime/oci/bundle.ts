@@ -131,7 +131,7 @@ function warningsOf(
 }
 
 /** The source that the mount table shows for a container's root file system. */
-export function rootMountNameOf(id: string): string {
+function rootMountNameOf(id: string): string {
   return `skedia-${id.slice(0, 12)}`
 }
 

@@ -1,13 +1,15 @@
 /**
- * Streaming exec through `runc exec`. It needs raw bytes, so it uses `node:child_process` directly. With a
+ * Runs commands in containers with `runc exec`. It needs raw bytes, so it uses `node:child_process` directly. With a
  * TTY, script(1) provides the pty that runc requires, and stty(1) resizes it.
  */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
+import { type Clock, withDeadline } from '../../../platform/clock.ts'
 import type { Processes } from '../../../platform/processes.ts'
-import type { ExecSession } from '../oci-runtime.ts'
+import { type ExecResult, execOutputMax, type ExecSession, RuntimeError } from '../oci-runtime.ts'
+import { monitorArguments, type MonitorOptions } from './exec-monitor.ts'
 
-export interface ExecCommand {
+export interface ExecCommand extends Omit<MonitorOptions, 'lingerSeconds'> {
   readonly runtime: string
   readonly runtimeRoot: string
   readonly id: string
@@ -19,18 +21,16 @@ export interface ExecCommand {
 type Chunk = { readonly stream: 'stdout' | 'stderr'; readonly bytes: Uint8Array }
 
 export function openExecSession(processes: Processes, options: ExecCommand): ExecSession {
-  const child = start(options)
+  const child = start(options, 2)
   const chunks = new ChunkPump(child)
-  const exited = new Promise<number>((resolve) => {
-    child.once('error', () => resolve(127))
-    child.once('close', (code, signal) => resolve(code ?? (signal === null ? 1 : 137)))
-  })
+  const exited = exitOf(child)
   return {
     read: () => chunks.read(),
+    // A command need not read its input, so an error is not the session's.
     write: (bytes) =>
-      new Promise((resolve, reject) => {
+      new Promise((resolve) => {
         if (child.stdin === null || child.stdin.destroyed) resolve()
-        else child.stdin.write(bytes, (error) => (error ? reject(error) : resolve()))
+        else child.stdin.write(bytes, () => resolve())
       }),
     endInput: () => void child.stdin?.end(),
     resize: ({ width, height }) => {
@@ -40,10 +40,67 @@ export function openExecSession(processes: Processes, options: ExecCommand): Exe
       processes.run({ command: 'stty', args, timeoutMs: 2000, allowFailure: true }).catch(() => undefined)
     },
     exited,
-    close: () => {
-      if (child.exitCode === null && child.signalCode === null) child.kill('SIGKILL')
-    },
+    close: () => abandon(child, options.hasTty ? 'SIGKILL' : 'SIGHUP'),
   }
+}
+
+/**
+ * Runs the command of a probe or hook, and collects the start of its output.
+ * @throws RuntimeError on timeout or abort, after killing the command's process group
+ */
+export async function runExec(
+  clock: Clock,
+  options: Omit<ExecCommand, 'hasTty' | 'hasStdin'>,
+  { timeoutMs, signal }: { readonly timeoutMs: number; readonly signal?: AbortSignal | undefined },
+): Promise<ExecResult> {
+  const child = start({ ...options, hasTty: false, hasStdin: false }, 0)
+  const texts = [child.stdout, child.stderr].map((source) => {
+    const collected = { text: '' }
+    source?.setEncoding('utf8').on('data', (text: string) => {
+      if (collected.text.length < execOutputMax) collected.text += text
+    })
+    return collected
+  })
+  const exited = exitOf(child)
+  try {
+    const exitCode = await withDeadline(
+      { clock, timeoutMs, attempted: 'exec', parent: signal },
+      (deadline) => {
+        return new Promise<number>((resolve, reject) => {
+          deadline.throwIfAborted()
+          deadline.addEventListener('abort', () => reject(deadline.reason), { once: true })
+          void exited.then(resolve)
+        })
+      },
+    )
+    return {
+      exitCode,
+      output: texts
+        .map(({ text }) => text)
+        .join('')
+        .slice(0, execOutputMax),
+    }
+  } catch {
+    abandon(child, 'SIGTERM')
+    const cause = signal?.aborted ? 'was cancelled' : `timed out after ${timeoutMs} ms`
+    throw new RuntimeError('E_RUNTIME_EXEC', `command ${JSON.stringify(options.command)} ${cause}`)
+  }
+}
+
+function exitOf(child: ChildProcess): Promise<number> {
+  return new Promise((resolve) => {
+    child.once('error', () => resolve(127))
+    child.once('abandoned', () => resolve(137))
+    child.once('close', (code, signal) => resolve(code ?? (signal === null ? 1 : 137)))
+  })
+}
+
+/** Does not wait, because a command may ignore the signal. */
+function abandon(child: ChildProcess, signal: NodeJS.Signals): void {
+  if (child.exitCode === null && child.signalCode === null) child.kill(signal)
+  for (const stream of [child.stdin, child.stdout, child.stderr]) stream?.destroy()
+  child.unref()
+  child.emit('abandoned')
 }
 
 /** A terminal session has no stderr, so the error goes to stdout. */
@@ -55,19 +112,18 @@ command -v script >/dev/null || {
 export SHELL=/bin/sh TERM=xterm
 exec script --quiet --flush --return --command "$1" /dev/null`
 
-function start(options: ExecCommand): ChildProcess {
+function start(options: ExecCommand, lingerSeconds: number): ChildProcess {
   const { runtime, runtimeRoot, id, command, hasTty, hasStdin } = options
-  const args = [
-    '--root',
-    runtimeRoot,
-    'exec',
-    ...(hasTty ? ['--tty', '--env', 'TERM=xterm'] : []),
-    id,
-    ...command,
-  ]
-  const stdin = hasStdin || hasTty ? 'pipe' : 'ignore'
-  if (!hasTty) return spawn(runtime, args, { stdio: [stdin, 'pipe', 'pipe'] })
-  const line = [runtime, ...args].map(quote).join(' ')
+  const exec = [runtime, '--root', runtimeRoot, 'exec']
+  if (!hasTty)
+    return spawn(
+      'env',
+      ['LC_ALL=C', 'perl', ...monitorArguments({ ...options, lingerSeconds }, exec, [id, ...command])],
+      {
+        stdio: [hasStdin ? 'pipe' : 'ignore', 'pipe', 'pipe'],
+      },
+    )
+  const line = [...exec, '--tty', '--env', 'TERM=xterm', id, ...command].map(quote).join(' ')
   return spawn('sh', ['-c', runInTerminal, 'sh', line], { stdio: ['pipe', 'pipe', 'pipe'] })
 }
 

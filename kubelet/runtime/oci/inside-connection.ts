@@ -1,36 +1,66 @@
 /**
- * Connects to a server that listens only on a pod's loopback interface, by running `nc` in the pod's network
- * namespace. Each connection uses one process.
+ * Connects to a server that listens only on a pod's loopback interface, over IPv4 or IPv6. Each connection
+ * uses a relay in the pod's network namespace.
  */
-import { type ChildProcess, spawn } from 'node:child_process'
+import { spawn } from 'node:child_process'
+import { PassThrough } from 'node:stream'
 import type { PodConnection } from '../../network/pod-network.ts'
 
-const connectSeconds = 10
+/** It prints `ok` or the error on its standard error. Each direction has a process, and ends on its own. */
+const relay = String.raw`
+my ($port, $socket, $error) = @ARGV;
+for ([2, pack('S n C4 x8', 2, $port, 127, 0, 0, 1)], [10, pack('S n x4 x15 C x4', 10, $port, 1)]) {
+  my ($family, $address) = @$_;
+  last if socket($socket, $family, 1, 0) && connect($socket, $address);
+  $error //= "$!";
+  undef $socket;
+}
+print STDERR $socket ? 'ok' : "cannot connect to localhost:$port in the pod: $error";
+close STDERR;
+exit 1 unless $socket;
+setsockopt($socket, 6, 1, 1);
+my $writer = fork() // exit 1;
+$SIG{TERM} = $SIG{PIPE} = sub { kill('KILL', $writer); wait; exit; } if $writer;
+my ($from, $to) = $writer ? ($socket, \*STDOUT) : (\*STDIN, $socket);
+while (sysread($from, my $bytes, 65536)) {
+  substr($bytes, 0, syswrite($to, $bytes) // exit) = '' while length $bytes;
+}
+shutdown($to, 1);
+wait;
+`
 
-/** Returns immediately. If the connection fails, `read` throws. */
-export function connectInside(networkPath: string, port: number): PodConnection {
-  const args = [
-    `--net=${networkPath}`,
-    'busybox',
-    'nc',
-    '-w',
-    String(connectSeconds),
-    '127.0.0.1',
-    String(port),
-  ]
-  const child = spawn('nsenter', args, { stdio: ['pipe', 'pipe', 'pipe'] })
-  const { stdin, stdout } = child
-  const problem = problemOf(child)
-  // EPIPE: `read` reports the cause.
+/** @throws Error if nothing listens there */
+export async function connectInside(networkPath: string, port: number): Promise<PodConnection> {
+  const args = [`--net=${networkPath}`, 'env', 'LC_ALL=C', 'perl', '-e', relay, String(port)]
+  const child = spawn('nsenter', args)
+  const { stdin, stdout, stderr } = child
+  // EPIPE: the server has closed the connection, which `read` reports.
   stdin.on('error', () => {})
-  const chunks = stdout[Symbol.asyncIterator]()
+  // Node discards the output of a child that exits before anything reads it.
+  const output = stdout.pipe(new PassThrough())
+  const report = await new Promise<string>((resolve) => {
+    let text = ''
+    child.once('error', (error) => resolve(`nsenter could not be started: ${error.message}`))
+    stderr.on('data', (bytes: Buffer) => {
+      text += bytes.toString()
+    })
+    stderr.once('end', () => resolve(text.trim()))
+  })
+  const cancel = (): void => {
+    child.kill('SIGTERM')
+    stdin.destroy()
+    stdout.destroy()
+    output.end()
+  }
+  if (report !== 'ok') {
+    cancel()
+    throw new Error(report)
+  }
+  const chunks = output[Symbol.asyncIterator]()
   return {
     read: async () => {
       const next = await chunks.next()
-      if (next.done !== true) return Uint8Array.from(Buffer.from(next.value))
-      const found = await problem
-      if (found !== undefined) throw new Error(found)
-      return undefined
+      return next.done === true ? undefined : Uint8Array.from(Buffer.from(next.value))
     },
     write: (bytes) =>
       new Promise((resolve) => {
@@ -38,18 +68,6 @@ export function connectInside(networkPath: string, port: number): PodConnection 
         else stdin.write(bytes, () => resolve())
       }),
     end: () => void stdin.end(),
-    cancel: () => void child.kill('SIGKILL'),
+    cancel,
   }
-}
-
-/** Waits for `nc` to exit and returns its error output; undefined if it succeeded or was cancelled. */
-async function problemOf(child: ChildProcess): Promise<string | undefined> {
-  let stderr = ''
-  child.stderr?.on('data', (bytes: Buffer) => {
-    stderr = (stderr + bytes.toString()).slice(-1000)
-  })
-  return await new Promise((resolve) => {
-    child.once('error', (error) => resolve(`nsenter could not be started: ${error.message}`))
-    child.once('close', (code) => resolve(code === null || code === 0 ? undefined : stderr.trim()))
-  })
 }

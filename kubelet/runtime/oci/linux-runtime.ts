@@ -24,11 +24,11 @@ import { groupLimits } from './config-json.ts'
 import { type StoredProcess, type StoredRecord, toContainerRecord } from './container-directory.ts'
 import { ContainerLogs } from './container-logs.ts'
 import { ContainerTracker, type ContainerTrackerOptions } from './container-tracker.ts'
-import { openExecSession } from './exec-session.ts'
+import { openExecSession, runExec } from './exec-session.ts'
 import { writeFifo } from './fifo.ts'
 import { readNetworkStats } from './network-stats.ts'
 import { createPidNamespaces, type PidNamespaces } from './pid-namespace.ts'
-import { programOf, runc, runcExec } from './runc.ts'
+import { programOf, runc } from './runc.ts'
 import { shimProgram } from './shim.ts'
 import { signalShim, startShim } from './shim-process.ts'
 import { canMapUsers } from './user-namespace.ts'
@@ -202,10 +202,14 @@ class LinuxRuntime implements OciRuntime {
     command: readonly string[],
     { timeoutMs, signal }: Parameters<OciRuntime['exec']>[2],
   ): Promise<ExecResult> {
-    const { record } = this.#containers.get(id)
+    return await runExec(this.#options.clock, { ...this.#execTarget(id), command }, { timeoutMs, signal })
+  }
+
+  #execTarget(id: string) {
+    const { program, root } = programOf(this.#options.runtimes, this.#containers.get(id).record.handler)
     this.#execCount += 1
-    const pidFile = `${this.#containers.directory(id)}/exec-${this.#execCount}.pid`
-    return await runcExec(this.#options, record.handler, { id, command, pidFile, timeoutMs, signal })
+    const pidFile = `${this.#containers.directory(id)}/exec-${this.#options.processes.pid}-${this.#execCount}.pid`
+    return { runtime: program, runtimeRoot: root, id, pidFile, architecture: this.#options.architecture }
   }
 
   async openExec(
@@ -219,8 +223,7 @@ class LinuxRuntime implements OciRuntime {
         `container ${stored.record.owner.containerName} is not running`,
       )
     }
-    const { program, root } = programOf(this.#options.runtimes, stored.record.handler)
-    return openExecSession(this.#options.processes, { runtime: program, runtimeRoot: root, id, ...options })
+    return openExecSession(this.#options.processes, { ...this.#execTarget(id), ...options })
   }
 
   async writeInput(id: string, bytes: Uint8Array): Promise<void> {

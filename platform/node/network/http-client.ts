@@ -25,6 +25,7 @@ const idleMs = 60_000
 interface Pool {
   readonly clock: Clock
   readonly connectTimeoutMs: number
+  readonly parsing: { readonly insecureHTTPParser?: boolean; readonly maxHeaderSize?: number }
   readonly plain: PlainAgent
   readonly secure: TlsAgent
   readonly proxyFor: ((url: URL) => URL | undefined) | undefined
@@ -76,8 +77,13 @@ function openRequest(pool: Pool, call: Call, url: URL, proxy: URL | undefined): 
     ...(body === undefined ? {} : { 'content-length': String(Buffer.byteLength(body)) }),
   }
   if (url.protocol === 'https:')
-    return tlsRequest(url, { method, headers, agent: proxy ? pool.tunnel(proxy) : pool.secure })
-  if (proxy === undefined) return plainRequest(url, { method, headers, agent: pool.plain })
+    return tlsRequest(url, {
+      ...pool.parsing,
+      method,
+      headers,
+      agent: proxy ? pool.tunnel(proxy) : pool.secure,
+    })
+  if (proxy === undefined) return plainRequest(url, { ...pool.parsing, method, headers, agent: pool.plain })
   // Proxies often allow CONNECT only to port 443, so plain HTTP uses an absolute URL (RFC 9112, 3.2.2).
   const login = Buffer.from(decodeURIComponent(`${proxy.username}:${proxy.password}`)).toString('base64')
   const isSecure = proxy.protocol === 'https:'
@@ -168,6 +174,7 @@ export function createHttpClient(
   const tunnels = new Map<string, TlsAgent>()
   const pool: Pool = {
     clock,
+    parsing: options.isLenient ? { insecureHTTPParser: true, maxHeaderSize: 1 << 20 } : {},
     proxyFor: options.proxyFor,
     tunnel: (proxy) => {
       const settings = {
