@@ -5,7 +5,8 @@ import { certificateRequest } from '../../api/testing/certificate-requests.ts'
 import { defined } from '../../platform/assert.ts'
 import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import { ServerWorld } from '../server.fixture.ts'
-import { isKubeletLabel, problemOf } from './node-restriction.ts'
+import { isKubeletLabel } from '../../api/core/kubelet-labels.ts'
+import { problemOf } from './node-restriction.ts'
 import type { Attributes } from './plugin.ts'
 
 type Write = Partial<Attributes> & { readonly object?: KubeObject | undefined }

@@ -9,6 +9,7 @@
  * Reads are restricted by the Node authorizer.
  * Source: k8s.io/kubernetes plugin/pkg/admission/noderestriction.
  */
+import { isKubeletLabel } from '../../api/core/kubelet-labels.ts'
 import { parseCertificateRequest } from '../../api/certificates/certificate-request.ts'
 import { nodes } from '../../api/core/node.ts'
 import { pods } from '../../api/core/pod.ts'
@@ -116,31 +117,6 @@ function changedLabels(object: KubeObject, oldObject: KubeObject | undefined): r
   const after = object.metadata.labels ?? {}
   const all = new Set([...Object.keys(before), ...Object.keys(after)])
   return [...all].filter((label) => before[label] !== after[label]).sort()
-}
-
-/** Well-known labels that describe the machine and that a kubelet may set. */
-const machineLabels = new Set([
-  'beta.kubernetes.io/arch',
-  'beta.kubernetes.io/instance-type',
-  'beta.kubernetes.io/os',
-  'failure-domain.beta.kubernetes.io/region',
-  'failure-domain.beta.kubernetes.io/zone',
-  'kubernetes.io/arch',
-  'kubernetes.io/hostname',
-  'kubernetes.io/os',
-  'node.kubernetes.io/instance-type',
-  'topology.kubernetes.io/region',
-  'topology.kubernetes.io/zone',
-])
-
-/** A kubelet may set any label outside the Kubernetes prefixes, and allowlisted labels within them. */
-export function isKubeletLabel(label: string): boolean {
-  const slash = label.indexOf('/')
-  const domain = slash < 0 ? '' : label.slice(0, slash)
-  const isBelow = (parent: string) => domain === parent || domain.endsWith(`.${parent}`)
-  if (isBelow('node-restriction.kubernetes.io')) return false
-  if (!isBelow('kubernetes.io') && !isBelow('k8s.io')) return true
-  return machineLabels.has(label) || isBelow('kubelet.kubernetes.io') || isBelow('node.kubernetes.io')
 }
 
 function podProblem(node: string, attributes: Attributes): string | undefined {

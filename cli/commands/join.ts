@@ -4,34 +4,24 @@ import { machineApiPort } from '../../cluster/definition/cluster-plan.ts'
 import { defaultName, dirForUp, requireAccess } from '../../cluster/directory/location.ts'
 import { createClusterPlatform } from '../../cluster/host/cluster-platform.ts'
 import { enroll } from '../../cluster/machines/join.ts'
+import { parseJoinToken } from '../../cluster/machines/join-token.ts'
 import { defaultBasePort } from '../../cluster/host/ports.ts'
 import type { Address } from '../../platform/network.ts'
 import { parseAddress } from '../components/component-flags.ts'
+import { applyConfig, clusterWideKeys, type Configured } from '../config/apply-config.ts'
 import type { Subcommand } from '../subcommand.ts'
 import type { ClusterFlags } from './cluster-flags.ts'
 import { up } from './up.ts'
 
 interface JoinFlags extends ClusterFlags {
   readonly token: string
+  readonly config?: string
   readonly timeout: number
   readonly advertiseAddress?: string
 }
 
 /** Flags of `up` that the cluster decides for a joining machine. */
-const inapplicable = new Set([
-  'members',
-  'minimal',
-  'kubernetesVersion',
-  'apiservers',
-  'nodes',
-  'fakeNodes',
-  'basePort',
-  'ipFamily',
-  'runtime',
-  'restore',
-  'ephemeral',
-  'takeOver',
-])
+const inapplicable = new Set([...clusterWideKeys, 'takeOver'])
 
 export const join: Subcommand = {
   define: (command, choose) => {
@@ -44,7 +34,15 @@ export const join: Subcommand = {
       )
     up.define(command, (runUp) =>
       choose(async (shell) => {
-        const flags = command.opts<JoinFlags>()
+        const given = command.opts<JoinFlags>()
+        // A detached supervisor gets these arguments, and must not show the token in the process list.
+        const own = [command.args[0], '--token', given.token, `--token=${given.token}`]
+        const upShell = { ...shell, args: ['up', ...shell.args.slice(1).filter((arg) => !own.includes(arg))] }
+        const { config, token } = given
+        const flags: Omit<JoinFlags, 'token'> & Configured =
+          config === undefined
+            ? given
+            : await applyConfig<JoinFlags>(upShell, up, { config, joiningRole: parseJoinToken(token).role })
         const platform = createClusterPlatform('cli')
         const dir = dirForUp(shell, platform.files, flags)
         requireAccess(shell, platform.files, dir)
@@ -52,14 +50,13 @@ export const join: Subcommand = {
           dir,
           name: flags.name ?? defaultName,
           server: command.processedArgs[0],
-          token: flags.token,
+          token,
+          nodeName: flags.nodeIdentities?.[0]?.name,
           address: flags.advertiseAddress,
           timeoutMs: flags.timeout * 1000,
           signal: new AbortController().signal,
         })
-        // A detached supervisor gets these arguments, and must not show the token in the process list.
-        const own = [command.args[0], '--token', flags.token, `--token=${flags.token}`]
-        return runUp({ ...shell, args: ['up', ...shell.args.slice(1).filter((arg) => !own.includes(arg))] })
+        return runUp(upShell)
       }),
     )
     for (const option of command.options)

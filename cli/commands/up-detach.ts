@@ -34,12 +34,10 @@ export async function detach(shell: Shell, options: DetachOptions): Promise<numb
     dir: options.dir,
     name: nameAt(platform.files, options.dir) ?? options.name,
   }).release()
-  return spawnSupervisor(
-    shell,
-    platform,
-    options,
-    shell.args.filter((arg) => !ownFlags.has(arg)),
-  )
+  return spawnSupervisor(shell, platform, options, [
+    ...shell.args.filter((arg) => !ownFlags.has(arg)),
+    '--no-detach',
+  ])
 }
 
 /** Runs `skedia ...args` in the background and relays its progress. @returns the exit code */

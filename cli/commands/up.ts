@@ -38,6 +38,7 @@ import { ephemeralOption, runEphemeral } from './up-ephemeral.ts'
 interface UpFlags
   extends NodeSettings,
     Pick<UpOptions, 'kubernetesVersion' | 'minimal' | 'heartbeatInterval' | 'electionTimeout'> {
+  readonly config?: string
   readonly name?: string
   readonly dir?: string
   readonly members?: number
@@ -71,6 +72,7 @@ interface UpFlags
 export const up: Subcommand = {
   define: (command: Command, choose) => {
     command
+      .option('--config <file>', 'a YAML file with these options and more; flags override it')
       .option('--name <name>', `the cluster's name (default: ${defaultName})`)
       .option('--dir <path>', 'state directory (default: $XDG_STATE_HOME/skedia/<name>)')
       .addOption(
@@ -157,6 +159,7 @@ function addOperationsFlags(command: Command): void {
       integer(0, 50_000),
     )
     .option('--restore <file>', 'start from a file made by skedia backup; existing data is moved aside')
+    .addOption(new Option('--no-detach', 'overrides the configuration file').hideHelp())
     .addOption(new Option('--take-over', 'used by skedia upgrade').hideHelp())
     .addOption(new Option('--step-timeout <seconds>', 'used by skedia upgrade').argParser(Number).hideHelp())
 }
@@ -188,7 +191,12 @@ function membersNumber(text: string): number {
   )
 }
 
-async function runUp(shell: Shell, flags: UpFlags): Promise<number> {
+async function runUp(shell: Shell, given: UpFlags): Promise<number> {
+  const { config } = given
+  const flags: UpFlags =
+    config === undefined
+      ? given
+      : await (await import('../config/apply-config.ts')).applyConfig<UpFlags>(shell, up, { config })
   const dir = dirForUp(shell, createNodeFiles(), flags)
   requireAccess(shell, createNodeFiles(), dir)
   const form = outputForm(shell, flags)

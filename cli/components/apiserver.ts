@@ -156,22 +156,27 @@ function collect(value: string, before: readonly string[] = []): readonly string
   return [...before, value]
 }
 
+/** Reads the files that configure access, admission, encryption and auditing. @throws CliError */
+export async function readPolicies(given: ApiserverFlags) {
+  const files = createNodeFiles()
+  return {
+    access: await readAccess(files, given, given.serviceAccountIssuer),
+    admission: { ...readAdmission(files, given), allowsPrivileged: given.allowPrivileged },
+    encryption: readEncryption(given.encryptionProviderConfig),
+    serving: await readServing(files, given),
+  }
+}
+
 async function runApiserver(shell: Shell, given: ApiserverFlags): Promise<number> {
   await ensureServingCertificate(given)
   const credentials = readCredentials(given)
-  const files = createNodeFiles()
+  const { serving, ...policies } = await readPolicies(given)
   const flags = {
     ...given,
+    ...policies,
     runtimeConfig: runtimeConfigOf(given),
-    access: await readAccess(files, given, given.serviceAccountIssuer),
-    admission: {
-      ...readAdmission(files, given),
-      allowsPrivileged: given.allowPrivileged,
-    },
-    encryption: readEncryption(given.encryptionProviderConfig),
     descriptionsFile: `${shell.root}/dist/descriptions.json`,
   }
-  const serving = await readServing(files, flags)
   return runComponent({
     shell,
     name: nameOf(flags),

@@ -30,7 +30,7 @@ export interface ProcessSpec {
   readonly host: string
   /** By purpose: `client`, `peer`, `secure`, `health`. */
   readonly ports: Readonly<Record<string, number>>
-  /** For kubelets and proxies: the name of the Node. */
+  /** For kubelets and proxies: the node's id; see `node-identity.ts`. */
   readonly node?: string
 }
 
@@ -124,6 +124,8 @@ export interface MachineRecord {
   readonly secretDigest: string
   /** The registry version that added it. */
   readonly sinceVersion: number
+  /** Default: `n` and its number. */
+  readonly nodeName?: string | undefined
 }
 
 /** What the cluster remembers of a join token. It is not enough to use the token. */
@@ -146,7 +148,23 @@ export interface Registry {
   readonly revokedGroups?: readonly string[] | undefined
 }
 
-/** What `skedia up` remembers of its flags. */
+export interface AddressRanges {
+  readonly podCidr?: string | undefined
+  readonly serviceCidr?: string | undefined
+}
+
+export interface NodeIdentity {
+  readonly name?: string | undefined
+  readonly labels?: Readonly<Record<string, string>> | undefined
+  /** As `key=value:effect`. */
+  readonly taints?: readonly string[] | undefined
+}
+
+/** An argument, or a flag with the absolute path of a file that the component reads. */
+export type ExtraArg = string | { readonly flag: string; readonly file: string }
+export type ExtraArgs = Readonly<Partial<Record<ProcessKind, readonly ExtraArg[]>>>
+
+/** What `skedia up` remembers of its flags and its configuration file. */
 export interface ClusterSettings {
   readonly kubernetesVersion: KubernetesVersion
   /** The user chose the version, so the components behave exactly like that release. */
@@ -165,6 +183,13 @@ export interface ClusterSettings {
   readonly publishAddress?: string | undefined
   /** Additional DNS names, each with an address or another name. */
   readonly hostAliases?: Pairs | undefined
+  readonly extraArgs?: ExtraArgs | undefined
+  /** Only those that the user chose. */
+  readonly ranges?: AddressRanges | undefined
+  /** By id, such as `n1`. */
+  readonly nodeIdentities?: Readonly<Record<string, NodeIdentity>> | undefined
+  /** The keys of the last configuration file. */
+  readonly configKeys?: readonly string[] | undefined
 }
 
 interface CommonFields extends ClusterSettings {
@@ -264,9 +289,11 @@ function required<T>(value: T | undefined, field: string): T {
 export function settingsOf(from: ClusterSettings): ClusterSettings {
   const { kubernetesVersion, isVersionNamed, featureGates, dnsUpstreams, schedulerConfig } = from
   const { nodeSettings, tlsSans, heartbeatIntervalMs, electionTimeoutMs, publishAddress, hostAliases } = from
+  const { extraArgs, ranges, nodeIdentities, configKeys } = from
   return {
     ...{ kubernetesVersion, isVersionNamed, featureGates, dnsUpstreams, schedulerConfig },
     ...{ nodeSettings, tlsSans, heartbeatIntervalMs, electionTimeoutMs, publishAddress, hostAliases },
+    ...{ extraArgs, ranges, nodeIdentities, configKeys },
   }
 }
 

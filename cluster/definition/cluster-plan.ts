@@ -5,6 +5,7 @@
  * clients from B+11, the metrics relay on B+20, peers from B+21, and health endpoints from B+30.
  */
 import { type KubernetesVersion, latestVersion } from '../../api/features.ts'
+import { defaultServiceCidr, nodeCidrOf, podCidrOf, subnetOf } from './address-ranges.ts'
 import {
   type ClusterDraft,
   type ClusterFile,
@@ -32,7 +33,6 @@ const kubeletPort = 10250
 const kubeletHealthPort = 10248
 const proxyHealthPort = 10256
 const loopback = '127.0.0.1'
-const serviceCidr = '10.96.0.0/16'
 
 export interface PlanOptions
   extends Omit<ClusterDraft, 'version' | 'serviceCidr' | 'network' | 'processes' | 'kubernetesVersion'> {
@@ -64,7 +64,7 @@ export function planCluster(options: PlanOptions): ClusterFile {
       nodes: nodeNumbersOf(options).length,
     },
     basePort: options.basePort,
-    serviceCidr,
+    serviceCidr: serviceCidrOf(options),
     runtime: options.runtime,
     network,
     ...settingsOf({ ...options, kubernetesVersion: options.kubernetesVersion ?? latestVersion }),
@@ -112,7 +112,7 @@ export function firstUnused(used: readonly number[], from = 1): number {
 }
 
 export function planNodeNetwork(
-  id: string,
+  { id, ranges }: Pick<ClusterDraft, 'id' | 'ranges'>,
   index: number,
   isDualStack: boolean | undefined,
   i: number,
@@ -122,7 +122,7 @@ export function planNodeNetwork(
     node: `n${i}`,
     namespace: `sk-${id}-n${i}`,
     address: `10.${subnet}.0.${10 + i}`,
-    podCidr: `10.${pods}.${i}.0/24`,
+    podCidr: subnetOf(podCidrOf(index, ranges), i),
     ...(isDualStack
       ? { ipv6: { address: `fd00:10:${subnet}::${10 + i}`, podCidr: `fd00:10:${pods}:${i}::/64` } }
       : {}),
@@ -136,19 +136,22 @@ export function hostPorts(cluster: ClusterFile): readonly { readonly name: strin
     .flatMap((spec) => Object.values(spec.ports).map((port) => ({ name: spec.name, port })))
 }
 
+function serviceCidrOf({ ranges }: PlanOptions): string {
+  return ranges?.serviceCidr ?? defaultServiceCidr
+}
+
 function planNetwork(options: PlanOptions, index: number): ClusterNetwork {
   const subnet = `10.${64 + index}`
-  const pods = `10.${244 - index}`
   // IPv6 ranges repeat the IPv4 numbers: fd00:10:64::11, fd00:10:244:1::/64.
   const [subnet6, pods6] = [`fd00:10:${64 + index}`, `fd00:10:${244 - index}`]
-  const nodes = nodeNumbersOf(options).map((i) => planNodeNetwork(options.id, index, options.isDualStack, i))
+  const nodes = nodeNumbersOf(options).map((i) => planNodeNetwork(options, index, options.isDualStack, i))
   return {
     index,
     bridge: `sk${options.id}br`,
     bridgeAddress: bridgeAddressOf(index, options.machine?.number),
-    nodeCidr: `${subnet}.0.0/16`,
-    podCidr: `${pods}.0.0/16`,
-    dnsAddress: serviceCidr.replace(/\.\d+\/\d+$/, '.10'),
+    nodeCidr: nodeCidrOf(index),
+    podCidr: podCidrOf(index, options.ranges),
+    dnsAddress: serviceCidrOf(options).replace(/\.\d+\/\d+$/, '.10'),
     balancerCidr: `${subnet}.128.0/17`,
     nodes,
     ...(options.isDualStack

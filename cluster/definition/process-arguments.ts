@@ -15,6 +15,9 @@ import {
 } from './cluster-file.ts'
 import { etcdFlags } from '../store/etcd-engine.ts'
 import { mirrorNodeOf } from '../host/host-processes.ts'
+import { subnetOf, podCidrOf } from './address-ranges.ts'
+import { argumentsOf } from './extra-args.ts'
+import { nodeNameOf } from './node-identity.ts'
 import { componentV8Flags } from './memory-settings.ts'
 import { hostAddressOf } from '../network/network-plan.ts'
 import { cgroupOf } from '../network/node-cleanup.ts'
@@ -42,6 +45,7 @@ export function commandLineOf(input: ArgumentsInput, spec: ProcessSpec): Command
     spec.kind,
     ...flagsOf(input, spec),
     ...(spec.kind === 'store' || spec.kind === 'front' ? [] : versionFlags(input.cluster)),
+    ...(spec.name === 'fake' ? [] : argumentsOf(input.cluster.extraArgs?.[spec.kind])),
   ]
   const netns = input.cluster.network?.nodes.find((node) => node.node === spec.node)
   const tunnel = nodeTunnelOf({ cluster: input.cluster, dir: input.paths.dir })
@@ -198,7 +202,7 @@ function kubeletFlags(input: ArgumentsInput, spec: ProcessSpec): readonly string
   const network = namespaceOf(cluster, spec)
   return [
     ...clientFlags(input, spec.name, apiserverUrls(cluster, hostSeenFrom(cluster))),
-    `--hostname-override=${spec.node}`,
+    ...identityFlags(cluster, spec.node),
     `--node-ip=${both(spec.host, network?.ipv6?.address)}`,
     `--port=${portOf(spec, 'secure')}`,
     `--root-dir=${paths.nodes}/${spec.node}`,
@@ -213,10 +217,9 @@ function kubeletFlags(input: ArgumentsInput, spec: ProcessSpec): readonly string
           `--host-loopback=${hostAddressOf(cluster)}`,
           `--cgroup-root=${cgroupOf(cluster)}/${spec.node}`,
         ]
-      : [`--pod-cidr=10.244.${Number(spec.node.slice(1)) - 1}.0/24`]),
+      : [`--pod-cidr=${subnetOf(podCidrOf(0, cluster.ranges), Number(spec.node.slice(1)) - 1)}`]),
     ...dnsFlags(input, spec),
     ...nodeSettingsFlags(cluster.nodeSettings),
-    `--node-labels=${machineLabel}=${cluster.id}`,
     `--pod-manifest-path=${paths.manifests}/${spec.node}`,
     `--host-processes-file=${paths.hostProcesses}`,
     // Mirror pods must not reduce the capacity for the user's pods.
@@ -224,6 +227,16 @@ function kubeletFlags(input: ArgumentsInput, spec: ProcessSpec): readonly string
     // The node shares the user's disk, so the default threshold of 10% would evict too early.
     '--eviction-hard=memory.available<100Mi,nodefs.available<1%,nodefs.inodesFree<1%',
     `--container-runtime=${cluster.runtime.kind}`,
+  ]
+}
+
+function identityFlags(cluster: ClusterFile, id: string): readonly string[] {
+  const { labels, taints = [] } = cluster.nodeIdentities?.[id] ?? {}
+  const pairs = Object.entries({ ...labels, [machineLabel]: cluster.id }).map((pair) => pair.join('='))
+  return [
+    `--hostname-override=${nodeNameOf(cluster, id)}`,
+    `--node-labels=${pairs.join(',')}`,
+    ...(taints.length > 0 ? [`--register-with-taints=${taints.join(',')}`] : []),
   ]
 }
 
@@ -245,7 +258,7 @@ function proxyFlags(input: ArgumentsInput, spec: ProcessSpec): readonly string[]
   const { cluster } = input
   return [
     ...clientFlags(input, spec.name, apiserverUrls(cluster, hostSeenFrom(cluster))),
-    `--hostname-override=${spec.node ?? spec.name}`,
+    `--hostname-override=${nodeNameOf(cluster, spec.node ?? spec.name)}`,
     `--proxy-mode=${cluster.network ? 'nftables' : 'none'}`,
     ...(cluster.network
       ? [`--cluster-cidr=${both(cluster.network.podCidr, cluster.network.ipv6?.podCidr)}`]
@@ -280,7 +293,7 @@ function frontFlags(input: ArgumentsInput): readonly string[] {
   return [
     ...(cluster.network && !cluster.runtime.rootless ? [`--dns-relay=${cluster.network.bridgeAddress}`] : []),
     ...(cluster.publishAddress ? [`--publish-address=${cluster.publishAddress}`] : []),
-    ...(cluster.machine ? [`--node-name=${proxy?.node}`] : []),
+    ...(cluster.machine ? [`--node-name=${nodeNameOf(cluster, `n${cluster.machine.number}`)}`] : []),
     // A proxy's permissions are sufficient for publishing ports.
     ...(cluster.network && proxy ? clientFlags(input, proxy.name, apiserverUrls(cluster, '127.0.0.1')) : []),
   ]

@@ -10,12 +10,19 @@ import type { Files } from '../../platform/files.ts'
 import { absolute } from '../directory/location.ts'
 import type { Shell } from '../host/shell.ts'
 import { CliError } from '../messages/cli-error.ts'
-import type { ClusterSettings } from './cluster-file.ts'
+import { defaultServiceCidr } from './address-ranges.ts'
+import type { AddressRanges, ClusterFile, ClusterSettings, NodeIdentity } from './cluster-file.ts'
+import { mapInputFiles } from './extra-args.ts'
+import { assignIdentities } from './node-identity.ts'
 import { type NodeSettings, type Pairs, resolveNodeSettings } from './node-settings.ts'
 import { schedulerConfigurationAt } from './scheduler-configuration.ts'
 
 /** An undefined option keeps its previous value, or gets the default. */
-export interface SettingOptions extends NodeSettings {
+export interface SettingOptions
+  extends NodeSettings,
+    Pick<ClusterSettings, 'extraArgs' | 'ranges' | 'configKeys'> {
+  /** For this machine's nodes, in order. */
+  readonly nodeIdentities?: readonly NodeIdentity[] | undefined
   readonly kubernetesVersion?: KubernetesVersion | undefined
   readonly featureGates?: Switches | undefined
   readonly dnsUpstreams?: readonly string[] | undefined
@@ -29,6 +36,23 @@ export interface SettingOptions extends NodeSettings {
   readonly hostAlias?: Pairs | undefined
 }
 
+/** What an option becomes when its key is deleted from the configuration file. */
+const defaults: Readonly<Record<string, SettingOptions>> = {
+  allowedUnsafeSysctls: { allowedUnsafeSysctls: [] },
+  dnsUpstream: { dnsUpstreams: [] },
+  electionTimeout: { electionTimeout: 0 },
+  extraArgs: { extraArgs: {} },
+  featureGates: { featureGates: {} },
+  heartbeatInterval: { heartbeatInterval: 0 },
+  hostAlias: { hostAlias: [] },
+  publishAddress: { publishAddress: '127.0.0.1' },
+  registryCaFile: { registryCaFile: '' },
+  registryMirror: { registryMirror: [] },
+  runtimeHandler: { runtimeHandler: [] },
+  schedulerConfig: { schedulerConfig: '' },
+  tlsSan: { tlsSan: [] },
+}
+
 /** etcd's rule, which the members enforce too. */
 const heartbeatsPerElectionMin = 5
 
@@ -39,9 +63,11 @@ const heartbeatsPerElectionMin = 5
 export async function resolveSettings(
   files: Files,
   shell: Shell,
-  requested: SettingOptions,
+  given: SettingOptions,
   before: ClusterSettings | undefined,
+  existing?: ClusterFile,
 ): Promise<ClusterSettings> {
+  const requested = withDefaults(given, before)
   const { kubernetesVersion: named } = requested
   if (before && named && named !== before.kubernetesVersion) {
     requireRaise(before, named)
@@ -57,7 +83,15 @@ export async function resolveSettings(
   const path = requested.schedulerConfig ?? before?.schedulerConfig
   const schedulerConfig = path ? absolute(shell, path) : undefined
   if (schedulerConfig) await schedulerConfigurationAt(schedulerConfig)
+  const extraArgs = requested.extraArgs ?? before?.extraArgs
+  mapInputFiles(extraArgs ?? {}, (file) => requireInput(files, file))
   return checked({
+    extraArgs,
+    ranges: before ? keptRanges(before, existing, requested.ranges) : requested.ranges,
+    nodeIdentities: requested.nodeIdentities
+      ? assignIdentities(requested.nodeIdentities, existing)
+      : before?.nodeIdentities,
+    configKeys: requested.configKeys ?? before?.configKeys,
     kubernetesVersion: named ?? before?.kubernetesVersion ?? latestVersion,
     isVersionNamed: named !== undefined || before?.isVersionNamed,
     featureGates: requested.featureGates ?? before?.featureGates,
@@ -70,6 +104,44 @@ export async function resolveSettings(
     publishAddress: requested.publishAddress ?? before?.publishAddress,
     hostAliases: requested.hostAlias ?? before?.hostAliases,
   })
+}
+
+function withDefaults(given: SettingOptions, before: ClusterSettings | undefined): SettingOptions {
+  const deleted = (before?.configKeys ?? []).filter((key) => given.configKeys?.includes(key) === false)
+  const set = Object.entries(given).filter(([, value]) => value !== undefined)
+  return Object.fromEntries([...deleted.flatMap((key) => Object.entries(defaults[key] ?? {})), ...set])
+}
+
+/** @throws CliError */
+function requireInput(files: Files, path: string): string {
+  if (files.exists(path)) return path
+  throw new CliError({
+    code: 'E_USAGE',
+    message: `cannot find ${path}`,
+    found: "the extraArgs of the cluster's configuration name it",
+    fixes: [{ command: 'skedia up --config FILE', why: 'put the file back, or give its new path' }],
+  })
+}
+
+/** @throws CliError if a range would change */
+function keptRanges(
+  { ranges }: ClusterSettings,
+  existing: ClusterFile | undefined,
+  requested: AddressRanges = {},
+): AddressRanges | undefined {
+  const current = {
+    podCidr: ranges?.podCidr ?? existing?.network?.podCidr ?? '10.244.0.0/16',
+    serviceCidr: ranges?.serviceCidr ?? defaultServiceCidr,
+  }
+  for (const key of ['podCidr', 'serviceCidr'] as const)
+    if ((requested[key] ?? current[key]) !== current[key])
+      throw new CliError({
+        code: 'E_USAGE',
+        message: `cannot change ${key} from ${current[key]} to ${requested[key]}`,
+        found: "the cluster's objects have addresses in it",
+        fixes: [{ command: 'skedia down --purge', why: 'delete the cluster, and create it again' }],
+      })
+  return ranges
 }
 
 /** The settings that `skedia upgrade` changes. @throws CliError */

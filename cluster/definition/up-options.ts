@@ -65,8 +65,17 @@ export async function resolveCluster(
   },
 ): Promise<{ readonly cluster: ClusterFile; readonly conflict: PortHolder | undefined }> {
   const { requested, existing, runtime } = options
-  const settings = await resolveSettings(platform.files, shell, requested, options.settings ?? existing)
-  const machine = await resolveMachine(platform, options)
+  const settings = await resolveSettings(
+    platform.files,
+    shell,
+    requested,
+    options.settings ?? existing,
+    existing,
+  )
+  const machine = await resolveMachine(platform, {
+    ...options,
+    nodeName: settings.nodeIdentities?.['n1']?.name,
+  })
   if (requested.publishAddress) await requirePublishable(platform, requested.publishAddress, runtime)
   if (existing && isWorker(existing) && (requested.backupEvery || requested.etcd))
     throw new CliError({
@@ -74,14 +83,12 @@ export async function resolveCluster(
       message: 'backup and etcd flags apply only to control-plane machines',
     })
   const others = allClusters(shell, platform.files).filter((found) => found.dir !== options.dir)
+  const taken = new Set(others.flatMap(({ cluster }) => cluster.network?.index ?? []))
   const networkIndex =
     runtime.kind === 'fake'
       ? undefined
-      : await resolveNetwork(
-          platform,
-          existing,
-          others.map((one) => one.cluster),
-        )
+      : (existing?.network?.index ??
+        (await chooseNetworkIndex(platform, taken, { ...settings.ranges, isRootless: runtime.rootless })))
   const plan = (basePort: number): PlanOptions => ({
     name: existing?.name ?? requested.name,
     id: existing?.id ?? toHex(platform.random.bytes(3)),
@@ -95,7 +102,10 @@ export async function resolveCluster(
     runtime,
     networkIndex,
     previous: existing,
-    nodeNumbers: requested.nodeNumbers,
+    nodeNumbers:
+      requested.nodeIdentities && requested.nodes !== undefined
+        ? Array.from({ length: requested.nodes }, (_, at) => at + 1)
+        : requested.nodeNumbers,
     membership: existing?.membership,
     backups: resolveBackups(shell, requested, existing?.backups),
     etcd: requested.etcd ?? existing?.etcd,
@@ -246,13 +256,4 @@ function hasOwnStore(existing: ClusterFile): CliError {
       },
     ],
   })
-}
-
-async function resolveNetwork(
-  platform: Platform,
-  existing: ClusterFile | undefined,
-  others: readonly ClusterFile[],
-): Promise<number> {
-  if (existing?.network !== undefined) return existing.network.index
-  return chooseNetworkIndex(platform, new Set(others.flatMap((cluster) => cluster.network?.index ?? [])))
 }

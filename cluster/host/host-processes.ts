@@ -11,6 +11,7 @@ import {
 } from '../definition/cluster-file.ts'
 import { type RelaySource, scrapeAnnotationsOf } from '../supervisor/metrics-relay.ts'
 import type { ProcessView } from '../supervisor/supervised-process.ts'
+import { nodeNameOf } from '../definition/node-identity.ts'
 
 /** The node of a process's mirror pod: a proxy's own, otherwise the first. Kubelets have no pod. */
 export function mirrorNodeOf(cluster: ClusterFile, spec: ProcessSpec): string | undefined {
@@ -26,14 +27,14 @@ export function hostProcessesOf(
   return views.flatMap((view): readonly HostProcess[] => {
     const spec = processNamed(cluster, view.name)
     const { name, kind } = spec
-    const nodeName = mirrorNodeOf(cluster, spec)
-    if (nodeName === undefined) return []
+    const node = mirrorNodeOf(cluster, spec)
+    if (node === undefined) return []
     return [
       {
         name,
         component: kind === 'store' || kind === 'front' ? kind : `kube-${kind}`,
         tier: kind === 'proxy' ? 'node' : 'control-plane',
-        nodeName,
+        nodeName: nodeNameOf(cluster, node),
         address: cluster.network?.bridgeAddress,
         annotations: scrapeAnnotationsOf({ cluster, metricsToken }, spec),
         image: `skedia.local/${kind}:${cluster.skediaVersion}`,

@@ -8,11 +8,12 @@ import { planCertificates, rootCredentialFiles } from '../pki/certificate-plan.t
 import type { PkiFiles } from '../pki/certificate-store.ts'
 import { clusterPaths, type MachineRecord, settingsOf } from '../definition/cluster-file.ts'
 import { type PlanOptions, replan } from '../definition/cluster-plan.ts'
+import { mapInputFiles, nodeArgsOf } from '../definition/extra-args.ts'
 import type { FoundCluster } from '../directory/location.ts'
 import { ManagedCluster } from '../operations/managed-cluster.ts'
 import { machineShape } from './machine-options.ts'
 
-type FileSettings = Pick<PlanOptions, 'etcd' | 'schedulerConfig' | 'nodeSettings'>
+type FileSettings = Pick<PlanOptions, 'etcd' | 'schedulerConfig' | 'nodeSettings' | 'extraArgs'>
 
 export interface Discovery {
   readonly certificate: string
@@ -37,13 +38,21 @@ export function grantFor(files: Files, { cluster, dir }: FoundCluster, machine: 
     ...settingsOf(cluster),
     // Any other address belongs to this machine alone.
     publishAddress: cluster.publishAddress === '0.0.0.0' ? cluster.publishAddress : undefined,
+    nodeIdentities: undefined,
+    configKeys: undefined,
     createdAt,
     basePort,
     registry,
     machine,
     networkIndex: defined(cluster.network, 'the network of a cluster with machines').index,
     shape: machineShape(machine.role, etcd !== undefined),
-    ...(isControlPlane ? { token, etcd } : { schedulerConfig: undefined, tlsSans: undefined }),
+    ...(isControlPlane
+      ? { token, etcd }
+      : {
+          schedulerConfig: undefined,
+          tlsSans: undefined,
+          extraArgs: cluster.extraArgs && nodeArgsOf(cluster.extraArgs),
+        }),
   }
   const granted = readPkiFiles(files, dir, isControlPlane ? rootCredentialFiles : publicFiles)
   const attached = mapSettingFiles(settings, (path, file) => {
@@ -71,10 +80,11 @@ export async function issueWorkerCertificates(
 
 /** Maps each path in the settings. `file` is the name of its copy on a joined machine. */
 export function mapSettingFiles(
-  { etcd, schedulerConfig, nodeSettings }: FileSettings,
+  { etcd, schedulerConfig, nodeSettings, extraArgs }: FileSettings,
   map: (path: string, file: string) => string,
 ): FileSettings {
   return {
+    extraArgs: extraArgs && mapInputFiles(extraArgs, map),
     schedulerConfig: schedulerConfig && map(schedulerConfig, 'scheduler.yaml'),
     nodeSettings: {
       ...nodeSettings,

@@ -4,6 +4,7 @@ import { type Address, formatAddress } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { pkiFileName } from '../pki/certificate-store.ts'
 import { CliError, describeError } from '../messages/cli-error.ts'
+import { nodeCidrOf, podCidrOf } from '../definition/address-ranges.ts'
 import { type ClusterFile, clusterPaths, readClusterFile } from '../definition/cluster-file.ts'
 import { planCluster, replan } from '../definition/cluster-plan.ts'
 import { lockDirectory, prepareDirectory } from '../directory/directory.ts'
@@ -33,6 +34,7 @@ interface JoinOptions {
   readonly token: string
   /** Default: as before, or the address from which the server sees this machine connect. */
   readonly address: string | undefined
+  readonly nodeName?: string | undefined
   /** For each request. */
   readonly timeoutMs: number
   readonly signal: AbortSignal
@@ -100,7 +102,12 @@ async function requestGrant(
     credential,
     connectTimeoutMs: timeoutMs,
   })
-  const request = { ...own, version, secretDigest: digestOf(platform.crypto, machineSecret(platform, dir)) }
+  const request = {
+    ...own,
+    nodeName: options.nodeName,
+    version,
+    secretDigest: digestOf(platform.crypto, machineSecret(platform, dir)),
+  }
   try {
     return await client.call<JoinGrant>(server.host, '/join', request, { timeoutMs })
   } catch (cause) {
@@ -150,7 +157,7 @@ async function install(
   const { pki } = clusterPaths(dir)
   const member = `m${settings.machine.number}`
   if (existing) await removeNodes(platform, { cluster: existing, dir })
-  await requireFreeRange(platform, settings.networkIndex)
+  await requireFreeRange(platform, settings)
   const cluster = planCluster({
     ...settings,
     ...mapSettingFiles(settings, (_, file) => `${pki}/${file}`),
@@ -170,12 +177,15 @@ async function install(
   await runOperation({ ...site, signal }, newEntry(intent), rebuildOperation(site, intent, { material }))
 }
 
-async function requireFreeRange(platform: Platform, index: number): Promise<void> {
+async function requireFreeRange(
+  platform: Platform,
+  { networkIndex: index, ranges }: JoinGrant['settings'],
+): Promise<void> {
   const lower = new Set(Array.from({ length: index }, (_, at) => at))
-  if ((await chooseNetworkIndex(platform, lower)) !== index)
+  if ((await chooseNetworkIndex(platform, lower, ranges)) !== index)
     throw new CliError({
       code: 'E_JOIN',
-      message: `the cluster uses 10.${64 + index}.0.0/16 and 10.${244 - index}.0.0/16`,
+      message: `the cluster uses ${nodeCidrOf(index)} and ${podCidrOf(index, ranges)}`,
       found: 'this machine already routes one of them',
       fixes: [{ command: 'ip route', why: 'free the range, then repeat the join' }],
     })

@@ -40,11 +40,13 @@ export async function resolveMachine(
     existing,
     runtime,
     dir,
+    nodeName,
   }: {
     readonly requested: MachineRequest
     readonly existing: ClusterFile | undefined
     readonly runtime: RuntimeChoice
     readonly dir: string
+    readonly nodeName: string | undefined
   },
 ): Promise<Pick<PlanOptions, 'machine' | 'registry' | 'shape'> | undefined> {
   const address = requested.advertiseAddress ?? existing?.machine?.address
@@ -90,7 +92,7 @@ export async function resolveMachine(
   const secretDigest = digestOf(platform.crypto, machineSecret(platform, dir))
   const registry = withMachine(
     { version: 0, lastNumber: 0, machines: [] },
-    { role: 'control-plane', address, secretDigest },
+    { role: 'control-plane', address, secretDigest, nodeName },
   )
   return { machine: registry.machines[0], registry: { ...registry, joining: undefined }, shape }
 }

@@ -17,6 +17,7 @@ import { CliError, errorObject } from '../messages/cli-error.ts'
 import type { MachineRecord, Registry } from '../definition/cluster-file.ts'
 import { machineApiPort } from '../definition/cluster-plan.ts'
 import type { LoadBalancer } from '../load-balancer/load-balancer.ts'
+import { nodeNameProblem } from '../definition/node-identity.ts'
 import { ManagedCluster } from '../operations/managed-cluster.ts'
 import { renewingIdentity } from '../pki/identities.ts'
 import { json, parseAct, readJson } from '../supervisor/control-server.ts'
@@ -129,13 +130,18 @@ async function admit(
   const role = verifyJoinToken(managed.platform, managed, token)
   const field = (name: string) => String(valueAt(body, [name]))
   const [address, secretDigest] = [field('address'), field('secretDigest')]
-  if (!isMachineAddress(address) || !/^[0-9a-f]{64}$/.test(secretDigest))
+  const nodeName = valueAt(body, ['nodeName']) === undefined ? undefined : field('nodeName')
+  if (
+    !isMachineAddress(address) ||
+    !/^[0-9a-f]{64}$/.test(secretDigest) ||
+    (nodeName && nodeNameProblem(nodeName))
+  )
     throw new Error('the join request is malformed')
   if (field('version') !== version)
     throw new Error(`this machine runs Skedia ${version}; install that release on the new one`)
   await agent.changeRegistry((registry) => {
     requireUnrevoked(registry, recordOf(managed.platform.crypto, token))
-    return withMachine(registry, { role, address, secretDigest }, valueAt(body, ['formerNumber']))
+    return withMachine(registry, { role, address, secretDigest, nodeName }, valueAt(body, ['formerNumber']))
   }, admissionTimeoutMs)
   const machine = managed.cluster.registry?.machines.find(
     (one) => one.secretDigest === secretDigest && one.role === role,

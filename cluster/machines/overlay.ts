@@ -18,14 +18,14 @@ const floodMac = '00:00:00:00:00:00'
 /** Creates the tunnel, and updates its peers and the routes to their pods. Idempotent. @throws CliError */
 export async function ensureOverlay(
   platform: NetworkPlatform,
-  { id, network, machine, registry }: ClusterFile,
+  { id, ranges, network, machine, registry }: ClusterFile,
 ): Promise<void> {
   if (!network || !machine || !registry) return
   const link = overlayLinkOf(network)
   const mtu = ((await mtuAt(platform, machine.address)) ?? 1500) - vxlanHeaderBytes
   const peers = registry.machines.filter(({ number }) => number !== machine.number)
   const routes = peers
-    .map(({ number }) => planNodeNetwork(id, network.index, false, number))
+    .map(({ number }) => planNodeNetwork({ id, ranges }, network.index, false, number))
     .map(({ podCidr, address }) => `route replace ${podCidr} via ${address}`)
   const exists = /File exists/
   await runIpBatch(

@@ -121,10 +121,10 @@ export function removedError(cluster: ClusterFile): CliError {
  */
 export function withMachine(
   registry: Registry,
-  joining: Pick<MachineRecord, 'role' | 'address' | 'secretDigest'>,
+  joining: Pick<MachineRecord, 'role' | 'address' | 'secretDigest' | 'nodeName'>,
   formerNumber?: unknown,
 ): Registry {
-  const { role, address, secretDigest } = joining
+  const { role, address, secretDigest, nodeName } = joining
   const known =
     registry.machines.find((one) => one.address === address) ??
     registry.machines.find((one) => one.secretDigest === secretDigest)
@@ -141,6 +141,12 @@ export function withMachine(
         },
       ],
     })
+  const namesake = registry.machines.find((one) => nodeName !== undefined && one.nodeName === nodeName)
+  if (namesake)
+    throw new CliError({
+      code: 'E_JOIN',
+      message: `the node of ${namesake.address} is already named ${nodeName}`,
+    })
   // Numbers are reused as late as possible, because a removed machine still has certificates for its node.
   const free = Array.from(
     { length: machineNumberMax },
@@ -156,7 +162,10 @@ export function withMachine(
     version,
     joining: [...(registry.joining ?? []), number],
     lastNumber: former ? registry.lastNumber : number,
-    machines: [...registry.machines, { number, role, address, secretDigest, sinceVersion: version }],
+    machines: [
+      ...registry.machines,
+      { number, role, address, secretDigest, sinceVersion: version, ...(nodeName ? { nodeName } : {}) },
+    ],
   }
 }
 

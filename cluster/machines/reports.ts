@@ -90,7 +90,7 @@ export class Reports {
       machines: all.map((one) => ({
         address: one.address,
         role: one.role,
-        node: `n${one.number}`,
+        node: one.nodeName ?? `n${one.number}`,
         state: isSelf(one) || this.of(one) ? 'up' : peers.includes(one) ? 'unreachable' : 'unknown',
         version: isSelf(one) ? version : (this.of(one)?.version ?? null),
       })),

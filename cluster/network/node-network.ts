@@ -1,6 +1,7 @@
 /** Creates and removes the bridge and node namespaces of `network-plan.ts`. Both are idempotent. */
 import { CliError } from '../messages/cli-error.ts'
-import type { ClusterNetwork, NodeNetworkSpec } from '../definition/cluster-file.ts'
+import { defaultServiceCidr, nodeCidrOf, overlaps, podCidrOf } from '../definition/address-ranges.ts'
+import type { AddressRanges, ClusterNetwork, NodeNetworkSpec } from '../definition/cluster-file.ts'
 import { networksMax } from '../definition/cluster-plan.ts'
 import { hostLines, nodeLines, nodeRules, removalLines } from './network-plan.ts'
 import { type NetworkPlatform, runIpBatch, runTool } from './network-tools.ts'
@@ -30,13 +31,29 @@ export async function removeNodeNetwork(
 export async function chooseNetworkIndex(
   platform: NetworkPlatform,
   taken: ReadonlySet<number>,
+  ranges: AddressRanges & { readonly isRootless?: boolean | undefined } = {},
 ): Promise<number> {
   const { stdout } = await runTool(platform, ['ip', '-4', 'route', 'show'])
+  const routes = [...stdout.matchAll(/^([\d.]+)(\/\d+)?/gm)].map(
+    ([, first, length = '/32']) => first + length,
+  )
+  // A wider route, such as a VPN's for 10.0.0.0/8, says little about the addresses in use.
+  const routeIn = (cidr: string) =>
+    routes.find((route) => Number(route.split('/')[1]) >= Number(cidr.split('/')[1]) && overlaps(route, cidr))
+  const { podCidr, serviceCidr = defaultServiceCidr } = ranges
+  const conflict = podCidr && !ranges.isRootless && routeIn(podCidr)
+  if (conflict)
+    throw new CliError({
+      code: 'E_NETWORK_SETUP',
+      message: `cannot use the pod range ${podCidr}`,
+      found: `this machine already routes ${conflict}`,
+      fixes: [{ command: 'ip route', why: 'then choose another podCidr, or delete the cluster that has it' }],
+    })
   for (let index = 0; index < networksMax; index += 1) {
-    const isRouted = stdout
-      .split('\n')
-      .some((line) => line.startsWith(`10.${64 + index}.`) || line.startsWith(`10.${244 - index}.`))
-    if (!isRouted && !taken.has(index)) return index
+    const chosen = [nodeCidrOf(index), ...(podCidr ? [] : [podCidrOf(index, undefined)])]
+    const isFree = (cidr: string) =>
+      !routeIn(cidr) && !overlaps(cidr, serviceCidr) && !overlaps(cidr, podCidr ?? '')
+    if (chosen.every(isFree) && !taken.has(index)) return index
   }
   throw new CliError({
     code: 'E_NETWORK_SETUP',

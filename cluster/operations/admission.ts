@@ -8,6 +8,7 @@ import { type Change, isChange } from './intent.ts'
 import { type Entry, newEntry } from './journal.ts'
 import type { ManagedCluster } from './managed-cluster.ts'
 import type { OperationRequest } from './protocol.ts'
+import { nodeIdOf } from '../definition/node-identity.ts'
 
 export interface ChangeRequest {
   readonly operation: Exclude<OperationRequest['operation'], 'recover'>
@@ -17,7 +18,8 @@ export interface ChangeRequest {
 
 /** A repeated command gets the entry of its unfinished change. @throws CliError */
 export async function admit(managed: ManagedCluster, request: ChangeRequest): Promise<Entry<Change>> {
-  const { operation, target, isForced } = withMachines(managed, request)
+  const { operation, isForced } = withMachines(managed, request)
+  const target = nodeIdOf(managed.cluster, request.target)
   for (const { intent, ...progress } of managed.journal.entries()) {
     if (!isChange(intent) || intent.kind !== operation || !progress.isCommitted) continue
     const names = intent.kind === 'machine remove' ? namesOf(intent.machine) : [intent.name]

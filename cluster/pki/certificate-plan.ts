@@ -7,6 +7,7 @@
 import { type ClusterFile, isWorker, processesOfKind } from '../definition/cluster-file.ts'
 import { bridgeAddressOf } from '../definition/cluster-plan.ts'
 import { controlPlaneOf, groupOf } from '../machines/registry.ts'
+import { nodeNameOf } from '../definition/node-identity.ts'
 
 export type CaName = 'ca' | 'front-proxy-ca' | 'store-ca' | 'peer-ca'
 
@@ -139,7 +140,7 @@ function splitSans({ tlsSans = [] }: ClusterFile): Pick<CertificateSpec, 'dnsNam
 
 function nodeCertificates(cluster: ClusterFile): readonly CertificateSpec[] {
   const kubelets = processesOfKind(cluster, 'kubelet').flatMap(({ node, host }) =>
-    node === undefined ? [] : kubeletCertificates(node, host),
+    node === undefined ? [] : kubeletCertificates(node, host, nodeNameOf(cluster, node)),
   )
   const fakes = Array.from({ length: cluster.shape.fakeNodes }, (_, i) =>
     kubeletCertificates(`fake-${i + 1}`, '127.0.0.1'),
@@ -155,17 +156,17 @@ function nodeCertificates(cluster: ClusterFile): readonly CertificateSpec[] {
   return [...kubelets, ...fakes.flat(), ...proxies]
 }
 
-function kubeletCertificates(node: string, host: string): readonly CertificateSpec[] {
+function kubeletCertificates(node: string, host: string, nodeName = node): readonly CertificateSpec[] {
   return [
     leaf({
       name: node,
-      commonName: `system:node:${node}`,
+      commonName: `system:node:${nodeName}`,
       organizations: ['system:nodes'],
       usages: ['client'],
     }),
     leaf({
       name: `${node}-server`,
-      commonName: `system:node:${node}`,
+      commonName: `system:node:${nodeName}`,
       organizations: ['system:nodes'],
       usages: ['server'],
       // No other names, or a node could pose as an apiserver behind the load balancer on loopback.

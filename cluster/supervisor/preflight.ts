@@ -19,6 +19,7 @@ import { CliError } from '../messages/cli-error.ts'
 import { removeNodes } from '../network/node-cleanup.ts'
 import { Journal } from '../operations/journal.ts'
 import { killOrphans } from './orphans.ts'
+import { pendingNodeCommands } from '../definition/node-identity.ts'
 
 export interface PreflightOptions {
   readonly platform: ClusterPlatform
@@ -66,6 +67,8 @@ export async function defineCluster(
       options.onNote(
         `port ${conflict.port} for ${conflict.name} is held by ${conflict.holder}; using ports from ${cluster.basePort}`,
       )
+    for (const command of before ? pendingNodeCommands(before, cluster) : [])
+      options.onNote(`a registered node cannot make this change itself; run: ${command}`)
     // Before the file changes, because nothing else records the old network.
     if (existing?.network && JSON.stringify(existing.network) !== JSON.stringify(cluster.network))
       await removeNodes(platform, { cluster: existing, dir })

@@ -15,6 +15,7 @@ import { fetchText } from '../health/http-text.ts'
 import { memberStatusOf, type Observation } from './observation.ts'
 import { failuresMax } from './supervised-process.ts'
 import type { Supervisor } from './supervisor.ts'
+import { nodeNameOf } from '../definition/node-identity.ts'
 
 const followTimeoutMinMs = 5_000
 /** Polling competes with the starting processes for CPU time. */
@@ -210,7 +211,9 @@ async function readyNodes(
   const { cluster } = options
   const wanted = [
     ...all.flatMap((one) =>
-      one.view.kind === 'kubelet' && !isGivenUp(one) && one.view.name !== 'fake' ? [one.view.name] : [],
+      one.view.kind === 'kubelet' && !isGivenUp(one) && one.view.name !== 'fake'
+        ? [nodeNameOf(cluster, one.view.name)]
+        : [],
     ),
     ...Array.from({ length: cluster.shape.fakeNodes }, (_, index) => `fake-${index + 1}`),
   ]

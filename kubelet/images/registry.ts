@@ -123,9 +123,10 @@ function failureText({ registry }: ImageReference, failures: readonly string[]):
   if (registry === localRegistry && failures.length === 0) {
     return `the image is not on this node, and ${localRegistry} images cannot be pulled: add it with "skedia image load <archive>"`
   }
-  const advice = isLoopback(registry.replace(/:\d+$/, ''))
-    ? `check that a registry listens on the host's ${registry} and has the image`
-    : 'check the name, add the image with "skedia image load <archive>" or "skedia image import <name>", or set --registry-mirror'
+  const advice =
+    isLoopback(registry.replace(/:\d+$/, '')) && failures.every((one) => one.includes('ECONNREFUSED'))
+      ? `start a registry on the host's ${registry}, or set --registry-mirror`
+      : 'check the name, add the image with "skedia image load <archive>" or "skedia image import <name>", or set --registry-mirror'
   return `${failures.join('; ')}; ${advice}`
 }
 

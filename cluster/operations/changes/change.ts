@@ -19,6 +19,7 @@ import { planAddressChange, planMachineRemove } from './machine-plans.ts'
 import { planMemberAdd, planMemberRemove, planMemberReplace } from './member-plans.ts'
 import { deleteNode, drainNode, requireReadyNode } from './node-calls.ts'
 import { planNodeAdd, planNodeRemove } from './node-plans.ts'
+import { nodeNameOf } from '../../definition/node-identity.ts'
 
 export function changeOperation(managed: ManagedCluster, change: Change): Operation<Facts, ChangeStep> {
   const drains = 'isForced' in change && !change.isForced
@@ -107,9 +108,11 @@ async function perform(managed: ManagedCluster, step: ChangeStep, timeoutMs: num
     case 'unregister':
       return remote().changeRegistry((registry) => withoutMachine(registry, step.machine), timeoutMs)
     case 'drain':
-      return withApi(platform, managed, (api) => drainNode(api, step.node))
+      return withApi(platform, managed, (api) => drainNode(api, nodeNameOf(managed.cluster, step.node)))
     case 'await-node':
-      return withApi(platform, managed, (api) => requireReadyNode(api, step.node))
+      return withApi(platform, managed, (api) =>
+        requireReadyNode(api, nodeNameOf(managed.cluster, step.node)),
+      )
     case 'delete-node':
       return withApi(platform, managed, (api) => deleteNode(api, step.node))
     case 'clean-node':
@@ -127,7 +130,7 @@ async function cleanNode(managed: ManagedCluster, node: string): Promise<void> {
   const { platform, supervisor, cluster, dir } = managed
   const own = cluster.processes.filter((spec) => spec.node === node)
   await Promise.all(own.map(({ name }) => supervisor.stopProcess(name)))
-  await withApi(platform, managed, (api) => deleteNode(api, node))
+  await withApi(platform, managed, (api) => deleteNode(api, nodeNameOf(cluster, node)))
   await removeNodes(platform, { cluster, dir, node })
 }
 

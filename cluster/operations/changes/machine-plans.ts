@@ -32,7 +32,11 @@ export function planMachineRemove(
     )
   // By the time its last report is stale, it has stopped its kubelet, which could register the node again.
   if (isUp) return waitFor(`${address} to leave`)
-  return once<ChangeStep>(progress, { kind: 'delete-node', name: `delete the node ${node}`, node })
+  return once<ChangeStep>(progress, {
+    kind: 'delete-node',
+    name: `delete the node ${node}`,
+    node: machine.nodeName ?? node,
+  })
 }
 
 export function planAddressChange(facts: Facts): Next {

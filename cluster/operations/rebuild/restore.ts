@@ -15,6 +15,7 @@ import {
   toClusterFile,
 } from '../../definition/cluster-file.ts'
 import { planNodeNetwork, replan } from '../../definition/cluster-plan.ts'
+import { nodeIdOf } from '../../definition/node-identity.ts'
 import type { UpOptions } from '../../definition/up-options.ts'
 import type { ClusterPlatform } from '../../host/cluster-platform.ts'
 import { registryAfterReset, withRevocationsOf } from '../../machines/registry.ts'
@@ -107,8 +108,8 @@ function define(
     shape: { ...existing.shape, members },
   })
   // The objects return to the backup's release, so a restore also reverts an upgrade.
-  const { kubernetesVersion, isVersionNamed, featureGates } = saved
-  return resolve(requested, reset, { ...existing, kubernetesVersion, isVersionNamed, featureGates })
+  const { kubernetesVersion, isVersionNamed, featureGates, ranges } = saved
+  return resolve(requested, reset, { ...existing, kubernetesVersion, isVersionNamed, featureGates, ranges })
 }
 
 /**
@@ -122,13 +123,15 @@ export async function readdressNodes(managed: ManagedCluster): Promise<void> {
   await supervisor.start(({ kind }) => kind === 'store' || kind === 'apiserver')
   await withApi(platform, managed, async (api) => {
     const { items } = await managed.waitFor('the restored API', () => api.resource(nodes).list())
-    for (const { metadata, spec } of items.filter((node) => /^n\d+$/.test(node.metadata.name))) {
+    for (const { metadata, spec } of items.filter((node) =>
+      /^n\d+$/.test(nodeIdOf(cluster, node.metadata.name)),
+    )) {
       const { name, labels, annotations } = metadata
       const { podCidr, ipv6 } = planNodeNetwork(
-        cluster.id,
+        cluster,
         network.index,
         network.ipv6 !== undefined,
-        numberOf(name),
+        numberOf(nodeIdOf(cluster, name)),
       )
       if (spec?.podCIDR === podCidr) continue
       await api.resource(nodes).delete(name)

@@ -82,7 +82,7 @@ export async function checkPortForward(t: Test, terminal: Terminal): Promise<voi
     const { once } = require('events')
     const open = (port) => require('net').connect({ port, host: '127.0.0.1', allowHalfOpen: true }).on('error', () => {})
     const ask = async (port) => {
-      const socket = open(port).on('data', (bytes) => { process.stdout.write(bytes); socket.end('bye') })
+      const socket = open(port).on('data', (bytes) => { process.stdout.write(bytes); socket.writable && socket.end('bye') })
       if (port === 9002) socket.end('request')
       await once(socket, 'end')
       socket.destroy()

@@ -76,7 +76,8 @@ sub relay {
   vec($wanted, fileno($_), 1) = 1 for $wake, map { $_->[0] } @open;
   return if select(my $ready = $wanted, undef, undef, $_[0]) < 1;
   sysread($wake, my $ignored, 512) if vec($ready, fileno($wake), 1);
-  for my $pair (grep { vec($ready, fileno($_->[0]), 1) } @open) {
+  my @readable = grep { vec($ready, fileno($_->[0]), 1) } @open;
+  for my $pair (@readable) {
     if (sysread($pair->[0], my $bytes, 1 << 20)) { put($pair->[1], $bytes) or $signal //= 'HUP'; }
     else { @open = grep { $_ != $pair } @open; }
   }

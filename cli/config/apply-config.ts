@@ -1,0 +1,153 @@
+/** Combines `--config` with the command line, and keeps the parts that apply to this machine. */
+import { CommanderError, type OptionValues } from 'commander'
+import {
+  type ClusterFile,
+  clusterPaths,
+  type MachineRole,
+  parseClusterFile,
+} from '../../cluster/definition/cluster-file.ts'
+import { argumentsOf, nodeArgsOf } from '../../cluster/definition/extra-args.ts'
+import type { UpOptions } from '../../cluster/definition/up-options.ts'
+import { absolute, dirForUp } from '../../cluster/directory/location.ts'
+import type { Shell } from '../../cluster/host/shell.ts'
+import { isLocalAddress } from '../../cluster/machines/machine-options.ts'
+import { CliError } from '../../cluster/messages/cli-error.ts'
+import { quoted } from '../../cluster/messages/hints.ts'
+import { FilesError } from '../../platform/files.ts'
+import { createNodePlatform } from '../../platform/node/platform.ts'
+import type { Platform } from '../../platform/platform.ts'
+import type { Subcommand } from '../subcommand.ts'
+import { checkApiserverArgs, parserOf } from './config-extra-args.ts'
+import { type ConfigFile, parseConfigFile } from './config-file.ts'
+import type { NodeEntry } from './config-nodes.ts'
+import { ConfigError } from './config-values.ts'
+
+export type Configured = Pick<
+  UpOptions,
+  'extraArgs' | 'ranges' | 'nodeIdentities' | 'configKeys' | 'advertiseAddress'
+>
+
+/** Options that the cluster decides for a machine that joins it. */
+export const clusterWideKeys = [
+  'members',
+  'minimal',
+  'kubernetesVersion',
+  'apiservers',
+  'nodes',
+  'fakeNodes',
+  'basePort',
+  'ipFamily',
+  'runtime',
+  'restore',
+  'ephemeral',
+]
+const controlPlaneKey = /^(backup|etcd|schedulerConfig|tlsSan)/
+
+/**
+ * Returns the flags of `up` in `shell.args`, with those of the file below them.
+ * @param joiningRole set by `skedia join`
+ * @throws CliError
+ */
+export async function applyConfig<Flags extends OptionValues>(
+  shell: Shell,
+  up: Subcommand,
+  { config, joiningRole }: { readonly config: string; readonly joiningRole?: MachineRole },
+): Promise<Flags & Configured> {
+  const platform = createNodePlatform({ component: 'cli', logLevel: 'silent' })
+  const path = absolute(shell, config)
+  try {
+    const base = { directory: path.slice(0, path.lastIndexOf('/')), home: shell.env['HOME'] }
+    const file = await parseConfigFile(platform.files.readText(path), up, base)
+    const existing = clusterAt(
+      platform,
+      dirForUp(
+        shell,
+        platform.files,
+        merge<Flags>(shell, up, file, () => true),
+      ),
+    )
+    const role = joiningRole ?? existing?.machine?.role
+    // A backup in the file is the content of a new cluster, and must not replace that of an old one.
+    const applies = (key: string): boolean =>
+      !(role && clusterWideKeys.includes(key)) &&
+      !(role === 'worker' && controlPlaneKey.test(key)) &&
+      !(existing && key === 'restore')
+    const flags = merge<Flags>(shell, up, file, applies)
+    const extraArgs = role === 'worker' && file.extraArgs ? nodeArgsOf(file.extraArgs) : file.extraArgs
+    if (extraArgs?.apiserver) await checkApiserverArgs(argumentsOf(extraArgs.apiserver))
+    const configKeys = [...file.options.keys(), ...(extraArgs ? ['extraArgs'] : [])]
+    const address: string | undefined = flags['advertiseAddress']
+    const nodes =
+      file.nodes &&
+      (await nodesOf(platform, file.nodes, { address, existing, isMachine: Boolean(role ?? address) }))
+    const count = nodes && role === undefined ? { nodes: flags['nodes'] ?? nodes.nodeIdentities?.length } : {}
+    return { ...flags, extraArgs, ranges: file.ranges, configKeys, ...nodes, ...count }
+  } catch (cause) {
+    if (!(cause instanceof ConfigError || cause instanceof FilesError || cause instanceof CommanderError))
+      throw cause
+    throw new CliError({
+      code: 'E_USAGE',
+      message: `cannot use the configuration ${path}`,
+      found: cause.message.replace(/^error: /, ''),
+      fixes: [{ command: `$EDITOR ${quoted(path)}`, why: 'docs/configuration.md lists the keys' }],
+      cause,
+    })
+  }
+}
+
+/** A flag on the command line replaces its key, even if it is repeatable. */
+function merge<Flags extends OptionValues>(
+  shell: Shell,
+  up: Subcommand,
+  { options }: ConfigFile,
+  applies: (key: string) => boolean,
+): Flags {
+  const own = shell.args.slice(1)
+  const given = parserOf(up).parse(own, { from: 'user' })
+  const isUsed = (key: string) => applies(key) && given.getOptionValueSource(key) !== 'cli'
+  const args = [...options].flatMap(([key, values]) => (isUsed(key) ? values : []))
+  return parserOf(up)
+    .parse([...args, ...own], { from: 'user' })
+    .opts<Flags>()
+}
+
+/** `up` reports a damaged file. */
+function clusterAt({ files }: Platform, dir: string): Partial<ClusterFile> | undefined {
+  const path = clusterPaths(dir).clusterFile
+  try {
+    return files.exists(path) ? parseClusterFile(files.readText(path)) : undefined
+  } catch {
+    return {}
+  }
+}
+
+/** On several machines, each takes the entry with its own address. @throws ConfigError */
+async function nodesOf(
+  platform: Platform,
+  entries: readonly NodeEntry[],
+  {
+    address,
+    existing,
+    isMachine,
+  }: {
+    readonly address: string | undefined
+    readonly existing: Partial<ClusterFile> | undefined
+    readonly isMachine: boolean
+  },
+): Promise<Configured> {
+  if (entries[0]?.address === undefined) {
+    if (isMachine && entries.length !== 1)
+      throw new ConfigError("nodes: on several machines, give each node its machine's address")
+    return { nodeIdentities: entries }
+  }
+  for (const { address: own = '', ...identity } of entries)
+    if (address === undefined ? await isLocalAddress(platform, own) : address === own)
+      // Only a new address is advertised, because that also issues join tokens.
+      return {
+        nodeIdentities: [identity],
+        ...(own === existing?.machine?.address ? {} : { advertiseAddress: own }),
+      }
+  throw new ConfigError(
+    `nodes: none has ${address === undefined ? 'an address of this machine' : `the address ${address}`}`,
+  )
+}

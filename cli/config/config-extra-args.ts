@@ -1,0 +1,105 @@
+/** The mapping `extraArgs` of a configuration file. The components' own parsers check it. */
+import { Command } from 'commander'
+import {
+  clusterPaths,
+  type ExtraArg,
+  type ExtraArgs,
+  type ProcessKind,
+} from '../../cluster/definition/cluster-file.ts'
+import { planCluster } from '../../cluster/definition/cluster-plan.ts'
+import { commandLineOf } from '../../cluster/definition/process-arguments.ts'
+import type { Subcommand } from '../subcommand.ts'
+import {
+  argumentsFor,
+  ConfigError,
+  mappingAt,
+  parseArguments,
+  type PathBase,
+  suggestion,
+  takesPath,
+} from './config-values.ts'
+
+const components: Readonly<Record<string, readonly [ProcessKind, () => Promise<Subcommand>]>> = {
+  store: ['store', async () => (await import('../components/store/command.ts')).store],
+  apiserver: ['apiserver', async () => (await import('../components/apiserver.ts')).apiserver],
+  controllerManager: [
+    'controller-manager',
+    async () => (await import('../components/controller-manager.ts')).controllerManager,
+  ],
+  scheduler: ['scheduler', async () => (await import('../components/scheduler.ts')).scheduler],
+  kubelet: ['kubelet', async () => (await import('../components/kubelet.ts')).kubelet],
+  proxy: ['proxy', async () => (await import('../components/proxy.ts')).proxy],
+}
+
+/** `skedia up` passes these too, but works with other values. */
+const replaceable = [
+  '--max-pods',
+  '--eviction-hard',
+  '--service-account-issuer',
+  '--proxy-mode',
+  '--enable-bootstrap-token-auth',
+]
+/** `skedia up` does not always pass these, but cannot work with them either. */
+const reserved = [
+  '--config',
+  '--leader-elect',
+  '--register-with-taints',
+  '--fake-nodes',
+  '--container-runtime-endpoint',
+  '--revoked-groups-file',
+  '--force-new-cluster',
+]
+
+/** Reads no file. @throws ConfigError */
+export async function parseExtraArgs(value: unknown, base: PathBase): Promise<ExtraArgs> {
+  const sections = mappingAt('extraArgs', value, Object.keys(components))
+  const found: Partial<Record<ProcessKind, readonly ExtraArg[]>> = {}
+  for (const [key, [kind, load]] of Object.entries(components)) {
+    if (sections[key] === undefined) continue
+    const command = parserOf(await load())
+    const known = command.options.flatMap(({ long }) => long?.slice(2) ?? [])
+    found[kind] = Object.entries(mappingAt(`extraArgs.${key}`, sections[key])).flatMap(([written, one]) => {
+      const [name, at] = [written.replace(/^--/, ''), `extraArgs.${key}.${written}`]
+      const option = command.options.find(({ long }) => long === `--${name}`)
+      if (option === undefined)
+        throw new ConfigError(`${at}: skedia ${kind} has no such flag${suggestion(name, known)}`)
+      if (managedFlagsOf(kind).includes(`--${name}`))
+        throw new ConfigError(`${at}: skedia up sets this flag itself`)
+      const args = argumentsFor(at, option, one, base)
+      parseArguments(at, command, args)
+      const isInput = takesPath(option) && /-(file|config)$/.test(name)
+      return args.map((arg) => (isInput ? { flag: `--${name}`, file: arg.slice(name.length + 3) } : arg))
+    })
+  }
+  return found
+}
+
+/** Reads the apiserver's policies and keys as it would. @throws CliError */
+export async function checkApiserverArgs(args: readonly string[]): Promise<void> {
+  const { apiserver, readPolicies } = await import('../components/apiserver.ts')
+  const command = parserOf(apiserver)
+  command.parseOptions([...args])
+  await readPolicies(command.opts())
+}
+
+/** A parser that throws, and prints and runs nothing. */
+export function parserOf(subcommand: Subcommand): Command {
+  const command = new Command().exitOverride().configureOutput({ writeErr: () => {} })
+  subcommand.define(command, () => {})
+  return command
+}
+
+function managedFlagsOf(kind: ProcessKind): readonly string[] {
+  const cluster = planCluster({
+    ...{ name: '', id: '', token: '', createdAt: '', skediaVersion: '', basePort: 6443, networkIndex: 0 },
+    shape: { members: 1, apiservers: 1, nodes: 1, fakeNodes: 0 },
+    runtime: { kind: 'runc' },
+  })
+  const input = { cluster, paths: clusterPaths(''), nodePath: '', entry: '' }
+  const passed = cluster.processes.flatMap((spec) =>
+    spec.kind === kind ? commandLineOf(input, spec).args : [],
+  )
+  return [...reserved, ...passed.map((arg) => arg.replace(/=.*/, ''))].filter(
+    (flag) => !replaceable.includes(flag),
+  )
+}
