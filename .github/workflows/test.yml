@@ -20,6 +20,21 @@ jobs:
         with: { node-version: 24, cache: npm }
       - run: npm run check
 
+  # Pods are simulated here. Tests that need Linux or root are skipped, so the run is not strict.
+  other-platforms:
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [macos-15, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v4
+        with: { fetch-depth: 0 }
+      - uses: actions/setup-node@v4
+        with: { node-version: 24, cache: npm }
+      - run: CI=false npm test -- --only unit,sim,e2e
+
   test:
     runs-on: ubuntu-24.04
     timeout-minutes: 240
@@ -33,7 +48,9 @@ jobs:
       - run: sudo env "PATH=$PATH" CI=true npm test
         working-directory: /opt/skedia
       - if: github.event_name == 'schedule'
-        run: sudo env "PATH=$PATH" CI=true npm run nightly
+        run: |
+          sudo apt-get install -y --no-install-recommends qemu-user-static libstdc++6-arm64-cross
+          sudo env "PATH=$PATH" CI=true npm run nightly
         working-directory: /opt/skedia
       - if: failure()
         uses: actions/upload-artifact@v4

@@ -192,6 +192,12 @@ function membersNumber(text: string): number {
 }
 
 async function runUp(shell: Shell, given: UpFlags): Promise<number> {
+  if (shell.platform.startsWith('win32 '))
+    throw new CliError({
+      code: 'E_USAGE',
+      message: 'a cluster cannot run on native Windows',
+      fixes: [{ command: 'wsl --install', why: 'then run Skedia in WSL2' }],
+    })
   const { config } = given
   const flags: UpFlags =
     config === undefined

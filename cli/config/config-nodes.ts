@@ -56,7 +56,7 @@ function parseLabels(at: string, value: unknown): Readonly<Record<string, string
     requirePair(`${at}.${key}`, key, text)
     if (!isKubeletLabel(key))
       throw new ConfigError(
-        `${at}: Kubernetes does not let a node give itself ${key}; use kubectl label node`,
+        `${at}: Kubernetes does not let a node give itself ${key}; use kubectl label node NAME ${key}=${text}`,
       )
     if (key === 'kubernetes.io/hostname' || key.startsWith('skedia.dev/'))
       throw new ConfigError(`${at}: Skedia sets ${key}`)

@@ -4,6 +4,9 @@ import { createNodePlatform } from '../../platform/node/platform.ts'
 import { planCluster } from '../definition/cluster-plan.ts'
 import { importImage } from './image-import.ts'
 import { fakeShell } from '../testing/fakes.ts'
+import { skipFile } from '../../platform/testing/skip.ts'
+
+if (process.platform !== 'linux') skipFile(t, 'needs Linux')
 
 const platform = createNodePlatform({ component: 'test', logLevel: 'silent' })
 

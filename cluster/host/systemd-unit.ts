@@ -27,6 +27,8 @@ export function systemdUnit(shell: Shell, { cluster, dir }: FoundCluster): strin
     ['SKEDIA_SERVICE', unitNameOf(cluster)],
     ...Object.entries(shell.env).filter(([name]) => inherited.test(name)),
   ]
+  // SELinux does not let systemd read a file in a home directory. %t is /run, or the user's own.
+  const pidFile = `%t/skedia-${cluster.id}.pid`
   return `# Written by skedia service install for the cluster with id ${cluster.id}.
 [Unit]
 Description=Skedia cluster ${cluster.name}
@@ -37,7 +39,8 @@ StartLimitIntervalSec=0
 
 [Service]
 Type=forking
-PIDFile=${escapeSpecifiers(clusterPaths(dir).pidFile)}
+PIDFile=${pidFile}
+Environment=SKEDIA_PID_FILE=${pidFile}
 ${variables.map(([name, value]) => `Environment=${word(`${name}=${value}`)}`).join('\n')}
 ExecStart=${skedia('up', '--detach', '--quiet', '--timeout=20')}
 ExecReload=${skedia('upgrade')}

@@ -13,6 +13,7 @@ import { createCa, issueCertificate } from '../../platform/node/certificates.ts'
 import { createTokenKey } from '../../platform/node/token-key.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import { end } from '../processes/children.ts'
+import { skip } from '../../platform/testing/skip.ts'
 
 const dir = mkdtempSync(`${tmpdir()}/skedia-envtest-`)
 const [etcdUrl, port] = ['http://127.0.0.1:11471', 11_472]
@@ -146,6 +147,7 @@ void t.test('metrics report a failing webhook and a deprecated resource', async 
 })
 
 void t.test('a CRD larger than 818 kB is applied while 25 clients keep reading', async (t) => {
+  if (process.platform !== 'linux') return skip(t, 'needs Linux')
   const definition = largeDefinition(6_500)
   t.ok(JSON.stringify(definition).length > 818_000)
   // CPU time of the server's main thread, which excludes time in the run queue.

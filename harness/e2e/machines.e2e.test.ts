@@ -1,6 +1,7 @@
 /** Three control-plane machines and a worker survive the loss of the first machine. */
 import t from 'tap'
 import { readdirSync } from 'node:fs'
+import { services } from '../../api/core/service.ts'
 import { fetchText } from '../../cluster/health/http-text.ts'
 import { clusterIdentity } from '../../cluster/pki/identities.ts'
 import { skip } from '../../platform/testing/skip.ts'
@@ -29,7 +30,7 @@ void t.test(
       await lan.addMachine(),
       await lan.addMachine(),
     ]
-    t.match(await first.up('--advertise-address', first.address), {
+    t.match(await first.up('--advertise-address', first.address, '--publish-address', '0.0.0.0'), {
       join: { worker: /^skedia join .* --token worker\./ },
     })
     await second.join(first, 'control-plane')
@@ -65,6 +66,10 @@ void t.test(
       `writes resumed after ${await second.waitFor('writes', 30_000, async () => load.resumedAfterMs(faultMs))} ms`,
     )
     t.equal((await responsesOf(second, url, 5, 'n2')).length, 5)
+    await second.user.client.resource(services, 'default').patch('web', { spec: { type: 'LoadBalancer' } }, { type: 'merge' })
+    const outside = third.platform.network.httpClient({ connectTimeoutMs: 30_000 })
+    const published = () => fetchText(third.platform, outside, { url: `http://${third.address}/`, timeoutMs: 30_000 })
+    t.match(await third.waitFor('the published port', 60_000, published).finally(() => outside.close()), { text: /pod web/ })
 
     await third.waitFor('the report of the loss', 30_000, async () =>
       (await third.status()).problems.some(({ code }) => code === 'machine-unreachable'),

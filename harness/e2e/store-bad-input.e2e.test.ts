@@ -167,6 +167,7 @@ function residentMb(pid: number): number {
 }
 
 void t.test('clients that never read use bounded memory and do not affect others', async (t) => {
+  if (process.platform !== 'linux') return skip(t, 'needs Linux')
   const before = residentMb(store.pid(0))
   const value = randomBytes(1_000_000)
   for (let i = 0; i < 4; i += 1) await client.txn(putOf(`large/${i}`, value))

@@ -13,6 +13,7 @@ const ticksPerSecond = 100
  * @throws Error with its last output if it has exited
  */
 export function cpuMicroseconds(pid: number): number {
+  if (process.platform !== 'linux') throw new Error('measuring CPU time needs Linux')
   let text: string
   try {
     text = readFileSync(`/proc/${pid}/stat`, 'utf8')

@@ -1,6 +1,9 @@
 import t from 'tap'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import { LinuxVolumeHost } from './linux-volume-host.ts'
+import { skipFile } from '../../platform/testing/skip.ts'
+
+if (process.platform !== 'linux') skipFile(t, 'needs Linux')
 
 const { files, processes } = createNodePlatform({ component: 'test', logLevel: 'error' })
 const bytes = (text: string) => new TextEncoder().encode(text)

@@ -17,6 +17,9 @@ import { podOf } from '../testing/pod-fixtures.ts'
 import { LinuxStorageHost } from './linux-storage-host.ts'
 import { LinuxVolumeHost } from './linux-volume-host.ts'
 import { NodeStorage } from './node-storage.ts'
+import { skipFile } from '../../platform/testing/skip.ts'
+
+if (process.platform !== 'linux') skipFile(t, 'needs Linux')
 
 const { files, processes, clock, crypto } = createNodePlatform({ component: 'test', logLevel: 'error' })
 const { signal } = new AbortController()

@@ -18,7 +18,8 @@ t.test('a failed makeDirectory reports its code and path', async (t) => {
   writeFileSync(`${base}/file`, '')
   t.throws(() => files.makeDirectory(`${base}/file`), { code: 'EEXIST' })
   t.throws(() => files.makeDirectory(`${base}/file/below`), { code: 'ENOTDIR', path: `${base}/file/below` })
-  t.throws(() => files.makeDirectory('/proc/nope/below'), { code: 'ENOENT' })
+  if (process.platform === 'linux')
+    t.throws(() => files.makeDirectory('/proc/nope/below'), { code: 'ENOENT' })
 })
 
 t.test('a write replaces a file atomically, and an append works in place', async (t) => {

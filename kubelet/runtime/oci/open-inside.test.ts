@@ -10,6 +10,9 @@ import {
 } from 'node:fs'
 import t, { type Test } from 'tap'
 import { openInside } from './open-inside.ts'
+import { skipFile } from '../../../platform/testing/skip.ts'
+
+if (process.platform !== 'linux') skipFile(t, 'needs Linux')
 
 /** Creates a volume, and a sibling directory that must stay unreachable. */
 function createVolume(t: Test) {

@@ -9,6 +9,7 @@ import { createCa, issueCertificate } from '../certificates.ts'
 import { listen } from './bytes.ts'
 import { createNodeNetwork } from './index.ts'
 import { transportOver } from './transport.ts'
+import { skip } from '../../testing/skip.ts'
 
 const network = createNodeNetwork((error) => t.fail(String(error)))
 const served: Omit<ClientListenOptions, 'tls'> = {
@@ -33,6 +34,7 @@ async function open(port: number): Promise<Socket> {
 }
 
 t.test('connections are limited so that the server keeps enough file descriptors', async (t) => {
+  if (process.platform !== 'linux') return skip(t, 'needs Linux')
   const program = fileURLToPath(new URL('clients.fixture.js', import.meta.url))
   const server = spawn('sh', ['-c', 'ulimit -n 300; exec "$0" "$1"', process.execPath, program])
   const [text] = (await once(server.stdout, 'data')) as [Buffer] // unsafe: no encoding is set
