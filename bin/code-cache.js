@@ -54,7 +54,10 @@ export function toScript(module) {
     .replace(/^import (?:(\{[^}]*\}|\w+) from )?(["'][^"']+["']);?$/gm, (_, names, from) =>
       names ? `const ${names.replaceAll(' as ', ': ')} = $load(${from});` : `$load(${from});`,
     )
-    .replace(/^export (\{[^}]*\});$/m, (_, names) => `return ${names.replace(/(\S+) as ([^\s,]+)/g, '$2: $1')};`)
+    .replace(
+      /^export (\{[^}]*\});$/m,
+      (_, names) => `return ${names.replace(/(\S+) as ([^\s,]+)/g, '$2: $1')};`,
+    )
     .replace(/\bimport\((?="\.\/)|(?<=await )import\(/g, '$loadLater(')
     .replaceAll('import.meta.url', '$meta.url')
   return `(function ($load, $loadLater, $meta) { 'use strict'; ${body}\n})`

@@ -1,6 +1,6 @@
 /**
- * `skedia front`: a TCP load balancer for several apiservers (`--listen-address`), a publisher of the cluster's
- * ports (`--kubeconfig`) and a DNS relay (`--dns-relay`). Each part is optional.
+ * `skedia front`: a TCP load balancer for several apiservers (`--listen-address`), a publisher of the
+ * cluster's ports (`--kubeconfig`) and a DNS relay (`--dns-relay`). Each part is optional.
  */
 
 import { CliError } from '../../cluster/messages/cli-error.ts'

@@ -11,7 +11,9 @@ export interface PathBase {
   readonly home: string | undefined
 }
 
-/** A key without a value is dropped. @throws ConfigError if it is no mapping, or has a key that is not `known` */
+/**
+ * A key without a value is dropped. @throws ConfigError if it is no mapping, or has a key that is not `known`
+ */
 export function mappingAt(at: string, value: unknown, known?: readonly string[]): JsonObject {
   if (value === undefined || value === null) return {}
   if (!isObject(value)) throw new ConfigError(`${at || 'the file'} must be a mapping of keys to values`)
@@ -43,7 +45,8 @@ export function suggestion(name: string, known: readonly string[]): string {
 }
 
 /**
- * The arguments that set `option` to `value`. A list or mapping stands for a repeated or comma-separated flag.
+ * The arguments that set `option` to `value`. A list or mapping stands for a repeated or comma-separated
+ * flag.
  * @throws ConfigError
  */
 export function argumentsFor(at: string, option: Option, value: unknown, base: PathBase): readonly string[] {

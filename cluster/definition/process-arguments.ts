@@ -59,7 +59,9 @@ export function commandLineOf(input: ArgumentsInput, spec: ProcessSpec): Command
     : { command: 'nsenter', args: inNode }
 }
 
-/** Overrides of the supervisor's environment. Parsing the public CAs is a sixth of a small process's start. */
+/**
+ * Overrides of the supervisor's environment. Parsing the public CAs is a sixth of a small process's start.
+ */
 export function environmentOf(cluster: ClusterFile, spec: ProcessSpec): Readonly<Record<string, string>> {
   return usesPublicCas(cluster, spec) ? {} : { SSL_CERT_FILE: '/dev/null', NODE_EXTRA_CA_CERTS: '' }
 }

@@ -12,8 +12,8 @@ import { callDriver, type StorageDriver } from './drivers.ts'
 const hostnameLabel = 'kubernetes.io/hostname'
 
 /**
- * Like local-path-provisioner, it creates a directory on one node, with no size limit. The other nodes of that
- * machine can use it too, if its access mode allows that.
+ * Like local-path-provisioner, it creates a directory on one node, with no size limit. The other nodes of
+ * that machine can use it too, if its access mode allows that.
  */
 export function localPath(client: ApiClient): StorageDriver {
   return {

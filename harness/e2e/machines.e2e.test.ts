@@ -66,10 +66,15 @@ void t.test(
       `writes resumed after ${await second.waitFor('writes', 30_000, async () => load.resumedAfterMs(faultMs))} ms`,
     )
     t.equal((await responsesOf(second, url, 5, 'n2')).length, 5)
-    await second.user.client.resource(services, 'default').patch('web', { spec: { type: 'LoadBalancer' } }, { type: 'merge' })
+    await second.user.client
+      .resource(services, 'default')
+      .patch('web', { spec: { type: 'LoadBalancer' } }, { type: 'merge' })
     const outside = third.platform.network.httpClient({ connectTimeoutMs: 30_000 })
-    const published = () => fetchText(third.platform, outside, { url: `http://${third.address}/`, timeoutMs: 30_000 })
-    t.match(await third.waitFor('the published port', 60_000, published).finally(() => outside.close()), { text: /pod web/ })
+    const published = () =>
+      fetchText(third.platform, outside, { url: `http://${third.address}/`, timeoutMs: 30_000 })
+    t.match(await third.waitFor('the published port', 60_000, published).finally(() => outside.close()), {
+      text: /pod web/,
+    })
 
     await third.waitFor('the report of the loss', 30_000, async () =>
       (await third.status()).problems.some(({ code }) => code === 'machine-unreachable'),

@@ -13,7 +13,12 @@ const limits = { timeout: 2 * testTimeoutMs }
 t.setTimeout(2 * limits.timeout)
 t.teardown(() => lan.close())
 
-const [first, second, third, worker] = [await lan.addMachine(), await lan.addMachine(), await lan.addMachine(), await lan.addMachine()]
+const [first, second, third, worker] = [
+  await lan.addMachine(),
+  await lan.addMachine(),
+  await lan.addMachine(),
+  await lan.addMachine(),
+]
 const config = `${t.testdir({
   'keys.yaml': `{apiVersion: apiserver.config.k8s.io/v1, kind: EncryptionConfiguration, resources: [{resources: [secrets],
     providers: [{aesgcm: {keys: [{name: one, secret: ${btoa('k'.repeat(32))}}]}}]}]}`,
@@ -59,7 +64,11 @@ await t.test('each machine takes its own node from the file, or inherits the set
   t.equal(await kubectl(third, 'get nodes -l tier=edge -o jsonpath={..podCIDR}'), '172.20.4.0/24')
   await kubectl(first, 'create secret generic one --from-literal=a=b')
   t.equal(await kubectl(third, 'get secret one -o jsonpath={.data.a}'), btoa('b'), 'the key was copied')
-  t.match(await worker.run('grep', ['-rl', btoa('k'.repeat(32)), worker.dir]), { code: 1 }, 'but not to a worker')
+  t.match(
+    await worker.run('grep', ['-rl', btoa('k'.repeat(32)), worker.dir]),
+    { code: 1 },
+    'but not to a worker',
+  )
 })
 
 await t.test('the other machines answer every request while one is lost', limits, async (t) => {
@@ -67,11 +76,16 @@ await t.test('the other machines answer every request while one is lost', limits
   await kubectl(third, 'expose deployment web --type=LoadBalancer --port=80 --target-port=8080')
   await kubectl(third, 'rollout status deployment web')
   t.match(await kubectl(third, 'get pods -o wide'), ' alpha ')
-  const [address, nodePort] = (await kubectl(third, 'get service web -o jsonpath={..ingress[0].ip},{..nodePort}')).split(',')
+  const [address, nodePort] = (
+    await kubectl(third, 'get service web -o jsonpath={..ingress[0].ip},{..nodePort}')
+  ).split(',')
   for (const machine of [first, second, third, worker]) {
     for (const port of [80, Number(nodePort)])
       t.match(await machine.waitFor('the port', 60_000, () => get(machine, port)), /^web version 1/)
-    t.match((await machine.run('busybox', ['wget', '-Y', 'off', '-qO-', `${address}`])).stdout, /^web version 1/)
+    t.match(
+      (await machine.run('busybox', ['wget', '-Y', 'off', '-qO-', `${address}`])).stdout,
+      /^web version 1/,
+    )
   }
   first.powerOff()
   const durationsMs: number[] = []
@@ -81,7 +95,9 @@ await t.test('the other machines answer every request while one is lost', limits
       await get(machine)
       durationsMs.push(performance.now() - startMs)
     }
-  t.comment(`note: the slowest of ${durationsMs.length} requests took ${Math.round(Math.max(...durationsMs))} ms`)
+  t.comment(
+    `note: the slowest of ${durationsMs.length} requests took ${Math.round(Math.max(...durationsMs))} ms`,
+  )
   await third.mustSkedia('machine', 'remove', 'alpha')
   await third.mustSkedia('node', 'remove', 'edge')
   t.same(await third.user.readyNodes(), ['beta', 'n3'])

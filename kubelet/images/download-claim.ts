@@ -12,7 +12,9 @@ const renewMs = 5_000
 /** A kubelet that is paused must not block the others. */
 const expiryMs = 60_000
 
-/** Runs `work` when no other process has claimed `hex`. Calls for one `hex` in one process must not overlap. */
+/**
+ * Runs `work` when no other process has claimed `hex`. Calls for one `hex` in one process must not overlap.
+ */
 export async function withClaim(
   platform: ClaimPlatform,
   {

@@ -1,7 +1,7 @@
 /**
  * Runs in new network and mount namespaces and makes them look like a user's machine: a stub resolver on
- * 127.0.0.53 as with systemd-resolved, Docker's FORWARD policy, and a distant HTTPS registry at `registry.test`.
- * It prints one line when it is ready, and exits when its standard input closes.
+ * 127.0.0.53 as with systemd-resolved, Docker's FORWARD policy, and a distant HTTPS registry at
+ * `registry.test`. It prints one line when it is ready, and exits when its standard input closes.
  */
 import { execFileSync } from 'node:child_process'
 import { createSocket } from 'node:dgram'

@@ -40,13 +40,11 @@ const sh = shellWith(directory, {
 })
 
 await t.test('a seed of the simulation has the same history as on this processor', limits, async (t) => {
-  for (const layer of ['raft', 'store']) {
-    const args = ['dist/harness/sim/main.js', '--layer', layer, '--seed', '1']
-    const traceOf = (output: string) => /\b[0-9a-f]{8,}\b/.exec(output)?.[0]
-    const native = traceOf(execFileSync(process.execPath, args, { encoding: 'utf8' }))
-    t.ok(native, layer)
-    t.equal(traceOf(await sh(`node ${args.join(' ')}`)), native, layer)
-  }
+  const args = ['dist/harness/sim/main.js', '--layer', 'raft,wal,store,plane', '--seeds', '1', '--jobs', '1']
+  const tracesIn = (output: string) => output.match(/held +trace \w+/g)
+  const native = tracesIn(execFileSync(process.execPath, args, { encoding: 'utf8' }))
+  t.equal(native?.length, 4)
+  t.same(tracesIn(await sh(`node ${args.join(' ')}`)), native)
 })
 
 await t.test(

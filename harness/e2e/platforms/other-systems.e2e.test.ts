@@ -38,7 +38,7 @@ await t.test(
   'on macOS, a cluster simulates pods, survives its leader and needs no image',
   limits,
   async (t) => {
-    t.match(await takeTour(t, mac, '--base-port 29500'), /darwin.*simulated/s)
+    t.match(await takeTour(t, mac, '--base-port 29500'), /darwin.*real containers need Linux/s)
     for (const command of ['load web.tar', 'import web:1'])
       t.match(await mac(`skedia image ${command} 2>&1`), /nothing was loaded/)
     t.match(await mac('skedia image prune'), /nothing to remove/)

@@ -1,7 +1,7 @@
 /**
- * The parent of a command that runs in a container without a terminal. `runc exec` alone does not return while
- * a background process holds the command's output, and cannot signal the command's children. The monitor is
- * written in Perl for the same reasons as the shim.
+ * The parent of a command that runs in a container without a terminal. `runc exec` alone does not return
+ * while a background process holds the command's output, and cannot signal the command's children. The
+ * monitor is written in Perl for the same reasons as the shim.
  *
  * It relays the standard streams and exits with the command's code. It discards what background processes
  * write later, so that they keep running. On SIGHUP it sends SIGHUP to the command's process group, and on
@@ -17,7 +17,9 @@ export interface MonitorOptions {
   readonly lingerSeconds: number
 }
 
-/** The arguments of `perl`. `runtime` ends with `exec`, and `target` is the container's id and the command. */
+/**
+ * The arguments of `perl`. `runtime` ends with `exec`, and `target` is the container's id and the command.
+ */
 export function monitorArguments(
   { architecture, pidFile, lingerSeconds }: MonitorOptions,
   runtime: readonly string[],

@@ -1,6 +1,6 @@
 /**
- * Runs commands in containers with `runc exec`. It needs raw bytes, so it uses `node:child_process` directly. With a
- * TTY, script(1) provides the pty that runc requires, and stty(1) resizes it.
+ * Runs commands in containers with `runc exec`. It needs raw bytes, so it uses `node:child_process` directly.
+ * With a TTY, script(1) provides the pty that runc requires, and stty(1) resizes it.
  */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
