@@ -104,6 +104,8 @@ export interface ApiserverConfig {
   readonly audit?: AuditOptions | undefined
   /** If unset, all requests are served on the main thread. */
   readonly side?: SideServer
+  /** Holds back `/healthz` and `/readyz` for other components in the same process. */
+  readonly areAdditionsReady?: () => boolean
   readonly requestTimeoutMs?: number
   readonly compactionIntervalMs?: number
 }

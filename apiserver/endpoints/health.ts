@@ -67,6 +67,11 @@ const kms: Check = {
     ),
 }
 
+const additions: Check = {
+  name: 'poststarthook/additions',
+  run: async ({ config }) => (config.areAdditionsReady?.() ? undefined : 'other components are starting'),
+}
+
 const shutdown: Check = {
   name: 'shutdown',
   run: async (parts) => (parts.readiness.isShuttingDown ? 'the apiserver is shutting down' : undefined),
@@ -80,6 +85,7 @@ const needed = [
   bootstrapCheck('priority-and-fairness-config-producer', 'flow schemas and priority levels'),
   flows,
   kms,
+  additions,
 ]
 const checksByPath: Readonly<Record<string, readonly Check[]>> = {
   livez: [ping],
@@ -95,7 +101,9 @@ export async function serveHealth(
 ): Promise<HttpResponse | undefined> {
   const [root = '', ...rest] = path.split('/').filter((segment) => segment !== '')
   const all = Object.hasOwn(checksByPath, root) ? checksByPath[root] : undefined
-  const checks = all?.filter((check) => check !== kms || parts.kmsPlugins.length > 0)
+  const checks = all
+    ?.filter((check) => check !== kms || parts.kmsPlugins.length > 0)
+    .filter((check) => check !== additions || parts.config.areAdditionsReady)
   if (!checks) return undefined
   if (rest.length > 0) return await oneCheck(parts, checks, rest.join('/'))
   const excluded = new Set(query.getAll('exclude').filter((name) => name !== ''))

@@ -4,31 +4,43 @@
  */
 
 import type { KubernetesVersion, Switches } from '../../api/features.ts'
+import { nodesMax } from '../../cluster/definition/cluster-plan.ts'
 import { exitCodes } from '../../cluster/messages/cli-error.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
 import { addVersionFlags, featuresOf } from '../components/feature-flags.ts'
+import { integer } from '../integer-flag.ts'
 import type { Subcommand } from '../subcommand.ts'
 
 interface Flags {
   readonly kubernetesVersion?: KubernetesVersion
   readonly featureGates?: Switches
+  readonly controllers?: boolean
+  readonly nodes?: number
 }
 
 export const envtest: Subcommand = {
   define: (command, choose) => {
     addVersionFlags(command)
+      .option('--controllers', 'also run garbage collection, namespace deletion and the workload controllers')
+      .option(
+        '--nodes <count>',
+        'also run the controllers, a scheduler and simulated nodes',
+        integer(1, nodesMax),
+      )
       .argument('<dir>', 'the directory; created if it is missing')
       .action((dir: string) => choose(async (shell) => writePrograms(shell, dir, command.opts<Flags>())))
   },
 }
 
-function writePrograms(shell: Shell, dir: string, { kubernetesVersion, featureGates = {} }: Flags): number {
+function writePrograms(shell: Shell, dir: string, flags: Flags): number {
+  const { kubernetesVersion, featureGates = {}, controllers, nodes = 0 } = flags
   featuresOf({ emulatedVersion: kubernetesVersion, featureGates })
   const apiserver = [
     'apiserver',
     ...(kubernetesVersion ? [`--emulated-version=${kubernetesVersion}`] : []),
     ...Object.entries(featureGates).map(([gate, isOn]) => `--feature-gates=${gate}=${isOn}`),
+    ...(controllers || nodes > 0 ? [`--envtest-nodes=${nodes}`] : []),
   ]
   const programs = { 'kube-apiserver': apiserver.join(' '), etcd: 'store' }
   const files = createNodeFiles()

@@ -1,4 +1,5 @@
 /** `skedia apiserver`: one API server, with kube-apiserver's flags. */
+import { Option } from 'commander'
 import {
   type AdmissionOptions,
   type ApiserverConfig,
@@ -71,6 +72,8 @@ export interface ApiserverFlags
   readonly descriptionsFile?: string
   readonly encryptionProviderConfig?: string
   readonly revokedGroupsFile?: string
+  /** Set by `skedia envtest --controllers`. */
+  readonly envtestNodes?: number
   /** The parsed encryption configuration. */
   readonly encryption?: readonly EncryptionRule[] | undefined
 }
@@ -138,6 +141,7 @@ export const apiserver: Subcommand = {
         parseRuntimeConfig,
       )
       .option('--encryption-provider-config <file>', 'EncryptionConfiguration file for encryption at rest')
+      .addOption(new Option('--envtest-nodes <count>').argParser(Number).hideHelp())
     addServingFlags(addAdmissionFlags(addFeatureFlags(addAccessFlags(addNetworkFlags(command)))))
     addComponentFlags(addRevokedGroupsFlag(command)).action(() =>
       choose((shell) => runApiserver(shell, command.opts<ApiserverFlags>())),
@@ -186,7 +190,14 @@ async function runApiserver(shell: Shell, given: ApiserverFlags): Promise<number
         platform.log.warn("kubelets' certificates are not verified; set --kubelet-certificate-authority")
       const side = createSideThread(flags)
       const config: ApiserverConfig = { ...configOf(platform, flags, credentials), ...serving, side }
-      const running = await startApiserver(platform, config)
+      const running =
+        flags.envtestNodes === undefined
+          ? await startApiserver(platform, config)
+          : await (await import('./envtest-additions.ts')).startWithAdditions(
+              platform,
+              config,
+              flags.envtestNodes,
+            )
       return {
         isReady: () => running.isReady(),
         problems: () => (running.isOverloaded() ? [overloadProblem(nameOf(flags))] : []),
