@@ -1,7 +1,7 @@
 /** What each isolation implements. `cluster.ts` builds the public API on top of it. */
 import type { ApiClient, ClientPlatform } from '../client/index.ts'
 import type { Clock } from '../platform/clock.ts'
-import type { HttpClient, HttpClientResponse } from '../platform/network.ts'
+import type { ByteConnection, HttpClient, HttpClientResponse } from '../platform/network.ts'
 import type { StoreClient } from '../store/client/store-client.ts'
 import type { ProcessState } from './types.ts'
 
@@ -9,10 +9,23 @@ export type ProcessAction = 'kill' | 'start' | 'pause' | 'resume'
 
 /** `url` is a path and query. Without `isAdmin`, the request is authenticated by its own headers. */
 export type ApiCall = Parameters<HttpClient['request']>[0] & { readonly isAdmin: boolean }
-export type Send = (call: ApiCall) => Promise<HttpClientResponse>
+export type Send = (call: ApiCall) => Promise<ApiResponse>
+
+/** If the request had an `upgrade` header and the status is 101, the body is the whole connection. */
+export interface ApiResponse extends HttpClientResponse {
+  readonly connection?: ByteConnection
+}
+
+export async function sendOver(http: HttpClient, call: Omit<ApiCall, 'isAdmin'>): Promise<ApiResponse> {
+  const { headers = {} } = call
+  if (headers['upgrade'] === undefined) return http.request(call)
+  const response = await http.upgrade({ ...call, headers })
+  return 'connection' in response ? { ...response, body: response.connection } : response
+}
 
 export interface Gateway {
   readonly kubeconfig: string
+  readonly certificateAuthority: string
   kubeconfigPath(): string
   close(): Promise<void>
 }

@@ -3,6 +3,7 @@ import { readObjects } from '../cluster/backup/rewind.ts'
 import { messageOf } from '../platform/assert.ts'
 import type { Backend, ProcessAction } from './backend.ts'
 import { Attachments } from './clients/attachments.ts'
+import { publicClient } from './clients/object-client.ts'
 import { applyObjects, readManifests } from './manifests.ts'
 import { resetCluster } from './reset.ts'
 import type { Settings } from './settings.ts'
@@ -43,8 +44,9 @@ export function createCluster(base: Backend, settings: Settings): Cluster {
     return waitFor(what, probe, options)
   }
   const faults = createFaults(open, leader)
+  const client = publicClient(backend.client)
   return {
-    client: backend.client,
+    client,
     get kubeconfig() {
       return open().kubeconfig()
     },
@@ -52,7 +54,8 @@ export function createCluster(base: Backend, settings: Settings): Cluster {
       return open().kubeconfigPath()
     },
     faults,
-    apply: async (...manifests) => applyObjects({ client: open().client, waitFor }, readManifests(manifests)),
+    apply: async (...manifests) =>
+      applyObjects({ client: publicClient(open().client), waitFor }, readManifests(manifests)),
     snapshot: async () => new Snapshot(await backend.track(readObjects(open().store())), settings),
     reset: async (source) => {
       const snapshot = await openSnapshot(source)

@@ -5,7 +5,8 @@ import { internalError } from '../api/meta/status.ts'
 import { readAll } from '../platform/read-all.ts'
 import { formatKubeconfig } from '../client/index.ts'
 import { messageOf } from '../platform/assert.ts'
-import type { HttpRequest, HttpResponse } from '../platform/network.ts'
+import { joinConnections } from '../platform/join-connections.ts'
+import type { HttpHandler, HttpRequest, HttpResponse, HttpUpgrade } from '../platform/network.ts'
 import { createCa, issueCertificate } from '../platform/node/certificates.ts'
 import type { Platform } from '../platform/platform.ts'
 import type { Gateway, Send } from './backend.ts'
@@ -35,7 +36,23 @@ export async function openGateway(
     const response = await send({ method, url, headers, body, signal, isAdmin: peer !== undefined })
     return { ...response, headers: endToEnd(response.headers) }
   }
-  const handler = { request: (request: HttpRequest) => forward(request).catch(failure) }
+  const upgrade = async (request: HttpRequest): Promise<HttpResponse | HttpUpgrade> => {
+    const { method, url, signal, peer } = request
+    const headers = { ...request.headers, ...request.repeated }
+    const { connection, ...response } = await send({
+      method,
+      url,
+      headers,
+      signal,
+      isAdmin: peer !== undefined,
+    })
+    if (connection === undefined) return { ...response, headers: endToEnd(response.headers) }
+    return { status: 101, headers: response.headers, serve: (client) => joinConnections(client, connection) }
+  }
+  const handler: HttpHandler = {
+    request: (request) => forward(request).catch(failure),
+    upgrade: (request) => upgrade(request).catch(failure),
+  }
   const listener = await network.listenHttp({ address: { host, port: 0 }, tls, handler })
   const server = `https://${host}:${listener.address.port}`
   const kubeconfig = await formatKubeconfig({
@@ -48,6 +65,7 @@ export async function openGateway(
   let directory: string | undefined
   return {
     kubeconfig,
+    certificateAuthority: ca.certificate,
     kubeconfigPath: () => {
       if (directory === undefined) {
         directory = mkdtempSync(`${tmpdir()}/skedia-`)

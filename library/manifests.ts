@@ -12,9 +12,10 @@ import { groupVersionPath } from '../client/resource-client.ts'
 import { messageOf } from '../platform/assert.ts'
 import { decodeText } from '../platform/text-encoding.ts'
 import type { ApiClient } from './clients/types.ts'
+import { toApiFields } from './foreign-objects.ts'
 import type { Cluster, Manifest } from './types.ts'
 
-type NamedObject = ApiObject & { readonly metadata: { readonly name: string } }
+export type NamedObject = ApiObject & { readonly metadata: { readonly name: string } }
 
 const nestingMax = 1000
 /** Applied first, because other objects depend on them. */
@@ -37,12 +38,16 @@ function filesAt(path: string): readonly string[] {
 }
 
 function readFile(path: string): readonly NamedObject[] {
-  const text = decodeText(readFileSync(path))
+  return parseManifests(decodeText(readFileSync(path)), path)
+}
+
+/** `source` names the text in an error. */
+export function parseManifests(text: string, source: string): readonly NamedObject[] {
   const documents: (readonly NamedObject[])[] = []
   try {
     for (const { value } of parseYamlDocuments(text, nestingMax)) documents.push(objectsOf(value))
   } catch (error) {
-    throw new Error(`cannot read document ${documents.length + 1} of ${path}: ${messageOf(error)}`, {
+    throw new Error(`cannot read document ${documents.length + 1} of ${source}: ${messageOf(error)}`, {
       cause: error,
     })
   }
@@ -53,7 +58,7 @@ function objectsOf(value: unknown): readonly NamedObject[] {
   const [items, kind] = [fieldOf(value, 'items'), fieldOf(value, 'kind')]
   if (Array.isArray(items) && String(kind).endsWith('List')) return items.flatMap(objectsOf)
   const needed = [fieldOf(value, 'apiVersion'), kind, fieldOf(fieldOf(value, 'metadata'), 'name')]
-  if (needed.every((field) => typeof field === 'string')) return [trusted<NamedObject>(value)]
+  if (needed.every((field) => typeof field === 'string')) return [toApiFields(trusted<NamedObject>(value))]
   throw new Error(
     `a manifest needs apiVersion, kind and metadata.name, found ${JSON.stringify(value)?.slice(0, 200)}`,
   )
@@ -92,11 +97,17 @@ async function assertServed(client: ApiClient, name: string): Promise<true> {
   return true
 }
 
-async function applyObject(client: ApiClient, object: NamedObject): Promise<void> {
+export async function applyObject(
+  client: ApiClient,
+  object: NamedObject,
+  { dryRun = false } = {},
+): Promise<void> {
   const { name, namespace = 'default' } = object.metadata
   try {
     const options = { type: 'apply', force: true, fieldManager: 'skedia', fieldValidation: 'Strict' } as const
-    await client.resource(await discover(client, object), namespace).patch(name, object, options)
+    await client
+      .resource(await discover(client, object), namespace)
+      .patch(name, object, { ...options, dryRun })
   } catch (error) {
     throw new Error(`cannot apply ${object.kind} ${name}: ${messageOf(error)}`, { cause: error })
   }

@@ -7,6 +7,7 @@ import { restoredOf } from '../cluster/backup/rewind-plan.ts'
 import { writeAll } from '../cluster/backup/rewind.ts'
 import * as components from '../harness/sim/components.ts'
 import { guardService } from '../harness/sim/zombie-guard.ts'
+import { createFakeNodeHost } from '../kubelet/index.ts'
 import { defined } from '../platform/assert.ts'
 import { sleep } from '../platform/clock.ts'
 import type { HttpClient, HttpClientResponse, Network } from '../platform/network.ts'
@@ -14,7 +15,7 @@ import type { Platform } from '../platform/platform.ts'
 import type { SimProcess, SimWorld } from '../platform/sim/index.ts'
 import { createStoreClient, type StoreClient } from '../store/client/index.ts'
 import { MemoryBackendHost, type StoreMember, startStoreMember } from '../store/index.ts'
-import type { ApiCall, ProcessAction } from './backend.ts'
+import { type ApiCall, type ProcessAction, sendOver } from './backend.ts'
 import { featuresOf, type Settings } from './settings.ts'
 import type { ProcessState } from './types.ts'
 
@@ -86,7 +87,10 @@ export class MemoryCluster {
     for (const name of ['s1', 's2'])
       add(name, ({ platform }) => components.startSimScheduler({ platform, name, apiservers, features }))
     for (const name of numbered('n', settings.nodes)) {
-      const host = components.createSimNodeHost(this.#newProcess(`${name}-hardware`).platform, name)
+      const host = createFakeNodeHost(this.#newProcess(`${name}-hardware`).platform, {
+        podCidr: components.podCidrOf(name),
+        defaultAnnotations: settings.defaultAnnotations,
+      })
       add(name, (process) =>
         components.startSimKubelet(
           { platform: process.platform, name, apiservers, features },
@@ -130,7 +134,7 @@ export class MemoryCluster {
     const apiserver = this.#apiservers.find((name) => this.#processes.get(name)?.isPaused === false)
     if (apiserver === undefined) throw new Error('no apiserver is running')
     const http = isAdmin ? this.#http.admin : this.#http.anonymous
-    return http.request({ ...call, url: `${components.apiserverUrl(apiserver)}${url}` })
+    return sendOver(http, { ...call, url: `${components.apiserverUrl(apiserver)}${url}` })
   }
 
   openStore(platform: Platform): StoreClient {

@@ -18,7 +18,7 @@ import { createNodePlatform } from '../platform/node/platform.ts'
 import type { Platform } from '../platform/platform.ts'
 import type { ChildProcess } from '../platform/processes.ts'
 import type { StoreClient } from '../store/client/index.ts'
-import type { Backend } from './backend.ts'
+import { type Backend, sendOver } from './backend.ts'
 import { claimPortBlock, exclusively } from './port-block.ts'
 import type { Settings } from './settings.ts'
 import type { ProcessState } from './types.ts'
@@ -125,7 +125,7 @@ function connect(platform: Platform, dir: string, stop: () => Promise<void>): Ba
   return {
     platform,
     send: ({ isAdmin, url, ...call }) =>
-      (isAdmin ? admin : anonymous).request({ ...call, url: `${endpointOf(cluster)}${url}` }),
+      sendOver(isAdmin ? admin : anonymous, { ...call, url: `${endpointOf(cluster)}${url}` }),
     store: () => (store ??= openStoreOf(platform, { dir, cluster })),
     track: (call) => call,
     adopt: (other) => other,

@@ -7,6 +7,7 @@ import {
   resolveFeatures,
 } from '../api/features.ts'
 import { apiserversMax, nodesMax } from '../cluster/definition/cluster-plan.ts'
+import type { DefaultAnnotations } from '../kubelet/runtime/fake/pod-script.ts'
 import { requireCompatible, type Snapshot } from './snapshot.ts'
 import type { ClusterOptions } from './types.ts'
 
@@ -16,6 +17,8 @@ export type Settings = Required<Omit<ClusterOptions, 'signal' | 'kubernetesVersi
   readonly signal: AbortSignal | undefined
   /** As for `--controllers`. Internal, and only for in-memory clusters. */
   readonly controllers?: readonly string[]
+  /** Internal, and only for in-memory clusters. */
+  readonly defaultAnnotations?: DefaultAnnotations | undefined
 }
 
 const defaults: Settings = {

@@ -1,5 +1,6 @@
 /** The public types of `startCluster()`. See docs/testing.md. */
 import type {
+  AnyObject,
   ApiClient,
   Connection,
   ConnectOptions,
@@ -9,11 +10,7 @@ import type {
 } from './clients/types.ts'
 
 /** An object, or the path of a YAML or JSON file or of a directory of such files. */
-export type Manifest =
-  | string
-  | URL
-  | { readonly apiVersion: string; readonly kind: string }
-  | Readonly<Record<string, unknown>>
+export type Manifest = string | URL | AnyObject | Readonly<Record<string, unknown>>
 
 export type KubernetesVersion = '1.33' | '1.34' | '1.35' | '1.36'
 

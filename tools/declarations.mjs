@@ -11,12 +11,15 @@ export function writeDeclarations(root, compiler) {
   writeFileSync(project, JSON.stringify({ extends: '../tsconfig.json', compilerOptions, files, include: [] }))
   execFileSync(process.execPath, [compiler, '-p', project], { stdio: 'inherit' })
   rmSync(shipped, { recursive: true, force: true })
+  // With `module: node16`, TypeScript lets a CommonJS file import only declarations that are CommonJS too.
+  const commonJs = join(shipped, 'commonjs')
   const needed = new Set(entryPoints)
   for (const source of needed) {
     const declaration = source.replace(/\.ts$/, '.d.ts')
-    cpSync(join(all, declaration), join(shipped, declaration))
+    for (const directory of [shipped, commonJs]) cpSync(join(all, declaration), join(directory, declaration))
     const imports = readFileSync(join(all, declaration), 'utf8').matchAll(/(?:from |import\(|import )['"](\.[^'"]*)\.[jt]s['"]/g)
     for (const [, path] of imports) needed.add(join(dirname(source), `${path}.ts`))
   }
+  writeFileSync(join(commonJs, 'package.json'), '{ "type": "commonjs" }\n')
   for (const path of [all, project]) rmSync(path, { recursive: true })
 }

@@ -16,7 +16,7 @@ import { findObject, listObjectsOf, type Lookup } from '../admission/lookup.ts'
 import { isSimulatedAddress, simulatedNodes } from '../simulated-pods.ts'
 import { addressProblem } from '../subresources/proxyable-address.ts'
 
-const localPortAnnotation = 'simulation.skedia.dev/local-port'
+export const localPortAnnotation = 'simulation.skedia.dev/local-port'
 
 /** The Service has no usable endpoint. */
 export class ServiceUnreachable extends Error {
@@ -85,7 +85,8 @@ export function serviceResolver(lookup: Lookup, random: Random): ResolveService 
     for (const address of addresses) if (!(await isSimulatedAddress(lookup, address))) real.push(address)
     if (real.length > 0) return chooseAddress(real, name, random)
     const localPort = metadata.annotations?.[localPortAnnotation]
-    if (localPort !== undefined && (await simulatedNodes(lookup)).length > 0) return localAddress(localPort)
+    if (localPort !== undefined && (await simulatedNodes(lookup)).length > 0)
+      return localAddress(localPort, port)
     if (addresses.length === 0) return chooseAddress([], name, random)
     throw new ServiceUnreachable(
       `service ${JSON.stringify(name)} is backed by simulated pods, which run no process. ` +
@@ -95,9 +96,11 @@ export function serviceResolver(lookup: Lookup, random: Random): ResolveService 
   }
 }
 
-function localAddress(text: string): Address {
-  const port = Number(text)
-  if (/^\d+$/.test(text) && port >= 1 && port <= 65_535) return { host: '127.0.0.1', port }
+/** The annotation is one port, or a list of `SERVICE_PORT:PORT`. */
+function localAddress(text: string, servicePort: number): Address {
+  const own = new RegExp(`(?:^|,)${servicePort}:(\\d+)(?:,|$)`).exec(text)?.[1] ?? text
+  const port = Number(own)
+  if (/^\d+$/.test(own) && port >= 1 && port <= 65_535) return { host: '127.0.0.1', port }
   throw new ServiceUnreachable(
     `invalid annotation ${localPortAnnotation}: expected 1 to 65535, found ${JSON.stringify(text)}`,
   )

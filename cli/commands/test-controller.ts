@@ -1,5 +1,5 @@
 /** `skedia test-controller`: tests a user's controller under faults. See docs/test-controller.md. */
-import { type Command, Option } from 'commander'
+import { type Command, InvalidArgumentError, Option } from 'commander'
 import { CliError, exitCodes } from '../../cluster/messages/cli-error.ts'
 import { nodesMax } from '../../cluster/definition/cluster-plan.ts'
 import { quoted } from '../../cluster/messages/hints.ts'
@@ -7,15 +7,18 @@ import { absolute } from '../../cluster/directory/location.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { type Config, configOf } from '../../library/controller-test/config.ts'
 import { perturbationKinds } from '../../library/controller-test/perturbation.ts'
+import { faultCounts, gapLines } from '../../library/controller-test/coverage.ts'
+import { junitReport } from '../../library/controller-test/report-junit.ts'
 import { reportPage } from '../../library/controller-test/report-page.ts'
 import { findingText, summaryOf } from '../../library/controller-test/report-text.ts'
-import { Search } from '../../library/controller-test/search.ts'
+import { search } from '../../library/controller-test/search.ts'
 import type {
   ControllerTestOptions,
   ControllerTestProgress,
   ControllerTestReport,
   Finding,
   Invariant,
+  StepFiles,
 } from '../../library/index.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { formatTime } from '../../platform/clock.ts'
@@ -30,7 +33,12 @@ import type { Subcommand } from '../subcommand.ts'
 interface Flags
   extends Pick<
     ControllerTestOptions,
-    | 'scenario'
+    | 'deployment'
+    | 'hostNetwork'
+    | 'values'
+    | 'pods'
+    | 'jobs'
+    | 'shard'
     | 'manifests'
     | 'serviceAccount'
     | 'kubernetesVersion'
@@ -42,6 +50,12 @@ interface Flags
     | 'only'
     | 'keepGoing'
   > {
+  readonly scenario?: string
+  readonly samples?: readonly string[]
+  readonly seed?: number
+  readonly saveSteps?: string
+  readonly stub?: Readonly<Record<number, number>>
+  readonly junit?: string
   readonly invariants?: string
   readonly time?: number
   readonly settle?: number
@@ -52,16 +66,18 @@ interface Flags
   readonly json?: boolean
 }
 
+type Result = Extract<ControllerTestProgress, { type: 'result' }>
+
 const help = `
 The scenario's files run in name order, each after the previous one has settled: *.yaml is applied,
-*.delete.yaml is deleted, and a script runs with an administrator's KUBECONFIG.
+*.delete.yaml is deleted, *.wait.yaml is waited for, and a script runs with an administrator's KUBECONFIG.
 
 Exit codes: 0 no findings, 1 findings, 2 inconclusive or nothing was tested.`
 
 export const testController: Subcommand = {
   define: (command, choose) => {
     addVersionFlags(addFlags(command))
-      .usage('--scenario <dir> [options] -- <command...>')
+      .usage('(--samples <path> | --scenario <dir>) [options] -- <command...>')
       .argument('<command...>', 'the controller; it gets $KUBECONFIG, and {kubeconfig} expands to that path')
       .addHelpText('after', help)
       .action((program: string[]) => choose((shell) => run(shell, program, command.opts<Flags>())))
@@ -72,19 +88,37 @@ function addFlags(command: Command): Command {
   const repeated = (value: string, previous: string[] = []): string[] => [...previous, value]
   const list = (value: string, previous: string[] = []): string[] => [...previous, ...value.split(',')]
   return command
-    .requiredOption('--scenario <dir>', 'directory of steps')
     .option(
       '--manifests <path>',
-      'file or directory to apply first, such as CRDs and RBAC (repeatable)',
+      'file, directory, kustomization or Helm chart to apply first (repeatable)',
       repeated,
     )
+    .option('--samples <path>', 'custom resources from which to generate the scenario (repeatable)', repeated)
+    .option('--values <file>', 'values for a Helm chart (repeatable)', repeated)
+    .option('--seed <number>', 'chooses the changes to the samples (default: 1)', integer(0, 2 ** 32))
+    .option('--save-steps <dir>', 'write the generated scenario to a new directory')
+    .option('--scenario <dir>', 'directory of steps')
+    .option('--deployment <name>', 'the Deployment whose place the command takes')
+    .option('--host-network', "let the command use this machine's network")
+    .option(
+      '--stub <port:local>',
+      'serve a port of all pods and Services from a local one (repeatable)',
+      parseStub,
+    )
+    .option('--pods <file>', 'YAML rules that script simulated pods, such as the results of exec')
     .option('--service-account <namespace/name>', 'run as this ServiceAccount instead of an administrator')
     .option('--invariants <file>', 'ES module whose exported functions are checked after every write')
     .option('--ignore <Kind[:path]>', 'leave a kind or field out of comparisons (repeatable)', repeated)
     .option('--faults <names>', `some of ${perturbationKinds.join(',')} (default: all)`, list)
     .addOption(new Option('--only <perturbations>', 'replay a finding').argParser(list).conflicts('faults'))
     .option('--keep-going', 'continue after the first finding')
-    .option('--time <duration>', 'time budget for perturbed runs (default: no limit)', parseDurationFlag)
+    .option('--time <duration>', 'time limit for the whole test (default: none)', parseDurationFlag)
+    .option(
+      '--jobs <count>',
+      'runs at a time (default: 1, or 2 to 4 in place of a Deployment)',
+      integer(1, 64),
+    )
+    .option('--shard <index/count>', 'perform one part of the runs, such as 2/4', parseShard)
     .option(
       '--settle <duration>',
       'idle time after which a step has settled (default: 2s)',
@@ -100,41 +134,92 @@ function addFlags(command: Command): Command {
     .option('--disable-controllers <names>', 'built-in controllers to turn off, such as deployment', list)
     .option('--report', 'write the HTML report even without findings')
     .option('--runs <path>', 'directory for reports', 'runs')
+    .option('--junit <file>', 'also write the result as JUnit XML')
     .option('--json', 'print the result as one JSON object')
+}
+
+function parseStub(text: string, previous: Flags['stub'] = {}): Flags['stub'] {
+  const [, port, local] = /^(\d+):(\d+)$/.exec(text) ?? []
+  if (port === undefined) throw new InvalidArgumentError('expected two ports, such as 5432:15432')
+  return { ...previous, [Number(port)]: Number(local) }
+}
+
+function parseShard(text: string): Flags['shard'] {
+  const [, index, count] = /^(\d+)\/(\d+)$/.exec(text) ?? []
+  if (index === undefined) throw new InvalidArgumentError('expected an index and a count, such as 2/4')
+  return { index: Number(index), count: Number(count) }
 }
 
 async function run(shell: Shell, program: readonly string[], flags: Flags): Promise<number> {
   const platform = createNodePlatform({ component: 'test-controller', logLevel: 'silent' })
-  const config = await readConfig(shell, program, flags)
-  const report = await search(shell, platform, config, flags)
-  const replay = (finding: Finding): string => replayCommand(shell.args, program, finding)
+  const startMs = platform.clock.monotonicMs()
+  const config = await readConfig(shell, platform, program, flags)
+  const name = `controller-${formatTime(platform.clock.wallMs()).replace(/[-:]/g, '')}-${platform.processes.pid}`
+  const directory = `${flags.runs}/${name}`
+  const save = (path: string, text: string): string | undefined => saveFile(shell, platform, path, text)
+  const saveSteps = (path: string, steps: StepFiles): void => {
+    for (const [file, text] of Object.entries(steps)) save(`${path}/${file}`, text)
+  }
+  const replays = new Map<Finding, string>()
+  const replay = (finding: Finding): string => replays.get(finding) ?? ''
+  const onResult = ({ text, finding, steps }: Result): string => {
+    if (steps && flags.saveSteps !== undefined) saveSteps(flags.saveSteps, steps)
+    if (finding === undefined) return `   ${text}\n`
+    const scenario = `${directory}/steps-${replays.size + 1}`
+    const deployment =
+      config.project && !flags.deployment ? ['--deployment', config.project.workload.name] : []
+    if (finding.steps) saveSteps(scenario, finding.steps)
+    const extra = finding.steps ? ['--scenario', scenario, ...deployment] : []
+    replays.set(finding, replayCommand(shell.args, program, finding, extra))
+    return `\n${findingText(finding)}   replay  ${replay(finding)}\n\n`
+  }
+  const timeMs = config.timeMs && config.timeMs - (platform.clock.monotonicMs() - startMs)
+  const report = await follow(shell, platform, { ...config, timeMs }, (result) => {
+    const text = onResult(result)
+    if (!flags.json) shell.stdout.write(text)
+  })
   const isKept = flags.report || report.result !== 'held'
-  const path = isKept ? writeReport(shell, platform, flags.runs, reportPage(report, replay)) : undefined
+  const path = isKept ? save(`${directory}/report.html`, reportPage(report, replay)) : undefined
+  if (flags.junit !== undefined) save(flags.junit, junitReport(report, replay))
   if (flags.json) {
     const findings = report.findings.map((one) => ({ ...one, trace: undefined, replay: replay(one) }))
     const fields = { ...report, findings, referenceTrace: undefined, report: path ?? null }
     shell.stdout.write(`${JSON.stringify({ v: 1, type: 'test-controller', ...fields })}\n`)
-  } else {
-    const lines = [
-      '',
-      ...report.findings.map((finding) => `${findingText(finding)}   replay  ${replay(finding)}\n`),
-      ...report.notes.map((note) => ` ! ${note}`),
-      ...report.doubts.map((doubt) => ` ? ${doubt}`),
-      ` ${{ held: '✓', violated: '✗', unknown: '?' }[report.result]} ${summaryOf(report)}`,
-      ...(path === undefined ? [] : [`   report  ${fileUrl(path)}`]),
-    ]
-    shell.stdout.write(`${lines.join('\n')}\n`)
-  }
+  } else shell.stdout.write(closingText(report, path))
   return { held: exitCodes.ok, violated: exitCodes.failed, unknown: exitCodes.unknown }[report.result]
 }
 
-async function readConfig(shell: Shell, controller: readonly string[], flags: Flags): Promise<Config> {
-  const { time, settle, recovery, timeout, report: _report, runs: _runs, json: _json, ...options } = flags
+function closingText(report: ControllerTestReport, path: string | undefined): string {
+  const lines = [
+    ...gapLines(report).map((gap) => ` · ${gap}`),
+    ...report.notes.map((note) => ` ! ${note}`),
+    ...report.doubts.map((doubt) => ` ? ${doubt}`),
+    ` ${{ held: '✓', violated: '✗', unknown: '?' }[report.result]} ${summaryOf(report)}`,
+    ...(report.perturbations.planned === 0 ? [] : [`   faults  ${faultCounts(report)}`]),
+    ...(path === undefined ? [] : [`   report  ${fileUrl(path)}`]),
+  ]
+  return `\n${lines.join('\n')}\n`
+}
+
+async function readConfig(
+  shell: Shell,
+  { files }: Platform,
+  controller: readonly string[],
+  flags: Flags,
+): Promise<Config> {
+  const { time, settle, recovery, timeout, stub, saveSteps, ...rest } = flags
+  const { report: _report, runs: _runs, json: _json, junit: _junit, ...options } = rest
   try {
+    if (flags.samples === undefined && flags.scenario === undefined)
+      throw new Error('expected --samples or --scenario')
+    if (saveSteps !== undefined && flags.samples === undefined)
+      throw new Error('--save-steps needs --samples')
+    if (saveSteps !== undefined && files.exists(absolute(shell, saveSteps)))
+      throw new Error(`${saveSteps} exists; give --save-steps a new directory`)
     const invariants =
       flags.invariants === undefined ? {} : await loadInvariants(absolute(shell, flags.invariants))
     const durations = { timeMs: time, settleMs: settle, recoveryMs: recovery, timeoutMs: timeout }
-    return await configOf({ ...options, ...durations, controller, invariants })
+    return await configOf({ ...options, ...durations, controller, invariants, stubs: stub })
   } catch (cause) {
     throw cannotTest('E_USAGE', cause)
   }
@@ -147,26 +232,28 @@ async function loadInvariants(path: string): Promise<Record<string, Invariant>> 
   return Object.fromEntries(functions)
 }
 
-async function search(
+/** Runs the test, and shows which run is in progress. */
+async function follow(
   shell: Shell,
   { clock }: Platform,
   config: Config,
-  flags: Flags,
+  onResult: (result: Result) => void,
 ): Promise<ControllerTestReport> {
-  const { stdout, stderr } = shell
+  const { stderr } = shell
   const interrupt = new AbortController()
   const signals = ['SIGINT', 'SIGTERM', 'SIGHUP', 'EPIPE'] as const
   const removers = signals.map((signal) => shell.onSignal(signal, () => interrupt.abort()))
   const startMs = clock.monotonicMs()
   const erase = stderr.isTty ? eraseLine() : ''
-  const onProgress = ({ type, text }: ControllerTestProgress): void => {
-    const line = `   [${Math.round((clock.monotonicMs() - startMs) / 1000)} s] ${text}`
+  const onProgress = (progress: ControllerTestProgress): void => {
+    const line = `   [${Math.round((clock.monotonicMs() - startMs) / 1000)} s] ${progress.text}`
     stderr.write(erase)
-    if (type === 'run') stderr.write(stderr.isTty ? line.slice(0, stderr.columns() - 1) : `${line}\n`)
-    else if (!flags.json) stdout.write(`   ${text}\n`)
+    if (progress.type === 'run')
+      stderr.write(stderr.isTty ? line.slice(0, stderr.columns() - 1) : `${line}\n`)
+    else onResult(progress)
   }
   try {
-    return await new Search({ ...config, onProgress, signal: interrupt.signal }).run(clock)
+    return await search({ ...config, onProgress, signal: interrupt.signal }, clock)
   } catch (cause) {
     throw cannotTest('E_CONTROLLER', cause)
   } finally {
@@ -180,36 +267,34 @@ function cannotTest(code: 'E_USAGE' | 'E_CONTROLLER', cause: unknown): CliError 
   return new CliError({ code, message: 'cannot test the controller', found: messageOf(cause), fixes, cause })
 }
 
-/** The same command line, with `--only` in place of the flags that select perturbations. */
+/** The same command line, with `--only` and `extra` in place of the flags that select runs and outputs. */
 function replayCommand(
   args: readonly string[],
   program: readonly string[],
   { perturbations }: Finding,
+  extra: readonly string[],
 ): string {
-  const dropped = /^--(only|faults|time|keep-going|json|)(=|$)/
+  const withValue = 'only|faults|time|shard|junit|samples|seed|save-steps'
+  const dropped = new RegExp(`^--(${withValue}|keep-going|json|)(=|$)`)
   const flags = args
     .slice(0, args.includes('--') ? args.indexOf('--') : undefined)
-    .filter((arg, index) => !dropped.test(arg) && !/^--(only|faults|time)$/.test(args[index - 1] ?? ''))
+    .filter(
+      (arg, index) => !dropped.test(arg) && !new RegExp(`^--(${withValue})$`).test(args[index - 1] ?? ''),
+    )
   const only = perturbations.length === 0 ? [] : ['--only', perturbations.join()]
   const rest = args.includes('--') ? ['--', ...program] : []
-  return ['skedia', ...flags.map(quoted), ...only, ...rest.map(quoted)].join(' ')
+  return ['skedia', ...[...flags, ...extra].map(quoted), ...only, ...rest.map(quoted)].join(' ')
 }
 
-/** A report that cannot be written does not change the verdict. */
-function writeReport(
-  shell: Shell,
-  { files, clock, processes }: Platform,
-  runs: string,
-  page: string,
-): string | undefined {
-  const name = `controller-${formatTime(clock.wallMs()).replace(/[-:]/g, '')}-${processes.pid}`
-  const directory = `${absolute(shell, runs)}/${name}`
+/** Returns the absolute path. A file that cannot be written does not change the verdict. */
+function saveFile(shell: Shell, { files }: Platform, given: string, text: string): string | undefined {
+  const path = absolute(shell, given)
   try {
-    files.makeDirectory(directory)
-    files.write(`${directory}/report.html`, page)
-    return `${directory}/report.html`
+    files.makeDirectory(path.slice(0, path.lastIndexOf('/') + 1))
+    files.write(path, text)
+    return path
   } catch (error) {
-    shell.stderr.write(` ! the report was not written: ${messageOf(error)}\n`)
+    shell.stderr.write(` ! ${given} was not written: ${messageOf(error)}\n`)
     return undefined
   }
 }

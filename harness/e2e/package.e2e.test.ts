@@ -19,6 +19,7 @@ import { E2eCluster, testTimeoutMs } from './cluster.ts'
 t.setTimeout(testTimeoutMs)
 
 const tarballBytesMax = 3_000_000
+const compiler = resolve('node_modules/typescript7/bin/tsc')
 const directory = mkdtempSync(`${tmpdir()}/skedia-package-`)
 const cluster = new E2eCluster('package', 28_900)
 t.teardown(async () => {
@@ -44,32 +45,69 @@ t.test('the package is packed and installed', async (t) => {
   t.comment(`note: the tarball has ${Math.round(size / 1000)} kB`)
   t.ok(size < tarballBytesMax)
   writeFileSync(`${directory}/package.json`, '{"private":true,"type":"module"}')
-  await run('npm', 'install', '--ignore-scripts', '--prefer-offline', '--no-audit', '--no-fund', tarball)
+  await run(
+    'npm',
+    'install',
+    '--ignore-scripts',
+    '--prefer-offline',
+    '--no-audit',
+    '--no-fund',
+    tarball,
+    'jest@29.7.0',
+  )
+  // Jest brings the newest types of Node, and the package promises those of Node 20.
+  for (const name of ['tap', 'vitest', '@kubernetes', '@types', 'fast-check']) {
+    rmSync(`${directory}/node_modules/${name}`, { recursive: true, force: true })
+    symlinkSync(resolve('node_modules', name), `${directory}/node_modules/${name}`)
+  }
 })
 
-t.test('the installed command starts a cluster and kills the leader', async (t) => {
-  const skedia = (...args: readonly string[]) => run('npx', '--no', 'skedia', ...args, '--name', cluster.name)
+t.test('the programs that were written for earlier releases compile and pass', async (t) => {
+  cpSync('harness/e2e/consumers', directory, { recursive: true })
+  const programs = readdirSync(directory).filter((name) => name.startsWith('release-'))
+  t.equal(
+    await run(process.execPath, compiler, '--strict', '--module', 'nodenext', '--types', 'node', ...programs),
+    '',
+  )
+  t.match(await run('npx', '--no', '--', 'skedia', '--version'), /\d+\.\d+\.\d+/)
   await cluster.purge()
-  await skedia('up', '--detach', '--apiservers=1', '--runtime=fake', '--base-port=28900')
-  t.match(await skedia('kill', 'leader'), /0 lost/)
-  t.match(await skedia('down', '--purge'), /nothing left/)
+  await t.resolves(run(process.execPath, 'release-0.1.0.mjs', cluster.name, 'up', '28900'), '0.1.0')
+  await t.resolves(run(process.execPath, 'release-0.2.0.mjs'), '0.2.0')
+  await t.resolves(run(process.execPath, 'release-0.3.0.mjs', cluster.name), '0.3.0')
+  await t.resolves(run(process.execPath, 'release-0.1.0.mjs', cluster.name, 'down'), '0.1.0')
 })
 
 t.test("the examples pass, and the README's test is one of them", async (t) => {
   cpSync('examples', directory, { recursive: true })
-  const installed = readdirSync(`${directory}/node_modules`)
-  for (const name of ['tap', 'vitest', '@kubernetes', '@types', 'fast-check'])
-    if (!installed.includes(name))
-      symlinkSync(resolve('node_modules', name), `${directory}/node_modules/${name}`)
   const shown = /```js\n([^`]+)```/.exec(readFileSync('README.md', 'utf8'))?.[1] ?? 'no example'
   t.match(readFileSync('examples/node-test.mjs', 'utf8'), shown)
   t.match(await run(process.execPath, '--test', 'node-test.mjs'), /pass 1/)
   t.match(await run(process.execPath, 'tap.mjs'), /pass: 1/)
   t.match(await run(process.execPath, 'properties.mjs'), /held/)
   t.match(
-    await run(process.execPath, 'node_modules/vitest/vitest.mjs', 'run', '--testTimeout=60000'),
+    await run(
+      process.execPath,
+      'node_modules/vitest/vitest.mjs',
+      'run',
+      'vitest.spec',
+      '--testTimeout=60000',
+    ),
     /2 passed/,
   )
+})
+
+t.test('Jest with its defaults, and CommonJS, load the package', async (t) => {
+  await t.resolves(run(process.execPath, 'node_modules/jest/bin/jest.js', '--config={}', '--rootDir=jest'))
+  const program = "import('skedia').then((one) => console.log(one.ApiError === require('skedia').ApiError))"
+  t.equal(await run(process.execPath, '--input-type=commonjs', '-e', program), 'true\n')
+  writeFileSync(
+    `${directory}/typed.cts`,
+    `import { type Cluster, startCluster } from 'skedia'
+    export { faults } from 'skedia/testing'
+    export const cluster: Promise<Cluster> = startCluster()`,
+  )
+  const flags = ['--noEmit', '--strict', '--module', 'node16', '--types', 'node']
+  t.equal(await run(process.execPath, compiler, ...flags, 'typed.cts'), '')
 })
 
 t.test('the type declarations are complete', async (t) => {
@@ -83,5 +121,5 @@ t.test('the type declarations are complete', async (t) => {
     pod.spec?.contianers`
   writeFileSync(`${directory}/typed.ts`, program)
   const flags = ['--noEmit', '--strict', '--module', 'nodenext', '--types', 'node']
-  t.equal(await run(process.execPath, resolve('node_modules/typescript7/bin/tsc'), ...flags, 'typed.ts'), '')
+  t.equal(await run(process.execPath, compiler, ...flags, 'typed.ts'), '')
 })

@@ -4,8 +4,9 @@ import { valueAt } from '../../api/meta/json.ts'
 import { type ApiClient, type ClientPlatform, createApiClient } from '../../client/index.ts'
 import { messageOf } from '../../platform/assert.ts'
 import type { HttpClient } from '../../platform/network.ts'
-import type { Backend, Send } from '../backend.ts'
+import type { Backend, Gateway, Send } from '../backend.ts'
 import { FaultProxy } from './fault-proxy.ts'
+import { publicClient } from './object-client.ts'
 import type { Connection, ConnectOptions } from './types.ts'
 
 /** Never dialled: requests are passed to `send` directly. */
@@ -15,6 +16,10 @@ export interface OpenConnection {
   readonly handle: Connection
   readonly proxy: FaultProxy
   readonly send: Send
+  /** Absent in `sim`. */
+  readonly gateway: Gateway | undefined
+  /** The ServiceAccount's token. */
+  readonly token: string | undefined
   close(): Promise<void>
 }
 
@@ -32,7 +37,7 @@ export async function openConnection(
   const gateway = await backend.openGateway?.(send, account?.namespace)
   const client = clientOver(backend.platform, send)
   const handle: Connection = {
-    client: backend.adopt(client),
+    client: publicClient(backend.adopt(client)),
     get kubeconfigPath() {
       // A backend without gateways throws here, with the reason.
       return (gateway ?? backend).kubeconfigPath()
@@ -45,7 +50,7 @@ export async function openConnection(
     proxy.watches.disconnect()
     await gateway?.close()
   }
-  return { handle, proxy, send, close }
+  return { handle, proxy, send, gateway, token: account?.token, close }
 }
 
 export function clientOver(platform: ClientPlatform, send: Send): ApiClient {

@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import type { Resource } from '../../api/kind.ts'
+import { trusted } from '../../api/meta/json.ts'
 import type { Persisted } from '../../api/persisted.ts'
 import {
   type ApiClient,
@@ -19,6 +20,7 @@ import { messageOf } from '../../platform/assert.ts'
 import { sleep } from '../../platform/clock.ts'
 import { deferred } from '../../platform/deferred.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
+import { publicClient } from './object-client.ts'
 import type { ControllerContext } from './types.ts'
 
 /** Connects a controller to the cluster of a kubeconfig that has a client certificate or a token. */
@@ -83,9 +85,9 @@ export function createControllerContext(
     return queue
   }
   return {
-    client,
+    client: publicClient(client),
     signal: tasks.signal,
-    informer,
+    informer: (resource, scope) => trusted(informer(trusted<Resource<ApiObject>>(resource), scope)),
     workQueue,
     log,
     sleep: (durationMs) => sleep(clock, durationMs),

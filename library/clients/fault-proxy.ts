@@ -19,6 +19,8 @@ import type { ArmedFault, ClientFaults, ClientRequest, WriteSelector } from './t
 import { WatchRelay } from './watch-relay.ts'
 
 export const conflictAnnotation = 'skedia.dev/injected-conflict'
+/** Marks the ConfigMap or Endpoints lock of client-go before 1.24. */
+export const lockAnnotation = 'control-plane.alpha.kubernetes.io/leader'
 export const writeVerbs: readonly string[] = ['create', 'update', 'patch', 'delete', 'deletecollection']
 const requestsMax = 20_000
 
@@ -52,7 +54,19 @@ interface ResponseBody extends Partial<ApiObject> {
 
 /** Resources that controllers write as a side effect, not as part of their work. */
 export function isBookkeeping(resource: string): boolean {
-  return /^(|events|leases|serviceaccounts\/token|(token|\w*subject\w*)reviews)$/.test(resource)
+  return /^(|events|leases|serviceaccounts\/token|pods\/(exec|attach|portforward)|(token|\w*subject\w*)reviews)$/.test(
+    resource,
+  )
+}
+
+/**
+ * Whether a request gets the first contents of a cache from any apiserver, however far behind. A streaming
+ * list counts, because client-go falls back to such a list where the apiserver does not offer streaming.
+ */
+export function acceptsStaleData(verb: string, query: URLSearchParams): boolean {
+  const version = query.get('resourceVersion')
+  if (verb === 'list') return version === '0'
+  return verb === 'watch' && query.get('sendInitialEvents') === 'true' && !Number(version)
 }
 
 export class FaultProxy {
@@ -82,10 +96,11 @@ export class FaultProxy {
   readonly #send: Send
   readonly #startMs: number
   readonly #armed = new Set<WriteFault>()
-  readonly #lastVersions = new Map<string, string>()
-  readonly #leasePaths = new Set<string>()
+  /** By path, the patch that releases each lock which the client wrote. */
+  readonly #locks = new Map<string, object>()
   #stale: { readonly resourceVersion: string; hasFired: boolean } | undefined
   #inFlight = 0
+  #writtenRevision = 0
 
   constructor(clock: Clock, send: Send) {
     this.#clock = clock
@@ -120,8 +135,8 @@ export class FaultProxy {
 
   /** Releases the Leases that the client wrote, so that its successor need not wait for them to expire. */
   async releaseLeases(): Promise<void> {
-    for (const path of this.#leasePaths) await this.#patch(path, { spec: { holderIdentity: '' } })
-    this.#leasePaths.clear()
+    for (const [path, release] of this.#locks) await this.#patch(path, release)
+    this.#locks.clear()
   }
 
   async request(call: ApiCall): Promise<HttpClientResponse> {
@@ -129,11 +144,16 @@ export class FaultProxy {
     const { verb, name, subresource } = info
     const resource = subresource === '' ? info.resource : `${info.resource}/${subresource}`
     const record: RequestRecord = { atMs: this.elapsedMs, verb, resource, name, url: call.url, status: 0 }
+    if (/^(configmaps|endpoints)$/.test(resource) && Buffer.from(call.body ?? '').includes(lockAnnotation))
+      record.isLock = true
     if (this.requests.push(record) > requestsMax) this.requests.splice(0, requestsMax / 2)
     this.onRequest(record)
     this.#inFlight += 1
     try {
-      const isWrite = writeVerbs.includes(verb) && subresource !== 'proxy' && !info.query.has('dryRun')
+      const isWrite =
+        writeVerbs.includes(verb) &&
+        !/^(proxy|exec|attach|portforward)$/.test(subresource) &&
+        !info.query.has('dryRun')
       if (isWrite) return await this.#write(acceptingJson(call), info, record)
       return await this.#read(acceptingJson(call), info, record)
     } finally {
@@ -147,7 +167,11 @@ export class FaultProxy {
     record: RequestRecord,
   ): Promise<HttpClientResponse> {
     let { url } = call
-    if (this.#stale && verb === 'list' && query.get('resourceVersion') === '0') {
+    if (this.#stale && acceptsStaleData(verb, query)) {
+      if (verb === 'watch') {
+        record.status = 422
+        return streamingRefusal()
+      }
       query.set('resourceVersion', this.#stale.resourceVersion)
       query.set('resourceVersionMatch', 'Exact')
       query.delete('limit')
@@ -174,6 +198,7 @@ export class FaultProxy {
       this.#armed.delete(conflict)
       await this.#touch(info)
     }
+    const seenRevision = Math.max(this.#writtenRevision, this.watches.revision)
     // A write that has reached the apiserver completes even if its client dies.
     const response = await this.#send({ ...call, signal: undefined })
     const { signal } = new AbortController()
@@ -187,10 +212,14 @@ export class FaultProxy {
       conflict.hasFired = true
       record.fault = 'another client modified the object first'
     }
-    if (response.status >= 300 || this.#isNoOp(verb, body)) return withBody(response, bytes)
+    if (response.status >= 300 || this.#isNoOp(verb, body, seenRevision)) return withBody(response, bytes)
 
-    if (resource === 'leases')
-      this.#leasePaths.add(verb === 'create' ? `${info.path}/${record.name}` : info.path)
+    const path = verb === 'create' ? `${info.path}/${record.name}` : info.path
+    if (resource === 'leases') this.#locks.set(path, { spec: { holderIdentity: '' } })
+    if (record.isLock) {
+      this.#locks.set(path, { metadata: { annotations: { [lockAnnotation]: '{"holderIdentity":""}' } } })
+      return withBody(response, bytes)
+    }
     const deletedUids = verb.startsWith('delete') ? uidsIn(body) : []
     this.onWrite({
       verb,
@@ -217,13 +246,14 @@ export class FaultProxy {
     return true
   }
 
-  /** Recognizes a write that leaves the object as the client's previous write left it. */
-  #isNoOp(verb: string, { metadata: { uid, resourceVersion } = {} }: ResponseBody): boolean {
-    if (uid === undefined || resourceVersion === undefined || verb === 'delete') return false
-    const previous = this.#lastVersions.get(uid)
-    if (this.#lastVersions.size > requestsMax) this.#lastVersions.clear()
-    this.#lastVersions.set(uid, resourceVersion)
-    return previous === resourceVersion
+  /** Recognizes a write whose result is no newer than what the client had seen before it. */
+  #isNoOp(verb: string, { metadata }: ResponseBody, seenRevision: number): boolean {
+    const revision = Number(metadata?.resourceVersion)
+    if (!(revision > 0) || verb.startsWith('delete')) return false
+    this.#writtenRevision = Math.max(this.#writtenRevision, revision)
+    // An update that removes the last finalizer deletes the object, and may return its old version.
+    const isFinal = metadata?.deletionTimestamp !== undefined && !metadata.finalizers?.length
+    return verb !== 'create' && !isFinal && revision <= seenRevision
   }
 
   /** Advances the object's resourceVersion by adding and removing an annotation. */
@@ -247,7 +277,7 @@ export class FaultProxy {
 }
 
 function matches({ verb, resource }: WriteSelector, request: ClientRequest): boolean {
-  if (verb !== undefined && verb !== request.verb) return false
+  if (request.isLock || (verb !== undefined && verb !== request.verb)) return false
   return resource === undefined ? !isBookkeeping(request.resource) : resource === request.resource
 }
 
@@ -271,6 +301,23 @@ function timeoutResponse(): HttpClientResponse {
   const { status } = timeout('request did not complete within the allotted timeout')
   return withBody(
     { status: 504, headers: { 'content-type': 'application/json' } },
+    Buffer.from(JSON.stringify(status)),
+  )
+}
+
+/** The answer of an apiserver whose WatchList feature gate is off. */
+function streamingRefusal(): HttpClientResponse {
+  const message = 'sendInitialEvents is forbidden for watch unless the WatchList feature gate is enabled'
+  const status = {
+    kind: 'Status',
+    apiVersion: 'v1',
+    status: 'Failure',
+    reason: 'Invalid',
+    code: 422,
+    message,
+  }
+  return withBody(
+    { status: 422, headers: { 'content-type': 'application/json' } },
     Buffer.from(JSON.stringify(status)),
   )
 }

@@ -3,7 +3,7 @@ import type { ClientPlatform } from '../../client/index.ts'
 import { messageOf } from '../../platform/assert.ts'
 import type { Timer } from '../../platform/clock.ts'
 import type { OpenConnection } from './connection.ts'
-import { type RunningProgram, startCommand, startFunction } from './program.ts'
+import { type Launch, type RunningProgram, startCommand, startFunction } from './program.ts'
 import type { ControllerProgram } from './types.ts'
 
 const outputLinesMax = 2000
@@ -15,6 +15,11 @@ export class ManagedController {
   onStart: () => void = () => {}
   /** Called when the controller exits by itself. */
   onExit: (reason: string) => void = () => {}
+  /** Decides how a command is started. */
+  launchOf = (command: readonly string[]): Launch => ({
+    command,
+    kubeconfigPath: this.#connection.handle.kubeconfigPath,
+  })
   readonly #platform: ClientPlatform
   readonly #connection: OpenConnection
   readonly #program: ControllerProgram
@@ -78,13 +83,13 @@ export class ManagedController {
   }
 
   async #launch(epoch: number): Promise<RunningProgram> {
-    const { send, handle } = this.#connection
+    const { send } = this.#connection
     const log = (line: string): void => this.#log(line)
     this.onStart()
     const running =
       typeof this.#program === 'function'
         ? startFunction(this.#program, { platform: this.#platform, send, log })
-        : await startCommand(this.#program, handle.kubeconfigPath, log)
+        : await startCommand(this.launchOf(this.#program), log)
     if (epoch === this.#epoch) this.#running = running
     else running.kill()
     void running.exited.then((reason = 'exited with code 0') => {

@@ -20,26 +20,35 @@ export interface RunningProgram {
   isBusy(): boolean
 }
 
+export interface Launch {
+  /** `{kubeconfig}` is replaced by the path. */
+  readonly command: readonly string[]
+  readonly kubeconfigPath: string
+  /** In addition to this process's own. */
+  readonly environment?: Readonly<Record<string, string>>
+  /** A command that replaces itself with the one in its further arguments. */
+  readonly wrapper?: readonly string[]
+}
+
 type Log = (line: string) => void
 
 /** The command gets its own process group, so that children of `go run` or `make` are killed with it. */
 export async function startCommand(
-  command: readonly string[],
-  kubeconfigPath: string,
+  { command, kubeconfigPath, environment = {}, wrapper = [] }: Launch,
   log: Log,
 ): Promise<RunningProgram> {
   const processes = createNodeProcesses()
   // In a CI pod, client libraries would otherwise prefer the cluster that runs the pod.
-  const environment = [
-    '-u',
-    'KUBERNETES_SERVICE_HOST',
-    '-u',
-    'KUBERNETES_SERVICE_PORT',
-    `KUBECONFIG=${kubeconfigPath}`,
+  const unset = ['-u', 'KUBERNETES_SERVICE_HOST', '-u', 'KUBERNETES_SERVICE_PORT']
+  const variables = Object.entries({ PYTHONUNBUFFERED: '1', ...environment, KUBECONFIG: kubeconfigPath })
+  const [program = 'env', ...args] = [
+    ...wrapper,
+    'env',
+    ...unset,
+    ...variables.map(([name, value]) => `${name}=${value}`),
+    ...command.map((word) => word.replaceAll('{kubeconfig}', kubeconfigPath)),
   ]
-  const words = command.map((word) => word.replaceAll('{kubeconfig}', kubeconfigPath))
-  const args = [...environment, 'PYTHONUNBUFFERED=1', ...words]
-  const child = await processes.spawn({ command: 'env', args, dieWithParent: false })
+  const child = await processes.spawn({ command: program, args, dieWithParent: false })
   child.onLine = (line) => log(line)
   // The watchdog's stdin closes when this process dies, even by SIGKILL.
   const watchdog = await processes.spawn({

@@ -31,7 +31,7 @@ export class StateObserver {
   readonly #objects = new Map<string, ApiObject>()
   readonly #invariants: (readonly [string, Invariant])[] = []
   #watch: Watch | undefined
-  readonly #state: ClusterState = {
+  readonly state: ClusterState = {
     list: (kind, namespace) =>
       trusted(
         this.objects.filter(
@@ -39,9 +39,7 @@ export class StateObserver {
         ),
       ),
     get: <T>(kind: string, name: string, namespace = 'default') =>
-      this.#state
-        .list<T & ApiObject>(kind)
-        .find((one) => [name, `${namespace}/${name}`].includes(keyOf(one))),
+      this.state.list<T & ApiObject>(kind).find((one) => [name, `${namespace}/${name}`].includes(keyOf(one))),
   }
 
   constructor(store: StoreClient) {
@@ -110,7 +108,7 @@ export class StateObserver {
       if (this.failure || this.isSuspended) return
       const message = `invariant "${name}" was violated ${when}`
       try {
-        const result: unknown = invariant(this.#state)
+        const result: unknown = invariant(this.state)
         if (result === false) this.failure = new InvariantViolation(message)
         if (result instanceof Promise) {
           result.catch(() => {})

@@ -5,14 +5,55 @@ import type {
   ApiClient as InternalClient,
   ResourceClient,
   SelectorOptions,
+  WatchEvent,
+  WatchOptions,
+  WatchStream,
+  WriteOptions,
 } from '../../client/api-client.ts'
 import type { Informer } from '../../client/informer.ts'
 import type { WorkQueue } from '../../client/work-queue.ts'
 
 export interface ApiClient extends Omit<InternalClient, 'resource'> {
   /** Omit `namespace` for all namespaces or for a cluster-scoped resource. */
-  resource<T extends ApiObject>(resource: Resource<T>, namespace?: string): ResourceClient<T>
+  resource<T extends AnyObject>(resource: Resource<T>, namespace?: string): ObjectClient<Complete<T>>
 }
+
+/** An API object in the types of any library. `@kubernetes/client-node` makes every field optional. */
+export interface AnyObject {
+  readonly apiVersion?: string | undefined
+  readonly kind?: string | undefined
+  readonly metadata?: object | undefined
+}
+
+/** `T` with the fields that the apiserver always returns. */
+export type Complete<T extends AnyObject> = T extends ApiObject
+  ? T
+  : T & Omit<ApiObject, 'metadata'> & { readonly metadata: { readonly name: string } }
+
+/** An object to write. The resource supplies `apiVersion` and `kind`, and a time may be a `Date`. */
+export type Draft<T> = { readonly [Key in keyof T]?: WithDates<T[Key]> | undefined }
+
+type WithDates<T> = T extends string
+  ? T | Date
+  : T extends Date
+    ? T
+    : T extends object
+      ? { readonly [Key in keyof T]: WithDates<T[Key]> }
+      : T
+
+export interface ObjectClient<T> extends ResourceClient<T> {
+  /** Uses the object's namespace, or else the client's. */
+  create(object: T | Draft<T>, options?: WriteOptions): Promise<T>
+  update(object: T | Draft<T>, options?: WriteOptions): Promise<T>
+  updateStatus(object: T | Draft<T>, options?: WriteOptions): Promise<T>
+  /** Await it before you cause the events, or iterate over it directly. */
+  watch(options?: WatchOptions): Promise<ObjectWatch<T>> & AsyncIterable<ObjectEvent<T>>
+}
+
+export type ObjectEvent<T> = Exclude<WatchEvent<T>, { readonly type: 'BOOKMARK' }>
+
+/** Without `timeoutSeconds`, iteration goes on until you leave the loop or cancel the watch. */
+export interface ObjectWatch<T> extends WatchStream<T>, AsyncIterable<ObjectEvent<T>> {}
 
 /** Selects one future write. Failed and no-op writes do not count, nor do Events and Leases unless named. */
 export interface WriteSelector {
@@ -58,6 +99,8 @@ export interface ClientRequest {
   readonly error?: string
   /** The fault that was injected into this request. */
   readonly fault?: string
+  /** It writes a ConfigMap or Endpoints object that serves as a leader election lock. */
+  readonly isLock?: boolean
 }
 
 export interface ConnectOptions {
@@ -79,10 +122,10 @@ export interface ControllerContext {
   readonly client: ApiClient
   readonly signal: AbortSignal
   /** Starts an informer and resolves when it has synced. As in client-go, its first list may be stale. */
-  informer<T extends ApiObject>(
+  informer<T extends AnyObject>(
     resource: Resource<T>,
     scope?: SelectorOptions & { readonly namespace?: string },
-  ): Promise<Informer<T>>
+  ): Promise<Informer<Complete<T>>>
   /** Returns a queue with one worker. If `reconcile` throws, the key is retried with exponential backoff. */
   workQueue(reconcile: (key: string) => unknown): WorkQueue
   sleep(durationMs: number): Promise<void>

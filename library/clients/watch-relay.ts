@@ -23,6 +23,8 @@ interface Stream {
 export class WatchRelay {
   /** Called for every change that arrives from the apiserver, even if it is held back. */
   onEvent: (resource: string, object: ApiObject) => void = () => {}
+  /** The newest resourceVersion that has arrived. */
+  revision = 0
   readonly #streams = new Set<Stream>()
   readonly #delays = new Map<string, { hasFired: boolean }>()
   readonly #oldestRevisions = new Map<string, number>()
@@ -96,6 +98,7 @@ export class WatchRelay {
     const { type, object } = trusted<{ type: string; object: ApiObject }>(JSON.parse(line))
     if (type === 'BOOKMARK' || type === 'ERROR') return
     stream.lastRevision = Math.max(stream.lastRevision, Number(object.metadata.resourceVersion))
+    this.revision = Math.max(this.revision, stream.lastRevision || 0)
     const delay = this.#delays.get(stream.resource)
     if (delay) delay.hasFired = true
     this.onEvent(stream.resource, object)

@@ -2,32 +2,47 @@
 import type { Config } from './config.ts'
 import { Expectation } from './expectation.ts'
 import { describePerturbation, type Perturbation, planPerturbations } from './perturbation.ts'
-import { type Oracle, runTrial, type TrialPlan, type TrialResult } from './trial.ts'
+import { missingThings } from './project/missing-things.ts'
+import { outputOf } from './report-text.ts'
+import { ignoreRulesOf, type KnownProblems } from './problems.ts'
+import type { Runner } from './runner.ts'
+import type { Oracle, TrialPlan, TrialResult } from './trial.ts'
 import type { Finding } from './types.ts'
 
 /** Each purpose has its own seeds, so that random values differ and a replay repeats its run. */
-const seeds = { references: [2, 3], control: 5, perturbed: 1 }
+export const seeds = { references: [2, 3], control: 5, perturbed: 1 }
 
 export class Baseline {
   readonly references: TrialResult[] = []
-  runs = 0
-  readonly #config: Config
+  readonly config: Config
+  readonly runner: Runner
+  readonly known: KnownProblems
   /** By the step that was omitted: the expected state after the following one. */
-  readonly #alternatives = new Map<number, Expectation | undefined>()
+  readonly #alternatives = new Map<number, Promise<Expectation | undefined>>()
   readonly #controls = new Map<number, TrialResult>()
 
-  constructor(config: Config) {
-    this.#config = config
+  constructor(config: Config, runner: Runner, known: KnownProblems) {
+    this.config = config
+    this.runner = runner
+    this.known = known
+  }
+
+  get #lastGoodStep(): number {
+    const firstBad = this.config.steps.findIndex(({ isBad }) => isBad)
+    return (firstBad === -1 ? this.config.steps.length : firstBad) - 1
   }
 
   /** Returns the first run that has a problem even without faults. @throws Error if the scenario fails */
-  async record(): Promise<TrialResult | undefined> {
-    for (const [index, seed] of seeds.references.entries()) {
-      const result = await this.#run(`fault-free run ${index + 1} of ${seeds.references.length}`, { seed })
+  async record(lastStep = this.#lastGoodStep): Promise<TrialResult | undefined> {
+    const runs = seeds.references.map((seed, index) =>
+      this.#run(`fault-free run ${index + 1} of ${seeds.references.length}`, { seed, lastStep }),
+    )
+    for (const run of runs) run.catch(() => {}) // Only the first failure is reported.
+    for (const run of runs) {
+      const result = await run
       const [problem] = result.problems
       if (result.doubt) throw new Error(`without faults, ${result.doubt}`)
-      if (problem?.type === 'step failed')
-        throw new Error(`step ${problem.subject} failed without faults: ${problem.details.join('\n    | ')}`)
+      throwIfStepFailed(result)
       if (problem) return result
       this.references.push(result)
     }
@@ -39,7 +54,7 @@ export class Baseline {
     const [first = [], ...others] = this.references.map(({ steps }) => planPerturbations(steps))
     return first
       .filter(({ id }) => others.every((plan) => plan.some((other) => other.id === id)))
-      .filter(({ kind }) => this.#config.faults?.includes(kind) ?? true)
+      .filter(({ kind }) => this.config.faults?.includes(kind) ?? true)
   }
 
   expectation(step: number): Expectation {
@@ -63,8 +78,8 @@ export class Baseline {
       perturbations,
       seed: plan.seed ?? seeds.perturbed,
       recoveryMs: plan.recoveryMs,
-      lastStep: Math.min(skipped + 1, plan.lastStep ?? Number.POSITIVE_INFINITY),
-      oracle: (step) => this.#oracle(step, step > skipped ? alternative : undefined),
+      lastStep: Math.min(skipped + 1, plan.lastStep ?? this.#lastGoodStep),
+      oracle: (step) => this.oracle(step, step > skipped ? alternative : undefined),
     })
   }
 
@@ -75,7 +90,7 @@ export class Baseline {
   async explains({ steps }: TrialResult): Promise<boolean> {
     const lastStep = steps.length - 1
     if (this.#controls.has(lastStep)) return false
-    const oracle = (step: number): Oracle | undefined => (step < lastStep ? this.#oracle(step) : undefined)
+    const oracle = (step: number): Oracle | undefined => (step < lastStep ? this.oracle(step) : undefined)
     const control = await this.#run('checking that it does not happen without faults', {
       seed: seeds.control,
       lastStep,
@@ -90,17 +105,19 @@ export class Baseline {
   findingOf({ injected, problems, steps, trace }: TrialResult): Finding {
     return {
       perturbations: injected.map(({ id }) => id),
-      causes: injected.map((one) => describePerturbation(one, this.#config.steps)),
-      step: this.#config.steps[steps.length - 1]?.name ?? '',
+      causes: injected.map((one) => describePerturbation(one, this.config.steps)),
+      step: this.config.steps[steps.length - 1]?.name ?? '',
       problems,
+      ignore: ignoreRulesOf(problems),
       trace,
     }
   }
 
-  #oracle(step: number, alternative?: Expectation): Oracle {
+  oracle(step: number, alternative?: Expectation): Oracle {
     const expectation = this.expectation(step)
     return {
       watched: this.references[0]?.steps[step]?.watched ?? new Set(),
+      withoutKnown: (problems) => this.known.withoutHarmless(problems),
       compare: (snapshot) => {
         const others = alternative?.compare(snapshot).map(({ subject }) => subject)
         return expectation.compare(snapshot).filter(({ subject }) => others?.includes(subject) ?? true)
@@ -108,23 +125,31 @@ export class Baseline {
     }
   }
 
-  async #alternative(omittedStep: number): Promise<Expectation | undefined> {
-    if (this.#alternatives.has(omittedStep)) return this.#alternatives.get(omittedStep)
-    const label = `fault-free run without ${this.#config.steps[omittedStep]?.name}`
-    const lastStep = omittedStep + 1
-    const oracle = (step: number): Oracle | undefined => (step < omittedStep ? this.#oracle(step) : undefined)
-    const runs: TrialResult[] = []
-    for (const seed of seeds.references)
-      runs.push(await this.#run(label, { seed, omittedStep, lastStep, oracle }))
-    const snapshots = runs.flatMap(({ steps }) => steps[lastStep]?.snapshot ?? [])
-    const alternative = snapshots.length === 0 ? undefined : new Expectation(snapshots)
+  #alternative(omittedStep: number): Promise<Expectation | undefined> {
+    const alternative = this.#alternatives.get(omittedStep) ?? this.#recordWithout(omittedStep)
     this.#alternatives.set(omittedStep, alternative)
     return alternative
   }
 
-  #run(text: string, plan: TrialPlan): Promise<TrialResult> {
-    this.runs += 1
-    this.#config.onProgress?.({ type: 'run', text })
-    return runTrial(this.#config, plan)
+  async #recordWithout(omittedStep: number): Promise<Expectation | undefined> {
+    const label = `fault-free run without ${this.config.steps[omittedStep]?.name}`
+    const lastStep = omittedStep + 1
+    const oracle = (step: number): Oracle | undefined => (step < omittedStep ? this.oracle(step) : undefined)
+    const runs: TrialResult[] = []
+    for (const seed of seeds.references)
+      runs.push(await this.#run(label, { seed, omittedStep, lastStep, oracle }))
+    const snapshots = runs.flatMap(({ steps }) => steps[lastStep]?.snapshot ?? [])
+    return snapshots.length === 0 ? undefined : new Expectation(snapshots)
   }
+
+  #run(text: string, plan: TrialPlan): Promise<TrialResult> {
+    return this.runner.run(text, this.config.steps, plan)
+  }
+}
+
+/** For a fault-free run, in which a failed step is a mistake in the scenario or the setup. */
+export function throwIfStepFailed({ problems: [problem], trace }: TrialResult): void {
+  if (problem?.type !== 'step failed') return
+  const message = `step ${problem.subject} failed without faults: ${problem.details.join('\n    | ')}`
+  throw new Error([message, ...missingThings(outputOf(trace))].join('\n    '))
 }

@@ -2,6 +2,7 @@
  * The expected state after one step: whatever the fault-free runs agree on. Where they disagree on a value,
  * only the presence of the field is checked. Objects with generated or random names are compared as a group.
  */
+import { deepEqual } from '../../api/meta/json.ts'
 import type { Fields, Snapshot } from './snapshot.ts'
 import type { Problem } from './types.ts'
 
@@ -31,6 +32,7 @@ export class Expectation {
   varyingFields(): readonly string[] {
     return this.#ids().flatMap((id) => {
       const groups = this.#expected(id)
+      if (groups.every((group) => deepEqual(group, groups[0]))) return []
       const paths = pathsOf(groups).filter(
         (path) => !allEqual(groups.map((group) => valuesAt(group, path).join())),
       )
@@ -94,7 +96,7 @@ export class Expectation {
 }
 
 function diff(expected: readonly Group[], found: Group): readonly string[] {
-  if (JSON.stringify(expected[0]) === JSON.stringify(found)) return []
+  if (deepEqual(expected[0], found)) return []
   const isOptional = (path: string): boolean =>
     !allEqual(expected.map((group) => valuesAt(group, path).length))
   // Maps with random keys have new paths in every run.
@@ -105,12 +107,22 @@ function diff(expected: readonly Group[], found: Group): readonly string[] {
   return pathsOf([...expected, found]).flatMap((path) => {
     const all = expected.map((group) => valuesAt(group, path))
     const [wanted = []] = all
+    if (isAbsentForFalse(path, expected[0] ?? [], found)) return []
     const values = valuesAt(found, path)
     if (isOptional(path) || (wanted.length === 0 && openMaps.includes(mapOf(path, common)))) return []
     const isStable = allEqual(all.map(String))
     if (isStable ? String(wanted) === String(values) : wanted.length === values.length) return []
     return [...diffLine('-', path, wanted), ...diffLine('+', path, values)]
   })
+}
+
+/** Controllers often add a condition only once it is true, so its absence says as much as False. */
+function isAbsentForFalse(path: string, expected: Group, found: Group): boolean {
+  const condition = /^.*\.conditions\[[^\]]*\]/.exec(path)?.[0]
+  if (condition === undefined) return false
+  const [wanted, actual] = [valuesAt(expected, `${condition}.status`), valuesAt(found, `${condition}.status`)]
+  const others = (statuses: readonly string[]): string => statuses.filter((one) => one !== '"False"').join()
+  return wanted.length !== actual.length && others(wanted) === others(actual)
 }
 
 /** The deepest ancestor of `path` that all references have, or else its top-level field. */

@@ -4,24 +4,34 @@ import { Baseline } from './baseline.ts'
 import { configOf } from './config.ts'
 import { parsePerturbation } from './perturbation.ts'
 import { findingText } from './report-text.ts'
-import { Search } from './search.ts'
-import type { ControllerTestOptions, ControllerTestReport, PreparedControllerTest } from './types.ts'
+import { KnownProblems } from './problems.ts'
+import { Runner } from './runner.ts'
+import { search } from './search.ts'
+import type {
+  ControllerTestOptions,
+  ControllerTestReport,
+  PreparedControllerTest,
+  SampleTestOptions,
+} from './types.ts'
 
 /**
  * Runs the scenario without faults, then under each perturbation, as `skedia test-controller` does.
  * @throws Error if the options are invalid, the controller does not start, or a step fails without faults
  */
-export async function testController(options: ControllerTestOptions): Promise<ControllerTestReport> {
-  return new Search(await configOf(options)).run(createNodeClock())
+export async function testController(
+  options: ControllerTestOptions | SampleTestOptions,
+): Promise<ControllerTestReport> {
+  return search(await configOf(options), createNodeClock())
 }
 
 /** Records the fault-free runs, and leaves choosing and shrinking perturbations to a property test. */
 export async function prepareControllerTest(
-  options: Omit<ControllerTestOptions, 'only' | 'keepGoing' | 'timeMs'>,
+  options: Omit<ControllerTestOptions, 'only' | 'keepGoing' | 'timeMs' | 'shard'>,
 ): Promise<PreparedControllerTest> {
   const config = await configOf(options)
-  const baseline = new Baseline(config)
-  const failed = await baseline.record()
+  const runner = await Runner.create(config)
+  const baseline = new Baseline(config, runner, new KnownProblems())
+  const failed = await baseline.record().finally(() => runner.release())
   if (failed) throw new Error(findingText(baseline.findingOf(failed)))
   const perturbations = baseline.perturbations().map(({ id }) => id)
   if (perturbations.length === 0)
@@ -30,7 +40,7 @@ export async function prepareControllerTest(
     perturbations,
     check: async (ids, seed) => {
       const chosen = ids.map((id) => parsePerturbation(id, config.steps.length))
-      const result = await baseline.perturb(ids.join(), chosen, { seed })
+      const result = await baseline.perturb(ids.join(), chosen, { seed }).finally(() => runner.release())
       if (result.doubt) throw new Error(`inconclusive: ${result.doubt}`)
       if (result.problems.length === 0) return
       const finding = baseline.findingOf(result)

@@ -6,15 +6,15 @@
  * overloaded machine therefore makes a run slower instead of cutting it short.
  */
 import { isPodReady } from '../../api/core/pod-conditions.ts'
-import { deepEqual, trusted } from '../../api/meta/json.ts'
+import { deepEqual, trusted, valueAt } from '../../api/meta/json.ts'
 import type { Pod } from '../../api/types.ts'
 import { keyOf } from '../../client/index.ts'
-import { type FaultProxy, isBookkeeping, writeVerbs } from '../clients/fault-proxy.ts'
+import { acceptsStaleData, type FaultProxy, isBookkeeping, writeVerbs } from '../clients/fault-proxy.ts'
 import type { ManagedController } from '../clients/managed-controller.ts'
 import type { Change, StateObserver } from '../clients/state-observer.ts'
 import type { ClientRequest } from '../clients/types.ts'
 import type { StepActivity } from './perturbation.ts'
-import { idOf, type Normalizer, type Snapshot } from './snapshot.ts'
+import { idOf, isLock, type Normalizer, type Snapshot } from './snapshot.ts'
 import type { TraceEntry } from './types.ts'
 
 const tickMs = 25
@@ -27,6 +27,9 @@ export interface MonitorParts {
   readonly controller: ManagedController
   readonly observer: StateObserver
   readonly normalizer: Normalizer
+  onChange(change: Change): void
+  /** Whether the controller's webhook servers accept connections. */
+  isServing(): Promise<boolean>
   /** Resolves with the time that passed on both the cluster's clock and the real one. */
   sleep(durationMs: number): Promise<number>
 }
@@ -60,7 +63,10 @@ export class Monitor {
   constructor(parts: MonitorParts) {
     const { proxy, controller, observer } = parts
     this.#parts = parts
-    observer.onChange = (change) => this.#onChange(change)
+    observer.onChange = (change) => {
+      parts.onChange(change)
+      this.#onChange(change)
+    }
     proxy.onRequest = (request) => this.#onRequest(request)
     proxy.onWrite = (write) => {
       if (isBookkeeping(write.resource)) return
@@ -70,7 +76,8 @@ export class Monitor {
     }
     proxy.watches.onEvent = (resource, object) => {
       const { resourceVersion } = object.metadata
-      if (!isBookkeeping(resource)) this.step.events.push({ resource, key: keyOf(object), resourceVersion })
+      if (!isBookkeeping(resource) && !isLock(object))
+        this.step.events.push({ resource, key: keyOf(object), resourceVersion })
     }
     controller.onOutput = (line) => this.note('output', line)
     controller.onExit = (reason) => void this.step.exits.push(reason)
@@ -137,6 +144,17 @@ export class Monitor {
     return delays.length === 0 ? undefined : Math.max(...delays)
   }
 
+  /** The custom resources whose status says that the controller has not seen their latest spec. */
+  unobserved(): readonly string[] {
+    return this.#parts.observer.objects
+      .filter((object) => {
+        const observed = valueAt(object, ['status', 'observedGeneration'])
+        const isBehind = typeof observed === 'number' && observed < (object.metadata.generation ?? 0)
+        return isBehind && object.apiVersion.includes('.') && !object.metadata.deletionTimestamp
+      })
+      .map(idOf)
+  }
+
   #onRequest(request: ClientRequest): void {
     const { verb, resource, url } = request
     this.isConnected = true
@@ -144,8 +162,8 @@ export class Monitor {
     const key = `${verb} ${isBookkeeping(resource) ? resource : url.split('?')[0]}`
     if (!this.#seenRequests.has(key)) this.markActive()
     this.#seenRequests.add(key)
-    if (isBookkeeping(resource)) return
-    if (verb === 'list' && /[?&]resourceVersion=0(&|$)/.test(url)) this.step.acceptsStaleLists = true
+    if (isBookkeeping(resource) || request.isLock) return
+    if (acceptsStaleData(verb, new URLSearchParams(url.split('?')[1]))) this.step.acceptsStaleLists = true
     if (writeVerbs.includes(verb)) {
       // The controller's watch can be ahead of the observer's.
       const seen = Number(this.step.events.at(-1)?.resourceVersion ?? 0)

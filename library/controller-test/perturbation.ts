@@ -7,8 +7,9 @@
  *
  * Crashes, stale views and skipped states follow Sieve (Sun et al., OSDI 2022).
  */
+import { createHash } from 'node:crypto'
 import { type Write, type WriteFaultKind, writeVerbs } from '../clients/fault-proxy.ts'
-import type { PerturbationKind, ScenarioStep } from './types.ts'
+import type { ControllerTestOptions, PerturbationKind, ScenarioStep } from './types.ts'
 
 export const perturbationKinds: readonly PerturbationKind[] = [
   'crash',
@@ -30,7 +31,7 @@ export type Perturbation = { readonly id: string; readonly step: number } & (
 export interface StepActivity {
   readonly writes: Write[]
   readonly events: { readonly resource: string; readonly key: string; readonly resourceVersion?: string }[]
-  /** It listed with `resourceVersion=0`. */
+  /** It listed with `resourceVersion=0`, or streamed its first list. */
   acceptsStaleLists: boolean
 }
 
@@ -72,22 +73,47 @@ function externalEvents({ writes, events }: StepActivity): StepActivity['events'
   return events.filter(({ resourceVersion }) => !own.has(resourceVersion))
 }
 
-/**
- * Orders the runs. Most bugs show in the first few, each of which injects all perturbations of one kind.
- * Faults can mask each other, so every perturbation then also runs alone, with the kinds taking turns.
- */
-export function planRuns(perturbations: readonly Perturbation[]): readonly (readonly Perturbation[])[] {
-  const byGroup = new Map<string, Perturbation[]>()
+export interface RunPlan {
+  /** Each injects all perturbations of one kind. Most bugs show in these. */
+  readonly batches: readonly (readonly Perturbation[])[]
+  /** Faults can mask each other, so each is then also the only one in its step. The kinds take turns. */
+  readonly singles: readonly Perturbation[]
+}
+
+/** A run's shard depends only on its name, so shards agree even if timing makes their plans differ. */
+export function planRuns(
+  perturbations: readonly Perturbation[],
+  shard: ControllerTestOptions['shard'],
+): RunPlan {
+  const isOwn = (name: string): boolean =>
+    !shard || createHash('sha256').update(name).digest().readUInt32BE() % shard.count === shard.index - 1
+  const groups = new Map<string, Perturbation[]>()
   for (const one of perturbationKinds.flatMap((kind) => perturbations.filter((each) => each.kind === kind))) {
-    const group = one.kind === 'skip' ? one.id : groupOf(one)
-    byGroup.set(group, [...(byGroup.get(group) ?? []), one])
+    const name = one.kind === 'skip' ? one.id : groupOf(one)
+    groups.set(name, [...(groups.get(name) ?? []), one])
   }
-  const groups = [...byGroup.values()]
-  const singles = groups
+  const singles = [...groups.values()]
     .filter((group) => group.length > 1)
     .flatMap((group) => [...group.entries()])
     .sort(([a], [b]) => a - b)
-  return [...groups, ...singles.map(([, one]) => [one])]
+  return {
+    batches: [...groups].filter(([name]) => isOwn(name)).map(([, group]) => group),
+    singles: singles.map(([, one]) => one).filter(({ id }) => isOwn(id)),
+  }
+}
+
+/**
+ * Puts one perturbation into each step of a run. They do not mask each other, because a step starts only
+ * after the previous one has reached its expected state.
+ */
+export function pack(singles: readonly Perturbation[]): Perturbation[][] {
+  const runs: Perturbation[][] = []
+  for (const one of singles) {
+    const run = runs.find((other) => other.every(({ step }) => step !== one.step))
+    if (run) run.push(one)
+    else runs.push([one])
+  }
+  return runs.map((run) => run.sort((a, b) => a.step - b.step))
 }
 
 export function groupOf(one: Perturbation): string {

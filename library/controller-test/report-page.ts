@@ -1,20 +1,36 @@
 /** The HTML report of a controller test. It has no scripts and loads nothing, so it opens from disk. */
 import { html, type Markup } from '../../harness/report/markup.ts'
-import { hintsOf, isFault, isWrite, problemTitle, requestText, summaryOf } from './report-text.ts'
+import { faultCounts, gapLines } from './coverage.ts'
+import {
+  hintsOf,
+  ignoreFlags,
+  isFault,
+  isWrite,
+  problemTitle,
+  requestText,
+  summaryOf,
+} from './report-text.ts'
 import type { ControllerTestReport, Finding, TraceEntry } from './types.ts'
 
 const style = html`
 :root { color-scheme: light dark }
-body { font: 15px/1.5 system-ui, sans-serif; max-width: 1100px; margin: 2rem auto; padding: 0 1rem }
+body { font: 15px/1.5 system-ui, sans-serif; max-width: 1400px; margin: 2rem auto; padding: 0 1rem }
 h1 { font-size: 1.4rem } h2 { font-size: 1.2rem; margin-top: 2.5rem } h3 { font-size: 1rem; margin-bottom: .3rem }
 .held { color: #1a8f4c } .violated, .error { color: #e5484d } .unknown { color: #b87d00 }
 pre, td { font: 12.5px/1.5 ui-monospace, monospace; white-space: pre-wrap; overflow-wrap: anywhere }
 pre { background: #8882; padding: .6rem .8rem; border-radius: 4px } pre:empty { display: none } pre span { display: block }
-[data-sign="-"] { background: #e5484d30 } [data-sign="+"] { background: #1a8f4c30 }
+[data-sign="-"] { background: #3e8ef730 } [data-sign="+"] { background: #e5484d30 }
+.runs { display: grid; grid-template-columns: 1fr 1fr; gap: 1.5rem } .runs h4 { margin: .8rem 0 0 } summary { cursor: pointer; opacity: .7 }
 table { border-collapse: collapse; width: 100%; margin-top: .5rem } label { margin-right: 1rem }
 td { border-top: 1px solid #8883; padding: 2px .5rem; vertical-align: top } td:not(:last-child) { white-space: nowrap; width: 1% }
 .step { background: #8883 } .step td { font-weight: bold } .fault { background: #f2c14e55 } .read, .change, .output { opacity: .7 }
 ${['read', 'change', 'output'].map((name) => html`section:has([name=${name}]:not(:checked)) .${name} { display: none }`)}`
+
+const filters = html`<label><input type="checkbox" name="read"> Reads, Events and Leases</label>
+<label><input type="checkbox" name="change"> Object changes</label>
+<label><input type="checkbox" name="output"> Controller output</label>`
+const writesBeforeFault = 3
+const openLinesMax = 8
 
 export function reportPage(
   report: ControllerTestReport,
@@ -25,30 +41,54 @@ export function reportPage(
 <html lang="en"><meta charset="utf-8"><meta name="viewport" content="width=device-width">
 <title>skedia test-controller: ${summaryOf(report)}</title><style>${style}</style>
 <h1 class="${result}">${summaryOf(report)}</h1>
-<ul>${[...doubts, ...notes].map((text) => html`<li>${text}</li>`)}</ul>
-${findings.map((finding) => findingSection(finding, replayCommand(finding)))}
+<p>${faultCounts(report)}</p><ul>${doubts.map((text) => html`<li>${text}</li>`)}</ul>
+${findings.map((finding) => findingSection(finding, replayCommand(finding), referenceTrace))}
+<h2>Notes and gaps</h2><ul>${[...notes, ...gapLines(report)].map((text) => html`<li>${text}</li>`)}</ul>
 <h2>Fields that vary between fault-free runs</h2>
 <p>Their values are not compared.</p><pre>${varyingFields.join('\n') || 'none'}</pre>
-${referenceTrace.length > 0 ? html`<h2>Fault-free run</h2>${timeline(referenceTrace)}` : ''}
+${referenceTrace.length > 0 ? html`<h2>Fault-free run</h2><section>${filters}${timeline(referenceTrace, 0)}</section>` : ''}
 </html>`.markup
 }
 
-function findingSection(finding: Finding, replay: string): Markup {
+/** Both timelines start at the step of the first fault, or else at the failing step. */
+function findingSection(finding: Finding, replay: string, reference: readonly TraceEntry[]): Markup {
   const { step, causes, problems, trace } = finding
   const line = (text: string): Markup => html`<span data-sign="${text[0]}">${text}</span>`
+  const fault = trace.findIndex(isFault)
+  const stepStart = trace.findLastIndex(
+    ({ type }, index) => type === 'step' && (fault === -1 || index < fault),
+  )
+  const [, ...skippedWrites] = trace
+    .slice(stepStart, Math.max(stepStart, fault))
+    .filter((entry) => isWrite(entry) || entry.type === 'step')
+  // A shrunk scenario may number its steps differently.
+  const roleOf = (entry?: TraceEntry): string | false =>
+    entry?.type === 'step' && entry.text.replace(/^\d+/, '')
+  const named = reference.findIndex(
+    (entry) => entry.type === 'step' && roleOf(entry) === roleOf(trace[stepStart]),
+  )
+  const hiddenWrites = Math.max(0, skippedWrites.length - writesBeforeFault)
   return html`<h2>Finding in ${step}</h2>
-<p><b>Fault:</b> ${causes.join('; ') || 'none'}.</p><p>${hintsOf(finding).join(' ')}</p><pre>${replay}</pre>
+<p><b>Fault:</b> ${causes.join('; ') || 'none'}. ${hintsOf(finding).join(' ')}</p>
+${problems.map((problem) => html`<details ${problem === problems[0] && problem.details.length <= openLinesMax ? 'open' : ''}><summary><b>${problemTitle(problem)}</b></summary><pre>${problem.details.map(line)}</pre></details>`)}
 <p>Lines marked <span data-sign="-">- were expected</span>, and lines marked <span data-sign="+">+ were found</span>.</p>
-${problems.map((problem) => html`<h3>${problemTitle(problem)}</h3><pre>${problem.details.map(line)}</pre>`)}
-<h3>Timeline</h3>${timeline(trace)}`
+<pre>${replay}</pre>${finding.ignore.length > 0 ? html`<p>If it is not a bug: <code>${ignoreFlags(finding)}</code></p>` : ''}
+<section>${filters}<div class="runs">
+<div><h4>This run</h4>${timeline(trace, afterWrites(trace, stepStart, hiddenWrites))}</div>
+<div><h4>Fault-free run</h4>${timeline(reference, afterWrites(reference, named === -1 ? reference.length : named, hiddenWrites))}</div>
+</div></section>`
 }
 
-function timeline(trace: readonly TraceEntry[]): Markup {
-  return html`<section>
-<label><input type="checkbox" name="read"> Reads, Events and Leases</label>
-<label><input type="checkbox" name="change"> Object changes</label>
-<label><input type="checkbox" name="output" checked> Controller output</label>
-<table>${trace.map(row)}</table></section>`
+/** The index that follows `count` writes from `start`. */
+function afterWrites(trace: readonly TraceEntry[], start: number, count: number): number {
+  const writes = trace.flatMap((entry, index) => (index >= start && isWrite(entry) ? [index] : []))
+  return count === 0 ? start : (writes[count - 1] ?? start - 1) + 1
+}
+
+/** The rows before `start` are folded. */
+function timeline(trace: readonly TraceEntry[], start: number): Markup {
+  const earlier = html`<details><summary>Earlier</summary><table>${trace.slice(0, start).map(row)}</table></details>`
+  return html`${start > 0 ? earlier : ''}<table>${trace.slice(start).map(row)}</table>`
 }
 
 function row(entry: TraceEntry): Markup {

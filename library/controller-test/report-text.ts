@@ -1,4 +1,5 @@
 /** Findings as plain text, for the terminal and for error messages. */
+import { quoted } from '../../cluster/messages/hints.ts'
 import { isBookkeeping, writeVerbs } from '../clients/fault-proxy.ts'
 import type { ClientRequest } from '../clients/types.ts'
 import type { ControllerTestReport, Finding, PerturbationKind, Problem, TraceEntry } from './types.ts'
@@ -30,6 +31,7 @@ export function findingText(finding: Finding): string {
     section('found', truncated(found, shownMax.problems)),
     section('writes', truncated(writesAroundFault(trace), shownMax.trace)),
     section('hint', hintsOf(finding)),
+    section('ignore', finding.ignore.length === 0 ? [] : [ignoreFlags(finding)]),
   ].join('')
 }
 
@@ -47,6 +49,10 @@ export function summaryOf({
   return `${verdict} · ${injected} of ${plural(planned, 'perturbation')} injected · ${plural(runs, 'run')}`
 }
 
+export function ignoreFlags({ ignore }: Finding): string {
+  return ignore.map((rule) => `--ignore ${quoted(rule)}`).join(' ')
+}
+
 export function hintsOf({ perturbations }: Finding): readonly string[] {
   return [...new Set(perturbations.flatMap((id) => hints[id.replace(/:.*/, '')] ?? []))]
 }
@@ -59,6 +65,13 @@ export function plural(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? '' : 's'}`
 }
 
+/** `a, b ×2` */
+export function tally(names: readonly string[]): string {
+  const counts = new Map<string, number>()
+  for (const name of names) counts.set(name, (counts.get(name) ?? 0) + 1)
+  return Array.from(counts, ([name, count]) => (count > 1 ? `${name} ×${count}` : name)).join(', ')
+}
+
 export function requestText({ verb, resource, name, url, status }: ClientRequest): string {
   return `${[verb, resource || url, name].join(' ').trim()} → ${status || 'no response'}`
 }
@@ -67,8 +80,13 @@ export function isWrite(entry: TraceEntry): boolean {
   return (
     entry.type === 'request' &&
     writeVerbs.includes(entry.request.verb) &&
-    !isBookkeeping(entry.request.resource)
+    !isBookkeeping(entry.request.resource) &&
+    !entry.request.isLock
   )
+}
+
+export function outputOf(trace: readonly TraceEntry[]): readonly string[] {
+  return trace.flatMap((entry) => (entry.type === 'output' ? [entry.text] : []))
 }
 
 export function isFault(entry: TraceEntry): boolean {

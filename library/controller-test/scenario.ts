@@ -1,36 +1,93 @@
-/** Reads a scenario directory: manifests to apply or delete, and scripts, in file-name order. */
+/** Reads a scenario directory: manifests to apply, delete or wait for, and scripts, in file-name order. */
 import { readdirSync, statSync } from 'node:fs'
 import { basename, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { messageOf } from '../../platform/assert.ts'
 import { startCommand } from '../clients/program.ts'
-import { deleteObjects, readManifests } from '../manifests.ts'
+import type { ClusterState } from '../clients/types.ts'
+import { deleteObjects, type NamedObject, parseManifests, readManifests } from '../manifests.ts'
+import type { Cluster } from '../types.ts'
+import { unmetCondition } from './condition.ts'
 import type { ScenarioStep } from './types.ts'
 
-const outputLinesMax = 20
+export interface Step extends ScenarioStep {
+  /** What it applies, if it is a manifest. */
+  readonly objects?: readonly NamedObject[]
+  /** Describes the part of its condition that does not hold yet. */
+  readonly unmet?: (state: ClusterState) => string | undefined
+}
 
-export function readScenario(location: string | URL): readonly ScenarioStep[] {
+const outputLinesMax = 20
+const webhookRetry = { delayMs: 100, attemptsMax: 300 }
+
+export function readScenario(location: string | URL): readonly Step[] {
   const path = location instanceof URL ? fileURLToPath(location) : resolve(location)
-  if (!statSync(path).isDirectory()) return [stepOf(path)]
+  if (!statSync(path).isDirectory()) return withStep([], path)
   return readdirSync(path)
     .filter((name) => !/^\.|~$|\.(md|txt)$|^kustomization\./.test(name))
     .sort(new Intl.Collator('en', { numeric: true }).compare)
     .map((name) => resolve(path, name))
     .filter((file) => statSync(file).isFile())
-    .map(stepOf)
+    .reduce(withStep, [])
 }
 
-function stepOf(path: string): ScenarioStep {
+export function stepsOfFiles(files: Readonly<Record<string, string>>): readonly Step[] {
+  return Object.entries(files).map(([name, text]) => manifestStep(name, parseManifests(text, name)))
+}
+
+/** A condition belongs to the step before it. */
+function withStep(steps: readonly Step[], path: string): readonly Step[] {
   const name = basename(path)
-  if (/\.(ya?ml|json)$/.test(name)) {
-    const objects = readManifests([path])
-    if (/\.delete\.\w+$/.test(name)) return { name, run: ({ client }) => deleteObjects(client, objects) }
-    return { name, run: (cluster) => cluster.apply(...objects) }
+  if (!/\.(ya?ml|json)$/.test(name)) return [...steps, scriptStep(path)]
+  const objects = readManifests([path])
+  if (!/\.wait\.\w+$/.test(name)) return [...steps, manifestStep(name, objects)]
+  const last = steps.at(-1)
+  if (last === undefined) throw new TypeError(`${path} must sort after the step that it waits for`)
+  const unmet: Step['unmet'] = (state) => last.unmet?.(state) ?? unmetCondition(objects, state)
+  return [...steps.slice(0, -1), { ...last, unmet }]
+}
+
+function manifestStep(name: string, objects: readonly NamedObject[]): Step {
+  if (/\.delete\.\w+$/.test(name)) {
+    const run = async (cluster: Cluster): Promise<void> => {
+      for (const object of objects)
+        await despiteRestarts(cluster, () => deleteObjects(cluster.client, [object]))
+    }
+    return { name, run }
   }
+  return {
+    name,
+    objects,
+    converges: /\.converge\.\w+$/.test(name),
+    isBad: /\.bad\.\w+$/.test(name),
+    run: (cluster) => despiteRestarts(cluster, () => cluster.apply(...objects)),
+  }
+}
+
+/** The controller's webhooks are unavailable while it restarts. A user would try again. */
+async function despiteRestarts(cluster: Cluster, write: () => Promise<void>): Promise<void> {
+  for (let attempt = 1; ; attempt += 1) {
+    try {
+      return await write()
+    } catch (error) {
+      const isUnavailable = /failed calling webhook|conversion webhook for .* failed: Post/.test(
+        messageOf(error),
+      )
+      if (!isUnavailable || attempt === webhookRetry.attemptsMax) throw error
+      await cluster.sleep(webhookRetry.delayMs)
+    }
+  }
+}
+
+function scriptStep(path: string): Step {
   const isExecutable = (statSync(path).mode & 0o111) !== 0
-  if (!isExecutable && !name.endsWith('.sh'))
+  if (!isExecutable && !path.endsWith('.sh'))
     throw new TypeError(`step ${path} is neither a manifest nor executable; run chmod +x on it, or move it`)
   const command = isExecutable ? [path] : ['sh', '-e', path]
-  return { name, run: ({ kubeconfigPath }, signal) => runScript(command, kubeconfigPath, signal) }
+  return {
+    name: basename(path),
+    run: ({ kubeconfigPath }, signal) => runScript(command, kubeconfigPath, signal),
+  }
 }
 
 async function runScript(
@@ -39,7 +96,7 @@ async function runScript(
   signal: AbortSignal,
 ): Promise<void> {
   const output: string[] = []
-  const script = await startCommand(command, kubeconfigPath, (line) => {
+  const script = await startCommand({ command, kubeconfigPath }, (line) => {
     if (output.push(line) > outputLinesMax) output.shift()
   })
   signal.addEventListener('abort', script.kill)

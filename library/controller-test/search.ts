@@ -1,186 +1,274 @@
-/**
- * Tries the perturbations, and turns a failing run into a finding: it is shrunk, reproduced, and compared
- * with one more fault-free run. A failure that does not survive this makes the result inconclusive.
- */
+/** The course of a controller test: the scenario, its fault-free runs, and then the perturbed runs. */
+import { messageOf } from '../../platform/assert.ts'
 import type { Clock } from '../../platform/clock.ts'
-import { Baseline } from './baseline.ts'
-import type { Config } from './config.ts'
-import { groupOf, type Perturbation, parsePerturbation, perturbationKinds, planRuns } from './perturbation.ts'
-import { plural, problemTitle } from './report-text.ts'
+import { Semaphore } from '../../platform/semaphore.ts'
+import { Baseline, seeds, throwIfStepFailed } from './baseline.ts'
+import { type Config, withStartup } from './config.ts'
+import { Convergence } from './convergence.ts'
+import { coverageOf } from './coverage.ts'
+import { investigate, labelOf, titleOf } from './investigation.ts'
+import { pack, type Perturbation, parsePerturbation, perturbationKinds, planRuns } from './perturbation.ts'
+import { haveCommonProblem, KnownProblems } from './problems.ts'
+import { plural, problemTitle, tally } from './report-text.ts'
+import { reviewOf } from './review.ts'
+import { Runner } from './runner.ts'
+import { chooseOutline } from './samples/generate.ts'
+import { changeText, type Outline, stepFiles } from './samples/outline.ts'
+import { shrinkOutline, withSteps } from './samples/shrink.ts'
+import { type Step, stepsOfFiles } from './scenario.ts'
 import type { TrialResult } from './trial.ts'
-import type { ControllerTestReport, Finding } from './types.ts'
+import type { ControllerTestProgress, ControllerTestReport, Finding } from './types.ts'
 
-const shrinkRunsMax = 24
+type Run = readonly Perturbation[]
 
-export class Search {
-  readonly #config: Config
-  readonly #baseline: Baseline
+/** @throws Error if the controller does not start, or a step fails without faults */
+export async function search(config: Config, clock: Clock): Promise<ControllerTestReport> {
+  const ended = new AbortController()
+  const end = (): void => ended.abort()
+  const runner = await Runner.create({ ...config, signal: ended.signal })
+  const timer = config.timeMs === undefined ? undefined : clock.setTimer(config.timeMs, end)
+  if (config.signal?.aborted) end()
+  config.signal?.addEventListener('abort', end)
+  try {
+    return await new Search(new Baseline(config, runner, new KnownProblems()), clock).run(ended.signal)
+  } finally {
+    end()
+    timer?.cancel()
+    config.signal?.removeEventListener('abort', end)
+    await runner.release()
+  }
+}
+
+class Search {
+  readonly #clock: Clock
   readonly #findings: Finding[] = []
   readonly #doubts = new Set<string>()
-  readonly #notes = new Set<string>()
+  readonly #notes: Set<string>
+  readonly #attempted = new Set<string>()
   readonly #injected = new Set<string>()
-  #planned: readonly Perturbation[] = []
+  /** One failure is investigated at a time, so that the next one can be recognized as the same. */
+  readonly #investigating = new Semaphore(1)
+  /** Failures that are neither findings nor doubts yet. */
+  readonly #unconfirmed = new Set<string>()
+  #baseline: Baseline
+  #outline: Outline | undefined
+  #planned: Run | undefined
+  #runs = { total: 0, done: 0 }
+  #isStopped = false
 
-  constructor(config: Config) {
-    this.#config = config
-    this.#baseline = new Baseline(config)
+  constructor(baseline: Baseline, clock: Clock) {
+    this.#baseline = baseline
+    this.#clock = clock
+    this.#notes = new Set([...baseline.config.notes, ...baseline.runner.placement.notes])
   }
 
-  async run(clock: Clock): Promise<ControllerTestReport> {
-    const { signal, steps } = this.#config
-    const baseline = this.#baseline
+  get #config(): Config {
+    return this.#baseline.config
+  }
+
+  async run(ended: AbortSignal): Promise<ControllerTestReport> {
     try {
-      const failed = await baseline.record()
-      if (failed) this.#findings.push(baseline.findingOf(failed))
-      else await this.#explore(clock)
+      await this.#test()
     } catch (error) {
-      if (!signal?.aborted && this.#findings.length === 0) throw error
-      this.#doubts.add(signal?.aborted ? 'the test was interrupted' : String(error))
+      if (!ended.aborted && this.#findings.length === 0) throw error
+      if (!ended.aborted) this.#doubts.add(messageOf(error))
+      else if (this.#config.signal?.aborted) this.#doubts.add('the test was interrupted')
+      else this.#noteTimeLimit()
     }
+    for (const title of this.#unconfirmed) this.#doubts.add(`seen but not yet confirmed: ${title}`)
+    const baseline = this.#baseline
+    const varying = this.#config.steps.flatMap((_, step) => baseline.expectation(step).varyingFields())
     const inconclusive = this.#doubts.size > 0 ? 'unknown' : 'held'
     return {
       result: this.#findings.length > 0 ? 'violated' : inconclusive,
-      findings: this.#findings,
+      findings: [...this.#findings],
       doubts: [...this.#doubts],
       notes: [...this.#notes],
-      varyingFields: [...new Set(steps.flatMap((_, step) => baseline.expectation(step).varyingFields()))],
-      runs: baseline.runs,
-      perturbations: { planned: this.#planned.length, injected: this.#injected.size },
+      varyingFields: [...new Set(varying)],
+      coverage: coverageOf(baseline, {
+        planned: this.#planned,
+        attempted: this.#attempted,
+        injected: this.#injected,
+      }),
+      runs: baseline.runner.runs,
+      perturbations: { planned: this.#planned?.length ?? 0, injected: this.#injected.size },
       referenceTrace: baseline.references[0]?.trace ?? [],
     }
   }
 
-  async #explore(clock: Clock): Promise<void> {
-    const { only, steps, keepGoing, timeMs = Number.POSITIVE_INFINITY } = this.#config
-    if (!this.#reviewReferences()) return
-    this.#planned = only?.map((id) => parsePerturbation(id, steps.length)) ?? this.#baseline.perturbations()
-    const runs = only ? [this.#planned] : planRuns(this.#planned)
-    const kinds = tally(
-      perturbationKinds
-        .flatMap((kind) => this.#planned.filter((one) => one.kind === kind))
-        .map(({ kind }) => kind),
-    )
-    this.#report(`${plural(this.#planned.length, 'perturbation')} in ${plural(runs.length, 'run')}: ${kinds}`)
-    const deadlineMs = clock.monotonicMs() + timeMs
-    for (const [index, run] of runs.entries()) {
-      if (this.#findings.length > 0 && !keepGoing) break
-      if (clock.monotonicMs() > deadlineMs) {
-        this.#notes.add(`the time limit ended the test after ${index} of ${runs.length} perturbed runs`)
-        break
-      }
-      const result = await this.#baseline.perturb(`run ${index + 1} of ${runs.length}: ${labelOf(run)}`, run)
-      for (const { id } of result.injected) this.#injected.add(id)
-      if (result.doubt) this.#doubts.add(`with ${labelOf(run)}, ${result.doubt}`)
-      if (result.problems.length > 0 && !this.#isKnown(result)) await this.#investigate(result)
-    }
-    if (this.#injected.size === 0) this.#doubts.add('no perturbation took effect, so nothing was tested')
+  #noteTimeLimit(): void {
+    const { done, total } = this.#runs
+    if (this.#injected.size === 0)
+      this.#doubts.add('the time limit ended the test before any fault was tested')
+    else this.#notes.add(`the time limit ended the test after ${done} of ${total} perturbed runs`)
   }
 
-  /** Reports what the controller does without faults. Returns false if there is nothing to test. */
-  #reviewReferences(): boolean {
-    const { steps = [], trace = [] } = this.#baseline.references[0] ?? {}
-    const width = Math.max(...this.#config.steps.map(({ name }) => name.length))
-    for (const [index, { name }] of this.#config.steps.entries()) {
-      const writes = steps[index]?.writes.map(({ verb, resource }) => `${verb} ${resource}`) ?? []
-      if (index > 0 || writes.length > 0)
-        this.#report(`${name.padEnd(width)}  ${tally(writes) || 'no writes'}`)
-      for (const id of this.#baseline.expectation(index).varyingCounts())
-        this.#doubts.add(`after ${name}, the number of ${id} differs between fault-free runs`)
-      for (const reason of steps[index]?.exits ?? [])
-        this.#notes.add(`in ${name}, the controller ${reason} without faults`)
-    }
-    for (const entry of trace)
-      if (entry.type === 'request' && entry.request.status === 403)
-        this.#notes.add(
-          `the controller was forbidden to ${entry.request.verb} ${entry.request.resource || entry.request.url}`,
-        )
-    const hasWrites = steps.some(({ writes }) => writes.length > 0)
-    if (!hasWrites)
-      this.#doubts.add('the controller wrote nothing during the scenario, so nothing was tested')
-    if (!hasWrites && trace.some((entry) => entry.type === 'request' && entry.request.resource === 'leases'))
-      this.#notes.add('the controller uses leader election; check that no other process holds its Lease')
-    return hasWrites
-  }
-
-  async #investigate(failed: TrialResult): Promise<void> {
-    const baseline = this.#baseline
-    const title = `${failed.problems.slice(0, 1).map(problemTitle)} in ${baseline.findingOf(failed).step}`
-    this.#report(`with ${labelOf(failed.injected)}: ${title}`)
-    const smallest = await this.#shrink(failed)
-    // An invariant is checked on actual states, so its violation does not depend on waiting long enough.
-    const confirmed =
-      smallest.problems[0]?.type === 'invariant'
-        ? smallest
-        : await this.#reproduce([smallest, smallest, failed])
-    if (confirmed === undefined) {
-      const ids = smallest.injected.map(({ id }) => id).join(',') || 'no faults'
-      this.#doubts.add(`seen but not reproduced: ${title}, with ${ids}`)
-    } else if (confirmed.problems[0]?.type !== 'invariant' && (await baseline.explains(confirmed)))
-      this.#doubts.add(`fault-free runs disagree (${title}); raise the settle time, or ignore what varies`)
-    else if (!this.#isKnown(confirmed)) this.#findings.push(baseline.findingOf(confirmed))
-  }
-
-  async #reproduce(attempts: readonly TrialResult[]): Promise<TrialResult | undefined> {
-    for (const { injected, steps } of attempts) {
-      const result = await this.#baseline.perturb(`confirming ${labelOf(injected)}`, injected, {
-        lastStep: steps.length - 1,
+  async #test(): Promise<void> {
+    const { project, only, shard } = this.#config
+    if (project)
+      this.#report({
+        text: `the controller runs as ${project.workload.object.kind} ${project.workload.name}`,
       })
-      if (result.problems.length > 0) return result
+    const failed = (await this.#generate()) ?? (await this.#baseline.record())
+    if (failed) {
+      const finding = this.#baseline.findingOf(failed)
+      const outline = this.#outline
+      return this.#add(outline ? withSteps(finding, outline) : finding)
     }
+    const { lines, doubts, notes, hasWrites } = reviewOf(this.#baseline)
+    for (const text of lines) this.#report({ text })
+    for (const doubt of doubts) this.#doubts.add(doubt)
+    for (const note of notes) this.#notes.add(note)
+    if (!hasWrites) return
+    if (!only && (shard?.index ?? 1) === 1) await this.#checkConvergence()
+    await this.#explore()
+  }
+
+  /** Generates the steps from samples. Returns a run that has a problem with the unchanged samples. */
+  async #generate(): Promise<TrialResult | undefined> {
+    const { config, runner, known } = this.#baseline
+    const { samples, manifests, seed = 1 } = config
+    if (samples === undefined) return undefined
+    let outline: Outline = { samples, changes: [], badChange: undefined }
+    const probe: Step = {
+      name: 'choosing changes',
+      run: async (cluster) => void (outline = await chooseOutline(cluster, { samples, manifests }, seed)),
+    }
+    const steps = [...config.steps.slice(0, 2), probe]
+    const result = await runner.run('choosing changes to the samples', steps, { seed: seeds.perturbed })
+    throwIfStepFailed(result)
+    if (result.doubt) throw new Error(`without faults, ${result.doubt}`)
+    const files = stepFiles(outline)
+    this.#outline = outline
+    this.#baseline = new Baseline({ ...config, steps: withStartup(stepsOfFiles(files)) }, runner, known)
+    const { changes, badChange } = outline
+    this.#report({
+      text: `generated ${plural(Object.keys(files).length, 'step')} with seed ${seed}`,
+      steps: files,
+    })
+    for (const change of changes) this.#report({ text: `  change     ${changeText(change)}` })
+    if (badChange) this.#report({ text: `  bad value  ${changeText(badChange)}` })
+    if (result.problems.length > 0) return result
+    if (changes.length === 0)
+      this.#notes.add('no change to the samples was accepted, so updates were not tested')
+    if (!badChange) this.#notes.add('no bad value for the samples was accepted, so recovery was not tested')
     return undefined
   }
 
-  /** Delta debugging. These runs wait only briefly for a recovery, because the outcome is confirmed later. */
-  async #shrink(failed: TrialResult): Promise<TrialResult> {
-    const tried = new Set<string>()
-    const keyOf = (subset: readonly Perturbation[]): string => subset.map(({ id }) => id).join()
-    let smallest = failed
-    while (tried.size < shrinkRunsMax) {
-      const subset = subsetsOf(smallest).find((one) => !tried.has(keyOf(one)))
-      if (subset === undefined) break
-      tried.add(keyOf(subset))
-      const plan = { recoveryMs: this.#config.settleMs, lastStep: smallest.steps.length - 1 }
-      const result = await this.#baseline.perturb(`shrinking: ${labelOf(subset)}`, subset, plan)
-      if (haveCommonProblem(result, failed)) smallest = result
+  /** Each round gets past the findings of the rounds before it. */
+  async #checkConvergence(): Promise<void> {
+    const convergence = new Convergence(this.#baseline)
+    while (convergence.isWanted) {
+      const failed = await convergence.check('checking that states do not depend on their history')
+      if (failed.doubt) this.#doubts.add(`without faults, ${failed.doubt}`)
+      if (this.#baseline.known.hasAll(failed.problems)) return
+      const title = titleOf(this.#baseline, failed)
+      this.#report({ text: `without faults: ${title}` })
+      this.#unconfirmed.add(title)
+      const again = await convergence.check('confirming', failed.steps.length - 1)
+      this.#unconfirmed.delete(title)
+      if (!haveCommonProblem(again.problems, failed.problems))
+        return void this.#doubts.add(`seen but not reproduced: ${title}, with no faults`)
+      await this.#shrinkAndAdd(convergence.findingOf(again))
     }
-    return smallest
   }
 
-  #isKnown({ problems }: TrialResult): boolean {
-    return problems.every((problem) =>
-      this.#findings.some((finding) => haveCommonProblem(finding, { problems: [problem] })),
+  async #explore(): Promise<void> {
+    const { only, steps, shard } = this.#config
+    const all = only?.map((id) => parsePerturbation(id, steps.length)) ?? this.#baseline.perturbations()
+    const { batches, singles } = only ? { batches: [all], singles: [] } : planRuns(all, shard)
+    const queue = [...batches, ...pack(singles)]
+    const planned = [...new Set(queue.flat())]
+    const kinds = tally(
+      perturbationKinds.flatMap((kind) => planned.flatMap((one) => (one.kind === kind ? kind : []))),
     )
+    this.#planned = planned
+    this.#runs.total = queue.length
+    this.#report({
+      text: `${plural(planned.length, 'perturbation')} in ${plural(queue.length, 'run')}: ${kinds}`,
+    })
+    const durationsMs: number[] = []
+    const work = async (): Promise<void> => {
+      for (let run = queue.shift(); run && !this.#isStopped; run = queue.shift()) {
+        const number = this.#runs.total - queue.length
+        const label = `run ${number} of ${this.#runs.total}${this.#timeLeft(durationsMs)}: ${labelOf(run)}`
+        const isBatch = batches.includes(run)
+        const { durationMs, unreached } = await this.#try(label, run, isBatch ? undefined : run.at(-1)?.step)
+        durationsMs.push(durationMs)
+        this.#runs.done += 1
+        if (!isBatch && unreached.length > 0 && unreached.length < run.length) {
+          queue.push(unreached)
+          this.#runs.total += 1
+        }
+      }
+    }
+    await Promise.all(Array.from({ length: this.#baseline.runner.placement.jobs }, work))
+    const left = this.#runs.total - this.#runs.done
+    if (left > 0)
+      this.#notes.add(`the test stopped at a finding, with ${plural(left, 'run')} left for --keep-going`)
+    if (this.#injected.size === 0 && (planned.length > 0 || all.length === 0))
+      this.#doubts.add('no perturbation took effect, so nothing was tested')
   }
 
-  #report(text: string): void {
-    this.#config.onProgress?.({ type: 'result', text })
+  /** From the median, because the few runs with many faults or a failure take much longer than the rest. */
+  #timeLeft(durationsMs: readonly number[]): string {
+    const medianMs = durationsMs.toSorted((a, b) => a - b)[Math.floor((durationsMs.length - 1) / 2)]
+    if (medianMs === undefined) return ''
+    const seconds =
+      (medianMs * (this.#runs.total - this.#runs.done)) / this.#baseline.runner.placement.jobs / 1000
+    return `, about ${seconds < 90 ? `${Math.ceil(seconds)} s` : `${Math.round(seconds / 60)} min`} left`
   }
-}
 
-/** Proper subsets, the most promising first: the failing step's, both halves, and all but one. */
-function subsetsOf({ injected, steps }: TrialResult): readonly (readonly Perturbation[])[] {
-  const half = Math.ceil(injected.length / 2)
-  return [
-    injected.filter(({ step }) => step === steps.length - 1),
-    injected.slice(0, half),
-    injected.slice(half),
-    ...injected.map((omitted) => injected.filter((one) => one !== omitted)),
-  ].filter(({ length }) => length > 0 && length < injected.length)
-}
+  /** A run that led to a finding is repeated, to get past that finding. */
+  async #try(label: string, run: Run, lastStep?: number): Promise<{ durationMs: number; unreached: Run }> {
+    for (;;) {
+      const startMs = this.#clock.monotonicMs()
+      const result = await this.#baseline.perturb(label, run, { lastStep })
+      const unreached = run.filter(({ step }) => step >= result.steps.length)
+      const outcome = { durationMs: this.#clock.monotonicMs() - startMs, unreached }
+      for (const one of run) if (!unreached.includes(one)) this.#attempted.add(one.id)
+      for (const { id } of result.injected) this.#injected.add(id)
+      if (result.doubt) this.#doubts.add(`with ${labelOf(run)}, ${result.doubt}`)
+      if (this.#baseline.known.hasAll(result.problems)) return outcome
+      const title = `${titleOf(this.#baseline, result)}, with ${labelOf(result.injected)}`
+      this.#unconfirmed.add(title)
+      const isExplained = await this.#investigating.run(() => this.#investigate(result))
+      this.#unconfirmed.delete(title)
+      if (!isExplained || this.#isStopped) return outcome
+    }
+  }
 
-function haveCommonProblem(a: Pick<Finding, 'problems'>, b: Pick<Finding, 'problems'>): boolean {
-  return a.problems.some((one) =>
-    b.problems.some(({ type, subject }) => one.type === type && one.subject === subject),
-  )
-}
+  /** Returns whether a finding now covers some of the run's problems. */
+  async #investigate(failed: TrialResult): Promise<boolean> {
+    const baseline = this.#baseline
+    if (this.#isStopped || baseline.known.hasAll(failed.problems)) return true
+    this.#report({ text: `with ${labelOf(failed.injected)}: ${titleOf(baseline, failed)}` })
+    const confirmed = await investigate(baseline, failed)
+    if (typeof confirmed === 'string') this.#doubts.add(confirmed)
+    if (typeof confirmed === 'string' || baseline.known.hasAll(confirmed.problems)) return false
+    this.#isStopped = !this.#config.keepGoing
+    await this.#shrinkAndAdd(baseline.findingOf(confirmed))
+    return true
+  }
 
-function labelOf(run: readonly Perturbation[]): string {
-  return run.length > 1 ? tally(run.map(groupOf)) : (run[0]?.id ?? 'no faults')
-}
+  /** The finding counts even if the test ends while its scenario is being shrunk. */
+  async #shrinkAndAdd(finding: Finding): Promise<void> {
+    const outline = this.#outline
+    let smallest = outline ? withSteps(finding, outline) : finding
+    try {
+      if (outline) smallest = await shrinkOutline(this.#baseline, outline, finding)
+    } finally {
+      this.#baseline.known.add(smallest.problems)
+      this.#add(smallest)
+    }
+  }
 
-/** `a, b ×2` */
-function tally(names: readonly string[]): string {
-  const counts = new Map<string, number>()
-  for (const name of names) counts.set(name, (counts.get(name) ?? 0) + 1)
-  return Array.from(counts, ([name, count]) => (count > 1 ? `${name} ×${count}` : name)).join(', ')
+  #add(finding: Finding): void {
+    this.#findings.push(finding)
+    this.#report({ text: `found ${finding.problems.slice(0, 1).map(problemTitle)}`, finding })
+  }
+
+  #report(progress: Omit<Extract<ControllerTestProgress, { type: 'result' }>, 'type'>): void {
+    this.#config.onProgress?.({ type: 'result', ...progress })
+  }
 }

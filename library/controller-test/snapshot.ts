@@ -2,8 +2,9 @@
 import { isPodReady } from '../../api/core/pod-conditions.ts'
 import { fieldOf, isArray, isObject, trusted } from '../../api/meta/json.ts'
 import type { Pod } from '../../api/types.ts'
+import { localPortAnnotation } from '../../apiserver/webhooks/service-address.ts'
 import { type ApiObject, objectKey } from '../../client/index.ts'
-import { conflictAnnotation } from '../clients/fault-proxy.ts'
+import { conflictAnnotation, lockAnnotation } from '../clients/fault-proxy.ts'
 
 /** JSON text by field path. */
 export type Fields = Readonly<Record<string, string>>
@@ -29,6 +30,7 @@ const bookkeepingPaths = new Set([
   'metadata.creationTimestamp',
   'metadata.deletionGracePeriodSeconds',
   `metadata.annotations.${conflictAnnotation}`,
+  `metadata.annotations.${localPortAnnotation}`,
 ])
 /**
  * A condition's message and times depend on its history, and so does the resourceVersion in a reference to
@@ -38,6 +40,7 @@ const ignoredPaths =
   /^(apiVersion|kind|metadata\.(uid|name|namespace|generateName))$|\.conditions\[[^\]]*\]\.(message|last\w+Time)$|^(spec|status)\.(.+\.)?resourceVersion$/
 /** The number of generations depends on timing, so only its relation to `metadata.generation` is compared. */
 const observedGenerationPath = /^status\.(.+\.)?observedGeneration$/
+const cachedMax = 5000
 const placeholders: readonly (readonly [RegExp, string])[] = [
   [/\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)?/g, '<time>'],
   [/[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}/g, '<uid>'],
@@ -52,16 +55,25 @@ export function idOf({ kind, metadata: { namespace, name = '', generateName } }:
   return `${kind} ${objectKey(namespace, isGenerated ? `${generateName}*` : withPlaceholders(name))}`
 }
 
+export function isLock({ metadata }: ApiObject): boolean {
+  return metadata.annotations?.[lockAnnotation] !== undefined
+}
+
 export class Normalizer {
   readonly #ignore: ReadonlySet<string>
   readonly #cache = new WeakMap<ApiObject, Fields>()
+  /** Every run starts with the same few hundred objects. */
+  readonly #byContent = new Map<string, Fields>()
 
   /** See `ControllerTestOptions.ignore`. */
   constructor(ignore: readonly string[] = []) {
     this.#ignore = new Set(ignore)
   }
 
-  isCompared({ apiVersion, kind, metadata: { namespace, labels = {} } }: ApiObject): boolean {
+  isCompared(object: ApiObject): boolean {
+    const { apiVersion, kind } = object
+    const { namespace, labels = {} } = object.metadata
+    if (isLock(object)) return false
     // A built-in controller gets its ServiceAccount when it first acts, which may be only after a fault.
     if (apiVersion === 'v1' && kind === 'ServiceAccount' && namespace === 'kube-system') return false
     const isDerived =
@@ -78,7 +90,15 @@ export class Normalizer {
 
   /** With placeholders for times, UIDs and IP addresses. */
   fields(object: ApiObject): Fields {
-    const fields = this.#cache.get(object) ?? this.#flatten(object, true)
+    const known = this.#cache.get(object)
+    if (known) return known
+    const content = JSON.stringify({
+      ...object,
+      metadata: { ...object.metadata, resourceVersion: undefined },
+    })
+    const fields = this.#byContent.get(content) ?? this.#flatten(object, true)
+    if (this.#byContent.size >= cachedMax) this.#byContent.clear()
+    this.#byContent.set(content, fields)
     this.#cache.set(object, fields)
     return fields
   }
@@ -88,11 +108,18 @@ export class Normalizer {
     return this.#flatten(object, false)
   }
 
+  #isIgnored(kind: string, path: string): boolean {
+    if (this.#ignore.size === 0) return false
+    return [path, withPlaceholders(path)].some(
+      (one) => this.#ignore.has(`${kind}:${one}`) || this.#ignore.has(`*:${one}`),
+    )
+  }
+
   #flatten(object: ApiObject, isNormalized: boolean): Fields {
     const fields: Record<string, string> = {}
     const text = isNormalized ? withPlaceholders : String
     const visit = (value: unknown, path: string): void => {
-      if (this.#ignore.has(`${object.kind}:${path}`) || this.#ignore.has(`*:${path}`)) return
+      if (this.#isIgnored(object.kind, path)) return
       if (value === null || value === undefined || (isNormalized && ignoredPaths.test(path))) return
       if (bookkeepingPaths.has(path)) return
       if (observedGenerationPath.test(path))

@@ -1,22 +1,19 @@
 /** One run of the scenario on a fresh cluster, with or without perturbations. */
-import { leases } from '../../api/coordination/lease.ts'
 import { messageOf } from '../../platform/assert.ts'
-import { type Clock, sleep } from '../../platform/clock.ts'
-import { createNodeClock } from '../../platform/node/clock.ts'
-import { openConnection } from '../clients/connection.ts'
-import { ManagedController } from '../clients/managed-controller.ts'
-import { InvariantViolation, StateObserver } from '../clients/state-observer.ts'
+import { InvariantViolation } from '../clients/state-observer.ts'
 import type { ArmedFault } from '../clients/types.ts'
-import { openCluster } from '../start-cluster.ts'
 import type { Cluster } from '../types.ts'
 import type { Config } from './config.ts'
 import { Monitor, type MonitorParts, type StepRecord } from './monitor.ts'
 import type { Perturbation } from './perturbation.ts'
-import { Normalizer, type Snapshot } from './snapshot.ts'
-import type { Problem, ScenarioStep, TraceEntry } from './types.ts'
+import { missingThings } from './project/missing-things.ts'
+import type { Step } from './scenario.ts'
+import type { Snapshot } from './snapshot.ts'
+import type { Problem, TraceEntry } from './types.ts'
 
 /** Exits per step that are tolerated, in addition to one for each injected fault. */
 const exitsMax = 4
+const pollMs = 50
 /** Changes to one object that show a loop: at any time, or once the step has timed out. */
 const churnMax = { immediate: 1000, atTimeout: 20 }
 
@@ -35,6 +32,8 @@ export interface TrialPlan {
 
 export interface Oracle {
   compare(snapshot: Snapshot): readonly Problem[]
+  /** Removes what was already reported and does not keep the run from going on. */
+  withoutKnown(problems: readonly Problem[]): readonly Problem[]
   readonly watched: ReadonlySet<string>
 }
 
@@ -42,6 +41,7 @@ export interface TrialResult {
   readonly steps: readonly (StepRecord & {
     readonly snapshot: Snapshot
     readonly watched: ReadonlySet<string>
+    readonly unobserved: readonly string[]
   })[]
   readonly injected: readonly Perturbation[]
   /** Found in the last of `steps`. */
@@ -51,53 +51,7 @@ export interface TrialResult {
   readonly trace: readonly TraceEntry[]
 }
 
-/** @throws Error if the cluster or the controller does not start */
-export async function runTrial(config: Config, plan: TrialPlan): Promise<TrialResult> {
-  config.signal?.throwIfAborted()
-  const { cluster, backend } = await openCluster({ ...config.cluster, seed: plan.seed })
-  const cleanups: (() => unknown)[] = [() => cluster.close()]
-  try {
-    await shiftRevisions(cluster, plan.seed)
-    const observer = new StateObserver(backend.store())
-    await backend.track(observer.start())
-    for (const [name, invariant] of Object.entries(config.invariants ?? {}))
-      observer.addInvariant(name, invariant)
-    const connection = await openConnection(backend, config)
-    cleanups.push(connection.close)
-    const controller = new ManagedController(backend.platform, connection, config.controller)
-    cleanups.push(() => controller.stop())
-    const realClocks = config.cluster.isolation === 'sim' ? [] : [createNodeClock()]
-    const parts: MonitorParts = {
-      proxy: connection.proxy,
-      controller,
-      observer,
-      normalizer: new Normalizer(config.ignore),
-      sleep: (ms) => backend.track(sleepOnAll([backend.platform.clock, ...realClocks], ms)),
-    }
-    return await new Trial(config, plan, parts).run(cluster)
-  } finally {
-    for (const cleanup of cleanups.reverse()) await cleanup()
-  }
-}
-
-async function sleepOnAll(clocks: readonly Clock[], durationMs: number): Promise<number> {
-  const starts = clocks.map((clock) => ({ clock, startMs: clock.monotonicMs() }))
-  await Promise.all(clocks.map((clock) => sleep(clock, durationMs)))
-  return Math.min(...starts.map(({ clock, startMs }) => clock.monotonicMs() - startMs))
-}
-
-/** Makes resourceVersions differ between runs, so that fields derived from them are seen to vary. */
-async function shiftRevisions({ client }: Cluster, seed: number): Promise<void> {
-  const lease = {
-    apiVersion: 'coordination.k8s.io/v1',
-    kind: 'Lease',
-    metadata: { generateName: 'padding-' },
-  } as const
-  const length = seed % 2 === 0 ? 17 : 0
-  await Promise.all(Array.from({ length }, () => client.resource(leases, 'kube-public').create(lease)))
-}
-
-class Trial {
+export class Trial {
   readonly #config: Config
   readonly #plan: TrialPlan
   readonly #parts: MonitorParts
@@ -108,6 +62,8 @@ class Trial {
   /** The perturbations that are holding back watch events. */
   #holds: Extract<Perturbation, { kind: 'delay' | 'expire' | 'skip' }>[] = []
   #isActing = false
+  /** What the running step is waiting for. */
+  #unmet: string | undefined
   #problems: readonly Problem[] = []
   #doubt: string | undefined
 
@@ -132,7 +88,12 @@ class Trial {
       for (const [index, step] of this.#config.steps.entries()) {
         await this.#runStep(cluster, step, index)
         const watched = this.#parts.proxy.watches.watchedResources
-        this.#steps.push({ ...monitor.step, snapshot: monitor.snapshot(), watched })
+        this.#steps.push({
+          ...monitor.step,
+          snapshot: monitor.snapshot(),
+          watched,
+          unobserved: monitor.unobserved(),
+        })
         if (this.#isOver || index === this.#plan.lastStep) break
       }
     } finally {
@@ -147,7 +108,7 @@ class Trial {
     }
   }
 
-  async #runStep(cluster: Cluster, step: ScenarioStep, index: number): Promise<void> {
+  async #runStep(cluster: Cluster, step: Step, index: number): Promise<void> {
     const { proxy, controller, observer } = this.#parts
     const own = (this.#plan.perturbations ?? []).filter((one) => one.step === index)
     const isAfterSkip = this.#holds.length > 0
@@ -179,10 +140,15 @@ class Trial {
   }
 
   /** Runs alongside the waits, because a script may itself wait for the controller. */
-  async #act(cluster: Cluster, step: ScenarioStep, isAfterSkip: boolean): Promise<void> {
+  async #act(cluster: Cluster, step: Step, isAfterSkip: boolean): Promise<void> {
     this.#isActing = true
     try {
-      await step.run(cluster, this.#ended.signal)
+      const { isServing, observer } = this.#parts
+      await this.#poll(async () =>
+        (await isServing()) ? undefined : 'its webhook server accepts no connection',
+      )
+      if (!this.#isOver) await step.run(cluster, this.#ended.signal)
+      await this.#poll(() => step.unmet?.(observer.state))
     } catch (error) {
       // A step cannot be skipped if the next one depends on its result.
       if (isAfterSkip) {
@@ -193,6 +159,11 @@ class Trial {
     }
     this.#isActing = false
     this.#monitor.markActive()
+  }
+
+  async #poll(unmet: () => Promise<string | undefined> | string | undefined): Promise<void> {
+    for (this.#unmet = await unmet(); this.#unmet && !this.#isOver; this.#unmet = await unmet())
+      await this.#parts.sleep(pollMs)
   }
 
   /** Lets the controller act on its outdated view. It may loop while it does, so the wait is bounded. */
@@ -252,17 +223,27 @@ class Trial {
       const isQuiet = monitor.quietMs >= settleMs
       const delayMs = isQuiet ? monitor.transitionDelayMs() : undefined
       const isFinal = isQuiet && monitor.stableMs >= recoveryMs + (delayMs ?? 0)
-      if (oracle === undefined)
-        return isFinal || (isQuiet && delayMs === undefined && !(lingers && index === lastStep))
+      if (oracle === undefined) {
+        if (this.#config.steps[index]?.isBad) return isQuiet
+        const isPending = delayMs !== undefined || (lingers && index === lastStep)
+        return isFinal || (isQuiet && !isPending && !this.#isUnanswered(index))
+      }
       const snapshot = monitor.snapshot()
       if (compared?.snapshot !== snapshot) compared = { snapshot, problems: oracle.compare(snapshot) }
       // No recovery can undo a deletion.
       const isLasting = isQuiet && compared.problems.some(({ type }) => type === 'wrongly deleted')
-      if (isFinal || isLasting) this.#problems = compared.problems
+      const unknown = oracle.withoutKnown(compared.problems)
+      if (isFinal || isLasting) this.#problems = unknown
       const { watchedResources } = this.#parts.proxy.watches
       const isWatching = [...oracle.watched].every((resource) => watchedResources.has(resource))
-      return compared.problems.length === 0 && (isWatching || isQuiet)
+      return unknown.length === 0 && (isQuiet || (isWatching && compared.problems.length === 0))
     })
+  }
+
+  /** The controller may be blocked, for example in a call to a pod. */
+  #isUnanswered(index: number): boolean {
+    const isApplied = this.#config.steps[index]?.objects !== undefined
+    return (isApplied && this.#monitor.step.writes.length === 0) || this.#monitor.unobserved().length > 0
   }
 
   async #until(isDone: (tickMs: number) => boolean): Promise<void> {
@@ -318,12 +299,18 @@ class Trial {
         `the controller sent no request ${within}; it must use $KUBECONFIG, or take {kubeconfig} as an argument`,
       )
     if (!this.#isActing) this.#checkChurn(churnMax.atTimeout)
-    const name = this.#config.steps[this.#steps.length]?.name
+    const name = this.#config.steps[this.#steps.length]?.name ?? ''
+    if (this.#unmet !== undefined) {
+      const message = `still waiting after ${this.#config.timeoutMs / 1000} s: ${this.#unmet}`
+      if (this.#steps.length === 0 && this.#injected.length === 0) throw this.#startupError(message)
+      this.#problems = [{ type: 'step failed', subject: name, details: [message] }]
+    }
     if (!this.#isOver) this.#doubt = `${name} did not ${this.#isActing ? 'finish' : 'settle'} ${within}`
   }
 
   #startupError(message: string): Error {
     const output = this.#parts.controller.output.filter((line) => !line.startsWith('[the controller '))
-    return new Error([message, ...output.slice(-15)].join('\n    | '))
+    const lines = [message, ...output.slice(-15)].join('\n    | ')
+    return new Error([lines, ...missingThings(output.slice(-30))].join('\n    '))
   }
 }

@@ -12,6 +12,7 @@ import type { Pod } from '../../pod.ts'
 import type { StorageHost } from '../../volumes/storage-host.ts'
 import type { VolumeHost } from '../../volumes/volume-host.ts'
 import { FakeRuntime } from './fake-runtime.ts'
+import type { DefaultAnnotations } from './pod-script.ts'
 
 export interface FakeNodeHostOptions {
   /** Pod addresses are allocated from this range, starting at .2. */
@@ -23,6 +24,7 @@ export interface FakeNodeHostOptions {
   readonly createMs?: number | undefined
   /** How long a container takes to exit after SIGTERM; default 50 ms. */
   readonly terminateMs?: number | undefined
+  readonly defaultAnnotations?: DefaultAnnotations | undefined
 }
 
 export interface FakeNodeHost extends NodeHost {
@@ -41,6 +43,7 @@ export function createFakeNodeHost(
     clock,
     createMs: options.createMs ?? 20,
     terminateMs: options.terminateMs ?? 50,
+    defaultAnnotations: options.defaultAnnotations,
   })
   const network = new FakeNetwork(clock, options.podCidr)
   return {

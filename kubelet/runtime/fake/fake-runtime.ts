@@ -18,7 +18,13 @@ import {
   type RuntimeInfo,
 } from '../oci-runtime.ts'
 import { fakeProgram } from './fake-program.ts'
-import { type ContainerScript, containerScript, type ScriptedSpec } from './pod-script.ts'
+import {
+  type ContainerScript,
+  containerScript,
+  type DefaultAnnotations,
+  type ScriptedExec,
+  type ScriptedSpec,
+} from './pod-script.ts'
 
 interface FakeContainer {
   readonly spec: ScriptedSpec
@@ -36,6 +42,7 @@ export interface FakeRuntimeOptions {
   readonly createMs: number
   /** How long a container takes to exit after SIGTERM. */
   readonly terminateMs: number
+  readonly defaultAnnotations?: DefaultAnnotations | undefined
 }
 
 /** Node fires longer timers immediately. */
@@ -57,7 +64,14 @@ export class FakeRuntime implements OciRuntime {
   }
 
   /** Changed annotations also apply to containers that are already running. */
-  observePod(pod: Pod): void {
+  observePod(given: Pod): void {
+    const defaults = this.#options.defaultAnnotations?.(given)
+    const pod = defaults
+      ? {
+          ...given,
+          metadata: { ...given.metadata, annotations: { ...defaults, ...given.metadata.annotations } },
+        }
+      : given
     const { uid, annotations } = pod.metadata
     const previous = this.#pods.get(uid)
     this.#pods.set(uid, pod)
@@ -145,6 +159,8 @@ export class FakeRuntime implements OciRuntime {
   async exec(id: string, command: readonly string[]): Promise<ExecResult> {
     if (this.#container(id).record.state !== 'running')
       throw new RuntimeError('E_RUNTIME_EXEC', `container ${id} is not running`)
+    const scripted = this.#scriptedExec(id, command)
+    if (scripted) return { exitCode: scripted.exitCode, output: scripted.stdout + scripted.stderr }
     const { lines, exitCode, endsAfterMs } = fakeProgram(command)
     return { exitCode: endsAfterMs === undefined ? 0 : exitCode, output: lines.join('\n') }
   }
@@ -152,7 +168,10 @@ export class FakeRuntime implements OciRuntime {
   async openExec(id: string, options: { readonly command: readonly string[] }): Promise<ExecSession> {
     const { exitCode, output } = await this.exec(id, options.command)
     const text = `${output === '' ? `simulated: ${options.command.join(' ')}` : output}\n`
-    const chunks = [{ stream: 'stdout' as const, bytes: new TextEncoder().encode(text) }]
+    const texts = this.#scriptedExec(id, options.command) ?? { stdout: text, stderr: '' }
+    const chunks = (['stdout', 'stderr'] as const)
+      .map((stream) => ({ stream, bytes: new TextEncoder().encode(texts[stream]) }))
+      .filter(({ bytes }) => bytes.length > 0)
     return {
       read: async () => chunks.shift(),
       write: async () => {},
@@ -212,6 +231,10 @@ export class FakeRuntime implements OciRuntime {
     const container = this.#containers.get(id)
     if (container === undefined) throw new RuntimeError('E_NO_CONTAINER', `no container ${id} on this node`)
     return container
+  }
+
+  #scriptedExec(id: string, command: readonly string[]): ScriptedExec | undefined {
+    return this.#container(id).program.execResults.find(({ match }) => command.join(' ').includes(match))
   }
 
   #runScript(container: FakeContainer, loggedLines: readonly string[]): void {

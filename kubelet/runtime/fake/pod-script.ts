@@ -2,27 +2,44 @@
  * Decides how a pod's simulated container behaves, from its command and the pod's `simulation.skedia.dev/*`
  * annotations. See docs/simulated-pods.md.
  */
+import { isArray, isObject } from '../../../api/meta/json.ts'
 import { parseDuration } from '../../../api/meta/time.ts'
+import { parseYaml } from '../../../api/meta/yaml.ts'
+import { messageOf } from '../../../platform/assert.ts'
 import { allContainersOf } from '../../pod-model.ts'
 import type { Pod } from '../../pod.ts'
 import { type ContainerOwner, type ContainerSpec, RuntimeError } from '../oci-runtime.ts'
 import { type FakeProgram, fakeProgram } from './fake-program.ts'
 
-const prefix = 'simulation.skedia.dev/'
-const settings = ['exit-code', 'exit-after', 'ready-after', 'log'] as const
+export const prefix = 'simulation.skedia.dev/'
+const settings = ['exit-code', 'exit-after', 'ready-after', 'log', 'exec'] as const
+const execNestingMax = 10
 type Setting = (typeof settings)[number]
 
 /** Times count from the start of the container. */
 export interface ContainerScript extends FakeProgram {
   /** Undefined if it never becomes ready. */
   readonly readyAfterMs: number | undefined
+  /** The first one that matches applies. */
+  readonly execResults: readonly ScriptedExec[]
 }
+
+export interface ScriptedExec {
+  /** A part of the command line, whose words are joined by spaces. */
+  readonly match: string
+  readonly stdout: string
+  readonly stderr: string
+  readonly exitCode: number
+}
+
+/** Annotations that a pod counts as having, unless it has its own. */
+export type DefaultAnnotations = (pod: Pod) => Readonly<Record<string, string>>
 
 export type ScriptedSpec = Pick<ContainerSpec, 'arguments' | 'owner'>
 
 /** @throws RuntimeError if an annotation is invalid */
 export function containerScript(pod: Pod | undefined, spec: ScriptedSpec): ContainerScript {
-  if (pod === undefined) return { ...fakeProgram(spec.arguments), readyAfterMs: 0 }
+  if (pod === undefined) return { ...fakeProgram(spec.arguments), readyAfterMs: 0, execResults: [] }
   const program = fakeProgram(spec.arguments, { isTask: isTask(pod, spec.owner) })
   const given = settingsOf(pod, spec.owner)
   const delayMs = (setting: Setting, defaultMs: number | undefined): number | undefined => {
@@ -33,14 +50,36 @@ export function containerScript(pod: Pod | undefined, spec: ScriptedSpec): Conta
     return ms >= 0 ? ms : refuse(setting, `expected a duration such as 5s, or never, found "${text}"`)
   }
   const code = given.get('exit-code')
-  if (code !== undefined && !(/^\d+$/.test(code) && Number(code) <= 255))
-    refuse('exit-code', `expected 0 to 255, found "${code}"`)
+  if (code !== undefined && !isExitCode(code)) refuse('exit-code', `expected 0 to 255, found "${code}"`)
   return {
     lines: given.get('log')?.replace(/\n$/, '').split('\n') ?? program.lines,
     exitCode: code === undefined ? program.exitCode : Number(code),
     endsAfterMs: delayMs('exit-after', program.endsAfterMs ?? (code === undefined ? undefined : 0)),
     readyAfterMs: delayMs('ready-after', 0),
+    execResults: parseExecResults(given.get('exec')),
   }
+}
+
+function parseExecResults(text: string | undefined): readonly ScriptedExec[] {
+  if (text === undefined) return []
+  const expected = 'expected a list of objects with the strings match, stdout and stderr, and an exitCode'
+  let items: unknown
+  try {
+    items = parseYaml(text, execNestingMax).value
+  } catch (error) {
+    refuse('exec', `${expected}: ${messageOf(error)}`)
+  }
+  return (isArray(items) ? items : refuse('exec', expected)).map((item) => {
+    const { match = '', stdout = '', stderr = '', exitCode = 0, ...others } = isObject(item) ? item : { item }
+    const areTexts = typeof match === 'string' && typeof stdout === 'string' && typeof stderr === 'string'
+    if (areTexts && isExitCode(String(exitCode)) && Object.keys(others).length === 0)
+      return { match, stdout, stderr, exitCode: Number(exitCode) }
+    return refuse('exec', `${expected}, found ${JSON.stringify(item)}`)
+  })
+}
+
+function isExitCode(text: string): boolean {
+  return /^\d+$/.test(text) && Number(text) <= 255
 }
 
 /** Whether something waits for the container to finish. */

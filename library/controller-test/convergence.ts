@@ -1,0 +1,102 @@
+/**
+ * Checks that a step's outcome does not depend on the steps before it, by comparing it with the same step on
+ * a fresh cluster. After a bad value, this tests recovery. Both checks follow Acto (Gu et al., SOSP 2023).
+ */
+import { deepEqual } from '../../api/meta/json.ts'
+import { type Baseline, seeds, throwIfStepFailed } from './baseline.ts'
+import { withStartup } from './config.ts'
+import { Expectation } from './expectation.ts'
+import type { Snapshot } from './snapshot.ts'
+import type { Oracle, TrialResult } from './trial.ts'
+import type { Finding } from './types.ts'
+
+/** Kubernetes keeps these on purpose after a change. */
+const historicKinds = /^(ControllerRevision|ReplicaSet|PersistentVolume|PersistentVolumeClaim) /
+/** A status may record history, so only its summary is compared. */
+const historicPaths =
+  /^status\.(?!(phase|state|ready|conditions\[(Ready|Available)\]\.status)$)|^metadata\.annotations\..*(revision|generation)$/i
+
+export const notComparedAcrossPaths =
+  'between paths to a state: old revisions, volume claims, and a status apart from its phase and readiness'
+
+export class Convergence {
+  readonly #baseline: Baseline
+  readonly #expectations = new Map<number, Expectation>()
+
+  constructor(baseline: Baseline) {
+    this.#baseline = baseline
+  }
+
+  get isWanted(): boolean {
+    return this.#baseline.config.steps.some(({ converges, isBad }) => converges || isBad)
+  }
+
+  /** Runs the scenario without faults, up to its first new problem. @throws Error if a step fails */
+  async check(label: string, lastStep?: number): Promise<TrialResult> {
+    const { config, runner } = this.#baseline
+    const steps = config.steps.slice(0, lastStep === undefined ? undefined : lastStep + 1)
+    for (const [index, { converges }] of steps.entries())
+      if (converges && !this.#expectations.has(index))
+        this.#expectations.set(index, await this.#record(index))
+    const result = await runner.run(label, steps, {
+      seed: seeds.perturbed,
+      oracle: (step) => this.#oracle(step),
+    })
+    throwIfStepFailed(result)
+    return result
+  }
+
+  findingOf(result: TrialResult): Finding {
+    const finding = this.#baseline.findingOf(result)
+    const [previous, step] = this.#baseline.config.steps.slice(result.steps.length - 2)
+    if (!step?.converges) return finding
+    const cause = previous?.isBad
+      ? `none: the controller did not recover from ${previous.name}`
+      : 'none: the state depends on the steps before'
+    return { ...finding, causes: [`${cause}; it differs from that of ${step.name} alone`] }
+  }
+
+  #oracle(step: number): Oracle | undefined {
+    const baseline = this.#baseline
+    const expectation = this.#expectations.get(step)
+    const reference = baseline.references[0]?.steps[step] && baseline.oracle(step)
+    if (expectation === undefined) return reference
+    return {
+      watched: new Set(),
+      withoutKnown: (problems) => baseline.known.withoutHarmless(problems),
+      compare: (snapshot) => {
+        const problems = expectation.compare(withoutHistory(snapshot))
+        // The step must also have had its usual effects, or it would end before the controller has acted.
+        return problems.length > 0 ? problems : (reference?.compare(snapshot) ?? [])
+      },
+    }
+  }
+
+  async #record(index: number): Promise<Expectation> {
+    const { config, runner, references } = this.#baseline
+    const steps = withStartup(config.steps.slice(index, index + 1))
+    const [, step] = steps
+    const isLikeFirst = step?.objects !== undefined && deepEqual(step.objects, config.steps[1]?.objects)
+    const oracle = (at: number): Oracle | undefined => (at === 0 ? this.#baseline.oracle(0) : undefined)
+    const runs =
+      isLikeFirst && references[0]?.steps[1]
+        ? references
+        : await Promise.all(
+            seeds.references.map((seed) => runner.run(`${step?.name} alone`, steps, { seed, oracle })),
+          )
+    for (const run of runs) throwIfStepFailed(run)
+    const snapshots = runs.flatMap((run) => (run.doubt ? [] : (run.steps[1]?.snapshot ?? [])))
+    if (snapshots.length < runs.length) throw new Error(`${step?.name} does not settle as the only step`)
+    return new Expectation(snapshots.map(withoutHistory))
+  }
+}
+
+function withoutHistory({ objects }: Snapshot): Snapshot {
+  const current = objects
+    .filter(({ id }) => !historicKinds.test(id))
+    .map(({ id, fields }) => ({
+      id,
+      fields: Object.fromEntries(Object.entries(fields).filter(([path]) => !historicPaths.test(path))),
+    }))
+  return { objects: current, deleted: [] }
+}

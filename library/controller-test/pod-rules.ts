@@ -1,0 +1,43 @@
+/** Scripts the pods that a controller creates, which a test has no other way to annotate. */
+import { readFileSync } from 'node:fs'
+import { isArray, isObject, trusted } from '../../api/meta/json.ts'
+import { matchesLabels, parseLabelSelector } from '../../api/meta/selector.ts'
+import { parseYaml } from '../../api/meta/yaml.ts'
+import type { Pod } from '../../kubelet/pod.ts'
+import { containerScript, type DefaultAnnotations, prefix } from '../../kubelet/runtime/fake/pod-script.ts'
+import { messageOf } from '../../platform/assert.ts'
+import { decodeText } from '../../platform/text-encoding.ts'
+import type { ControllerTestOptions } from './types.ts'
+
+const nestingMax = 10
+
+/** Later rules override earlier ones. @throws TypeError that names the invalid rule */
+export function readPodRules(source: NonNullable<ControllerTestOptions['pods']>): DefaultAnnotations {
+  const isFile = typeof source === 'string' || source instanceof URL
+  const given = isFile ? parseYaml(decodeText(readFileSync(source)), nestingMax).value : source
+  if (!isArray(given)) throw new TypeError('the rules for pods must be a list')
+  const rules = given.map((rule, index) => {
+    try {
+      if (!isObject(rule)) throw new Error('expected an object')
+      const { selector = '', ...settings } = rule
+      const texts = Object.entries(settings).map(
+        ([key, value]) => [prefix + key, typeof value === 'string' ? value : JSON.stringify(value)] as const,
+      )
+      for (const [key, text] of texts) validate(key, text)
+      return { selector: parseLabelSelector(String(selector)), texts }
+    } catch (cause) {
+      throw new TypeError(`rule ${index + 1} for pods is invalid: ${messageOf(cause)}`, { cause })
+    }
+  })
+  return ({ metadata }) =>
+    Object.fromEntries(
+      rules.flatMap(({ selector, texts }) => (matchesLabels(selector, metadata.labels) ? texts : [])),
+    )
+}
+
+/** Tries the annotation on a pod that has the container which it names. */
+function validate(key: string, text: string): void {
+  const [, name = 'main'] = key.slice(prefix.length).split('.')
+  const pod = trusted<Pod>({ metadata: { annotations: { [key]: text } }, spec: { containers: [{ name }] } })
+  containerScript(pod, trusted({ arguments: [], owner: { kind: 'main', containerName: name } }))
+}

@@ -1,0 +1,45 @@
+import { spawnSync } from 'node:child_process'
+import { once } from 'node:events'
+import { readFileSync } from 'node:fs'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import t from 'tap'
+import { trusted } from '../../../api/meta/json.ts'
+import { skip } from '../../../platform/testing/skip.ts'
+import { namespaceProblem } from '../sandbox/sandbox.ts'
+import { operatorCommand, operatorManifests, operatorSteps, runTestController } from './project.fixture.ts'
+
+const timeout = 600_000
+t.setTimeout(timeout)
+
+t.test(
+  'a kustomized operator with a webhook runs in place of its Deployment, and reaches its pods',
+  { timeout },
+  async (t) => {
+    const problem = spawnSync('kubectl', ['version', '--client']).error?.message ?? (await namespaceProblem())
+    if (problem) return skip(t, `needs kubectl and user namespaces: ${problem}`)
+    const stub = createServer((_, response) => response.end('stub')).listen(0, '127.0.0.1')
+    t.teardown(() => void stub.close())
+    await once(stub, 'listening')
+    const directory = t.testdir({
+      config: { 'kustomization.yaml': 'resources: [all.yaml]', 'all.yaml': operatorManifests(9443) },
+      steps: operatorSteps({ role: 'primary', byAddress: 'stub', byName: 'stub' }),
+      'pods.yaml': '- { selector: app=manager, exec: [{ match: db role, stdout: primary }] }',
+    })
+    const { status, output } = await runTestController(directory, [
+      ...'--manifests config --scenario steps --pods pods.yaml --jobs 2 --settle 200ms --junit out.xml'.split(
+        ' ',
+      ),
+      ...[
+        '--stub',
+        `8080:${trusted<AddressInfo>(stub.address()).port}`,
+        '--only',
+        'crash:1:patch:configmaps:1',
+      ],
+      ...['--', 'env', 'CALLS_PODS=1', ...operatorCommand],
+    ])
+    t.equal(status, 0, 'it finds nothing', { output })
+    t.match(output, /1 of 1 perturbation injected/)
+    t.match(readFileSync(`${directory}/out.xml`, 'utf8'), /failures="0"[^]*name="crash faults"><\/testcase>/)
+  },
+)

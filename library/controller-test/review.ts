@@ -1,0 +1,41 @@
+/** Describes what the controller does without faults, and what in that would weaken the test. */
+import type { Baseline } from './baseline.ts'
+import { missingThings } from './project/missing-things.ts'
+import { outputOf, tally } from './report-text.ts'
+
+export interface Review {
+  /** The writes of each step. */
+  readonly lines: readonly string[]
+  readonly doubts: readonly string[]
+  readonly notes: readonly string[]
+  readonly hasWrites: boolean
+}
+
+export function reviewOf(baseline: Baseline): Review {
+  const { steps = [], trace = [] } = baseline.references[0] ?? {}
+  const width = Math.max(...baseline.config.steps.map(({ name }) => name.length))
+  const [lines, doubts, notes]: [string[], string[], string[]] = [[], [], []]
+  const advice = 'if it needs more time, raise --settle or add a *.wait.yaml file'
+  for (const [index, { writes, exits, unobserved }] of steps.entries()) {
+    const { name = '', objects } = baseline.config.steps[index] ?? {}
+    const summary = tally(writes.map(({ verb, resource }) => `${verb} ${resource}`))
+    if (index > 0 || writes.length > 0) lines.push(`${name.padEnd(width)}  ${summary || 'no writes'}`)
+    for (const id of baseline.expectation(index).varyingCounts())
+      doubts.push(`after ${name}, the number of ${id} differs between fault-free runs`)
+    for (const reason of exits) notes.push(`in ${name}, the controller ${reason} without faults`)
+    if (objects && writes.length === 0) notes.push(`the controller did not react to ${name}; ${advice}`)
+    for (const id of unobserved)
+      notes.push(`after ${name}, the observedGeneration of ${id} lags behind; ${advice}`)
+  }
+  const requests = trace.flatMap((entry) => (entry.type === 'request' ? [entry.request] : []))
+  for (const { verb, resource, url } of requests.filter(({ status }) => status === 403))
+    notes.push(`the controller was forbidden to ${verb} ${resource || url}`)
+  notes.push(...missingThings(outputOf(trace)))
+  const hasWrites = steps.some(({ writes }) => writes.length > 0)
+  if (!hasWrites) doubts.push('the controller wrote nothing during the scenario, so nothing was tested')
+  else if (baseline.config.samples && steps.slice(1).every(({ writes }) => writes.length === 0))
+    doubts.push('the controller did not react to the samples, so only its startup was tested')
+  if (!hasWrites && requests.some(({ resource }) => resource === 'leases'))
+    notes.push('the controller uses leader election; check that no other process holds its Lease')
+  return { lines, doubts, notes, hasWrites }
+}

@@ -1,0 +1,215 @@
+/** Gives each run a cluster with the manifests applied and a place for the controller. */
+import { availableParallelism } from 'node:os'
+import { connect } from 'node:tls'
+import { leases } from '../../api/coordination/lease.ts'
+import { defined } from '../../platform/assert.ts'
+import { type Clock, sleep } from '../../platform/clock.ts'
+import { createNodeClock } from '../../platform/node/clock.ts'
+import { Semaphore } from '../../platform/semaphore.ts'
+import { openConnection } from '../clients/connection.ts'
+import { ManagedController } from '../clients/managed-controller.ts'
+import { StateObserver } from '../clients/state-observer.ts'
+import { openSnapshot, type Snapshot } from '../snapshot.ts'
+import { openCluster } from '../start-cluster.ts'
+import type { Cluster } from '../types.ts'
+import type { Config } from './config.ts'
+import type { MonitorParts } from './monitor.ts'
+import { type Mount, mountsOf } from './project/mounts.ts'
+import { placeholderPod, redirectServices, StandIn } from './project/stand-in.ts'
+import { namespaceProblem, Sandbox, type SandboxOptions } from './sandbox/sandbox.ts'
+import type { Step } from './scenario.ts'
+import { Normalizer } from './snapshot.ts'
+import { Trial, type TrialPlan, type TrialResult } from './trial.ts'
+
+interface Placement {
+  /** Undefined if the controller simply runs on the machine. */
+  readonly sandbox: (SandboxOptions & { readonly mounts: readonly Mount[] }) | undefined
+  readonly jobs: number
+  readonly notes: readonly string[]
+}
+
+const handshakeTimeoutMs = 5000
+
+export class Runner {
+  runs = 0
+  readonly placement: Placement
+  readonly #config: Config
+  readonly #permits: Semaphore
+  readonly #normalizer: Normalizer
+  readonly #idle: Sandbox[] = []
+  readonly #pending = new Set<Promise<unknown>>()
+  #installed: Promise<Snapshot> | undefined
+
+  private constructor(config: Config, placement: Placement) {
+    this.#config = config
+    this.placement = placement
+    this.#normalizer = new Normalizer(config.ignore)
+    this.#permits = new Semaphore(placement.jobs)
+  }
+
+  /** @throws Error if stubs are wanted and the machine cannot provide them */
+  static async create(config: Config): Promise<Runner> {
+    return new Runner(config, await placementOf(config))
+  }
+
+  /** @throws Error if the cluster or the controller does not start */
+  run(text: string, steps: readonly Step[], plan: TrialPlan): Promise<TrialResult> {
+    const { signal, onProgress } = this.#config
+    const run = this.#permits.run(async () => {
+      signal?.throwIfAborted()
+      this.runs += 1
+      onProgress?.({ type: 'run', text })
+      const options = this.placement.sandbox
+      const sandbox = options && (this.#idle.pop() ?? (await Sandbox.open(options)))
+      try {
+        return await this.#runIn(sandbox, { ...this.#config, steps }, plan)
+      } finally {
+        if (sandbox) this.#idle.push(sandbox)
+      }
+    }, signal)
+    this.#pending.add(run)
+    return run.finally(() => this.#pending.delete(run))
+  }
+
+  /** Waits for the runs in progress, and ends the processes that are kept between runs. */
+  async release(): Promise<void> {
+    while (this.#pending.size > 0) await Promise.allSettled(this.#pending)
+    await Promise.all(this.#idle.splice(0).map((sandbox) => sandbox.close()))
+  }
+
+  async #runIn(sandbox: Sandbox | undefined, config: Config, plan: TrialPlan): Promise<TrialResult> {
+    const { project } = config
+    this.#installed ??= install(config)
+    const { cluster, backend } = await openCluster({
+      ...config.cluster,
+      from: await this.#installed,
+      seed: plan.seed,
+    })
+    const cleanups: (() => unknown)[] = [() => cluster.close()]
+    try {
+      const pod = project && (await placeholderPod(cluster, project))
+      if (project && sandbox) await redirectServices(cluster, project, sandbox)
+      await shiftRevisions(cluster, plan.seed)
+      const observer = new StateObserver(backend.store())
+      await backend.track(observer.start())
+      for (const [name, invariant] of Object.entries(config.invariants ?? {}))
+        observer.addInvariant(name, invariant)
+      const connection = await openConnection(backend, config)
+      cleanups.push(connection.close)
+      const controller = new ManagedController(backend.platform, connection, config.controller)
+      cleanups.push(() => controller.stop())
+      let standIn: StandIn | undefined
+      if (sandbox) {
+        const { kubeconfig, certificateAuthority } = defined(connection.gateway, 'the gateway')
+        const credentials = { token: connection.token ?? '', certificateAuthority }
+        const mounts = this.placement.sandbox?.mounts ?? []
+        standIn = project && pod && new StandIn({ project, mounts, sandbox, observer, pod, credentials })
+        sandbox.attach(kubeconfig)
+        controller.launchOf = (command) => standIn?.launch(command) ?? sandbox.launch({ command })
+      }
+      const ports = new Set(
+        project?.routes.flatMap(({ targetPort }) => sandbox?.hostPortOf(targetPort) ?? []),
+      )
+      const realClocks = config.cluster.isolation === 'sim' ? [] : [createNodeClock()]
+      const parts: MonitorParts = {
+        proxy: connection.proxy,
+        controller,
+        observer,
+        normalizer: this.#normalizer,
+        onChange: ({ object: { kind, metadata } }) => {
+          if (/^(Secret|ConfigMap)$/.test(kind) && metadata.namespace === pod?.metadata.namespace)
+            standIn?.refresh()
+        },
+        isServing: async () => (await Promise.all(Array.from(ports, acceptsTls))).every(Boolean),
+        sleep: (ms) => backend.track(sleepOnAll([backend.platform.clock, ...realClocks], ms)),
+      }
+      return await new Trial(config, plan, parts).run(cluster)
+    } finally {
+      for (const cleanup of cleanups.reverse()) await cleanup()
+    }
+  }
+}
+
+/** The state from which every run starts. */
+async function install({ cluster: settings, manifests, project }: Config): Promise<Snapshot> {
+  const { cluster } = await openCluster({ ...settings, manifests, defaultAnnotations: undefined })
+  try {
+    if (project) await placeholderPod(cluster, project)
+    await cluster.apply(...(project?.webhookConfigurations ?? []))
+    return await openSnapshot(await cluster.snapshot())
+  } finally {
+    await cluster.close()
+  }
+}
+
+async function placementOf({
+  controller,
+  project,
+  jobs,
+  stubs = {},
+  hostNetwork,
+}: Config): Promise<Placement> {
+  const isParallel = jobs !== undefined && jobs > 1
+  const hasStubs = Object.keys(stubs).length > 0
+  const wantsNetwork = !hostNetwork && (project !== undefined || hasStubs || isParallel)
+  if (typeof controller === 'function' || !(project || wantsNetwork))
+    return { sandbox: undefined, jobs: jobs ?? 1, notes: [] }
+  const problem = await namespaceProblem()
+  if (problem && hasStubs) throw new Error(`stubs need user namespaces, which are unavailable (${problem})`)
+  const hasNetwork = wantsNetwork && !problem
+  const { ports, livenessProbe, readinessProbe } = project?.workload.container ?? {}
+  const servedPorts = project?.routes.map(({ targetPort }) => targetPort) ?? []
+  const isExclusive =
+    !hasNetwork && (servedPorts.length > 0 || Boolean(ports ?? livenessProbe ?? readinessProbe))
+  // A run is idle most of the time. Runs that reach no server outside their cluster cannot affect each other.
+  const defaultJobs =
+    project && hasNetwork && !hasStubs ? Math.min(4, Math.max(2, availableParallelism())) : 1
+  const namespaces = problem ? 'none' : hasNetwork ? 'mounts and network' : 'mounts'
+  return {
+    sandbox: { namespaces, mounts: project ? mountsOf(project) : [], servedPorts, stubs },
+    jobs: isExclusive ? 1 : (jobs ?? defaultJobs),
+    notes: [
+      problem &&
+        `user namespaces are unavailable (${problem}), so the controller uses this machine's network and finds ` +
+          'its volumes only through its arguments, its environment and $TMPDIR',
+      isExclusive && isParallel && "runs take turns, because the controller listens on this machine's ports",
+    ].filter((note) => typeof note === 'string'),
+  }
+}
+
+/** A relay accepts any connection, so only a handshake shows that the server behind it is up. */
+function acceptsTls(port: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    const socket = connect({
+      host: '127.0.0.1',
+      port,
+      rejectUnauthorized: false,
+      timeout: handshakeTimeoutMs,
+    })
+    socket.once('secureConnect', () => {
+      resolve(true)
+      socket.end()
+    })
+    socket.once('timeout', () => socket.destroy())
+    socket.on('error', () => {})
+    socket.once('close', () => resolve(false))
+    socket.resume()
+  })
+}
+
+async function sleepOnAll(clocks: readonly Clock[], durationMs: number): Promise<number> {
+  const starts = clocks.map((clock) => ({ clock, startMs: clock.monotonicMs() }))
+  await Promise.all(clocks.map((clock) => sleep(clock, durationMs)))
+  return Math.min(...starts.map(({ clock, startMs }) => clock.monotonicMs() - startMs))
+}
+
+/** Makes resourceVersions differ between runs, so that fields derived from them are seen to vary. */
+async function shiftRevisions({ client }: Cluster, seed: number): Promise<void> {
+  const lease = {
+    apiVersion: 'coordination.k8s.io/v1',
+    kind: 'Lease',
+    metadata: { generateName: 'padding-' },
+  } as const
+  const length = seed % 2 === 0 ? 17 : 0
+  await Promise.all(Array.from({ length }, () => client.resource(leases, 'kube-public').create(lease)))
+}

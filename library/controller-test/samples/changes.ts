@@ -1,0 +1,114 @@
+/** Proposes changes to a custom resource from its CRD's schema. Some of them may be invalid. */
+import { isArray, isObject, setField } from '../../../api/meta/json.ts'
+import type { JSONSchemaProps } from '../../../api/types.ts'
+import { pick, type Random } from '../../../platform/random.ts'
+
+export interface Change {
+  readonly path: readonly (string | number)[]
+  readonly value: unknown
+  /** The schema allows the value, but no controller can realize it. */
+  readonly isBad: boolean
+}
+
+interface Field {
+  readonly path: Change['path']
+  readonly schema: JSONSchemaProps
+  readonly value: unknown
+}
+
+/** Changing them would test Kubernetes' own types, or an identity, more than the controller. */
+const avoidedFields =
+  /^(securityContext|\w*[pP]robe|lifecycle|ports|host\w+|tty|stdin\w*|\w*[sS]elector|affinity)$/
+
+/** In a seeded order that favours sizes and images, fields which the sample sets, and shallow fields. */
+export function proposeChanges(sample: object, schema: JSONSchemaProps, random: Random): readonly Change[] {
+  // Not every kind has a spec.
+  return fieldsOf({ path: [], schema, value: sample })
+    .filter(({ path }) => !/^(apiVersion|kind|metadata|status)$/.test(String(path[0])))
+    .flatMap((field) => {
+      const isTypical = /replicas$|size$|image$/i.test(String(field.path.at(-1)))
+      const weight = field.path.length * (field.value === undefined ? 3 : 1) * (isTypical ? 0.4 : 1)
+      const rank = (0.5 + random.float()) * weight
+      const proposals = [goodValue(field, random), badValue(field)]
+      return proposals.flatMap((value, index) =>
+        value === undefined ? [] : [{ rank, change: { path: field.path, value, isBad: index === 1 } }],
+      )
+    })
+    .sort((a, b) => a.rank - b.rank)
+    .map(({ change }) => change)
+}
+
+/** Descends only into objects and lists that the sample has, because a new one needs its required fields. */
+function fieldsOf(field: Field): readonly Field[] {
+  const { path, schema, value } = field
+  if (isArray(value) && value.some(isObject)) {
+    const items = isArray(schema.items) ? {} : (schema.items ?? {})
+    return value.flatMap((item, index) =>
+      isObject(item) ? fieldsOf({ path: [...path, index], schema: items, value: item }) : [],
+    )
+  }
+  if (!isObject(value)) return [field]
+  const names = new Set([...Object.keys(schema.properties ?? {}), ...Object.keys(value)])
+  const children = [...names]
+    .filter((name) => !avoidedFields.test(name))
+    .sort()
+    .flatMap((name) =>
+      fieldsOf({ path: [...path, name], schema: schema.properties?.[name] ?? {}, value: value[name] }),
+    )
+  return [field, ...children]
+}
+
+function goodValue({ path, schema, value = schema.default }: Field, random: Random): unknown {
+  const name = String(path.at(-1))
+  if (schema.enum !== undefined) {
+    const others = schema.enum.filter((one) => one !== value && one !== '')
+    return others.length === 0 ? undefined : pick(random, others)
+  }
+  if (typeof value === 'boolean' || schema.type === 'boolean') return value !== true
+  if (typeof value === 'number') return value < Number(schema.maximum ?? Infinity) ? value + 1 : value - 1
+  if (schema.type === 'integer' && /replicas$|size$|count$/i.test(name))
+    return Math.max(2, Number(schema.minimum ?? 0))
+  // The new entry's value is also valid base64.
+  if (/(labels|annotations|^data)$/i.test(name) && (isObject(value) || schema.additionalProperties))
+    return { ...(isObject(value) ? value : {}), changed: 'true' }
+  if (isArray(value) && value.length > 1 && !/^(args|command)$/.test(name)) return value.slice(0, -1)
+  if (typeof value !== 'string') return undefined
+  if (/image$/i.test(name)) return `${repositoryOf(value)}:changed`
+  const [, amount, unit] = /^(\d+)(m|[KMGT]i?|s|h)$/.exec(value) ?? []
+  if (amount !== undefined) return `${2 * Number(amount)}${unit}`
+  return /^(value|message|description|text)$/.test(name) ? `${value}-changed` : undefined
+}
+
+function badValue({ path, schema, value }: Field): unknown {
+  const name = String(path.at(-1))
+  // Simulated nodes cannot pull such an image.
+  if (typeof value === 'string' && /image$/i.test(name)) return `${repositoryOf(value)}-does-not-exist`
+  if (value !== undefined && name === 'cpu' && path.at(-2) === 'requests') return '1000'
+  if (typeof value === 'number' && schema.minimum === undefined && schema.enum === undefined) return -1
+  if (typeof value === 'string' && /(secret|configMap|class|serviceAccount)(Name)?$/i.test(name))
+    return 'does-not-exist'
+  return undefined
+}
+
+function repositoryOf(image: string): string {
+  return image.replace(/(:[\w.-]+)?(@.*)?$/, '')
+}
+
+export function withChange<T>(object: T, { path, value }: Change): T {
+  const copy: T = structuredClone(object)
+  let parent: unknown = copy
+  for (const [index, key] of path.entries()) {
+    if (!isObject(parent) && !isArray(parent)) break
+    const next = index === path.length - 1 ? value : (Reflect.get(parent, key) ?? {})
+    if (isArray(parent)) Reflect.set(parent, key, next)
+    else setField(parent, String(key), next)
+    parent = next
+  }
+  return copy
+}
+
+/** `spec.containers[0].image: "db:2"` */
+export function describeChange({ path, value }: Change): string {
+  const text = path.map((key) => (typeof key === 'number' ? `[${key}]` : `.${key}`)).join('')
+  return `${text.slice(1)}: ${JSON.stringify(value)}`
+}

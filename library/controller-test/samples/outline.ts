@@ -1,0 +1,45 @@
+/** A generated scenario: its samples and changes, its step files, and its smaller versions. */
+import { formatYaml } from '../../../api/meta/yaml.ts'
+import type { NamedObject } from '../../manifests.ts'
+import { type Change, describeChange, withChange } from './changes.ts'
+
+export interface SampleChange extends Change {
+  readonly sample: NamedObject
+}
+
+export interface Outline {
+  readonly samples: readonly NamedObject[]
+  readonly changes: readonly SampleChange[]
+  readonly badChange: SampleChange | undefined
+}
+
+/** The text of each step, by file name and in order. */
+export function stepFiles({ samples, changes, badChange }: Outline): Readonly<Record<string, string>> {
+  const steps: (readonly [string, string])[] = [['create', textOf(samples, [])]]
+  if (changes.length > 0)
+    steps.push(['change.converge', textOf(samples, changes)], ['change-back.converge', textOf(samples, [])])
+  steps.push(['remove.delete', textOf(samples, [])], ['recreate', textOf(samples, [])])
+  if (badChange)
+    steps.push(['break.bad', textOf(samples, [badChange])], ['correct.converge', textOf(samples, [])])
+  return Object.fromEntries(steps.map(([name, text], index) => [`${index + 1}-${name}.yaml`, text]))
+}
+
+export function changed(sample: NamedObject, changes: readonly SampleChange[]): NamedObject {
+  return changes.filter((change) => change.sample === sample).reduce(withChange, sample)
+}
+
+export function changeText(change: SampleChange): string {
+  return `${change.sample.kind} ${change.sample.metadata.name} ${describeChange(change)}`
+}
+
+function textOf(samples: readonly NamedObject[], changes: readonly SampleChange[]): string {
+  const comments = changes.map((change) => `# ${changeText(change)}\n`).join('')
+  return comments + samples.map((sample) => formatYaml(changed(sample, changes))).join('---\n')
+}
+
+/** The smallest first: no change, then each change alone. */
+export function smallerOutlines(outline: Outline): readonly Outline[] {
+  return [[], ...outline.changes.map((change) => [change])]
+    .filter(({ length }) => length < outline.changes.length)
+    .map((changes) => ({ ...outline, changes }))
+}

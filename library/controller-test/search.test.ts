@@ -1,0 +1,199 @@
+import t from 'tap'
+import { lockAnnotation } from '../clients/fault-proxy.ts'
+import {
+  type ControllerContext,
+  type ControllerProgram,
+  keyOf,
+  type Resource,
+  resources,
+  testController,
+} from '../index.ts'
+import { gapLines } from './coverage.ts'
+import { pack, parsePerturbation, planRuns } from './perturbation.ts'
+import { boatDefinition } from './project/project.fixture.ts'
+import { junitReport } from './report-junit.ts'
+
+interface Boat {
+  readonly metadata: { readonly name: string }
+  readonly spec: { readonly size: number; readonly colour: string }
+}
+
+const timeout = 300_000
+t.setTimeout(timeout)
+const boats: Resource<Boat> = {
+  group: 'example.com',
+  version: 'v1',
+  kind: 'Boat',
+  resource: 'boats',
+  namespaced: true,
+}
+const sample = {
+  apiVersion: 'example.com/v1',
+  kind: 'Boat',
+  metadata: { name: 'ida' },
+  spec: { size: 1, colour: 'red', hull: 1 },
+}
+const common = {
+  manifests: [boatDefinition],
+  nodes: 0,
+  settleMs: 200,
+  recoveryMs: 600,
+  disableControllers: ['resourcequota'],
+}
+const create = { name: 'create', run: (cluster: { apply(object: object): unknown }) => cluster.apply(sample) }
+
+function onBoats(reconcile: (boat: Boat, context: ControllerContext) => unknown): ControllerProgram {
+  return async (context) => {
+    const cache = await context.informer(boats)
+    const queue = context.workQueue(() => Promise.all(cache.list().map((boat) => reconcile(boat, context))))
+    cache.onChange({ add: (boat) => queue.add(keyOf(boat)), update: (_, boat) => queue.add(keyOf(boat)) })
+  }
+}
+
+function putMap({ client }: ControllerContext, name: string, patch: object): Promise<unknown> {
+  const maps = client.resource(resources.configMaps, 'default')
+  return maps.get(name).then(
+    () => maps.patch(name, patch, { type: 'merge' }),
+    () => maps.create({ ...patch, metadata: { ...Reflect.get(patch, 'metadata'), name } }),
+  )
+}
+
+t.test(
+  'generated steps show a state that depends on its path, and a failure to recover',
+  { timeout },
+  async (t) => {
+    const controller = onBoats(({ spec: { size, colour } }, context) =>
+      putMap(context, 'ida', { data: size < 0 ? { broken: 'true' } : { size: `${size}`, [colour]: 'true' } }),
+    )
+    const configuration = { apiVersion: 'example.com/v1', kind: 'Configuration', metadata: { name: 'a' } }
+    const report = await testController({
+      ...common,
+      controller,
+      samples: [sample, configuration],
+      faults: [],
+    })
+    const [path, , recovery] = report.findings
+    t.match(path, {
+      step: '2-change.converge.yaml',
+      problems: [{ details: ['+ data.red: "true"'] }],
+      ignore: ['ConfigMap:data.red'],
+    })
+    t.same(
+      path?.steps?.['2-change.converge.yaml']?.match(/^#.*/gm),
+      ['# Boat ida spec.colour: "blue"'],
+      'it is shrunk',
+    )
+    t.match(recovery, {
+      causes: [/did not recover from \d-break.bad.yaml/],
+      ignore: ['ConfigMap:data.broken'],
+    })
+    t.match(report.notes, [/has no kind Configuration/])
+    t.match(
+      junitReport(report, () => 'replay'),
+      /failures="3"/,
+    )
+  },
+)
+
+t.test('a finding hides no other, and its rules silence it', { timeout }, async (t) => {
+  // Only the first attempt adds the second key, to each of two ConfigMaps.
+  const controller = onBoats(async ({ spec: { size } }, context) => {
+    const maps = context.client.resource(resources.configMaps, 'default')
+    if (await maps.get(`size-${size}`).catch(() => undefined)) return
+    await putMap(context, `size-${size}`, {})
+    await putMap(context, `size-${size}`, { data: { [`key-${size}`]: 'true' } })
+  })
+  const grow = {
+    name: 'grow',
+    run: (cluster: { apply(object: object): unknown }) =>
+      cluster.apply({ ...sample, spec: { ...sample.spec, size: 2 } }),
+  }
+  const only = ['crash:1:create:configmaps:1', 'crash:2:create:configmaps:1']
+  const options = {
+    ...common,
+    controller,
+    scenario: [create, grow],
+    only,
+  }
+  const { findings } = await testController({ ...options, keepGoing: true })
+  t.same(
+    findings.map(({ perturbations }) => perturbations),
+    only.map((id) => [id]),
+  )
+  t.equal(
+    (await testController({ ...options, ignore: findings.flatMap(({ ignore }) => ignore) })).result,
+    'held',
+  )
+})
+
+t.test(
+  'a lock in a ConfigMap and a False condition raise no alarm, and gaps are named',
+  { timeout },
+  async (t) => {
+    const reconcile = onBoats(async (_, context) => {
+      const { items } = await context.client
+        .resource(resources.configMaps, 'default')
+        .list({ fieldSelector: 'metadata.name=ida' })
+      if (items.length > 0) return
+      await context.sleep(2000)
+      await putMap(context, 'ida', {})
+      const status = { conditions: [{ type: 'Progressing', status: 'False' }] }
+      await context.client
+        .resource(boats, 'default')
+        .patch('ida', { status }, { type: 'merge', subresource: 'status' })
+    })
+    const controller: ControllerProgram = async (context) => {
+      if (typeof reconcile === 'function') await reconcile(context)
+      for (let count = 0; ; count += 1) {
+        await putMap(context, 'lock', { metadata: { annotations: { [lockAnnotation]: `${count}` } } })
+        await context.sleep(100)
+      }
+    }
+    const report = await testController({
+      ...common,
+      controller,
+      scenario: [
+        { ...create, until: (state) => state.get('ConfigMap', 'ida') !== undefined },
+        { name: 'idle', run: () => {} },
+      ],
+      only,
+    })
+    t.equal(report.result, 'held')
+    t.match(gapLines(report), [
+      /no writes.* idle/,
+      /kind lose, conflict, stale, delay, expire, skip.*not selected/,
+      /lock lock/,
+    ])
+  },
+)
+
+t.test(
+  'a condition that never holds fails its step, and the time limit covers fault-free runs',
+  { timeout },
+  async (t) => {
+    const options = {
+      ...common,
+      controller: onBoats(() => {}),
+      scenario: [{ ...create, until: () => false }],
+    }
+    await t.rejects(
+      testController({ ...options, timeoutMs: 1000 }),
+      /step create failed.*still waiting after 1 s/,
+    )
+    t.match(await testController({ ...options, timeMs: 1 }), { result: 'unknown', doubts: [/time limit/] })
+  },
+)
+
+t.test('shards divide the runs, and a packed run has one fault in each step', async (t) => {
+  const ids = [1, 2].flatMap((step) =>
+    [1, 2, 3].flatMap((nth) => ['crash', 'lose'].map((kind) => `${kind}:${step}:create:pods:${nth}`)),
+  )
+  const all = ids.map((id) => parsePerturbation(id, 3))
+  const shards = [1, 2, 3].map((index) => planRuns(all, { index, count: 3 }))
+  t.same(shards.flatMap(({ singles }) => singles.map(({ id }) => id)).sort(), ids.toSorted())
+  t.equal(shards.flatMap(({ batches }) => batches).length, 2)
+  t.same(
+    pack(all).map((run) => run.map(({ step }) => step)),
+    Array.from({ length: 6 }, () => [1, 2]),
+  )
+})
