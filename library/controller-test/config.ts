@@ -2,7 +2,7 @@
 import { type Settings, settingsOf } from '../settings.ts'
 import type { NamedObject } from '../manifests.ts'
 import { parsePerturbation, perturbationKinds } from './perturbation.ts'
-import { readPodRules } from './pod-rules.ts'
+import { combinePodRules, readPodRules } from './pod-rules.ts'
 import { missingNamespaces, type Project, projectOf } from './project/project.ts'
 import { render } from './project/render.ts'
 import { findWorkload } from './project/workload.ts'
@@ -115,8 +115,10 @@ export async function configOf(options: Options): Promise<Config> {
   }
 }
 
+/** The first step also carries the scenario's rules for pods. */
 export function withStartup(steps: readonly Step[]): readonly Step[] {
-  return [{ name: 'startup', run: () => {} }, ...steps]
+  const podRules = combinePodRules(steps.map((step) => step.podRules))
+  return [{ name: 'startup', run: () => {}, podRules }, ...steps.filter((step) => !step.podRules)]
 }
 
 function givenSteps({ scenario }: Options): readonly Step[] {
@@ -127,7 +129,8 @@ function givenSteps({ scenario }: Options): readonly Step[] {
           const unmet: Step['unmet'] = (state) => (step.until?.(state) ? undefined : 'its condition is false')
           return { ...step, run: (...args) => step.run(...args), unmet: step.until && unmet }
         })
-  if (!steps?.length) throw new TypeError('the scenario has no steps: expected manifests or scripts')
+  if (!steps?.some((step) => !step.podRules))
+    throw new TypeError('the scenario has no steps: expected manifests or scripts')
   return steps
 }
 

@@ -4,7 +4,6 @@
  */
 import { deepEqual } from '../../api/meta/json.ts'
 import { type Baseline, seeds, throwIfStepFailed } from './baseline.ts'
-import { withStartup } from './config.ts'
 import { Expectation } from './expectation.ts'
 import type { Snapshot } from './snapshot.ts'
 import type { Oracle, TrialResult } from './trial.ts'
@@ -74,7 +73,7 @@ export class Convergence {
 
   async #record(index: number): Promise<Expectation> {
     const { config, runner, references } = this.#baseline
-    const steps = withStartup(config.steps.slice(index, index + 1))
+    const steps = config.steps.filter((_, at) => at === 0 || at === index)
     const [, step] = steps
     const isLikeFirst = step?.objects !== undefined && deepEqual(step.objects, config.steps[1]?.objects)
     const oracle = (at: number): Oracle | undefined => (at === 0 ? this.#baseline.oracle(0) : undefined)

@@ -14,7 +14,18 @@ const nestingMax = 10
 /** Later rules override earlier ones. @throws TypeError that names the invalid rule */
 export function readPodRules(source: NonNullable<ControllerTestOptions['pods']>): DefaultAnnotations {
   const isFile = typeof source === 'string' || source instanceof URL
-  const given = isFile ? parseYaml(decodeText(readFileSync(source)), nestingMax).value : source
+  return isFile ? parsePodRules(decodeText(readFileSync(source))) : podRulesOf(source)
+}
+
+export function parsePodRules(text: string): DefaultAnnotations {
+  return podRulesOf(parseYaml(text, nestingMax).value)
+}
+
+export function combinePodRules(all: readonly (DefaultAnnotations | undefined)[]): DefaultAnnotations {
+  return (pod) => Object.fromEntries(all.flatMap((rules) => Object.entries(rules?.(pod) ?? {})))
+}
+
+function podRulesOf(given: unknown): DefaultAnnotations {
   if (!isArray(given)) throw new TypeError('the rules for pods must be a list')
   const rules = given.map((rule, index) => {
     try {

@@ -14,6 +14,7 @@ import { openCluster } from '../start-cluster.ts'
 import type { Cluster } from '../types.ts'
 import type { Config } from './config.ts'
 import type { MonitorParts } from './monitor.ts'
+import { combinePodRules } from './pod-rules.ts'
 import { type Mount, mountsOf } from './project/mounts.ts'
 import { placeholderPod, redirectServices, StandIn } from './project/stand-in.ts'
 import { namespaceProblem, Sandbox, type SandboxOptions } from './sandbox/sandbox.ts'
@@ -83,6 +84,7 @@ export class Runner {
     const { cluster, backend } = await openCluster({
       ...config.cluster,
       from: await this.#installed,
+      defaultAnnotations: combinePodRules([config.steps[0]?.podRules, config.cluster.defaultAnnotations]),
       seed: plan.seed,
     })
     const cleanups: (() => unknown)[] = [() => cluster.close()]

@@ -2,21 +2,26 @@
 import { readdirSync, statSync } from 'node:fs'
 import { basename, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import type { DefaultAnnotations } from '../../kubelet/runtime/fake/pod-script.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { startCommand } from '../clients/program.ts'
 import type { ClusterState } from '../clients/types.ts'
 import { deleteObjects, type NamedObject, parseManifests, readManifests } from '../manifests.ts'
 import type { Cluster } from '../types.ts'
 import { unmetCondition } from './condition.ts'
+import { parsePodRules, readPodRules } from './pod-rules.ts'
 import type { ScenarioStep } from './types.ts'
 
 export interface Step extends ScenarioStep {
   /** What it applies, if it is a manifest. */
   readonly objects?: readonly NamedObject[]
+  /** Set for a `*.pods.yaml` file, which is not a step but applies to the whole scenario. */
+  readonly podRules?: DefaultAnnotations
   /** Describes the part of its condition that does not hold yet. */
   readonly unmet?: (state: ClusterState) => string | undefined
 }
 
+const podRulesName = /\.pods\.yaml$/
 const outputLinesMax = 20
 const webhookRetry = { delayMs: 100, attemptsMax: 300 }
 
@@ -32,17 +37,23 @@ export function readScenario(location: string | URL): readonly Step[] {
 }
 
 export function stepsOfFiles(files: Readonly<Record<string, string>>): readonly Step[] {
-  return Object.entries(files).map(([name, text]) => manifestStep(name, parseManifests(text, name)))
+  return Object.entries(files).map(([name, text]) =>
+    podRulesName.test(name)
+      ? { name, run: () => {}, podRules: parsePodRules(text) }
+      : manifestStep(name, parseManifests(text, name)),
+  )
 }
 
 /** A condition belongs to the step before it. */
 function withStep(steps: readonly Step[], path: string): readonly Step[] {
   const name = basename(path)
   if (!/\.(ya?ml|json)$/.test(name)) return [...steps, scriptStep(path)]
+  if (podRulesName.test(name)) return [...steps, { name, run: () => {}, podRules: readPodRules(path) }]
   const objects = readManifests([path])
   if (!/\.wait\.\w+$/.test(name)) return [...steps, manifestStep(name, objects)]
   const last = steps.at(-1)
-  if (last === undefined) throw new TypeError(`${path} must sort after the step that it waits for`)
+  if (last === undefined || last.podRules)
+    throw new TypeError(`${path} must sort after the step that it waits for`)
   const unmet: Step['unmet'] = (state) => last.unmet?.(state) ?? unmetCondition(objects, state)
   return [...steps.slice(0, -1), { ...last, unmet }]
 }

@@ -149,6 +149,7 @@ t.test(
         await context.sleep(100)
       }
     }
+    const only = ['crash:1:create:configmaps:1']
     const report = await testController({
       ...common,
       controller,

@@ -12,7 +12,7 @@ import { haveCommonProblem, KnownProblems } from './problems.ts'
 import { plural, problemTitle, tally } from './report-text.ts'
 import { reviewOf } from './review.ts'
 import { Runner } from './runner.ts'
-import { chooseOutline } from './samples/generate.ts'
+import { chooseOutline, endsWithItsJobs } from './samples/generate.ts'
 import { changeText, type Outline, stepFiles } from './samples/outline.ts'
 import { shrinkOutline, withSteps } from './samples/shrink.ts'
 import { type Step, stepsOfFiles } from './scenario.ts'
@@ -130,12 +130,21 @@ class Search {
     const { samples, manifests, seed = 1 } = config
     if (samples === undefined) return undefined
     let outline: Outline = { samples, changes: [], badChange: undefined }
-    const probe: Step = {
-      name: 'choosing changes',
-      run: async (cluster) => void (outline = await chooseOutline(cluster, { samples, manifests }, seed)),
+    const probe = (holdsJobs: boolean): Promise<TrialResult> => {
+      const choose: Step = {
+        name: 'choosing changes',
+        run: async (cluster) => {
+          outline = { ...(await chooseOutline(cluster, { samples, manifests }, seed)), holdsJobs }
+        },
+      }
+      const steps = withStartup(stepsOfFiles(stepFiles({ ...outline, holdsJobs }))).slice(0, 2)
+      return runner.run('choosing changes to the samples', [...steps, choose], { seed: seeds.perturbed })
     }
-    const steps = [...config.steps.slice(0, 2), probe]
-    const result = await runner.run('choosing changes to the samples', steps, { seed: seeds.perturbed })
+    let result = await probe(false)
+    if (endsWithItsJobs(result.steps[1]?.snapshot)) {
+      this.#notes.add('a sample ends with its Jobs and then ignores changes, so those were kept running')
+      result = await probe(true)
+    }
     throwIfStepFailed(result)
     if (result.doubt) throw new Error(`without faults, ${result.doubt}`)
     const files = stepFiles(outline)
@@ -143,7 +152,7 @@ class Search {
     this.#baseline = new Baseline({ ...config, steps: withStartup(stepsOfFiles(files)) }, runner, known)
     const { changes, badChange } = outline
     this.#report({
-      text: `generated ${plural(Object.keys(files).length, 'step')} with seed ${seed}`,
+      text: `generated ${plural(this.#config.steps.length - 1, 'step')} with seed ${seed}`,
       steps: files,
     })
     for (const change of changes) this.#report({ text: `  change     ${changeText(change)}` })

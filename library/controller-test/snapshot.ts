@@ -1,6 +1,6 @@
 /** Reduces objects to the fields that should not depend on timing, so that runs can be compared. */
 import { isPodReady } from '../../api/core/pod-conditions.ts'
-import { fieldOf, isArray, isObject, trusted } from '../../api/meta/json.ts'
+import { canonicalJson, fieldOf, isArray, isObject, trusted } from '../../api/meta/json.ts'
 import type { Pod } from '../../api/types.ts'
 import { localPortAnnotation } from '../../apiserver/webhooks/service-address.ts'
 import { type ApiObject, objectKey } from '../../client/index.ts'
@@ -126,7 +126,8 @@ export class Normalizer {
         fields[text(path)] = value === object.metadata.generation ? '"<current>"' : '"<outdated>"'
       else if (isArray(value))
         for (const [key, item] of keyedItems(value, path)) visit(item, `${path}[${key}]`)
-      else if (!isObject(value)) fields[text(path)] = text(JSON.stringify(value))
+      else if (!isObject(value))
+        fields[text(path)] = text(JSON.stringify(isNormalized ? withSortedKeys(value) : value))
       else for (const [key, item] of Object.entries(value)) visit(item, path === '' ? key : `${path}.${key}`)
     }
     visit(withoutNodeDetails(object), '')
@@ -150,6 +151,16 @@ function keyedItems(items: readonly unknown[], path: string): Iterable<readonly 
   if (path.endsWith('.conditions')) return items.map((item, index) => [fieldOf(item, 'type') ?? index, item])
   const isSet = /^status\.|\.finalizers$/.test(path) && items.every((item) => typeof item === 'string')
   return (isSet ? [...items].sort() : items).entries()
+}
+
+/** Controllers keep JSON in annotations, and the order of its keys can depend on the object's history. */
+function withSortedKeys(value: unknown): unknown {
+  if (typeof value !== 'string' || !value.startsWith('{"')) return value
+  try {
+    return canonicalJson(JSON.parse(value))
+  } catch {
+    return value
+  }
 }
 
 function withPlaceholders(text: string): string {

@@ -6,6 +6,7 @@ import { seededRandom } from '../../../platform/random.ts'
 import { applyObject, type NamedObject } from '../../manifests.ts'
 import type { Cluster } from '../../types.ts'
 import type { Workload } from '../project/workload.ts'
+import type { Snapshot } from '../snapshot.ts'
 import { proposeChanges } from './changes.ts'
 import { changed, type Outline, type SampleChange } from './outline.ts'
 
@@ -66,6 +67,17 @@ export async function chooseOutline(
     return chosen
   }
   return { samples, changes: await choose(false, changesMax), badChange: (await choose(true, 1))[0] }
+}
+
+/** Whether a Job has completed, and a custom resource too. */
+export function endsWithItsJobs({ objects = [] }: Partial<Snapshot> = {}): boolean {
+  const ended = objects.filter(({ fields }) =>
+    ['Complete', 'Completed', 'Succeeded', 'Finished'].some(
+      (word) =>
+        fields[`status.conditions[${word}].status`] === '"True"' || fields['status.phase'] === `"${word}"`,
+    ),
+  )
+  return ended.some(({ id }) => id.startsWith('Job ')) && ended.some(({ id }) => !/^(Job|Pod) /.test(id))
 }
 
 function schemaOf(

@@ -11,17 +11,29 @@ export interface Outline {
   readonly samples: readonly NamedObject[]
   readonly changes: readonly SampleChange[]
   readonly badChange: SampleChange | undefined
+  /** Keeps the pods of Jobs from completing. */
+  readonly holdsJobs?: boolean
 }
 
+const heldJobs = '- { selector: batch.kubernetes.io/job-name, exit-after: never }\n'
+
 /** The text of each step, by file name and in order. */
-export function stepFiles({ samples, changes, badChange }: Outline): Readonly<Record<string, string>> {
+export function stepFiles({
+  samples,
+  changes,
+  badChange,
+  holdsJobs,
+}: Outline): Readonly<Record<string, string>> {
   const steps: (readonly [string, string])[] = [['create', textOf(samples, [])]]
   if (changes.length > 0)
     steps.push(['change.converge', textOf(samples, changes)], ['change-back.converge', textOf(samples, [])])
   steps.push(['remove.delete', textOf(samples, [])], ['recreate', textOf(samples, [])])
   if (badChange)
     steps.push(['break.bad', textOf(samples, [badChange])], ['correct.converge', textOf(samples, [])])
-  return Object.fromEntries(steps.map(([name, text], index) => [`${index + 1}-${name}.yaml`, text]))
+  return {
+    ...(holdsJobs ? { '0-jobs.pods.yaml': heldJobs } : {}),
+    ...Object.fromEntries(steps.map(([name, text], index) => [`${index + 1}-${name}.yaml`, text])),
+  }
 }
 
 export function changed(sample: NamedObject, changes: readonly SampleChange[]): NamedObject {

@@ -23,7 +23,12 @@ export async function shrinkOutline(
 /** Adds the step files up to the failing one. */
 export function withSteps(finding: Finding, outline: Outline): Finding {
   const files = Object.entries(stepFiles(outline))
-  const count = Math.max(1, files.findIndex(([name]) => name === finding.step) + 1)
+  const failing = files.findIndex(([name]) => name === finding.step)
+  const count =
+    Math.max(
+      failing,
+      files.findIndex(([name]) => name.startsWith('1-')),
+    ) + 1
   return { ...finding, steps: Object.fromEntries(files.slice(0, count)) }
 }
 
@@ -33,7 +38,7 @@ function isInFirstStep({ step }: Finding): boolean {
 
 /** Undefined if `outline` lacks a step that the finding needs. */
 async function attempt(
-  { config, runner, known }: Baseline,
+  { config, runner, known, references }: Baseline,
   outline: Outline,
   finding: Finding,
 ): Promise<Finding | undefined> {
@@ -45,12 +50,13 @@ async function attempt(
   const lastStep = indexOf(finding.step)
   if (lastStep === -1 || ids.some((id) => id.includes(':-1'))) return undefined
   const baseline = new Baseline({ ...config, steps }, runner, known)
-  // A check of convergence needs references only for the first step.
-  if (await baseline.record(ids.length === 0 ? 1 : lastStep)) return undefined
   if (ids.length === 0) {
+    // A check of convergence needs references only up to the first step, which all outlines share.
+    baseline.references.push(...references.map((run) => ({ ...run, steps: run.steps.slice(0, 2) })))
     const convergence = new Convergence(baseline)
     return convergence.findingOf(await convergence.check('shrinking the scenario', lastStep))
   }
+  if (await baseline.record(lastStep)) return undefined
   const perturbations = ids.map((id) => parsePerturbation(id, steps.length))
   return baseline.findingOf(await baseline.perturb('shrinking the scenario', perturbations, { lastStep }))
 }
