@@ -47,6 +47,9 @@ export function registryAfterReset({ registry, machine }: ClusterFile, wallMs: n
     machines: registry.machines.flatMap((one) =>
       one.number === machine?.number ? machine : one.role === 'worker' ? one : [],
     ),
+    joining: registry.joining?.filter((number) =>
+      registry.machines.some((one) => one.number === number && one.role === 'worker'),
+    ),
     revokedGroups: registry.revokedGroups,
   }
 }

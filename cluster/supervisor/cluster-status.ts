@@ -112,10 +112,23 @@ export function clusterStatus(input: {
     addressOf,
     isRebuiltElsewhere: input.isRebuiltElsewhere,
   }
-  const problems = [...(input.problems ?? []), ...(input.isInterrupted ? [] : findProblems(evidence))]
+  const found = input.isInterrupted
+    ? []
+    : [...findProblems(evidence), ...unlistedVoters(cluster, observations)]
+  const problems = [...(input.problems ?? []), ...found]
     .map((problem) => ({ ...problem, fixes: withClusterFlag(problem.fixes, flag) }))
     .sort((one, other) => one.severity.localeCompare(other.severity))
   return { ...base, store: etcd ? 'etcd' : 'skedia', ...store, problems }
+}
+
+/** The store can know of a new machine a moment before the list on this one does. */
+function unlistedVoters(cluster: ClusterFile, observations: readonly Observation[]): readonly Problem[] {
+  const voters = cluster.machine ? votersAmong(observations.filter(({ view }) => view.kind === 'store')) : []
+  const unlisted = voters.filter((name) => machineOf(cluster, name) === undefined)
+  if (unlisted.length === 0) return []
+  const message = `this machine's list of machines lacks the member ${unlisted.join(' and ')}`
+  const fixes = [{ command: 'skedia status', why: 'in a few seconds' }]
+  return [{ code: 'machine-sync-failed', severity: 'warning', message, fixes }]
 }
 
 type StoreHealth = Pick<ClusterStatus, 'members' | 'quorum' | 'toleratesLosing' | 'leader'>
