@@ -29,7 +29,7 @@ export const catalog: readonly SubcommandEntry[] = [
   },
   {
     name: 'status',
-    group: 'Inspect',
+    group: 'Cluster',
     summary: 'show problems, the leader, replication lag and fault tolerance',
     load: async () => (await import('./commands/status.ts')).status,
   },
@@ -130,6 +130,12 @@ export const catalog: readonly SubcommandEntry[] = [
     load: async () => (await import('./commands/backup.ts')).backup,
   },
   {
+    name: 'reset',
+    group: 'Operate',
+    summary: 'return the running cluster to a backup',
+    load: async () => (await import('./commands/reset.ts')).reset,
+  },
+  {
     name: 'recover',
     group: 'Operate',
     summary: 'rebuild the store after a majority of members is lost',
@@ -191,13 +197,13 @@ export const catalog: readonly SubcommandEntry[] = [
   },
   {
     name: 'test-controller',
-    group: 'Fault injection',
+    group: 'Test your code',
     summary: 'find bugs in your controller with crashes, conflicts and stale caches',
     load: async () => (await import('./commands/test-controller.ts')).testController,
   },
   {
     name: 'envtest',
-    group: 'Single components',
+    group: 'Test your code',
     summary: 'create a KUBEBUILDER_ASSETS directory with kube-apiserver, etcd and kubectl',
     load: async () => (await import('./commands/envtest.ts')).envtest,
   },

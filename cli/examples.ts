@@ -51,6 +51,7 @@ export const examples: readonly (readonly [line: string, meaning: string])[] = [
   ['skedia proxy --kubeconfig node.conf --hostname-override node-1', 'program the Service rules of one node'],
   ['skedia recover', 'show what would be kept, and ask before changing anything'],
   ['skedia replay --operations', 'show every operation of the last saved run'],
+  ['skedia reset clean.tar', 'after: skedia backup clean.tar --volumes'],
   ['skedia resume m2', 'resume m2'],
   ['skedia scheduler --kubeconfig admin.conf --identity s3', 'add a replica to the leader election'],
   ['skedia service install', 'then enable the unit with systemctl'],

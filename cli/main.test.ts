@@ -8,11 +8,17 @@ import { commandOf } from './command-line.ts'
 import { examples } from './examples.ts'
 import { main } from './main.ts'
 
-void t.test('without a command it lists all commands and exits with 64', async (t) => {
-  const shell = fakeShell()
-  t.equal(await main(shell), 64)
-  for (const entry of catalog) t.ok(shell.out.join('').includes(entry.name), entry.name)
-})
+void t.test(
+  'without a command it lists the commands and exits with 64, and a topic has the rest',
+  async (t) => {
+    const shell = fakeShell()
+    t.equal(await main(shell), 64)
+    t.notMatch(shell.out.join(''), 'kubelet')
+    const topic = fakeShell({ args: ['help', 'components'] })
+    t.equal(await main(topic), 0)
+    for (const { name } of catalog) t.match([...shell.out, ...topic.out].join(''), `\n  ${name} `)
+  },
+)
 
 void t.test('every command in the catalog loads and has help', async (t) => {
   for (const entry of catalog) {

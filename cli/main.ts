@@ -20,7 +20,7 @@ export async function main(rawShell: Shell): Promise<number> {
   const [name, ...rest] = shell.args
   try {
     if (name === undefined || name === 'help' || name === '--help' || name === '-h') {
-      shell.stdout.write(overview())
+      shell.stdout.write(rest[0] === 'components' ? componentsHelp() : overview())
       return name === undefined ? exitCodes.usage : exitCodes.ok
     }
     if (name === '--version' || name === '-V' || name === 'version') {
@@ -134,18 +134,23 @@ function isTimeout(error: unknown): boolean {
 }
 
 function overview(): string {
-  const groups = [...new Set(catalog.map((entry) => entry.group))]
-  const sections = groups.map((group) => {
-    const lines = catalog
-      .filter((entry) => entry.group === group)
-      .map((entry) => `  ${entry.name.padEnd(20)}${entry.summary}`)
-    return `${group}\n${lines.join('\n')}\n`
-  })
+  const groups = ['Cluster', 'Fault injection', 'Test your code', 'Inspect', 'Operate'] as const
   return `skedia ${version}: a highly available, Kubernetes-compatible control plane
 
 Usage: skedia <command> [flags]      skedia <command> --help      skedia --version
 
-${sections.join('\n')}
 Get started: skedia up --detach · skedia status · skedia kill leader · skedia down
+
+${groups.map(sectionOf).join('\n')}
+To run a store member, an apiserver or another component by itself: skedia help components
 `
+}
+
+function componentsHelp(): string {
+  return `Each takes the flags of its counterpart in etcd or Kubernetes.\n\n${sectionOf('Single components')}`
+}
+
+function sectionOf(group: SubcommandEntry['group']): string {
+  const entries = catalog.filter((entry) => entry.group === group)
+  return `${group}\n${entries.map(({ name, summary }) => `  ${name.padEnd(20)}${summary}\n`).join('')}`
 }

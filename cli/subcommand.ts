@@ -14,6 +14,12 @@ export interface Subcommand {
 export interface SubcommandEntry {
   readonly name: string
   readonly summary: string
-  readonly group: 'Cluster' | 'Operate' | 'Inspect' | 'Fault injection' | 'Single components'
+  readonly group:
+    | 'Cluster'
+    | 'Operate'
+    | 'Inspect'
+    | 'Fault injection'
+    | 'Test your code'
+    | 'Single components'
   readonly load: () => Promise<Subcommand>
 }

@@ -1,4 +1,4 @@
-/** `skedia backup FILE`: saves a running or stopped cluster for `skedia up --restore`. */
+/** `skedia backup FILE`: saves a running or stopped cluster for `skedia up --restore` or `skedia reset`. */
 import { takeBackup } from '../../cluster/backup/backup.ts'
 import { exitCodes } from '../../cluster/messages/cli-error.ts'
 import { absolute } from '../../cluster/directory/location.ts'
@@ -11,21 +11,25 @@ export const backup: Subcommand = {
   define: (command, choose) => {
     addOperationFlags(command)
       .argument('<file>', 'the tar archive to create')
+      .option('--volumes', "include the data of this machine's local claims, for skedia reset")
       .action((file: string) =>
         choose(async (shell) => {
-          const flags = command.opts<OperationFlags>()
+          const flags = command.opts<OperationFlags & { readonly volumes?: boolean }>()
           const { platform, found } = openCluster(shell, flags)
           const control = connectControl(platform, found)
           control?.close()
           const path = absolute(shell, file)
-          const caveat = await takeBackup(platform, found, path, { isRunning: control !== undefined })
+          const caveat = await takeBackup(platform, found, path, {
+            isRunning: control !== undefined,
+            hasVolumes: flags.volumes,
+          })
           const sizeBytes = platform.files.stat(path)?.sizeBytes ?? 0
           shell.stdout.write(
             flags.json
               ? `${JSON.stringify({ v: 1, type: 'backup', path, sizeBytes, caveat })}\n`
               : ` ✓ ${path} · ${Math.ceil(sizeBytes / 1024)} KiB\n` +
                   '   It contains all API objects, including Secrets, and the CA keys. Keep it private.\n' +
-                  '   Volume data and container images are not included.\n' +
+                  `   ${flags.volumes ? 'Container' : 'Volume data and container'} images are not included.\n` +
                   (caveat ? ` ! The cluster is stopped: ${caveat}.\n` : ''),
           )
           return exitCodes.ok

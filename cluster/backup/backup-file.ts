@@ -4,6 +4,7 @@
  *     backup.json     {"format": 1, "createdAt": …}
  *     cluster.json, pki/…, manifests/<node>/…
  *     store.db        the store, as an etcd snapshot
+ *     volumes/n1.tar  optional: the data of a node's local claims
  *     SHA256SUMS      of all entries above, in the format of sha256sum
  */
 import { extract, pack } from 'tar-stream'
@@ -24,6 +25,8 @@ export interface Backup {
   /** Keys and static pods, by path relative to the cluster's directory. */
   readonly files: ReadonlyMap<string, Uint8Array>
   readonly snapshot: ByteSource
+  /** By node. */
+  readonly volumes?: ReadonlyMap<string, ByteSource> | undefined
 }
 
 const format = 1
@@ -39,6 +42,7 @@ export async function writeBackup(crypto: Crypto, target: DiskFile, backup: Back
     bytesEntry('cluster.json', JSON.stringify(backup.cluster, undefined, 2)),
     ...[...backup.files].map(([path, bytes]) => bytesEntry(path, bytes)),
     { ...backup.snapshot, path: 'store.db' },
+    ...Array.from(backup.volumes ?? [], ([node, source]) => ({ ...source, path: `volumes/${node}.tar` })),
   ]
   const tar = pack()
   const fill = async () => {
@@ -103,6 +107,12 @@ function parseBackup(crypto: Crypto, entries: readonly ByteSource[]): Backup {
       entries.filter(({ path }) => restorablePath.test(path)).map((entry) => [entry.path, bytesOf(entry)]),
     ),
     snapshot: named('store.db'),
+    volumes: new Map(
+      entries.flatMap((entry) => {
+        const node = /^volumes\/(n\d+)\.tar$/.exec(entry.path)?.[1]
+        return node === undefined ? [] : [[node, entry] as const]
+      }),
+    ),
   }
 }
 
@@ -140,19 +150,19 @@ async function copyStream(source: ByteSource, sink: NodeJS.WritableStream): Prom
   sink.end()
 }
 
-function* chunksOf(source: ByteSource): Generator<Uint8Array> {
+export function* chunksOf(source: ByteSource): Generator<Uint8Array> {
   for (let at = 0; at < source.sizeBytes; at += chunkBytes)
     yield Buffer.from(source.read(at, Math.min(chunkBytes, source.sizeBytes - at)))
 }
 
 function checksumsOf(crypto: Crypto, entries: readonly ByteSource[]): string {
-  return entries
-    .map((entry) => {
-      const hasher = crypto.hasher()
-      for (const chunk of chunksOf(entry)) hasher.update(chunk)
-      return `${toHex(hasher.digest())}  ${entry.path}\n`
-    })
-    .join('')
+  return entries.map((entry) => `${digestOf(crypto, entry)}  ${entry.path}\n`).join('')
+}
+
+export function digestOf(crypto: Crypto, source: ByteSource): string {
+  const hasher = crypto.hasher()
+  for (const chunk of chunksOf(source)) hasher.update(chunk)
+  return toHex(hasher.digest())
 }
 
 function bytesEntry(path: string, content: Uint8Array | string): ByteSource {

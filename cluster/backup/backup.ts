@@ -13,6 +13,7 @@ import { rootCredentialFiles } from '../pki/certificate-plan.ts'
 import { createPrivateFile, fileSource } from '../store/member-data.ts'
 import { readBackup, writeBackup } from './backup-file.ts'
 import { snapshotStopped } from './stopped-store.ts'
+import { archiveVolumes, volumeDirectories } from './volumes.ts'
 
 /** Twice what the store needs to accept writes. */
 const reserveBytes = 128 * 1024 * 1024
@@ -25,7 +26,7 @@ export async function takeBackup(
   platform: ClusterPlatform,
   found: FoundCluster,
   path: string,
-  { isRunning }: { readonly isRunning: boolean },
+  { isRunning, hasVolumes }: { readonly isRunning: boolean; readonly hasVolumes?: boolean | undefined },
 ): Promise<string | undefined> {
   const { disk, files, crypto, clock } = platform
   const [part, directory] = [
@@ -54,6 +55,7 @@ export async function takeBackup(
       cluster: found.cluster,
       files: filesToBackUp(files, found),
       snapshot: fileSource(platform, snapshot.path),
+      volumes: hasVolumes ? await archiveVolumes(platform, found, part) : undefined,
     })
     await readBackup(platform, part)
     disk.rename(part, path)
@@ -75,6 +77,7 @@ export async function takeBackup(
       file.close()
       files.remove(file.path)
     }
+    if (hasVolumes) for (const node of volumeDirectories(found).keys()) files.remove(`${part}.${node}.tar`)
   }
 }
 

@@ -32,6 +32,13 @@ export function restoredOf(saved: KeyValues): Map<string, Uint8Array> {
   return new Map([...saved].filter(([key, value]) => !isIgnored(key, value) && !volatile.test(key)))
 }
 
+/** The same objects without the pods that mount a claim. */
+export function withoutClaimUsers(objects: KeyValues): KeyValues {
+  const mountsClaim = (value: Uint8Array) =>
+    parse<Pod>(value)?.spec?.volumes?.some((volume) => volume.persistentVolumeClaim ?? volume.ephemeral)
+  return new Map([...objects].filter(([key, value]) => !key.startsWith(podPrefix) || !mountsClaim(value)))
+}
+
 function isIgnored(key: string, value: Uint8Array): boolean {
   const isMirrorPod = key.startsWith(podPrefix) && textOf(value).includes('"kubernetes.io/config.mirror":')
   return !key.startsWith('/registry/') || ignored.test(key) || isMirrorPod

@@ -19,6 +19,7 @@ export interface ChangeRequest {
 /** A repeated command gets the entry of its unfinished change. @throws CliError */
 export async function admit(managed: ManagedCluster, request: ChangeRequest): Promise<Entry<Change>> {
   const { operation, isForced } = withMachines(managed, request)
+  if (operation === 'reset') return newEntry({ kind: operation, path: request.target })
   const target = nodeIdOf(managed.cluster, request.target)
   for (const { intent, ...progress } of managed.journal.entries()) {
     if (!isChange(intent) || intent.kind !== operation || !progress.isCommitted) continue
@@ -34,7 +35,7 @@ export async function admit(managed: ManagedCluster, request: ChangeRequest): Pr
 /** With several machines, a member or node comes and goes with its machine. */
 function withMachines({ cluster }: ManagedCluster, request: ChangeRequest): ChangeRequest {
   const { operation } = request
-  if (cluster.machine === undefined || operation === 'member replace') return request
+  if (cluster.machine === undefined || operation === 'member replace' || operation === 'reset') return request
   if (operation.endsWith('remove')) return { ...request, operation: 'machine remove' }
   const role: MachineRole = operation === 'member add' ? 'control-plane' : 'worker'
   throw new CliError({

@@ -1,8 +1,15 @@
 /** What an operation is to achieve. Intents are stored in the journal, so their fields are a format. */
 import type { ClusterSettings, MachineRecord } from '../definition/cluster-file.ts'
 
+/** Returns the running cluster to the backup at `path`. */
+export interface Reset {
+  readonly kind: 'reset'
+  readonly path: string
+}
+
 /** A change to a running cluster. `aside` is the directory for data that it retires. */
 export type Change =
+  | Reset
   | { readonly kind: 'member add'; readonly name: string; readonly aside: string }
   | { readonly kind: 'member remove'; readonly name: string; readonly aside: string }
   | { readonly kind: 'member replace'; readonly name: string; readonly aside: string }

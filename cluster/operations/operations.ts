@@ -14,6 +14,7 @@ import type { ManagedCluster } from './managed-cluster.ts'
 import { operationNames, operationTimeoutMs } from './protocol.ts'
 import { rebuildOperation } from './rebuild/rebuild.ts'
 import { recoverStore } from './rebuild/recovery.ts'
+import { resetOperation } from './reset/reset.ts'
 import { asCliError, type Attempt, runOperation, undoOperation } from './runner.ts'
 import { defaultStepTimeoutMs } from './step.ts'
 import { openStoreLock } from './store-lock.ts'
@@ -36,6 +37,10 @@ export async function runRequest(managed: ManagedCluster, request: unknown): Pro
       const attempt = { platform, dir, signal, timeoutMs }
       await settleLocalOperations(managed, attempt)
       if (operation === 'recover') return recoverStore(managed, attempt, target)
+      // A new reset would discard the copy of the backup that an unfinished one needs.
+      for (const { intent, ...progress } of managed.journal.entries())
+        if (operation === 'reset' && intent.kind === 'reset')
+          await runChange(managed, attempt, { intent, ...progress })
       const entry = await admit(managed, { operation, target, isForced: field('force') === true })
       await runChange(managed, attempt, entry)
       return outcomeOf(managed, entry.intent)
@@ -94,7 +99,8 @@ async function settleLocalOperations(managed: ManagedCluster, attempt: Attempt):
       if (entry.completed.length > 0)
         await managed.supervisor.start(({ name }) => down.some((view) => view.name === name))
       await undoOperation(attempt, entry, {})
-    } else if (!isCommitted) await undoOperation(attempt, entry, {})
+    } else if (!isCommitted)
+      await undoOperation(attempt, entry, intent.kind === 'reset' ? resetOperation(managed, intent) : {})
   }
 }
 
@@ -102,7 +108,9 @@ function runChange(managed: ManagedCluster, attempt: Attempt, entry: Entry<Chang
   const { intent } = entry
   const isUrgent = intent.kind === 'certificate renewal' && intent.isUrgent
   const lock = isUrgent ? undefined : openStoreLock(managed.platform, managed, titleOf(intent))
-  return runOperation({ ...attempt, lock }, entry, changeOperation(managed, intent))
+  return intent.kind === 'reset'
+    ? runOperation({ ...attempt, lock }, entry, resetOperation(managed, intent))
+    : runOperation({ ...attempt, lock }, entry, changeOperation(managed, intent))
 }
 
 function outcomeOf({ platform, paths }: ManagedCluster, change: Change): string {
@@ -121,6 +129,8 @@ function outcomeOf({ platform, paths }: ManagedCluster, change: Change): string 
       return `removed node ${change.name}; its volume data stays in ${paths.nodes}/${change.name}`
     case 'machine remove':
       return `removed machine ${change.machine.address}, and revoked its kubeconfig and other client certificates`
+    case 'reset':
+      return `reset the cluster to ${change.path}`
     case 'address change':
     case 'certificate renewal':
       return `finished the ${change.kind}`

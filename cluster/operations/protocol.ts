@@ -8,6 +8,7 @@ export const operationNames = [
   'node add',
   'node remove',
   'recover',
+  'reset',
 ] as const
 
 export interface OperationRequest {

@@ -9,7 +9,7 @@ import { ensureNodeNetwork } from '../../network/node-network.ts'
 import { insideVirtualHost } from '../../rootless/virtual-host.ts'
 import { setAside } from '../../store/member-data.ts'
 import { withApi, withStoreMember } from '../admin-clients.ts'
-import type { Change } from '../intent.ts'
+import { type Change, type Reset } from '../intent.ts'
 import type { Progress } from '../journal.ts'
 import type { ManagedCluster } from '../managed-cluster.ts'
 import type { Operation } from '../runner.ts'
@@ -21,7 +21,10 @@ import { deleteNode, drainNode, requireReadyNode } from './node-calls.ts'
 import { planNodeAdd, planNodeRemove } from './node-plans.ts'
 import { nodeNameOf } from '../../definition/node-identity.ts'
 
-export function changeOperation(managed: ManagedCluster, change: Change): Operation<Facts, ChangeStep> {
+export function changeOperation(
+  managed: ManagedCluster,
+  change: Exclude<Change, Reset>,
+): Operation<Facts, ChangeStep> {
   const drains = 'isForced' in change && !change.isForced
   return {
     observe: (timeoutMs) => observe(managed, change, timeoutMs),
@@ -33,7 +36,7 @@ export function changeOperation(managed: ManagedCluster, change: Change): Operat
   }
 }
 
-function planChange(facts: Facts, change: Change, progress: Progress): Next {
+function planChange(facts: Facts, change: Exclude<Change, Reset>, progress: Progress): Next {
   switch (change.kind) {
     case 'member add':
       return planMemberAdd(facts, change)

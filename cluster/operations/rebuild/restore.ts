@@ -80,7 +80,7 @@ export async function restoreCluster(
   )
   const previous = platform.disk.exists(intent.aside) ? `. The previous data is in ${intent.aside}` : ''
   options.onNote(
-    `restored the backup of ${backup.createdAt}; it contains no volume data or images${previous}`,
+    `restored the backup of ${backup.createdAt}; ${backup.volumes?.size ? 'skedia reset FILE installs its volumes' : 'it contains no volume data or images'}${previous}`,
   )
   return defined(readClusterFile(platform.files, dir), 'the restored cluster.json')
 }

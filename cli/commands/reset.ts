@@ -1,0 +1,19 @@
+/** `skedia reset FILE`: returns the running cluster to a backup. */
+import { absolute } from '../../cluster/directory/location.ts'
+import type { Subcommand } from '../subcommand.ts'
+import { addWaitingFlags, operate, type OperationFlags } from './operation.ts'
+
+export const reset: Subcommand = {
+  define: (command, choose) => {
+    addWaitingFlags(command)
+      .argument('<file>', 'an archive from skedia backup; every change since then is discarded')
+      .action((file: string) =>
+        choose((shell) =>
+          operate(shell, command.opts<OperationFlags>(), {
+            operation: 'reset',
+            target: absolute(shell, file),
+          }),
+        ),
+      )
+  },
+}

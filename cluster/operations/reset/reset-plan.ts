@@ -1,0 +1,35 @@
+/**
+ * Plans `skedia reset`, which returns a running cluster to a backup. Pure.
+ *
+ *     stage ═ commit ═ stop the controllers ─ replace the objects and volumes ─ start them ─ clean up
+ */
+import { planReady, type Facts } from '../changes/change-step.ts'
+import type { Progress } from '../journal.ts'
+import { once, type Step, type Wait } from '../step.ts'
+
+/** `processes` has only the controller-managers and schedulers. */
+export type ResetFacts = Pick<Facts, 'processes'>
+
+export type ResetStep = Step &
+  (
+    | { readonly kind: 'stage' | 'stop' | 'replace' | 'clean-up' }
+    | { readonly kind: 'start' | 'restart'; readonly process: string }
+  )
+
+const replace: ResetStep = { kind: 'replace', name: 'replace the objects and volumes' }
+
+export function planReset(facts: ResetFacts, progress: Progress): ResetStep | Wait | undefined {
+  const staging = once<ResetStep>(progress, { kind: 'stage', name: 'stage the backup', isPreparation: true })
+  if (staging) return staging
+  if (once(progress, replace)) {
+    // They would act on a mixture of both states. A new supervisor starts them again.
+    const isActive = facts.processes.some(({ view }) => view.phase !== 'stopped')
+    return isActive ? { kind: 'stop', name: 'stop the controllers and schedulers' } : replace
+  }
+  const steps = facts.processes.flatMap(({ view }) => planReady(facts, view.name) ?? [])
+  return (
+    steps.find(({ kind }) => kind === 'start') ??
+    steps[0] ??
+    once<ResetStep>(progress, { kind: 'clean-up', name: 'remove the old volumes' })
+  )
+}

@@ -1,0 +1,124 @@
+/**
+ * Performs the steps of `reset-plan.ts`.
+ *
+ *     data/reset.tar             a copy of the backup, because the user may remove the file
+ *     nodes/n1/volumes.next      the backup's volumes
+ *     nodes/n1/volumes.old       the replaced ones, which terminating pods may still use
+ */
+import { unreachable } from '../../../platform/assert.ts'
+import { uuid } from '../../../platform/random.ts'
+import { type ByteSource, readSnapshotKeys } from '../../../store/index.ts'
+import { type Backup, chunksOf, readBackup } from '../../backup/backup-file.ts'
+import { withoutClaimUsers } from '../../backup/rewind-plan.ts'
+import { readObjects, rewind } from '../../backup/rewind.ts'
+import { extractVolumes, removeVolumes, volumeDirectories } from '../../backup/volumes.ts'
+import { openStoreOf } from '../../faults/probe-targets.ts'
+import { CliError } from '../../messages/cli-error.ts'
+import { quoted } from '../../messages/hints.ts'
+import { createPrivateFile, fileSource } from '../../store/member-data.ts'
+import type { Reset } from '../intent.ts'
+import type { ManagedCluster } from '../managed-cluster.ts'
+import { asCliError, type Operation } from '../runner.ts'
+import { planReset, type ResetFacts, type ResetStep } from './reset-plan.ts'
+
+export function resetOperation(managed: ManagedCluster, { path }: Reset): Operation<ResetFacts, ResetStep> {
+  const { supervisor, dir } = managed
+  const observe = async () => ({ processes: await supervisor.observe(['controller-manager', 'scheduler']) })
+  const perform = async (step: ResetStep): Promise<void> => {
+    switch (step.kind) {
+      case 'stage':
+        return stage(managed, path).catch((error: unknown) => Promise.reject(asCliError(error, dir)))
+      case 'stop':
+        return void (await Promise.all(
+          (await observe()).processes.map(({ view }) => supervisor.stopProcess(view.name)),
+        ))
+      case 'replace':
+        return replace(managed)
+      case 'start':
+      case 'restart':
+        return supervisor.start(({ name }) => name === step.process)
+      case 'clean-up':
+        return cleanUp(managed)
+      default:
+        return unreachable(step)
+    }
+  }
+  return { observe, plan: planReset, perform, undo: () => cleanUp(managed).then(() => 'nothing has changed') }
+}
+
+async function stage(managed: ManagedCluster, path: string): Promise<void> {
+  const { platform } = managed
+  requireSuitable(managed, await readBackup(platform, path), path)
+  await cleanUp(managed)
+  await copy(managed, fileSource(platform, path), stagedPath(managed))
+  const { volumes } = await readBackup(platform, stagedPath(managed))
+  for (const [node, directory] of volumeDirectories(managed)) {
+    const [source, archive] = [volumes?.get(node), `${directory}.tar`]
+    if (source === undefined) continue
+    await copy(managed, source, archive)
+    await extractVolumes(platform, managed, { archive, directory: `${directory}.next` })
+    platform.files.remove(archive)
+  }
+}
+
+/** @throws CliError */
+function requireSuitable(managed: ManagedCluster, { cluster: saved, volumes }: Backup, path: string): void {
+  const { kubernetesVersion, machine } = managed.cluster
+  const missing = [...(volumes?.keys() ?? [])].find((node) => !volumeDirectories(managed).has(node))
+  const found =
+    (machine && 'this cluster spans several machines') ??
+    (missing && `it has the volumes of ${missing}, and this cluster has no such node with real containers`) ??
+    (saved.kubernetesVersion > kubernetesVersion
+      ? `it is of Kubernetes ${saved.kubernetesVersion}`
+      : undefined)
+  if (found === undefined) return
+  const fixes = [
+    { command: 'skedia down' },
+    { command: `skedia up --restore ${quoted(path)}`, why: 'restore it instead' },
+  ]
+  throw new CliError({ code: 'E_BACKUP', message: `cannot reset to ${path}`, found, fixes })
+}
+
+/** A container keeps the directory that it has mounted, so each pod with a claim must start again. */
+async function replace(managed: ManagedCluster): Promise<void> {
+  const { platform } = managed
+  const { files, disk, random } = platform
+  const { snapshot, volumes } = await readBackup(platform, stagedPath(managed))
+  const store = openStoreOf(platform, managed)
+  try {
+    if (volumes?.size) await rewind(store, withoutClaimUsers(await readObjects(store)), () => uuid(random))
+    for (const directory of volumeDirectories(managed).values()) {
+      if (!files.exists(`${directory}.next`)) continue
+      if (files.exists(directory) && !files.exists(`${directory}.old`))
+        disk.rename(directory, `${directory}.old`)
+      await removeVolumes(platform, managed, directory)
+      disk.rename(`${directory}.next`, directory)
+      disk.syncDirectory(directory.slice(0, directory.lastIndexOf('/')))
+    }
+    await rewind(store, readSnapshotKeys(snapshot), () => uuid(random))
+  } finally {
+    await store.close()
+  }
+}
+
+async function cleanUp(managed: ManagedCluster): Promise<void> {
+  for (const directory of volumeDirectories(managed).values())
+    for (const suffix of ['.next', '.old', '.tar'])
+      await removeVolumes(managed.platform, managed, directory + suffix)
+  managed.platform.files.remove(stagedPath(managed))
+}
+
+async function copy({ platform }: ManagedCluster, source: ByteSource, path: string): Promise<void> {
+  const file = createPrivateFile(platform, path)
+  try {
+    for (const chunk of chunksOf(source)) file.write(chunk, file.sizeBytes())
+    await new Promise<void>((resolve, reject) => file.sync((error) => (error ? reject(error) : resolve())))
+    platform.disk.syncDirectory(path.slice(0, path.lastIndexOf('/')))
+  } finally {
+    file.close()
+  }
+}
+
+function stagedPath({ paths }: ManagedCluster): string {
+  return `${paths.data}/reset.tar`
+}
