@@ -162,3 +162,36 @@ t.test('one stale read among 100 clients is reported with the write that it miss
   t.match(checkLinearizable(operations), { result: 'violated', violations: [{ operations: [3000, 3001] }] })
   t.match(checkLinearizable(operations, { deadEndsMax: 1 }), { result: 'unknown', doubts: [/gave up/] })
 })
+
+t.test(
+  'the keys of a lease may vanish once, together, and are otherwise checked like any other',
+  async (t) => {
+    const list = steps({ type: 'get', key: 'l/', isPrefix: true })
+    const remove = (key: string) => steps({ type: 'delete', key, isPrefix: true })
+    const leased = () =>
+      new Script()
+        .run(put('l/a', '1', 'L'))
+        .run(put('l/b', '2', 'L'))
+        .run(put('l/c', '3'))
+    const expired = () =>
+      leased().background(steps({ type: 'delete', key: 'l/', isPrefix: true, lease: 'L' }))
+    const resultOf = (script: Script) => checkLinearizable(script.history().operations).result
+    t.equal(resultOf(expired().run(list)), 'held')
+    t.equal(resultOf(leased().background(remove('l/a')).run(list)), 'violated', 'one key is left')
+    t.equal(
+      resultOf(leased().background(remove('l/')).run(list)),
+      'violated',
+      'a key without the lease is gone',
+    )
+    t.equal(resultOf(expired().run(list).run(list, { isStale: true })), 'violated', 'the keys come back')
+    t.equal(
+      resultOf(
+        leased()
+          .run(put('l/a', '4', 'L'))
+          .run(list, { isStale: true }),
+      ),
+      'violated',
+      'a stale read',
+    )
+  },
+)

@@ -33,8 +33,10 @@ export function execute(request: Transaction, state: State, revision: number): E
     )
     if (step.type === 'get') return step.limit ? found.slice(0, step.limit) : found
     if (step.type === 'delete') {
-      for (const previous of found) changes.push({ revision, key: previous.key, entry: undefined, previous })
-      return found
+      const deleted = found.filter(({ lease }) => step.lease === undefined || lease === step.lease)
+      for (const previous of deleted)
+        changes.push({ revision, key: previous.key, entry: undefined, previous })
+      return deleted
     }
     changes.push({ revision, key: step.key, entry: entryAfter(step, found[0], revision), previous: found[0] })
     return step.isBlind ? [] : found

@@ -11,6 +11,7 @@ import {
   mayWrite,
   type Operation,
   type Put,
+  steps,
   type Transaction,
 } from '../history/history.ts'
 import { addTo, keysIn } from './sorted.ts'
@@ -34,7 +35,6 @@ export interface Partition {
   readonly isAmbiguous: boolean
 }
 
-/** Groups with a leased key are omitted, because such keys are deleted without a request. */
 export function partitionsOf(operations: readonly Operation[]): readonly Partition[] {
   const relevant = operations.filter(
     (operation): operation is Transacted =>
@@ -48,15 +48,28 @@ export function partitionsOf(operations: readonly Operation[]): readonly Partiti
   for (const operation of relevant) addTo(byRoot, groups.rootOf(partsOf(operation)[0]?.key ?? ''), operation)
   const keysByRoot = new Map<string, string[]>()
   for (const key of groups.keys) addTo(keysByRoot, groups.rootOf(key), key)
-  return [...byRoot]
-    .filter(
-      ([, group]) => !group.some((operation) => putsOf(operation).some(({ lease }) => lease !== undefined)),
-    )
-    .map(([root, group]) => ({
-      keys: keysByRoot.get(root) ?? [],
-      completed: group.filter(isOk),
-      ...possibleWritesOf(group),
-    }))
+  return [...byRoot].map(([root, group]) => ({
+    keys: keysByRoot.get(root) ?? [],
+    completed: group.filter(isOk),
+    ...possibleWritesOf([...group, ...expiriesIn(group)]),
+  }))
+}
+
+/**
+ * A lease can end at any time after its first use, once, and takes its keys with it. That is a write with an
+ * unknown outcome. `leases.ts` checks its timing.
+ */
+function expiriesIn(group: readonly Transacted[]): readonly Transacted[] {
+  const uses = new Map<string, { readonly operation: Transacted; readonly key: string }[]>()
+  for (const operation of group)
+    for (const { key, lease } of putsOf(operation))
+      if (lease !== undefined) addTo(uses, lease, { operation, key })
+  return [...uses].flatMap(([lease, list]) => {
+    const keys = [...new Set(list.map(({ key }) => key))]
+    const request = steps(...keys.map((key) => ({ type: 'delete', key, lease }) as const))
+    const [first] = list.map(({ operation }) => operation).sort((a, b) => a.callMs - b.callMs)
+    return first ? { ...first, request, outcome: { type: 'unknown', code: 'lease' } as const } : []
+  })
 }
 
 /** Everything in a transaction that names keys. */

@@ -38,7 +38,10 @@ export interface Put {
   readonly isBlind?: boolean
 }
 
-export type Step = Get | Put | ({ readonly type: 'delete' } & Keys)
+/** With `lease`, it stands for an expiry: only keys that are attached to the lease are deleted. */
+type Delete = { readonly type: 'delete'; readonly lease?: string } & Keys
+
+export type Step = Get | Put | Delete
 
 /** Every linearizable read and write is a transaction; most have one step and no guard. */
 export interface Transaction {

@@ -1,4 +1,5 @@
 /** `skedia check --target api` against real processes. */
+import { readFileSync, writeFileSync } from 'node:fs'
 import t from 'tap'
 import { E2eCluster, parsed, testTimeoutMs } from '../e2e/cluster.ts'
 
@@ -31,12 +32,30 @@ void t.test(
       '--seed',
       '1',
       '--json',
+      '--report',
       '--runs',
       `${cluster.dir}/runs`,
     )
     t.equal(code, 0, `${stdout}${stderr}`)
     const { operations, faults } = parsed<Result>(stdout)
     t.ok(operations.ok > 20, `${operations.ok} requests were answered`)
+    const saved = `${cluster.dir}/runs/latest`
+    const replay = () => cluster.run(process.execPath, ['bin/skedia.js', 'replay', saved])
+    t.match(await replay(), { code: 0, stdout: /the recorded history was checked again/ })
+    t.match(
+      readFileSync(`${saved}/history.edn`, 'utf8'),
+      /:type :ok, :process \d+, :f :txn, :value \[.*\[:w /,
+    )
+    const history = readFileSync(`${saved}/operations.jsonl`, 'utf8')
+    writeFileSync(
+      `${saved}/operations.jsonl`,
+      history.replace(/("results":\[\[\{"key":"[^"]+","value":")/, '$19'),
+    )
+    t.match(
+      await replay(),
+      { code: 1, stdout: /linearizable/ },
+      'a read of a version that never existed is found',
+    )
     const hits = faults.slice(0, 6).map(({ fault, targets }) => `${fault.kind} ${targets[0]?.[0]}`)
     t.same(hits, ['kill a', 'kill c', 'kill s', 'pause a', 'pause c', 'pause s'])
     await cluster.waitFor('the namespaces of the check to be deleted', 120_000, async () => {

@@ -11,7 +11,9 @@ import type { Platform } from '../../platform/platform.ts'
 import { seededRandom, uuid } from '../../platform/random.ts'
 import { untilAborted } from '../../platform/signals.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
-import { type Violation, verdictOf } from '../checkers/verdict.ts'
+import { checkLinearizable } from '../checkers/linearizable.ts'
+import { mergeVerdicts, verdictOf, type Violation } from '../checkers/verdict.ts'
+import type { Operation } from '../history/history.ts'
 import type { RequestCounts, Run, Strike } from '../history/run.ts'
 import { findWork, monitorInvariants } from '../invariants/monitor.ts'
 import { type ApiBackend, isRefusal } from '../objects/api-backend.ts'
@@ -23,6 +25,7 @@ import { ownershipWorkload } from '../workloads/policies.ts'
 import { objectsWorkload } from '../workloads/requests.ts'
 import { Users } from '../workloads/users.ts'
 import { apiFamilies, injectApiFaults } from './api-faults.ts'
+import { ApiHistory } from './api-history.ts'
 import type { CheckPlan } from './run-check.ts'
 import type { ApiSubject } from './running-api.ts'
 import { StoreWitness } from './store-witness.ts'
@@ -53,11 +56,14 @@ class ApiCheck {
   readonly #witness: StoreWitness
   readonly #audit: Audit
   readonly #users: Users
+  readonly #history: ApiHistory
   readonly #tasks = new TaskGroup((error) => this.#doubts.push(messageOf(error)))
   readonly #violations: Violation[] = []
   readonly #doubts: string[] = []
   readonly #strikes: Strike[] = []
   readonly #counts = { ok: 0, failed: 0, unknown: 0, watches: 0 } satisfies RequestCounts
+  /** Empty if the log has ended early, since it then lacks writes that reads have seen. */
+  #operations: readonly Operation[] = []
 
   constructor(platform: CheckPlatform, subject: ApiSubject, plan: CheckPlan) {
     const { clock } = platform
@@ -70,6 +76,7 @@ class ApiCheck {
     this.#plan = plan
     this.#prefix = prefix
     this.#witness = witness
+    this.#history = new ApiHistory(clock)
     this.#audit = new Audit({
       objects,
       violate,
@@ -81,7 +88,7 @@ class ApiCheck {
       this.#audit.client(
         client,
         () => ({ author: 'user', process: `client ${index + 1}` }),
-        (backend) => this.#counting(backend),
+        (backend) => this.#history.recording(this.#counting(backend), `c${index + 1}`),
       )
     this.#users = new Users({
       platform,
@@ -106,15 +113,16 @@ class ApiCheck {
     await this.#cleanUp()
     for (const crash of await this.#subject.crashes()) this.#violate('processes', crash)
     if (this.#users.successCount === 0) this.#doubts.push('no action succeeded')
+    const operations = this.#operations
     return {
       title: this.#subject.title,
       command,
-      history: { operations: [], watches: [], startRevision, isShared: true, stalls: [] },
+      history: { operations, watches: [], startRevision, isShared: true, stalls: [] },
       checkOptions: {},
       requests: this.#counts,
       strikes: this.#strikes,
       samples: [],
-      verdict: verdictOf(this.#violations, this.#doubts),
+      verdict: mergeVerdicts([verdictOf(this.#violations, this.#doubts), checkLinearizable(operations)]),
       log: this.#subject.logLines(),
     }
   }
@@ -175,8 +183,9 @@ class ApiCheck {
     const lag = await this.#waitFor(setUpMsMax, () =>
       isCaughtUp() ? undefined : 'the watch of the store is behind',
     )
-    if (lag) this.#doubts.push(lag)
-    else finish()
+    if (lag) return void this.#doubts.push(lag)
+    finish()
+    this.#operations = this.#history.operations(this.#witness.objects)
   }
 
   /**

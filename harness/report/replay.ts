@@ -1,6 +1,7 @@
 /** Replays a saved run. */
 import { messageOf } from '../../platform/assert.ts'
 import { checkHistory, historyCheckers } from '../checkers/check-history.ts'
+import { checkLinearizable } from '../checkers/linearizable.ts'
 import { verdictOf } from '../checkers/verdict.ts'
 import type { Run } from '../history/run.ts'
 import type { LayerRunOptions } from '../sim/layer.ts'
@@ -29,9 +30,11 @@ export async function replayRun(kept: Run, options: Pick<LayerRunOptions, 'onSta
 }
 
 function recheck(kept: Run): Replay {
-  if (kept.requests)
-    return { run: kept, note: `a check of the API saves only its verdict; to repeat it:  ${kept.command}` }
-  const { violations, doubts } = checkHistory(kept.history, kept.checkOptions)
+  if (kept.requests && kept.history.operations.length === 0)
+    return { run: kept, note: `this check of the API saved only its verdict; to repeat it:  ${kept.command}` }
+  const { violations, doubts } = kept.requests
+    ? checkLinearizable(kept.history.operations)
+    : checkHistory(kept.history, kept.checkOptions)
   const observed = kept.verdict.violations.filter(({ checker }) => !historyCheckers.includes(checker))
   const verdict = verdictOf([...violations, ...observed], [...new Set([...doubts, ...kept.verdict.doubts])])
   return {

@@ -4,11 +4,13 @@
  *     run.json           everything but the two lists below
  *     operations.jsonl   one operation a line
  *     watches.jsonl      one watch a line
+ *     history.edn        the operations in Jepsen's format
  *     report.html
  */
 import { messageOf } from '../../platform/assert.ts'
 import type { Files } from '../../platform/files.ts'
 import type { Run } from '../history/run.ts'
+import { jepsenHistory } from './jepsen-history.ts'
 import { reportPage } from './report-page.ts'
 
 const format = 1
@@ -29,6 +31,7 @@ export function writeRun(files: Files, runsDir: string, name: string, run: Run):
   files.makeDirectory(directory)
   files.write(`${directory}/operations.jsonl`, lines(operations))
   files.write(`${directory}/watches.jsonl`, lines(watches))
+  files.write(`${directory}/history.edn`, jepsenHistory(operations))
   files.write(
     `${directory}/run.json`,
     `${JSON.stringify({ format, counts, ...run, history }, undefined, 1)}\n`,

@@ -1,0 +1,105 @@
+/**
+ * Records the requests for ConfigMaps as a history of registers, so that it can be saved and checked like
+ * that of a store. An object's value is its resourceVersion.
+ */
+import { configMaps } from '../../api/core/config-map.ts'
+import { valueAt } from '../../api/meta/json.ts'
+import { isNotFound } from '../../api/meta/status.ts'
+import type { ConfigMap } from '../../api/types.ts'
+import type { Clock } from '../../platform/clock.ts'
+import { type Entry, type Operation, steps, type Transaction } from '../history/history.ts'
+import type { ApiBackend, Collection, Write } from '../objects/api-backend.ts'
+import type { ObjectChange, ObjectLog } from '../objects/object-log.ts'
+
+type Call = Pick<Operation, 'client' | 'callMs' | 'returnMs'>
+type Recorded = Omit<Operation, 'id'>
+
+export class ApiHistory {
+  readonly #clock: Clock
+  readonly #reads: Recorded[] = []
+  readonly #writes = new Map<Write, Call & { readonly response?: unknown }>()
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  /** Only consistent reads are recorded. Lists and watches have checks of their own. */
+  recording(backend: ApiBackend, client: string): ApiBackend {
+    const now = () => this.#clock.monotonicMs()
+    return {
+      ...backend,
+      get: async (collection, name, options) => {
+        const [key, callMs] = [`${collection.namespace}/${name}`, now()]
+        const note = (found: readonly Entry[]): void => {
+          if (!isConfigMap(collection) || options.resourceVersion) return
+          const call = { client, callMs, returnMs: now() }
+          this.#reads.push(completed(call, steps({ type: 'get', key }), found))
+        }
+        const response = await backend.get(collection, name, options).catch((error: unknown) => {
+          if (isNotFound(error)) note([])
+          throw error
+        })
+        note([entryOf(key, versionOf(response))])
+        return response
+      },
+      write: async (write) => {
+        const callMs = now()
+        if (isConfigMap(write)) this.#writes.set(write, { client, callMs, returnMs: callMs })
+        const response = await backend.write(write)
+        if (isConfigMap(write)) this.#writes.set(write, { client, callMs, returnMs: now(), response })
+        return response
+      },
+    }
+  }
+
+  /**
+   * The log says which request made each change. A change that no single response accounts for, such as a
+   * controller's, is entered as a write with an unknown outcome.
+   */
+  operations(log: ObjectLog): readonly Operation[] {
+    const writes = log.changesOf(configMaps).map((change) => this.#writeOf(change))
+    return [...this.#reads, ...writes]
+      .sort((one, other) => one.callMs - other.callMs)
+      .map((operation, id) => ({ id, ...operation }))
+  }
+
+  #writeOf({ key, revision, before, after, causes, atMs }: ObjectChange<ConfigMap>): Recorded {
+    const step = after
+      ? ({ type: 'put', key, value: `${revision}`, isBlind: true } as const)
+      : ({ type: 'delete', key } as const)
+    const calls = causes.map((write) => this.#writes.get(write))
+    const [call] = calls
+    const isAcknowledged =
+      call?.response !== undefined && (!after || versionOf(call.response) === `${revision}`)
+    if (calls.length > 1 || !isAcknowledged) {
+      const callMs = Math.min(...(calls.length > 0 ? calls : [undefined]).map((one) => one?.callMs ?? 0))
+      const outcome = { type: 'unknown', code: 'not acknowledged' } as const
+      return { client: call?.client ?? 'others', callMs, returnMs: atMs, request: steps(step), outcome }
+    }
+    const expected = causes[0]?.verb === 'update' ? versionOf(causes[0].body) : ''
+    const request = { ...steps(step), guards: expected ? [{ key, value: expected }] : [] }
+    return completed(call, request, after ? [] : [entryOf(key, versionOf(before))])
+  }
+}
+
+function completed(
+  { client, callMs, returnMs }: Call,
+  request: Transaction,
+  found: readonly Entry[],
+): Recorded {
+  const outcome = { type: 'ok', revision: 0, succeeded: true, results: [found] } as const
+  return { client, callMs, returnMs, request, outcome }
+}
+
+function isConfigMap({ kind }: Collection): boolean {
+  return kind.storagePath === configMaps.storagePath
+}
+
+function versionOf(object: unknown): string {
+  const version = valueAt(object, ['metadata', 'resourceVersion'])
+  return typeof version === 'string' ? version : ''
+}
+
+function entryOf(key: string, value: string): Entry {
+  return { key, value, createRevision: 0, modRevision: Number(value), version: 0 }
+}
