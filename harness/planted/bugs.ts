@@ -1,4 +1,4 @@
-/** All planted bugs. Those that only remove or negate a guard are left to `mutants/`. */
+/** All planted bugs. `mutants/` generates many more, but no nightly run checks those. */
 import { operationsBugs } from './operations-bugs.ts'
 import type { Bug, Patch } from './patch.ts'
 import { planeBugs } from './plane-bugs.ts'

@@ -201,4 +201,28 @@ export const raftBugs: readonly Patch[] = [
     find: '|| oldest.lastIndex > index',
     replace: '',
   },
+  {
+    name: 'logs-are-compared-by-length-only',
+    file: 'raft/log.ts',
+    find: 'if (position.term !== this.lastTerm) return position.term > this.lastTerm',
+    replace: '',
+  },
+  {
+    name: 'a-leader-reads-without-a-quorum',
+    file: 'raft/read-index.ts',
+    find: 'if (isSoleVoter(state)) {',
+    replace: 'if (true) {',
+  },
+  {
+    name: 'an-old-terms-entry-is-committed-by-counting',
+    file: 'raft/replication.ts',
+    find: 'if (termOf(log, candidate) !== state.term) {',
+    replace: 'if (false) {',
+  },
+  {
+    name: 'corruption-is-treated-as-a-torn-tail',
+    file: 'raft/wal/recovery.ts',
+    find: 'if (follower !== undefined) {',
+    replace: 'if (false) {',
+  },
 ]

@@ -136,4 +136,22 @@ export const storeBugs: readonly Patch[] = [
     find: 'keys?.delete(key)',
     replace: '',
   },
+  {
+    name: 'a-read-does-not-wait-for-the-apply',
+    file: 'store/server/reads.ts',
+    find: 'this.#appliedIndex() >= result.index',
+    replace: 'true',
+  },
+  {
+    name: 'a-compacted-revision-is-read',
+    file: 'store/txn/read-range.ts',
+    find: 'revision > 0 && revision < mvcc.compactRevision',
+    replace: 'false',
+  },
+  {
+    name: 'progress-overtakes-events',
+    file: 'store/watch/watch-hub.ts',
+    find: 'if (watcher.isSynced) this.#sendProgress(watcher)',
+    replace: 'if (true) this.#sendProgress(watcher)',
+  },
 ]
