@@ -7,7 +7,7 @@ import { secrets } from '../api/core/secret.ts'
 import { serviceAccounts } from '../api/core/service-account.ts'
 import type { Secret, ServiceAccount } from '../api/persisted.ts'
 import { keyOf, splitKey } from '../client/index.ts'
-import { keyIdOf, signJwt } from '../platform/jwt.ts'
+import { accountTokenMethodOf, keyIdOf, signJwt } from '../platform/jwt.ts'
 import type { Controller, ControllerContext } from './framework/controller.ts'
 import { ignoreNotFound } from './framework/errors.ts'
 
@@ -97,12 +97,11 @@ async function reconcile(
   const account =
     cached ?? (accountName === '' ? undefined : await ignoreNotFound(accounts.get(accountName, { signal })))
   const { crypto } = context.platform
-  const sign = (claims: Readonly<Record<string, string>>) =>
-    signJwt(
-      crypto,
-      { method: 'RS256', privateKey, keyId: keyIdOf(crypto, crypto.publicKeyOf(privateKey)) },
-      claims,
-    )
+  const sign = (claims: Readonly<Record<string, string>>): string => {
+    const publicKey = crypto.publicKeyOf(privateKey)
+    const method = accountTokenMethodOf(crypto, publicKey)
+    return signJwt(crypto, { method, privateKey, keyId: keyIdOf(crypto, publicKey) }, claims)
+  }
   const action = planTokenSecret({ secret, account, rootCa: context.config.rootCa, sign })
   const resource = context.client.resource(secrets, namespace)
   const { uid, resourceVersion } = secret.metadata

@@ -21,6 +21,14 @@ export function keyIdOf(crypto: Pick<Crypto, 'digest'>, publicKey: string): stri
   return Buffer.from(crypto.digest(der)).toString('base64url')
 }
 
+/** The algorithms of ServiceAccount tokens. Each fits one type of key. */
+export const accountTokenMethods: readonly SignMethod[] = ['RS256', 'ES256', 'ES384', 'ES512']
+
+/** As in Kubernetes, the key decides the algorithm. envtest's key is ECDSA. */
+export function accountTokenMethodOf(crypto: Pick<Crypto, 'isKeyOf'>, publicKey: string): SignMethod {
+  return accountTokenMethods.find((method) => crypto.isKeyOf({ method, publicKey })) ?? 'RS256'
+}
+
 /**
  * Signs a token. The header has `kid` if the key has an id, as in Kubernetes, and otherwise `typ`, as in
  * etcd.

@@ -10,7 +10,15 @@ import type { KubeObject } from '../../api/kind.ts'
 import { isObject } from '../../api/meta/json.ts'
 import { type Clock, parseTime } from '../../platform/clock.ts'
 import type { Crypto } from '../../platform/crypto.ts'
-import { type Claims, keyIdOf, signJwt, verifyJwt } from '../../platform/jwt.ts'
+import type { SignMethod } from '../../platform/crypto.ts'
+import {
+  accountTokenMethodOf,
+  accountTokenMethods,
+  type Claims,
+  keyIdOf,
+  signJwt,
+  verifyJwt,
+} from '../../platform/jwt.ts'
 import { type Random, uuid } from '../../platform/random.ts'
 import type { TokenAuthenticator, TokenResult } from './authenticator.ts'
 import { serviceAccountUserName, type User } from './user.ts'
@@ -75,6 +83,7 @@ export class ServiceAccountTokens implements TokenAuthenticator {
   readonly #keys: TokenKeys
   readonly #objects: BoundObjects
   readonly #cache = new Map<string, { readonly verdict: TokenResult | undefined; readonly untilMs: number }>()
+  #method: SignMethod | undefined
   #keyId: string | undefined
 
   constructor(
@@ -115,9 +124,11 @@ export class ServiceAccountTokens implements TokenAuthenticator {
       nbf: now,
       sub: serviceAccountUserName(spec.namespace, spec.name),
     }
-    const key = { privateKey: this.#keys.privateKey, keyId: this.keyId() }
+    const { crypto } = this.#platform
+    const { privateKey } = this.#keys
+    this.#method ??= accountTokenMethodOf(crypto, crypto.publicKeyOf(privateKey))
     return {
-      token: signJwt(this.#platform.crypto, { ...key, method: 'RS256' }, claims),
+      token: signJwt(crypto, { privateKey, keyId: this.keyId(), method: this.#method }, claims),
       expiresMs: expires * 1000,
     }
   }
@@ -162,11 +173,10 @@ export class ServiceAccountTokens implements TokenAuthenticator {
   }
 
   async #verify(token: string, audiences: readonly string[]): Promise<TokenResult | undefined> {
-    const claims = verifyJwt(
-      this.#platform.crypto,
-      { method: 'RS256', publicKeys: this.#keys.publicKeys },
-      token,
-    )
+    const { publicKeys } = this.#keys
+    const claims = accountTokenMethods
+      .map((method) => verifyJwt(this.#platform.crypto, { method, publicKeys }, token))
+      .find((verified) => verified !== undefined)
     if (!claims) return undefined
     if (claims['iss'] === legacyIssuer) return await this.#verifyLegacy(claims, token, audiences)
     if (!this.#isTimely(claims) || claims['iss'] !== this.#keys.issuer) return undefined

@@ -62,11 +62,22 @@ export const deliberate: Readonly<Record<string, (mismatch: Mismatch) => boolean
     kind === 'PersistentVolume' &&
     upstream.startsWith('201') &&
     /invalid: spec\.flexVolume: Forbidden: may not specify more than 1/.test(skedia),
+  'shows a validating webhook the defaults that upstream adds when it reads the object back': ({
+    kind,
+    step,
+    path,
+  }) =>
+    step.verb === 'reviews' &&
+    /^(PersistentVolumeClaim 4\.NEW\.status\.phase$|Job 4\.NEW\.metadata\.labels\.)/.test(`${kind} ${path}`),
+  "drops an empty field of a custom resource's metadata before admission": ({ kind, step, path }) =>
+    step.verb === 'reviews' &&
+    kind === 'Thing' &&
+    /^\d\.NEW\.metadata\.(labels|annotations|finalizers|ownerReferences)$/.test(path),
+  'calls webhooks once for a deleted pod, and not again when it is terminating': ({ kind, step, path }) =>
+    step.verb === 'reviews' && kind === 'Pod' && /^\d\.OLD\.metadata\.(generation|deletion\w+)$/.test(path),
   'sets no legacy AppArmor annotations': ({ path, upstream }) =>
     (path + upstream).includes('container.apparmor.'),
   "rounds a RuntimeClass's overhead like a pod's": ({ path }) => /^\S*\.podFixed\./.test(path),
-  'deletes an unscheduled pod in one write': ({ kind, step, path }) =>
-    kind === 'Pod' && step.verb === 'watch' && /^\d+\.(MODIFIED|DELETED)/.test(path),
 }
 
 /** kube-apiserver compares the items of an atomic list as Go structs, where empty and nil differ. */

@@ -3,6 +3,7 @@ import { fieldOf, valueAt, withValueAt } from '../../api/meta/json.ts'
 import { patchTypes } from '../upstream/requests.ts'
 import type { Server } from '../upstream/servers.ts'
 import type { Reply } from '../upstream/trials.ts'
+import { AdmissionLog } from './admission-log.ts'
 import { type Observation, observe } from './observation.ts'
 import { edited, jsonPatchOf, patchOf, type Sequence, type Step } from './sequence.ts'
 import { type Target, targetOf } from './targets.ts'
@@ -25,6 +26,7 @@ const servedPollsMax = 600
 export class Player {
   readonly #server: Server
   readonly #prerequisites = new Map<string, Reply>()
+  #admissions: AdmissionLog | undefined
   #count = 0
 
   constructor(server: Server) {
@@ -55,6 +57,8 @@ export class Player {
     })
     const prepared = await this.prepare(subject)
     if (prepared.status !== 201) return [outcomeOf(prepared)]
+    if (steps.some(({ verb }) => verb === 'reviews'))
+      this.#admissions ??= await AdmissionLog.install(this.#server)
     this.#count += 1
     const name = `generated-${this.#count}`
     const object = withValueAt(target.object, ['metadata', 'name'], name)
@@ -67,6 +71,7 @@ export class Player {
     }
     const outcomes: Outcome[] = []
     for (const step of steps) {
+      if (step.verb !== 'reviews') this.#admissions?.take()
       const reply = await this.#send(run, step)
       if (fieldOf(reply.body, 'kind') === object.kind && step.verb !== 'delete') run.current = reply.body
       run.firstVersion ??= valueAt(run.current, ['metadata', 'resourceVersion'])
@@ -99,6 +104,8 @@ export class Player {
       case 'apply':
         if (!step.isPartial) return patch(edited(object, edits))
         return patch(withValueAt({ ...identity, ...patchOf(object, edits) }, ['metadata', 'name'], name))
+      case 'reviews':
+        return Promise.resolve({ status: 200, body: this.#admissions?.take(), warnings: [] })
       case 'delete':
         return send('DELETE', url)
       case 'list':

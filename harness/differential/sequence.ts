@@ -11,7 +11,18 @@ export interface Edit {
 }
 
 export interface Step {
-  readonly verb: 'create' | 'update' | 'merge' | 'strategic' | 'json' | 'apply' | 'delete' | 'list' | 'watch'
+  /** `reviews` sends nothing: its outcome is what the webhooks received during the step before it. */
+  readonly verb:
+    | 'reviews'
+    | 'create'
+    | 'update'
+    | 'merge'
+    | 'strategic'
+    | 'json'
+    | 'apply'
+    | 'delete'
+    | 'list'
+    | 'watch'
   readonly edits?: readonly Edit[]
   /** Follows the object's or the collection's URL: `/status?fieldManager=a`. */
   readonly suffix?: string

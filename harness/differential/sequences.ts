@@ -54,10 +54,19 @@ export function sequencesOf(subject: Sequence['subject']): fc.Arbitrary<Sequence
       { arbitrary: watch, weight: 1 },
     )
     const first = write(places, '', ['create', 'apply'], true)
+    // A watch takes a second upstream, so only some sequences end with the object's whole history.
+    const ending = fc.oneof(
+      { arbitrary: fc.constant<Step[]>([]), weight: 2 },
+      { arbitrary: fc.tuple(deletion, watch), weight: 1 },
+    )
     return fc
-      .tuple(first, fc.array(step, { maxLength: 7 }))
-      .map(([head, tail]) => ({ subject, steps: [head, ...tail] }))
+      .tuple(first, fc.array(step, { maxLength: 7 }), ending)
+      .map(([head, middle, end]) => ({ subject, steps: [head, ...middle, ...end].flatMap(withReviews) }))
   })
+}
+
+function withReviews(step: Step): readonly Step[] {
+  return step.verb === 'list' || step.verb === 'watch' ? [step] : [step, { verb: 'reviews' }]
 }
 
 function write(

@@ -3,6 +3,8 @@ import { tmpdir } from 'node:os'
 import { type Features, type KubernetesVersion, latestVersion, resolveFeatures } from '../../api/features.ts'
 import { ServerWorld } from '../../apiserver/server.fixture.ts'
 import { sleep } from '../../platform/clock.ts'
+import type { HttpHandler, Listener } from '../../platform/network.ts'
+import { createSelfSigned } from '../../platform/node/certificates.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import { findKubeApiserver, KubeApiserver } from '../e2e/kube-apiserver.ts'
@@ -14,6 +16,8 @@ export interface Server extends AsyncDisposable {
   /** For a watch, the response body is the entire stream as a string. */
   readonly send: Send
   readonly wait: (ms: number) => Promise<void>
+  /** Starts an HTTPS server that this server can call, and returns its `clientConfig`. */
+  readonly serve: (request: HttpHandler['request']) => Promise<{ url: string; caBundle: string }>
 }
 
 /** Both servers also serve the alpha version of the mutating policies, which is the only one in 1.33. */
@@ -41,6 +45,13 @@ export async function startSkedia(features: Features, ...disabledPlugins: string
       }
     },
     wait: (ms) => world.world.run(ms),
+    serve: async (request) => {
+      const [address, tls] = [{ host: 'webhook', port: 443 }, world.identity('webhook')]
+      await world.settle(
+        world.platformOn('webhook').network.listenHttp({ address, tls, handler: { request } }),
+      )
+      return { url: 'https://webhook:443', caBundle: btoa(tls.certificateAuthority) }
+    },
     [Symbol.asyncDispose]: () => world.close(),
   }
 }
@@ -68,8 +79,10 @@ export async function startUpstream(version: KubernetesVersion): Promise<Server>
     etcdUrls: [etcd.clientUrl(0)],
     flags,
   })
+  const listeners: Listener[] = []
   const close = async () => {
     await server.close()
+    for (const listener of listeners) await listener.close()
     await etcd.close()
   }
   try {
@@ -84,6 +97,23 @@ export async function startUpstream(version: KubernetesVersion): Promise<Server>
     send: (...request) =>
       server.request(...request).catch(() => ({ status: 0, body: undefined, warnings: [] })),
     wait: (ms) => sleep(platform.clock, ms),
+    serve: async (request) => {
+      const host = '127.0.0.1'
+      const own = await createSelfSigned({
+        commonName: 'webhook',
+        dnsNames: [],
+        ipAddresses: [host],
+        days: 1,
+      })
+      const tls = { ...own, certificateAuthority: own.certificate }
+      const listener = await platform.network.listenHttp({
+        address: { host, port: 0 },
+        tls,
+        handler: { request },
+      })
+      listeners.push(listener)
+      return { url: `https://${host}:${listener.address.port}`, caBundle: btoa(own.certificate) }
+    },
     [Symbol.asyncDispose]: close,
   }
 }

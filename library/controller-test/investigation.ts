@@ -5,25 +5,36 @@
 import type { Baseline } from './baseline.ts'
 import { groupOf, type Perturbation } from './perturbation.ts'
 import { haveCommonProblem } from './problems.ts'
-import { problemTitle, tally } from './report-text.ts'
+import { ignoreFlags, problemTitle, tally } from './report-text.ts'
 import type { TrialResult } from './trial.ts'
 
-const shrinkRunsMax = 24
+type Run = readonly Perturbation[]
+
+const shrinkRunsMax = 12
 
 /** Returns the confirming run, or the reason for doubt. */
 export async function investigate(baseline: Baseline, failed: TrialResult): Promise<TrialResult | string> {
   const title = titleOf(baseline, failed)
-  const smallest = await shrink(baseline, failed)
   // An invariant is checked on actual states, so its violation does not depend on waiting long enough.
-  const confirmed =
-    smallest.problems[0]?.type === 'invariant'
-      ? smallest
-      : await reproduce(baseline, [smallest, smallest, failed])
-  if (confirmed === undefined)
-    return `seen but not reproduced: ${title}, with ${smallest.injected.map(({ id }) => id).join(',') || 'no faults'}`
-  if (confirmed.problems[0]?.type !== 'invariant' && (await baseline.explains(confirmed)))
-    return `fault-free runs disagree (${title}); raise the settle time, or ignore what varies`
+  const isCertain = failed.problems[0]?.type === 'invariant'
+  const smallest = await shrink(baseline, failed, promisingSubsets)
+  let confirmed = isCertain ? smallest : await reproduce(baseline, [smallest, smallest, failed])
+  if (confirmed === undefined) {
+    const ids = smallest.injected.map(({ id }) => id).join(',') || 'no faults'
+    return `seen but not reproduced: ${title}, with ${ids}${timingAdvice(baseline, failed)}`
+  }
+  // Leaving out one fault at a time takes many runs, which only a reproducible failure deserves.
+  const minimal = await shrink(baseline, confirmed, allButOne)
+  if (minimal !== confirmed)
+    confirmed = isCertain ? minimal : ((await reproduce(baseline, [minimal])) ?? confirmed)
+  if (!isCertain && (await baseline.explains(confirmed)))
+    return `fault-free runs disagree (${title}); raise the settle time${timingAdvice(baseline, failed)}`
   return confirmed
+}
+
+export function timingAdvice(baseline: Baseline, failed: TrialResult): string {
+  const flags = ignoreFlags(baseline.findingOf(failed))
+  return flags && `; if this depends on the time, add ${flags}`
 }
 
 export function titleOf(baseline: Baseline, failed: TrialResult): string {
@@ -38,22 +49,28 @@ async function reproduce(
   baseline: Baseline,
   attempts: readonly TrialResult[],
 ): Promise<TrialResult | undefined> {
-  for (const { injected, steps } of attempts) {
+  for (const { injected, steps, problems } of attempts) {
     const result = await baseline.perturb(`confirming ${labelOf(injected)}`, injected, {
       lastStep: steps.length - 1,
     })
-    if (result.problems.length > 0) return result
+    if (haveCommonProblem(result.problems, problems.slice(0, 1))) return result
   }
   return undefined
 }
 
 /** Delta debugging. These runs wait only briefly for a recovery, because the outcome is confirmed later. */
-async function shrink(baseline: Baseline, failed: TrialResult): Promise<TrialResult> {
+async function shrink(
+  baseline: Baseline,
+  failed: TrialResult,
+  subsetsOf: (result: TrialResult) => readonly Run[],
+): Promise<TrialResult> {
   const tried = new Set<string>()
   const keyOf = (subset: readonly Perturbation[]): string => subset.map(({ id }) => id).join()
   let smallest = failed
   while (tried.size < shrinkRunsMax) {
-    const subset = subsetsOf(smallest).find((one) => !tried.has(keyOf(one)))
+    const subset = subsetsOf(smallest).find(
+      (one) => one.length > 0 && one.length < smallest.injected.length && !tried.has(keyOf(one)),
+    )
     if (subset === undefined) break
     tried.add(keyOf(subset))
     const plan = { recoveryMs: baseline.config.settleMs, lastStep: smallest.steps.length - 1 }
@@ -63,13 +80,14 @@ async function shrink(baseline: Baseline, failed: TrialResult): Promise<TrialRes
   return smallest
 }
 
-/** Proper subsets, the most promising first: the failing step's, both halves, and all but one. */
-function subsetsOf({ injected, steps }: TrialResult): readonly (readonly Perturbation[])[] {
+/** The faults of the failing step, and both halves. */
+function promisingSubsets({ injected, steps }: TrialResult): readonly Run[] {
   const half = Math.ceil(injected.length / 2)
-  return [
-    injected.filter(({ step }) => step === steps.length - 1),
-    injected.slice(0, half),
-    injected.slice(half),
-    ...injected.map((omitted) => injected.filter((one) => one !== omitted)),
-  ].filter(({ length }) => length > 0 && length < injected.length)
+  const ofLastStep = injected.filter(({ step }) => step === steps.length - 1)
+  return [ofLastStep, injected.slice(0, half), injected.slice(half)]
+}
+
+function allButOne({ injected }: TrialResult): readonly Run[] {
+  // Both halves of two have been tried.
+  return injected.length <= 2 ? [] : injected.map((omitted) => injected.filter((one) => one !== omitted))
 }

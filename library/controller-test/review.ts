@@ -9,6 +9,8 @@ export interface Review {
   readonly doubts: readonly string[]
   readonly notes: readonly string[]
   readonly hasWrites: boolean
+  /** The controller cannot reach its pods, so its work stays unfinished. */
+  readonly lacksStub: boolean
 }
 
 export function reviewOf(baseline: Baseline): Review {
@@ -30,12 +32,13 @@ export function reviewOf(baseline: Baseline): Review {
   const requests = trace.flatMap((entry) => (entry.type === 'request' ? [entry.request] : []))
   for (const { verb, resource, url } of requests.filter(({ status }) => status === 403))
     notes.push(`the controller was forbidden to ${verb} ${resource || url}`)
-  notes.push(...missingThings(outputOf(trace)))
+  const missing = missingThings(outputOf(trace))
+  notes.push(...missing)
   const hasWrites = steps.some(({ writes }) => writes.length > 0)
   if (!hasWrites) doubts.push('the controller wrote nothing during the scenario, so nothing was tested')
   else if (baseline.config.samples && steps.slice(1).every(({ writes }) => writes.length === 0))
     doubts.push('the controller did not react to the samples, so only its startup was tested')
   if (!hasWrites && requests.some(({ resource }) => resource === 'leases'))
     notes.push('the controller uses leader election; check that no other process holds its Lease')
-  return { lines, doubts, notes, hasWrites }
+  return { lines, doubts, notes, hasWrites, lacksStub: missing.some((text) => text.includes('--stub')) }
 }

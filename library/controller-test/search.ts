@@ -6,7 +6,7 @@ import { Baseline, seeds, throwIfStepFailed } from './baseline.ts'
 import { type Config, withStartup } from './config.ts'
 import { Convergence } from './convergence.ts'
 import { coverageOf } from './coverage.ts'
-import { investigate, labelOf, titleOf } from './investigation.ts'
+import { investigate, labelOf, timingAdvice, titleOf } from './investigation.ts'
 import { pack, type Perturbation, parsePerturbation, perturbationKinds, planRuns } from './perturbation.ts'
 import { haveCommonProblem, KnownProblems } from './problems.ts'
 import { plural, problemTitle, tally } from './report-text.ts'
@@ -115,12 +115,12 @@ class Search {
       const outline = this.#outline
       return this.#add(outline ? withSteps(finding, outline) : finding)
     }
-    const { lines, doubts, notes, hasWrites } = reviewOf(this.#baseline)
+    const { lines, doubts, notes, hasWrites, lacksStub } = reviewOf(this.#baseline)
     for (const text of lines) this.#report({ text })
     for (const doubt of doubts) this.#doubts.add(doubt)
     for (const note of notes) this.#notes.add(note)
     if (!hasWrites) return
-    if (!only && (shard?.index ?? 1) === 1) await this.#checkConvergence()
+    if (!only && (shard?.index ?? 1) === 1) await this.#checkConvergence(lacksStub)
     await this.#explore()
   }
 
@@ -165,8 +165,12 @@ class Search {
   }
 
   /** Each round gets past the findings of the rounds before it. */
-  async #checkConvergence(): Promise<void> {
+  async #checkConvergence(lacksStub: boolean): Promise<void> {
     const convergence = new Convergence(this.#baseline)
+    if (convergence.isWanted && lacksStub)
+      return void this.#notes.add(
+        'paths and recovery were not checked, because the controller cannot reach its pods',
+      )
     while (convergence.isWanted) {
       const failed = await convergence.check('checking that states do not depend on their history')
       if (failed.doubt) this.#doubts.add(`without faults, ${failed.doubt}`)
@@ -176,8 +180,10 @@ class Search {
       this.#unconfirmed.add(title)
       const again = await convergence.check('confirming', failed.steps.length - 1)
       this.#unconfirmed.delete(title)
-      if (!haveCommonProblem(again.problems, failed.problems))
-        return void this.#doubts.add(`seen but not reproduced: ${title}, with no faults`)
+      if (!haveCommonProblem(again.problems, failed.problems.slice(0, 1)))
+        return void this.#doubts.add(
+          `seen but not reproduced: ${title}, with no faults${timingAdvice(this.#baseline, failed)}`,
+        )
       await this.#shrinkAndAdd(convergence.findingOf(again))
     }
   }
