@@ -61,7 +61,7 @@ export const examples: readonly (readonly [line: string, meaning: string])[] = [
   ['skedia status -o json | jq -r .leader', "print the leader's name"],
   ['skedia store --data-dir data', 'one member for etcdctl, on localhost:2379'],
   [
-    'skedia test-controller --manifests config/crd/bases --scenario steps -- ./bin/manager',
+    'skedia test-controller --manifests config/default --samples config/samples -- ./bin/manager',
     'test a kubebuilder operator',
   ],
   ['skedia token --role control-plane --ttl 15m', 'invite another control-plane machine'],

@@ -109,9 +109,7 @@ export class Runner {
         sandbox.attach(kubeconfig)
         controller.launchOf = (command) => standIn?.launch(command) ?? sandbox.launch({ command })
       }
-      const ports = new Set(
-        project?.routes.flatMap(({ targetPort }) => sandbox?.hostPortOf(targetPort) ?? []),
-      )
+      const ports = project?.webhookPorts.map((port) => sandbox?.hostPortOf(port) ?? port) ?? []
       const realClocks = config.cluster.isolation === 'sim' ? [] : [createNodeClock()]
       const parts: MonitorParts = {
         proxy: connection.proxy,
@@ -122,7 +120,7 @@ export class Runner {
           if (/^(Secret|ConfigMap)$/.test(kind) && metadata.namespace === pod?.metadata.namespace)
             standIn?.refresh()
         },
-        isServing: async () => (await Promise.all(Array.from(ports, acceptsTls))).every(Boolean),
+        isServing: async () => (await Promise.all(ports.map(acceptsTls))).every(Boolean),
         sleep: (ms) => backend.track(sleepOnAll([backend.platform.clock, ...realClocks], ms)),
       }
       return await new Trial(config, plan, parts).run(cluster)

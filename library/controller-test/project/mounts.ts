@@ -30,7 +30,7 @@ export function mountsOf({ workload: { template, container }, routes, certificat
     return existsSync(path) && !path.startsWith('/tmp/') ? [] : [{ path, isFile: false, files: () => ({}) }]
   })
   const defaults: Mount[] = [{ path: accountPath, isFile: false, files: ({ account }) => account }]
-  if (routes.length > 0)
+  if (webhookPorts.length > 0)
     defaults.push({ path: certificatePath, isFile: false, files: () => certificateFiles })
   return [...defaults.filter(({ path }) => !mounts.some((mount) => mount.path === path)), ...mounts]
 }

@@ -10,8 +10,10 @@ export interface Project {
   readonly objects: readonly NamedObject[]
   /** Applied once the controller's pod exists, because they may intercept its creation. */
   readonly webhookConfigurations: readonly NamedObject[]
-  /** The Service ports that the apiserver calls. */
+  /** All Service ports that lead to the pod. The controller may register webhooks for them itself. */
   readonly routes: readonly Route[]
+  /** The program's ports that the manifests' webhooks lead to. */
+  readonly webhookPorts: readonly number[]
   readonly certificateFiles: Readonly<Record<string, string>>
   readonly notes: readonly string[]
 }
@@ -39,7 +41,8 @@ export async function projectOf(workload: Workload, given: readonly NamedObject[
     workload,
     objects: objects.filter((object) => !isLate(object)),
     webhookConfigurations: objects.filter(isLate),
-    routes: [...new Set(targets.flatMap((target) => routeOf(target, allRoutes) ?? []))],
+    routes: allRoutes,
+    webhookPorts: [...new Set(targets.flatMap((target) => routeOf(target, allRoutes)?.targetPort ?? []))],
     certificateFiles: certified.files,
     notes: [
       ...skipped.map(({ kind, metadata }) => `${kind} ${metadata.name} was not applied: its CRD is missing`),

@@ -41,7 +41,7 @@ export function placeholderPod(cluster: Cluster, { workload }: Project): Promise
   })
 }
 
-/** Makes the apiserver call the program for the Services of webhooks. */
+/** Makes the apiserver call the program for the pod's Services. */
 export async function redirectServices(
   { client }: Cluster,
   { routes }: Project,
