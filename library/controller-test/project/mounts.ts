@@ -20,7 +20,11 @@ const accountPath = '/var/run/secrets/kubernetes.io/serviceaccount'
 /** controller-runtime's default. */
 const certificatePath = '/tmp/k8s-webhook-server/serving-certs'
 
-export function mountsOf({ workload: { template, container }, routes, certificateFiles }: Project): Mount[] {
+export function mountsOf({
+  workload: { template, container },
+  webhookPorts,
+  certificateFiles,
+}: Project): Mount[] {
   const mounts = (container.volumeMounts ?? []).flatMap(({ name, mountPath, subPath }): Mount[] => {
     const volume = template.spec?.volumes?.find((one) => one.name === name)
     const path = normalize(`/${mountPath}/.`)
