@@ -16,7 +16,7 @@ import { chooseOutline, endsWithItsJobs } from './samples/generate.ts'
 import { changeText, type Outline, stepFiles } from './samples/outline.ts'
 import { shrinkOutline, withSteps } from './samples/shrink.ts'
 import { type Step, stepsOfFiles } from './scenario.ts'
-import type { TrialResult } from './trial.ts'
+import type { TrialPlan, TrialResult } from './trial.ts'
 import type { ControllerTestProgress, ControllerTestReport, Finding } from './types.ts'
 
 type Run = readonly Perturbation[]
@@ -138,7 +138,10 @@ class Search {
         },
       }
       const steps = withStartup(stepsOfFiles(stepFiles({ ...outline, holdsJobs }))).slice(0, 2)
-      return runner.run('choosing changes to the samples', [...steps, choose], { seed: seeds.perturbed })
+      // Dry runs leave nothing to wait for.
+      const oracle: TrialPlan['oracle'] = (step) =>
+        step < steps.length ? undefined : { compare: () => [], withoutKnown: () => [], watched: new Set() }
+      return runner.run('choosing changes to the samples', [...steps, choose], { seed: seeds.perturbed, oracle })
     }
     let result = await probe(false)
     if (endsWithItsJobs(result.steps[1]?.snapshot)) {

@@ -1,6 +1,7 @@
 /** Carries TCP connections across the border of a network namespace, through Unix sockets. */
 import { once } from 'node:events'
 import { connect, createServer, type Server, type Socket } from 'node:net'
+import { setTimeout as pause } from 'node:timers/promises'
 
 export type Endpoint = { readonly path: string } | { readonly host: string; readonly port: number }
 
@@ -12,18 +13,33 @@ export interface Relay {
 
 const options = { allowHalfOpen: true, noDelay: true }
 
-/** A connection is closed if its target refuses it. */
-export async function openRelay(from: Endpoint, target: () => Endpoint): Promise<Relay> {
+const retryMs = 25
+
+/**
+ * A connection is closed if its target refuses it for longer than `patienceMs`. Waiting for a restarting
+ * webhook server keeps the built-in controllers from backing off, which would look like the controller's bug.
+ */
+export async function openRelay(from: Endpoint, target: () => Endpoint, patienceMs = 0): Promise<Relay> {
   const clients = new Set<Socket>()
+  const forward = async (client: Socket): Promise<void> => {
+    for (let waitedMs = 0; waitedMs <= patienceMs && !client.destroyed; waitedMs += retryMs) {
+      const other = connect({ ...target(), ...options })
+      if (await once(other, 'connect').catch(() => undefined)) {
+        other
+          .on('error', () => client.destroy())
+          .pipe(client)
+          .pipe(other)
+        if (client.destroyed) other.destroy()
+        return void client.once('close', () => other.destroySoon())
+      }
+      await pause(retryMs, undefined, { ref: false })
+    }
+    client.destroy()
+  }
   const server: Server = createServer(options, (client) => {
-    const other = connect({ ...target(), ...options })
     clients.add(client)
-    client.on('error', () => {}).pipe(other)
-    other.on('error', () => client.destroy()).pipe(client)
-    client.once('close', () => {
-      clients.delete(client)
-      other.destroySoon()
-    })
+    client.on('error', () => {}).once('close', () => clients.delete(client))
+    void forward(client)
   })
   await once(server.listen(from), 'listening')
   const address = server.address()

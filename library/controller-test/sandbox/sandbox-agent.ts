@@ -8,7 +8,7 @@ import { watchParent } from '../../../platform/node/parent.ts'
 import { type Endpoint, openRelay } from './relay.ts'
 
 export interface AgentConfig {
-  readonly relays: readonly { readonly from: Endpoint; readonly to: Endpoint }[]
+  readonly relays: readonly { readonly from: Endpoint; readonly to: Endpoint; readonly patienceMs?: number }[]
   /** Resolves every name to this namespace, where the stubs listen. */
   readonly servesDns: boolean
 }
@@ -17,7 +17,7 @@ const { relays, servesDns } = trusted<AgentConfig>(JSON.parse(readFileSync(3, 'u
 watchParent(() => process.kill(process.pid, 'SIGKILL'))
 // Without relays, nothing else would keep the process alive.
 process.stdin.ref()
-for (const { from, to } of relays) await openRelay(from, () => to)
+for (const { from, to, patienceMs } of relays) await openRelay(from, () => to, patienceMs)
 if (servesDns) {
   const socket = createSocket('udp4', (query, from) => socket.send(answer(query), from.port, from.address))
   await once(socket.bind(53, '127.0.0.1'), 'listening')

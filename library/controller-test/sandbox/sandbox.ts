@@ -30,6 +30,8 @@ const loopback = '127.0.0.1'
 /** Unlikely to be one of the program's own. */
 const innerApiPort = 16_443
 const resolverFile = { path: '/etc/resolv.conf', isFile: true }
+/** A webhook call's default timeout. */
+const restartMsMax = 10_000
 const probeTimeoutMs = 30_000
 
 /** Why this machine offers no namespaces, or undefined if it does. */
@@ -130,6 +132,8 @@ export class Sandbox {
       mkdirSync(isFile ? dirname(source) : source, { recursive: true })
       if (isFile) writeFileSync(source, path === resolverFile.path ? `nameserver ${loopback}\n` : '')
     }
+    for (const port of this.#hasNetwork ? [] : new Set(this.#options.servedPorts))
+      await this.#serve(port, { host: loopback, port }, restartMsMax)
     if (!this.hasMounts) return
     const root = join(this.#directory, 'root')
     mkdirSync(root)
@@ -158,12 +162,16 @@ export class Sandbox {
     }
     for (const port of new Set(servedPorts)) {
       const from = socket(`in-${port}`)
-      const relay = await openRelay({ host: loopback, port: 0 }, () => from)
-      this.#relays.push(relay)
-      this.#hostPorts.set(port, relay.port)
-      inner.push({ from, to: { host: loopback, port } })
+      await this.#serve(port, from)
+      inner.push({ from, to: { host: loopback, port }, patienceMs: restartMsMax })
     }
     return inner
+  }
+
+  async #serve(port: number, target: Endpoint, patienceMs?: number): Promise<void> {
+    const relay = await openRelay({ host: loopback, port: 0 }, () => target, patienceMs)
+    this.#relays.push(relay)
+    this.#hostPorts.set(port, relay.port)
   }
 
   async #spawnAgent(script: readonly string[], config: AgentConfig): Promise<void> {
