@@ -162,14 +162,15 @@ async function run(shell: Shell, program: readonly string[], flags: Flags): Prom
   }
   const replays = new Map<Finding, string>()
   const replay = (finding: Finding): string => replays.get(finding) ?? ''
-  const onResult = ({ text, finding, steps }: Result): string => {
+  // A replay of saved steps needs the flags that --samples implied.
+  const implied = config.project && !flags.deployment ? ['--deployment', config.project.workload.name] : []
+  const onResult = ({ text, finding, steps, settleMs }: Result): string => {
+    if (settleMs) implied.push('--settle', `${settleMs / 1000}s`)
     if (steps && flags.saveSteps !== undefined) saveSteps(flags.saveSteps, steps)
     if (finding === undefined) return `   ${text}\n`
     const scenario = `${directory}/steps-${replays.size + 1}`
-    const deployment =
-      config.project && !flags.deployment ? ['--deployment', config.project.workload.name] : []
     if (finding.steps) saveSteps(scenario, finding.steps)
-    const extra = finding.steps ? ['--scenario', scenario, ...deployment] : []
+    const extra = finding.steps ? ['--scenario', scenario, ...implied] : []
     replays.set(finding, replayCommand(shell.args, program, finding, extra))
     return `\n${findingText(finding)}   replay  ${replay(finding)}\n\n`
   }

@@ -94,7 +94,7 @@ export class Baseline {
     const control = await this.#run('checking that it does not happen without faults', {
       seed: seeds.control,
       lastStep,
-      lingers: true,
+      lingersIn: lastStep,
       oracle,
     })
     if (control.problems.length > 0 || control.doubt) return true
@@ -143,7 +143,7 @@ export class Baseline {
   }
 
   #run(text: string, plan: TrialPlan): Promise<TrialResult> {
-    return this.runner.run(text, this.config.steps, plan)
+    return this.runner.run(text, this.config, plan)
   }
 }
 

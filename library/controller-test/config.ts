@@ -24,6 +24,7 @@ export interface Config extends Options {
   readonly project: Project | undefined
   readonly notes: readonly string[]
   readonly cluster: Settings
+  readonly hasDefaultTimes: boolean
   readonly settleMs: number
   readonly recoveryMs: number
   readonly timeoutMs: number
@@ -109,6 +110,7 @@ export async function configOf(options: Options): Promise<Config> {
       defaultAnnotations: options.pods === undefined ? undefined : readPodRules(options.pods),
       controllers: ['*', ...disableControllers.map((name) => `-${builtIn.get(shortName(name))}`)],
     },
+    hasDefaultTimes: options.settleMs === undefined && options.recoveryMs === undefined,
     settleMs,
     recoveryMs,
     timeoutMs,

@@ -5,9 +5,10 @@
 import { deepEqual } from '../../api/meta/json.ts'
 import { type Baseline, seeds, throwIfStepFailed } from './baseline.ts'
 import { Expectation } from './expectation.ts'
+import { haveCommonProblem } from './problems.ts'
 import type { Snapshot } from './snapshot.ts'
 import type { Oracle, TrialResult } from './trial.ts'
-import type { Finding } from './types.ts'
+import type { Finding, Problem } from './types.ts'
 
 /** Kubernetes keeps these on purpose after a change. */
 const historicKinds = /^(ControllerRevision|ReplicaSet|PersistentVolume|PersistentVolumeClaim) /
@@ -21,6 +22,7 @@ export const notComparedAcrossPaths =
 export class Convergence {
   readonly #baseline: Baseline
   readonly #expectations = new Map<number, Expectation>()
+  readonly #lingered = new Set<number>()
 
   constructor(baseline: Baseline) {
     this.#baseline = baseline
@@ -37,12 +39,30 @@ export class Convergence {
     for (const [index, { converges }] of steps.entries())
       if (converges && !this.#expectations.has(index))
         this.#expectations.set(index, await this.#record(index))
-    const result = await runner.run(label, steps, {
-      seed: seeds.perturbed,
-      oracle: (step) => this.#oracle(step),
-    })
+    const result = await runner.run(
+      label,
+      { ...config, steps },
+      {
+        seed: seeds.perturbed,
+        oracle: (step) => this.#oracle(step),
+      },
+    )
     throwIfStepFailed(result)
     return result
+  }
+
+  /**
+   * Records the failing step alone once more, waiting as long as the failing run did. Returns whether that
+   * explains the failure, as it does for a controller that is merely slow.
+   */
+  async explains({ steps, problems }: TrialResult): Promise<boolean> {
+    const index = steps.length - 1
+    if (!this.#expectations.has(index) || this.#lingered.has(index)) return false
+    const expectation = await this.#record(index, 1)
+    this.#expectations.set(index, expectation)
+    this.#lingered.add(index)
+    const remaining = steps.slice(-1).flatMap(({ snapshot }) => expectation.compare(withoutHistory(snapshot)))
+    return !haveCommonProblem(remaining, problems.slice(0, 1))
   }
 
   findingOf(result: TrialResult): Finding {
@@ -60,28 +80,33 @@ export class Convergence {
     const expectation = this.#expectations.get(step)
     const reference = baseline.references[0]?.steps[step] && baseline.oracle(step)
     if (expectation === undefined) return reference
+    // Until the step has had its usual effects, it ends only when the controller is idle.
+    let pending: readonly Problem[] = []
     return {
       watched: new Set(),
-      withoutKnown: (problems) => baseline.known.withoutHarmless(problems),
+      withoutKnown: (problems) => (problems === pending ? [] : baseline.known.withoutHarmless(problems)),
       compare: (snapshot) => {
         const problems = expectation.compare(withoutHistory(snapshot))
-        // The step must also have had its usual effects, or it would end before the controller has acted.
-        return problems.length > 0 ? problems : (reference?.compare(snapshot) ?? [])
+        if (problems.length > 0) return problems
+        pending = reference?.compare(snapshot) ?? []
+        return pending
       },
     }
   }
 
-  async #record(index: number): Promise<Expectation> {
+  async #record(index: number, lingersIn?: number): Promise<Expectation> {
     const { config, runner, references } = this.#baseline
     const steps = config.steps.filter((_, at) => at === 0 || at === index)
     const [, step] = steps
     const isLikeFirst = step?.objects !== undefined && deepEqual(step.objects, config.steps[1]?.objects)
     const oracle = (at: number): Oracle | undefined => (at === 0 ? this.#baseline.oracle(0) : undefined)
     const runs =
-      isLikeFirst && references[0]?.steps[1]
+      isLikeFirst && lingersIn === undefined && references[0]?.steps[1]
         ? references
         : await Promise.all(
-            seeds.references.map((seed) => runner.run(`${step?.name} alone`, steps, { seed, oracle })),
+            seeds.references.map((seed) =>
+              runner.run(`${step?.name} alone`, { ...config, steps }, { seed, oracle, lingersIn }),
+            ),
           )
     for (const run of runs) throwIfStepFailed(run)
     const snapshots = runs.flatMap((run) => (run.doubt ? [] : (run.steps[1]?.snapshot ?? [])))

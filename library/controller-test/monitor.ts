@@ -37,6 +37,8 @@ export interface MonitorParts {
 export interface StepRecord extends StepActivity {
   /** The revision just before the controller's first write: it has seen the step but not reacted yet. */
   viewRevision?: number
+  /** The longest time after which the controller sent a request although nothing had happened. */
+  pauseMs: number
   /** The reasons for which the controller exited by itself. */
   readonly exits: string[]
   /** How often each object changed, and what changed last. */
@@ -58,6 +60,8 @@ export class Monitor {
   readonly #deleteRequests = new Set<string>()
   readonly #idsByUid = new Map<string | undefined, string>()
   #isIdle = false
+  /** Idle time since the controller's last request, apart from bookkeeping. */
+  #silentMs = 0
   #snapshot: Snapshot | undefined
 
   constructor(parts: MonitorParts) {
@@ -115,6 +119,7 @@ export class Monitor {
     if (wasIdle && this.#isIdle) {
       this.quietMs += elapsedMs
       this.stableMs += elapsedMs
+      this.#silentMs += elapsedMs
     }
     return elapsedMs
   }
@@ -159,6 +164,10 @@ export class Monitor {
     const { verb, resource, url } = request
     this.isConnected = true
     this.#append({ type: 'request', request })
+    if (!isBookkeeping(resource) && !request.isLock && verb !== 'watch') {
+      this.step.pauseMs = Math.max(this.step.pauseMs, Math.min(this.#silentMs, this.quietMs))
+      this.#silentMs = 0
+    }
     const key = `${verb} ${isBookkeeping(resource) ? resource : url.split('?')[0]}`
     if (!this.#seenRequests.has(key)) this.markActive()
     this.#seenRequests.add(key)
@@ -196,7 +205,7 @@ export class Monitor {
 }
 
 function newStep(): StepRecord {
-  return { writes: [], events: [], acceptsStaleLists: false, exits: [], churn: new Map() }
+  return { writes: [], events: [], acceptsStaleLists: false, pauseMs: 0, exits: [], churn: new Map() }
 }
 
 function podDelaysMs(pod: Pod): readonly number[] {

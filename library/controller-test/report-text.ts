@@ -94,7 +94,11 @@ export function isFault(entry: TraceEntry): boolean {
 }
 
 function writesAroundFault(trace: readonly TraceEntry[]): readonly string[] {
-  const entries = trace.filter((entry) => isWrite(entry) || entry.type === 'fault' || entry.type === 'step')
+  const isFutile = (entry: TraceEntry): boolean =>
+    entry.type === 'request' && entry.request.verb === 'delete' && entry.request.status === 404
+  const entries = trace.filter(
+    (entry) => (isWrite(entry) && !isFutile(entry)) || entry.type === 'fault' || entry.type === 'step',
+  )
   const fault = entries.findIndex(isFault)
   const step = entries.findLastIndex(({ type }, index) => type === 'step' && index < fault)
   return entries.slice(fault === -1 ? -shownMax.trace : Math.max(step, fault - 3, 0)).map((entry) => {

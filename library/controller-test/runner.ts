@@ -18,7 +18,6 @@ import { combinePodRules } from './pod-rules.ts'
 import { type Mount, mountsOf } from './project/mounts.ts'
 import { placeholderPod, redirectServices, StandIn } from './project/stand-in.ts'
 import { namespaceProblem, Sandbox, type SandboxOptions } from './sandbox/sandbox.ts'
-import type { Step } from './scenario.ts'
 import { Normalizer } from './snapshot.ts'
 import { Trial, type TrialPlan, type TrialResult } from './trial.ts'
 
@@ -54,7 +53,11 @@ export class Runner {
   }
 
   /** @throws Error if the cluster or the controller does not start */
-  run(text: string, steps: readonly Step[], plan: TrialPlan): Promise<TrialResult> {
+  run(
+    text: string,
+    { steps, settleMs, recoveryMs }: Pick<Config, 'steps' | 'settleMs' | 'recoveryMs'>,
+    plan: TrialPlan,
+  ): Promise<TrialResult> {
     const { signal, onProgress } = this.#config
     const run = this.#permits.run(async () => {
       signal?.throwIfAborted()
@@ -63,7 +66,7 @@ export class Runner {
       const options = this.placement.sandbox
       const sandbox = options && (this.#idle.pop() ?? (await Sandbox.open(options)))
       try {
-        return await this.#runIn(sandbox, { ...this.#config, steps }, plan)
+        return await this.#runIn(sandbox, { ...this.#config, steps, settleMs, recoveryMs }, plan)
       } finally {
         if (sandbox) this.#idle.push(sandbox)
       }

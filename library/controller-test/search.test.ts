@@ -3,6 +3,7 @@ import { lockAnnotation } from '../clients/fault-proxy.ts'
 import {
   type ControllerContext,
   type ControllerProgram,
+  type ControllerTestProgress,
   keyOf,
   type Resource,
   resources,
@@ -184,6 +185,28 @@ t.test(
     t.match(await testController({ ...options, timeMs: 1 }), { result: 'unknown', doubts: [/time limit/] })
   },
 )
+
+t.test('for samples, the settle time follows a controller that acts on a timer', { timeout }, async (t) => {
+  const controller = onBoats(async (_, context) => {
+    await context.sleep(3500)
+    await putMap(context, 'ida', {})
+  })
+  const stop = new AbortController()
+  let chosenMs: number | undefined
+  const onProgress = (progress: ControllerTestProgress): void => {
+    if (progress.type === 'result') chosenMs ??= progress.settleMs
+    if (progress.text.startsWith('fault-free')) stop.abort()
+  }
+  await testController({
+    manifests: [boatDefinition],
+    nodes: 0,
+    controller,
+    samples: [sample],
+    onProgress,
+    signal: stop.signal,
+  })
+  t.equal(chosenMs, 5000)
+})
 
 t.test('shards divide the runs, and a packed run has one fault in each step', async (t) => {
   const ids = [1, 2].flatMap((step) =>

@@ -2,7 +2,7 @@
 import { messageOf } from '../../platform/assert.ts'
 import type { Clock } from '../../platform/clock.ts'
 import { Semaphore } from '../../platform/semaphore.ts'
-import { Baseline, seeds, throwIfStepFailed } from './baseline.ts'
+import { Baseline } from './baseline.ts'
 import { type Config, withStartup } from './config.ts'
 import { Convergence } from './convergence.ts'
 import { coverageOf } from './coverage.ts'
@@ -12,11 +12,11 @@ import { haveCommonProblem, KnownProblems } from './problems.ts'
 import { plural, problemTitle, tally } from './report-text.ts'
 import { reviewOf } from './review.ts'
 import { Runner } from './runner.ts'
-import { chooseOutline, endsWithItsJobs } from './samples/generate.ts'
 import { changeText, type Outline, stepFiles } from './samples/outline.ts'
+import { probeSamples } from './samples/probe.ts'
 import { shrinkOutline, withSteps } from './samples/shrink.ts'
-import { type Step, stepsOfFiles } from './scenario.ts'
-import type { TrialPlan, TrialResult } from './trial.ts'
+import { stepsOfFiles } from './scenario.ts'
+import type { TrialResult } from './trial.ts'
 import type { ControllerTestProgress, ControllerTestReport, Finding } from './types.ts'
 
 type Run = readonly Perturbation[]
@@ -127,40 +127,26 @@ class Search {
   /** Generates the steps from samples. Returns a run that has a problem with the unchanged samples. */
   async #generate(): Promise<TrialResult | undefined> {
     const { config, runner, known } = this.#baseline
-    const { samples, manifests, seed = 1 } = config
-    if (samples === undefined) return undefined
-    let outline: Outline = { samples, changes: [], badChange: undefined }
-    const probe = (holdsJobs: boolean): Promise<TrialResult> => {
-      const choose: Step = {
-        name: 'choosing changes',
-        run: async (cluster) => {
-          outline = { ...(await chooseOutline(cluster, { samples, manifests }, seed)), holdsJobs }
-        },
-      }
-      const steps = withStartup(stepsOfFiles(stepFiles({ ...outline, holdsJobs }))).slice(0, 2)
-      // Dry runs leave nothing to wait for.
-      const oracle: TrialPlan['oracle'] = (step) =>
-        step < steps.length ? undefined : { compare: () => [], withoutKnown: () => [], watched: new Set() }
-      return runner.run('choosing changes to the samples', [...steps, choose], { seed: seeds.perturbed, oracle })
-    }
-    let result = await probe(false)
-    if (endsWithItsJobs(result.steps[1]?.snapshot)) {
-      this.#notes.add('a sample ends with its Jobs and then ignores changes, so those were kept running')
-      result = await probe(true)
-    }
-    throwIfStepFailed(result)
-    if (result.doubt) throw new Error(`without faults, ${result.doubt}`)
+    if (config.samples === undefined) return undefined
+    const { outline, result, settleMs } = await probeSamples(config, runner)
     const files = stepFiles(outline)
+    const timing = settleMs === undefined ? {} : { settleMs, recoveryMs: 5 * settleMs }
     this.#outline = outline
-    this.#baseline = new Baseline({ ...config, steps: withStartup(stepsOfFiles(files)) }, runner, known)
-    const { changes, badChange } = outline
-    this.#report({
-      text: `generated ${plural(this.#config.steps.length - 1, 'step')} with seed ${seed}`,
-      steps: files,
-    })
+    this.#baseline = new Baseline(
+      { ...config, ...timing, steps: withStartup(stepsOfFiles(files)) },
+      runner,
+      known,
+    )
+    const { changes, badChange, holdsJobs } = outline
+    const count = plural(this.#config.steps.length - 1, 'step')
+    this.#report({ text: `generated ${count} with seed ${config.seed ?? 1}`, steps: files })
     for (const change of changes) this.#report({ text: `  change     ${changeText(change)}` })
     if (badChange) this.#report({ text: `  bad value  ${changeText(badChange)}` })
+    if (settleMs)
+      this.#report({ text: `the controller acts on a timer, so --settle is ${settleMs / 1000}s`, settleMs })
     if (result.problems.length > 0) return result
+    if (holdsJobs)
+      this.#notes.add('a sample ends with its Jobs and then ignores changes, so those were kept running')
     if (changes.length === 0)
       this.#notes.add('no change to the samples was accepted, so updates were not tested')
     if (!badChange) this.#notes.add('no bad value for the samples was accepted, so recovery was not tested')
@@ -181,8 +167,10 @@ class Search {
       const title = titleOf(this.#baseline, failed)
       this.#report({ text: `without faults: ${title}` })
       this.#unconfirmed.add(title)
-      const again = await convergence.check('confirming', failed.steps.length - 1)
+      const isExplained = await convergence.explains(failed)
+      const again = isExplained ? undefined : await convergence.check('confirming', failed.steps.length - 1)
       this.#unconfirmed.delete(title)
+      if (again === undefined) continue
       if (!haveCommonProblem(again.problems, failed.problems.slice(0, 1)))
         return void this.#doubts.add(
           `seen but not reproduced: ${title}, with no faults${timingAdvice(this.#baseline, failed)}`,

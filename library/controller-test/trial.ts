@@ -26,8 +26,8 @@ export interface TrialPlan {
   readonly recoveryMs?: number
   readonly lastStep?: number
   readonly omittedStep?: number
-  /** Waits for `recoveryMs` in the last step, as a failing run does. */
-  readonly lingers?: boolean
+  /** Waits for `recoveryMs` in this step, as a failing run does. */
+  readonly lingersIn?: number
 }
 
 export interface Oracle {
@@ -214,7 +214,7 @@ export class Trial {
   /** A step ends soon after it reaches the expected state. Only a wrong state is given the full time. */
   async #settle(index: number, isPerturbed: boolean): Promise<void> {
     const { settleMs } = this.#config
-    const { recoveryMs = this.#config.recoveryMs, lingers, lastStep } = this.#plan
+    const { recoveryMs = this.#config.recoveryMs, lingersIn } = this.#plan
     const monitor = this.#monitor
     const oracle = this.#plan.oracle?.(index)
     let compared: { readonly snapshot: Snapshot; readonly problems: readonly Problem[] } | undefined
@@ -225,7 +225,7 @@ export class Trial {
       const isFinal = isQuiet && monitor.stableMs >= recoveryMs + (delayMs ?? 0)
       if (oracle === undefined) {
         if (this.#config.steps[index]?.isBad) return isQuiet
-        const isPending = delayMs !== undefined || (lingers && index === lastStep)
+        const isPending = delayMs !== undefined || index === lingersIn
         return isFinal || (isQuiet && !isPending && !this.#isUnanswered(index))
       }
       const snapshot = monitor.snapshot()

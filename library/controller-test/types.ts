@@ -81,8 +81,14 @@ export interface SampleTestOptions extends Omit<ControllerTestOptions, 'scenario
 export type ControllerTestProgress =
   /** A run is starting. */
   | { readonly type: 'run'; readonly text: string }
-  /** An intermediate result, such as a confirmed finding or the generated steps. */
-  | { readonly type: 'result'; readonly text: string; readonly finding?: Finding; readonly steps?: StepFiles }
+  /** An intermediate result, such as a finding, the generated steps or the settle time chosen for them. */
+  | {
+      readonly type: 'result'
+      readonly text: string
+      readonly finding?: Finding
+      readonly steps?: StepFiles
+      readonly settleMs?: number
+    }
 
 /** The files of a scenario directory: their text, by name. */
 export type StepFiles = Readonly<Record<string, string>>

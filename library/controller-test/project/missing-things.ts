@@ -32,7 +32,7 @@ export function missingThings(output: readonly string[]): readonly string[] {
   const things = output.flatMap((line) =>
     patterns.flatMap(([pattern, describe]) => {
       const found = pattern.exec(line)
-      return found ? [`the controller needs ${describe(found)}`] : []
+      return found ? [`the controller may need ${describe(found)}`] : []
     }),
   )
   return [...new Set(things)]
