@@ -46,7 +46,7 @@ export class AdmissionLog {
     return log
   }
 
-  /** The requests since the last call, as lines in the format of a watch: attributes, new object, old object. */
+  /** The requests since the last call, as the lines of a watch: attributes, new object and old object. */
   take(): string {
     const lines = phases.flatMap((phase) => {
       const request = this.#latest.get(phase)
