@@ -51,10 +51,14 @@ export class ObjectWatch {
     this.#follow(statefulSets, statefulSetHealth)
   }
 
-  /** Undefined when no row has changed since the last call. */
+  get isLoading(): boolean {
+    return !this.#informers.for(nodes).hasSynced() || !this.#informers.for(pods).hasSynced()
+  }
+
+  /** Undefined while it is loading, and when no row has changed since the last call. */
   takeChanges(): ObjectChanges | undefined {
     const changed = [...this.#changed]
-    if (changed.length === 0) return undefined
+    if (changed.length === 0 || this.isLoading) return undefined
     this.#changed.clear()
     return {
       type: 'objects',

@@ -48,6 +48,8 @@ export interface Frame {
   readonly processes: readonly Process[]
   readonly caches: readonly ApiserverCache[]
   readonly leases: readonly LeaseHolder[]
+  /** The first lists of nodes and pods have not both arrived. */
+  readonly isLoadingObjects?: boolean
   readonly faults: readonly Fault[]
   readonly traffic: TrafficReport
   readonly failover: Failover | null

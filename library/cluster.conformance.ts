@@ -17,6 +17,7 @@ export async function clusterConformance(t: Test, options: ClusterOptions): Prom
   t.match(await client.read('/apis/example.com/v1/namespaces/default/boats/ida'), { spec: { length: 7 } })
   await t.rejects(cluster.apply({ ...configMap('x'), dta: {} }), /cannot apply ConfigMap x: .*dta/)
   await t.rejects(cluster.apply({ ...configMap('x'), apiVersion: 'a.b/v1' }), /a.b\/v1 has no kind ConfigMap/)
+  await t.rejects(cluster.apply({ ...configMap('x'), kind: 'CONFIGMAP' }), /did you mean ConfigMap/)
 
   const pods = client.resource(resources.pods, 'default')
   const claims = client.resource(resources.persistentVolumeClaims, 'default')

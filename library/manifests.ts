@@ -1,10 +1,12 @@
 /** Reads manifests and applies them, as `kubectl apply --server-side --force-conflicts -f` does. */
+import { isUtf8 } from 'node:buffer'
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { customResourceDefinitions } from '../api/apiextensions/custom-resource-definition.ts'
 import type { Resource } from '../api/kind.ts'
 import { fieldOf, trusted } from '../api/meta/json.ts'
+import { stringifyJson } from '../api/meta/json-text.ts'
 import { isNotFound } from '../api/meta/status.ts'
 import { parseYamlDocuments } from '../api/meta/yaml.ts'
 import type { ApiObject } from '../client/index.ts'
@@ -38,16 +40,30 @@ function filesAt(path: string): readonly string[] {
 }
 
 function readFile(path: string): readonly NamedObject[] {
-  return parseManifests(decodeText(readFileSync(path)), path)
+  const bytes = readFileSync(path)
+  const objects = parseManifests(decodeText(bytes), path)
+  // A comment in another encoding does no harm.
+  const damaged = isUtf8(bytes)
+    ? undefined
+    : objects.find((object) => stringifyJson(object).includes('\ufffd'))
+  if (damaged)
+    throw new Error(
+      `cannot read ${damaged.kind} ${damaged.metadata.name} in ${path}: it is not UTF-8; save the file as UTF-8`,
+    )
+  return objects
 }
 
 /** `source` names the text in an error. */
 export function parseManifests(text: string, source: string): readonly NamedObject[] {
   const documents: (readonly NamedObject[])[] = []
+  // Files that were concatenated keep their byte order marks.
+  const unmarked = text.replace(/^\ufeff/gm, '')
   try {
-    for (const { value } of parseYamlDocuments(text, nestingMax)) documents.push(objectsOf(value))
+    for (const { value } of parseYamlDocuments(unmarked, nestingMax)) documents.push(objectsOf(value))
   } catch (error) {
-    throw new Error(`cannot read document ${documents.length + 1} of ${source}: ${messageOf(error)}`, {
+    const line = text.split('\n').findIndex((one) => /^[ -]*([\w./-]+:)?\u00a0/.test(one)) + 1
+    const hint = line > 0 ? `; line ${line} has a no-break space, which YAML does not take for a space` : ''
+    throw new Error(`cannot read document ${documents.length + 1} of ${source}: ${messageOf(error)}${hint}`, {
       cause: error,
     })
   }
@@ -125,6 +141,8 @@ async function discover(
     fieldOf(list, 'resources') ?? [],
   )
   const found = served.find((one) => one.kind === kind && !one.name.includes('/'))
-  if (!found) throw new Error(`${apiVersion} has no kind ${kind}; apply its CustomResourceDefinition too`)
+  const near = served.find((one) => one.kind.toLowerCase() === kind.toLowerCase())?.kind
+  const advice = near ? `did you mean ${near}?` : 'apply its CustomResourceDefinition too'
+  if (!found) throw new Error(`${apiVersion} has no kind ${kind}; ${advice}`)
   return { group, version, kind, resource: found.name, namespaced: found.namespaced }
 }

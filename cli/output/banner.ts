@@ -111,7 +111,7 @@ function bannerText(form: OutputForm, event: ReadyEvent): string {
     ),
     row('Pods', podsText(event.runtime)),
     ...(event.runtime.rootless
-      ? [row('', 'the host has no route to pod or LoadBalancer IPs: use a NodePort or kubectl port-forward')]
+      ? [row('', 'the host has no route to their IPs; LoadBalancer ports and NodePorts are on 127.0.0.1')]
       : []),
     ...realContainerSteps(event.runtime, flag).map((step, index) =>
       row(index === 0 ? 'For real pods' : '', step),

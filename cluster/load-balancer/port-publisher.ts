@@ -183,6 +183,7 @@ function reasonOf(error: unknown, { listen }: PublishedPort): string {
   const code = error instanceof NetworkError ? error.code : undefined
   if (code === 'EADDRINUSE') return 'another program uses the port. Stop it, or choose another port'
   if (code !== 'EACCES') return messageOf(error)
-  const command = `sudo sysctl net.ipv4.ip_unprivileged_port_start=${listen.port}`
+  // The advice for port 443 must not undo that for port 80.
+  const command = `sudo sysctl net.ipv4.ip_unprivileged_port_start=${Math.min(listen.port, 80)}`
   return `the port is privileged. Choose one above 1023, or run "${command}"`
 }

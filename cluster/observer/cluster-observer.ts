@@ -53,6 +53,8 @@ export class ClusterObserver implements Observer {
   readonly #registers: ConsistencyCheck
   readonly #caches: readonly CacheProbe[]
   #frame: Frame | undefined
+  /** Until their rows have been published. */
+  #isLoadingObjects = true
 
   constructor(options: ObserverOptions) {
     const { platform, clients } = options
@@ -74,6 +76,7 @@ export class ClusterObserver implements Observer {
     this.#repeat('sampler', frameEveryMs, () => this.#publishFrame())
     this.#repeat('object watch', 2 * frameEveryMs, () => {
       const changes = this.#objects.takeChanges()
+      this.#isLoadingObjects = this.#objects.isLoading
       if (changes !== undefined) publish(changes)
     })
     this.#repeat('writer', writeEveryMs, () => {
@@ -119,6 +122,7 @@ export class ClusterObserver implements Observer {
       atMs: platform.clock.wallMs(),
       ...seen,
       caches: this.#caches.map(({ found }) => found),
+      isLoadingObjects: this.#isLoadingObjects,
       leases: this.#objects.leaseHolders(),
       traffic: this.#traffic.takeReport(isTrafficOn),
       failover: this.#failovers.see({

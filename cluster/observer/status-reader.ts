@@ -51,12 +51,17 @@ export class StatusReader {
     const details = observations.flatMap((one): MemberDetail | [] => memberStatusOf(one) ?? [])
     const messages = details.flatMap((detail) => this.#sentSinceLast(detail))
     for (const detail of details) this.#details.set(detail.name, detail)
+    const isJoining = ({ name, term }: MemberRow): boolean =>
+      term === null &&
+      observations.some((one) => one.view.name === name && one.isJoining && processFaults(one).length === 0)
     return {
       leader: status.quorum ? status.leader : null,
       toleratesLosing: status.toleratesLosing,
       problems: status.problems,
       machines: status.machines,
-      members: status.members.map((row) => this.#memberOf(row)),
+      members: status.members.map((row) =>
+        this.#memberOf(isJoining(row) ? { ...row, role: 'joining' } : row),
+      ),
       messages,
       processes: status.processes.map(({ name, kind, pid, state }) => ({ name, kind, pid, state })),
       faults: distinct([

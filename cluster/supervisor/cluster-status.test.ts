@@ -24,6 +24,7 @@ interface Seen {
   readonly leaderId?: string
   readonly applied?: number
   readonly commit?: number
+  readonly voterCount?: number
   readonly isPaused?: boolean
   readonly isCut?: boolean
 }
@@ -57,6 +58,7 @@ function member(name: string, seen: Seen): Observation {
               leaderId: seen.leaderId,
               commitIndex: seen.commit ?? 10,
               appliedIndex: seen.applied ?? 10,
+              voterCount: seen.voterCount,
               fsyncP99Ms: 0.4,
               lastChange: 'won',
             },
@@ -87,6 +89,11 @@ void t.test('three of three members tolerate one failure', async (t) => {
   t.equal(status.leader, 'm2')
   t.equal(status.members[0]?.lag, 2)
   t.match(renderStatus(status, ''), /m2 leads term 2 · 3 of 3 members up · can lose 1 more member/)
+})
+
+void t.test('a member that does not vote yet adds no fault tolerance', async (t) => {
+  const leader = member('m1', { role: 'leader', leaderId: 'm1', voterCount: 1 })
+  t.equal(statusOf([leader, member('m2', { role: 'follower', leaderId: 'm1' })]).toleratesLosing, 0)
 })
 
 void t.test('two of three members are a quorum that tolerates no failure', async (t) => {

@@ -145,8 +145,10 @@ function ownHealth(input: {
   const leader = leaderAmong(members)
   const leaderStatus = leader && memberStatusOf(leader)
   const voters = members.filter((one) => !memberStatusOf(one)?.isLearner)
-  const following = voters.filter((one) => follows(one, leaderStatus)).length
-  const majority = Math.floor((leaderStatus?.voterCount ?? voters.length) / 2) + 1
+  const voterCount = leaderStatus?.voterCount ?? voters.length
+  // A new member follows the leader before it learns that it is a learner.
+  const following = Math.min(voterCount, voters.filter((one) => follows(one, leaderStatus)).length)
+  const majority = Math.floor(voterCount / 2) + 1
   const hasQuorum = leader !== undefined && following >= majority
   return {
     members: members.map((one) => memberRow(one, leaderStatus, input.nowMs)),

@@ -72,9 +72,10 @@ function Cluster(props: { readonly hello: Hello; readonly live: Recording; reado
     '?': () => setGuide('keys'),
   })
   // Frames arrive four times a second. Avoid re-rendering thousands of pods for each one.
+  const isLoading = present.isLoadingObjects === true
   const objects = useMemo(
-    () => <Objects objects={live.objects} hello={hello} inspect={inspect} />,
-    [live.objects, hello],
+    () => <Objects objects={live.objects} hello={hello} isLoading={isLoading} inspect={inspect} />,
+    [live.objects, hello, isLoading],
   )
   const hint = canInjectFaults
     ? 'Select a member, or drag across a link to cut it'

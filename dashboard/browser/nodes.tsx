@@ -23,6 +23,7 @@ type Inspect = (row: ObjectRow) => void
 
 export function Nodes(props: {
   readonly rows: readonly ObjectRow[]
+  readonly isLoading: boolean
   readonly areSimulated: boolean
   readonly inspect: Inspect
 }): VNode {
@@ -37,7 +38,7 @@ export function Nodes(props: {
   const Pods = areNamed ? PodNames : PodMarks
   const hint = `${counted(pods.length, props.areSimulated ? 'simulated pod' : 'pod')} on ${counted(nodes.length, 'node')}`
   return (
-    <Card id="nodes" title="Nodes" hint={hint}>
+    <Card id="nodes" title="Nodes" hint={props.isLoading ? 'Loading nodes and pods…' : hint}>
       <ul class={`nodes ${areNamed ? 'named' : ''}`}>
         {unscheduled.length > 0 && (
           <li key="" class="unplaced">

@@ -29,12 +29,18 @@ const views = [
 export function Objects(props: {
   readonly objects: ReadonlyMap<string, ObjectRow>
   readonly hello: Hello
+  readonly isLoading: boolean
   readonly inspect: (inspected: Inspected) => void
 }): VNode {
   const rows = [...props.objects.values()]
   return (
     <>
-      <Nodes rows={rows} areSimulated={props.hello.runtime === 'fake'} inspect={props.inspect} />
+      <Nodes
+        rows={rows}
+        isLoading={props.isLoading}
+        areSimulated={props.hello.runtime === 'fake'}
+        inspect={props.inspect}
+      />
       <ObjectList rows={rows} inspect={props.inspect} />
     </>
   )

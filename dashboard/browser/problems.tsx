@@ -1,5 +1,6 @@
 /** The machines and problems that `skedia status` reports, with the commands that fix them. */
 import type { VNode } from 'preact'
+import { quorumPhrase } from '../phrases.ts'
 import type { Frame } from '../protocol.ts'
 import { Status } from './parts.tsx'
 
@@ -24,7 +25,10 @@ export function Problems({ frame }: { readonly frame: Frame }): VNode {
         ?.filter(({ code }) => !shownInPanels.has(code))
         .map(({ severity, message, fixes }) => (
           <p key={message}>
-            <Status tone={severity === 'error' ? 'bad' : 'warn'} text={message} />
+            {/* On a narrow screen, the header shows this text directly above. */}
+            <span class={message === quorumPhrase(frame).text ? 'wide-only' : ''}>
+              <Status tone={severity === 'error' ? 'bad' : 'warn'} text={message} />
+            </span>
             {fixes.map(({ command }) => (
               <code key={command}>{command}</code>
             ))}

@@ -181,7 +181,7 @@ function MemberDisc(props: {
   const shortName = shortNameOf(name, frame.members.indexOf(member))
   return (
     <g
-      class={`member ${role} ${term === null ? 'absent' : ''}`}
+      class={`member ${role} ${term === null && role !== 'joining' ? 'absent' : ''}`}
       transform={`translate(${x} ${y})`}
       aria-pressed={name === props.selected}
       {...asButton(`${name}, ${role}`, () => props.select(name))}

@@ -20,6 +20,7 @@ import { messageOf } from '../../platform/assert.ts'
 import { sleep } from '../../platform/clock.ts'
 import { deferred } from '../../platform/deferred.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
+import { decodeText } from '../../platform/text-encoding.ts'
 import { publicClient } from './object-client.ts'
 import type { ControllerContext } from './types.ts'
 
@@ -29,8 +30,8 @@ export async function connectController(
 ): Promise<ControllerContext & { close(): Promise<void> }> {
   const { createNodePlatform } = await import('../../platform/node/platform.ts')
   const platform = createNodePlatform({ component: 'controller' })
-  const readFile = (path: string): string => readFileSync(resolve(dirname(kubeconfigPath), path), 'utf8')
-  const { server, tls, token } = await parseKubeconfig(readFileSync(kubeconfigPath, 'utf8'), { readFile })
+  const readFile = (path: string): string => decodeText(readFileSync(resolve(dirname(kubeconfigPath), path)))
+  const { server, tls, token } = await parseKubeconfig(decodeText(readFileSync(kubeconfigPath)), { readFile })
   const bearerToken = token === undefined ? undefined : () => token
   const client = createApiClient(platform, { servers: [server], tls, bearerToken, userAgent: 'controller' })
   const log = (line: string): void => platform.log.info(line)

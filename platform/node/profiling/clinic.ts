@@ -11,6 +11,7 @@ import {
   readFileSync,
   renameSync,
   rmSync,
+  statSync,
   writeFileSync,
 } from 'node:fs'
 import type { HeapProfiler, Profiler } from 'node:inspector'
@@ -32,14 +33,22 @@ const packages = {
 /** Removed from reports, so that opening one contacts no server. */
 const webFontsUrl = 'https://clinicjs.org/assets/css/fonts.css'
 const installTimeoutMs = 600_000
+const progressEveryMs = 30_000
 
 function installDirectoryOf(tool: ClinicTool): string {
-  // sudo may keep HOME, and root must not load code from another user's cache.
+  const chosen = resolve(process.env['XDG_CACHE_HOME'] || `${homedir()}/.cache`)
+  // sudo may keep HOME, and root must not load code from a cache that another user can write.
   const cache =
-    process.getuid?.() === 0
-      ? `${userInfo().homedir}/.cache`
-      : process.env['XDG_CACHE_HOME'] || `${homedir()}/.cache`
+    process.getuid?.() !== 0 || isOnlyRoots(`${chosen}/skedia`) ? chosen : `${userInfo().homedir}/.cache`
   return resolve(cache, 'skedia', `clinic-${tool}-${packages[tool].version}`)
+}
+
+/** Whether only root can change a path or its parents. In a sticky directory, an entry is its owner's. */
+function isOnlyRoots(path: string): boolean {
+  const stat = statSync(path, { throwIfNoEntry: false })
+  const isSafe =
+    stat === undefined || (stat.uid === 0 && ((stat.mode & 0o022) === 0 || (stat.mode & 0o1000) !== 0))
+  return isSafe && (path === '/' || isOnlyRoots(dirname(path)))
 }
 
 /** Installs the tool unless it is cached. An interrupted install is never used. @throws if npm fails */
@@ -54,6 +63,12 @@ export async function installClinic(
   onInstall(`installing ${spec} into ${directory} (first use only)`)
   mkdirSync(dirname(directory), { recursive: true })
   const staging = mkdtempSync(`${directory}.partial-`)
+  const startMs = performance.now()
+  const elapsedMs = () => performance.now() - startMs
+  const progress = setInterval(
+    () => onInstall(`npm is still installing, after ${Math.round(elapsedMs() / 1000)} s`),
+    progressEveryMs,
+  )
   try {
     const flags = [
       '--ignore-scripts',
@@ -68,7 +83,15 @@ export async function installClinic(
       signal,
     })
     if (!existsSync(directory)) renameSync(staging, directory)
+  } catch (cause) {
+    if (elapsedMs() < installTimeoutMs) throw cause
+    const command = `npm install --ignore-scripts --prefix '${directory}' ${spec}`
+    throw new Error(
+      `npm did not finish within ${installTimeoutMs / 60_000} minutes; install it yourself with: ${command}`,
+      { cause },
+    )
   } finally {
+    clearInterval(progress)
     rmSync(staging, { recursive: true, force: true, maxRetries: 5 })
   }
 }
