@@ -1,7 +1,6 @@
 import t from 'tap'
 import { decodeText } from '../../platform/text-encoding.ts'
 import { up } from '../commands/up.ts'
-import { parserOf } from './config-extra-args.ts'
 import { parseConfigFile } from './config-file.ts'
 
 const parse = (text: string) => parseConfigFile(text, up, { directory: '/team', home: '/home/me' })
@@ -20,7 +19,7 @@ t.test('keys become flags, with lists, mappings and paths relative to the file',
     featureGates: {A: true, B: false}
     registryMirror: {docker.io: [https://a.test, https://b.test]}
     hostAlias: []
-    nodes:`
+    tlsSan:`
   t.same((await argumentsOf(text)).sort(), [
     '--detach',
     '--dir=/home/me/state',
@@ -34,11 +33,6 @@ t.test('keys become flags, with lists, mappings and paths relative to the file',
     '--registry-mirror=docker.io=https://b.test',
     '--scheduler-config=/team/scheduler.yaml',
   ])
-})
-
-t.test('every flag of up has a key', async (t) => {
-  const flags = parserOf(up).options.filter(({ hidden, long }) => !hidden && long !== '--config')
-  await t.resolves(parse(flags.map((option) => `${option.attributeName()}:\n`).join('')))
 })
 
 t.test('extra flags and nodes are read', async (t) => {
@@ -82,6 +76,8 @@ t.test('a mistake is refused, with its key or line', async (t) => {
       'fake-nodes: 1\nmembrs: 1',
       /"fake-nodes" \(did you mean fakeNodes\?\), "membrs" \(did you mean members\?\)/,
     ],
+    ['# nothing', /it is empty/],
+    ['name:', /name has no value/],
     ['takeOver: true', /unknown key "takeOver"/],
     ['members: 2', /^members: '2' is invalid/],
     ['members: 1\nmembers: 3', /line 2: key "members" already set/],

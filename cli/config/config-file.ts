@@ -32,6 +32,7 @@ export async function parseConfigFile(text: string, up: Subcommand, base: PathBa
   const flags = command.options.filter((option) => !option.hidden && option.long !== '--config')
   const keys = [...flags.map((option) => option.attributeName()), 'extraArgs', 'podCidr', 'serviceCidr']
   const fields = mappingAt('', documentOf(text), keys)
+  if (Object.keys(fields).length === 0) throw new ConfigError('it is empty')
   const nodes = isArray(fields['nodes']) ? parseNodes(fields['nodes']) : undefined
   const options = new Map<string, readonly string[]>()
   for (const option of flags) {
@@ -39,7 +40,7 @@ export async function parseConfigFile(text: string, up: Subcommand, base: PathBa
     if (fields[key] === undefined || (key === 'nodes' && nodes)) continue
     const args = argumentsFor(key, option, fields[key], base)
     parseArguments(key, command, args)
-    options.set(key, args)
+    if (args.length > 0) options.set(key, args)
   }
   const range = (key: keyof AddressRanges) =>
     fields[key] === undefined ? undefined : textAt(key, fields[key])

@@ -36,7 +36,7 @@ function parseNode(at: string, item: unknown): NodeEntry {
   if (problem) throw new ConfigError(`${at}.name: ${problem}`)
   if (address !== undefined && !isMachineAddress(address))
     throw new ConfigError(`${at}.address must be the IPv4 address of a machine`)
-  const { taints = [] } = fields
+  const taints = fields['taints'] ?? []
   if (!isArray(taints)) throw new ConfigError(`${at}.taints must be a list`)
   return {
     name,
@@ -47,9 +47,8 @@ function parseNode(at: string, item: unknown): NodeEntry {
 }
 
 function parseLabels(at: string, value: unknown): Readonly<Record<string, string>> {
-  mappingAt(at, value)
   // A label may be empty.
-  const entries = Object.entries(value ?? {}).map(
+  const entries = Object.entries(mappingAt(at, value)).map(
     ([key, one]) => [key, textAt(`${at}.${key}`, one ?? '')] as const,
   )
   for (const [key, text] of entries) {

@@ -11,21 +11,20 @@ export interface PathBase {
   readonly home: string | undefined
 }
 
-/**
- * A key without a value is dropped. @throws ConfigError if it is no mapping, or has a key that is not `known`
- */
+/** @throws ConfigError if it is no mapping, or has a key that is not `known` */
 export function mappingAt(at: string, value: unknown, known?: readonly string[]): JsonObject {
   if (value === undefined || value === null) return {}
   if (!isObject(value)) throw new ConfigError(`${at || 'the file'} must be a mapping of keys to values`)
   const unknown = Object.keys(value).filter((key) => known && !known.includes(key))
   const described = unknown.map((key) => `"${at ? `${at}.` : ''}${key}"${suggestion(key, known ?? [])}`)
   if (unknown.length > 0) throw new ConfigError(`unknown key ${described.join(', ')}`)
-  return Object.fromEntries(Object.entries(value).filter(([, one]) => one !== null))
+  return value
 }
 
 /** YAML reads `1.10`, `007` and `no` as other things, so they are not converted back. @throws ConfigError */
 export function textAt(at: string, value: unknown): string {
   if (typeof value === 'string') return value
+  if (value === null) throw new ConfigError(`${at} has no value`)
   throw new ConfigError(
     `${at} must be a string${isArray(value) || isObject(value) ? '' : '; put it in quotes'}`,
   )
@@ -57,6 +56,8 @@ export function argumentsFor(at: string, option: Option, value: unknown, base: P
   }
   const takesList = option.flags.includes('…')
   const isRepeatable = option.description.includes('repeatable')
+  // All of its entries may be commented out.
+  if (value === null && (takesList || isRepeatable)) return []
   if (!isArray(value) && !isObject(value)) return [`${flag}=${scalarAt(at, option, value, base)}`]
   if (isObject(value) ? !option.flags.includes('=') : !takesList && !isRepeatable)
     throw new ConfigError(`${at} takes ${takesList || isRepeatable ? 'a list' : 'a single value'}`)
