@@ -34,12 +34,9 @@ export async function chooseNetworkIndex(
   ranges: AddressRanges & { readonly isRootless?: boolean | undefined } = {},
 ): Promise<number> {
   const { stdout } = await runTool(platform, ['ip', '-4', 'route', 'show'])
-  const routes = [...stdout.matchAll(/^([\d.]+)(\/\d+)?/gm)].map(
-    ([, first, length = '/32']) => first + length,
-  )
-  // A wider route, such as a VPN's for 10.0.0.0/8, says little about the addresses in use.
-  const routeIn = (cidr: string) =>
-    routes.find((route) => Number(route.split('/')[1]) >= Number(cidr.split('/')[1]) && overlaps(route, cidr))
+  const routes = stdout.match(/^[\d.]+(\/\d+)?/gm) ?? []
+  // Only a route's first address counts: a VPN's route for 10.0.0.0/8 says little about the addresses in use.
+  const routeIn = (cidr: string) => routes.find((route) => overlaps(`${route.split('/')[0]}/32`, cidr))
   const { podCidr, serviceCidr = defaultServiceCidr } = ranges
   const conflict = podCidr && !ranges.isRootless && routeIn(podCidr)
   if (conflict)

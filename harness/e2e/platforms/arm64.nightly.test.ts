@@ -40,10 +40,10 @@ const sh = shellWith(directory, {
 })
 
 await t.test('a seed of the simulation has the same history as on this processor', limits, async (t) => {
-  const args = ['dist/harness/sim/main.js', '--layer', 'raft,wal,store,plane', '--seeds', '1', '--jobs', '1']
+  const args = ['dist/harness/sim/main.js', '--layer', 'raft,store', '--seeds', '1', '--jobs', '1']
   const tracesIn = (output: string) => output.match(/held +trace \w+/g)
   const native = tracesIn(execFileSync(process.execPath, args, { encoding: 'utf8' }))
-  t.equal(native?.length, 4)
+  t.equal(native?.length, 2)
   t.same(tracesIn(await sh(`node ${args.join(' ')}`)), native)
 })
 

@@ -19,7 +19,7 @@ export function shellWith(directory: string, env: Readonly<Record<string, string
 /** Returns the banner of `up`. */
 export async function takeTour(t: Test, sh: Script, flags: string): Promise<string> {
   t.teardown(() => sh('skedia down --purge || true'))
-  const banner = await sh(`skedia up --detach --apiservers 1 ${flags}`)
+  const banner = await sh(`skedia up --detach --minimal --members 3 ${flags}`)
   await sh('kubectl create deployment web --image=skedia.local/web:1 --replicas=2')
   t.match(JSON.parse(await sh('skedia kill leader --json')), { lost: 0, duplicated: 0 })
   await sh('skedia start leader')
