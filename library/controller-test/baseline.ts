@@ -35,7 +35,11 @@ export class Baseline {
   /** Returns the first run that has a problem even without faults. @throws Error if the scenario fails */
   async record(lastStep = this.#lastGoodStep): Promise<TrialResult | undefined> {
     const runs = seeds.references.map((seed, index) =>
-      this.#run(`fault-free run ${index + 1} of ${seeds.references.length}`, { seed, lastStep }),
+      this.#run(`fault-free run ${index + 1} of ${seeds.references.length}`, {
+        seed,
+        lastStep,
+        isCold: true,
+      }),
     )
     for (const run of runs) run.catch(() => {}) // Only the first failure is reported.
     for (const run of runs) {

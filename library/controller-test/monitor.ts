@@ -9,6 +9,7 @@ import { isPodReady } from '../../api/core/pod-conditions.ts'
 import { deepEqual, trusted, valueAt } from '../../api/meta/json.ts'
 import type { Pod } from '../../api/types.ts'
 import { keyOf } from '../../client/index.ts'
+import type { Clock } from '../../platform/clock.ts'
 import { acceptsStaleData, type FaultProxy, isBookkeeping, writeVerbs } from '../clients/fault-proxy.ts'
 import type { ManagedController } from '../clients/managed-controller.ts'
 import type { Change, StateObserver } from '../clients/state-observer.ts'
@@ -20,6 +21,7 @@ import type { TraceEntry } from './types.ts'
 const tickMs = 25
 /** A tick that was stretched by a stall of this process counts as no more than this. */
 const tickMsMax = 100
+const announcedDelayMsMax = 120_000
 const traceEntriesMax = 20_000
 
 export interface MonitorParts {
@@ -27,6 +29,7 @@ export interface MonitorParts {
   readonly controller: ManagedController
   readonly observer: StateObserver
   readonly normalizer: Normalizer
+  readonly clock: Pick<Clock, 'wallMs'>
   onChange(change: Change): void
   /** Whether the controller's webhook servers accept connections. */
   isServing(): Promise<boolean>
@@ -39,6 +42,8 @@ export interface StepRecord extends StepActivity {
   viewRevision?: number
   /** The longest time after which the controller sent a request although nothing had happened. */
   pauseMs: number
+  /** The longest time ahead that a status has named, as kopf's does for the retry of a handler. */
+  announcedDelayMs: number
   /** The reasons for which the controller exited by itself. */
   readonly exits: string[]
   /** How often each object changed, and what changed last. */
@@ -189,6 +194,7 @@ export class Monitor {
       const [before, after] = [normalizer.rawFields(previous), normalizer.rawFields(object)]
       const paths = Object.keys({ ...before, ...after }).filter((path) => before[path] !== after[path])
       if (paths.length === 0) return
+      for (const path of paths) if (path.startsWith('status.')) this.#noteTime(after[path])
       last = `updated: ${paths.slice(0, 4).join(', ')}${paths.length > 4 ? ', …' : ''}`
       if (!deepEqual(normalizer.fields(previous), normalizer.fields(object))) this.markActive()
     } else this.markActive()
@@ -199,13 +205,28 @@ export class Monitor {
     this.note('change', `${object.kind} ${keyOf(object)} ${last}`)
   }
 
+  #noteTime(json = ''): void {
+    const [, time, zone = 'Z'] = /^"(\d{4}-\d\d-\d\dT[\d:.]+)(Z|[+-]\d\d:\d\d)?"$/.exec(json) ?? []
+    const delayMs = time === undefined ? 0 : Date.parse(time + zone) - this.#parts.clock.wallMs()
+    if (delayMs <= announcedDelayMsMax)
+      this.step.announcedDelayMs = Math.max(this.step.announcedDelayMs, delayMs)
+  }
+
   #append(entry: TraceEntry): void {
     if (this.trace.push(entry) > traceEntriesMax) this.trace.splice(0, traceEntriesMax / 2)
   }
 }
 
 function newStep(): StepRecord {
-  return { writes: [], events: [], acceptsStaleLists: false, pauseMs: 0, exits: [], churn: new Map() }
+  return {
+    writes: [],
+    events: [],
+    acceptsStaleLists: false,
+    pauseMs: 0,
+    announcedDelayMs: 0,
+    exits: [],
+    churn: new Map(),
+  }
 }
 
 function podDelaysMs(pod: Pod): readonly number[] {

@@ -6,7 +6,7 @@ import { defined } from '../../platform/assert.ts'
 import { type Clock, sleep } from '../../platform/clock.ts'
 import { createNodeClock } from '../../platform/node/clock.ts'
 import { Semaphore } from '../../platform/semaphore.ts'
-import { openConnection } from '../clients/connection.ts'
+import { type OpenConnection, openConnection } from '../clients/connection.ts'
 import { ManagedController } from '../clients/managed-controller.ts'
 import { StateObserver } from '../clients/state-observer.ts'
 import { openSnapshot, type Snapshot } from '../snapshot.ts'
@@ -16,9 +16,9 @@ import type { Config } from './config.ts'
 import type { MonitorParts } from './monitor.ts'
 import { combinePodRules } from './pod-rules.ts'
 import { type Mount, mountsOf } from './project/mounts.ts'
-import { placeholderPod, redirectServices, StandIn } from './project/stand-in.ts'
+import { placeholderPod, redirectServices, StandIn, type StandInParts } from './project/stand-in.ts'
 import { namespaceProblem, Sandbox, type SandboxOptions } from './sandbox/sandbox.ts'
-import { Normalizer } from './snapshot.ts'
+import { isLock, Normalizer } from './snapshot.ts'
 import { Trial, type TrialPlan, type TrialResult } from './trial.ts'
 
 interface Placement {
@@ -39,6 +39,8 @@ export class Runner {
   readonly #idle: Sandbox[] = []
   readonly #pending = new Set<Promise<unknown>>()
   #installed: Promise<Snapshot> | undefined
+  /** After the controller's first start, in which it may have generated keys. */
+  #initialized: Snapshot | undefined
 
   private constructor(config: Config, placement: Placement) {
     this.#config = config
@@ -83,10 +85,11 @@ export class Runner {
 
   async #runIn(sandbox: Sandbox | undefined, config: Config, plan: TrialPlan): Promise<TrialResult> {
     const { project } = config
+    const isCold = plan.isCold || plan.perturbations?.some(({ step }) => step === 0)
     this.#installed ??= install(config)
     const { cluster, backend } = await openCluster({
       ...config.cluster,
-      from: await this.#installed,
+      from: (!isCold && this.#initialized) || (await this.#installed),
       defaultAnnotations: combinePodRules([config.steps[0]?.podRules, config.cluster.defaultAnnotations]),
       seed: plan.seed,
     })
@@ -103,15 +106,7 @@ export class Runner {
       cleanups.push(connection.close)
       const controller = new ManagedController(backend.platform, connection, config.controller)
       cleanups.push(() => controller.stop())
-      let standIn: StandIn | undefined
-      if (sandbox) {
-        const { kubeconfig, certificateAuthority } = defined(connection.gateway, 'the gateway')
-        const credentials = { token: connection.token ?? '', certificateAuthority }
-        const mounts = this.placement.sandbox?.mounts ?? []
-        standIn = project && pod && new StandIn({ project, mounts, sandbox, observer, pod, credentials })
-        sandbox.attach(kubeconfig)
-        controller.launchOf = (command) => standIn?.launch(command) ?? sandbox.launch({ command })
-      }
+      const standIn = sandbox && this.#place(controller, connection, { sandbox, observer, pod })
       const ports = project?.webhookPorts.map((port) => sandbox?.hostPortOf(port) ?? port) ?? []
       const realClocks = config.cluster.isolation === 'sim' ? [] : [createNodeClock()]
       const parts: MonitorParts = {
@@ -119,6 +114,7 @@ export class Runner {
         controller,
         observer,
         normalizer: this.#normalizer,
+        clock: backend.platform.clock,
         onChange: ({ object: { kind, metadata } }) => {
           if (/^(Secret|ConfigMap)$/.test(kind) && metadata.namespace === pod?.metadata.namespace)
             standIn?.refresh()
@@ -126,10 +122,38 @@ export class Runner {
         isServing: async () => (await Promise.all(ports.map(acceptsTls))).every(Boolean),
         sleep: (ms) => backend.track(sleepOnAll([backend.platform.clock, ...realClocks], ms)),
       }
-      return await new Trial(config, plan, parts).run(cluster)
+      return await new Trial(config, plan, parts).run(cluster, async ({ writes }) => {
+        // A snapshot has no Leases, but it would keep an older kind of lock held.
+        const isUseful = project && plan.isCold && writes.length > 0 && !observer.objects.some(isLock)
+        if (isUseful) this.#initialized ??= await openSnapshot(await cluster.snapshot())
+      })
     } finally {
       for (const cleanup of cleanups.reverse()) await cleanup()
     }
+  }
+
+  /** Makes the controller start in the sandbox, and as the Deployment's container if there is one. */
+  #place(
+    controller: ManagedController,
+    { gateway, token = '' }: OpenConnection,
+    {
+      sandbox,
+      observer,
+      pod,
+    }: Pick<StandInParts, 'sandbox' | 'observer'> & Partial<Pick<StandInParts, 'pod'>>,
+  ): StandIn | undefined {
+    const { project } = this.#config
+    const { kubeconfig, certificateAuthority } = defined(gateway, 'the gateway')
+    const parts = {
+      sandbox,
+      observer,
+      mounts: this.placement.sandbox?.mounts ?? [],
+      credentials: { token, certificateAuthority },
+    }
+    const standIn = project && pod && new StandIn({ ...parts, project, pod })
+    sandbox.attach(kubeconfig)
+    controller.launchOf = (command) => standIn?.launch(command) ?? sandbox.launch({ command })
+    return standIn
   }
 }
 

@@ -1,6 +1,8 @@
 import t from 'tap'
+import { trusted } from '../../api/meta/json.ts'
 import { lockAnnotation } from '../clients/fault-proxy.ts'
 import {
+  type ApiObject,
   type ControllerContext,
   type ControllerProgram,
   type ControllerTestProgress,
@@ -206,6 +208,22 @@ t.test('for samples, the settle time follows a controller that acts on a timer',
     signal: stop.signal,
   })
   t.equal(chosenMs, 5000)
+})
+
+t.test('a retry that a status announces is waited for', { timeout }, async (t) => {
+  const controller = onBoats(async (_, context) => {
+    const own = context.client.resource(boats, 'default')
+    const setRetry = (retryAt: string | null) =>
+      own.patch('ida', { status: { retryAt } }, { type: 'merge', subresource: 'status' })
+    await putMap(context, 'ida', {}).catch(async () => {
+      const { creationTimestamp = '' } = trusted<ApiObject>(await own.get('ida')).metadata
+      await setRetry(new Date(Date.parse(creationTimestamp) + 5000).toISOString())
+      await context.sleep(4000)
+      await setRetry(null)
+    })
+  })
+  const only = ['lose:1:create:configmaps:1']
+  t.equal((await testController({ ...common, controller, scenario: [create], only })).result, 'held')
 })
 
 t.test('shards divide the runs, and a packed run has one fault in each step', async (t) => {

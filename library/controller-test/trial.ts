@@ -26,6 +26,8 @@ export interface TrialPlan {
   readonly recoveryMs?: number
   readonly lastStep?: number
   readonly omittedStep?: number
+  /** Runs the controller's first start, although a snapshot of its outcome may exist. */
+  readonly isCold?: boolean
   /** Waits for `recoveryMs` in this step, as a failing run does. */
   readonly lingersIn?: number
 }
@@ -82,7 +84,7 @@ export class Trial {
     return [...this.#armed].filter(([, { hasFired }]) => hasFired).map(([perturbation]) => perturbation)
   }
 
-  async run(cluster: Cluster): Promise<TrialResult> {
+  async run(cluster: Cluster, onStarted: (startup: StepRecord) => Promise<void>): Promise<TrialResult> {
     const monitor = this.#monitor
     try {
       for (const [index, step] of this.#config.steps.entries()) {
@@ -95,6 +97,7 @@ export class Trial {
           unobserved: monitor.unobserved(),
         })
         if (this.#isOver || index === this.#plan.lastStep) break
+        if (index === 0) await onStarted(monitor.step)
       }
     } finally {
       this.#ended.abort()
@@ -233,7 +236,8 @@ export class Trial {
       // No recovery can undo a deletion.
       const isLasting = isQuiet && compared.problems.some(({ type }) => type === 'wrongly deleted')
       const unknown = oracle.withoutKnown(compared.problems)
-      if (isFinal || isLasting) this.#problems = unknown
+      const isOverdue = isFinal && monitor.stableMs >= recoveryMs + monitor.step.announcedDelayMs
+      if (isOverdue || isLasting) this.#problems = unknown
       const { watchedResources } = this.#parts.proxy.watches
       const isWatching = [...oracle.watched].every((resource) => watchedResources.has(resource))
       return unknown.length === 0 && (isQuiet || (isWatching && compared.problems.length === 0))
@@ -258,7 +262,10 @@ export class Trial {
       // The timeout starts again with each fault, and does not cut short the wait for a recovery.
       waitedMs = this.#injected.length > injectedCount ? 0 : waitedMs + tickMs
       injectedCount = this.#injected.length
-      const recoveringMs = Math.max(monitor.quietMs, Math.min(monitor.stableMs, this.#config.recoveryMs))
+      const recoveringMs = Math.max(
+        monitor.quietMs,
+        Math.min(monitor.stableMs, this.#config.recoveryMs + monitor.step.announcedDelayMs),
+      )
       if (waitedMs - (this.#isActing ? 0 : recoveringMs) > this.#config.timeoutMs) this.#timeOut()
     }
   }
