@@ -22,6 +22,8 @@ export interface Platform {
   readonly processes: Processes
   readonly log: Log
   readonly metrics: Metrics
+  /** If set, Raft reports each of its steps to it, for a check against the specification. */
+  readonly trace?: ((event: object) => void) | undefined
   /**
    * Reports a bug or an unrecoverable error, such as a failed fsync. A process logs it and exits with 70, the
    * harness fails the run, and `startCluster()` rejects. The component must do nothing further.

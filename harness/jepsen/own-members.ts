@@ -187,13 +187,13 @@ class OwnMembers implements Subject {
       ...(time?.commandPrefix ?? []),
       ...this.#commandOf(name),
     ]
-    const { PATH = '', SKEDIA_DIST = '' } = this.#options.shell.env
+    const { PATH = '', SKEDIA_DIST = '', SKEDIA_RAFT_TRACE = '' } = this.#options.shell.env
     let lastPid: number | undefined
     const supervised: SupervisedProcess = new SupervisedProcess({
       name,
       kind: 'store',
       commandLine: () => ({ command, args }),
-      env: { PATH, SKEDIA_DIST, SKEDIA_SUPERVISED: '1' },
+      env: { PATH, SKEDIA_DIST, SKEDIA_RAFT_TRACE, SKEDIA_SUPERVISED: '1' },
       logFile: this.logFileOf(name),
       clock,
       processes,

@@ -1,6 +1,6 @@
 /** Builds a temporary copy of the simulation worker with one patch applied. The sources are not modified. */
 import { readFileSync } from 'node:fs'
-import { resolve } from 'node:path'
+import { basename, resolve } from 'node:path'
 import { build, type Plugin } from 'esbuild'
 
 export interface Patch {
@@ -30,8 +30,12 @@ export function patchedSource({ name, file, find, replace }: Patch): string {
   return parts.join(replace)
 }
 
-/** The directory must be inside the project, so that packages resolve. @returns the worker's path */
-export async function buildMutant(bug: Bug, directory: string): Promise<string> {
+/** The directory must be inside the project, so that packages resolve. @returns the program's path */
+export async function buildMutant(
+  bug: Bug,
+  directory: string,
+  entry: string = 'harness/sim/worker.ts',
+): Promise<string> {
   const [target, contents] = [resolve(bug.file), patchedSource(bug)]
   const plant: Plugin = {
     name: 'plant',
@@ -41,7 +45,7 @@ export async function buildMutant(bug: Bug, directory: string): Promise<string> 
       ),
   }
   const { metafile } = await build({
-    entryPoints: ['harness/sim/worker.ts'],
+    entryPoints: [entry],
     outdir: directory,
     bundle: true,
     format: 'esm',
@@ -55,5 +59,5 @@ export async function buildMutant(bug: Bug, directory: string): Promise<string> 
   })
   if (!(bug.file in metafile.inputs))
     throw new Error(`cannot plant ${bug.name}: the simulation does not load ${bug.file}`)
-  return `${directory}/worker.js`
+  return `${directory}/${basename(entry, '.ts')}.js`
 }

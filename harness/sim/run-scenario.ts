@@ -34,6 +34,7 @@ const recoverWithinMs = 30_000
 export interface RunOptions extends LayerRunOptions {
   /** An additional client. Any error that it throws is a violation. */
   readonly task?: (context: { readonly store: StoreClient; readonly clock: Clock }) => Promise<void>
+  readonly trace?: Simulation['trace']
 }
 
 interface Parts {
@@ -62,10 +63,11 @@ export async function runScenario(
   return simulation.resultOf(scenario, evaluate(scenario, parts))
 }
 
-async function assemble(scenario: Scenario, { task }: RunOptions): Promise<Parts> {
+async function assemble(scenario: Scenario, { task, trace }: RunOptions): Promise<Parts> {
   const { scope, seed, settings } = scenario
   const simulation = new Simulation(BigInt(seed), settings.faultsEndMs)
   const { outside } = simulation
+  simulation.trace = trace
   if (settings.hasSmallLimits) simulation.drawLimits()
   const store = new StoreCluster(simulation, settings)
   const operator = new Operator(simulation, store)

@@ -36,6 +36,8 @@ export class Simulation {
   readonly roles = new Map<Target, () => readonly string[]>()
   /** Called at the end of a run with a violation, to log what would be too costly to log in every run. */
   readonly onViolation: (() => void)[] = []
+  /** Receives the steps of every member's Raft. */
+  trace: Platform['trace']
   readonly #waiting = new Map<Trigger, ((name: string) => void)[]>()
   /** By message. */
   readonly #checkers = new Map<string, string>()

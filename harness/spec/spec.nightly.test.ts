@@ -1,7 +1,6 @@
 import t from 'tap'
 import { CoreSpace } from './core-space.ts'
 import { type Exploration, explore } from './explore.ts'
-import { modelSpace } from './model-space.ts'
 
 const statesMax = 400_000
 
@@ -15,12 +14,6 @@ function searched(name: string, search: () => Exploration): void {
     )
   })
 }
-
-for (const scope of [
-  { servers: 3, terms: 2, entries: 1 },
-  { servers: 2, terms: 3, entries: 2 },
-])
-  searched(`the model with ${JSON.stringify(scope)}`, () => explore(modelSpace(scope), statesMax))
 
 for (const scope of [
   { members: 2, timeouts: 2, proposals: 0, crashes: 1, syncsAtOnce: false },

@@ -3,7 +3,6 @@ import { initialConfState } from '../../raft/conf-change.ts'
 import { toLogIndex, toMemberId, toTerm } from '../../raft/types.ts'
 import { CoreSpace } from './core-space.ts'
 import { explore } from './explore.ts'
-import { modelSpace } from './model-space.ts'
 import { brokenProperty } from './properties.ts'
 import { initialState, perform, type State } from './raft-model.ts'
 import { follow, type Observation } from './trace.ts'
@@ -92,15 +91,6 @@ t.test(
     t.equal(replay(elected('c', 4, 'b'), forced), 'Leader Completeness does not hold')
   },
 )
-
-t.test("the model has the paper's properties, and loses them if rules are waived", async (t) => {
-  const search = (waived?: RegExp) =>
-    explore(modelSpace({ servers: 2, terms: 2, entries: 2 }, waived), 100_000)
-  t.match(search(), { isComplete: true })
-  t.equal(search(/majority has voted/).counterexample?.problem, 'Election Safety')
-  for (const rule of [/majority has stored/, /old term/])
-    t.equal(search(rule).counterexample?.problem, 'Leader Completeness')
-})
 
 t.test('the real core refines the model in the smallest scopes', async (t) => {
   for (const scope of [

@@ -52,7 +52,7 @@ import { createTrafficMetrics } from '../transport/traffic-metrics.ts'
 
 export type RaftPlatform = Pick<
   Platform,
-  'clock' | 'random' | 'disk' | 'network' | 'log' | 'metrics' | 'fatal'
+  'clock' | 'random' | 'disk' | 'network' | 'log' | 'metrics' | 'trace' | 'fatal'
 >
 
 export interface DriverParts {
@@ -68,6 +68,7 @@ export interface DriverParts {
   readonly handshake: Omit<HandshakeRules, 'isRemoved' | 'onLevel'>
   /** Releases the resources acquired by `openRaftNode`. */
   readonly release: () => void
+  readonly onSend?: ((messages: readonly WireMessage[]) => void) | undefined
 }
 
 export class Driver implements RaftNode {
@@ -449,6 +450,7 @@ export class Driver implements RaftNode {
 
   /** Sends one frame per peer, preserving message order. */
   #send(messages: readonly WireMessage[]): void {
+    this.#parts.onSend?.(messages)
     const byPeer = new Map<MemberId, WireMessage[]>()
     for (const message of messages) {
       const group = byPeer.get(message.to)

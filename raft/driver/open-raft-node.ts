@@ -17,6 +17,7 @@ import { Identity } from './identity.ts'
 import { createRaftMetrics } from './metrics.ts'
 import type { NewClusterOptions } from './new-cluster.ts'
 import { planNewCluster, withPlan } from './new-cluster.ts'
+import { TracedNode } from './trace.ts'
 import type { RaftTuning } from './tuning.ts'
 import { completeTuning, coreOptions } from './tuning.ts'
 
@@ -139,7 +140,7 @@ function createDriver(
 ): Driver {
   const { platform, id, members, stateMachine } = options
   const { tuning, wal, identity, restored, release } = parts
-  const core = new RawNode({
+  const settings: ConstructorParameters<typeof RawNode>[0] = {
     id,
     core: coreOptions(tuning),
     random: platform.random.fork('raft'),
@@ -149,7 +150,13 @@ function createDriver(
       heldBytesMax: tuning.heldLogBytes,
       read: (from, to, bytesMax) => wal.read(from, to, bytesMax),
     },
-  })
+  }
+  const start = {
+    type: 'start',
+    cluster: options.clusterId,
+    isForced: options.newCluster !== undefined,
+  } as const
+  const traced = platform.trace && new TracedNode(settings, platform.trace, start)
   wal.dropRecovered()
   const metrics = createRaftMetrics(platform.metrics)
   const handshake = {
@@ -164,7 +171,8 @@ function createDriver(
   return new Driver({
     platform,
     tuning,
-    core,
+    core: traced ?? new RawNode(settings),
+    onSend: traced && ((messages) => traced.sending(messages)),
     wal,
     members,
     stateMachine,

@@ -13,7 +13,7 @@ export interface Verdict {
 export const noTests: Verdict = { passed: 0, failed: 0, skipped: [], failure: undefined }
 
 /** Setup cannot install these programs, because Debian and Ubuntu do not package them. */
-const expectedSkip = /^needs (kube-(apiserver|controller-manager|scheduler)|kubeadm|helm)\b/
+const expectedSkip = /^needs (kube-(apiserver|controller-manager|scheduler)|kubeadm|helm|TLC)\b/
 
 /** In strict mode, an unexpected skip counts as a failed test. */
 export function failUnexpectedSkips(verdict: Verdict): Verdict {

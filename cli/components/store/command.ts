@@ -48,8 +48,12 @@ async function runStore(shell: Shell, flags: StoreFlags): Promise<number> {
     actions: () => faultPort?.actions,
     wrap: (platform) => {
       const network = everyPeerUrl(platform.network, settings.listenPeers)
-      if (token === undefined) return { ...platform, network }
-      faultPort = new FaultPort(flags.name, { ...platform, network })
+      const path = shell.env['SKEDIA_RAFT_TRACE']
+      const append = (event: object) =>
+        platform.files.write(`${path}`, `${JSON.stringify(event)}\n`, { append: true })
+      const own = { ...platform, network, trace: path ? append : undefined }
+      if (token === undefined) return own
+      faultPort = new FaultPort(flags.name, own)
       return faultPort.platform
     },
     start: async (platform) => {

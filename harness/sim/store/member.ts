@@ -33,7 +33,7 @@ const moveDelayMs = 20
 
 interface MemberOptions {
   readonly config: Omit<StoreMemberConfig, 'backend' | 'dataDir'>
-  /** A member's current peer address. */
+  /** A member's peer address, as the operator writes it into `--initial-cluster`. */
   readonly addressOf: (name: string) => Address
   readonly checkpointMs: number
   readonly isUnprobed: boolean
@@ -180,13 +180,14 @@ export class SimMember {
     })
     const { config } = this.#options
     const listenPeer = this.#peerAddress
-    // After a crash the applied log can lack the latest moves, so the operator keeps the flags current.
     const initialCluster = config.initialCluster.map(({ name }) => ({
       name,
       address: this.#options.addressOf(name),
     }))
+    const report = this.#simulation.trace
+    const trace = report && ((event: object) => process.isAlive && report(event))
     const member = await startStoreMember(
-      { ...platform, network: withSlowReaders(network, platform.clock) },
+      { ...platform, trace, network: withSlowReaders(network, platform.clock) },
       { ...config, listenPeer, initialCluster, dataDir, backend: this.backend },
     )
     this.#running = { member, status: undefined }
