@@ -5,10 +5,10 @@ import { type ApiserverBenchOptions, benchApiserver, benchFormats } from './apis
 import { benchCluster, type ClusterBenchOptions } from './cluster/cluster.ts'
 import { profile, profileScenarios, profileTools } from './profile/profile.ts'
 import { benchScheduler, type SchedulerBenchOptions, schedulerBenchParts } from './scheduler/scheduler.ts'
-import { runBaselineMember } from './store/baseline.ts'
 import { benchStore, defaultScenarios, scenarioNames } from './store/store.ts'
 import { benchUp } from './up.ts'
 import { fileURLToPath } from 'node:url'
+import { benchLifecycle, type LifecycleBenchOptions } from './lifecycle/lifecycle.ts'
 
 const bin = fileURLToPath(new URL('../../../bin/skedia.js', import.meta.url))
 
@@ -45,6 +45,17 @@ program
   .action(async ({ runs, minutes, out }: { runs: number; minutes: number; out?: string }) => {
     await benchUp({ runs, minutes, outFile: out })
   })
+
+program
+  .command('lifecycle')
+  .description('start, idle CPU, first requests and reset of a test cluster')
+  .option('--kube-apiserver <file>', 'also measure this kube-apiserver binary, on etcd')
+  .option('--rounds <n>', 'measurements per row', parseNumber, 3)
+  .option('--idle-seconds <s>', 'how long to measure idle CPU', parseNumber, 20)
+  .option('--port <p>', 'first of 140 ports', parseNumber, 22_200)
+  .action((flags: Omit<LifecycleBenchOptions, 'bin'>) =>
+    withPorts(flags.port, 140, () => benchLifecycle({ ...flags, bin })),
+  )
 
 program
   .command('cluster')
@@ -85,7 +96,7 @@ program
       .argParser(parseSomeOf(scenarioNames))
       .default(defaultScenarios, 'all but soak'),
   )
-  .option('--subjects <list>', 'label substrings, such as native,skedia gRPC,etcd,baseline (default: all)')
+  .option('--subjects <list>', 'label substrings, such as native,skedia gRPC,etcd (default: all)')
   .option('--seconds <s>', 'duration of each measurement (default: 5)', parseNumber)
   .option('--rounds <n>', 'measurements per row (default: 3)', parseNumber)
   .option('--clients <list>', 'concurrent writers', parseNumbers, [1, 10, 100, 1000])
@@ -115,7 +126,6 @@ program
       hasGrpc: flags.grpc,
       isMarkdown: flags.markdown ?? false,
       basePort: flags.port,
-      entry: process.argv[1] ?? '',
       bin,
       outFile: flags.out,
     }
@@ -189,15 +199,6 @@ program
       directory: dir ?? `.clinic/${Math.round(performance.timeOrigin)}`,
     }
     await withPorts(port, 30, () => profile(options))
-  })
-
-/** A member process of the baseline. The benchmark starts and stops it. */
-program
-  .command('baseline-member <port> <peers> <directory>', { hidden: true })
-  .action(async (port: string, peers: string, directory: string) => {
-    const others = peers === '' ? [] : peers.split(',').map(Number)
-    await runBaselineMember({ port: Number(port), peers: others, directory })
-    await new Promise(() => {})
   })
 
 await program.parseAsync()

@@ -3,17 +3,11 @@
  * three etcd members. Both keep running and are measured alternately, row by row.
  */
 import { once } from 'node:events'
-import type { ClientHttp2Session } from 'node:http2'
-import { tmpdir } from 'node:os'
 import { setTimeout as delay } from 'node:timers/promises'
 import { jsonMediaType, protobufMediaType } from '../../../api/meta/codec.ts'
-import { componentV8Flags, mallocEnvironment } from '../../../cluster/definition/memory-settings.ts'
-import { createNodePlatform } from '../../../platform/node/platform.ts'
-import { KubeApiserver } from '../../e2e/kube-apiserver.ts'
-import { StoreCluster } from '../../processes/store-cluster.ts'
-import type { StoreProgram } from '../../processes/store-member.ts'
 import { memoryOf } from '../memory.ts'
 import { closedLoop, quantile } from '../store/closed-loop.ts'
+import { type Contender, contender } from './contender.ts'
 import { PodClient } from './pod-client.ts'
 
 export interface ApiserverBenchOptions {
@@ -27,17 +21,9 @@ export interface ApiserverBenchOptions {
   readonly port: number
 }
 
-interface Contender {
-  readonly name: string
-  readonly store: StoreCluster
-  readonly server: KubeApiserver
-  readonly sessions: ClientHttp2Session[]
-}
-
 /** One request; `n` counts those of all clients. */
 type Work = (client: PodClient, n: number) => Promise<void>
 
-const members = [0, 1, 2]
 export const benchFormats = ['json', 'protobuf'] as const
 const mediaTypes = { json: jsonMediaType, protobuf: protobufMediaType } as const
 /** The burst of new connections, and the concurrent creates that it competes with. */
@@ -52,8 +38,8 @@ const streamsMax = 100
 export async function benchApiserver(options: ApiserverBenchOptions): Promise<void> {
   const { bin, kubeApiserver, port, pods, watches } = options
   const all = [
-    contender('skedia', bin, port + 1),
-    ...(kubeApiserver ? [contender('etcd', kubeApiserver, port + 11)] : []),
+    contender('skedia', bin, port + 1, 3),
+    ...(kubeApiserver ? [contender('etcd', kubeApiserver, port + 11, 3)] : []),
   ]
   const row = async (label: string, measure: (one: Contender) => Promise<string> | string): Promise<void> => {
     const cells = [label]
@@ -94,31 +80,6 @@ export async function benchApiserver(options: ApiserverBenchOptions): Promise<vo
   }
 }
 
-function contender(program: StoreProgram, binary: string, port: number): Contender {
-  const dir = `${tmpdir()}/skedia-bench-apiserver-${port}`
-  const store = new StoreCluster({ program, dir: `${dir}-store`, basePort: port + 1 })
-  const urls = members.map((index) => store.clientUrl(index))
-  const own =
-    program === 'skedia'
-      ? { ...asSupervised(binary), etcdUrls: urls.map((url) => url.replace('http', 'skedia')) }
-      : { etcdUrls: urls }
-  const platform = createNodePlatform({ component: 'bench', logLevel: 'silent' })
-  const server = new KubeApiserver(platform, {
-    binary,
-    dir,
-    port,
-    ...own,
-  })
-  return { name: program === 'skedia' ? 'Skedia' : 'kube-apiserver', store, server, sessions: [] }
-}
-
-/** Starts the API server with the V8 and malloc settings that `skedia up` gives it. */
-function asSupervised(bin: string): { readonly binary: string; readonly leadingArgs: readonly string[] } {
-  const variables = Object.entries(mallocEnvironment('supervised')).map((pair) => pair.join('='))
-  const node = [process.execPath, ...componentV8Flags('apiserver', 0)]
-  return { binary: '/usr/bin/env', leadingArgs: [...variables, ...node, bin, 'apiserver'] }
-}
-
 function clientOf({ server, sessions }: Contender, mediaType: string): PodClient {
   const session = server.connect()
   session.once('connect', () => session.setLocalWindowSize(2 ** 30))
@@ -127,7 +88,7 @@ function clientOf({ server, sessions }: Contender, mediaType: string): PodClient
 }
 
 async function startFilled(one: Contender, pods: number): Promise<void> {
-  await one.store.start(members.length)
+  await one.store.start(one.members)
   await one.server.start()
   const client = clientOf(one, jsonMediaType)
   const names = Array.from({ length: pods }, (_, n) => `p${n}`).values()

@@ -144,7 +144,7 @@ async function reportHealth(workload: Workload, sinceMs: number): Promise<void> 
   report('leader Lease changes', `${(await workload.leaderLeases()).transitions}`)
 }
 
-async function pidsOf(cluster: E2eCluster): Promise<Pids> {
+export async function pidsOf(cluster: E2eCluster): Promise<Pids> {
   const { members, processes } = await cluster.status()
   const supervisor: { pid: number } = parsed(readFileSync(`${cluster.dir}/run/supervisor.json`, 'utf8'))
   const rows = [...members, ...processes, { name: 'supervisor', pid: supervisor.pid }]

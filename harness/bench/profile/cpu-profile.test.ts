@@ -1,6 +1,5 @@
 import t from 'tap'
 import { summarize } from './cpu-profile.ts'
-import { flamePage } from './flame-page.ts'
 
 const frame = (functionName: string, url = '') => ({ functionName, url, lineNumber: 6 })
 
@@ -29,18 +28,3 @@ void t.test(
     })
   },
 )
-
-void t.test('a flame graph gives each call its share of its caller, and leaves idle time out', async (t) => {
-  const nodes = [
-    { id: 1, callFrame: frame('(root)'), children: [2, 3] },
-    { id: 2, callFrame: frame('(idle)') },
-    { id: 3, callFrame: frame('apply'), children: [4] },
-    { id: 4, callFrame: frame('<init>') },
-  ]
-  const profile = { nodes, samples: [2, 3, 4], timeDeltas: [9000, 3000, 1000] }
-  const page = flamePage('', [{ title: 'leader m1', profile, hottest: '' }])
-  const calls = [...page.matchAll(/--share:([\d.]+)%.*?>([^<>]+)<\/p>/g)].map(
-    ([, share, name]) => `${name} ${share}`,
-  )
-  t.same(calls, ['(root) 100.00', 'apply 100.00', '&#60;init&#62; 25.00'])
-})

@@ -5,7 +5,6 @@ import { readdirSync, readFileSync } from 'node:fs'
 export interface CpuProfile {
   readonly nodes: readonly {
     readonly id: number
-    readonly children?: readonly number[] | undefined
     readonly callFrame: { readonly functionName: string; readonly url: string; readonly lineNumber: number }
   }[]
   readonly samples: readonly number[]
@@ -58,7 +57,7 @@ export function summarize(profile: CpuProfile, topCount: number): ProfileSummary
 }
 
 /** `apply store/apply.js:7`. */
-export function nameOf(frame: { functionName: string; url: string; lineNumber: number }): string {
+function nameOf(frame: { functionName: string; url: string; lineNumber: number }): string {
   const file = frame.url.replace(/^.*\/(dist|node_modules)\//, '')
   return `${frame.functionName || '(anonymous)'}${file === '' ? '' : ` ${file}:${frame.lineNumber + 1}`}`
 }

@@ -2,7 +2,7 @@
  * `npm run profile`: profiles three store members under a benchmark scenario. A clinic tool reports on the
  * leader. The default, `node --cpu-prof`, covers every member and the client.
  */
-import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync } from 'node:fs'
 import { Session } from 'node:inspector/promises'
 import { tmpdir } from 'node:os'
 import { monitorEventLoopDelay } from 'node:perf_hooks'
@@ -13,7 +13,6 @@ import { SkediaCluster } from '../store/skedia-cluster.ts'
 import type { MemberProcess } from '../store/subject.ts'
 import { type CpuProfile, type ProfileSummary, readNewestProfile, summarize } from './cpu-profile.ts'
 import { describeLongest, isLong, readDelays } from './delays.ts'
-import { flamePage } from './flame-page.ts'
 import { installClinic, writeClinicReport } from '../../../platform/node/profiling/clinic.ts'
 import { clinicTools } from '../../../platform/node/profiling/recorder.ts'
 
@@ -74,10 +73,11 @@ export async function profile(options: ProfileOptions): Promise<void> {
     // Members write their profiles at exit.
     await cluster.stop()
     print(options, { result, client, fsyncCount, leader, members: cluster.members })
-    const page = recording
-      ? await writeClinicReport(recording, `${directory}/${leader.name}`)
-      : `${directory}/profile.html`
-    console.log(`\npage: ${pathToFileURL(page).href}`)
+    if (recording === undefined) console.log(`\nprofiles, for Chrome DevTools: ${directory}`)
+    else
+      console.log(
+        `\npage: ${pathToFileURL(await writeClinicReport(recording, `${directory}/${leader.name}`)).href}`,
+      )
   } finally {
     await cluster.close()
   }
@@ -120,8 +120,7 @@ interface Found {
 
 function print(options: ProfileOptions, found: Found): void {
   const { directory, top, tool } = options
-  const figures = failoverStatsOf(options, found)
-  process.stdout.write(`${figures}\n`)
+  process.stdout.write(`${figuresOf(options, found)}\n`)
   if (tool === 'cpu-prof') {
     const members = found.members.flatMap(({ name }) => {
       const profile = existsSync(`${directory}/${name}`)
@@ -131,16 +130,12 @@ function print(options: ProfileOptions, found: Found): void {
         ? { title: `${name === found.leader.name ? 'leader' : 'follower'} ${name}`, profile }
         : []
     })
-    const processes = [...members, { title: 'client', profile: found.client }].map((one) => ({
-      ...one,
-      hottest: hottestOf(summarize(one.profile, top)),
-    }))
-    for (const { title, hottest } of processes) process.stdout.write(`\n${title}: ${hottest}\n`)
-    writeFileSync(`${directory}/profile.html`, flamePage(figures, processes))
+    for (const { title, profile } of [...members, { title: 'client', profile: found.client }])
+      process.stdout.write(`\n${title}: ${hottestOf(summarize(profile, top))}\n`)
   }
 }
 
-function failoverStatsOf(options: ProfileOptions, found: Found): string {
+function figuresOf(options: ProfileOptions, found: Found): string {
   const lines: string[] = []
   const say = (line: string) => lines.push(line)
   const { result, client, fsyncCount, leader, members } = found

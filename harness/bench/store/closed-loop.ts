@@ -8,6 +8,8 @@ import { cpuMicroseconds } from '../../processes/children.ts'
 export interface Load {
   readonly clients: number
   readonly seconds: number
+  /** Default: 400. */
+  readonly warmUpMs?: number
   /** One request of a client; `n` counts the requests of all clients. */
   readonly request: (n: number, client: number) => Promise<unknown>
   /** The processes to measure, by name. This process is added as `client`. */
@@ -24,7 +26,6 @@ export interface LoadResult {
   readonly cpuUs: Readonly<Record<string, number>>
 }
 
-const warmUpMs = 400
 const latenciesMax = 2_000_000
 
 /** Failed requests are counted separately and do not stop the load. */
@@ -49,7 +50,7 @@ export async function closedLoop(load: Load): Promise<LoadResult> {
     }
   }
   const clients = Array.from({ length: load.clients }, (_, client) => one(client))
-  await delay(warmUpMs)
+  await delay(load.warmUpMs ?? 400)
   const before = meter(load.pids)
   const startMs = performance.now()
   state.isMeasuring = true

@@ -53,7 +53,6 @@ function cells(report: Report): readonly (readonly string[])[] {
     'p50 ms',
     'p99 ms',
     '× etcd',
-    'of baseline',
     'µs CPU: leader',
     'follower',
     'client',
@@ -63,7 +62,6 @@ function cells(report: Report): readonly (readonly string[])[] {
     const peer = (subject: string) =>
       report.rows.find((other) => other.what === row.what && other.subject === subject)
     const etcd = row.subject.startsWith('skedia') ? peer('etcd gRPC') : undefined
-    const baseline = row.subject.startsWith('skedia') ? peer('bare baseline') : undefined
     const { cpuUs } = row
     return [
       row.what,
@@ -73,7 +71,6 @@ function cells(report: Report): readonly (readonly string[])[] {
       row.p50Ms ? number(median(row.p50Ms)) : '',
       row.p99Ms ? number(median(row.p99Ms)) : '',
       etcd ? `${(value / median(etcd.rounds)).toFixed(2)}` : '',
-      baseline ? `${Math.round((100 * value) / median(baseline.rounds))} %` : '',
       cpuUs ? number(cpuUs['leader'] ?? 0) : '',
       cpuUs ? number(((cpuUs['follower 1'] ?? 0) + (cpuUs['follower 2'] ?? 0)) / 2) : '',
       cpuUs ? number(cpuUs['client'] ?? 0) : '',

@@ -5,7 +5,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { cpuMicroseconds, until } from '../../processes/children.ts'
 import { memoryOf } from '../memory.ts'
-import type { Baseline } from './baseline.ts'
 import { closedLoop, type LoadResult, quantile } from './closed-loop.ts'
 import { GrpcDriver, requestTimeoutMs } from './grpc-driver.ts'
 import type { Cluster, Driver, Subject } from './subject.ts'
@@ -125,11 +124,6 @@ async function requestOf(
 async function mustList(driver: Driver, from: string, limit: number): Promise<void> {
   const count = await driver.list(listPrefix, from, limit)
   if (count !== limit) throw new Error(`a list of ${limit} gave ${count} keys`)
-}
-
-/** Runs puts against the baseline. */
-export function loadBaseline(baseline: Baseline, options: LoadOptions): Promise<LoadResult> {
-  return closedLoop({ ...options, request: (n) => baseline.put(valueOf(n)), pids: baseline.pids })
 }
 
 /** Writes keys in large transactions. */

@@ -5,7 +5,6 @@
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { untilCalm } from '../../processes/children.ts'
-import { Baseline } from './baseline.ts'
 import type { LoadResult } from './closed-loop.ts'
 import { EtcdCluster, etcdVersion } from './etcd-cluster.ts'
 import { type Report, type Row, thisMachine, toMarkdown, toText } from './report.ts'
@@ -18,7 +17,6 @@ import {
   type LoadKind,
   listedKey,
   listedKeys,
-  loadBaseline,
   loadSubject,
   residentMb,
   restartMs,
@@ -54,8 +52,7 @@ export interface StoreBenchOptions {
   readonly hasGrpc: boolean
   readonly isMarkdown: boolean
   readonly basePort: number
-  /** The benchmark's entry point, and the checkout's `bin/skedia.js`. */
-  readonly entry: string
+  /** The checkout's `bin/skedia.js`. */
   readonly bin: string
   readonly outFile: string | undefined
 }
@@ -63,7 +60,6 @@ export interface StoreBenchOptions {
 interface Bench {
   readonly options: StoreBenchOptions
   readonly subjects: readonly Subject[]
-  readonly baseline: Baseline | undefined
   readonly rows: Row[]
 }
 
@@ -83,15 +79,10 @@ export async function benchStore(options: StoreBenchOptions): Promise<void> {
     ...(version !== undefined && wants('etcd gRPC') ? [etcd.grpc()] : []),
   ]
   const clusters = [...new Set<Cluster>(subjects.map(({ cluster }) => cluster))]
-  let baseline: Baseline | undefined
   try {
     if (clusters.includes(skedia)) await skedia.open()
     if (clusters.includes(etcd)) await etcd.open()
-    if (wants('bare baseline') && options.only.includes('put')) {
-      const { entry, basePort } = options
-      baseline = await Baseline.open({ directory: `${root}/baseline`, basePort: basePort + 200, entry })
-    }
-    const bench: Bench = { options, subjects, baseline, rows: [] }
+    const bench: Bench = { options, subjects, rows: [] }
     for (const name of scenarioNames) if (options.only.includes(name)) await scenarios[name](bench)
     report(options, {
       machine: thisMachine(),
@@ -101,7 +92,6 @@ export async function benchStore(options: StoreBenchOptions): Promise<void> {
       rows: bench.rows,
     })
   } finally {
-    await baseline?.close()
     await Promise.all([skedia.close(), etcd.close()])
     rmSync(root, { recursive: true, force: true })
   }
@@ -159,18 +149,13 @@ async function benchLoad(
   kind: LoadKind,
   plan: { readonly what: string; readonly clients: readonly number[] },
 ): Promise<void> {
-  const { options, subjects, baseline } = bench
+  const { options, subjects } = bench
   const { seconds, rounds } = options
   const warmUp = { clients: 100, seconds: warmUpSliceSeconds }
-  if (baseline && kind === 'put') await settle(() => loadBaseline(baseline, warmUp))
   for (const subject of subjects) await settle(() => loadSubject(subject, kind, warmUp))
   for (const clients of plan.clients) {
     const results = new Map<string, LoadResult[]>()
     for (let round = 0; round < rounds; round += 1) {
-      if (baseline && kind === 'put') {
-        await untilCalm()
-        note(results, 'bare baseline', await loadBaseline(baseline, { clients, seconds }))
-      }
       for (const subject of subjects) {
         await untilCalm()
         note(results, subject.label, await loadSubject(subject, kind, { clients, seconds }))
