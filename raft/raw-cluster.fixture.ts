@@ -1,7 +1,6 @@
 /**
  * A test cluster of `RawNode`s. The network is a list of messages, disks lose unsynced writes in a crash, and
- * the state machine is a list of entries. Scripts (`interaction.fixture.ts`) and random schedules
- * (`raw-cluster.test.ts`) drive every step.
+ * the state machine is a list of entries. Scripts (`interaction.fixture.ts`) drive every step.
  *
  * `check` asserts the invariants in Figure 3 of the Raft paper and must pass after every step.
  */
@@ -245,16 +244,6 @@ export class RawCluster {
   /** The highest index that any member has committed. */
   get committedIndex(): number {
     return Math.max(0, ...this.#committed.keys())
-  }
-
-  /** Commands applied by a member, in order. */
-  commandsOf(member: RawMember): readonly string[] {
-    const commands: string[] = []
-    for (let i = 1; i <= member.applied.index; i += 1) {
-      const entry = this.#history.get(toLogIndex(i))
-      if (entry?.kind === 'normal') commands.push(textOf(entry))
-    }
-    return commands
   }
 
   /** Asserts the invariants of Figure 3 across all members. */
