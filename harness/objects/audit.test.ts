@@ -32,7 +32,7 @@ async function checkersOf(
   const found: string[] = []
   const backend: ApiBackend = {
     get: async (collection, name) => api.get(collection, name),
-    list: async (collection, options) => api.list(collection, options),
+    list: async (collection, options) => api.list(collection, options, objects.revision),
     watch: () => Promise.reject(new Error('unused')),
     write: async (write) => api.write(write),
   }

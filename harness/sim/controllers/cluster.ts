@@ -13,13 +13,18 @@ import type { Origin } from '../../objects/api-backend.ts'
 import type { ObjectChange, ObjectLog } from '../../objects/object-log.ts'
 import { describeDifference, isAlike } from '../../objects/write-checks.ts'
 import { type Action, workloadsOf } from '../../workloads/actions.ts'
-import { type Placement, startSimControllers, startSimKubelet, startSimScheduler } from '../components.ts'
+import {
+  type Placement,
+  startSimControllers,
+  startSimKubelet,
+  startSimScheduler,
+} from '../../../cluster/simulated/components.ts'
 import type { RequestFaults } from '../faults/request-faults.ts'
 import { failingOnErrors, Playback } from '../playback.ts'
 import { planeNames } from '../scenario.ts'
 import type { Simulation } from '../simulation.ts'
 import { Slot } from '../slot.ts'
-import { guardService } from '../zombie-guard.ts'
+import { guardService } from '../../../platform/sim/zombie-guard.ts'
 import { Containers } from './containers.ts'
 import { LeaseHolders } from './lease-holders.ts'
 

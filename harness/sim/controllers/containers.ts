@@ -8,7 +8,7 @@ import { createFakeNodeHost, type FakeNodeHost } from '../../../kubelet/index.ts
 import type { ContainerRecord } from '../../../kubelet/runtime/oci-runtime.ts'
 import { unless } from '../../invariants/invariant.ts'
 import type { ObjectChange, ObjectLog, Stored } from '../../objects/object-log.ts'
-import { podCidrOf } from '../components.ts'
+import { podCidrOf } from '../../../cluster/simulated/components.ts'
 import { planeNames } from '../scenario.ts'
 import type { Problem, Simulation } from '../simulation.ts'
 

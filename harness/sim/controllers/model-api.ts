@@ -90,8 +90,8 @@ export class ModelApi {
   }
 
   /** @throws ApiError */
-  list(collection: Collection, options: ListOptions): ListResult<KubeObject> {
-    const [token = String(this.objects.revision), after = ''] = options.continue?.split(' ') ?? []
+  list(collection: Collection, options: ListOptions, revision: number): ListResult<KubeObject> {
+    const [token = String(revision), after = ''] = options.continue?.split(' ') ?? []
     if (Number(token) < this.compactRevision) throw expired('the continue token is too old')
     const rest = new Selection(this.objects, collection, options)
       .listAt(Number(token))

@@ -2,8 +2,22 @@
 import { catalog } from '../../../api/catalog.ts'
 import type { KubeObject } from '../../../api/kind.ts'
 import { trusted } from '../../../api/meta/json.ts'
-import { expired, pageNotFound, serviceUnavailable } from '../../../api/meta/status.ts'
-import type { ApiClient, CallOptions, WatchEvent, WatchOptions, WatchStream } from '../../../client/index.ts'
+import {
+  ApiError,
+  expired,
+  pageNotFound,
+  serviceUnavailable,
+  timeout,
+  tooManyRequests,
+} from '../../../api/meta/status.ts'
+import {
+  type ApiClient,
+  type CallOptions,
+  type ListOptions,
+  type WatchEvent,
+  type WatchOptions,
+  type WatchStream,
+} from '../../../client/index.ts'
 import { discoveryOf } from '../../../client/testing/fake-apiserver.ts'
 import { assert } from '../../../platform/assert.ts'
 import { sleep } from '../../../platform/clock.ts'
@@ -45,11 +59,20 @@ export function modelBackend(
     link.call({ serve, timeoutMs, signal, lost })
   const reflecting = <T>(response: Promise<T>): Promise<T> =>
     response.catch((error: unknown) => {
-      if (error instanceof NetworkError) faults.noteDelay(reconnectMs)
+      if (error instanceof NetworkError || (error instanceof ApiError && error.code === 429))
+        faults.noteDelay(reconnectMs)
       throw error
     })
   const raceWithDeletion = (collection: Collection, name: string, oneIn: number): void => {
-    if (faults.strikes('refuse') && faults.random.int(oneIn) === 0) api.deleteNow(collection, name)
+    if (faults.occurs('refuse') && faults.random.int(oneIn) === 0) api.deleteNow(collection, name)
+  }
+  /** A list that is not consistent can come from a cache that is behind by any amount. */
+  const revisionOf = ({ resourceVersion, resourceVersionMatch }: ListOptions): number => {
+    const newest = api.objects.revision
+    if (resourceVersion === undefined || resourceVersion === '') return newest
+    if (resourceVersionMatch === 'Exact') return Number(resourceVersion)
+    const oldest = Math.max(Number(resourceVersion), api.compactRevision, 1)
+    return oldest + faults.random.int(newest - oldest + 1)
   }
   return {
     get: (collection, name, options) =>
@@ -57,7 +80,13 @@ export function modelBackend(
         raceWithDeletion(collection, name, 2)
         return api.get(collection, name, options.subresource)
       }),
-    list: (collection, options) => reflecting(call(options, () => api.list(collection, options))),
+    list: (collection, options) =>
+      reflecting(
+        call(options, () => {
+          if (faults.occurs('refuse')) throw tooManyRequests(undefined, 'the server is overloaded')
+          return api.list(collection, options, revisionOf(options))
+        }),
+      ),
     watch: async (collection, options) => {
       assert(Number(options.resourceVersion) > 0, 'the model API only resumes watches')
       const isExpired = await reflecting(
@@ -72,11 +101,14 @@ export function modelBackend(
         // Status writes are so frequent that few objects would last.
         if (write.verb !== 'create')
           raceWithDeletion(write, write.name, write.subresource === 'status' ? 12 : 2)
-        if (faults.strikes('refuse')) {
+        if (faults.occurs('refuse')) {
           if (faults.random.int(2) === 0) throw serviceUnavailable('the store has no quorum')
           api.touch(write)
         }
-        return api.write(write)
+        const response = api.write(write)
+        // The apiserver has lost the store's response, and could not find out in time what became of it.
+        if (faults.occurs('lose')) throw timeout('the outcome of the write is unknown')
+        return response
       }),
   }
 }
@@ -118,9 +150,9 @@ function openWatch(
     if (events.length === 0 && state === 'open') return await notifier.wait()
     const isLast = state === 'timed out'
     position = Math.max(position, api.objects.revision)
-    if (isLast && allowWatchBookmarks)
+    if (allowWatchBookmarks && (isLast || faults.occurs('lag')))
       events.push({ type: 'BOOKMARK', resourceVersion: String(position), isInitialEventsEnd: false })
-    if (faults.strikes('expire')) {
+    if (faults.occurs('expire')) {
       await sleep(
         process.platform.clock,
         faults.noteDelay(pick(faults.random, [1, 50, 1000]) + reconnectMs) - reconnectMs,

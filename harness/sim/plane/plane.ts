@@ -3,7 +3,7 @@
  * it combines, and also audits the requests of every component.
  */
 import { pick, seededRandom } from '../../../platform/random.ts'
-import type { Strike } from '../../history/run.ts'
+import type { Injection } from '../../history/run.ts'
 import type { ApiBackend } from '../../objects/api-backend.ts'
 import { ObjectLog } from '../../objects/object-log.ts'
 import { type Action, sampleActions } from '../../workloads/actions.ts'
@@ -45,8 +45,8 @@ export function actionsOf({ seed, settings, actions }: Scenario): readonly Actio
 }
 
 /**
- * With a small queue or window, the apiserver ends watches without any fault, and a cache falls behind while
- * that repeats. The renewals of Leases never stop, and no invariant needs them promptly.
+ * With a small queue, the apiserver ends a watch at every burst of events, and a cache falls behind while
+ * that repeats. With the default queue, a watch that ends excuses nothing. The renewals of Leases never stop, and no invariant needs them promptly.
  */
 function notingBrokenWatches(backend: ApiBackend, faults: RequestFaults): ApiBackend {
   return {
@@ -72,12 +72,13 @@ export class Plane {
     simulation: Simulation,
     store: StoreCluster,
     scenario: Scenario,
-    strikes: () => readonly Strike[],
+    strikes: () => readonly Injection[],
   ) {
     const { world } = simulation
     const objects = new ObjectLog(() => world.nowMs)
     const audit = auditOf(simulation, objects)
     const limits = drawSettings(choices, world.random.fork('limits'))
+    const hasSmallQueues = limits.watcherEvents < limitChoices.watcherEvents[0]
     const faults = new RequestFaults(simulation, {
       rates: noRequestFaults,
       startMs,
@@ -102,7 +103,9 @@ export class Plane {
       actions: actionsOf(scenario),
       userClients: userClients(simulation, audit, (backend) => withClientLimits(backend, limits)),
       connect: (_process, client, originOf) =>
-        audit.client(client, originOf, (backend) => notingBrokenWatches(backend, faults)),
+        audit.client(client, originOf, (backend) =>
+          hasSmallQueues ? notingBrokenWatches(backend, faults) : backend,
+        ),
       faults,
       terminateMs: 50,
       // The real apiserver mounts the CA's ConfigMap into every pod.

@@ -1,4 +1,5 @@
 /** Starts the store members of a simulation, including those added later, and fires their triggers. */
+import { sometimes } from '../../../platform/coverage.ts'
 import type { GrpcChannel } from '../../../platform/grpc.ts'
 import type { Address } from '../../../platform/network.ts'
 import type { Platform } from '../../../platform/platform.ts'
@@ -35,12 +36,14 @@ export class StoreCluster {
   readonly #simulation: Simulation
   readonly #settings: StoreSettings
   readonly #joinListeners: ((name: string) => void)[] = []
+  readonly #isOperatorCareless: boolean
   /** The membership according to the most advanced member. */
   #membership: { readonly index: number; readonly ids: ReadonlyMap<string, MemberId> } | undefined
 
   constructor(simulation: Simulation, settings: StoreSettings) {
     this.#simulation = simulation
     this.#settings = settings
+    this.#isOperatorCareless = simulation.world.random.fork('flags').int(2) === 0
     this.observer = new RaftObserver(simulation)
     this.replicas = new Replicas((checker, message) => simulation.violate(checker, message))
   }
@@ -127,6 +130,18 @@ export class StoreCluster {
     return undefined
   }
 
+  /**
+   * Members that have all moved cannot find each other after a crash, so `docs/etcd.md` asks for current
+   * flags. Half of the operators ignore that for as long as only one member has moved.
+   */
+  #areFlagsCurrent(): boolean {
+    const moved = [...this.members].filter(
+      ([name, member]) => member.peerAddress.port !== peerAddress(name).port,
+    )
+    sometimes('store: a member starts with outdated flags', this.#isOperatorCareless && moved.length === 1)
+    return !this.#isOperatorCareless || moved.length > 1
+  }
+
   #add(name: string, initialClusterState: 'new' | 'existing'): void {
     const { slots } = this.#simulation
     const { tuning, checkpointMs, syncUs, extraClients } = this.#settings
@@ -147,7 +162,7 @@ export class StoreCluster {
         // The check requires five stable seconds before a change, and safety must not depend on it.
         strictReconfigCheck: false,
       },
-      addressOf,
+      addressOf: (each) => (each === name || this.#areFlagsCurrent() ? addressOf(each) : peerAddress(each)),
       checkpointMs,
       isUnprobed: this.#settings.isUnprobed === true,
       observer: this.observer,

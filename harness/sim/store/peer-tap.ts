@@ -36,7 +36,7 @@ const holdMs = 0.001
 /** Wraps the network so that every outgoing connection is intercepted. */
 export function tapPeers({ network, clock, random: parent }: Platform, options: TapOptions): Network {
   const random = parent.fork('frame faults')
-  const strikes = (percent: number): boolean => percent > 0 && random.int(100) < percent
+  const occurs = (percent: number): boolean => percent > 0 && random.int(100) < percent
   let heldAtMs: number | undefined
   const tap = (connection: FrameConnection): FrameConnection => {
     const send = connection.send.bind(connection)
@@ -51,12 +51,12 @@ export function tapPeers({ network, clock, random: parent }: Platform, options: 
       else transmit(frame, messages)
     }
     const transmit = (frame: Uint8Array, messages: readonly WireMessage[]): void => {
-      if (strikes(faults.drop)) return
-      const isLate = strikes(faults.reorder)
+      if (occurs(faults.drop)) return
+      const isLate = occurs(faults.reorder)
       if (!isLate) send(frame)
       // A forwarded command relies on TCP to arrive at most once.
       const isRepeated =
-        strikes(faults.duplicate) &&
+        occurs(faults.duplicate) &&
         !messages.some(({ type }) => type === 'forward' || type === 'peer-request')
       if (isLate || isRepeated) clock.setTimer(random.float() * pick(random, latenessesMs), () => send(frame))
     }
