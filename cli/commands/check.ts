@@ -6,7 +6,7 @@ import { CliError, exitCodes } from '../../cluster/messages/cli-error.ts'
 import { absolute } from '../../cluster/directory/location.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { type FaultFamily, faultFamilies, timeMsMin } from '../../harness/jepsen/index.ts'
-import { describeStrike, Progress, type Run, timedLine, writeRun } from '../../harness/report/index.ts'
+import { describeInjection, Progress, type Run, timedLine, writeRun } from '../../harness/report/index.ts'
 import { formatTime } from '../../platform/clock.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import type { Platform } from '../../platform/platform.ts'
@@ -131,7 +131,7 @@ async function perform(
       signal,
       onWarning,
       command: `skedia check${target.flagsText} --faults ${faults} --time ${timeMs / 1000}s --clients ${clients} --seed ${seed}`,
-      onStrike: (strike) => print(timedLine(strike.startMs, describeStrike(strike))),
+      onInjection: (injection) => print(timedLine(injection.startMs, describeInjection(injection))),
       onProgress: (done) => {
         progress ??= new Progress(platform.clock, shell.stderr, eraseLine())
         progress.update({ ...done, unit: 'operations' })

@@ -2,7 +2,7 @@ import t from 'tap'
 import { type OkOutcome, type Delivery, type History, steps, type WatchRecord } from '../history/history.ts'
 import { checkHistory } from './check-history.ts'
 import { get, put, Script } from './scripted-history.fixture.ts'
-import { checkStrikes } from './strikes.ts'
+import { checkFaultEffects } from './fault-effects.ts'
 
 const done: OkOutcome = { type: 'ok', revision: 0, succeeded: true, results: [] }
 const both = steps(...put('x', '2').success, ...put('y', '2').success)
@@ -182,7 +182,7 @@ t.test('a fast clock excuses an early expiry', async (t) => {
 
 t.test('a run that tested too little is inconclusive', async (t) => {
   const stalled = { ...begun().history(), stalls: ['no write succeeded'] }
-  const strike = {
+  const injection = {
     fault: { kind: 'kill', target: 'm1', atMs: 0, durationMs: 1 },
     targets: ['m1'],
     startMs: 0,
@@ -192,6 +192,6 @@ t.test('a run that tested too little is inconclusive', async (t) => {
   t.equal(verdictOn({ ...begun().history(), watches: [] }).result, 'unknown')
   t.equal(checkHistory(stalled).result, 'unknown')
   t.equal(checkHistory(stalled, { isTimeVirtual: true }).result, 'violated')
-  t.equal(checkStrikes(['kill'], [strike]).result, 'unknown')
-  t.equal(checkStrikes(['kill'], [{ ...strike, evidence: 'it stopped responding' }]).result, 'held')
+  t.equal(checkFaultEffects(['kill'], [injection]).result, 'unknown')
+  t.equal(checkFaultEffects(['kill'], [{ ...injection, evidence: 'it stopped responding' }]).result, 'held')
 })

@@ -16,7 +16,7 @@ export interface MemberSample {
 }
 
 /** A scheduled fault as it was injected. */
-export interface Strike {
+export interface Injection {
   readonly fault: Fault
   /** The processes that it hit, with roles resolved. */
   readonly targets: readonly string[]
@@ -41,7 +41,8 @@ export interface Run {
   readonly checkOptions: CheckOptions
   /** Set for a check of the Kubernetes API, whose requests are not in `history`. */
   readonly requests?: RequestCounts
-  readonly strikes: readonly Strike[]
+  /** Saved runs have this field name. */
+  readonly strikes: readonly Injection[]
   /** In order of time. */
   readonly samples: readonly MemberSample[]
   readonly verdict: Verdict

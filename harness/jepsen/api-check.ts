@@ -14,7 +14,7 @@ import { TaskGroup } from '../../platform/tasks.ts'
 import { checkLinearizable } from '../checkers/linearizable.ts'
 import { mergeVerdicts, verdictOf, type Violation } from '../checkers/verdict.ts'
 import type { Operation } from '../history/history.ts'
-import type { RequestCounts, Run, Strike } from '../history/run.ts'
+import type { RequestCounts, Run, Injection } from '../history/run.ts'
 import { findWork, monitorInvariants } from '../invariants/monitor.ts'
 import { type ApiBackend, isRefusal } from '../objects/api-backend.ts'
 import { Audit } from '../objects/audit.ts'
@@ -60,7 +60,7 @@ class ApiCheck {
   readonly #tasks = new TaskGroup((error) => this.#doubts.push(messageOf(error)))
   readonly #violations: Violation[] = []
   readonly #doubts: string[] = []
-  readonly #strikes: Strike[] = []
+  readonly #strikes: Injection[] = []
   readonly #counts = { ok: 0, failed: 0, unknown: 0, watches: 0 } satisfies RequestCounts
   /** Empty if the log has ended early, since it then lacks writes that reads have seen. */
   #operations: readonly Operation[] = []
@@ -145,13 +145,13 @@ class ApiCheck {
       for (; clock.monotonicMs() < startMs + timeMs; await sleep(clock, pollMs, ended))
         onProgress({ fraction: (clock.monotonicMs() - startMs) / timeMs, count: this.#counts.ok })
     })
-    const onStrike = (strike: Strike): void => {
-      this.#strikes.push(strike)
-      this.#plan.onStrike(strike)
+    const onInjection = (injection: Injection): void => {
+      this.#strikes.push(injection)
+      this.#plan.onInjection(injection)
     }
     const families = apiFamilies.filter((family) => this.#plan.families.includes(family))
     const { control } = this.#subject
-    const faults = { clock, signal, families, onStrike, control, endMs: startMs + timeMs }
+    const faults = { clock, signal, families, onInjection, control, endMs: startMs + timeMs }
     const striking = injectApiFaults({ ...faults, random: seededRandom(BigInt(seed)) }).finally(() => {
       isStriking = false
     })

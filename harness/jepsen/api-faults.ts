@@ -6,7 +6,7 @@ import type { ControlClient } from '../../cluster/supervisor/control-client.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { type Clock, sleep } from '../../platform/clock.ts'
 import { pick, type Random } from '../../platform/random.ts'
-import type { Strike } from '../history/run.ts'
+import type { Injection } from '../history/run.ts'
 
 export const apiFamilies = ['kill', 'pause'] as const
 export const faultedKinds: readonly string[] = ['apiserver', 'controller-manager', 'scheduler']
@@ -21,7 +21,7 @@ export interface ApiFaultOptions {
   readonly endMs: number
   /** Ends the active fault and skips the rest. */
   readonly signal: AbortSignal
-  readonly onStrike: (strike: Strike) => void
+  readonly onInjection: (injection: Injection) => void
 }
 
 const durationMsMax = 1500
@@ -44,15 +44,15 @@ export async function injectApiFaults(options: ApiFaultOptions): Promise<readonl
     await waitUntil(options, durationMs / 2, () => false)
     if (signal.aborted) break
     try {
-      const strike = await inject(options, {
+      const injection = await inject(options, {
         family,
         kind,
         durationMs,
         awaitsTakeover: index >= round.length,
       })
-      if (index < round.length && strike.evidence === undefined)
-        doubts.push(`the ${family} of ${strike.targets} had no visible effect`)
-      options.onStrike(strike)
+      if (index < round.length && injection.evidence === undefined)
+        doubts.push(`the ${family} of ${injection.targets} had no visible effect`)
+      options.onInjection(injection)
     } catch (error) {
       return [...doubts, `could not ${family} a ${kind}: ${messageOf(error)}`]
     }
@@ -68,7 +68,7 @@ async function inject(
     durationMs,
     awaitsTakeover,
   }: { family: Family; kind: string; durationMs: number; awaitsTakeover: boolean },
-): Promise<Strike> {
+): Promise<Injection> {
   const { clock, control, random, endMs } = options
   const rowsOf = async (): Promise<readonly ProcessRow[]> =>
     (await control.status()).processes.filter((row) => row.kind === kind)

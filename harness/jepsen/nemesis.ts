@@ -2,7 +2,7 @@
 import { messageOf } from '../../platform/assert.ts'
 import { type Clock, sleep } from '../../platform/clock.ts'
 import { hasWritten, isOk, type Operation } from '../history/history.ts'
-import type { Strike } from '../history/run.ts'
+import type { Injection } from '../history/run.ts'
 import { describeFault, type Fault, type Schedule, type Target } from '../schedule/fault.ts'
 import { linksOf } from '../schedule/links.ts'
 import type { Sampler } from './sampler.ts'
@@ -14,7 +14,7 @@ interface NemesisOptions {
   readonly sampler: Sampler
   /** Ends the active faults and skips the rest. */
   readonly signal: AbortSignal
-  readonly onStrike: (strike: Strike) => void
+  readonly onInjection: (injection: Injection) => void
 }
 
 /** How long a fault waits for a successful write and for its target to be available. */
@@ -24,7 +24,7 @@ const graceMs = 10_000
 const pollMs = 20
 
 export class Nemesis {
-  readonly strikes: Strike[] = []
+  readonly strikes: Injection[] = []
   /** Faults that could not be injected or removed. */
   readonly problems: string[] = []
   readonly #options: NemesisOptions
@@ -53,14 +53,14 @@ export class Nemesis {
         await this.#wait(readyWaitMs, () => isWriting() && this.#resolve(fault.target).length > 0)
       if (this.#options.signal.aborted) break
       lastMs = fault.atMs
-      begun.push({ endMs: fault.atMs + fault.durationMs, ended: this.#strike(fault) })
+      begun.push({ endMs: fault.atMs + fault.durationMs, ended: this.#inject(fault) })
     }
     await Promise.all(begun.map(({ ended }) => ended))
     this.strikes.sort((a, b) => a.startMs - b.startMs)
   }
 
-  async #strike(fault: Fault): Promise<void> {
-    const { clock, onStrike } = this.#options
+  async #inject(fault: Fault): Promise<void> {
+    const { clock, onInjection } = this.#options
     const targets = this.#resolve(fault.target)
     const startMs = clock.monotonicMs()
     const seen = await Promise.all(
@@ -76,9 +76,9 @@ export class Nemesis {
       }),
     )
     const evidence = [...new Set(seen.filter(Boolean))].join(', ') || undefined
-    const strike = { fault, targets, startMs, endMs: clock.monotonicMs(), evidence }
-    this.strikes.push(strike)
-    onStrike(strike)
+    const injection = { fault, targets, startMs, endMs: clock.monotonicMs(), evidence }
+    this.strikes.push(injection)
+    onInjection(injection)
   }
 
   #resolve(target: Target): readonly string[] {

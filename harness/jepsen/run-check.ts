@@ -8,10 +8,10 @@ import type { Platform } from '../../platform/platform.ts'
 import { seededRandom, uuid } from '../../platform/random.ts'
 import { StoreError } from '../../store/client/index.ts'
 import { checkHistory } from '../checkers/check-history.ts'
-import { checkStrikes } from '../checkers/strikes.ts'
+import { checkFaultEffects } from '../checkers/fault-effects.ts'
 import { mergeVerdicts, verdictOf } from '../checkers/verdict.ts'
 import { type History, hasWritten, isOk, steps } from '../history/history.ts'
-import type { Run, Strike } from '../history/run.ts'
+import type { Run, Injection } from '../history/run.ts'
 import { StoreSession } from '../history/store-session.ts'
 import { allKeys } from '../history/traffic.ts'
 import { Workload } from '../history/workload.ts'
@@ -29,7 +29,7 @@ export interface CheckPlan {
   readonly command: string
   /** Ends the run early. Faults are still removed and the history is still checked. */
   readonly signal: AbortSignal
-  readonly onStrike: (strike: Strike) => void
+  readonly onInjection: (injection: Injection) => void
   readonly onProgress: (done: { readonly fraction: number; readonly count: number }) => void
   readonly onWarning: (warning: string) => void
 }
@@ -48,7 +48,7 @@ export async function runCheck(platform: CheckPlatform, subject: Subject, plan: 
   const clock: Clock = { ...platform.clock, monotonicMs: () => platform.clock.monotonicMs() - zeroMs }
   const { members } = subject
   const sampler = new Sampler(clock, subject)
-  const nemesis = new Nemesis({ clock, subject, sampler, signal: plan.signal, onStrike: plan.onStrike })
+  const nemesis = new Nemesis({ clock, subject, sampler, signal: plan.signal, onInjection: plan.onInjection })
   const done = new AbortController()
   const sampling = sampler.run(done.signal)
   const logs = (): readonly string[] =>
@@ -82,7 +82,7 @@ export async function runCheck(platform: CheckPlatform, subject: Subject, plan: 
   }))
   const verdict = mergeVerdicts([
     checkHistory(history, checkOptions),
-    checkStrikes(
+    checkFaultEffects(
       plan.families.map((family) => kindsOf[family][0]),
       strikes,
     ),
@@ -163,7 +163,7 @@ async function removeKeys(
 }
 
 /** A run without successful writes cannot detect lost ones. */
-function checkProgress({ operations }: History, strikes: readonly Strike[]): readonly string[] {
+function checkProgress({ operations }: History, strikes: readonly Injection[]): readonly string[] {
   const last = strikes.at(-1)
   const hasWork =
     !last || operations.some((each) => isOk(each) && hasWritten(each) && each.returnMs < last.endMs)

@@ -8,8 +8,8 @@ import type { Violation } from '../checkers/verdict.ts'
 import { describeChanges, describeOperation } from '../history/describe.ts'
 import type { Operation } from '../history/history.ts'
 import type { Run } from '../history/run.ts'
-import { type Content, html, type Markup } from './markup.ts'
-import { describeStrike, headlineOf, seconds, summaryOf } from './run-text.ts'
+import { type Content, html, type Markup } from '../../platform/markup.ts'
+import { describeInjection, headlineOf, seconds, summaryOf } from './run-text.ts'
 import { operationsChart, overviewChart } from './timeline.ts'
 
 /** Shown on each side of the point of interest. The run directory has all operations. */
@@ -48,7 +48,7 @@ ${operationsSection(run)}
 ${first && run.samples.length + run.history.operations.length > 0 ? stateSection(run, first) : undefined}
 <h2>Faults</h2>${table(
     ['time', 'fault'],
-    strikes.map((strike) => [seconds(strike.startMs), describeStrike(strike)]),
+    strikes.map((injection) => [seconds(injection.startMs), describeInjection(injection)]),
   )}
 ${log.length > 0 ? html`<details><summary>The last lines of the processes' logs</summary><pre>${log.join('\n')}</pre></details>` : undefined}
 </html>

@@ -2,7 +2,7 @@
 import type { Verdict } from '../checkers/verdict.ts'
 import { describeOperation } from '../history/describe.ts'
 import type { History, Outcome } from '../history/history.ts'
-import type { MemberSample, Run, Strike } from '../history/run.ts'
+import type { MemberSample, Run, Injection } from '../history/run.ts'
 
 const headlines: Readonly<Record<Verdict['result'], string>> = {
   held: '✓ held: linearizable, and all watch and lease guarantees were met',
@@ -35,7 +35,7 @@ export function summaryOf({ history, strikes, requests }: Run): string {
 }
 
 /** `isolate m2 (leader, direction both) for 1200 ms: 41 frames lost` */
-export function describeStrike({ fault, targets, startMs, endMs, evidence }: Strike): string {
+export function describeInjection({ fault, targets, startMs, endMs, evidence }: Injection): string {
   const { kind, target, atMs: _atMs, durationMs: _durationMs, ...rest } = fault
   const details = [
     ...(targets.includes(target) ? [] : [target]),
@@ -89,7 +89,7 @@ export function stepsText({ strikes, samples, history, verdict }: Run, scope: 'a
   const named = new Set(verdict.violations.flatMap(({ operations }) => operations))
   const operations = history.operations.filter(({ id }) => scope === 'all' || named.has(id))
   const steps = [
-    ...strikes.map((strike) => ({ atMs: strike.startMs, text: describeStrike(strike) })),
+    ...strikes.map((injection) => ({ atMs: injection.startMs, text: describeInjection(injection) })),
     ...roleChanges(samples).map((sample) => ({ atMs: sample.atMs, text: `  ${describeSample(sample)}` })),
     ...operations.map((operation) => ({
       atMs: operation.callMs,

@@ -1,9 +1,9 @@
 /** The two SVG charts of a report: the whole run, and individual operations. Details appear on hover. */
 import { describeOperation } from '../history/describe.ts'
 import { mayWrite, type Operation } from '../history/history.ts'
-import type { Run, Strike } from '../history/run.ts'
-import { type Content, html, type Markup } from './markup.ts'
-import { describeSample, describeStrike, roleChanges, seconds } from './run-text.ts'
+import type { Run, Injection } from '../history/run.ts'
+import { type Content, html, type Markup } from '../../platform/markup.ts'
+import { describeSample, describeInjection, roleChanges, seconds } from './run-text.ts'
 
 interface Span {
   readonly startMs: number
@@ -54,7 +54,7 @@ export function operationsChart(
 }
 
 function chart(run: Run, view: Span, ownLanes: readonly Lane[]): Markup {
-  const strikes = run.strikes.filter((strike) => overlap(strike, view))
+  const strikes = run.strikes.filter((injection) => overlap(injection, view))
   let bottom = 22
   const lanes = [...faultLanes(strikes, view), ...memberLanes(run, view), ...ownLanes].map(
     ({ name, shapes, height = laneHeight }) => {
@@ -80,19 +80,23 @@ function chart(run: Run, view: Span, ownLanes: readonly Lane[]): Markup {
 /**
  * A label that does not fit into its bar is drawn next to it. Faults that would overlap get separate lanes.
  */
-function faultLanes(strikes: readonly Strike[], view: Span): readonly Lane[] {
+function faultLanes(strikes: readonly Injection[], view: Span): readonly Lane[] {
   const rows: { readonly from: number; readonly to: number; readonly shape: Markup }[][] = []
-  for (const strike of strikes) {
-    const label = [strike.fault.kind, ...strike.targets].join(' ')
+  for (const injection of strikes) {
+    const label = [injection.fault.kind, ...injection.targets].join(' ')
     const [start, end, length] = [
-      xOf(view, strike.startMs),
-      xOf(view, strike.endMs) + 3,
+      xOf(view, injection.startMs),
+      xOf(view, injection.endMs) + 3,
       label.length * characterWidth + 4,
     ]
     const isInside = length + 4 < end - start
     const labelX = end + length <= width ? end + 2 : start - length
-    const style = strike.evidence === undefined ? 'failed' : 'fault'
-    const own = bar(view, strike, { style, label: isInside ? label : '', title: describeStrike(strike) })
+    const style = injection.evidence === undefined ? 'failed' : 'fault'
+    const own = bar(view, injection, {
+      style,
+      label: isInside ? label : '',
+      title: describeInjection(injection),
+    })
     const placed = isInside
       ? { from: start, to: end, shape: html`${own}` }
       : {

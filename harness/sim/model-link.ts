@@ -69,7 +69,7 @@ export class ModelLink {
   async deliver(isStalled: () => boolean): Promise<void> {
     const { faults, process } = this
     const link = this.#simulation.world.network.links.faults(this.#server, process.name)
-    const lagMs = faults.strikes('lag') ? faults.noteDelay(pick(faults.random, lagsMs)) : 0
+    const lagMs = faults.occurs('lag') ? faults.noteDelay(pick(faults.random, lagsMs)) : 0
     await sleep(process.platform.clock, lagMs + this.#between(link.delayUs) / 1000)
     while (link.isCut || isStalled()) await sleep(process.platform.clock, stallPollMs)
   }
@@ -79,8 +79,8 @@ export class ModelLink {
     const { faults } = this
     const link = this.#simulation.world.network.links.faults(from, to)
     const isDropped = link.lossProbability > 0 && faults.random.float() < link.lossProbability
-    if (link.isCut || isDropped || faults.strikes('lose')) return undefined
-    const heldMs = faults.strikes('hold') ? faults.noteDelay(pick(faults.random, holdsMs)) : 0
+    if (link.isCut || isDropped || faults.occurs('lose')) return undefined
+    const heldMs = faults.occurs('hold') ? faults.noteDelay(pick(faults.random, holdsMs)) : 0
     return heldMs * 1000 + this.#between(link.delayUs)
   }
 

@@ -17,7 +17,7 @@ import {
   simApiClient,
   startSimControllers,
   startSimKubelet,
-} from './components.ts'
+} from '../../cluster/simulated/components.ts'
 import { planeNames } from './scenario.ts'
 import { Simulation } from './simulation.ts'
 import { Slot } from './slot.ts'

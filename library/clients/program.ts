@@ -1,7 +1,7 @@
 /** Runs a user's command or function so that it can be killed at any instant. */
 import { readdirSync, readFileSync } from 'node:fs'
 import type { ClientPlatform } from '../../client/index.ts'
-import { guardService } from '../../harness/sim/zombie-guard.ts'
+import { guardService } from '../../platform/sim/zombie-guard.ts'
 import { messageOf } from '../../platform/assert.ts'
 import type { Clock, Timer } from '../../platform/clock.ts'
 import { deferred } from '../../platform/deferred.ts'

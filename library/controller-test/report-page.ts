@@ -1,5 +1,5 @@
 /** The HTML report of a controller test. It has no scripts and loads nothing, so it opens from disk. */
-import { html, type Markup } from '../../harness/report/markup.ts'
+import { html, type Markup } from '../../platform/markup.ts'
 import { faultCounts, gapLines } from './coverage.ts'
 import {
   hintsOf,

@@ -5,7 +5,13 @@ import type { SimProcess } from '../../../platform/sim/index.ts'
 import type { ApiBackend } from '../../objects/api-backend.ts'
 import { Audit } from '../../objects/audit.ts'
 import type { ObjectLog } from '../../objects/object-log.ts'
-import { adminIdentity, guestIdentity, simApiClient, startSimApiserver } from '../components.ts'
+import {
+  adminIdentity,
+  simApiClient,
+  startSimApiserver,
+  userIdentity,
+} from '../../../cluster/simulated/components.ts'
+import { guestName } from '../../workloads/user.ts'
 import { failingOnErrors, namespacePrefix } from '../playback.ts'
 import { planeNames } from '../scenario.ts'
 import type { Simulation } from '../simulation.ts'
@@ -55,6 +61,6 @@ export function userClients(
 
 export function guestClients({ outside: platform }: Simulation): readonly ApiClient[] {
   return planeNames.apiservers.map((name) =>
-    simApiClient({ platform, apiservers: [name] }, guestIdentity, 'guest'),
+    simApiClient({ platform, apiservers: [name] }, userIdentity(guestName), 'guest'),
   )
 }

@@ -32,7 +32,7 @@ export function modelStoreClient(
   ): Promise<T> =>
     link.call({
       serve: () => {
-        if (link.faults.strikes('refuse')) throw new StoreError('no-leader', 'there is no leader')
+        if (link.faults.occurs('refuse')) throw new StoreError('no-leader', 'there is no leader')
         return serve()
       },
       timeoutMs,
@@ -75,7 +75,7 @@ function openWatch(
   const next = (): WatchBatch | undefined => {
     const { faults } = link
     // As if the connection had been down while the store was compacted.
-    if (faults.strikes('expire') && store.revision > store.compactRevision) {
+    if (faults.occurs('expire') && store.revision > store.compactRevision) {
       faults.noteDelay(1000)
       store.compact(store.revision)
     }

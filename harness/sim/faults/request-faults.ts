@@ -3,7 +3,7 @@
  * the schedule, whose faults affect whole processes and links.
  */
 import { pick, type Random } from '../../../platform/random.ts'
-import type { Strike } from '../../history/run.ts'
+import type { Injection } from '../../history/run.ts'
 import { between, type Rule, record } from '../scenario-rules.ts'
 import type { Simulation } from '../simulation.ts'
 
@@ -51,7 +51,7 @@ export interface RequestFaultOptions {
   readonly usualLagMs: number
   /** How long a cache can take to catch up after a fault of the schedule. */
   readonly recoveryMs: number
-  readonly strikes: () => readonly Strike[]
+  readonly strikes: () => readonly Injection[]
 }
 
 interface Delay {
@@ -72,7 +72,7 @@ export class RequestFaults {
   }
 
   /** Decides whether the fault affects the next request. */
-  strikes(name: Name): boolean {
+  occurs(name: Name): boolean {
     const { rates, startMs, endMs } = this.#options
     const { nowMs } = this.#simulation.world
     return rates[name] > 0 && nowMs >= startMs && nowMs < endMs && this.random.int(100) < rates[name]
@@ -104,10 +104,10 @@ export class RequestFaults {
   #allDelays(): Delay[] {
     const { recoveryMs, strikes } = this.#options
     // A process that restarts begins with fresh caches.
-    const isRestart = ({ fault, targets }: Strike): boolean =>
+    const isRestart = ({ fault, targets }: Injection): boolean =>
       (fault.kind === 'kill' || fault.kind === 'stop') && targets.every((name) => /^[csn]/.test(name))
-    const scheduled = strikes().flatMap((strike) =>
-      isRestart(strike) ? [] : { ...strike, endMs: strike.endMs + recoveryMs },
+    const scheduled = strikes().flatMap((injection) =>
+      isRestart(injection) ? [] : { ...injection, endMs: injection.endMs + recoveryMs },
     )
     return [...this.#delays, ...scheduled]
   }

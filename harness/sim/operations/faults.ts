@@ -1,5 +1,5 @@
 /**
- * One fault, which strikes a machine at a chosen step of an operation, or between two of that step's disk
+ * One fault, which hits a machine at a chosen step of an operation, or between two of that step's disk
  * changes.
  */
 import { sometimes } from '../../../platform/coverage.ts'
@@ -17,7 +17,7 @@ export class StepFault {
   #changesLeft: number
   /** The process whose step has begun. */
   #victim: HostProcess | undefined
-  #state: 'armed' | 'struck' | 'ended' = 'armed'
+  #state: 'armed' | 'active' | 'ended' = 'armed'
 
   /** `steps` is about how many the operation has. */
   constructor(
@@ -32,18 +32,18 @@ export class StepFault {
     this.#changesLeft = pick(random, [0, 1, 1, 2, 3, 1 + random.int(12)])
   }
 
-  get hasStruck(): boolean {
-    return this.#state === 'struck'
+  get isActive(): boolean {
+    return this.#state === 'active'
   }
 
   onStep(process: HostProcess, host: Host): void {
     if (this.#victim === process || (--this.#stepsLeft === 0 && this.#changesLeft === 0))
-      this.#strike(process, host)
+      this.#inject(process, host)
     else if (this.#stepsLeft === 0) this.#victim = process
   }
 
   onChange(process: HostProcess, host: Host): void {
-    if (this.#victim === process && --this.#changesLeft === 0) this.#strike(process, host)
+    if (this.#victim === process && --this.#changesLeft === 0) this.#inject(process, host)
   }
 
   /** Ends partitions and stalls. A disk stays full until the operator is advised to look at it. */
@@ -53,12 +53,12 @@ export class StepFault {
     for (const host of this.#hosts()) for (const { pid } of host.processes()) host.signal(pid, 'SIGCONT')
   }
 
-  #strike(process: HostProcess, host: Host): void {
+  #inject(process: HostProcess, host: Host): void {
     if (this.#state !== 'armed') return
-    this.#state = 'struck'
+    this.#state = 'active'
     this.#world.log('world', 'fault', `${this.#kind} at ${host.address}`)
     sometimes(
-      'operations: a fault strikes inside a step',
+      'operations: a fault occurs inside a step',
       this.#victim !== undefined && this.#changesLeft === 0,
     )
     switch (this.#kind) {

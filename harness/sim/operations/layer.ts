@@ -136,7 +136,7 @@ class OperationsPlayer implements Player<Kind> {
   /** Runs a command of the user's own, and follows the advice if it fails by a fault. */
   async #run(host: Host, ...args: readonly string[]): Promise<Outcome> {
     const outcome = await this.#site.run(host.address, args)
-    if (!outcome.isOk && this.#site.fault?.hasStruck)
+    if (!outcome.isOk && this.#site.fault?.isActive)
       await follow(this.#site, host.address, outcome.advice[0] ?? [])
     return outcome
   }
@@ -219,7 +219,7 @@ class OperationsPlayer implements Player<Kind> {
   async #upgrade(hosts: readonly Host[]): Promise<void> {
     const site = this.#site
     const outcomes = await Promise.all(hosts.map((host) => this.#run(host, 'upgrade')))
-    if (site.fault?.hasStruck) return
+    if (site.fault?.isActive) return
     const turns = site.steps.filter(({ host }, at) => host !== site.steps[at - 1]?.host)
     if (turns.length !== hosts.length || outcomes.some(({ isOk }) => !isOk))
       this.#simulation.violate(

@@ -55,10 +55,10 @@ export class CoreNetwork {
     const { noise } = this
     const faults = this.faults(message.from, message.to)
     if (noise.replay > 0) this.#archive(message)
-    if (this.#strikes(noise.replay)) this.replayTo(message.to)
-    if (this.#strikes(faults.drop + noise.drop)) return false
-    const isLate = this.#strikes(faults.reorder + noise.reorder)
-    if (isLate || this.#strikes(faults.duplicate + noise.duplicate)) {
+    if (this.#occurs(noise.replay)) this.replayTo(message.to)
+    if (this.#occurs(faults.drop + noise.drop)) return false
+    const isLate = this.#occurs(faults.reorder + noise.reorder)
+    if (isLate || this.#occurs(faults.duplicate + noise.duplicate)) {
       const delayMs = this.#random.float() * pick(this.#random, latenessesMs)
       this.#simulation.outside.clock.setTimer(delayMs, () => this.#transmit(message, faults))
     }
@@ -94,7 +94,7 @@ export class CoreNetwork {
     else if (this.#random.int(4) === 0) kept[this.#random.int(archivedMax)] = message
   }
 
-  #strikes(percent: number): boolean {
+  #occurs(percent: number): boolean {
     return percent > 0 && this.#random.int(100) < percent
   }
 }

@@ -2,7 +2,7 @@
  * A machine's services outlive the processes that call them. This guard ensures that a promise awaited by a
  * dead process never resumes.
  */
-import type { EventOwner } from '../../platform/sim/index.ts'
+import type { EventOwner } from './event-loop.ts'
 
 const forever = <T>(): Promise<T> => new Promise<T>(() => {})
 

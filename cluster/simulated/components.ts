@@ -8,7 +8,6 @@ import type { TlsIdentity } from '../../platform/network.ts'
 import type { Component, Platform } from '../../platform/platform.ts'
 import { simIdentity, simTokenKey } from '../../platform/sim/index.ts'
 import { startScheduler } from '../../scheduler/index.ts'
-import { guestName } from '../workloads/user.ts'
 
 /** A process, and the names of the apiservers that it may use. */
 export interface Placement {
@@ -27,7 +26,9 @@ const apiPort = 6443
 
 export const adminIdentity: TlsIdentity = simIdentity(clusterCa, 'kubernetes-admin', ['system:masters'])
 
-export const guestIdentity: TlsIdentity = simIdentity(clusterCa, guestName)
+export function userIdentity(name: string): TlsIdentity {
+  return simIdentity(clusterCa, name)
+}
 
 export function apiserverUrl(name: string): string {
   return `https://${name}:${apiPort}`

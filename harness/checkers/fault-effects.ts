@@ -1,10 +1,10 @@
 /** Checks that the injected faults took effect. Otherwise the run is inconclusive. */
-import type { Strike } from '../history/run.ts'
+import type { Injection } from '../history/run.ts'
 import type { FaultKind } from '../schedule/fault.ts'
 import { type Verdict, verdictOf } from './verdict.ts'
 
 /** `unknown` unless each of `kinds` was seen to take effect at least once. */
-export function checkStrikes(kinds: readonly FaultKind[], strikes: readonly Strike[]): Verdict {
+export function checkFaultEffects(kinds: readonly FaultKind[], strikes: readonly Injection[]): Verdict {
   const missed = [...new Set(kinds)].filter(
     (kind) => !strikes.some(({ fault, evidence }) => fault.kind === kind && evidence !== undefined),
   )
