@@ -1,6 +1,5 @@
 /** Renders `docs/compatibility.md` from the API catalog, the controller catalog and test results. */
 import { readFileSync } from 'node:fs'
-import { posix } from 'node:path'
 import { catalog } from '../api/catalog.ts'
 import { isOnByDefault, kubernetesVersions, latestVersion } from '../api/features.ts'
 import { gaps } from '../api/gaps.ts'
@@ -9,7 +8,7 @@ import type { Kind } from '../api/kind.ts'
 import { subresourcesOf } from '../api/meta/kind-definition.ts'
 import { controllerCatalog } from '../controllers/index.ts'
 import { committedResultsPath, parseResults, verdicts } from '../harness/conformance/results.ts'
-import { access, admissionPlugins, controllerTests, type Feature } from './features.ts'
+import { access, admissionPlugins, type Feature } from './features.ts'
 
 /** The part of the page that is not derived from the code. */
 const notes = `## Missing features
@@ -32,7 +31,9 @@ function conformanceSection(): string {
   const rows = [row('conformance', true), row('selected others', false)].filter(([, count]) => count !== '0')
   const paragraphs = [
     '## Conformance',
-    `The end-to-end tests of Kubernetes ${suite}, on two runc nodes at commit \`${commit}\`:`,
+    `Skedia differs on purpose in [some responses](../harness/differential/deliberate.ts), and a
+[differential test](../harness/differential/README.md) compares the rest with kube-apiserver.`,
+    `The end-to-end tests of Kubernetes ${suite}, built from OpenShift's patched copy, on two runc nodes at commit \`${commit}\`:`,
     table(['tests', 'run', ...verdicts], rows),
     `\`passed-alone\` tests failed at first, and passed when run again with no other test on the cluster.
 ${images === 'stand-ins' ? "The container images were stand-ins for upstream's. " : ''}This is one run, not a certification. See the
@@ -72,19 +73,7 @@ function featureRow({ name, test, missing }: Feature): readonly string[] {
 }
 
 /** A controller counts as working only if its test runs it in a simulated cluster. */
-function controllerRow([name, test]: readonly [string, string]): readonly string[] {
-  if (!controllerCatalog.some((controller) => controller.name === name)) return [name, 'absent', '']
-  const file = posix.join('controllers', test)
-  // The cleaner shares its test file with two controllers that are run.
-  const isRun =
-    name !== 'certificatesigningrequest-cleaner-controller' &&
-    /World\b|startCluster/.test(readFileSync(file, 'utf8'))
-  return [name, isRun ? 'works' : 'only its logic is tested', `\`${file}\``]
-}
-
 export function compatibilityPage(): string {
-  const running = new Set(controllerCatalog.map(({ name }) => name))
-  const more = [...running].filter((name) => !(name in controllerTests)).sort()
   return `# Compatibility with Kubernetes
 
 This page describes Kubernetes ${latestVersion}. See [versions](versions.md) for earlier releases and feature gates.
@@ -123,9 +112,14 @@ ${table(['', 'state', 'test'], access.map(featureRow))}
 
 ## Controllers
 
-${table(['controller', 'state', 'test'], Object.entries(controllerTests).map(controllerRow))}
+Each of these runs in the simulation, where its writes are checked against its [invariants](../harness/invariants/catalog.ts):
 
-${more.length === 0 ? '' : `Also included: ${more.join(', ')}.\n\n`}${notes}
+${controllerCatalog
+  .map(({ name }) => `- ${name}`)
+  .sort()
+  .join('\n')}
+
+${notes}
 
 ${conformanceSection()}
 `

@@ -96,6 +96,19 @@ t.test("the examples pass, and the README's test is one of them", async (t) => {
   )
 })
 
+t.test('the first fault test fails, and passes with the fix that its page gives', async (t) => {
+  const page = readFileSync('docs/first-fault-test.md', 'utf8')
+  const [program, fix] = Array.from(page.matchAll(/```js\n(.*?)```/gs), ([, code]) => code ?? '')
+  const test = (text = '') => {
+    writeFileSync(`${directory}/keys.test.mjs`, text)
+    return run(process.execPath, '--test', 'keys.test.mjs')
+  }
+  t.match(await test(program).catch((error: { stdout: string }) => error.stdout), /2 !== 1/)
+  const fixed = program?.replace(/.*generateName.*\n/, () => fix ?? '')
+  t.match(await test(fixed), /pass 1/)
+  t.match(await test(fixed?.replace('loseResponse', 'crashAfter')), /pass 1/)
+})
+
 t.test('Jest with its defaults, and CommonJS, load the package', async (t) => {
   await t.resolves(run(process.execPath, 'node_modules/jest/bin/jest.js', '--config={}', '--rootDir=jest'))
   const program = "import('skedia').then((one) => console.log(one.ApiError === require('skedia').ApiError))"
