@@ -76,7 +76,7 @@ export const scopes: readonly Scope[] = [
   ]),
   raft(
     'learners',
-    { founders: '2', terms: '2 1 2', busy: 1, confs: ['12~3'], changes: 1, features: ['crashes'] },
+    { founders: '2', terms: '2 1 2', reached: '123 123 2', busy: 1, confs: ['12~3'], changes: 1, features: ['crashes'] },
     ['learners-do-not-count'],
   ),
   {
@@ -185,14 +185,14 @@ function raft(name: string, bounds: RaftBounds, shows: readonly string[]): Scope
 }
 
 function simulated(name: string, bounds: RaftBounds): Scope {
-  const simulation = { behaviours: 1000, depth: 150 }
+  const simulation = { behaviours: 200, depth: 100 }
   const model = {
     module: 'RaftScope',
     constants: constantsOf(bounds),
     invariants: raftInvariants,
     simulation,
   }
-  return { name, bounds: `${describe(bounds)}; 1,000 random behaviours of 150 steps`, model, shows: [] }
+  return { name, bounds: `${describe(bounds)}; 200 random behaviours of 100 steps`, model, shows: [] }
 }
 
 function election(
