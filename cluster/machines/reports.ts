@@ -14,6 +14,7 @@ import type { RemoteState } from '../supervisor/remote-machines.ts'
 import { clockSkewProblems } from '../supervisor/status-problems.ts'
 import type { ProcessView } from '../supervisor/supervised-process.ts'
 import { version } from '../version.ts'
+import { controlPlaneOf } from './registry.ts'
 
 export interface MachineReport {
   readonly version: string
@@ -155,10 +156,16 @@ function problemsOf(
 function unreachableProblem(cluster: ClusterFile, { address, number, role }: MachineRecord): Problem {
   const isJoining = cluster.registry?.joining?.includes(number)
   const remove = { command: `skedia machine remove ${address}`, why: 'if it is permanently lost' }
-  const moved = {
-    command: 'skedia join …',
-    why: 'with a new token, if no control-plane machine has kept its address',
-  }
+  const known = controlPlaneOf(cluster).map((one) => one.address)
+  // A worker calls the control plane, which cannot tell it of new addresses in any other way.
+  const condition = `if no control-plane machine is left at ${known.join(' or ')}`
+  const rejoin = [
+    { command: 'skedia down', why: condition },
+    {
+      command: 'skedia token --role worker',
+      why: `on another machine, ${condition}; then run its output here`,
+    },
+  ]
   return {
     code: 'machine-unreachable',
     severity: 'warning',
@@ -167,7 +174,7 @@ function unreachableProblem(cluster: ClusterFile, { address, number, role }: Mac
       isJoining && !isWorker(cluster)
         ? { command: `skedia token --role ${role}`, why: `then run its output on ${address}` }
         : { command: 'skedia status', why: `on ${address}` },
-      isWorker(cluster) ? moved : remove,
+      ...(isWorker(cluster) ? rejoin : [remove]),
     ],
   }
 }

@@ -49,7 +49,7 @@ export async function follow(site: Site, here: string, fixes: readonly Fix[], de
   let hasActed = false
   for (const fix of fixes) {
     const { command, why = '' } = fix
-    const machine = machineFor(site, here, /^on ([\d.]+)/.exec(why)?.[1], command)
+    const machine = machineFor(site, here, /^on ([\d.]+|another machine)/.exec(why)?.[1], command)
     if (machine === undefined || !applies(site, fix)) continue
     if (!command.startsWith('skedia ')) site.repair(machine, command)
     const args = argumentsOf(site, machine, command)
@@ -78,6 +78,8 @@ function machineFor(
 
 function applies(site: Site, { command, why = '' }: Fix): boolean {
   if (/^or |separate cluster/.test(why)) return false
+  if (why.includes('is left at'))
+    return why.match(addressPattern)?.every((address) => !site.machines().includes(address)) ?? false
   if (!why.includes('permanently lost')) return true
   const subjects = why.match(addressPattern) ?? [command.split(' ')[3] ?? '']
   return subjects.every((subject) => site.isPermanentlyLost(subject))

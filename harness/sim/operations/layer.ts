@@ -3,7 +3,7 @@
  * a user does or suffers, usually with a fault at one step of the operation. The operator then follows the
  * printed advice, first while the fault lasts and then until the cluster is healthy.
  */
-import { isWorker, type MachineRole } from '../../../cluster/definition/cluster-file.ts'
+import type { MachineRole } from '../../../cluster/definition/cluster-file.ts'
 import { defined } from '../../../platform/assert.ts'
 import { pick, type Random } from '../../../platform/random.ts'
 import { follow, type Outcome, tendOnce } from '../../operator/advice.ts'
@@ -228,12 +228,9 @@ class OperationsPlayer implements Player<Kind> {
       )
   }
 
-  /** Workers would lose their only contact if the only control-plane machine moved. */
   async #changeAddress(host: Host): Promise<void> {
     const site = this.#site
-    const cluster = site.definitionOf(host)
-    if (!this.#spansMachines || cluster === undefined) return
-    if (!isWorker(cluster) && site.controlPlane().length === 1 && site.hosts.length > 1) return
+    if (!this.#spansMachines || site.definitionOf(host) === undefined) return
     host.cutPower()
     host.address = site.newAddress()
     await tendOnce(site)
