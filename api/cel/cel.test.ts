@@ -42,6 +42,7 @@ object.spec.ports.exists_one(p, p == 443) && [1, 1].existsOne(x, x == 1) == fals
 object.spec.ports.map(p, p * 2) == [160, 886] && [1, 2, 3].map(x, x > 1, x * x) == [4, 9]
 [1, 2, 3].filter(x, x % 2 == 1) == [1, 3]
 ['a', 'b'].all(i, v, i < 2 && v != '') && {'a': 1}.exists(k, v, k == 'a' && v == 1)
+['ccc', 'a', 'bb'].sortBy(s, size(s)) == ['a', 'bb', 'ccc'] && object.spec.ports.sortBy(p, -p) == [443, 80]
 ['a', 'b'].transformList(i, v, v + string(i)) == ['a0', 'b1']
 {'a': 1, 'b': 2}.transformMap(k, v, v > 1, v * 2) == {'b': 4}
 {'a': 1}.transformMapEntry(k, v, {string(v): k}) == {'1': 'a'}

@@ -383,6 +383,9 @@ class Checker {
       case 'filter':
         this.#expectBool(loop.body, scope)
         return types.listOf(scope(loop.variables[0] ?? '') ?? dyn)
+      case 'sortBy':
+        this.check(loop.body, scope)
+        return range.kind === 'map' ? this.#fail(loop, 'sortBy can only be applied to a list') : range
       case 'transformMap':
         return types.mapOf(scope(loop.variables[0] ?? '') ?? dyn, this.check(loop.body, scope))
       case 'transformMapEntry':

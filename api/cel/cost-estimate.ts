@@ -21,6 +21,7 @@ const loopCosts: Readonly<Record<LoopKind, readonly [once: number, round: number
   exists_one: [2, 2],
   map: [11, 12],
   filter: [11, 13],
+  sortBy: [32, 12],
   transformList: [11, 12],
   transformMap: [31, 3],
   transformMapEntry: [31, 2],
@@ -129,7 +130,9 @@ class Estimator {
     const item = second === undefined && this.#typeOf(range).kind === 'map' ? key : extent.part()
     const inner = this.#with(first, key).#with(second ?? first, item)
     const step = inner.of(body)
-    const [once, round] = loopCosts[loop]
+    const [once, perItem] = loopCosts[loop]
+    // cel-go charges a sort for every pair of items.
+    const round = perItem + (loop === 'sortBy' ? 2 * extent.size : 0)
     return {
       cost: cost + once + extent.size * (round + step.cost + (filter ? inner.of(filter).cost : 0)),
       extent: loop === 'all' || loop.startsWith('exists') ? scalar : extentOf(extent.size),

@@ -337,6 +337,8 @@ export class Evaluator {
         for (const scope of this.#rounds(loop, variables)) if (this.#test(loop.body, scope)) count += 1
         return count === 1
       }
+      case 'sortBy':
+        return this.#sortBy(loop, variables)
       case 'transformMap':
       case 'transformMapEntry':
         return this.#transformMap(loop, variables)
@@ -375,6 +377,15 @@ export class Evaluator {
       this.#meter.charge(listCost)
     }
     return CelList.of(items)
+  }
+
+  #sortBy(loop: Loop, variables: Variables): CelList {
+    const keyed = Array.from(this.#rounds(loop, variables), (scope) => ({
+      item: scope(loop.variables[0] ?? '') ?? null,
+      key: this.run(loop.body, scope),
+    }))
+    this.#meter.charge(2 * keyed.length ** 2)
+    return CelList.of(keyed.sort((one, other) => compare(one.key, other.key)).map(({ item }) => item))
   }
 
   #transformMap(loop: Loop, variables: Variables): CelMap {

@@ -12,6 +12,7 @@ export type LoopKind =
   | 'exists_one'
   | 'map'
   | 'filter'
+  | 'sortBy'
   | 'transformList'
   | 'transformMap'
   | 'transformMapEntry'

@@ -2,7 +2,7 @@
  * CEL macros: calls that take identifiers and unevaluated expressions as arguments.
  *
  * Source: cel-spec langdef.md (macros); cel-go ext/comprehensions.go (loops with two variables),
- * ext/bindings.go.
+ * ext/bindings.go, ext/lists.go.
  */
 import type { Expression, LoopKind, Node } from './expression.ts'
 import { SyntaxIssue } from './tokens.ts'
@@ -14,6 +14,7 @@ const loopNames: ReadonlyMap<string, LoopKind> = new Map([
   ['existsOne', 'exists_one'],
   ['map', 'map'],
   ['filter', 'filter'],
+  ['sortBy', 'sortBy'],
   ['transformList', 'transformList'],
   ['transformMap', 'transformMap'],
   ['transformMapEntry', 'transformMapEntry'],
@@ -27,7 +28,7 @@ interface LoopShape {
 /** The argument layout of a comprehension: variable names, an optional filter, then the body. */
 function loopShape(kind: LoopKind, count: number): LoopShape | undefined {
   if (kind === 'map') return count === 2 || count === 3 ? { names: 1, hasFilter: count === 3 } : undefined
-  if (kind === 'filter') return count === 2 ? { names: 1, hasFilter: false } : undefined
+  if (kind === 'filter' || kind === 'sortBy') return count === 2 ? { names: 1, hasFilter: false } : undefined
   if (kind.startsWith('transform')) {
     return count === 3 || count === 4 ? { names: 2, hasFilter: count === 4 } : undefined
   }
