@@ -25,7 +25,7 @@ import { type Discovery, type JoinGrant, mapSettingFiles } from './join-grant.ts
 import { digestOf, parseJoinToken, pinOf } from './join-token.ts'
 import { machineSecret, openMachineClient } from './machine-client.ts'
 import { isLocalAddress, requireLocalAddress, requireRootRuntime } from './machine-options.ts'
-import { isSameMachine } from './registry.ts'
+import { isSameMachine } from './machine-list.ts'
 
 interface JoinOptions {
   readonly dir: string

@@ -26,7 +26,7 @@ import {
   removedError,
   updateRegistry,
   withContact,
-} from './registry.ts'
+} from './machine-list.ts'
 import { type MachineReport, Reports } from './reports.ts'
 
 export interface HeartbeatResponse {

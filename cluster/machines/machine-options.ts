@@ -13,7 +13,7 @@ import type { PlanOptions } from '../definition/cluster-plan.ts'
 import { digestOf } from './join-token.ts'
 import { machineSecret } from './machine-client.ts'
 import { mtuAt } from './overlay.ts'
-import { withMachine } from './registry.ts'
+import { withMachine } from './machine-list.ts'
 
 interface MachineRequest extends Readonly<Partial<Record<keyof ClusterShape, number | undefined>>> {
   readonly advertiseAddress?: string | undefined

@@ -26,7 +26,7 @@ import { type Discovery, grantFor, issueWorkerCertificates, type JoinGrant } fro
 import { digestOf, recordOf, requireUnrevoked, verifyJoinToken } from './join-token.ts'
 import { type HeartbeatResponse, MachineAgent } from './machine-agent.ts'
 import { isMachineAddress } from './machine-options.ts'
-import { withMachine } from './registry.ts'
+import { withMachine } from './machine-list.ts'
 import type { MachineReport } from './reports.ts'
 
 const admissionTimeoutMs = 30_000

@@ -14,7 +14,7 @@ import type { RemoteState } from '../supervisor/remote-machines.ts'
 import { clockSkewProblems } from '../supervisor/status-problems.ts'
 import type { ProcessView } from '../supervisor/supervised-process.ts'
 import { version } from '../version.ts'
-import { controlPlaneOf } from './registry.ts'
+import { controlPlaneOf } from './machine-list.ts'
 
 export interface MachineReport {
   readonly version: string

@@ -14,7 +14,7 @@ import type { FoundCluster } from '../directory/location.ts'
 import { openStoreOf } from '../faults/probe-targets.ts'
 import { CliError } from '../messages/cli-error.ts'
 import { createJoinToken, joinCommand, recordOf, withTokens } from './join-token.ts'
-import { removedError, updateRegistry } from './registry.ts'
+import { removedError, updateRegistry } from './machine-list.ts'
 
 export interface IssuedToken {
   /** `skedia join …` */

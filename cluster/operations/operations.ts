@@ -4,7 +4,7 @@
  */
 import { valueAt } from '../../api/meta/json.ts'
 import { sometimes } from '../../platform/coverage.ts'
-import { removedError } from '../machines/registry.ts'
+import { removedError } from '../machines/machine-list.ts'
 import { CliError } from '../messages/cli-error.ts'
 import { admit } from './admission.ts'
 import { changeOperation } from './changes/change.ts'

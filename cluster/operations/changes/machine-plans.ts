@@ -3,7 +3,7 @@
  * Pure.
  */
 import type { MachineRecord } from '../../definition/cluster-file.ts'
-import { machineOf } from '../../machines/registry.ts'
+import { machineOf } from '../../machines/machine-list.ts'
 import type { Progress } from '../journal.ts'
 import { once, waitFor } from '../step.ts'
 import { type ChangeStep, type Facts, type Next } from './change-step.ts'

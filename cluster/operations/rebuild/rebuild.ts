@@ -28,7 +28,7 @@ import {
 import { replan } from '../../definition/cluster-plan.ts'
 import type { ClusterPlatform } from '../../host/cluster-platform.ts'
 import { machineClientOf } from '../../machines/machine-client.ts'
-import { controlPlaneOf } from '../../machines/registry.ts'
+import { controlPlaneOf } from '../../machines/machine-list.ts'
 import { CliError, describeError } from '../../messages/cli-error.ts'
 import {
   copyMember,

@@ -5,7 +5,7 @@
 import { stretchMs } from '../../../platform/slowdown.ts'
 import { type ClusterFile, numberOf } from '../../definition/cluster-file.ts'
 import { replan } from '../../definition/cluster-plan.ts'
-import { machineOf, registryAfterReset, removedError } from '../../machines/registry.ts'
+import { machineOf, registryAfterReset, removedError } from '../../machines/machine-list.ts'
 import { CliError, type Fix } from '../../messages/cli-error.ts'
 import { hasMemberData, newAsidePath } from '../../store/member-data.ts'
 import { byNewestLog, foundedMembership } from '../../store/store-members.ts'
