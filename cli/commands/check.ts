@@ -22,7 +22,6 @@ interface CheckFlags extends TargetFlags {
   readonly time: number
   readonly clients: number
   readonly seed?: number
-  readonly report?: boolean
   readonly runs: string
   readonly json?: boolean
 }
@@ -59,7 +58,7 @@ export const check: Subcommand = {
         integer(1024, 65_000),
       )
       .option('--no-namespaces', 'run temporary members on loopback, even as root')
-      .option('--report', 'save the run and its report even if the check passes')
+      .option('--report', 'has no effect, because every run is saved')
       .option('--runs <path>', 'directory for saved runs', 'runs')
       .option('--json', 'print the result as JSON')
       .addHelpText(
@@ -84,10 +83,9 @@ async function runSubcommand(shell: Shell, flags: CheckFlags): Promise<number> {
   try {
     const run = await perform(shell, platform, flags, interrupt.signal)
     const name = `check-${formatTime(platform.clock.wallMs()).replace(/[-:]/g, '')}-${platform.processes.pid}`
-    const isKept = flags.report || run.verdict.result !== 'held'
     return concludeRun(shell, run, {
       json: flags.json,
-      keep: () => (isKept ? writeRun(platform.files, absolute(shell, flags.runs), name, run) : undefined),
+      keep: () => writeRun(platform.files, absolute(shell, flags.runs), name, run),
     })
   } catch (error) {
     // Exit code 1 must mean a violation and nothing else.

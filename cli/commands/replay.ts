@@ -37,7 +37,7 @@ async function runReplay(shell: Shell, directory: string, flags: ReplayFlags): P
     return concludeRun(shell, run, { json: flags.json, keep: () => directory })
   } catch (cause) {
     if (!(cause instanceof RunDirectoryError)) throw cause
-    const fixes = [{ command: 'skedia check --report', why: 'run a check and save it' }]
+    const fixes = [{ command: 'skedia check', why: 'run a check and save it' }]
     throw new CliError({
       code: 'E_USAGE',
       message: `cannot replay ${directory}`,

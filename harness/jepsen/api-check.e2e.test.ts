@@ -32,7 +32,6 @@ void t.test(
       '--seed',
       '1',
       '--json',
-      '--report',
       '--runs',
       `${cluster.dir}/runs`,
     )
