@@ -46,7 +46,8 @@ export function actionsOf({ seed, settings, actions }: Scenario): readonly Actio
 
 /**
  * With a small queue, the apiserver ends a watch at every burst of events, and a cache falls behind while
- * that repeats. With the default queue, a watch that ends excuses nothing. The renewals of Leases never stop, and no invariant needs them promptly.
+ * that repeats. With the default queue, a watch that ends excuses nothing. The renewals of Leases never stop,
+ * and no invariant needs them promptly.
  */
 function notingBrokenWatches(backend: ApiBackend, faults: RequestFaults): ApiBackend {
   return {
