@@ -76,7 +76,15 @@ export const scopes: readonly Scope[] = [
   ]),
   raft(
     'learners',
-    { founders: '2', terms: '2 1 2', reached: '123 123 2', busy: 1, confs: ['12~3'], changes: 1, features: ['crashes'] },
+    {
+      founders: '2',
+      terms: '2 1 2',
+      reached: '123 123 2',
+      busy: 1,
+      confs: ['12~3'],
+      changes: 1,
+      features: ['crashes'],
+    },
     ['learners-do-not-count'],
   ),
   {
