@@ -2,6 +2,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import t from 'tap'
 import { E2eCluster, parsed, testTimeoutMs } from '../e2e/cluster.ts'
+import { steps } from '../history/history.ts'
 
 const cluster = new E2eCluster('api-check', 24_300)
 
@@ -43,16 +44,20 @@ void t.test(
     t.match(await replay(), { code: 0, stdout: /the recorded history was checked again/ })
     t.match(
       readFileSync(`${saved}/history.edn`, 'utf8'),
-      /:type :ok, :process \d+, :f :txn, :value \[.*\[:w /,
+      /:type :(ok|info), :process \d+, :f :txn, :value \[.*\[:w /,
     )
-    const history = readFileSync(`${saved}/operations.jsonl`, 'utf8')
-    writeFileSync(
-      `${saved}/operations.jsonl`,
-      history.replace(/("results":\[\[\{"key":"[^"]+","value":")/, '$19'),
-    )
+    // Which reads succeed depends on timing, so the forged one takes the place of any operation.
+    const [first = '', ...rest] = readFileSync(`${saved}/operations.jsonl`, 'utf8').split('\n')
+    const found = { key: 'forged/a', value: '9', createRevision: 0, modRevision: 9, version: 0 }
+    const forged = {
+      ...parsed<object>(first),
+      request: steps({ type: 'get', key: found.key }),
+      outcome: { type: 'ok', revision: 0, succeeded: true, results: [[found]] },
+    }
+    writeFileSync(`${saved}/operations.jsonl`, [JSON.stringify(forged), ...rest].join('\n'))
     t.match(
       await replay(),
-      { code: 1, stdout: /linearizable/ },
+      { code: 1, stdout: /linearizable[^]*forged\/a/ },
       'a read of a version that never existed is found',
     )
     const hits = faults.slice(0, 6).map(({ fault, targets }) => `${fault.kind} ${targets[0]?.[0]}`)
