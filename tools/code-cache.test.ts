@@ -6,10 +6,17 @@ import t from 'tap'
 
 const loader = pathToFileURL('bin/code-cache.js').href
 
-t.test('every chunk of the bundle becomes a script with the same lines and no import', async (t) => {
+t.test('every chunk of the command becomes a script with the same lines and no import', async (t) => {
   const { toScript }: { toScript: (module: string) => string } = await import(loader)
-  const chunks = readdirSync('dist/bundle').filter((name) => name.endsWith('.js'))
-  const faulty = chunks.filter((name) => {
+  // Other entries, such as the sandbox's agent, run as modules.
+  const chunks = new Set(['main.js'])
+  for (const name of chunks) {
+    const imports = readFileSync(`dist/bundle/${name}`, 'utf8').matchAll(
+      /(?:from |import[ (])"\.\/([^"]+\.js)"/g,
+    )
+    for (const [, other = ''] of imports) chunks.add(other)
+  }
+  const faulty = [...chunks].filter((name) => {
     const module = readFileSync(`dist/bundle/${name}`, 'utf8')
     const source = toScript(module)
     new Script(source, { filename: name }).runInThisContext()
@@ -17,7 +24,7 @@ t.test('every chunk of the bundle becomes a script with the same lines and no im
     const hasImport = /^(?! *(\*|\/\*|(static )?(async )?import\(.*\) \{$)).*[^.\w]import\(/m.test(source)
     return hasImport || source.split('\n').length !== module.split('\n').length + 1
   })
-  t.ok(chunks.length > 100)
+  t.ok(chunks.size > 100)
   t.same(faulty, [])
 })
 
