@@ -1,4 +1,5 @@
 /** The load balancer's backends: their state, and the choice of one for each connection. */
+import { type Deferred, deferred } from '../../platform/deferred.ts'
 import { type Address, formatAddress } from '../../platform/network.ts'
 
 /**
@@ -15,6 +16,10 @@ export class Backend {
   #state: BackendState = 'unknown'
   #reason = ''
   #isRemoved = false
+  /** Set while the health checks are paused. */
+  #resume: (() => void) | undefined
+  /** Set from the start of a pause until the first result after it. */
+  #result: Deferred<void> | undefined
 
   constructor(address: Address) {
     this.address = address
@@ -35,19 +40,17 @@ export class Backend {
 
   /** Records the result of a health check. */
   markResponded(isReady: boolean): void {
-    this.#state = isReady ? 'ready' : 'unready'
-    this.#reason = ''
+    this.#mark(isReady ? 'ready' : 'unready', '')
   }
 
   /** Existing connections stay open. */
   markSilent(): void {
-    if (this.#state !== 'dead') this.#state = 'silent'
+    this.#mark(this.#state === 'dead' ? 'dead' : 'silent', this.#reason)
   }
 
   /** The port is closed, so the kernel has already closed its connections. */
   markGone(reason: string): void {
-    this.#state = 'dead'
-    this.#reason = reason
+    this.#mark('dead', reason)
   }
 
   /** Closes its connections, so that clients reconnect to another backend. */
@@ -59,6 +62,8 @@ export class Backend {
   /** Ends its health checks and connections. */
   remove(): void {
     this.#isRemoved = true
+    this.#resume?.()
+    this.#result?.resolve()
     this.drop()
   }
 
@@ -66,6 +71,28 @@ export class Backend {
   drop(): void {
     for (const close of [...this.connections]) close()
     this.connections.clear()
+  }
+
+  /** Resolves when the health checks must go on. */
+  pause(): Promise<void> {
+    this.#result = deferred()
+    return new Promise((resolve) => {
+      this.#resume = resolve
+    })
+  }
+
+  /** Resolves when the state is current, which after a pause takes one health check. */
+  async refresh(): Promise<void> {
+    this.#resume?.()
+    this.#resume = undefined
+    await this.#result?.promise
+  }
+
+  #mark(state: BackendState, reason: string): void {
+    this.#state = state
+    this.#reason = reason
+    this.#result?.resolve()
+    this.#result = undefined
   }
 }
 

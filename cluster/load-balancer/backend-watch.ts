@@ -1,5 +1,5 @@
 /**
- * Health-checks one apiserver continuously.
+ * Health-checks one apiserver. The checks of a ready one pause while the load balancer has no clients.
  *
  *     /readyz responds               ready or unready, as it reports
  *     /readyz is overdue             silent: avoided for new connections; /livez is checked too
@@ -13,6 +13,7 @@ import { messageOf } from '../../platform/assert.ts'
 import { type Clock, DeadlineExceeded, sleep } from '../../platform/clock.ts'
 import { formatAddress, type HttpClient } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
+import { untilAborted } from '../../platform/signals.ts'
 import { stretched } from '../../platform/slowdown.ts'
 import { fetchText } from '../health/http-text.ts'
 import { type AdaptiveTimeout, timeoutMsMax, timeoutMsMin } from './adaptive-timeout.ts'
@@ -35,6 +36,7 @@ export interface BackendWatch {
   readonly checkMs: number
   /** Whether another backend is ready. */
   readonly hasAlternative: () => boolean
+  readonly hasClients: () => boolean
 }
 
 /** Runs until `signal` aborts. */
@@ -59,6 +61,7 @@ export async function watchBackend(
     const pauseMs = backend.state === 'ready' ? watch.checkMs : Math.min(watch.checkMs, checkUnreadyMs)
     try {
       await sleep(clock, pauseMs, signal)
+      if (backend.state === 'ready' && !watch.hasClients()) await untilAborted(backend.pause(), signal)
     } catch {
       return // the load balancer is closing
     }

@@ -14,13 +14,14 @@ async function startBackend(
   process: SimProcess,
   name: string,
   port: number,
-  state: { ready: boolean; silent: boolean; storeSilent: boolean },
+  state: { ready: boolean; silent: boolean; storeSilent: boolean; checks: number },
 ) {
   return process.platform.network.listenHttp({
     address: { host: name, port },
     tls,
     handler: {
       request: async ({ url }) => {
+        state.checks += 1
         // Like a busy or frozen process, it responds once it can.
         while (state.silent || (state.storeSilent && url === '/readyz'))
           await sleep(process.platform.clock, 50)
@@ -37,7 +38,7 @@ async function world() {
     sim.startProcess({ name: machine.name, machine }),
   )
   if (!a1 || !a2 || !front || !kubectl) throw new Error('no processes')
-  const healthy = { ready: true, silent: false, storeSilent: false }
+  const healthy = { ready: true, silent: false, storeSilent: false, checks: 0 }
   const states = { a1: { ...healthy }, a2: { ...healthy } }
   const backends: Address[] = [
     { host: 'a1', port: 1 },
@@ -118,6 +119,20 @@ void t.test('a frozen backend keeps its connections if no other is ready', async
   await sim.run(15_000)
   t.same(counts(), { 'a1:1': 2, 'a2:1': 2 })
 })
+
+void t.test(
+  'without clients no backend is checked, and the next client still avoids a frozen one',
+  async (t) => {
+    const { sim, states, connect, counts } = await world()
+    await sim.run(10_000)
+    const before = states.a1.checks + states.a2.checks
+    await sim.run(60_000)
+    t.equal(states.a1.checks + states.a2.checks, before)
+    states.a1.silent = true
+    for (let i = 0; i < 3; i += 1) await connect()
+    t.same(counts(), { 'a1:1': 0, 'a2:1': 3 })
+  },
+)
 
 void t.test('the timeout grows with latency and decays slowly', (t) => {
   const timeout = new AdaptiveTimeout()

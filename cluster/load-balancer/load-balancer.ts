@@ -50,6 +50,8 @@ type LoadBalancerPlatform = Pick<Platform, 'clock' | 'network' | 'log' | 'metric
 export const dialWindowMs = 5_000
 const dialTimeoutMs = 1_000
 const retryMs = 25
+/** Health checks go on for this long after the last connection, so that the next one need not wait for them. */
+const lingerMs = 5_000
 
 /** @throws NetworkError EADDRINUSE */
 export async function startLoadBalancer(
@@ -65,16 +67,29 @@ export async function startLoadBalancer(
     help: 'Connections passed to each apiserver.',
     labels: ['backend'],
   })
+  const clients = { count: 0, lastMs: platform.clock.monotonicMs() }
+  const hasClients = () => clients.count > 0 || platform.clock.monotonicMs() - clients.lastMs < lingerMs
   const [listener, ...others] = await listenAll(platform, config, (client) =>
     tasks.run('connection', async (signal) => {
-      const backend = await pass(platform, pool, client, signal)
+      clients.count += 1
+      const backend = await pass(platform, pool, client, signal).finally(() => {
+        clients.count -= 1
+        clients.lastMs = platform.clock.monotonicMs()
+      })
       if (backend) connections.add(1, { backend: backend.name })
     }),
   )
   const add = (address: Address): Backend => {
     const backend = new Backend(address)
     const hasAlternative = () => pool.backends.some((other) => other !== backend && other.state === 'ready')
-    const watch = { backend, client: health, timeout, hasAlternative, checkMs: config.checkMs ?? checkMs }
+    const watch = {
+      backend,
+      client: health,
+      timeout,
+      hasAlternative,
+      hasClients,
+      checkMs: config.checkMs ?? checkMs,
+    }
     tasks.run(`watch of ${backend.name}`, (signal) => watchBackend(platform, watch, signal))
     return backend
   }
@@ -99,7 +114,7 @@ export async function startLoadBalancer(
       })),
     close: async () => {
       await Promise.all([listener, ...others].map((one) => one.close()))
-      for (const backend of pool.backends) backend.drop()
+      for (const backend of pool.backends) backend.remove()
       await tasks.close()
       health.close()
     },
@@ -113,6 +128,7 @@ async function pass(
   client: ByteConnection,
   signal: AbortSignal,
 ): Promise<Backend | undefined> {
+  await Promise.all(pool.backends.map((backend) => backend.refresh()))
   const dialled = await dial(platform, pool, signal)
   if (dialled === undefined) {
     client.cancel()
