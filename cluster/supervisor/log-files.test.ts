@@ -27,8 +27,9 @@ void t.test('the last error explains an exit', async (t) => {
     `${line({ msg: 'starting' })}\n${line({ level: 'error', msg: 'cannot start', found: 'frame 4 is damaged' })}\n`,
   )
   t.equal(lastError(files, '/l'), 'frame 4 is damaged')
-  t.equal(lastError(files, '/l', 7), 'frame 4 is damaged')
-  t.equal(lastError(files, '/l', 8), undefined, 'it says nothing about a later run')
+  const loggedMs = Date.parse('2026-01-01T10:20:30.456Z')
+  t.equal(lastError(files, '/l', loggedMs), 'frame 4 is damaged')
+  t.equal(lastError(files, '/l', loggedMs + 1), undefined, 'it says nothing about a later run')
 })
 
 void t.test('without an error, the last logged problem is used', async (t) => {

@@ -1,4 +1,5 @@
 /** The logs of a cluster's processes: one JSON line per event in `logs/<process>.log`. */
+import { parseTime } from '../../platform/clock.ts'
 import type { Files } from '../../platform/files.ts'
 import type { Platform } from '../../platform/platform.ts'
 
@@ -41,13 +42,13 @@ export function lastLines(files: Files, path: string, count: number): readonly s
 }
 
 /**
- * The last error near the end of a log, or else the last line with an `error` or `problem` field. With `pid`,
- * the lines of earlier runs are ignored.
+ * The last error near the end of a log, or else the last line with an `error` or `problem` field. Lines from
+ * before `sinceMs` are ignored.
  */
-export function lastError(files: Files, path: string, pid?: number): string | undefined {
+export function lastError(files: Files, path: string, sinceMs = 0): string | undefined {
   const lines = lastLines(files, path, 20)
     .flatMap((line) => parseLogLine(line) ?? [])
-    .filter((line) => pid === undefined || line.pid === pid)
+    .filter((line) => (parseTime(line.time) ?? sinceMs) >= sinceMs)
   const last =
     lines.findLast((line) => line.level === 'error') ??
     lines.findLast((line) => line.error !== undefined || typeof line.fields['problem'] === 'string')
@@ -72,7 +73,6 @@ export interface LogLine {
   readonly time: string
   readonly level: string
   readonly msg: string
-  readonly pid: unknown
   readonly error: string | undefined
   readonly fields: Readonly<Record<string, unknown>>
 }
@@ -92,14 +92,13 @@ export function parseLogLine(line: string): LogLine | undefined {
     msg,
     error,
     component: _component,
-    pid,
+    pid: _pid,
     ...fields
   } = Object.fromEntries(Object.entries(parsed))
   return {
     time: typeof time === 'string' ? time : '',
     level: typeof level === 'string' ? level : '',
     msg: String(msg),
-    pid,
     error: errorText(error),
     fields,
   }

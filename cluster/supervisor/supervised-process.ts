@@ -73,6 +73,8 @@ export class SupervisedProcess {
   #failuresInRow = 0
   #lastExit: string | undefined
   #startedMs: number | undefined
+  /** On the wall clock: the latest start, and the first of the runs that have failed in a row. */
+  #wallStartsMs = { latest: 0, firstFailed: 0 }
   #timer: Timer | undefined
   #starting: Promise<void> | undefined
 
@@ -94,6 +96,13 @@ export class SupervisedProcess {
       failuresInRow: this.#failuresInRow,
       args: this.#args,
     }
+  }
+
+  /** The time from which its log explains its state. An earlier run does so only during a crash loop. */
+  get troubleSinceMs(): number {
+    const ranMs = this.#startedMs === undefined ? 0 : this.#options.clock.monotonicMs() - this.#startedMs
+    const { latest, firstFailed } = this.#wallStartsMs
+    return this.#failuresInRow > 0 && ranMs < healthyRunMs ? firstFailed : latest
   }
 
   /** Starts it immediately, skipping any backoff. Does nothing if it is running. */
@@ -140,6 +149,7 @@ export class SupervisedProcess {
     try {
       const { command, args } = commandLine()
       this.#args = args
+      this.#wallStartsMs.latest = clock.wallMs()
       const child = await processes.spawn({ command, args, env, output: { file: logFile } })
       this.#child = child
       this.#startedMs = clock.monotonicMs()
@@ -168,6 +178,7 @@ export class SupervisedProcess {
   #scheduleRestart(reason: string, ranMs: number): void {
     if (this.#phase !== 'running') return
     this.#failuresInRow = ranMs >= healthyRunMs ? 1 : this.#failuresInRow + 1
+    if (this.#failuresInRow === 1) this.#wallStartsMs.firstFailed = this.#wallStartsMs.latest
     this.#lastExit = reason
     this.#phase = 'waiting'
     const delayMs = Math.min(backoffFirstMs * 2 ** (this.#failuresInRow - 1), backoffMaxMs)

@@ -38,7 +38,7 @@ import { memberStatusOf, type Observation } from './observation.ts'
 import { recordChildren, type RecordedChild } from './orphans.ts'
 import type { RemoteMachines } from './remote-machines.ts'
 import { cpuProblem } from './status-problems.ts'
-import { type CommandLine, healthyRunMs, type ProcessView, SupervisedProcess } from './supervised-process.ts'
+import { type CommandLine, type ProcessView, SupervisedProcess } from './supervised-process.ts'
 
 /** What can be done to a process. */
 export type Action = 'kill' | 'start' | 'pause' | 'resume' | 'cut' | 'heal'
@@ -304,11 +304,8 @@ export class Supervisor {
     }
     const isWorking = spec.kind === 'store' ? memberStatusOf(observation)?.leaderId : health?.ready
     if (isWorking) return observation
-    // An earlier run's error explains the state only during a crash loop.
-    const ranMs = view.startedMs === undefined ? 0 : platform.clock.monotonicMs() - view.startedMs
-    const pid = view.failuresInRow > 0 && ranMs < healthyRunMs ? undefined : view.pid
     const logFile = `${clusterPaths(dir).logs}/${spec.name}.log`
-    return { ...observation, lastError: lastError(platform.files, logFile, pid) }
+    return { ...observation, lastError: lastError(platform.files, logFile, process.troubleSinceMs) }
   }
 
   async #apply(action: Action, spec: ProcessSpec, process: SupervisedProcess): Promise<void> {

@@ -60,7 +60,7 @@ void t.test(
       '--name',
       cluster.name,
     ])
-    t.match(failed, { code: 1, stderr: /stopped at a1.*runs all processes again/ })
+    t.match(failed, { code: 1, stderr: /a1 keeps failing: exit 1; .*runs all processes again/ })
     await cluster.waitFor('full health', 30_000, async () => (await cluster.status()).toleratesLosing === 1)
 
     let isUpgrading = true
