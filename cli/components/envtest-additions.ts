@@ -5,7 +5,7 @@ import { type Apiserver, type ApiserverConfig, startApiserver } from '../../apis
 import { type ApiClient, createApiClient } from '../../client/index.ts'
 import { startControllerManager } from '../../controllers/index.ts'
 import { createFakeNodeHost, startKubelet } from '../../kubelet/index.ts'
-import { sleep } from '../../platform/clock.ts'
+import { type Clock, sleep, withDeadline } from '../../platform/clock.ts'
 import { formatAddress, type TlsIdentity } from '../../platform/network.ts'
 import { createCa, issueCertificate } from '../../platform/node/certificates.ts'
 import type { Component, Platform } from '../../platform/platform.ts'
@@ -15,6 +15,7 @@ import { startScheduler } from '../../scheduler/index.ts'
 const nodeControllers = ['node-lifecycle', 'taint-eviction', 'pod-garbage-collector']
 const loopback = '127.0.0.1'
 const pollMs = 10
+const startTimeoutMs = 300_000
 
 /** envtest keeps the key of its CA to itself, so the additions get their certificates from a second one. */
 export async function startWithAdditions(
@@ -49,9 +50,9 @@ export async function startWithAdditions(
     tls: { ...identity, isUnverified: true },
     userAgent: 'skedia-envtest',
   })
-  while (!apiserver.isReady()) await sleep(platform.clock, pollMs)
+  await waitUntil(platform.clock, 'the apiserver', () => apiserver.isReady())
   const additions = await startAdditions(platform, config, { client, identity, nodeCount })
-  while (!(await isUsable(client, nodeCount))) await sleep(platform.clock, pollMs)
+  await waitUntil(platform.clock, 'the controllers and nodes', () => isUsable(client, nodeCount))
   areReady = true
   return {
     ...apiserver,
@@ -99,6 +100,15 @@ async function startAdditions(
   const schedulers =
     nodeCount > 0 ? [startScheduler(platform, { ...common, leaderElection: { isEnabled: false } })] : []
   return Promise.all([controllers, ...kubelets, ...schedulers])
+}
+
+function waitUntil(clock: Clock, what: string, isReady: () => Promise<boolean> | boolean): Promise<void> {
+  return withDeadline(
+    { clock, timeoutMs: startTimeoutMs, attempted: `waiting for ${what}` },
+    async (signal) => {
+      while (!(await isReady())) await sleep(clock, pollMs, signal)
+    },
+  )
 }
 
 async function isUsable(client: ApiClient, nodeCount: number): Promise<boolean> {
