@@ -138,7 +138,6 @@ export class StoreCluster {
     const moved = [...this.members].filter(
       ([name, member]) => member.peerAddress.port !== peerAddress(name).port,
     )
-    sometimes('store: a member starts with outdated flags', this.#isOperatorCareless && moved.length === 1)
     return !this.#isOperatorCareless || moved.length > 1
   }
 
@@ -162,7 +161,11 @@ export class StoreCluster {
         // The check requires five stable seconds before a change, and safety must not depend on it.
         strictReconfigCheck: false,
       },
-      addressOf: (each) => (each === name || this.#areFlagsCurrent() ? addressOf(each) : peerAddress(each)),
+      addressOf: (each) => {
+        const flag = each === name || this.#areFlagsCurrent() ? addressOf(each) : peerAddress(each)
+        sometimes('store: a member starts with outdated flags', flag.port !== addressOf(each).port)
+        return flag
+      },
       checkpointMs,
       isUnprobed: this.#settings.isUnprobed === true,
       observer: this.observer,
