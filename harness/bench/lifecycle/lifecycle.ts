@@ -80,12 +80,12 @@ async function measureSkedia(options: LifecycleBenchOptions): Promise<Round> {
   }
   const script = fileURLToPath(new URL('library-user.js', import.meta.url))
   const { stdout } = await promisify(execFile)(process.execPath, [script], { cwd: tmpdir() })
-  const creates = await whileRunning(contender('skedia', options.bin, options.port, 3), firstCreates)
+  const creates = await whileRunning(contender('skedia', options.bin, options.port + 1, 3), firstCreates)
   return { ...managed, ...parsed<Round>(stdout), creates }
 }
 
 async function measureUpstream(options: LifecycleBenchOptions, binary: string): Promise<Round> {
-  const upstream = (members: number): Contender => contender('etcd', binary, options.port, members)
+  const upstream = (members: number): Contender => contender('etcd', binary, options.port + 1, members)
   const idle = await whileRunning(upstream(3), async ({ store, server }, up) => ({
     up,
     idle: await idlePercent([server.pid, ...[0, 1, 2].map((index) => store.pid(index))], options),
