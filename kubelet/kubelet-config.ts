@@ -1,6 +1,6 @@
 /** The kubelet's configuration. */
 import type { Features } from '../api/features.ts'
-import type { ApiClient } from '../client/index.ts'
+import type { ApiClient, Informers } from '../client/index.ts'
 import type { TlsIdentity } from '../platform/network.ts'
 
 export interface KubeletConfig {
@@ -14,6 +14,8 @@ export interface KubeletConfig {
   readonly syncPeriodMs?: number | undefined
   /** Leaves projected ServiceAccount tokens empty, for a node whose pods run no process. */
   readonly skipsTokens?: boolean | undefined
+  /** For the Services, if several nodes run in one process. Their creator starts and stops them. */
+  readonly sharedInformers?: Informers | undefined
   /** The kubelet's state directory. */
   readonly rootDir: string
   /** The node's IP: its InternalIP, its pods' hostIP, where the kubelet's server listens. */

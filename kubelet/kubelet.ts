@@ -115,7 +115,7 @@ class RunningKubelet implements Kubelet {
     this.#events = createEventRecorder(platform, client, { component: 'kubelet', host: config.nodeName })
     this.#informers = createInformers(platform, client, this.#tasks)
     this.#pods = this.#informers.for(pods, { fieldSelector: `spec.nodeName=${config.nodeName}` })
-    this.#services = this.#informers.for(services)
+    this.#services = (config.sharedInformers ?? this.#informers).for(services)
     const own = this.#informers.for(nodes, { fieldSelector: `metadata.name=${config.nodeName}` })
     this.#status = new StatusManager({
       client,
@@ -211,6 +211,7 @@ class RunningKubelet implements Kubelet {
     this.#informers.start()
     this.#tasks.run('first list', async (signal) => {
       await this.#informers.waitForSync(signal)
+      await config.sharedInformers?.waitForSync(signal)
       this.#mayStart = true
       this.#manager.synced(new Set(this.#pods.list().map((pod) => pod.metadata.uid)))
     })

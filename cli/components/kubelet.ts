@@ -1,7 +1,4 @@
-/**
- * `skedia kubelet` runs one node. With `--fake-nodes N`, one process runs N simulated nodes, whose
- * credentials are `<kubeconfig>/fake-<i>.kubeconfig`.
- */
+/** `skedia kubelet` runs one node. With `--fake-nodes N`, one process runs N simulated nodes. */
 import type { ApiClient } from '../../client/index.ts'
 import { readFlagFile } from '../../cluster/definition/flag-file.ts'
 import { readRegistryCas } from '../../cluster/definition/node-settings.ts'
@@ -15,24 +12,19 @@ import {
   type NodeHost,
   startKubelet,
 } from '../../kubelet/index.ts'
-import { sleep } from '../../platform/clock.ts'
 import type { TlsIdentity } from '../../platform/network.ts'
 import { createNodeFiles, setUmask } from '../../platform/node/files.ts'
 import type { Component, Platform } from '../../platform/platform.ts'
-import { Semaphore } from '../../platform/semaphore.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { clientOf, readApiAccess } from './api-access.ts'
 import { dnsPort } from './dns-flags.ts'
+import { startFakeNodes } from './fake-nodes.ts'
 import { featuresOf } from './feature-flags.ts'
 import { addKubeletFlags, type KubeletFlags, resolveKubeletFlags } from './kubelet-flags.ts'
 import { runComponent, startError } from './run-component.ts'
 
 /** The defaults of upstream's kubeAPIQPS and kubeAPIBurst. */
 const rateLimit = { perSecond: 50, burst: 100 } as const
-/** Hundreds of simultaneous TLS handshakes in one process would all time out. */
-const fakeStartsMax = 32
-/** Bounds the responses that one event loop iteration handles, so that all fake nodes renew their Leases. */
-const fakeRequestsMax = 128
 
 export const kubelet: Subcommand = {
   define: (command, choose) => {
@@ -50,7 +42,12 @@ function runKubelet(shell: Shell, flags: KubeletFlags): Promise<number> {
     shell,
     name: isMany ? 'fake' : flags.hostnameOverride,
     flags,
-    start: (platform) => (isMany ? startFakes(platform, flags) : startOne(platform, flags, shell)),
+    start: (platform) =>
+      isMany
+        ? startFakeNodes(platform, flags, configOf(flags), (prefix) =>
+            serverIdentity(flags, `${prefix}.crt`, `${prefix}.key`),
+          )
+        : startOne(platform, flags, shell),
   })
 }
 
@@ -166,64 +163,6 @@ async function hostOf(platform: Platform, flags: KubeletFlags, shell: Shell): Pr
     registryMirrors: Object.fromEntries(mirrors),
     registryCa: readRegistryCas(platform.files, flags),
   })
-}
-
-/** Runs many fake nodes in one process, each with its own identity and connection. */
-async function startFakes(platform: Platform, flags: KubeletFlags): Promise<Component> {
-  const starting = new Semaphore(fakeStartsMax)
-  const sharedInFlight = new Semaphore(fakeRequestsMax)
-  const started = await Promise.all(
-    Array.from({ length: flags.fakeNodes ?? 0 }, (_, index) =>
-      // With one random stream, all nodes would pick the same apiserver and retry in step.
-      starting.run(() =>
-        startFake({ ...platform, random: platform.random.fork(`node/${index}`) }, flags, {
-          index,
-          sharedInFlight,
-        }),
-      ),
-    ),
-  )
-  return {
-    close: async () => {
-      await Promise.all(started.map((node) => node.close()))
-    },
-  }
-}
-
-/** Resolves when the node has registered, or after two seconds. */
-async function startFake(
-  platform: Platform,
-  flags: KubeletFlags,
-  { index, sharedInFlight }: { readonly index: number; readonly sharedInFlight: Semaphore },
-): Promise<Component> {
-  const nodeName = `fake-${index + 1}`
-  const prefix = `${flags.kubeconfig}/${nodeName}`
-  const access = await readApiAccess({ ...flags, kubeconfig: `${prefix}.kubeconfig` })
-  // The Lease renewal every 10 s already shows whether the apiserver is alive.
-  const client = clientOf(platform, access, 'skedia-kubelet', {
-    inFlightMax: 1,
-    sharedInFlight,
-    probeAfterMs: 15_000,
-  })
-  const podCidr = `10.${200 + Math.floor(index / 256)}.${index % 256}.0/24`
-  const running = await startKubelet(
-    platform,
-    {
-      ...configOf(flags),
-      nodeName,
-      podCidr,
-      rootDir: `${flags.rootDir}/${nodeName}`,
-      port: 0,
-      client,
-      pendingStatusDelayMs: 3_000,
-      syncPeriodMs: 300_000,
-      skipsTokens: true,
-      serverTls: serverIdentity(flags, `${prefix}-server.crt`, `${prefix}-server.key`),
-    },
-    createFakeNodeHost(platform, { podCidr }),
-  )
-  for (let polls = 0; polls < 20 && !running.isRegistered(); polls += 1) await sleep(platform.clock, 100)
-  return { close: () => running.close().then(() => client.close()) }
 }
 
 function serverIdentity(

@@ -28,7 +28,7 @@ export function writeConfiguration(
     ...(isWorker(cluster) ? [] : ['controller-manager', 'scheduler']),
     ...processesOfKind(cluster, 'proxy').map((spec) => spec.name),
     ...processesOfKind(cluster, 'kubelet').flatMap((spec) => spec.node ?? []),
-    ...Array.from({ length: cluster.shape.fakeNodes }, (_, i) => `fake-${i + 1}`),
+    ...(cluster.shape.fakeNodes > 0 ? ['fake'] : []),
   ]
   for (const name of identities) {
     const credentials = {

@@ -142,9 +142,21 @@ function nodeCertificates(cluster: ClusterFile): readonly CertificateSpec[] {
   const kubelets = processesOfKind(cluster, 'kubelet').flatMap(({ node, host }) =>
     node === undefined ? [] : kubeletCertificates(node, host, nodeNameOf(cluster, node)),
   )
-  const fakes = Array.from({ length: cluster.shape.fakeNodes }, (_, i) =>
-    kubeletCertificates(`fake-${i + 1}`, '127.0.0.1'),
-  )
+  // Fake nodes share one identity, which impersonates each of them.
+  const fakes = [
+    leaf({
+      name: 'fake',
+      commonName: 'skedia-fake-nodes',
+      organizations: ['system:masters'],
+      usages: ['client'],
+    }),
+    leaf({
+      name: 'fake-server',
+      commonName: 'skedia-fake-nodes',
+      usages: ['server'],
+      ipAddresses: ['127.0.0.1'],
+    }),
+  ]
   const proxies = processesOfKind(cluster, 'proxy').map(({ name }) =>
     leaf({
       name,
@@ -153,7 +165,7 @@ function nodeCertificates(cluster: ClusterFile): readonly CertificateSpec[] {
       usages: ['client'],
     }),
   )
-  return [...kubelets, ...fakes.flat(), ...proxies]
+  return [...kubelets, ...(cluster.shape.fakeNodes > 0 ? fakes : []), ...proxies]
 }
 
 function kubeletCertificates(node: string, host: string, nodeName = node): readonly CertificateSpec[] {
