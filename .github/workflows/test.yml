@@ -43,6 +43,8 @@ jobs:
         with: { fetch-depth: 0 }
       - uses: actions/setup-node@v4
         with: { node-version: 20 }
+      # Ubuntu restricts the user namespaces that rootless clusters need.
+      - run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       # Root is needed for containers and apt. The copy keeps git and npm from seeing another user's files.
       - run: sudo cp -r . /opt/skedia
       - run: sudo env "PATH=$PATH" CI=true npm test
