@@ -238,18 +238,19 @@ class Search {
       if (this.#baseline.known.hasAll(result.problems)) return outcome
       const title = `${titleOf(this.#baseline, result)}, with ${labelOf(result.injected)}`
       this.#unconfirmed.add(title)
-      const isExplained = await this.#investigating.run(() => this.#investigate(result))
+      const isExplained = await this.#investigating.run(() => this.#investigate(result, title))
       this.#unconfirmed.delete(title)
       if (!isExplained || this.#isStopped) return outcome
     }
   }
 
   /** Returns whether a finding now covers some of the run's problems. */
-  async #investigate(failed: TrialResult): Promise<boolean> {
+  async #investigate(failed: TrialResult, title: string): Promise<boolean> {
     const baseline = this.#baseline
     if (this.#isStopped || baseline.known.hasAll(failed.problems)) return true
     this.#report({ text: `with ${labelOf(failed.injected)}: ${titleOf(baseline, failed)}` })
     const confirmed = await investigate(baseline, failed)
+    this.#unconfirmed.delete(title)
     if (typeof confirmed === 'string') this.#doubts.add(confirmed)
     if (typeof confirmed === 'string' || baseline.known.hasAll(confirmed.problems)) return false
     this.#isStopped = !this.#config.keepGoing
