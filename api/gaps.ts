@@ -11,14 +11,14 @@ import type { KubeObject } from './kind.ts'
 import { findFields } from './meta/field-pattern.ts'
 import { deepEqual } from './meta/json.ts'
 
-function fieldGap(what: string, fields: KindFields, instead: string, isUsed = isSet): Gap {
+function fieldGap(what: string, fields: KindFields, instead: string): Gap {
   return {
     what,
     instead,
     fieldIn: (object) =>
       fields
         .flatMap(([kind, pattern]) => (kind === object.kind ? findFields(object, pattern) : []))
-        .find(({ value }) => isUsed(value))?.field,
+        .find(({ value }) => isSet(value))?.field,
   }
 }
 
@@ -29,12 +29,6 @@ function isSet(value: unknown): boolean {
 const noSeLinux = 'SELinux labels are not applied; confine the container with seccomp and capabilities'
 
 export const gaps: readonly Gap[] = [
-  fieldGap(
-    'containers: recursiveReadOnly Enabled',
-    inPodSpecs(`${anyContainer}.volumeMounts.*.recursiveReadOnly`),
-    'the kubelet cannot make mounts recursively read-only, so the pod will not start; use IfPossible',
-    (value) => value === 'Enabled',
-  ),
   fieldGap('pods: seLinuxOptions', inPodSpecs('securityContext.seLinuxOptions'), noSeLinux),
   fieldGap(
     'containers: seLinuxOptions',

@@ -93,6 +93,7 @@ const gatedFields: Partial<Record<UpstreamGate, KindFields>> = {
   ),
   PreferSameTrafficDistribution: inKind('EndpointSlice', 'endpoints.*.hints.forNodes'),
   ResourceHealthStatus: inKind('Pod', `${anyStatus}.allocatedResourcesStatus`),
+  ResourceHealthStatusMessage: inKind('Pod', `${anyStatus}.allocatedResourcesStatus.*.resources.*.message`),
   VolumeAttributesClass: [
     ...inKind('PersistentVolume', 'spec.volumeAttributesClassName'),
     ...claims('spec.volumeAttributesClassName'),

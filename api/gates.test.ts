@@ -5,7 +5,7 @@ import { missingGates, switchableGates } from './gates.ts'
 t.test(
   'the code reads every gate that can be switched, and none of those is listed as missing',
   async (t) => {
-    const sources = ['api', 'apiserver', 'controllers', 'scheduler', 'kubelet', 'proxy']
+    const sources = ['api', 'apiserver', 'controllers', 'scheduler', 'kubelet', 'proxy', 'cli']
       .flatMap((root) =>
         readdirSync(root, { recursive: true, encoding: 'utf8' }).map((path) => `${root}/${path}`),
       )

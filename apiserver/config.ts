@@ -63,6 +63,8 @@ export interface ApiserverConfig {
   readonly name: string
   /** Default: `defaultFeatures`. */
   readonly features?: Features | undefined
+  /** The command line, for `/flagz`. */
+  readonly args?: readonly string[] | undefined
   /** Prerelease API versions to serve or not; see `servedKinds`. */
   readonly runtimeConfig?: Switches | undefined
   readonly bindAddresses: readonly Address[]

@@ -6,6 +6,7 @@
  */
 import { servedKinds } from '../api/catalog.ts'
 import { defaultFeatures } from '../api/features.ts'
+import { createZPages } from '../api/z-pages.ts'
 import { messageOf } from '../platform/assert.ts'
 import { sleep } from '../platform/clock.ts'
 import type { HttpClient, HttpHandler, Listener, TlsIdentity } from '../platform/network.ts'
@@ -100,6 +101,13 @@ export function routeOf(parts: Parts): Route {
       parts,
       config.descriptions && new Descriptions(config.descriptions),
     ),
+    zPages: createZPages({
+      component: 'kube-apiserver',
+      features: parts.features,
+      args: config.args,
+      paths: ['/healthz', '/livez', '/metrics', '/readyz', '/version'],
+      clock: platform.clock,
+    }),
   }
   return (exchange) => {
     const remote = parts.aggregator.find(exchange.info.path)
@@ -129,6 +137,7 @@ function handlerOf(parts: Parts, auditor: Auditor | undefined): HttpHandler {
     metrics: platform.metrics,
     authenticator: new Authenticator(parts.authentication),
     authorizer: parts.authorizer,
+    hasConstraints: parts.features.gates.ConstrainedImpersonation,
     auditor,
     flow: flowControlOf(parts),
     pacer: parts.pacer,

@@ -21,6 +21,11 @@ export interface BackoffLimits {
 
 export const crashBackoffLimits: BackoffLimits = { initialMs: 10_000, maxMs: 300_000, forgetAfterMs: 600_000 }
 
+/** For a node with a lower maximum (KEP-5593). */
+export function crashBackoffLimitsOf(maxMs = crashBackoffLimits.maxMs): BackoffLimits {
+  return { ...crashBackoffLimits, initialMs: Math.min(crashBackoffLimits.initialMs, maxMs), maxMs }
+}
+
 /** Returns the backoff after another attempt at `nowMs`. */
 export function nextBackoff(
   previous: Backoff | undefined,

@@ -5,7 +5,7 @@
 import { qosClass } from '../api/core/pod-resources.ts'
 import { parseQuantity, toMilli, toWhole } from '../api/meta/quantity.ts'
 import type { Container } from '../api/types.ts'
-import { cpuPeriodUs, cpuQuotaOf, cpuSharesOf, podGroupPath } from './control-groups.ts'
+import { cpuPeriodUsDefault, cpuQuotaOf, cpuSharesOf, podGroupPath } from './control-groups.ts'
 import { ContainerConfigError, type EnvVariable, expand } from './environment.ts'
 import type { Image } from './images/image-service.ts'
 import { parseReference } from './images/reference.ts'
@@ -43,6 +43,7 @@ export interface ContainerSpecInput {
   readonly hostname: string
   /** The node's memory, for the out-of-memory score of burstable pods. */
   readonly nodeMemoryBytes: number
+  readonly cpuPeriodUs?: number | undefined
 }
 
 /** @throws ContainerConfigError */
@@ -92,7 +93,7 @@ export function containerSpecOf(input: ContainerSpecInput): ContainerSpec {
     imageVolumes: image.config.volumes.filter(
       (path) => path.startsWith('/') && !input.mounts.some(({ destination }) => destination === path),
     ),
-    resources: containerResources(pod, container, input.nodeMemoryBytes),
+    resources: containerResources(pod, container, input.nodeMemoryBytes, input.cpuPeriodUs),
     security: securityOf(pod, container),
     cgroupParent: podGroupPath(pod),
     hasStdin: container.stdin === true,
@@ -216,6 +217,7 @@ export function containerResources(
   pod: Pod,
   container: Container,
   nodeMemoryBytes: number,
+  cpuPeriodUs = cpuPeriodUsDefault,
 ): ContainerResources {
   const { limits, requests } = container.resources ?? {}
   const ofPod = pod.spec?.resources?.limits
@@ -225,7 +227,7 @@ export function containerResources(
   return {
     cpuShares: cpuSharesOf(cpuRequest),
     cpuPeriodUs,
-    ...(cpuLimit ? { cpuQuotaUs: cpuQuotaOf(cpuLimit) } : {}),
+    ...(cpuLimit ? { cpuQuotaUs: cpuQuotaOf(cpuLimit, cpuPeriodUs) } : {}),
     ...(memoryLimit ? { memoryLimitBytes: memoryLimit } : {}),
     oomScoreAdj: oomScoreAdjOf(pod, integerOf(requests?.memory ?? limits?.memory) ?? 0, nodeMemoryBytes),
   }

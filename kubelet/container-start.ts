@@ -125,7 +125,7 @@ async function specFor(context: WorkerContext, request: StartRequest, id: string
     ...objects,
     file: (volume, path) => host.volumes.readFile(pod.metadata.uid, volume, path),
   })
-  const own = await volumes.mountsOf(container, environment)
+  const own = await volumes.mountsOf(container, environment, context.hasRecursiveReadOnly)
   return containerSpecOf({
     id,
     pod,
@@ -145,6 +145,7 @@ async function specFor(context: WorkerContext, request: StartRequest, id: string
     hugePages: context.hugePages,
     hostname: utsHostname(pod, config),
     nodeMemoryBytes: context.nodeMemoryBytes,
+    cpuPeriodUs: config.cpuPeriodUs,
   })
 }
 

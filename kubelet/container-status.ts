@@ -2,7 +2,13 @@
  * Computes a ContainerStatus, with Kubernetes' states and reasons. Pure.
  * Source: kubelet `kubelet_pods.go` convertToAPIContainerStatuses, `kuberuntime_container.go`.
  */
-import type { Container, ContainerState, ContainerStatus } from '../api/types.ts'
+import type {
+  Container,
+  ContainerState,
+  ContainerStatus,
+  VolumeMount,
+  VolumeMountStatus,
+} from '../api/types.ts'
 import { formatTime } from '../platform/clock.ts'
 import { retryAtMs } from './backoff.ts'
 import {
@@ -27,6 +33,7 @@ export interface ContainerStatusInput {
   readonly observed: PodObservation
   readonly nowMs: number
   readonly phase: string
+  readonly hasRecursiveReadOnly?: boolean | undefined
 }
 
 export function containerStatusOf(
@@ -55,9 +62,22 @@ export function containerStatusOf(
     ...(record?.resources !== undefined
       ? { resources: record.resources, allocatedResources: container.resources?.requests }
       : {}),
+    ...(container.volumeMounts?.length
+      ? { volumeMounts: container.volumeMounts.map((mount) => mountStatusOf(input, mount)) }
+      : {}),
     ...(record?.user === undefined ? {} : { user: userOf(record.user) }),
     ...(record === undefined ? {} : { containerID: containerIdText(record) }),
   }
+}
+
+function mountStatusOf(
+  { hasRecursiveReadOnly }: ContainerStatusInput,
+  mount: VolumeMount,
+): VolumeMountStatus {
+  const { name, mountPath, readOnly, recursiveReadOnly = 'Disabled' } = mount
+  if (!readOnly) return { name, mountPath }
+  const isRecursive = hasRecursiveReadOnly && recursiveReadOnly !== 'Disabled'
+  return { name, mountPath, readOnly, recursiveReadOnly: isRecursive ? 'Enabled' : 'Disabled' }
 }
 
 /** The status's `containerID`: `skedia://<id>`, or the CRI runtime's id. */

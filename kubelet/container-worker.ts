@@ -8,7 +8,13 @@ import { messageOf } from '../platform/assert.ts'
 import { sleep } from '../platform/clock.ts'
 import { withAnySignal } from '../platform/signals.ts'
 import type { TaskGroup } from '../platform/tasks.ts'
-import { type Backoff, backoffAfterRestarts, type BackoffLimits, nextBackoff } from './backoff.ts'
+import {
+  type Backoff,
+  backoffAfterRestarts,
+  type BackoffLimits,
+  crashBackoffLimitsOf,
+  nextBackoff,
+} from './backoff.ts'
 import { GracePeriod, killContainer } from './container-kill.ts'
 import { containerResources, resourceTextsOf } from './container-spec.ts'
 import { startContainer } from './container-start.ts'
@@ -109,9 +115,13 @@ export class ContainerWorker implements ContainerWork {
     return this.#replaced
   }
 
+  get #crashLimits(): BackoffLimits {
+    return crashBackoffLimitsOf(this.#parent.context.config.restartDelayMsMax)
+  }
+
   /** Restores the crash backoff from a container that an earlier kubelet created. */
   adopt({ attempt, createdAtMs, image, resources = {} }: ContainerRecord): void {
-    const backoff = backoffAfterRestarts(attempt, createdAtMs)
+    const backoff = backoffAfterRestarts(attempt, createdAtMs, this.#crashLimits)
     if (backoff === undefined || createdAtMs < (this.#crashBackoff?.sinceMs ?? 0)) return
     this.#crashBackoff = backoff
     this.#backoffKey = { image, resources }
@@ -235,7 +245,8 @@ export class ContainerWorker implements ContainerWork {
     this.#failure = undefined
     this.#replaced = undefined
     this.#hookFailure = result.hookFailure
-    if (attempt > 0) this.#crashBackoff = nextBackoff(this.#crashBackoff, context.platform.clock.wallMs())
+    if (attempt > 0)
+      this.#crashBackoff = nextBackoff(this.#crashBackoff, context.platform.clock.wallMs(), this.#crashLimits)
   }
 
   async #resize(container: Container, record: ContainerRecord): Promise<void> {
@@ -245,7 +256,12 @@ export class ContainerWorker implements ContainerWork {
     try {
       // The pod's cgroup must grow before its containers do, and shrink after them.
       await this.#updatePodGroup().catch(() => undefined)
-      const resources = containerResources(pod, container, nodeMemoryBytes)
+      const resources = containerResources(
+        pod,
+        container,
+        nodeMemoryBytes,
+        this.#parent.context.config.cpuPeriodUs,
+      )
       await updateResources(runtime, record, resources, resourceTextsOf(container))
       await this.#updatePodGroup()
       this.#failure = undefined
@@ -256,7 +272,7 @@ export class ContainerWorker implements ContainerWork {
 
   async #updatePodGroup(): Promise<void> {
     const { host, config } = this.#parent.context
-    const group = podGroup(this.#parent.pod(), config.podPidsLimit)
+    const group = podGroup(this.#parent.pod(), config.podPidsLimit, config.cpuPeriodUs)
     await host.runtime.setGroup(group.path, group.resources)
   }
 

@@ -21,7 +21,7 @@ export interface ControlGroup {
   readonly resources: GroupResources
 }
 
-export const cpuPeriodUs = 100_000
+export const cpuPeriodUsDefault = 100_000
 const sharesMin = 2
 const sharesMax = 262_144
 
@@ -30,8 +30,8 @@ export function cpuSharesOf(cpuMillis: number): number {
   return Math.min(sharesMax, Math.max(sharesMin, Math.floor((cpuMillis * 1024) / 1000)))
 }
 
-/** The CFS quota in microseconds per 100 ms period, at least 1 ms. */
-export function cpuQuotaOf(cpuMillis: number): number {
+/** The CFS quota in microseconds per period, at least 1 ms. */
+export function cpuQuotaOf(cpuMillis: number, cpuPeriodUs = cpuPeriodUsDefault): number {
   return Math.max(1000, Math.floor((cpuMillis * cpuPeriodUs) / 1000))
 }
 
@@ -52,7 +52,11 @@ export function possibleGroupPaths(podUid: string): readonly string[] {
 }
 
 /** The pod's cgroup. A resource is limited only if every container has a limit for it. */
-export function podGroup(pod: Pod, pidsLimit: number | undefined): ControlGroup {
+export function podGroup(
+  pod: Pod,
+  pidsLimit: number | undefined,
+  cpuPeriodUs = cpuPeriodUsDefault,
+): ControlGroup {
   const limits = podLimits(pod)
   const limitOf = (name: 'cpu' | 'memory') => {
     const all = [...(pod.spec?.containers ?? []), ...(pod.spec?.initContainers ?? [])]
@@ -67,7 +71,7 @@ export function podGroup(pod: Pod, pidsLimit: number | undefined): ControlGroup 
     resources: {
       cpuShares: cpuSharesOf(requestedCpu(pod)),
       cpuPeriodUs,
-      ...(cpu === undefined ? {} : { cpuQuotaUs: cpuQuotaOf(toMilli(cpu)) }),
+      ...(cpu === undefined ? {} : { cpuQuotaUs: cpuQuotaOf(toMilli(cpu), cpuPeriodUs) }),
       ...(memory === undefined ? {} : { memoryLimitBytes: toWhole(memory) }),
       ...(pidsLimit === undefined ? {} : { pidsLimit }),
     },
@@ -76,6 +80,7 @@ export function podGroup(pod: Pod, pidsLimit: number | undefined): ControlGroup 
 
 /** The `kubepods` and QoS cgroups for the given active pods. */
 export function qosCgroups(pods: readonly Pod[], nodeCpuMillis: number): readonly ControlGroup[] {
+  const cpuPeriodUs = cpuPeriodUsDefault
   const burstable = pods.filter((pod) => qosClass(pod) === 'Burstable')
   const requestedMillis = burstable.reduce((sum, pod) => sum + requestedCpu(pod), 0)
   return [

@@ -1,6 +1,7 @@
 /** A node host that delegates containers, images and pod networking to a CRI runtime such as containerd. */
 import { messageOf } from '../platform/assert.ts'
 import { grpcCodes } from '../platform/grpc.ts'
+import { PullRecords } from './images/pull-records.ts'
 import {
   linuxMachineOf,
   type LinuxNodeHostOptions,
@@ -55,7 +56,8 @@ export async function createCriNodeHost(
     const sandboxes = new CriSandboxes(common)
     const runtime = new CriRuntime({ ...common, info, sandboxes, cgroups: openCgroups(files, platform.log) })
     await runtime.open()
-    return { ...machine, runtime, network: sandboxes, images: createCriImages(client) }
+    const pullRecords = new PullRecords(platform, `${options.rootDir}/pulled-with`)
+    return { ...machine, runtime, network: sandboxes, images: createCriImages(client), pullRecords }
   } catch (error) {
     client.close()
     const hint = error instanceof RpcError ? '; check that it is running with its CRI plugin enabled' : ''

@@ -1,6 +1,9 @@
 import t from 'tap'
+import { secrets } from '../api/core/secret.ts'
 import { pullDecision, pullPolicyOf } from './image-puller.ts'
+import { PullRecords } from './images/pull-records.ts'
 import { containerOf } from './testing/pod-fixtures.ts'
+import { SimulatedNode } from './testing/simulated-node.ts'
 
 t.test('the policy decides between using, pulling and refusing', async (t) => {
   t.equal(pullDecision('IfNotPresent', 'docker.io', true), 'use')
@@ -18,4 +21,43 @@ t.test('the default policy is Always for :latest and IfNotPresent otherwise', as
   t.equal(pullPolicyOf(containerOf('c', { image: 'nginx' })), 'Always')
   t.equal(pullPolicyOf(containerOf('c', { image: 'nginx:1' })), 'IfNotPresent')
   t.equal(pullPolicyOf(containerOf('c', { image: 'nginx', imagePullPolicy: 'Never' })), 'Never')
+})
+
+t.test('a private image on the node serves only pods with credentials that have pulled it', async (t) => {
+  const node = new SimulatedNode()
+  const { images } = node.host
+  const pull = images.pull.bind(images)
+  const pulls: (string | undefined)[] = []
+  images.pull = (name, options) => {
+    pulls.push(options.credentials?.password)
+    return options.credentials?.password === 'right'
+      ? pull(name, options)
+      : Promise.reject(new Error('denied'))
+  }
+  const { platform } = node.world.startProcess({ name: 'images', machine: node.world.machine('n1') })
+  Object.assign(node.host, { pullRecords: new PullRecords(platform, '/pulled-with') })
+  await node.start()
+  for (const password of ['right', 'wrong']) {
+    const config = JSON.stringify({ auths: { 'example.com': { username: 'u', password } } })
+    await node.api.resource(secrets, 'default').create({
+      apiVersion: 'v1',
+      kind: 'Secret',
+      metadata: { name: password },
+      type: 'kubernetes.io/dockerconfigjson',
+      data: { '.dockerconfigjson': btoa(config) },
+    })
+  }
+  const cases = [
+    ['first', 'right'],
+    ['again', 'right'],
+    ['other', 'wrong'],
+    ['none', ''],
+  ] as const
+  for (const [name, secret] of cases) {
+    const containers = [containerOf('c', { image: 'example.com/app:1' })]
+    await node.create(name, { containers, imagePullSecrets: [{ name: secret }] })
+    await node.run(1000)
+  }
+  t.same(await node.running(), ['first/c/0', 'again/c/0'])
+  t.same(pulls, ['right', 'wrong', undefined])
 })

@@ -46,7 +46,8 @@ export async function ensureImage(
   const name = container.image ?? ''
   const { events, host, platform } = context
   try {
-    const present = await host.images.find(name)
+    const found = await host.images.find(name)
+    const present = found && (await mayUse(context, pod, { name, id: found.id }, signal)) ? found : undefined
     const decision = pullDecision(
       pullPolicyOf(container),
       parseReference(name).registry,
@@ -89,19 +90,40 @@ export async function ensureImage(
   }
 }
 
+/** Whether the pod may use an image without asking its registry. */
+async function mayUse(
+  context: WorkerContext,
+  pod: Pod,
+  { name, id }: { readonly name: string; readonly id: string },
+  signal: AbortSignal,
+): Promise<boolean> {
+  const { host, config, features } = context
+  const records = host.pullRecords
+  if (
+    !features.gates.KubeletEnsureSecretPulledImages ||
+    config.sharesPrivateImages ||
+    !records?.isPrivate(id)
+  )
+    return true
+  return (await credentialsFor(context, pod, name, signal)).some((one) => records.hasPulled(id, one))
+}
+
 /** Tries each credential in turn, or pulls anonymously if there are none. */
 async function pullWith(
-  { host, metrics }: Pick<WorkerContext, 'host' | 'metrics'>,
+  context: WorkerContext,
   name: string,
   candidates: readonly RegistryCredentials[],
   signal: AbortSignal,
 ): Promise<Image> {
+  const { host, metrics } = context
   const [credentials, ...others] = candidates
   try {
-    return await metrics.runtime('pull_image', () => host.images.pull(name, { credentials, signal }))
+    const image = await metrics.runtime('pull_image', () => host.images.pull(name, { credentials, signal }))
+    host.pullRecords?.add(image.id, credentials)
+    return image
   } catch (error) {
     if (signal.aborted || others.length === 0) throw error
-    return await pullWith({ host, metrics }, name, others, signal)
+    return await pullWith(context, name, others, signal)
   }
 }
 

@@ -48,4 +48,12 @@ export interface KubeletConfig {
   readonly allowedUnsafeSysctls?: readonly string[] | undefined
   readonly maxPods?: number | undefined
   readonly podPidsLimit?: number | undefined
+  /** The period of CPU limits. Default: 100 ms. */
+  readonly cpuPeriodUs?: number | undefined
+  /** The longest delay before a crashed container restarts. Default: five minutes. */
+  readonly restartDelayMsMax?: number | undefined
+  /** Lets any pod use an image that is present, although it was pulled with another pod's credentials. */
+  readonly sharesPrivateImages?: boolean | undefined
+  /** The command line, for `/flagz`. */
+  readonly args?: readonly string[] | undefined
 }

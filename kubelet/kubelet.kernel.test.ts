@@ -11,7 +11,8 @@ import { encodeMessage } from '../platform/protobuf/sparse.ts'
 import { skip } from '../platform/testing/skip.ts'
 import { methods } from './csi/messages.ts'
 import { resolveCdi } from './devices/cdi.ts'
-import { draMethods } from './devices/messages.ts'
+import { draMethods, watchDeviceHealth } from './devices/messages.ts'
+import { podResourcesMethods } from './devices/pod-resources.ts'
 import { writeLayout } from './images/image-build.ts'
 import {
   stopContainersGracefully,
@@ -22,7 +23,7 @@ import {
   type NodeHost,
 } from './index.ts'
 import type { Method } from './rpc/method.ts'
-import { listenRpc } from './rpc/socket-rpc.ts'
+import { listenRpc, RpcClient } from './rpc/socket-rpc.ts'
 import { hasFeature, type OciRuntime } from './runtime/oci-runtime.ts'
 import { testCleanUp, testRuntime } from './runtime/runtime.conformance.ts'
 import { containerOf } from './testing/pod-fixtures.ts'
@@ -99,12 +100,17 @@ t.test('a DRA driver prepares a shared claim for each pod, and releases it after
     },
   })
   const { prepare, unprepare } = draMethods('v1.DRAPlugin')
+  const device = { poolName: 'n1', deviceName: 'a' }
   const answers: readonly (readonly [Method, Record<string, unknown>])[] = [
     [methods.GetInfo, { type: 'DRAPlugin', name: driver, supportedVersions: ['v1.DRAPlugin'] }],
     [methods.NotifyRegistrationStatus, {}],
     [
       prepare,
-      { claims: [{ uid: metadata.uid, result: { devices: [{ cdiDeviceIds: ['example.com/gpu=a'] }] } }] },
+      {
+        claims: [
+          { uid: metadata.uid, result: { devices: [{ ...device, cdiDeviceIds: ['example.com/gpu=a'] }] } },
+        ],
+      },
     ],
     [unprepare, { claims: [{ uid: metadata.uid, result: {} }] }],
   ]
@@ -114,6 +120,9 @@ t.test('a DRA driver prepares a shared claim for each pod, and releases it after
     JSON.stringify({ kind: 'example.com/gpu', devices: [{ name: 'a', containerEdits }] }),
   )
   const listener = await listenRpc(node.platform.network, socket, (call) => {
+    const report = { devices: [{ device, health: 'Unhealthy' as const, message: 'too hot' }] }
+    if (call.path === watchDeviceHealth.path)
+      return call.send(encodeMessage(watchDeviceHealth.response, report))
     const [method, answer] = defined(
       answers.find(([{ path }]) => path === call.path),
       call.path,
@@ -130,7 +139,21 @@ t.test('a DRA driver prepares a shared claim for each pod, and releases it after
     containers: [containerOf('c', { ...script(text), resources: { claims: [{ name: 'gpu' }] } })],
   })
   await node.create('gpu-a', using('sleep 600'))
-  await node.untilPod('gpu-a', 'to run', isPodReady)
+  const { status } = await node.untilPod('gpu-a', 'to run', isPodReady)
+  t.same(status?.containerStatuses?.[0]?.allocatedResourcesStatus, [
+    {
+      name: 'claim:gpu',
+      resources: [{ resourceID: 'example.com/gpu=a', health: 'Unhealthy', message: 'too hot' }],
+    },
+  ])
+  const lister = new RpcClient(node.platform.network, `${node.machine.rootDir}/pod-resources/kubelet.sock`)
+  t.teardown(() => lister.close())
+  const used = {
+    name: 'gpu-a',
+    containers: [{ claims: [{ name: 'gpu', devices: [{ driver, ...device }] }] }],
+  }
+  t.match(await lister.call(podResourcesMethods.get, { name: 'gpu-a', namespace: 'default' }), { pod: used })
+  t.match((await lister.call(podResourcesMethods.list, {})).pods?.at(-1), used)
   await node.create('gpu-b', using('echo $GPU; test -c /dev/gpu0 && echo device'))
   await node.endOf('gpu-b')
   t.same(await node.linesOf('gpu-b'), ['a=1', 'device'])
@@ -138,6 +161,30 @@ t.test('a DRA driver prepares a shared claim for each pod, and releases it after
   t.same(calls.slice(2), ['NodePrepareResources', 'NodePrepareResources'])
   await node.deletePod('gpu-a', 1)
   t.same(calls.slice(4), ['NodeUnprepareResources'])
+})
+
+t.test('a recursive read-only mount covers the mounts below it', async (t) => {
+  if (!hasFeature(await node.host.runtime.info(), 'recursiveReadOnlyMounts'))
+    return skip(t, 'needs Linux 5.12 and runc 1.1')
+  const inner = `${node.dir}/outer/inner`
+  await node.shell(`mkdir -p ${inner} && mount -t tmpfs none ${inner}`)
+  t.teardown(() => node.shell(`umount ${inner}`))
+  const volumeMounts = [
+    { name: 'v', mountPath: '/plain', readOnly: true },
+    { name: 'v', mountPath: '/deep', readOnly: true, recursiveReadOnly: 'Enabled' },
+  ]
+  await node.create('deep', {
+    volumes: [{ name: 'v', hostPath: { path: `${node.dir}/outer` } }],
+    containers: [
+      containerOf('c', {
+        ...script('for d in plain deep; do touch /$d/inner/x 2>/dev/null && echo $d; done'),
+        volumeMounts,
+      }),
+    ],
+  })
+  await node.endOf('deep')
+  t.notMatch(await node.logOf('deep'), 'deep')
+  t.match(await node.logOf('deep'), 'plain')
 })
 
 t.test('a local volume on a blank block device is formatted once', async (t) => {

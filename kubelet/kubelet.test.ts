@@ -343,19 +343,10 @@ t.test('a late write of the scheduler does not leave a running pod unschedulable
   t.equal(repaired?.conditions?.findLast(({ type }) => type === 'PodScheduled')?.status, 'True')
 })
 
-t.test('another operating system and a recursive read-only mount are refused', async (t) => {
+t.test('a pod for another operating system is refused', async (t) => {
   const node = await nodeWith()
-  const volumeMounts = [{ name: 'v', mountPath: '/v', readOnly: true, recursiveReadOnly: 'Enabled' }]
-  await node.create('deep', {
-    volumes: [{ name: 'v', emptyDir: {} }],
-    containers: [containerOf('c', { volumeMounts })],
-  })
   await node.create('windows', { os: { name: 'windows' } })
   await node.run(1000)
-  t.match(
-    (await node.pod('deep'))?.status?.containerStatuses?.[0]?.state?.waiting?.message,
-    'recursiveReadOnly',
-  )
   t.equal((await node.pod('windows'))?.status?.reason, 'PodOSNotSupported')
 })
 
@@ -453,4 +444,18 @@ t.test('a pod with a long grace period does not suspend eviction', async (t) => 
   t.same(await node.running(), ['slow/c/0'])
   await node.run(15_000)
   t.same(await node.running(), [], 'the terminating pod is evicted next')
+})
+
+t.test('a node can shorten the back-off of crashing containers', async (t) => {
+  const restartsOn = async (restartDelayMsMax?: number) => {
+    const node = new SimulatedNode()
+    await node.start({ restartDelayMsMax })
+    const pod = podOf({}, 'crash')
+    const annotations = { 'simulation.skedia.dev/exit-after': '1s' }
+    await node.api.resource(pods, 'default').create({ ...pod, metadata: { ...pod.metadata, annotations } })
+    await node.run(60_000)
+    return (await node.pod('crash'))?.status?.containerStatuses?.[0]?.restartCount ?? 0
+  }
+  t.equal(await restartsOn(), 3)
+  t.ok((await restartsOn(2000)) > 15)
 })

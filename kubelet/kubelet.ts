@@ -28,6 +28,7 @@ import { CsiVolumes } from './csi/csi-volumes.ts'
 import { ClaimedDevices } from './devices/claimed-devices.ts'
 import { DeviceManager } from './devices/device-manager.ts'
 import { DraPlugins } from './devices/dra-plugins.ts'
+import { servePodResources } from './devices/pod-resources.ts'
 import { devicesAnnotation, publishSimulatedDevices, simulatedDriver } from './devices/simulated-devices.ts'
 import { EvictionManager } from './eviction/eviction-manager.ts'
 import type { KubeletConfig } from './kubelet-config.ts'
@@ -39,7 +40,7 @@ import { PodManager } from './pod-manager.ts'
 import type { Pod } from './pod.ts'
 import { KubeletMetrics } from './stats/kubelet-metrics.ts'
 import { StatusManager } from './status-manager.ts'
-import type { RuntimeInfo } from './runtime/oci-runtime.ts'
+import { hasFeature, type RuntimeInfo } from './runtime/oci-runtime.ts'
 import { HostProcesses } from './static/host-processes.ts'
 import { isStaticPod } from './static/local-pod.ts'
 import { MirrorPods } from './static/mirror-pods.ts'
@@ -100,6 +101,7 @@ class RunningKubelet implements Kubelet {
   readonly #csiVolumes: CsiVolumes | undefined
   readonly #deviceDrivers: DraPlugins
   #server: Listener | undefined
+  #podResources: Listener | undefined
   #subscription: { close(): void } | undefined
   #isRegistered = false
   /** True once the informers have synced. */
@@ -142,7 +144,7 @@ class RunningKubelet implements Kubelet {
       },
     })
     const common = { platform, client, nodeName: config.nodeName, tasks: this.#tasks }
-    this.#deviceDrivers = new DraPlugins(common)
+    this.#deviceDrivers = new DraPlugins({ ...common, onHealthChange: () => this.#manager.notify(undefined) })
     this.#drivers =
       host.csi && new CsiRegistry({ ...common, host: host.csi, deviceDrivers: this.#deviceDrivers })
     this.#csiVolumes =
@@ -195,6 +197,7 @@ class RunningKubelet implements Kubelet {
       })
     }
     await this.#context.devices?.start()
+    if (!this.#context.isSimulated) this.#podResources = await servePodResources(this.#context, this.#manager)
     await this.#manager.adopt()
     this.#csiVolumes?.releaseOrphans((podUid) => this.#manager.has(podUid))
     this.#subscription = host.runtime.subscribe((podUid) => this.#manager.notify(podUid))
@@ -220,6 +223,7 @@ class RunningKubelet implements Kubelet {
   async close(): Promise<void> {
     this.#subscription?.close()
     await this.#server?.close()
+    await this.#podResources?.close()
     await this.#manager.close()
     await this.#context.devices?.close()
     await this.#status.close()
@@ -310,7 +314,10 @@ class RunningKubelet implements Kubelet {
             tasks: this.#tasks,
             directory: `${config.rootDir}/device-plugins`,
             isActive: (podUid) => this.#manager.worker(podUid)?.isFinished === false,
-            onChange: () => this.#agent.notify(),
+            onChange: () => {
+              this.#agent.notify()
+              this.#manager.notify(undefined)
+            },
           })
         : undefined,
       claims: new ClaimedDevices({
@@ -326,6 +333,7 @@ class RunningKubelet implements Kubelet {
       nodeMemoryBytes: facts.memoryBytes,
       hugePages: facts.hugePages,
       hasAppArmor: facts.hasAppArmor,
+      hasRecursiveReadOnly: hasFeature(runtime, 'recursiveReadOnlyMounts'),
       mayStart: () => this.#mayStart,
       services: () => this.#services.list(),
       facts: (sandbox) => ({

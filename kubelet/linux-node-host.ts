@@ -6,6 +6,7 @@ import { resolverText } from '../platform/resolver-file.ts'
 import { LinuxCsiHost } from './csi/linux-csi-host.ts'
 import { resolveCdi } from './devices/cdi.ts'
 import { openImageStore } from './images/index.ts'
+import { PullRecords } from './images/pull-records.ts'
 import type { RegistryOptions } from './images/registry.ts'
 import { createCniNetwork } from './network/cni-network.ts'
 import type { MachineFacts, NodeHost, PodCheckpoints } from './node-host.ts'
@@ -79,6 +80,7 @@ export async function createLinuxNodeHost(
   })
   return {
     runtime,
+    pullRecords: new PullRecords(platform, `${imagesDir}/pulled-with`),
     images: openImageStore(platform, {
       directory: imagesDir,
       architecture: facts.architecture,

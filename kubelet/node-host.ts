@@ -12,6 +12,8 @@ import type { StorageHost } from './volumes/storage-host.ts'
 import type { CsiHost } from './csi/csi-host.ts'
 import type { VolumeHost } from './volumes/volume-host.ts'
 import type { HugePagePool } from './huge-pages.ts'
+import type { PullRecords } from './images/pull-records.ts'
+import type { Pressure } from './stats/pressure.ts'
 
 /** The last known pod specs, used when the kubelet starts while the apiserver is unreachable. */
 export interface PodCheckpoints {
@@ -49,11 +51,14 @@ export interface MachineUsage {
   readonly processesCapacity: number
   /** CPU time used by the whole machine since boot. */
   readonly cpuNanoseconds: number
+  readonly pressure?: Pressure | undefined
 }
 
 export interface NodeHost<Runtime = OciRuntime | RemoteRuntime> {
   readonly runtime: Runtime
   readonly images: ImageService
+  /** Absent if pulls are simulated. */
+  readonly pullRecords?: PullRecords
   readonly network: PodNetwork
   readonly volumes: VolumeHost
   readonly storage: StorageHost

@@ -42,6 +42,7 @@ export interface PodStatusInput {
   /** The generation that the kubelet has seen, if the cluster tracks it. */
   readonly observedGeneration?: number | undefined
   /** Everything has stopped and the sandbox is gone. */
+  readonly hasRecursiveReadOnly?: boolean | undefined
   readonly isFinished: boolean
 }
 

@@ -27,6 +27,7 @@ import {
   updateResources,
 } from './container-worker.ts'
 import { ClaimError } from './devices/claimed-devices.ts'
+import { withDeviceHealth } from './devices/device-health.ts'
 import type { Sandbox } from './network/pod-network.ts'
 import { newBackoffs, referenceTo } from './pod-events.ts'
 import {
@@ -294,7 +295,7 @@ export class PodWorker {
     const wanted = pod.spec?.resources
     if (!this.#sandbox?.isReady || this.#termination || deepEqual(wanted, this.#podResources)) return
     const { host, config, nodeMemoryBytes, events } = this.#context
-    const { path, resources } = podGroup(pod, config.podPidsLimit)
+    const { path, resources } = podGroup(pod, config.podPidsLimit, config.cpuPeriodUs)
     try {
       // The pod's cgroup must grow before its containers do, and shrink after them.
       await host.runtime.setGroup(path, resources).catch(() => undefined)
@@ -303,7 +304,7 @@ export class PodWorker {
         await updateResources(
           host.runtime,
           record,
-          containerResources(pod, actual, nodeMemoryBytes),
+          containerResources(pod, actual, nodeMemoryBytes, config.cpuPeriodUs),
           record.resources ?? {},
         )
       }
@@ -359,7 +360,7 @@ export class PodWorker {
     const id = toHex(bytes).slice(0, 40)
     // Runs concurrently with network setup. Starting a container awaits the result and reports any error.
     void this.#loadVolumes()
-    const group = podGroup(this.#pod, this.#context.config.podPidsLimit)
+    const group = podGroup(this.#pod, this.#context.config.podPidsLimit, this.#context.config.cpuPeriodUs)
     try {
       await this.#context.claims.prepare(this.#pod, this.#tasks.signal)
       const runtimeHandler = await runtimeHandlerOf(this.#context, this.#pod, this.#tasks.signal)
@@ -462,11 +463,13 @@ export class PodWorker {
       resizePending: this.#resizePending,
       observedGeneration: gates.PodObservedGenerationTracking ? this.#pod.metadata.generation : undefined,
       isFinished: this.#isFinished,
+      hasRecursiveReadOnly: this.#context.hasRecursiveReadOnly,
     })
     const resources = gates.InPlacePodLevelResourcesVerticalScaling ? this.#podResources : undefined
-    const status = resources
+    const sized = resources
       ? { ...base, resources, allocatedResources: this.#pod.spec?.resources?.requests }
       : base
+    const status = withDeviceHealth(this.#context, this.#pod, sized)
     for (const { container, message } of newBackoffs(this.#pod, this.#status, status))
       this.#context.events.eventFor(referenceTo(this.#pod, container), 'Warning', 'BackOff', message)
     const { metrics, platform } = this.#context

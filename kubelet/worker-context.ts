@@ -35,6 +35,7 @@ export interface WorkerContext {
   readonly nodeMemoryBytes: number
   readonly hugePages: readonly HugePagePool[]
   readonly hasAppArmor: boolean
+  readonly hasRecursiveReadOnly: boolean
   /** False until the first pod list has arrived, so that nothing is started from a stale checkpoint. */
   readonly mayStart: () => boolean
   readonly services: () => readonly Service[]

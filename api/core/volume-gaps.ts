@@ -63,12 +63,4 @@ export const volumeGaps: readonly Gap[] = [
         ? 'spec.persistentVolumeReclaimPolicy'
         : undefined,
   },
-  {
-    what: 'persistentvolumeclaims: dataSource, dataSourceRef',
-    instead: 'volumes cannot be cloned or restored from a snapshot, so the claim stays Pending',
-    fieldIn: ({ kind, spec }) =>
-      kind === 'PersistentVolumeClaim' && valueAt(spec, ['dataSourceRef']) !== undefined
-        ? 'spec.dataSourceRef'
-        : undefined,
-  },
 ]

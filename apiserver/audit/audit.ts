@@ -17,6 +17,7 @@ import type { Metrics } from '../../platform/metrics.ts'
 import type { HttpRequest, HttpResponse, HttpUpgrade } from '../../platform/network.ts'
 import type { User } from '../authn/user.ts'
 import { followBody } from '../pipeline/follow-body.ts'
+import type { Impersonation } from '../pipeline/impersonate.ts'
 import { isLongRunning } from '../pipeline/long-running.ts'
 import type { RequestInfo } from '../pipeline/request-info.ts'
 import {
@@ -95,7 +96,7 @@ export class AuditRecord {
   readonly #clock: Clock
   readonly #write: (event: AuditEvent) => void
   readonly #receivedMs: number
-  #impersonated: User | undefined
+  #impersonation: Impersonation | undefined
   #object: unknown
 
   constructor(request: Audited, decision: AuditDecision, clock: Clock, write: (event: AuditEvent) => void) {
@@ -107,8 +108,8 @@ export class AuditRecord {
     this.#log('RequestReceived', {})
   }
 
-  impersonating(user: User): void {
-    if (user !== this.#request.user) this.#impersonated = user
+  impersonating(impersonation: Impersonation): void {
+    this.#impersonation = impersonation
   }
 
   /** Records the request body. */
@@ -135,6 +136,7 @@ export class AuditRecord {
   #log(stage: Stage, more: Readonly<Record<string, unknown>>): void {
     if (this.#decision.omitStages.includes(stage)) return
     const { http, info, auditId, user } = this.#request
+    const { user: impersonated, constraint } = this.#impersonation ?? {}
     const isPastBody = stage !== 'RequestReceived'
     this.#write({
       kind: 'Event',
@@ -145,7 +147,8 @@ export class AuditRecord {
       requestURI: http.url,
       verb: info.verb,
       user: userOf(user),
-      ...(this.#impersonated ? { impersonatedUser: userOf(this.#impersonated) } : {}),
+      ...(impersonated ? { impersonatedUser: userOf(impersonated) } : {}),
+      ...(constraint ? { authenticationMetadata: { impersonationConstraint: constraint } } : {}),
       sourceIPs: sourcesOf(http),
       ...(http.headers['user-agent'] === undefined ? {} : { userAgent: http.headers['user-agent'] }),
       ...(info.isResource ? { objectRef: this.#objectRef() } : {}),

@@ -1,5 +1,6 @@
 /** Routes non-resource paths: health, version, metrics, discovery, OpenAPI and OpenID. */
 import { pageNotFound } from '../../api/meta/status.ts'
+import type { ZPages } from '../../api/z-pages.ts'
 import type { HttpResponse } from '../../platform/network.ts'
 import type { Discovery } from '../discovery/discovery.ts'
 import type { OpenApi } from '../openapi/openapi.ts'
@@ -12,6 +13,7 @@ import { versionInfoOf } from './version.ts'
 export interface Documents {
   readonly discovery: Discovery
   readonly openApi: OpenApi
+  readonly zPages: ZPages
 }
 
 /** @throws ApiError 404 */
@@ -30,6 +32,7 @@ export async function serveNonResource(
   if (path.startsWith('/apis') || path.startsWith('/openapi')) await parts.customResources.tryCatchUp(signal)
   const response =
     (await serveHealth(parts, path, query)) ??
+    documents.zPages(path, headers['accept']) ??
     documents.discovery.serve(path, headers) ??
     (await documents.openApi.serve(path, headers, signal)) ??
     serveOpenId(parts, path)

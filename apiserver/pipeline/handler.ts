@@ -38,6 +38,8 @@ export interface HandlerParts {
   readonly metrics: Metrics
   readonly authenticator: Pick<Authenticator, 'authenticate'>
   readonly authorizer: Authorizer
+  /** The feature gate ConstrainedImpersonation. */
+  readonly hasConstraints?: boolean
   readonly auditor?: Auditor | undefined
   readonly flow: Pick<FlowControl, 'classify'>
   readonly pacer?: Pick<Pacer, 'nextRejectionDelayMs'>
@@ -134,9 +136,12 @@ async function admit<R>(parts: HandlerParts, state: RequestState, route: Route<R
   const http = withoutWebSocketToken(state.http)
   state.audit = parts.auditor?.begin({ http, info, auditId, user: authenticated })
   const annotations = state.audit?.annotations
-  const user = await impersonate(parts.authorizer, authenticated, http)
-  state.audit?.impersonating(user)
-  await authorize(parts.authorizer, info, user, annotations)
+  const access = accessOf(info, authenticated)
+  const impersonation = await impersonate(parts, access, http)
+  if (impersonation) state.audit?.impersonating(impersonation)
+  const user = impersonation?.user ?? authenticated
+  if (!isAlwaysAllowed(info))
+    await authorize(parts.authorizer, impersonation ? { ...access, user } : access, annotations)
   const isWatch = info.verb === 'watch'
   if (isLongRunning(info) && !isWatch)
     return await parts.bodies.hold(user.name, http, (body) =>
@@ -207,16 +212,13 @@ function isAlwaysAllowed({ isResource, path }: RequestInfo): boolean {
 
 async function authorize(
   authorizer: Authorizer,
-  info: RequestInfo,
-  user: User,
+  attributes: AccessAttributes,
   annotations: Record<string, string> = {},
 ): Promise<void> {
-  if (isAlwaysAllowed(info)) return
-  const attributes = accessOf(info, user)
   const decision = await authorizer.authorize(attributes)
   annotations['authorization.k8s.io/decision'] = decision.allowed ? 'allow' : 'forbid'
   annotations['authorization.k8s.io/reason'] = decision.reason
   if (decision.allowed) return
-  const subject = { group: info.group, resource: info.resource }
-  throw forbidden(subject, info.name, forbiddenText(attributes, decision.reason))
+  const subject = { group: attributes.group, resource: attributes.resource }
+  throw forbidden(subject, attributes.name, forbiddenText(attributes, decision.reason))
 }

@@ -1,87 +1,135 @@
 /**
- * Impersonation (`kubectl --as`). Each impersonated attribute is authorized as the verb `impersonate` on
- * users, groups, serviceaccounts, uids or userextras.
- * Source: k8s.io/apiserver pkg/endpoints/filters/impersonation.go.
+ * Impersonation (`kubectl --as`). Each attribute of the impersonated user is authorized, in one of two ways:
+ *
+ * - With the verb `impersonate`, which allows everything that this user may do.
+ * - With `impersonate:MODE`, if the request itself is also allowed as `impersonate-on:MODE:VERB` (KEP-5284).
+ *
+ * Source: k8s.io/apiserver pkg/endpoints/filters/impersonation.
  */
+import { dns1123SubdomainProblems } from '../../api/meta/names.ts'
 import { badRequest, forbidden } from '../../api/meta/status.ts'
 import { authenticatedGroup, mastersGroup, parseServiceAccountUserName, type User } from '../authn/user.ts'
-import type { AccessAttributes, Authorizer } from '../authz/authorizer.ts'
+import { type AccessAttributes, type Authorizer, forbiddenText } from '../authz/authorizer.ts'
 import { type RequestHeaders, valuesOf } from '../header-values.ts'
 
 const extraPrefix = 'impersonate-extra-'
+const nodePrefix = 'system:node:'
+const authenticationGroup = 'authentication.k8s.io'
 
-interface Target {
-  readonly group: string
-  readonly resource: string
-  readonly subresource: string
-  readonly namespace: string
-  readonly name: string
+export interface Impersonation {
+  readonly user: User
+  /** The verb that allowed it, unless that was `impersonate`. */
+  readonly constraint?: string
 }
 
-/** The user to act as. @throws ApiError 400, 403 */
+type Target = Pick<AccessAttributes, 'group' | 'resource' | 'subresource' | 'namespace' | 'name'>
+
+/** Undefined if the request does not impersonate. `access` is the request as its sender's. @throws ApiError 400, 403 */
 export async function impersonate(
-  authorizer: Authorizer,
-  user: User,
+  { authorizer, hasConstraints }: { readonly authorizer: Authorizer; readonly hasConstraints?: boolean },
+  access: AccessAttributes,
   request: RequestHeaders,
-): Promise<User> {
+): Promise<Impersonation | undefined> {
+  const wanted = wantedUserOf(request)
+  if (wanted === undefined) return undefined
+  const denialOf = async (checks: readonly AccessAttributes[]): Promise<Error | undefined> => {
+    for (const check of access.user.groups.includes(mastersGroup) ? [] : checks) {
+      const { allowed, reason } = await authorizer.authorize(check)
+      if (!allowed)
+        return forbidden(
+          { group: check.group, resource: check.resource },
+          check.name,
+          forbiddenText(check, reason),
+        )
+    }
+    return undefined
+  }
+  const checksOf = (verb: string, targets: readonly Target[]): AccessAttributes[] =>
+    targets.map((target) => ({
+      user: access.user,
+      verb,
+      isResource: true,
+      version: 'v1',
+      path: '',
+      ...target,
+    }))
+  let firstDenial: Error | undefined
+  for (const mode of hasConstraints ? modesOf(wanted, access.user) : []) {
+    const constraint = `impersonate:${mode}`
+    const action = { ...access, verb: `impersonate-on:${mode}:${access.verb}` }
+    const denial = await denialOf([action, ...checksOf(constraint, constrainedTargetsOf(wanted, mode))])
+    const groups = mode.endsWith('-node') ? ['system:nodes'] : wanted.groups
+    if (denial === undefined) return { user: withImpliedGroups({ ...wanted, groups }), constraint }
+    firstDenial ??= denial
+  }
+  const denial = await denialOf(checksOf('impersonate', targetsOf(wanted)))
+  if (denial) throw firstDenial ?? denial
+  return { user: withImpliedGroups(wanted) }
+}
+
+/** @throws ApiError 400 */
+function wantedUserOf(request: RequestHeaders): User | undefined {
   const [name = ''] = valuesOf(request, 'impersonate-user')
   const groups = valuesOf(request, 'impersonate-group')
   const [uid = ''] = valuesOf(request, 'impersonate-uid')
-  const extra = extraOf(request)
-  if (name === '') {
-    if (groups.length > 0 || uid !== '' || Object.keys(extra).length > 0)
-      throw badRequest('requested groups, uid or extra without impersonating a user: set Impersonate-User')
-    return user
-  }
-  for (const target of targetsOf(name, groups, uid, extra)) await authorizeTarget(authorizer, user, target)
-  const account = parseServiceAccountUserName(name)
-  const own =
-    groups.length > 0 || !account
-      ? groups
-      : ['system:serviceaccounts', `system:serviceaccounts:${account.namespace}`]
-  const isAnonymous = name === 'system:anonymous'
-  const base = isAnonymous ? 'system:unauthenticated' : authenticatedGroup
-  return { name, uid, groups: own.includes(base) ? own : [...own, base], extra }
+  const wanted = { name, uid, groups, extra: extraOf(request) }
+  if (name !== '') return wanted
+  if (hasOnlyName(wanted)) return undefined
+  throw badRequest('requested groups, uid or extra without impersonating a user: set Impersonate-User')
 }
 
-function targetsOf(
-  name: string,
-  groups: readonly string[],
-  uid: string,
-  extra: Readonly<Record<string, readonly string[]>>,
-): readonly Target[] {
+function hasOnlyName({ groups, uid, extra }: User): boolean {
+  return groups.length === 0 && !uid && Object.keys(extra).length === 0
+}
+
+/** The constrained modes that could allow it, narrowest first. */
+function modesOf(wanted: User, sender: User): readonly string[] {
+  const { name, groups, extra } = wanted
+  if (parseServiceAccountUserName(name)) return hasOnlyName(wanted) ? ['serviceaccount'] : []
+  const node = name.startsWith(nodePrefix) ? name.slice(nodePrefix.length) : ''
+  if (node !== '' && dns1123SubdomainProblems(node).length === 0) {
+    const [senderNode] = sender.extra['authentication.kubernetes.io/node-name'] ?? []
+    const isAssociated = senderNode === node && parseServiceAccountUserName(sender.name) !== undefined
+    return hasOnlyName(wanted) ? [...(isAssociated ? ['associated-node'] : []), 'arbitrary-node'] : []
+  }
+  const isValidExtra = ([key, values]: [string, readonly string[]]): boolean =>
+    /^[a-z0-9.-]+\/[^A-Z]+$/.test(key) && !values.includes('')
+  const isValid =
+    !groups.includes('') && !groups.includes(mastersGroup) && Object.entries(extra).every(isValidExtra)
+  return isValid ? ['user-info'] : []
+}
+
+function constrainedTargetsOf(wanted: User, mode: string): readonly Target[] {
+  const name = mode === 'associated-node' ? '*' : wanted.name.slice(nodePrefix.length)
+  const node = mode.endsWith('-node') ? { resource: 'nodes', name } : {}
+  return targetsOf(wanted).map((target) => ({ ...target, ...node, group: authenticationGroup }))
+}
+
+function targetsOf({ name, groups, uid, extra }: User): readonly Target[] {
   const core = { group: '', subresource: '', namespace: '' }
-  const authentication = { group: 'authentication.k8s.io', namespace: '' }
+  const authentication = { ...core, group: authenticationGroup }
   const account = parseServiceAccountUserName(name)
   return [
     account
       ? { ...core, resource: 'serviceaccounts', namespace: account.namespace, name: account.name }
       : { ...core, resource: 'users', name },
     ...groups.map((group) => ({ ...core, resource: 'groups', name: group })),
-    ...(uid === '' ? [] : [{ ...authentication, resource: 'uids', subresource: '', name: uid }]),
+    ...(uid ? [{ ...authentication, resource: 'uids', name: uid }] : []),
     ...Object.entries(extra).flatMap(([key, values]) =>
       values.map((value) => ({ ...authentication, resource: 'userextras', subresource: key, name: value })),
     ),
   ]
 }
 
-async function authorizeTarget(authorizer: Authorizer, user: User, target: Target): Promise<void> {
-  if (user.groups.includes(mastersGroup)) return
-  const attributes: AccessAttributes = {
-    user,
-    verb: 'impersonate',
-    isResource: true,
-    version: 'v1',
-    path: '',
-    ...target,
-  }
-  const decision = await authorizer.authorize(attributes)
-  if (decision.allowed) return
-  throw forbidden(
-    { group: target.group, resource: target.resource },
-    target.name,
-    `User ${JSON.stringify(user.name)} cannot impersonate resource ${JSON.stringify(target.resource)} in API group ${JSON.stringify(target.group)}${target.namespace === '' ? ' at the cluster scope' : ` in the namespace ${JSON.stringify(target.namespace)}`}`,
-  )
+function withImpliedGroups(user: User): User {
+  const account = parseServiceAccountUserName(user.name)
+  const own =
+    user.groups.length > 0 || !account
+      ? user.groups
+      : ['system:serviceaccounts', `system:serviceaccounts:${account.namespace}`]
+  const isAnonymous = user.name === 'system:anonymous' || own.includes('system:unauthenticated')
+  const base = isAnonymous ? 'system:unauthenticated' : authenticatedGroup
+  return { ...user, groups: own.includes(base) ? own : [...own, base] }
 }
 
 function extraOf(request: RequestHeaders): Readonly<Record<string, readonly string[]>> {

@@ -189,7 +189,12 @@ async function runApiserver(shell: Shell, given: ApiserverFlags): Promise<number
       if (flags.kubeletCertificateAuthority === undefined)
         platform.log.warn("kubelets' certificates are not verified; set --kubelet-certificate-authority")
       const side = createSideThread(flags)
-      const config: ApiserverConfig = { ...configOf(platform, flags, credentials), ...serving, side }
+      const config: ApiserverConfig = {
+        ...configOf(platform, flags, credentials),
+        ...serving,
+        side,
+        args: shell.args,
+      }
       const running =
         flags.envtestNodes === undefined
           ? await startApiserver(platform, config)

@@ -82,12 +82,18 @@ export const controllerManager: Subcommand = {
     addComponentFlags(addFeatureFlags(addCloudFlags(command))).action(() => {
       const flags = command.opts<ControllerManagerFlags>()
       const name = flags.identity ?? 'controller-manager'
-      choose((shell) => runComponent({ shell, name, flags, start: (platform) => start(platform, flags) }))
+      choose((shell) =>
+        runComponent({ shell, name, flags, start: (platform) => start(platform, flags, shell.args) }),
+      )
     })
   },
 }
 
-async function start(platform: Platform, flags: ControllerManagerFlags): Promise<RunningComponent> {
+async function start(
+  platform: Platform,
+  flags: ControllerManagerFlags,
+  args: readonly string[],
+): Promise<RunningComponent> {
   const { files } = platform
   const access = await readApiAccess(flags)
   const client = clientOf(platform, access, userAgent)
@@ -101,7 +107,12 @@ async function start(platform: Platform, flags: ControllerManagerFlags): Promise
       })
     : undefined
   const key = flags.serviceAccountPrivateKeyFile
-  const server = await openSecurePort(platform, flags, securePort)
+  const server = await openSecurePort(platform, flags, {
+    defaultPort: securePort,
+    component: 'kube-controller-manager',
+    features: featuresOf(flags),
+    args,
+  })
   const manager = await startControllerManager(platform, {
     identity: flags.identity ?? defaultLeaderIdentity(platform.random),
     features: featuresOf(flags),

@@ -20,8 +20,11 @@ const flagsByField: ReadonlyMap<string, string> = new Map([
   ['clusterDNS', '--cluster-dns'],
   ['clusterDomain', '--cluster-domain'],
   ['containerRuntimeEndpoint', '--container-runtime-endpoint'],
+  ['cpuCFSQuotaPeriod', '--cpu-cfs-quota-period'],
+  ['crashLoopBackOff.maxContainerRestartPeriod', '--max-container-restart-period'],
   ['evictionHard', '--eviction-hard'],
   ['featureGates', '--feature-gates'],
+  ['imagePullCredentialsVerificationPolicy', '--image-pull-credentials-verification-policy'],
   ['maxPods', '--max-pods'],
   ['podCIDR', '--pod-cidr'],
   ['podPidsLimit', '--pod-max-pids'],
@@ -52,7 +55,7 @@ const builtInValues: ReadonlyMap<string, unknown> = new Map<string, unknown>([
 
 const tuningFields = [
   /^(cgroupDriver|failSwapOn|hairpinMode|serializeImagePulls|maxParallelImagePulls)$/,
-  /^(containerLog|crashLoopBackOff|eviction|imageGC|kubeReserved|logging|shutdownGrace|systemReserved)/,
+  /^(containerLog|eviction|imageGC|kubeReserved|logging|shutdownGrace|systemReserved)/,
   /(Burst|Frequency|GCAge|Period|QPS|Timeout)$/,
 ] as const
 

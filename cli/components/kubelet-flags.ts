@@ -9,9 +9,15 @@ import { createNodeFiles } from '../../platform/node/files.ts'
 import { readDefaultAddress, readHostname } from '../../platform/node/hostname.ts'
 import { integer } from '../integer-flag.ts'
 import { type ApiAccessFlags, addApiAccessFlags } from './api-access.ts'
-import { addComponentFlags, type ComponentFlags, parseBoolean, parsePort } from './component-flags.ts'
+import {
+  addComponentFlags,
+  type ComponentFlags,
+  parseBoolean,
+  parseDurationFlag,
+  parsePort,
+} from './component-flags.ts'
 import { addDnsFlags, type DnsFlags } from './dns-flags.ts'
-import { addFeatureFlags, type FeatureFlags } from './feature-flags.ts'
+import { addFeatureFlags, type FeatureFlags, featuresOf } from './feature-flags.ts'
 
 export interface KubeletFlags extends ComponentFlags, FeatureFlags, ApiAccessFlags, DnsFlags, NodeSettings {
   readonly hostnameOverride: string
@@ -30,6 +36,9 @@ export interface KubeletFlags extends ComponentFlags, FeatureFlags, ApiAccessFla
   readonly maxPods?: number
   readonly containerRuntime: 'runc' | 'fake'
   readonly containerRuntimeEndpoint?: string
+  readonly cpuCfsQuotaPeriod?: number
+  readonly maxContainerRestartPeriod?: number
+  readonly imagePullCredentialsVerificationPolicy?: string
   readonly podMaxPids?: number
   readonly runtimeRoot: string
   readonly cgroupRoot: string
@@ -92,6 +101,22 @@ export function addKubeletFlags(command: Command): Command {
     )
     .option('--pod-infra-container-image <image>', 'ignored; a CRI runtime chooses its own sandbox image')
     .option('--pod-max-pids <n>', 'maximum number of processes per pod', integer(1))
+    .option(
+      '--cpu-cfs-quota-period <duration>',
+      'period of CPU limits (default: 100ms)',
+      durationBetween(1, 1000),
+    )
+    .option(
+      '--max-container-restart-period <duration>',
+      'longest CrashLoopBackOff (default: 5m)',
+      durationBetween(1000, 300_000),
+    )
+    .addOption(
+      new Option(
+        '--image-pull-credentials-verification-policy <policy>',
+        "whether a pod may use an image that was pulled with another pod's credentials",
+      ).choices(['NeverVerifyPreloadedImages', 'NeverVerify']),
+    )
     .option('--cni-bin-dir <path,…>', 'directories with CNI plugins (default: the usual locations)')
     .option('--host-gateway <ip>', "the host's address; a registry there may use plain HTTP")
     .option('--host-loopback <ip>', "the address of the host's loopback, for pulls from localhost")
@@ -119,6 +144,14 @@ export async function resolveKubeletFlags(command: Command, cwd: string): Promis
   const missing = Object.entries(required).flatMap(([flag, value]) => (value ? [] : [flag]))
   if (missing.length > 0)
     throw usageError('skedia kubelet: required option not specified', missing.join(', '))
+  const { gates } = featuresOf(flags)
+  if ((flags.cpuCfsQuotaPeriod ?? 100) !== 100 && !gates.CustomCPUCFSQuotaPeriod)
+    throw usageError('cannot set the CPU quota period', 'the feature gate CustomCPUCFSQuotaPeriod is off')
+  if (flags.maxContainerRestartPeriod !== undefined && !gates.KubeletCrashLoopBackOffMax)
+    throw usageError(
+      'cannot set the longest restart period',
+      'the feature gate KubeletCrashLoopBackOffMax is off',
+    )
   // Runtimes and plugins receive paths under the root, and have their own working directories.
   return { ...flags, ignoredFields, rootDir: absolute(flags.rootDir) }
 }
@@ -151,6 +184,14 @@ async function applyConfigFile(command: Command, path: string): Promise<readonly
 
 function usageError(message: string, found: string): CliError {
   return new CliError({ code: 'E_USAGE', message, found, fixes: [{ command: 'skedia kubelet --help' }] })
+}
+
+function durationBetween(minMs: number, maxMs: number): (text: string) => number {
+  return (text) => {
+    const durationMs = parseDurationFlag(text)
+    if (durationMs >= minMs && durationMs <= maxMs) return durationMs
+    throw new InvalidArgumentError(`expected ${minMs}ms to ${maxMs / 1000}s, found ${text}.`)
+  }
 }
 
 function parseLabels(text: string): Readonly<Record<string, string>> {

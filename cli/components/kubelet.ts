@@ -62,7 +62,8 @@ async function startOne(platform: Platform, flags: KubeletFlags, shell: Shell): 
     {
       ...configOf(flags),
       client,
-      serverTls: await ownServerIdentity(platform, flags),
+      args: shell.args,
+      serverTls: withLiveCa(platform, flags, await ownServerIdentity(platform, flags)),
     },
     resolvConf === undefined ? host : { ...host, resolvConf: () => platform.files.readText(resolvConf) },
   )
@@ -106,6 +107,19 @@ async function ownServerIdentity({ files }: Platform, flags: KubeletFlags): Prom
   return { ...pair, certificateAuthority: readFlagFile(files, '--client-ca-file', flags.clientCaFile) }
 }
 
+/** The server reads the CA for each new connection. While the file is missing or empty, the last one applies. */
+function withLiveCa({ files }: Platform, flags: KubeletFlags, identity: TlsIdentity): TlsIdentity {
+  if (!featuresOf(flags).gates.ReloadKubeletClientCAFile) return identity
+  let ca = identity.certificateAuthority
+  return {
+    ...identity,
+    get certificateAuthority() {
+      ca = (files.exists(flags.clientCaFile) && files.readText(flags.clientCaFile)) || ca
+      return ca
+    },
+  }
+}
+
 /** Serves cluster DNS while the node's proxy, which normally does, is down. */
 async function standbyDns(platform: Platform, flags: KubeletFlags): Promise<Component | undefined> {
   const [host] = flags.clusterDns?.split(',') ?? []
@@ -130,6 +144,9 @@ function configOf(flags: KubeletFlags): Omit<KubeletConfig, 'client' | 'serverTl
     allowedUnsafeSysctls: flags.allowedUnsafeSysctls,
     maxPods: flags.maxPods,
     podPidsLimit: flags.podMaxPids,
+    cpuPeriodUs: flags.cpuCfsQuotaPeriod && Math.round(1000 * flags.cpuCfsQuotaPeriod),
+    restartDelayMsMax: flags.maxContainerRestartPeriod,
+    sharesPrivateImages: flags.imagePullCredentialsVerificationPolicy === 'NeverVerify',
     podManifestPath: flags.podManifestPath,
     hostProcessesFile: flags.hostProcessesFile,
     features: featuresOf(flags),

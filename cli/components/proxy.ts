@@ -3,6 +3,7 @@
  * `--cluster-dns` it also serves cluster DNS from the same informers.
  */
 import { type Command, Option } from 'commander'
+import { createZPages } from '../../api/z-pages.ts'
 import { createInformers } from '../../client/index.ts'
 import { CliError } from '../../cluster/messages/cli-error.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
@@ -59,7 +60,12 @@ async function runProxy(shell: Shell, command: Command): Promise<number> {
     shell,
     name: flags.hostnameOverride.replace(/^n(\d+)$/, 'p$1'),
     flags,
-    pages: new Map([['/proxyMode', flags.proxyMode]]),
+    pages: ({ clock }) => {
+      const source = { component: 'kube-proxy', features: featuresOf(flags), args: shell.args, clock }
+      const zPages = createZPages({ ...source, paths: ['/metrics', '/proxyMode'] })
+      const mode = { status: 200, headers: { 'content-type': 'text/plain' }, body: flags.proxyMode }
+      return (path, accept) => (path === '/proxyMode' ? mode : zPages(path, accept))
+    },
     start: (platform) => {
       for (const field of ignoredFields) platform.log.warn(`${flags.config}: ${field} has no effect`)
       return start(platform, flags)

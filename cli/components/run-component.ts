@@ -39,8 +39,8 @@ export interface ComponentRun<C extends RunningComponent> {
   /** Actions of the health endpoint. Called after `wrap`. */
   readonly actions?: () => ReadonlyMap<string, HealthAction> | undefined
   readonly actionToken?: string | undefined
-  /** Texts that the metrics address also serves, by path. */
-  readonly pages?: ReadonlyMap<string, string>
+  /** What the metrics address also serves. */
+  readonly pages?: (platform: Platform) => Parameters<typeof listenMetrics>[2]
   /** Decorates the platform before the component receives it. */
   readonly wrap?: (platform: Platform) => Platform
 }
@@ -59,7 +59,7 @@ export async function runComponent<C extends RunningComponent>(run: ComponentRun
   const { metricsBindAddress } = run.flags
   let metrics: Listener | undefined
   try {
-    metrics = metricsBindAddress && (await listenMetrics(platform, metricsBindAddress, run.pages))
+    metrics = metricsBindAddress && (await listenMetrics(platform, metricsBindAddress, run.pages?.(platform)))
     if (run.flags.profiling) platform.log.warn('--profiling has no effect; see docs/profiling.md')
     const starting = run.start(platform)
     starting.catch(() => {}) // awaited below, unless a signal arrives first

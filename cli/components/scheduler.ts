@@ -76,7 +76,12 @@ async function runScheduler(shell: Shell, command: Command): Promise<number> {
         platform.log.warn(`${flags.config}: ${field} has no effect`)
       const access = await readApiAccess({ ...flags, kubeconfig })
       const client = clientOf(platform, { ...access, rateLimit: file?.rateLimit }, 'skedia-scheduler')
-      const server = await openSecurePort(platform, flags, securePort)
+      const server = await openSecurePort(platform, flags, {
+        defaultPort: securePort,
+        component: 'kube-scheduler',
+        features: featuresOf(flags),
+        args: shell.args,
+      })
       const running = await startScheduler(platform, {
         identity: flags.identity ?? defaultLeaderIdentity(platform.random),
         features: featuresOf(flags),

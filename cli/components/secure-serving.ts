@@ -1,9 +1,10 @@
 /**
  * The HTTPS port of kube-controller-manager (10257) and kube-scheduler (10259). Health checks are open to
- * everyone; access to `/metrics` is delegated to the apiserver. Unlike upstream's, the port is opened only on
+ * everyone; access to the other paths is delegated to the apiserver. Unlike upstream's, the port is opened only on
  * request, so that replicas with default flags can share a machine.
  */
 import type { Command } from 'commander'
+import { createZPages, type ZPageSource } from '../../api/z-pages.ts'
 import { DelegatedAuth } from '../../client/index.ts'
 import { CliError } from '../../cluster/messages/cli-error.ts'
 import { readFlagFile } from '../../cluster/definition/flag-file.ts'
@@ -49,7 +50,10 @@ export function addSecureServingFlags(command: Command, defaultPort: number): Co
 export async function openSecurePort(
   platform: Platform,
   flags: SecureServingFlags,
-  defaultPort: number,
+  {
+    defaultPort,
+    ...source
+  }: { readonly defaultPort: number } & Pick<ZPageSource, 'component' | 'features' | 'args'>,
 ): Promise<Component | undefined> {
   const port = flags.securePort ?? (flags.bindAddress === undefined ? 0 : defaultPort)
   if (port === 0) return undefined
@@ -63,15 +67,17 @@ export async function openSecurePort(
     ? await apiClientFrom(platform, { kubeconfig }, 'skedia-delegated-auth')
     : undefined
   const auth = client && new DelegatedAuth(platform, client)
+  const zPages = createZPages({ ...source, paths: [...healthPaths, '/metrics'], clock: platform.clock })
   const request = async ({ url, headers, peer, signal }: HttpRequest): Promise<HttpResponse> => {
     const [path = ''] = url.split('?')
     if (healthPaths.has(path)) return text(200, 'ok')
-    if (path !== '/metrics') return text(404, '404 page not found\n')
-    if (auth === undefined) return text(403, '/metrics requires --authentication-kubeconfig\n')
+    const page = zPages(path, headers['accept'])
+    if (path !== '/metrics' && page === undefined) return text(404, '404 page not found\n')
+    if (auth === undefined) return text(403, `${path} requires --authentication-kubeconfig\n`)
     // Without a client CA, the listener has verified the certificate against some other CA.
     const caller = { headers, signal, peer: flags.clientCaFile === undefined ? undefined : peer }
     const denial = await auth.check(caller, [{ nonResourceAttributes: { verb: 'get', path } }])
-    return denial ?? text(200, await platform.metrics.expose())
+    return denial ?? page ?? text(200, await platform.metrics.expose())
   }
   const address = { host: flags.bindAddress ?? '0.0.0.0', port }
   const listener = await platform.network.listenHttp({ address, tls, handler: { request } })

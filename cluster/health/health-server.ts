@@ -113,13 +113,12 @@ function text(status: number, body: string): HttpResponse {
 export function listenMetrics(
   { network, metrics }: { readonly network: Network; readonly metrics: Metrics },
   address: Address,
-  pages: ReadonlyMap<string, string> = new Map(),
+  pageAt?: (path: string, accept: string | undefined) => HttpResponse | undefined,
 ): Promise<Listener> {
-  const request = async ({ url }: HttpRequest): Promise<HttpResponse> => {
+  const request = async ({ url, headers }: HttpRequest): Promise<HttpResponse> => {
     const [path = ''] = url.split('?')
-    const page = pages.get(path)
-    if (page !== undefined) return { status: 200, headers: { 'content-type': 'text/plain' }, body: page }
-    return path === '/metrics' ? await exposition(metrics) : text(404, 'paths: /metrics')
+    if (path === '/metrics') return await exposition(metrics)
+    return pageAt?.(path, headers['accept']) ?? text(404, 'paths: /metrics')
   }
   return network.listenHttp({ address, tls: undefined, handler: { request } })
 }

@@ -69,7 +69,10 @@ async function nodeWithDriver(
     throw error
   })
   const common = { platform, client, nodeName: 'n1', host, tasks }
-  const registry = new CsiRegistry({ ...common, deviceDrivers: new DraPlugins(common) })
+  const registry = new CsiRegistry({
+    ...common,
+    deviceDrivers: new DraPlugins({ ...common, onHealthChange: () => {} }),
+  })
   const driver = new CsiTestDriver({
     platform,
     name,

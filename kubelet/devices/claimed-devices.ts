@@ -19,10 +19,27 @@ export interface ClaimReference {
   readonly uid: string
 }
 
-/** Both calls are idempotent. */
+/** `prepare` and `unprepare` are idempotent. */
 export interface DeviceDriver {
   prepare(claim: ClaimReference, signal: AbortSignal): Promise<readonly PreparedDevice[]>
   unprepare(claim: ClaimReference, signal: AbortSignal): Promise<void>
+  /** Undefined unless the driver has reported it recently. */
+  healthOf?(device: PreparedDevice): DeviceHealth | undefined
+}
+
+export interface DeviceHealth {
+  readonly health: string
+  readonly message?: string | undefined
+}
+
+export type ClaimedDevice = PreparedDevice & { readonly driver: string }
+
+/** One entry of a container's `resources.claims`. */
+export interface ContainerClaim {
+  readonly name: string
+  readonly request: string | undefined
+  readonly claim: ClaimReference
+  readonly devices: readonly ClaimedDevice[]
 }
 
 export class ClaimError extends Error {
@@ -35,7 +52,7 @@ interface Use {
   readonly claim: ClaimReference
   readonly drivers: readonly string[]
   /** Absent until every driver has answered. */
-  readonly devices?: readonly PreparedDevice[]
+  readonly devices?: readonly ClaimedDevice[]
 }
 
 export interface ClaimedDevicesOptions {
@@ -76,22 +93,31 @@ export class ClaimedDevices {
     }
   }
 
-  /** The devices of the claims and requests that a container names. */
-  grantOf(pod: Pod, container: Container): DeviceGrant {
-    const names = (container.resources?.claims ?? []).flatMap(({ name, request }) => {
+  /** The prepared devices of the claims and requests that a container names. */
+  claimsOf(pod: Pod, container: Container): readonly ContainerClaim[] {
+    return (container.resources?.claims ?? []).flatMap(({ name, request }) => {
       const entry = pod.spec?.resourceClaims?.find((one) => one.name === name)
       const claimName = entry && claimNameOf(pod, entry)
       const use = this.#uses.find(
         ({ podUid, claim }) => podUid === pod.metadata.uid && claim.name === claimName,
       )
-      return (use?.devices ?? [])
-        .filter(
-          ({ requestNames: served = [] }) =>
-            !request || served.length === 0 || served.some((one) => one.split('/')[0] === request),
-        )
-        .flatMap(({ cdiDeviceIds = [] }) => cdiDeviceIds)
+      const devices = (use?.devices ?? []).filter(
+        ({ requestNames: served = [] }) =>
+          !request || served.length === 0 || served.some((one) => one.split('/')[0] === request),
+      )
+      return use && devices.length > 0 ? [{ name, request, claim: use.claim, devices }] : []
     })
+  }
+
+  grantOf(pod: Pod, container: Container): DeviceGrant {
+    const names = this.claimsOf(pod, container).flatMap(({ devices }) =>
+      devices.flatMap(({ cdiDeviceIds = [] }) => cdiDeviceIds),
+    )
     return { cdiDevices: [...new Set(names)].map((name) => ({ name })) }
+  }
+
+  healthOf(device: ClaimedDevice): DeviceHealth {
+    return this.#options.driver(device.driver)?.healthOf?.(device) ?? { health: 'Unknown' }
   }
 
   /** @throws Error if a driver fails or is missing, in which case the pod keeps its claim */
@@ -115,11 +141,12 @@ export class ClaimedDevices {
     const claim = { namespace, name, uid: metadata.uid }
     const drivers = [...new Set(status.allocation?.devices?.results?.map(({ driver }) => driver))]
     // A pod whose driver never appears has nothing to release, and can be deleted.
-    const registered = drivers.map((driver) => this.#driver(driver))
+    const registered = drivers.map((driver) => [driver, this.#driver(driver)] as const)
     const others = this.#uses.filter((use) => use.podUid !== podUid || use.claim.uid !== claim.uid)
     this.#save([...others, { podUid, claim, drivers }])
-    const devices: PreparedDevice[] = []
-    for (const driver of registered) devices.push(...(await driver.prepare(claim, signal)))
+    const devices: ClaimedDevice[] = []
+    for (const [driver, plugin] of registered)
+      for (const device of await plugin.prepare(claim, signal)) devices.push({ ...device, driver })
     this.#save([...others, { podUid, claim, drivers, devices }])
   }
 

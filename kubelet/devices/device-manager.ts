@@ -25,6 +25,11 @@ interface Assignment {
   readonly grant: DeviceGrant
 }
 
+export interface ResourceDevices {
+  readonly resource: string
+  readonly ids: readonly string[]
+}
+
 interface DeviceRequest {
   readonly pod: Pod
   readonly container: Container
@@ -85,6 +90,27 @@ export class DeviceManager {
         [...this.#assignments.keys()].map((name) => [name, String(count(this.#plugins.get(name)) ?? 0)]),
       )
     return { capacity: by((plugin) => plugin?.count), allocatable: by((plugin) => plugin?.healthy.length) }
+  }
+
+  /** The healthy devices, by resource. */
+  allocatable(): readonly ResourceDevices[] {
+    return [...this.#assignments.keys()].map((resource) => ({
+      resource,
+      ids: this.#plugins.get(resource)?.healthy ?? [],
+    }))
+  }
+
+  devicesOf(podUid: string, container: string): readonly ResourceDevices[] {
+    return [...this.#assignments].flatMap(([resource, assignments]) =>
+      assignments
+        .filter((one) => one.podUid === podUid && one.container === container)
+        .map(({ ids }) => ({ resource, ids })),
+    )
+  }
+
+  /** The devices of a plugin that has disconnected count as unhealthy. */
+  isHealthy(resource: string, id: string): boolean {
+    return this.#plugins.get(resource)?.healthy.includes(id) === true
   }
 
   /**

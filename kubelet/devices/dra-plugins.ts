@@ -1,27 +1,34 @@
 /** The DRA drivers that have registered on this node. */
 import { resourceSlices } from '../../api/resource/resource-slice.ts'
 import type { ApiClient } from '../../client/index.ts'
-import { type Clock, sleep } from '../../platform/clock.ts'
+import { type Clock, sleep, type Timer } from '../../platform/clock.ts'
 import type { Network } from '../../platform/network.ts'
 import type { TaskGroup } from '../../platform/tasks.ts'
 import { RpcClient } from '../rpc/socket-rpc.ts'
-import type { DeviceDriver } from './claimed-devices.ts'
-import { draMethods, draServices } from './messages.ts'
+import { type DeviceDriver, type DeviceHealth } from './claimed-devices.ts'
+import { draMethods, draServices, watchDeviceHealth } from './messages.ts'
 
 /** A driver that returns within this time keeps its ResourceSlices. */
 const withdrawAfterMs = 30_000
+/** A device's health is unknown this long after the driver last reported it, unless the driver names a time. */
+const healthTimeoutMs = 30_000
+const rewatchMs = 5_000
+const healthMessageLengthMax = 1024
 
 export interface DraPluginsOptions {
   readonly platform: { readonly clock: Clock; readonly network: Pick<Network, 'grpcChannel'> }
   readonly client: ApiClient
   readonly nodeName: string
   readonly tasks: TaskGroup
+  readonly onHealthChange: () => void
 }
 
 interface Plugin {
   readonly name: string
   readonly rpc: RpcClient
   readonly service: string
+  /** By `pool/device`. */
+  readonly health: Map<string, DeviceHealth & { readonly expiry: Timer }>
 }
 
 export class DraPlugins {
@@ -45,7 +52,18 @@ export class DraPlugins {
   add(socket: string, name: string, endpoint: string, versions: readonly string[]): string | undefined {
     const service = draServices.find((one) => versions.includes(one))
     if (service === undefined) return `the driver supports none of ${draServices.join(', ')}`
-    this.#plugins.set(socket, { name, service, rpc: new RpcClient(this.#options.platform.network, endpoint) })
+    const { platform, tasks } = this.#options
+    const plugin: Plugin = {
+      name,
+      service,
+      rpc: new RpcClient(platform.network, endpoint),
+      health: new Map(),
+    }
+    this.#plugins.set(socket, plugin)
+    tasks.run('watch device health', async (signal) => {
+      for (; this.#plugins.get(socket) === plugin; await sleep(platform.clock, rewatchMs, signal))
+        await this.#watchHealth(plugin)
+    })
     return undefined
   }
 
@@ -70,7 +88,32 @@ export class DraPlugins {
       unprepare: async (claim, signal) => {
         resultOf(name, claim.uid, await plugin.rpc.call(unprepare, { claims: [claim] }, { signal }))
       },
+      healthOf: ({ poolName, deviceName }) => plugin.health.get(`${poolName}/${deviceName}`),
     }
+  }
+
+  /** Resolves when the driver ends the stream, which one without the service does at once. */
+  async #watchHealth({ rpc, health: known }: Plugin): Promise<void> {
+    const { platform, onHealthChange } = this.#options
+    await rpc.watch(watchDeviceHealth, ({ devices = [] }) => {
+      for (const { device, health = 'Unknown', message, timeoutSeconds = 0 } of devices) {
+        const key = `${device?.poolName}/${device?.deviceName}`
+        known.get(key)?.expiry.cancel()
+        const expiry = platform.clock.setTimer(
+          timeoutSeconds > 0 ? 1000 * timeoutSeconds : healthTimeoutMs,
+          () => {
+            known.delete(key)
+            onHealthChange()
+          },
+        )
+        known.set(key, { health, message: message?.slice(0, healthMessageLengthMax), expiry })
+      }
+      onHealthChange()
+    })
+    if (known.size === 0) return
+    for (const { expiry } of known.values()) expiry.cancel()
+    known.clear()
+    onHealthChange()
   }
 
   /** Keeps the scheduler from allocating devices that nothing can prepare. */

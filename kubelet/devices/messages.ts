@@ -1,5 +1,5 @@
 /** Protobuf tables for the device plugin API. Source: k8s.io/kubelet, deviceplugin/v1beta1/api.proto. */
-import { flag, int, repeated, text } from '../../platform/protobuf/field.ts'
+import { enumField, flag, int, repeated, text } from '../../platform/protobuf/field.ts'
 import { many, map, type MessageOf, one } from '../../platform/protobuf/sparse.ts'
 import { method } from '../rpc/method.ts'
 
@@ -43,12 +43,31 @@ export const deviceMethods = {
 }
 
 const claims = { claims: many(1, { namespace: text(1), uid: text(2), name: text(3) }) }
-const prepared = { requestNames: repeated(text(1)), cdiDeviceIds: repeated(text(4)) }
+const prepared = {
+  requestNames: repeated(text(1)),
+  poolName: text(2),
+  deviceName: text(3),
+  cdiDeviceIds: repeated(text(4)),
+}
 
 export type PreparedDevice = MessageOf<typeof prepared>
 
 /** The versions of the DRA plugin protocol, preferred first. Their messages are the same. */
 export const draServices = ['v1.DRAPlugin', 'v1beta1.DRAPlugin']
+
+export const watchDeviceHealth = method(
+  'v1alpha1.DRAResourceHealth',
+  'NodeWatchResources',
+  {},
+  {
+    devices: many(1, {
+      device: one(1, { poolName: text(1), deviceName: text(2) }),
+      health: enumField(2, { Unknown: 0, Healthy: 1, Unhealthy: 2 }),
+      timeoutSeconds: int(4),
+      message: text(5),
+    }),
+  },
+)
 
 /** The responses are maps by claim uid. */
 export function draMethods(version: string) {

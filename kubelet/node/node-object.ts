@@ -157,7 +157,10 @@ export function withNodeStatus(node: Node, observation: NodeObservation): Node {
       },
       runtimeHandlers: runtime.handlers.map((name) => ({
         name,
-        features: { recursiveReadOnlyMounts: false, userNamespaces: hasFeature(runtime, 'userNamespaces') },
+        features: {
+          recursiveReadOnlyMounts: hasFeature(runtime, 'recursiveReadOnlyMounts'),
+          userNamespaces: hasFeature(runtime, 'userNamespaces'),
+        },
       })),
       features: { supplementalGroupsPolicy: hasFeature(runtime, 'supplementalGroupsPolicy') },
       declaredFeatures: declaredFeaturesOf(config.features ?? defaultFeatures),

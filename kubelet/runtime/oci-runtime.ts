@@ -11,6 +11,7 @@
  */
 import type { EnvVariable } from '../environment.ts'
 import type { Pod } from '../pod.ts'
+import type { Pressure } from '../stats/pressure.ts'
 import type { WantedStreams } from '../streaming/command-streams.ts'
 
 /** Ephemeral containers are added to a running pod (`kubectl debug`) and never restart. */
@@ -51,6 +52,8 @@ export interface ContainerMount {
   readonly source: string
   readonly type: 'bind' | 'tmpfs'
   readonly isReadOnly: boolean
+  /** Mounts below it are read-only too. */
+  readonly isRecursiveReadOnly?: boolean
   /** Kubernetes' mountPropagation. */
   readonly propagation?: 'private' | 'rslave' | 'rshared'
 }
@@ -238,6 +241,7 @@ export interface ContainerStats {
   readonly majorPageFaults?: number | undefined
   readonly cfs?: Readonly<Record<'periods' | 'throttledPeriods' | 'throttledNanoseconds', number>>
   readonly blockDevices?: readonly BlockDeviceStats[]
+  readonly pressure?: Pressure | undefined
   /** The interfaces of the pod's network namespace. */
   readonly interfaces?: readonly InterfaceStats[]
 }
@@ -269,7 +273,7 @@ export interface RuntimeInfo {
   readonly features?: readonly RuntimeFeature[]
 }
 
-type RuntimeFeature = 'userNamespaces' | 'supplementalGroupsPolicy'
+type RuntimeFeature = 'userNamespaces' | 'supplementalGroupsPolicy' | 'recursiveReadOnlyMounts'
 
 /** A simulated runtime has nothing to isolate, so it accepts every feature. */
 export function hasFeature(runtime: RuntimeInfo, feature: RuntimeFeature): boolean {

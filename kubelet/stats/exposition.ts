@@ -7,6 +7,7 @@ import type { Labels } from '../../platform/metrics.ts'
 import { podGroupPath } from '../control-groups.ts'
 import type { Pod } from '../pod.ts'
 import type { FilesystemStats } from '../volumes/volume-host.ts'
+import { pressureResources } from './pressure.ts'
 import {
   type ContainerUsage,
   type NodeUsage,
@@ -64,6 +65,18 @@ const cadvisorColumns: readonly Column<Usage>[] = [
   ['cpu_cfs_periods_total', 'Elapsed CFS periods.', ({ cfs }) => cfs?.periods],
   ['cpu_cfs_throttled_periods_total', 'Throttled CFS periods.', ({ cfs }) => cfs?.throttledPeriods],
   ['cpu_cfs_throttled_seconds_total', 'Time throttled.', ({ cfs }) => cfs && cfs.throttledNanoseconds / 1e9],
+  ...pressureResources.flatMap((resource): Column<Usage>[] => [
+    [
+      `pressure_${resource}_waiting_seconds_total`,
+      `Time in which some tasks waited for ${resource}.`,
+      ({ pressure }) => pressure?.[resource] && pressure[resource].some.total / 1e6,
+    ],
+    [
+      `pressure_${resource}_stalled_seconds_total`,
+      `Time in which all tasks waited for ${resource}.`,
+      ({ pressure }) => pressure?.[resource] && pressure[resource].full.total / 1e6,
+    ],
+  ]),
   ['last_seen', 'Time of the last sample.', ({ atMs }) => atMs / 1000],
 ]
 

@@ -7,6 +7,7 @@ import type { PodManager } from '../pod-manager.ts'
 import type { Pod } from '../pod.ts'
 import type { WorkerContext } from '../worker-context.ts'
 import { cadvisorMetrics, family, podLabels, resourceMetrics, volumeMetrics } from './exposition.ts'
+import type { Pressure } from './pressure.ts'
 import {
   type ContainerUsage,
   type NodeUsage,
@@ -169,7 +170,15 @@ export class Stats {
     return {
       name: config.nodeName,
       startedAtMs: this.#startedAtMs,
-      usage: { atMs, cpuNanoseconds, cpuNanoCores, memoryBytes: workingSetBytes, workingSetBytes, rssBytes },
+      usage: {
+        atMs,
+        cpuNanoseconds,
+        cpuNanoCores,
+        memoryBytes: workingSetBytes,
+        workingSetBytes,
+        rssBytes,
+        pressure: this.#gated(used.pressure),
+      },
       memoryAvailableBytes: used.memoryAvailableBytes,
       disk: { availableBytes: used.diskAvailableBytes, capacityBytes: used.diskCapacityBytes },
     }
@@ -196,6 +205,10 @@ export class Stats {
     return pods
   }
 
+  #gated(pressure: Pressure | undefined): Pressure | undefined {
+    return this.#context.features.gates.KubeletPSI ? pressure : undefined
+  }
+
   async #usageOf(id: string): Promise<Usage | undefined> {
     const found = await this.#context.host.runtime.usage(id)
     if (found === undefined) return undefined
@@ -203,6 +216,7 @@ export class Stats {
     return {
       atMs,
       ...found,
+      pressure: this.#gated(found.pressure),
       cpuNanoCores: this.#rates.note(id, { atMs, cpuNanoseconds: found.cpuNanoseconds }),
     }
   }

@@ -39,11 +39,12 @@ export interface NodeUsage {
   readonly disk: { readonly availableBytes: number; readonly capacityBytes: number }
 }
 
-function cpuOf({ atMs, cpuNanoseconds, cpuNanoCores }: Usage): object {
+function cpuOf({ atMs, cpuNanoseconds, cpuNanoCores, pressure }: Usage): object {
   return {
     time: formatTime(atMs),
     ...(cpuNanoCores === undefined ? {} : { usageNanoCores: cpuNanoCores }),
     usageCoreNanoSeconds: cpuNanoseconds,
+    ...(pressure?.cpu ? { psi: pressure.cpu } : {}),
   }
 }
 
@@ -57,7 +58,12 @@ function memoryOf(usage: Usage): object {
     rssBytes,
     pageFaults,
     majorPageFaults,
+    ...(usage.pressure?.memory ? { psi: usage.pressure.memory } : {}),
   }
+}
+
+function ioOf({ atMs, pressure }: Usage): object {
+  return pressure?.io ? { io: { time: formatTime(atMs), psi: pressure.io } } : {}
 }
 
 function networkOf({ atMs, interfaces: links = [] }: Usage): object | undefined {
@@ -101,6 +107,7 @@ export function summaryOf(node: NodeUsage, pods: readonly PodUsage[]): object {
       startTime: formatTime(node.startedAtMs),
       cpu: cpuOf(usage),
       memory: { ...memoryOf(usage), availableBytes: node.memoryAvailableBytes },
+      ...ioOf(usage),
       fs: { time: formatTime(usage.atMs), ...disk, usedBytes: disk.capacityBytes - disk.availableBytes },
     },
     pods: pods.map(({ pod, containers, volumes = [] }) => {
@@ -114,6 +121,7 @@ export function summaryOf(node: NodeUsage, pods: readonly PodUsage[]): object {
           startTime: formatTime(container.startedAtMs),
           cpu: cpuOf(container.usage),
           memory: memoryOf(container.usage),
+          ...ioOf(container.usage),
         })),
         ...(total ? { cpu: cpuOf(total), memory: memoryOf(total), network: networkOf(total) } : {}),
         ...(volumes.length > 0 ? { volume: volumes } : {}),

@@ -21,6 +21,10 @@ export function configz(config: KubeletConfig): object {
       cgroupDriver: 'cgroupfs',
       clusterDNS: config.clusterDns,
       clusterDomain: config.clusterDomain,
+      cpuCFSQuotaPeriod: config.cpuPeriodUs && `${config.cpuPeriodUs / 1000}ms`,
+      crashLoopBackOff: config.restartDelayMsMax && {
+        maxContainerRestartPeriod: `${config.restartDelayMsMax / 1000}s`,
+      },
       evictionHard: Object.fromEntries(thresholds.map(({ signal, text }) => [signal, text])),
       maxPods: config.maxPods ?? 110,
       podCIDR: config.podCidr,

@@ -13,12 +13,14 @@ const verbs: ReadonlyMap<string, string> = new Map([
 /** Subresources of `nodes` by the first path segment. Every other path requires `proxy`. */
 const subresources: ReadonlyMap<string, readonly string[]> = new Map([
   ['configz', ['configz', 'proxy']],
+  ['flagz', ['configz']],
   ['healthz', ['healthz', 'proxy']],
   ['logs', ['log']],
   ['metrics', ['metrics']],
   ['pods', ['pods', 'proxy']],
   ['runningpods', ['pods', 'proxy']],
   ['stats', ['stats']],
+  ['statusz', ['statusz']],
   [storagePath, [storagePath]],
 ])
 

@@ -5,6 +5,7 @@
 import { pods } from '../../api/core/pod.ts'
 import { stringifyJson } from '../../api/meta/json-text.ts'
 import { storagePath } from '../../api/storage/csi-calls.ts'
+import { createZPages, type ZPages } from '../../api/z-pages.ts'
 import { DelegatedAuth } from '../../client/index.ts'
 import { parseTime } from '../../platform/clock.ts'
 import type { HttpRequest, HttpResponse, HttpUpgrade, Listener } from '../../platform/network.ts'
@@ -82,6 +83,7 @@ class KubeletServer {
   readonly #tasks: TaskGroup
   readonly #stats: Stats
   readonly #auth: DelegatedAuth
+  readonly #zPages: ZPages
   readonly #hostProcesses: HostProcesses | undefined
 
   constructor(options: ServerOptions) {
@@ -89,6 +91,15 @@ class KubeletServer {
     this.#manager = options.manager
     this.#tasks = options.tasks
     this.#auth = new DelegatedAuth(options.context.platform, options.context.client)
+    const { features, config, platform } = options.context
+    const paths = ['/configz', '/healthz', '/metrics']
+    this.#zPages = createZPages({
+      component: 'kubelet',
+      features,
+      args: config.args,
+      paths,
+      clock: platform.clock,
+    })
     this.#stats = options.stats
     this.#hostProcesses = options.hostProcesses
   }
@@ -115,7 +126,11 @@ class KubeletServer {
       case 'logs':
         return nodeLogs(platform.files, config.rootDir, rest) ?? text(404, `no such log: ${url.pathname}`)
       default:
-        return (await this.#stats.serve(url.pathname)) ?? text(404, `no such path: ${url.pathname}`)
+        return (
+          this.#zPages(url.pathname, request.headers['accept']) ??
+          (await this.#stats.serve(url.pathname)) ??
+          text(404, `no such path: ${url.pathname}`)
+        )
     }
   }
 

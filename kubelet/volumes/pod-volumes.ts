@@ -165,6 +165,7 @@ export class PodVolumes {
   async mountsOf(
     container: Container,
     environment: readonly EnvVariable[],
+    canRecurse = false,
   ): Promise<readonly ContainerMount[]> {
     const values = new Map(environment.map(({ name, value }) => [name, value]))
     const mounts: ContainerMount[] = []
@@ -174,7 +175,7 @@ export class PodVolumes {
         throw new ContainerConfigError(
           `volumeMounts refers to "${mount.name}", which is not a volume of the pod`,
         )
-      if (mount.recursiveReadOnly === 'Enabled')
+      if (mount.recursiveReadOnly === 'Enabled' && !canRecurse)
         throw new ContainerConfigError(
           `volumeMount "${mount.name}" requires recursiveReadOnly, which this node does not support; use IfPossible`,
         )
@@ -184,6 +185,9 @@ export class PodVolumes {
       const common = {
         type: 'bind',
         isReadOnly: mount.readOnly === true || this.#isReadOnlyVolume(mount.name),
+        ...(canRecurse && (mount.recursiveReadOnly ?? 'Disabled') !== 'Disabled'
+          ? { isRecursiveReadOnly: true }
+          : {}),
         propagation: propagations[mount.mountPropagation ?? ''] ?? 'private',
       } as const
       if (subPath === '') {

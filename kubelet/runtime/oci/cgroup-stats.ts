@@ -1,5 +1,6 @@
 /** Parses the accounting files of a cgroup, v1 or v2. The values are defined as in cAdvisor. */
 import type { Files } from '../../../platform/files.ts'
+import { pressureOf } from '../../stats/pressure.ts'
 import type { BlockDeviceStats, ContainerStats } from '../oci-runtime.ts'
 
 /** Returns a file of the cgroup, or undefined if it does not exist. cgroup v2 ignores `controller`. */
@@ -29,6 +30,7 @@ export function cgroupStats(version: 1 | 2, read: ReadFile): ContainerStats | un
     },
     processes: Number(read('pids', 'pids.current') ?? 0),
     blockDevices: isV2 ? blockDevicesV2(read) : blockDevicesV1(read),
+    ...(isV2 ? { pressure: pressureOf((resource) => read(resource, `${resource}.pressure`)) } : {}),
   }
 }
 

@@ -203,7 +203,13 @@ function mountOf(mount: ContainerMount): OciMount {
     destination: mount.destination,
     type: 'bind',
     source: mount.source,
-    options: ['rbind', propagation, access, ...(mount.flags ?? [])],
+    options: [
+      'rbind',
+      propagation,
+      access,
+      ...(mount.isRecursiveReadOnly ? ['rro'] : []),
+      ...(mount.flags ?? []),
+    ],
   }
 }
 

@@ -72,11 +72,13 @@ class LinuxRuntime implements OciRuntime {
   }
 
   async info(): Promise<RuntimeInfo> {
-    const { stdout } = await this.#options.processes.run({
-      command: this.#options.runtimes[''].program,
-      args: ['--version'],
-      timeoutMs: 10_000,
-    })
+    const { processes, runtimes, files } = this.#options
+    const ask = async (question: string): Promise<string> =>
+      (await processes.run({ command: runtimes[''].program, args: [question], timeoutMs: 10_000 })).stdout
+    // Older runtimes have no `features` command.
+    const [stdout, features] = await Promise.all([ask('--version'), ask('features').catch(() => '')])
+    const [major = 0, minor = 0] = files.readText('/proc/sys/kernel/osrelease').split('.').map(Number)
+    const hasMountSetattr = major > 5 || (major === 5 && minor >= 12)
     const [, name = 'runc', version = 'unknown'] = /^(\S+) version (\S+)/.exec(stdout) ?? []
     const handlers = Object.keys(this.#options.runtimes)
     return {
@@ -84,7 +86,11 @@ class LinuxRuntime implements OciRuntime {
       version: `${name}://${version}`,
       handlers,
       isReal: true,
-      features: ['supplementalGroupsPolicy', ...(this.#canMapUsers ? (['userNamespaces'] as const) : [])],
+      features: [
+        'supplementalGroupsPolicy',
+        ...(this.#canMapUsers ? (['userNamespaces'] as const) : []),
+        ...(hasMountSetattr && features.includes('"rro"') ? (['recursiveReadOnlyMounts'] as const) : []),
+      ],
     }
   }
 

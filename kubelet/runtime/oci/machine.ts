@@ -5,6 +5,7 @@ import { arch, availableParallelism } from 'node:os'
 import type { Files } from '../../../platform/files.ts'
 import type { Processes } from '../../../platform/processes.ts'
 import type { MachineFacts, MachineUsage } from '../../node-host.ts'
+import { pressureOf } from '../../stats/pressure.ts'
 import type { FilesystemStats } from '../../volumes/volume-host.ts'
 
 type MachinePlatform = { readonly files: Files; readonly processes: Processes }
@@ -79,6 +80,16 @@ export async function machineUsage({ files }: MachinePlatform, directory: string
     processesAvailable: processesCapacity - Number(processes),
     processesCapacity,
     cpuNanoseconds: busyNanoseconds(files.readText('/proc/stat')),
+    pressure: pressureOf((resource) => readPressure(files, resource)),
+  }
+}
+
+/** A kernel without PSI lacks the file, and one that has it turned off refuses the read. */
+function readPressure(files: MachinePlatform['files'], resource: string): string | undefined {
+  try {
+    return files.readText(`/proc/pressure/${resource}`)
+  } catch {
+    return undefined
   }
 }
 
