@@ -17,6 +17,9 @@ export async function investigate(baseline: Baseline, failed: TrialResult): Prom
   const title = titleOf(baseline, failed)
   // An invariant is checked on actual states, so its violation does not depend on waiting long enough.
   const isCertain = failed.problems[0]?.type === 'invariant'
+  const disagreement = `fault-free runs disagree (${title}); raise the settle time${timingAdvice(baseline, failed)}`
+  // This comes first, because shrinking a failure that needs no fault would take many runs.
+  if (!isCertain && (await baseline.explains(failed))) return disagreement
   const smallest = await shrink(baseline, failed, promisingSubsets)
   let confirmed = isCertain ? smallest : await reproduce(baseline, [smallest, smallest, failed])
   if (confirmed === undefined) {
@@ -27,9 +30,7 @@ export async function investigate(baseline: Baseline, failed: TrialResult): Prom
   const minimal = await shrink(baseline, confirmed, allButOne)
   if (minimal !== confirmed)
     confirmed = isCertain ? minimal : ((await reproduce(baseline, [minimal])) ?? confirmed)
-  if (!isCertain && (await baseline.explains(confirmed)))
-    return `fault-free runs disagree (${title}); raise the settle time${timingAdvice(baseline, failed)}`
-  return confirmed
+  return !isCertain && (await baseline.explains(confirmed)) ? disagreement : confirmed
 }
 
 export function timingAdvice(baseline: Baseline, failed: TrialResult): string {
