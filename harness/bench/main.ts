@@ -1,14 +1,15 @@
 /** `npm run bench -- <benchmark> [flags]`: benchmarks that run real processes. */
+import { fileURLToPath } from 'node:url'
 import { Command, InvalidArgumentError, Option } from 'commander'
 import { withPorts } from '../processes/children.ts'
 import { type ApiserverBenchOptions, benchApiserver, benchFormats } from './apiserver/apiserver.ts'
 import { benchCluster, type ClusterBenchOptions } from './cluster/cluster.ts'
+import { benchLifecycle, type LifecycleBenchOptions } from './lifecycle/lifecycle.ts'
+import { benchNode, type NodeBenchOptions } from './node/node.ts'
 import { profile, profileScenarios, profileTools } from './profile/profile.ts'
 import { benchScheduler, type SchedulerBenchOptions, schedulerBenchParts } from './scheduler/scheduler.ts'
 import { benchStore, defaultScenarios, scenarioNames } from './store/store.ts'
 import { benchUp } from './up.ts'
-import { fileURLToPath } from 'node:url'
-import { benchLifecycle, type LifecycleBenchOptions } from './lifecycle/lifecycle.ts'
 
 const bin = fileURLToPath(new URL('../../../bin/skedia.js', import.meta.url))
 
@@ -71,6 +72,14 @@ program
   .option('--faults', 'afterwards, kill the store leader and an apiserver (Skedia only)')
   .option('--port <p>', 'first of 140 ports', parseNumber, 22_200)
   .action((flags: ClusterBenchOptions) => withPorts(flags.port, 140, () => benchCluster(flags)))
+
+program
+  .command('node')
+  .description('time and memory for many real pods on one node; needs root')
+  .option('--pods <n>', 'pods', parseNumber, 100)
+  .option('--kubelet <file>', 'also measure this kubelet binary, with containerd')
+  .option('--port <p>', 'first of 140 ports', parseNumber, 22_200)
+  .action((flags: NodeBenchOptions) => withPorts(flags.port, 140, () => benchNode(flags)))
 
 interface StoreFlags {
   readonly only: (typeof scenarioNames)[number][]
