@@ -161,7 +161,7 @@ void t.test('queued requests survive reconfiguration and deletion of their level
   t.same(waiting.refused, [])
   t.same(
     flow.describe().map(({ config: level }) => level.name),
-    ['exempt', 'catch-all'],
+    ['catch-all', 'exempt'],
   )
 })
 
