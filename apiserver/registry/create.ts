@@ -7,6 +7,7 @@
  */
 import type { KubeObject } from '../../api/kind.ts'
 import { judge } from '../../api/leniency.ts'
+import { withFields } from '../../api/meta/json.ts'
 import { generateName } from '../../api/meta/names.ts'
 import {
   alreadyExists,
@@ -55,11 +56,15 @@ export async function createOnce(
   scope: WriteScope,
   given: KubeObject,
 ): Promise<WriteOutcome | undefined> {
-  const prepared = await runCreateHook(parts, scope, await prepareCreate(parts, scope, given))
+  const { validated, status } = await prepareCreate(parts, scope, given)
+  const prepared = await runCreateHook(parts, scope, validated)
   const written = withHook(prepared, async (object) => {
     if (!scope.dryRun && /^0*[1-9]\d*$/.test(given.metadata.resourceVersion ?? ''))
       throw badRequest('resourceVersion should not be set on objects to be created')
-    await parts.admission.validate(createAttributes(scope, object))
+    // kube-apiserver adds the defaults of a status only when it reads the object back.
+    await parts.admission.validate(
+      createAttributes(scope, status === object.status ? object : withFields(object, { status })),
+    )
     const stored = scope.dryRun ? undefined : await writeNew(parts, scope, object)
     return { stored, isWritten: stored !== undefined }
   })
@@ -75,14 +80,19 @@ export async function createOnce(
   return stored && (await writtenOutcome(scope.kind, stored, true))
 }
 
-async function prepareCreate(parts: RegistryParts, scope: WriteScope, given: KubeObject): Promise<Validated> {
+async function prepareCreate(
+  parts: RegistryParts,
+  scope: WriteScope,
+  given: KubeObject,
+): Promise<{ readonly validated: Validated; readonly status: KubeObject['status'] }> {
   const { kind } = scope
   const { features } = parts
   const placed = ensureNamespace(scope, given)
   const requested = recordManager(parts, scope, undefined, kind.setDefaults(placed))
   const admitted = (await parts.admission.mutate(createAttributes(scope, requested))) ?? requested
   const filled = fillSystemFields(parts, kind, ensureNamespace(scope, admitted))
-  const object = kind.setDefaults(kind.prepareForCreate(gated(features, scope, filled), features))
+  const prepared = kind.prepareForCreate(gated(features, scope, filled), features)
+  const object = kind.setDefaults(prepared)
   const problems = judge(features, scope, (release) => [
     ...commonProblems(kind, object, release),
     ...kind.validate(object, release, scope.onCost),
@@ -91,7 +101,7 @@ async function prepareCreate(parts: RegistryParts, scope: WriteScope, given: Kub
   if (problems.length > 0)
     throw invalid({ group: kind.group, resource: kind.kind }, object.metadata.name ?? '', problems)
   assert(isIdentified(object), 'a new object passed validation without a name or uid')
-  return object
+  return { validated: object, status: prepared.status }
 }
 
 function isIdentified(object: KubeObject): object is Validated {

@@ -77,7 +77,7 @@ export async function deleteObject(
           name,
           object: undefined,
           oldObject: object,
-          deleteOptions: specifiedOptions(options),
+          deleteOptions: specifiedOptions(withGracePeriod(scope.kind, object, options)),
         }),
       )
     const nowMs = parts.clock.wallMs()
@@ -92,6 +92,12 @@ export async function deleteObject(
     sometimes('registry: a deletion loses a race and is repeated')
     stored = result.found
   }
+}
+
+/** As in kube-apiserver, admission sees the grace period that a first deletion will have. */
+function withGracePeriod(kind: Kind, object: KubeObject, options: DeleteOptions): DeleteOptions {
+  if (kind.gracePeriodSeconds === undefined || object.metadata.deletionTimestamp !== undefined) return options
+  return { ...options, gracePeriodSeconds: gracePeriodOf(kind, object, options) }
 }
 
 /** Omits unset options. */

@@ -1,4 +1,4 @@
-/** The differences from kube-apiserver 1.33 that Skedia keeps on purpose. */
+/** The differences from kube-apiserver that Skedia keeps on purpose. */
 import { deepEqual } from '../../api/meta/json.ts'
 import type { Step } from './sequence.ts'
 
@@ -66,15 +66,15 @@ export const deliberate: Readonly<Record<string, (mismatch: Mismatch) => boolean
     kind,
     step,
     path,
-  }) =>
-    step.verb === 'reviews' &&
-    /^(PersistentVolumeClaim 4\.NEW\.status\.phase$|Job 4\.NEW\.metadata\.labels\.)/.test(`${kind} ${path}`),
+  }) => step.verb === 'reviews' && kind === 'Job' && path.startsWith('4.NEW.metadata.labels.'),
   "drops an empty field of a custom resource's metadata before admission": ({ kind, step, path }) =>
     step.verb === 'reviews' &&
     kind === 'Thing' &&
     /^\d\.NEW\.metadata\.(labels|annotations|finalizers|ownerReferences)$/.test(path),
   'calls webhooks once for a deleted pod, and not again when it is terminating': ({ kind, step, path }) =>
     step.verb === 'reviews' && kind === 'Pod' && /^\d\.OLD\.metadata\.(generation|deletion\w+)$/.test(path),
+  'knows the fields that only earlier releases have': ({ upstream }) =>
+    upstream.includes('.workloadRef: field not declared'),
   'sets no legacy AppArmor annotations': ({ path, upstream }) =>
     (path + upstream).includes('container.apparmor.'),
   "rounds a RuntimeClass's overhead like a pod's": ({ path }) => /^\S*\.podFixed\./.test(path),
