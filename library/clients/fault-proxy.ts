@@ -88,7 +88,7 @@ export class FaultProxy {
       return this.#stale
     },
     heal: () => {
-      this.#armed.clear()
+      this.disarmWrites()
       this.catchUp()
     },
   }
@@ -125,6 +125,11 @@ export class FaultProxy {
     const fault = { kind, selector, remaining: nth, hasFired: false }
     this.#armed.add(fault)
     return fault
+  }
+
+  /** Cancels the write faults that have not fired. */
+  disarmWrites(): void {
+    this.#armed.clear()
   }
 
   /** Ends delayed watches and stale lists. */

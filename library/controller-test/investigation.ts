@@ -1,6 +1,6 @@
 /**
- * Turns a failing run into a finding: it is shrunk, reproduced, and compared with one more fault-free run.
- * A failure that does not survive this makes the result inconclusive.
+ * Turns a failing run into a finding: it is reproduced, compared with one more fault-free run, and then shrunk.
+ * A failure that does not survive the first two makes the result inconclusive.
  */
 import type { Baseline } from './baseline.ts'
 import { groupOf, type Perturbation } from './perturbation.ts'
@@ -10,27 +10,34 @@ import type { TrialResult } from './trial.ts'
 
 type Run = readonly Perturbation[]
 
+const reproduceRunsMax = 3
 const shrinkRunsMax = 12
 
 /** Returns the confirming run, or the reason for doubt. */
-export async function investigate(baseline: Baseline, failed: TrialResult): Promise<TrialResult | string> {
-  const title = titleOf(baseline, failed)
-  // An invariant is checked on actual states, so its violation does not depend on waiting long enough.
-  const isCertain = failed.problems[0]?.type === 'invariant'
-  const disagreement = `fault-free runs disagree (${title}); raise the settle time${timingAdvice(baseline, failed)}`
-  // This comes first, because shrinking a failure that needs no fault would take many runs.
-  if (!isCertain && (await baseline.explains(failed))) return disagreement
-  const smallest = await shrink(baseline, failed, promisingSubsets)
-  let confirmed = isCertain ? smallest : await reproduce(baseline, [smallest, smallest, failed])
-  if (confirmed === undefined) {
-    const ids = smallest.injected.map(({ id }) => id).join(',') || 'no faults'
-    return `seen but not reproduced: ${title}, with ${ids}${timingAdvice(baseline, failed)}`
+export async function confirm(baseline: Baseline, failed: TrialResult): Promise<TrialResult | string> {
+  if (isCertain(failed)) return failed
+  const [title, advice] = [titleOf(baseline, failed), timingAdvice(baseline, failed)]
+  const [isExplained, again] = await Promise.all([baseline.explains(failed), reproduce(baseline, failed)])
+  if (isExplained) return `fault-free runs disagree (${title}); raise the settle time${advice}`
+  const ids = failed.injected.map(({ id }) => id).join(',') || 'no faults'
+  return again ?? `seen but not reproduced: ${title}, with ${ids}${advice}`
+}
+
+/** Returns a confirmed run with as few of the faults as it finds. */
+export async function minimize(baseline: Baseline, confirmed: TrialResult): Promise<TrialResult> {
+  let smallest = confirmed
+  for (const subsetsOf of [promisingSubsets, allButOne]) {
+    const smaller = await shrink(baseline, smallest, subsetsOf)
+    if (smaller === smallest) continue
+    const again = isCertain(smaller) ? smaller : await confirm(baseline, smaller)
+    if (typeof again !== 'string') smallest = again
   }
-  // Leaving out one fault at a time takes many runs, which only a reproducible failure deserves.
-  const minimal = await shrink(baseline, confirmed, allButOne)
-  if (minimal !== confirmed)
-    confirmed = isCertain ? minimal : ((await reproduce(baseline, [minimal])) ?? confirmed)
-  return !isCertain && (await baseline.explains(confirmed)) ? disagreement : confirmed
+  return smallest
+}
+
+/** An invariant is checked on actual states, so its violation does not depend on waiting long enough. */
+function isCertain({ problems }: TrialResult): boolean {
+  return problems[0]?.type === 'invariant'
 }
 
 export function timingAdvice(baseline: Baseline, failed: TrialResult): string {
@@ -48,9 +55,9 @@ export function labelOf(run: readonly Perturbation[]): string {
 
 async function reproduce(
   baseline: Baseline,
-  attempts: readonly TrialResult[],
+  { injected, steps, problems }: TrialResult,
 ): Promise<TrialResult | undefined> {
-  for (const { injected, steps, problems } of attempts) {
+  for (let attempt = 0; attempt < reproduceRunsMax; attempt += 1) {
     const result = await baseline.perturb(`confirming ${labelOf(injected)}`, injected, {
       lastStep: steps.length - 1,
     })

@@ -226,6 +226,41 @@ t.test('a retry that a status announces is waited for', { timeout }, async (t) =
   t.equal((await testController({ ...common, controller, scenario: [create], only })).result, 'held')
 })
 
+t.test('backoff after many faults is no finding', { timeout }, async (t) => {
+  const names = Array.from({ length: 8 }, (_, index) => `map-${index}`)
+  const controller = onBoats(async (_, context) => {
+    let delayMs = 50
+    for (const name of names)
+      await putMap(context, name, {}).catch(() => {
+        delayMs *= 2
+        return context.sleep(delayMs)
+      })
+  })
+  const only = names.map((_, index) => `lose:1:create:configmaps:${index + 1}`)
+  t.equal((await testController({ ...common, controller, scenario: [create], only })).result, 'held')
+})
+
+t.test(
+  'a controller that waits before it replaces an expired watch is given the time',
+  { timeout },
+  async (t) => {
+    const controller: ControllerProgram = async (context) => {
+      const own = context.client.resource(boats, 'default')
+      for (; ; await context.sleep(2000)) {
+        const { items, resourceVersion } = await own.list()
+        for (const { metadata } of items) await putMap(context, metadata.name, {})
+        const watch = await own.watch({ resourceVersion })
+        const next = () => watch.read().catch(() => undefined)
+        for (let event = await next(); event; event = await next()) await putMap(context, 'ida', {})
+      }
+    }
+    t.equal(
+      (await testController({ ...common, controller, scenario: [create], only: ['expire:1:boats'] })).result,
+      'held',
+    )
+  },
+)
+
 t.test('shards divide the runs, and a packed run has one fault in each step', async (t) => {
   const ids = [1, 2].flatMap((step) =>
     [1, 2, 3].flatMap((nth) => ['crash', 'lose'].map((kind) => `${kind}:${step}:create:pods:${nth}`)),

@@ -6,7 +6,7 @@ import { Baseline } from './baseline.ts'
 import { type Config, withStartup } from './config.ts'
 import { Convergence } from './convergence.ts'
 import { coverageOf } from './coverage.ts'
-import { investigate, labelOf, timingAdvice, titleOf } from './investigation.ts'
+import { confirm, labelOf, minimize, timingAdvice, titleOf } from './investigation.ts'
 import { pack, type Perturbation, parsePerturbation, perturbationKinds, planRuns } from './perturbation.ts'
 import { haveCommonProblem, KnownProblems } from './problems.ts'
 import { plural, problemTitle, tally } from './report-text.ts'
@@ -249,21 +249,26 @@ class Search {
     const baseline = this.#baseline
     if (this.#isStopped || baseline.known.hasAll(failed.problems)) return true
     this.#report({ text: `with ${labelOf(failed.injected)}: ${titleOf(baseline, failed)}` })
-    const confirmed = await investigate(baseline, failed)
+    const confirmed = await confirm(baseline, failed)
     this.#unconfirmed.delete(title)
     if (typeof confirmed === 'string') this.#doubts.add(confirmed)
     if (typeof confirmed === 'string' || baseline.known.hasAll(confirmed.problems)) return false
     this.#isStopped = !this.#config.keepGoing
-    await this.#shrinkAndAdd(baseline.findingOf(confirmed))
+    await this.#shrinkAndAdd(baseline.findingOf(confirmed), async () =>
+      baseline.findingOf(await minimize(baseline, confirmed)),
+    )
     return true
   }
 
-  /** The finding counts even if the test ends while its scenario is being shrunk. */
-  async #shrinkAndAdd(finding: Finding): Promise<void> {
+  /** The finding counts even if the test ends while its faults or its scenario are being shrunk. */
+  async #shrinkAndAdd(finding: Finding, withFewerFaults = async () => finding): Promise<void> {
     const outline = this.#outline
-    let smallest = outline ? withSteps(finding, outline) : finding
+    const located = (one: Finding): Finding => (outline ? withSteps(one, outline) : one)
+    let smallest = located(finding)
     try {
-      if (outline) smallest = await shrinkOutline(this.#baseline, outline, finding)
+      const fewer = await withFewerFaults()
+      smallest = located(fewer)
+      if (outline) smallest = await shrinkOutline(this.#baseline, outline, fewer)
     } finally {
       this.#baseline.known.add(smallest.problems)
       this.#add(smallest)

@@ -14,6 +14,8 @@ import type { Problem, TraceEntry } from './types.ts'
 /** Exits per step that are tolerated, in addition to one for each injected fault. */
 const exitsMax = 4
 const pollMs = 50
+/** client-go waits up to this long before it lists again, if its watches keep failing. */
+const relistDelayMsMax = 60_000
 /** Changes to one object that show a loop: at any time, or once the step has timed out. */
 const churnMax = { immediate: 1000, atTimeout: 20 }
 
@@ -68,6 +70,8 @@ export class Trial {
   #unmet: string | undefined
   #problems: readonly Problem[] = []
   #doubt: string | undefined
+  /** Set while the controller has not replaced a watch that expired. */
+  #relistDelayMs = 0
 
   constructor(config: Config, plan: TrialPlan, parts: MonitorParts) {
     this.#config = config
@@ -78,6 +82,11 @@ export class Trial {
 
   get #isOver(): boolean {
     return this.#problems.length > 0 || this.#doubt !== undefined || this.#ended.signal.aborted
+  }
+
+  /** How much longer than usual the controller may take to recover. */
+  get #graceMs(): number {
+    return Math.max(this.#monitor.step.announcedDelayMs, this.#relistDelayMs)
   }
 
   get #injected(): readonly Perturbation[] {
@@ -236,10 +245,14 @@ export class Trial {
       // No recovery can undo a deletion.
       const isLasting = isQuiet && compared.problems.some(({ type }) => type === 'wrongly deleted')
       const unknown = oracle.withoutKnown(compared.problems)
-      const isOverdue = isFinal && monitor.stableMs >= recoveryMs + monitor.step.announcedDelayMs
-      if (isOverdue || isLasting) this.#problems = unknown
       const { watchedResources } = this.#parts.proxy.watches
       const isWatching = [...oracle.watched].every((resource) => watchedResources.has(resource))
+      const hasExpired = this.#injected.some((one) => one.kind === 'expire' || one.kind === 'skip')
+      this.#relistDelayMs = hasExpired && !isWatching ? relistDelayMsMax : 0
+      const isOverdue = isFinal && monitor.stableMs >= recoveryMs + this.#graceMs
+      if (isOverdue || isLasting) this.#problems = unknown
+      // Each further failure would double the controller's backoff, until no wait is long enough.
+      if (isQuiet && this.#injected.some(({ step }) => step === index)) this.#parts.proxy.disarmWrites()
       return unknown.length === 0 && (isQuiet || (isWatching && compared.problems.length === 0))
     })
   }
@@ -264,7 +277,7 @@ export class Trial {
       injectedCount = this.#injected.length
       const recoveringMs = Math.max(
         monitor.quietMs,
-        Math.min(monitor.stableMs, this.#config.recoveryMs + monitor.step.announcedDelayMs),
+        Math.min(monitor.stableMs, this.#config.recoveryMs + this.#graceMs),
       )
       if (waitedMs - (this.#isActing ? 0 : recoveringMs) > this.#config.timeoutMs) this.#timeOut()
     }
