@@ -163,7 +163,7 @@ export class StatusManager {
           const stored = await client.updateStatus(next, { signal })
           // The watch was faster and shows a later write, which may have undone this one.
           if (versionOf(stored) < versionOf(entry.pod)) return
-          entry.pod = stored
+          if (versionOf(stored) > versionOf(entry.pod)) entry.pod = stored
         }
         entry.written = status
         return
