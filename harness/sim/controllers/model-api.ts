@@ -1,7 +1,7 @@
 /**
  * A model of the Kubernetes API whose state is the log of objects. It applies `write-model.ts`, and the
  * admission that controllers and the scheduler depend on. It has no authorization, managed fields or Events.
- * `model-api.test.ts` holds it to the real apiserver.
+ * `model-api.test.ts` holds its results to the real apiserver's, and `model-faults.test.ts` its failures.
  */
 import { namespaces } from '../../../api/core/namespace.ts'
 import { pods } from '../../../api/core/pod.ts'
@@ -83,8 +83,12 @@ export class ModelApi {
   }
 
   /** @throws ApiError */
-  get({ kind, namespace }: Collection, name: string, subresource: string = ''): unknown {
-    const object = this.objects.get(kind, objectKey(namespace, name))
+  get(
+    { kind, namespace }: Collection,
+    name: string,
+    { subresource, revision = this.objects.revision }: { subresource?: string; revision?: number } = {},
+  ): unknown {
+    const [object] = this.objects.states(kind, objectKey(namespace, name), revision, revision)
     if (!object) throw notFound(kind, name)
     return subresource === 'scale' ? scaleOf(kind, object) : object
   }

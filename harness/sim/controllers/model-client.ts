@@ -48,6 +48,17 @@ export const emptyClient: ApiClient = {
   close: () => {},
 }
 
+/** The apiserver is overloaded, or cannot reach its store. */
+function refuseSometimes(faults: ModelLink['faults']): void {
+  if (!faults.occurs('refuse')) return
+  const message = 'the server cannot serve the request now'
+  throw pick(faults.random, [
+    tooManyRequests(undefined, message),
+    serviceUnavailable(message),
+    timeout(message),
+  ])
+}
+
 /** While `gate` is closed, watches deliver nothing. */
 export function modelBackend(
   api: ModelApi,
@@ -59,14 +70,14 @@ export function modelBackend(
     link.call({ serve, timeoutMs, signal, lost })
   const reflecting = <T>(response: Promise<T>): Promise<T> =>
     response.catch((error: unknown) => {
-      if (error instanceof NetworkError || (error instanceof ApiError && error.code === 429))
+      if (error instanceof NetworkError || (error instanceof ApiError && error.code >= 429))
         faults.noteDelay(reconnectMs)
       throw error
     })
   const raceWithDeletion = (collection: Collection, name: string, oneIn: number): void => {
     if (faults.occurs('refuse') && faults.random.int(oneIn) === 0) api.deleteNow(collection, name)
   }
-  /** A list that is not consistent can come from a cache that is behind by any amount. */
+  /** A read that is not consistent can come from a cache that is behind by any amount. */
   const revisionOf = ({ resourceVersion, resourceVersionMatch }: ListOptions): number => {
     const newest = api.objects.revision
     if (resourceVersion === undefined || resourceVersion === '') return newest
@@ -78,19 +89,24 @@ export function modelBackend(
     get: (collection, name, options) =>
       call(options, () => {
         raceWithDeletion(collection, name, 2)
-        return api.get(collection, name, options.subresource)
+        refuseSometimes(faults)
+        const revision = faults.occurs('lag') ? revisionOf(options) : undefined
+        return api.get(collection, name, { subresource: options.subresource, revision })
       }),
     list: (collection, options) =>
       reflecting(
         call(options, () => {
-          if (faults.occurs('refuse')) throw tooManyRequests(undefined, 'the server is overloaded')
+          refuseSometimes(faults)
           return api.list(collection, options, revisionOf(options))
         }),
       ),
     watch: async (collection, options) => {
       assert(Number(options.resourceVersion) > 0, 'the model API only resumes watches')
       const isExpired = await reflecting(
-        call(options, () => Number(options.resourceVersion) < api.compactRevision),
+        call(options, () => {
+          refuseSometimes(faults)
+          return Number(options.resourceVersion) < api.compactRevision
+        }),
       )
       if (!isExpired) return openWatch(api, link, { collection, options, gate })
       faults.noteDelay(reconnectMs)
@@ -101,10 +117,8 @@ export function modelBackend(
         // Status writes are so frequent that few objects would last.
         if (write.verb !== 'create')
           raceWithDeletion(write, write.name, write.subresource === 'status' ? 12 : 2)
-        if (faults.occurs('refuse')) {
-          if (faults.random.int(2) === 0) throw serviceUnavailable('the store has no quorum')
-          api.touch(write)
-        }
+        if (faults.random.int(2) === 0) refuseSometimes(faults)
+        else if (faults.occurs('refuse')) api.touch(write)
         const response = api.write(write)
         // The apiserver has lost the store's response, and could not find out in time what became of it.
         if (faults.occurs('lose')) throw timeout('the outcome of the write is unknown')
@@ -157,8 +171,9 @@ function openWatch(
         process.platform.clock,
         faults.noteDelay(pick(faults.random, [1, 50, 1000]) + reconnectMs) - reconnectMs,
       )
-      if (faults.random.int(2) === 0) api.compactRevision = api.objects.revision
-      throw lost()
+      if (faults.random.int(2) === 0) throw lost()
+      api.compactRevision = api.objects.revision
+      throw faults.random.int(2) === 0 ? lost() : expired('too old resource version')
     }
     await link.deliver(() => gate.isClosed)
     if (state === 'ended') return
