@@ -1,5 +1,5 @@
 #!/bin/sh
-':' //; exec env MALLOC_ARENA_MAX=1 MALLOC_MMAP_THRESHOLD_=2097152 MALLOC_TRIM_THRESHOLD_=16777216 node --max-semi-space-size=4 --heap-growing-percent=150 --single-threaded-gc --no-allocation-site-pretenuring "$0" "$@"
+':' //; exec env MALLOC_ARENA_MAX=1 MALLOC_MMAP_THRESHOLD_=2097152 MALLOC_TRIM_THRESHOLD_=16777216 node --max-semi-space-size=4 --min-semi-space-size=4 --initial-old-space-size=32 --heap-growing-percent=150 --single-threaded-gc --no-allocation-site-pretenuring "$0" "$@"
 
 // The `skedia` command. It checks the Node version, then passes arguments, environment, output and signals to
 // `cli/main` as one object. It runs the bundle, or the compiled files in SKEDIA_DIST if that is set.

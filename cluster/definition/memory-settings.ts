@@ -22,6 +22,9 @@ const mallocSettings: Settings = [
 const v8Settings: Settings = [
   // A semi-space stays resident once written, and a small one fits in the CPU cache.
   always('--max-semi-space-size=4'),
+  // Heaps that begin small would be collected many times while the process loads its code.
+  always('--min-semi-space-size=4'),
+  always('--initial-old-space-size=32'),
   // A low percentage saves memory, at the cost of more frequent full collections.
   { alone: '--heap-growing-percent=150', supervised: '--heap-growing-percent=25' },
   // On a busy machine, V8's helper threads starve and block the event loop.

@@ -69,12 +69,14 @@ async function measureSkedia(options: LifecycleBenchOptions): Promise<Round> {
   }
   let managed: Round
   try {
-    const up = await timed(() => cluster.create('--runtime=fake'))
+    await cluster.purge()
+    const flags = ['--runtime=fake', `--base-port=${options.port + 20}`]
+    const up = await timed(() => cluster.up(...flags))
     const idle = await idlePercent([...(await pidsOf(cluster)).values()], options)
     await cluster.mustSkedia('down')
     const restart = await timed(() => cluster.up())
     await cluster.purge()
-    managed = { up, idle, restart, minimal: await timed(() => cluster.create('--runtime=fake', '--minimal')) }
+    managed = { up, idle, restart, minimal: await timed(() => cluster.up(...flags, '--minimal')) }
   } finally {
     await cluster.purge()
   }
