@@ -1,5 +1,5 @@
 /**
- * Runs the bundle with V8's code cache, so that a command parses and compiles only what its earlier runs did not.
+ * Runs the bundle with V8's code cache, so that a process parses and compiles only what its earlier runs did not.
  * Node 20 has no such cache for ES modules, and only a script can be serialized after it has run. Each chunk is
  * therefore converted to a script when it is first loaded.
  *
@@ -16,11 +16,21 @@ import { crc32 } from 'node:zlib'
 /** Runs differ, for example between a leader and a standby, so the first few all add to the cache. */
 const runsToLearn = 4
 
-/** Returns the exports of `main.js` in `directory`. Each command has its own cache. */
-export function loadBundle(directory, command) {
+/** The entries of one user share their chunks. */
+const loaders = new Map()
+
+/** Returns the exports of an entry in `directory`. Each user, a command or the library, has its own cache. */
+export function loadBundle(directory, user, entry = 'main.js') {
+  const key = `${directory} ${user}`
+  if (!loaders.has(key)) loaders.set(key, openBundle(directory, user))
+  return loaders.get(key)(`./${entry}`)
+}
+
+function openBundle(directory, user) {
   const require = createRequire(`${directory}/main.js`)
   // V8 accepts only the code of its own version and flags, and `main.js` names every chunk by its hash.
-  const path = `${directory}/${crc32([command, process.version, process.arch, ...process.execArgv].join(' '))}.cache`
+  const flags = process.execArgv.filter((arg) => /^--[\w-]+(=\d+)?$/.test(arg))
+  const path = `${directory}/${crc32([user, process.version, process.arch, ...flags].join(' '))}.cache`
   const build = crc32(readFileSync(`${directory}/main.js`))
   const cache = readCache(path, build)
   const loaded = new Map()
@@ -42,7 +52,7 @@ export function loadBundle(directory, command) {
   }
 
   process.once('exit', () => isComplete || writeCache(path, build, loaded))
-  return load('./main.js')
+  return load
 }
 
 /**

@@ -7,4 +7,4 @@ const { runInThisContext } = require('node:vm')
 
 const nativeRequire = runInThisContext('process').getBuiltinModule('node:module').createRequire(__filename)
 
-module.exports = (entry) => nativeRequire(`../dist/bundle/${entry}.js`)
+module.exports = (entry) => nativeRequire(`../dist/bundle/cached-${entry}.js`)

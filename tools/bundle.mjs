@@ -5,7 +5,7 @@
  */
 import { build } from 'esbuild'
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { objectSpreadPlugin } from './object-spread.mjs'
 
 /** Not bundled, because they load native code. They are the `dependencies` in package.json. */
@@ -42,8 +42,24 @@ export async function bundle(root) {
     legalComments: 'none',
     logLevel: 'warning',
   })
+  writeExports(outdir, metafile)
   const page = await bundlePage(root, join(outdir, 'dashboard'))
   writeFileSync(join(outdir, 'LICENSES.txt'), licences(root, packagesIn({ ...metafile.inputs, ...page.metafile.inputs })))
+}
+
+/** The package's exports load their entries through V8's code cache. */
+function writeExports(outdir, metafile) {
+  for (const [path, { entryPoint, exports }] of Object.entries(metafile.outputs)) {
+    if (!entryPoints.includes(entryPoint)) continue
+    const name = basename(path)
+    const lines = [
+      "import { fileURLToPath } from 'node:url'",
+      "import { loadBundle } from '../../bin/code-cache.js'",
+      "const directory = fileURLToPath(new URL('.', import.meta.url)).slice(0, -1)",
+      `export const { ${exports.join(', ')} } = loadBundle(directory, 'library', '${name}')`,
+    ]
+    writeFileSync(join(outdir, `cached-${name}`), `${lines.join('\n')}\n`)
+  }
 }
 
 /** The dashboard's three files, for browsers. */

@@ -6,27 +6,30 @@ import t from 'tap'
 
 const loader = pathToFileURL('bin/code-cache.js').href
 
-t.test('every chunk of the command becomes a script with the same lines and no import', async (t) => {
-  const { toScript }: { toScript: (module: string) => string } = await import(loader)
-  // Other entries, such as the sandbox's agent, run as modules.
-  const chunks = new Set(['main.js'])
-  for (const name of chunks) {
-    const imports = readFileSync(`dist/bundle/${name}`, 'utf8').matchAll(
-      /(?:from |import[ (])"\.\/([^"]+\.js)"/g,
-    )
-    for (const [, other = ''] of imports) chunks.add(other)
-  }
-  const faulty = [...chunks].filter((name) => {
-    const module = readFileSync(`dist/bundle/${name}`, 'utf8')
-    const source = toScript(module)
-    new Script(source, { filename: name }).runInThisContext()
-    // Methods may be named `import`, and comments may mention it.
-    const hasImport = /^(?! *(\*|\/\*|(static )?(async )?import\(.*\) \{$)).*[^.\w]import\(/m.test(source)
-    return hasImport || source.split('\n').length !== module.split('\n').length + 1
-  })
-  t.ok(chunks.size > 100)
-  t.same(faulty, [])
-})
+t.test(
+  'every chunk of the command and the library becomes a script with the same lines and no import',
+  async (t) => {
+    const { toScript }: { toScript: (module: string) => string } = await import(loader)
+    // Other entries, such as the sandbox's agent, run as modules.
+    const chunks = new Set(['main.js', 'index.js', 'testing.js'])
+    for (const name of chunks) {
+      const imports = readFileSync(`dist/bundle/${name}`, 'utf8').matchAll(
+        /(?:from |import[ (])"\.\/([^"]+\.js)"/g,
+      )
+      for (const [, other = ''] of imports) chunks.add(other)
+    }
+    const faulty = [...chunks].filter((name) => {
+      const module = readFileSync(`dist/bundle/${name}`, 'utf8')
+      const source = toScript(module)
+      new Script(source, { filename: name }).runInThisContext()
+      // Methods may be named `import`, and comments may mention it.
+      const hasImport = /^(?! *(\*|\/\*|(static )?(async )?import\(.*\) \{$)).*[^.\w]import\(/m.test(source)
+      return hasImport || source.split('\n').length !== module.split('\n').length + 1
+    })
+    t.ok(chunks.size > 100)
+    t.same(faulty, [])
+  },
+)
 
 t.test('a cache is used, unless it is damaged or from another build', async (t) => {
   const main = (text: string) =>

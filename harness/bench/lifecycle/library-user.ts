@@ -1,5 +1,5 @@
 /** A new process that uses the package as a test does, and prints its times since the process began. */
-const entry = new URL('../../../bundle/index.js', import.meta.url).href
+const entry = new URL('../../../bundle/cached-index.js', import.meta.url).href
 const { startCluster } = await import(entry)
 const cluster = await startCluster({ isolation: 'inproc', members: 1 })
 const library = performance.now()
