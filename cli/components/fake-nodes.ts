@@ -1,7 +1,8 @@
 /**
  * Many simulated nodes in one process. `--kubeconfig` names a directory of credentials:
  *
- * - With `fake.kubeconfig` and `fake-server.crt`, all nodes share those and a few connections, and impersonate
+ * - With `fake.kubeconfig` and `fake-server.crt`, all nodes share those and a few connections, and
+ * impersonate
  *   their own users. Certificates and handshakes would otherwise take half of the time to start them.
  * - Without, node N has `fake-N.kubeconfig`, `fake-N-server.crt` and a connection of its own.
  */

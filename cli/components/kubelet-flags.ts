@@ -99,6 +99,11 @@ export function addKubeletFlags(command: Command): Command {
           'runtimeRoot',
         ]),
     )
+  return addComponentFlags(addFeatureFlags(addDnsFlags(addNodeSettingsFlags(addPodFlags(command)))))
+}
+
+function addPodFlags(command: Command): Command {
+  return command
     .option('--pod-infra-container-image <image>', 'ignored; a CRI runtime chooses its own sandbox image')
     .option('--pod-max-pids <n>', 'maximum number of processes per pod', integer(1))
     .option(
@@ -125,7 +130,6 @@ export function addKubeletFlags(command: Command): Command {
     .option('--pod-manifest-path <path>', 'static pod manifest, or a directory of them')
     .option('--host-processes-file <file>', 'host processes to publish as mirror pods; written by skedia up')
     .option('--fake-nodes <n>', 'run this many simulated nodes in one process', integer(1))
-  return addComponentFlags(addFeatureFlags(addDnsFlags(addNodeSettingsFlags(command))))
 }
 
 /** @throws CliError E_USAGE */

@@ -107,7 +107,9 @@ async function ownServerIdentity({ files }: Platform, flags: KubeletFlags): Prom
   return { ...pair, certificateAuthority: readFlagFile(files, '--client-ca-file', flags.clientCaFile) }
 }
 
-/** The server reads the CA for each new connection. While the file is missing or empty, the last one applies. */
+/**
+ * The server reads the CA for each new connection. While the file is missing or empty, the last one applies.
+ */
 function withLiveCa({ files }: Platform, flags: KubeletFlags, identity: TlsIdentity): TlsIdentity {
   if (!featuresOf(flags).gates.ReloadKubeletClientCAFile) return identity
   let ca = identity.certificateAuthority

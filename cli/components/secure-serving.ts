@@ -1,7 +1,7 @@
 /**
  * The HTTPS port of kube-controller-manager (10257) and kube-scheduler (10259). Health checks are open to
- * everyone; access to the other paths is delegated to the apiserver. Unlike upstream's, the port is opened only on
- * request, so that replicas with default flags can share a machine.
+ * everyone; access to the other paths is delegated to the apiserver. Unlike upstream's, the port is opened
+ * only on request, so that replicas with default flags can share a machine.
  */
 import type { Command } from 'commander'
 import { createZPages, type ZPageSource } from '../../api/z-pages.ts'

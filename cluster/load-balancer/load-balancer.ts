@@ -50,7 +50,9 @@ type LoadBalancerPlatform = Pick<Platform, 'clock' | 'network' | 'log' | 'metric
 export const dialWindowMs = 5_000
 const dialTimeoutMs = 1_000
 const retryMs = 25
-/** Health checks go on for this long after the last connection, so that the next one need not wait for them. */
+/**
+ * Health checks go on for this long after the last connection, so that the next one need not wait for them.
+ */
 const lingerMs = 5_000
 
 /** @throws NetworkError EADDRINUSE */

@@ -73,7 +73,8 @@ export const deliberate: Readonly<Record<string, (mismatch: Mismatch) => boolean
     /^\d\.NEW\.metadata\.(labels|annotations|finalizers|ownerReferences)$/.test(path),
   'calls webhooks once for a deleted pod, and not again when it is terminating': ({ kind, step, path }) =>
     step.verb === 'reviews' && kind === 'Pod' && /^\d\.OLD\.metadata\.(generation|deletion\w+)$/.test(path),
-  'knows the fields that only earlier releases have': ({ path, upstream }) => (path + upstream).includes('.workloadRef'),
+  'knows the fields that only earlier releases have': ({ path, upstream }) =>
+    (path + upstream).includes('.workloadRef'),
   'sets no legacy AppArmor annotations': ({ path, upstream }) =>
     (path + upstream).includes('container.apparmor.'),
   "rounds a RuntimeClass's overhead like a pod's": ({ path }) => /^\S*\.podFixed\./.test(path),

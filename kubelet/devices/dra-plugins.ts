@@ -10,7 +10,9 @@ import { draMethods, draServices, watchDeviceHealth } from './messages.ts'
 
 /** A driver that returns within this time keeps its ResourceSlices. */
 const withdrawAfterMs = 30_000
-/** A device's health is unknown this long after the driver last reported it, unless the driver names a time. */
+/**
+ * A device's health is unknown this long after the driver last reported it, unless the driver names a time.
+ */
 const healthTimeoutMs = 30_000
 const rewatchMs = 5_000
 const healthMessageLengthMax = 1024

@@ -1,6 +1,6 @@
 /**
- * Remembers which credentials have pulled an image, so that a pod without them cannot use the copy on the node
- * (KEP-2535). An image without a record was loaded or came with the node, and any pod may use it.
+ * Remembers which credentials have pulled an image, so that a pod without them cannot use the copy on the
+ * node (KEP-2535). An image without a record was loaded or came with the node, and any pod may use it.
  */
 import { toHex } from '../../platform/hex.ts'
 import type { KubeletPlatform } from '../platform.ts'

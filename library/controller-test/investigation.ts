@@ -1,6 +1,6 @@
 /**
- * Turns a failing run into a finding: it is reproduced, compared with one more fault-free run, and then shrunk.
- * A failure that does not survive the first two makes the result inconclusive.
+ * Turns a failing run into a finding: it is reproduced, compared with one more fault-free run, and then
+ * shrunk. A failure that does not survive the first two makes the result inconclusive.
  */
 import type { Baseline } from './baseline.ts'
 import { groupOf, type Perturbation } from './perturbation.ts'

@@ -254,10 +254,8 @@ t.test(
         for (let event = await next(); event; event = await next()) await putMap(context, 'ida', {})
       }
     }
-    t.equal(
-      (await testController({ ...common, controller, scenario: [create], only: ['expire:1:boats'] })).result,
-      'held',
-    )
+    const only = ['expire:1:boats']
+    t.equal((await testController({ ...common, controller, scenario: [create], only })).result, 'held')
   },
 )
 

@@ -1,4 +1,6 @@
-/** Renders the default flow control objects. Kubernetes publishes them only as Go values, so this needs Go. */
+/**
+ * Renders the default flow control objects. Kubernetes publishes them only as Go values, so this needs Go.
+ */
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

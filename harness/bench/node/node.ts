@@ -1,6 +1,6 @@
 /**
- * `npm run bench -- node`: how long one node takes to run many real pods, and how much memory it needs for them
- * outside their containers. The control plane is Skedia's for both kubelets.
+ * `npm run bench -- node`: how long one node takes to run many real pods, and how much memory it needs for
+ * them outside their containers. The control plane is Skedia's for both kubelets.
  */
 import { readdirSync, readFileSync } from 'node:fs'
 import { pods } from '../../../api/core/pod.ts'
@@ -65,7 +65,10 @@ async function measure(
   )
   await until('all pods run', async () => (await countOf('status.phase!=Running')) === 0, limits)
   const seconds = (performance.now() - startMs) / 1000
-  const pids = [...processesNaming(directory), ...processesNaming(shimName).filter((pid) => !otherShims.has(pid))]
+  const pids = [
+    ...processesNaming(directory),
+    ...processesNaming(shimName).filter((pid) => !otherShims.has(pid)),
+  ]
   assert(pids.length > count, `found only ${pids.length} of the node's processes`)
   const megabytes = pids.reduce((sum, pid) => sum + memoryOf(pid).pssMb, 0)
   process.stdout.write(
