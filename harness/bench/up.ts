@@ -28,7 +28,7 @@ interface Samples {
 
 const recoveryCommands: Readonly<Record<Fault, string>> = { kill: 'start', pause: 'resume', cut: 'heal' }
 const faults: readonly Fault[] = ['kill', 'pause', 'cut']
-/** Processes that the memory goal is stated for: m*, a*, c*, s*. */
+/** The control plane's processes: m*, a*, c*, s*. */
 const controlPlane = /^[macs]\d+$/
 const loadEveryMs = 20
 
@@ -187,21 +187,20 @@ function report(options: BenchUpOptions, found: Report): void {
       rssMb: Math.round(rssMb),
     })),
   }
-  const row = (what: string, value: { min: number; median: number; max: number }, goal: string) =>
-    `${what.padEnd(44)}${`${value.median}`.padStart(8)}${`${value.min}–${value.max}`.padStart(14)}   ${goal}`
+  const row = (what: string, value: { min: number; median: number; max: number }) =>
+    `${what.padEnd(44)}${`${value.median}`.padStart(8)}${`${value.min}–${value.max}`.padStart(14)}`
   print('')
-  print(`${''.padEnd(44)}${'median'.padStart(8)}${'spread'.padStart(14)}   goal (ms)`)
-  print(row('up to Ready, warm', result.readyMs, '≤ 3000'))
-  print(row('kubectl create deployment to Running', result.deployToRunningMs, '≤ 500'))
+  print(`${'ms'.padEnd(44)}${'median'.padStart(8)}${'spread'.padStart(14)}`)
+  print(row('up to Ready, warm', result.readyMs))
+  print(row('kubectl create deployment to Running', result.deployToRunningMs))
+  for (const fault of faults) print(row(`${fault} leader to the next write`, result.failoverMs[fault]))
   for (const fault of faults)
-    print(row(`${fault} leader to the next write`, result.failoverMs[fault], '≤ 500'))
-  for (const fault of faults)
-    print(row(`${fault} leader, through the load balancer`, result.apiFailoverMs[fault], ''))
+    print(row(`${fault} leader, through the load balancer`, result.apiFailoverMs[fault]))
   print('')
   print(
-    `load: ${load.writes} writes in ${load.minutes} minutes, ${load.failed} failed, ${load.elections} elections (goal 0)`,
+    `load: ${load.writes} writes in ${load.minutes} minutes, ${load.failed} failed, ${load.elections} elections`,
   )
-  print(`control plane: ${controlPlanePssMb} MB of proportional set size (goal ≤ 700)`)
+  print(`control plane: ${controlPlanePssMb} MB of proportional set size`)
   for (const { name, pssMb, rssMb } of result.memory)
     print(`  ${name.padEnd(6)}${`${pssMb}`.padStart(6)} MB PSS${`${rssMb}`.padStart(6)} MB RSS`)
   print('')
