@@ -72,3 +72,13 @@ t.test('the ServiceAccount of a built-in controller is not a leak', async (t) =>
     [],
   )
 })
+
+t.test('conditions in which a type repeats are a log, whose entries are not compared', async (t) => {
+  const withLog = (phase: string, ...types: string[]) =>
+    state(thing('a', { status: { phase, conditions: types.map((type) => ({ type, status: 'True' })) } }))
+  const clean = withLog('ready', 'starting', 'ready')
+  const expectation = new Expectation([clean, clean])
+  t.same(expectation.compare(withLog('ready', 'starting', 'error', 'starting', 'ready')), [])
+  t.match(expectation.compare(withLog('error', 'error', 'starting', 'error')), [{ type: 'different' }])
+  t.match(expectation.compare(withLog('ready', 'starting', 'error', 'ready')), [{ type: 'different' }])
+})

@@ -3,7 +3,7 @@
  * only the presence of the field is checked. Objects with generated or random names are compared as a group.
  */
 import { deepEqual } from '../../api/meta/json.ts'
-import type { Fields, Snapshot } from './snapshot.ts'
+import { type Fields, historyMark, type Snapshot } from './snapshot.ts'
 import type { Problem } from './types.ts'
 
 type Group = readonly Fields[]
@@ -104,7 +104,12 @@ function diff(expected: readonly Group[], found: Group): readonly string[] {
   const openMaps = pathsOf(expected)
     .filter(isOptional)
     .map((path) => mapOf(path, common))
-  return pathsOf([...expected, found]).flatMap((path) => {
+  const paths = pathsOf([...expected, found])
+  const histories = paths
+    .filter((path) => path.endsWith(historyMark))
+    .map((path) => path.replace(historyMark, '['))
+  return paths.flatMap((path) => {
+    if (histories.some((history) => path.startsWith(history))) return []
     const all = expected.map((group) => valuesAt(group, path))
     const [wanted = []] = all
     if (isAbsentForFalse(path, expected[0] ?? [], found)) return []

@@ -40,6 +40,8 @@ const ignoredPaths =
   /^(apiVersion|kind|metadata\.(uid|name|namespace|generateName))$|\.conditions\[[^\]]*\]\.(message|last\w+Time)$|^(spec|status)\.(.+\.)?resourceVersion$/
 /** The number of generations depends on timing, so only its relation to `metadata.generation` is compared. */
 const observedGenerationPath = /^status\.(.+\.)?observedGeneration$/
+/** Appended to the path of conditions that are a log. */
+export const historyMark = '[<history>]'
 const cachedMax = 5000
 const placeholders: readonly (readonly [RegExp, string])[] = [
   [/\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)?/g, '<time>'],
@@ -122,6 +124,7 @@ export class Normalizer {
       if (this.#isIgnored(object.kind, path)) return
       if (value === null || value === undefined || (isNormalized && ignoredPaths.test(path))) return
       if (bookkeepingPaths.has(path)) return
+      if (isNormalized && isHistory(value, path)) fields[`${text(path)}${historyMark}`] = 'true'
       if (observedGenerationPath.test(path))
         fields[text(path)] = value === object.metadata.generation ? '"<current>"' : '"<outdated>"'
       else if (isArray(value))
@@ -144,6 +147,12 @@ function withoutNodeDetails(object: ApiObject): object {
   const annotations = { ...pod.metadata.annotations, 'skedia.dev/nodes-considered': undefined }
   const status = { phase: pod.status?.phase, ready: isPodReady(pod) }
   return { metadata: { ...pod.metadata, annotations }, spec: { ...pod.spec, nodeName: undefined }, status }
+}
+
+/** Some controllers append a condition for each change, so that types repeat and old entries stay True. */
+function isHistory(value: unknown, path: string): boolean {
+  if (!isArray(value) || !path.endsWith('.conditions')) return false
+  return new Set(value.map((item, index) => fieldOf(item, 'type') ?? index)).size < value.length
 }
 
 /** Ignores the order of conditions, finalizers and string lists in a status. */
