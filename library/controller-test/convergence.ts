@@ -14,7 +14,7 @@ import type { Finding, Problem } from './types.ts'
 const historicKinds = /^(ControllerRevision|ReplicaSet|PersistentVolume|PersistentVolumeClaim) /
 /** A status may record history, so only its summary is compared. */
 const historicPaths =
-  /^status\.(?!(phase|state|ready|conditions\[(Ready|Available)\]\.status)$)|^metadata\.annotations\..*(revision|generation)$/i
+  /^status\.(?!(phase|state|ready|conditions\[(Ready|Available)\]\.status|conditions\[<history>\])$)|^metadata\.annotations\..*(revision|generation)$/i
 
 export const notComparedAcrossPaths =
   'between paths to a state: old revisions, volume claims, and a status apart from its phase and readiness'
