@@ -8,8 +8,8 @@ import {
   type WatchBatch,
   type WatchRequest,
 } from '../../../store/client/index.ts'
+import { type ModelStore, matcherOf } from '../../../store/client/model-store.ts'
 import { type ModelLink, Notifier } from '../model-link.ts'
-import { type ModelStore, matcherOf } from './model-store.ts'
 
 const timeoutMsDefault = 5000
 

@@ -4,11 +4,11 @@ import t from 'tap'
 import { storageConformance } from '../../../apiserver/storage/storage.conformance.ts'
 import { deepClone } from '../../../api/meta/json.ts'
 import { type KeyValue, prefixEnd, type StoreClient, StoreError } from '../../../store/client/index.ts'
+import { ModelStore } from '../../../store/client/model-store.ts'
 import { ClusterFixture } from '../../../store/cluster.fixture.ts'
 import { noRequestFaults, RequestFaults } from '../faults/request-faults.ts'
 import { ModelLink } from '../model-link.ts'
 import { Simulation } from '../simulation.ts'
-import { ModelStore } from './model-store.ts'
 import { modelStoreClient } from './model-store-client.ts'
 
 const bytes = (text: string) => new TextEncoder().encode(text)

@@ -1,8 +1,9 @@
 /**
  * A model of the store: one copy of the keys and their history, without Raft or disks. It supports what the
- * apiserver uses and refuses the rest. Leases never expire. `model-store.test.ts` holds it to the real store.
+ * apiserver uses and refuses the rest. Leases never expire. `harness/sim/api/model-store.test.ts` holds it to
+ * the real store.
  */
-import { assert } from '../../../platform/assert.ts'
+import { assert } from '../../platform/assert.ts'
 import {
   type Compare,
   type KeyValue,
@@ -15,8 +16,7 @@ import {
   type TxnResponse,
   type WatchEvent,
   type WatchRequest,
-} from '../../../store/client/index.ts'
-import { indexAfter } from '../../objects/object-log.ts'
+} from './store-client.ts'
 
 interface Change {
   readonly revision: number
@@ -96,7 +96,9 @@ export class ModelStore {
   eventsAfter(request: WatchRequest, revision: number): WatchEvent[] {
     if (revision + 1 < this.#compactRevision) throw this.#compacted()
     const matches = matcherOf(request)
-    const changes = this.changes.slice(indexAfter(this.changes, revision))
+    const changes = this.changes.slice(
+      this.changes.findLastIndex((change) => change.revision <= revision) + 1,
+    )
     return changes.flatMap(({ key, event }) => (matches(key) ? [event] : []))
   }
 
