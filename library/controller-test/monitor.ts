@@ -23,6 +23,8 @@ const tickMs = 25
 const tickMsMax = 100
 const announcedDelayMsMax = 120_000
 const traceEntriesMax = 20_000
+const crowding =
+  /anti-affinity|topology spread constraints(?! \(missing)|free ports|Insufficient (cpu|memory)|Too many pods/
 
 export interface MonitorParts {
   readonly proxy: FaultProxy
@@ -162,6 +164,17 @@ export class Monitor {
         const isBehind = typeof observed === 'number' && observed < (object.metadata.generation ?? 0)
         return isBehind && object.apiVersion.includes('.') && !object.metadata.deletionTimestamp
       })
+      .map(idOf)
+  }
+
+  /** The pods that more nodes could take. */
+  unplaced(): readonly string[] {
+    const isCrowdedOut = ({ status }: Pod): boolean =>
+      status?.conditions?.some(
+        ({ reason, message = '' }) => reason === 'Unschedulable' && crowding.test(message),
+      ) ?? false
+    return this.#parts.observer.objects
+      .filter((object) => object.kind === 'Pod' && isCrowdedOut(trusted(object)))
       .map(idOf)
   }
 

@@ -7,6 +7,8 @@ const harmlessTypes: readonly Problem['type'][] = ['different', 'leaked', 'dupli
 const rulesMax = 4
 
 export class KnownProblems {
+  /** Whether every difference in a status counts as known. */
+  includesStatus = false
   readonly #keys = new Set<string>()
 
   add(problems: readonly Problem[]): void {
@@ -14,7 +16,10 @@ export class KnownProblems {
   }
 
   hasAll(problems: readonly Problem[]): boolean {
-    return problems.flatMap(keysOf).every((key) => this.#keys.has(key))
+    const isStatus = (key: string): boolean => /^different \S+ \S+ status\./.test(key)
+    return problems
+      .flatMap(keysOf)
+      .every((key) => this.#keys.has(key) || (this.includesStatus && isStatus(key)))
   }
 
   /** Also removes the known fields of an object that differs in new ones too. */

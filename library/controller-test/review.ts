@@ -11,6 +11,8 @@ export interface Review {
   readonly hasWrites: boolean
   /** The controller cannot reach its pods, so its work stays unfinished. */
   readonly lacksStub: boolean
+  /** A pod fits on no node, so a rollout stops half-way. */
+  readonly lacksNodes: boolean
 }
 
 export function reviewOf(baseline: Baseline): Review {
@@ -34,11 +36,15 @@ export function reviewOf(baseline: Baseline): Review {
     notes.push(`the controller was forbidden to ${verb} ${resource || url}`)
   const missing = missingThings(outputOf(trace))
   notes.push(...missing)
+  const lacksStub = missing.some((text) => text.includes('--stub'))
+  if (lacksStub) notes.push('no status was compared, because it depends on when those connections time out')
+  const unplaced = [...new Set(steps.flatMap((step) => step.unplaced))]
+  if (unplaced.length > 0) notes.push(`no node has room for ${unplaced.join(', ')}; raise --nodes`)
   const hasWrites = steps.some(({ writes }) => writes.length > 0)
   if (!hasWrites) doubts.push('the controller wrote nothing during the scenario, so nothing was tested')
   else if (baseline.config.samples && steps.slice(1).every(({ writes }) => writes.length === 0))
     doubts.push('the controller did not react to the samples, so only its startup was tested')
   if (!hasWrites && requests.some(({ resource }) => resource === 'leases'))
     notes.push('the controller uses leader election; check that no other process holds its Lease')
-  return { lines, doubts, notes, hasWrites, lacksStub: missing.some((text) => text.includes('--stub')) }
+  return { lines, doubts, notes, hasWrites, lacksStub, lacksNodes: unplaced.length > 0 }
 }

@@ -13,6 +13,7 @@ import {
 } from '../index.ts'
 import { gapLines } from './coverage.ts'
 import { pack, parsePerturbation, planRuns } from './perturbation.ts'
+import { KnownProblems } from './problems.ts'
 import { boatDefinition } from './project/project.fixture.ts'
 import { junitReport } from './report-junit.ts'
 
@@ -271,4 +272,27 @@ t.test('shards divide the runs, and a packed run has one fault in each step', as
     pack(all).map((run) => run.map(({ step }) => step)),
     Array.from({ length: 6 }, () => [1, 2]),
   )
+})
+
+t.test('a pod without room is named, and the advice gives it a node', { timeout }, async (t) => {
+  const spec = { containers: [{ name: 'c', image: 'c:1', ports: [{ containerPort: 80, hostPort: 80 }] }] }
+  const controller = onBoats(async (_, { client }) => {
+    const pods = client.resource(resources.pods, 'default')
+    for (const name of ['a', 'b']) await pods.get(name).catch(() => pods.create({ metadata: { name }, spec }))
+  })
+  const notesWith = async (nodes: number) =>
+    (await testController({ ...common, nodes, controller, scenario: [create], faults: [] })).notes
+  t.match(await notesWith(1), [/^no node has room for Pod default\/[ab]; raise --nodes$/])
+  t.same(await notesWith(2), [])
+})
+
+t.test('while connections to pods time out, only differences outside a status count', async (t) => {
+  const known = new KnownProblems()
+  const different = (...details: string[]) => [
+    { type: 'different' as const, subject: 'Boat default/ida', details },
+  ]
+  t.equal(known.withoutHarmless(different('+ status.ready: 1')).length, 1)
+  known.includesStatus = true
+  t.same(known.withoutHarmless(different('+ status.ready: 1')), [])
+  t.same(known.withoutHarmless(different('+ status.ready: 1', '+ spec.size: 2')), different('+ spec.size: 2'))
 })

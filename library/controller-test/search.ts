@@ -115,12 +115,14 @@ class Search {
       const outline = this.#outline
       return this.#add(outline ? withSteps(finding, outline) : finding)
     }
-    const { lines, doubts, notes, hasWrites, lacksStub } = reviewOf(this.#baseline)
+    const { lines, doubts, notes, hasWrites, lacksStub, lacksNodes } = reviewOf(this.#baseline)
     for (const text of lines) this.#report({ text })
     for (const doubt of doubts) this.#doubts.add(doubt)
     for (const note of notes) this.#notes.add(note)
     if (!hasWrites) return
-    if (!only && (shard?.index ?? 1) === 1) await this.#checkConvergence(lacksStub)
+    this.#baseline.known.includesStatus = lacksStub
+    const obstacle = lacksStub ? 'the controller cannot reach its pods' : lacksNodes && 'a pod has no node'
+    if (!only && (shard?.index ?? 1) === 1) await this.#checkConvergence(obstacle)
     await this.#explore()
   }
 
@@ -154,12 +156,10 @@ class Search {
   }
 
   /** Each round gets past the findings of the rounds before it. */
-  async #checkConvergence(lacksStub: boolean): Promise<void> {
+  async #checkConvergence(obstacle: string | false): Promise<void> {
     const convergence = new Convergence(this.#baseline)
-    if (convergence.isWanted && lacksStub)
-      return void this.#notes.add(
-        'paths and recovery were not checked, because the controller cannot reach its pods',
-      )
+    if (convergence.isWanted && obstacle)
+      return void this.#notes.add(`paths and recovery were not checked, because ${obstacle}`)
     while (convergence.isWanted) {
       const failed = await convergence.check('checking that states do not depend on their history')
       if (failed.doubt) this.#doubts.add(`without faults, ${failed.doubt}`)

@@ -46,6 +46,7 @@ export interface TrialResult {
     readonly snapshot: Snapshot
     readonly watched: ReadonlySet<string>
     readonly unobserved: readonly string[]
+    readonly unplaced: readonly string[]
   })[]
   readonly injected: readonly Perturbation[]
   /** Found in the last of `steps`. */
@@ -104,6 +105,7 @@ export class Trial {
           snapshot: monitor.snapshot(),
           watched,
           unobserved: monitor.unobserved(),
+          unplaced: step.isBad ? [] : monitor.unplaced(),
         })
         if (this.#isOver || index === this.#plan.lastStep) break
         if (index === 0) await onStarted(monitor.step)
