@@ -1,4 +1,6 @@
-/** Test fixture: a client of the model store with scripted faults. Watch events arrive on the next microtask. */
+/**
+ * Test fixture: a client of the model store with scripted faults. Watch events arrive on the next microtask.
+ */
 import { ModelStore, matcherOf } from '../store/client/model-store.ts'
 import {
   type RangeRequest,
