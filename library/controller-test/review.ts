@@ -8,7 +8,8 @@ export interface Review {
   readonly lines: readonly string[]
   readonly doubts: readonly string[]
   readonly notes: readonly string[]
-  readonly hasWrites: boolean
+  /** False if faults could show nothing, because the controller does no work or is blocked. */
+  readonly isTestable: boolean
   /** The controller cannot reach its pods, so its work stays unfinished. */
   readonly lacksStub: boolean
   /** A pod fits on no node, so a rollout stops half-way. */
@@ -37,7 +38,15 @@ export function reviewOf(baseline: Baseline): Review {
   const missing = missingThings(outputOf(trace))
   notes.push(...missing)
   const lacksStub = missing.some((text) => text.includes('--stub'))
-  if (lacksStub) notes.push('no status was compared, because it depends on when those connections time out')
+  const isBlocked =
+    lacksStub &&
+    steps.some(({ writes }, index) => baseline.config.steps[index]?.objects && writes.length === 0)
+  if (isBlocked)
+    doubts.push(
+      'the controller waits for its pods instead of reacting, so no fault was injected; pass --stub',
+    )
+  else if (lacksStub)
+    notes.push('no status was compared, because it depends on when those connections time out')
   const unplaced = [...new Set(steps.flatMap((step) => step.unplaced))]
   if (unplaced.length > 0) notes.push(`no node has room for ${unplaced.join(', ')}; raise --nodes`)
   const hasWrites = steps.some(({ writes }) => writes.length > 0)
@@ -46,5 +55,12 @@ export function reviewOf(baseline: Baseline): Review {
     doubts.push('the controller did not react to the samples, so only its startup was tested')
   if (!hasWrites && requests.some(({ resource }) => resource === 'leases'))
     notes.push('the controller uses leader election; check that no other process holds its Lease')
-  return { lines, doubts, notes, hasWrites, lacksStub, lacksNodes: unplaced.length > 0 }
+  return {
+    lines,
+    doubts,
+    notes,
+    isTestable: hasWrites && !isBlocked,
+    lacksStub,
+    lacksNodes: unplaced.length > 0,
+  }
 }

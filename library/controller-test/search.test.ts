@@ -296,3 +296,16 @@ t.test('while connections to pods time out, only differences outside a status co
   t.same(known.withoutHarmless(different('+ status.ready: 1')), [])
   t.same(known.withoutHarmless(different('+ status.ready: 1', '+ spec.size: 2')), different('+ spec.size: 2'))
 })
+
+t.test('a controller that is blocked by a call to its pods is not given faults', { timeout }, async (t) => {
+  const controller = onBoats(async (_, context) => {
+    await putMap(context, 'ida', {})
+    context.log('dial tcp 10.244.1.2:5432: i/o timeout')
+    await new Promise(() => {})
+  })
+  t.match(await testController({ ...common, controller, samples: [sample] }), {
+    result: 'unknown',
+    findings: { length: 0 },
+    doubts: [/waits for its pods.*pass --stub/],
+  })
+})

@@ -115,11 +115,11 @@ class Search {
       const outline = this.#outline
       return this.#add(outline ? withSteps(finding, outline) : finding)
     }
-    const { lines, doubts, notes, hasWrites, lacksStub, lacksNodes } = reviewOf(this.#baseline)
+    const { lines, doubts, notes, isTestable, lacksStub, lacksNodes } = reviewOf(this.#baseline)
     for (const text of lines) this.#report({ text })
     for (const doubt of doubts) this.#doubts.add(doubt)
     for (const note of notes) this.#notes.add(note)
-    if (!hasWrites) return
+    if (!isTestable) return
     this.#baseline.known.includesStatus = lacksStub
     const obstacle = lacksStub ? 'the controller cannot reach its pods' : lacksNodes && 'a pod has no node'
     if (!only && (shard?.index ?? 1) === 1) await this.#checkConvergence(obstacle)
