@@ -22,8 +22,10 @@ t.test('unsupported volume types and the Recycle policy produce warnings', (t) =
     { name: 'b', nfs: { server: 'a', path: '/' } },
   ]
   t.same(warned('Pod', { containers: [], volumes }), ['spec.volumes[1].nfs'])
-  t.same(warned('PersistentVolumeClaim', { dataSourceRef: { kind: 'VolumeSnapshot' } }), [
-    'spec.dataSourceRef',
-  ])
+  t.same(
+    warned('PersistentVolumeClaim', { dataSourceRef: { kind: 'VolumeSnapshot' } }),
+    [],
+    'an external provisioner may support it',
+  )
   t.end()
 })
