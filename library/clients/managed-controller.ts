@@ -20,6 +20,8 @@ export class ManagedController {
     command,
     kubeconfigPath: this.#connection.handle.kubeconfigPath,
   })
+  /** How long it stays down after an injected crash. */
+  downtimeMs: number = restartDelayMs.afterKill
   readonly #platform: ClientPlatform
   readonly #connection: OpenConnection
   readonly #program: ControllerProgram
@@ -36,7 +38,7 @@ export class ManagedController {
     this.#platform = platform
     this.#connection = connection
     this.#program = program
-    connection.proxy.onCrash = () => this.restart()
+    connection.proxy.onCrash = () => this.restart(this.downtimeMs)
   }
 
   get isRunning(): boolean {

@@ -79,6 +79,8 @@ export class Trial {
     this.#plan = plan
     this.#parts = parts
     this.#monitor = new Monitor(parts)
+    // What a controller misses in a short downtime depends on the machine, so a replay could miss less.
+    if (plan.perturbations?.length === 1) parts.controller.downtimeMs = config.settleMs
   }
 
   get #isOver(): boolean {
