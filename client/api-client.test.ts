@@ -18,7 +18,7 @@ t.test('create, get, update, patch and delete reach the server and errors keep t
   const { client, settle } = await testWorld(1n)
   const maps = client('k').client.resource(configMaps, 'default')
   const created = await settle(maps.create(map('a', { x: '1' })))
-  t.match(created.metadata, { name: 'a', uid: /uid-/ })
+  t.match(created.metadata, { name: 'a', uid: /^[0-9a-f-]{36}$/ })
   await settle(maps.patch('a', { data: { y: '2' } }, { type: 'merge' }))
   const stale = maps.update({ ...created, data: { z: '3' } })
   t.ok(await settle(stale.then(() => false, isConflict)), 'a stale update is a conflict')

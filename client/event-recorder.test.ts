@@ -26,7 +26,7 @@ t.test('a repeated event increments count and updates lastTimestamp', async (t) 
   recorder.event(pod, 'Warning', 'BackOff', 'Back-off restarting')
   recorder.event(pod, 'Normal', 'Pulled', 'Image is there')
   await world.run(3000)
-  const found = cluster.all(events)
+  const found = cluster.all(events).toSorted((a, b) => (b.count ?? 0) - (a.count ?? 0))
   t.equal(found.length, 2)
   t.match(found[0], {
     count: 2,

@@ -126,7 +126,7 @@ void t.test(
       ...known,
       spec: { ...known.spec, type: 'ClusterIP' },
     }))
-    await world.until(() => current()?.metadata.finalizers?.length === 0, 'the end', 1_000)
+    await world.until(() => !current()?.metadata.finalizers?.length, 'the end', 1_000)
     t.same(current()?.status?.loadBalancer?.ingress, undefined)
     t.equal(commands.at(-1), 'ip route del 10.64.128.1/32')
     t.same(world.world.violations, [])

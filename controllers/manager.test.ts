@@ -51,9 +51,9 @@ function isRolledOut(world: ClusterWorld, replicas: number, image: string): bool
   return (
     running.length === replicas &&
     world.activePods().length === replicas &&
-    status?.updatedReplicas === replicas &&
-    status.availableReplicas === replicas &&
-    status.observedGeneration === metadata?.generation
+    (status?.updatedReplicas ?? 0) === replicas &&
+    (status?.availableReplicas ?? 0) === replicas &&
+    status?.observedGeneration === metadata?.generation
   )
 }
 
@@ -172,7 +172,7 @@ t.test('every pod of a job is counted exactly once though the leader dies in bet
   await world.until(() => isDone(world, 'count', 'Complete'), 'the job', 180_000)
   const status = world.cluster.get(jobs, 'default', 'count')?.status
   t.equal(status?.succeeded, 20)
-  t.equal(status?.failed, 0)
+  t.equal(status?.failed ?? 0, 0)
   const all = world.cluster.all(pods)
   t.equal(all.length, 20)
   t.ok(all.every(({ metadata }) => (metadata.finalizers ?? []).length === 0))

@@ -21,7 +21,7 @@ function setOf(replicas: number, more: Partial<NonNullable<ReplicaSet['spec']>> 
     spec: {
       replicas,
       selector: { matchLabels: labels },
-      template: { metadata: { labels }, spec: { containers: [{ name: 'c' }] } },
+      template: { metadata: { labels }, spec: { containers: [{ name: 'c', image: 'web:1' }] } },
       ...more,
     },
   }

@@ -16,7 +16,7 @@ function controllerWith(replicas: number): ReplicationController {
     spec: {
       replicas,
       selector: labels,
-      template: { metadata: { labels }, spec: { containers: [{ name: 'c' }] } },
+      template: { metadata: { labels }, spec: { containers: [{ name: 'c', image: 'web:1' }] } },
     },
   }
 }

@@ -39,7 +39,7 @@ t.test('a private image on the node serves only pods with credentials that have 
   await node.start()
   for (const password of ['right', 'wrong']) {
     const config = JSON.stringify({ auths: { 'example.com': { username: 'u', password } } })
-    await node.api.resource(secrets, 'default').create({
+    await node.api.client.resource(secrets, 'default').create({
       apiVersion: 'v1',
       kind: 'Secret',
       metadata: { name: password },

@@ -3,7 +3,7 @@ import t from 'tap'
 import { persistentVolumeClaims } from '../api/core/persistent-volume-claim.ts'
 import { persistentVolumes } from '../api/core/persistent-volume.ts'
 import { isPodReady } from '../api/core/pod-conditions.ts'
-import { isConflict } from '../api/meta/status.ts'
+import { pods } from '../api/core/pod.ts'
 import { runtimeClasses } from '../api/node/runtime-class.ts'
 import { resourceClaims } from '../api/resource/resource-claim.ts'
 import { defined } from '../platform/assert.ts'
@@ -89,7 +89,7 @@ t.test('a DRA driver prepares a shared claim for each pod, and releases it after
   const calls: string[] = []
   const driver = 'gpu.example.com'
   const socket = `${node.machine.rootDir}/plugins_registry/gpu.sock`
-  const { metadata } = await node.api.resource(resourceClaims, 'default').create({
+  const { metadata } = node.api.set(resourceClaims, {
     apiVersion: 'resource.k8s.io/v1',
     kind: 'ResourceClaim',
     metadata: { name: 'gpu' },
@@ -193,7 +193,7 @@ t.test('a local volume on a blank block device is formatted once', async (t) => 
   )
   if (device === '') return skip(t, 'no loop device is available')
   t.teardown(() => node.shell(`losetup --detach ${device}`))
-  const claim = await node.api.resource(persistentVolumeClaims, 'default').create({
+  const claim = node.api.set(persistentVolumeClaims, {
     apiVersion: 'v1',
     kind: 'PersistentVolumeClaim',
     metadata: { name: 'disk', annotations: { 'pv.kubernetes.io/bind-completed': 'yes' } },
@@ -201,9 +201,12 @@ t.test('a local volume on a blank block device is formatted once', async (t) => 
     status: { phase: 'Bound' },
   })
   const spec = { local: { path: device }, claimRef: { uid: claim.metadata.uid } }
-  await node.api
-    .resource(persistentVolumes)
-    .create({ apiVersion: 'v1', kind: 'PersistentVolume', metadata: { name: 'disk' }, spec })
+  node.api.set(persistentVolumes, {
+    apiVersion: 'v1',
+    kind: 'PersistentVolume',
+    metadata: { name: 'disk' },
+    spec,
+  })
   for (const name of ['first', 'second']) {
     await node.create(name, {
       volumes: [{ name: 'disk', persistentVolumeClaim: { claimName: 'disk' } }],
@@ -263,7 +266,7 @@ t.test('a container with a TTY can be resized and receives Ctrl-C', async (t) =>
 })
 
 t.test("a RuntimeClass's handler chooses the runtime", async (t) => {
-  await node.api.resource(runtimeClasses).create({
+  node.api.set(runtimeClasses, {
     apiVersion: 'node.k8s.io/v1',
     kind: 'RuntimeClass',
     metadata: { name: 'other' },
@@ -284,13 +287,8 @@ t.test("a resize that restarts the container raises the pod's limits too", async
   ]
   await node.create('resized', { restartPolicy: 'Always', containers: sized('200m', '24Mi') })
   await node.until('the first attempt', () => node.idOf('resized').then((id) => id !== ''))
-  await node.until('the resize to be accepted', async () => {
-    const pod = await node.pods.get('resized')
-    const spec = { ...pod.spec, containers: sized('400m', '96Mi') }
-    return await node.pods
-      .update({ ...pod, spec })
-      .catch((error: unknown) => (isConflict(error) ? false : Promise.reject(error)))
-  })
+  const containers = sized('400m', '96Mi')
+  node.api.change(pods, 'default', 'resized', (pod) => ({ ...pod, spec: { ...pod.spec, containers } }))
   await t.resolves(node.until('the larger limit', async () => (await node.logOf('resized')).includes('fits')))
   await node.deletePod('resized', 1)
 })

@@ -39,7 +39,7 @@ t.test('a pod runs, reports its status, and is cleaned up after graceful deletio
   const pod = await node.pod('web')
   t.match(pod?.status, { phase: 'Running', podIP: '10.244.1.2' })
   t.same(await node.running(), ['web/c/0'])
-  await node.api.resource(pods, 'default').delete('web', { gracePeriodSeconds: 30 })
+  await node.api.client.resource(pods, 'default').delete('web', { gracePeriodSeconds: 30 })
   await node.run(2000)
   t.equal(await node.pod('web'), undefined)
   t.same(await node.host.runtime.list(), [])
@@ -68,7 +68,7 @@ t.test('a missing image leaves the pod waiting, with a reason and events', async
   await node.run(5000)
   const waiting = (await node.pod('web'))?.status?.containerStatuses?.[0]?.state?.waiting
   t.equal(waiting?.reason, 'ImagePullBackOff')
-  const all = await node.api.resource(events).list()
+  const all = await node.api.client.resource(events).list()
   const reasons = new Set(all.items.map((event) => event.reason))
   t.ok(reasons.has('Failed') && reasons.has('BackOff'), [...reasons].join(', '))
   await node.stop()
@@ -125,7 +125,7 @@ t.test('a pod that was deleted while the kubelet was down is terminated after it
   await node.create('web')
   await node.run(1000)
   await node.stop()
-  await node.api.resource(pods, 'default').delete('web', { gracePeriodSeconds: 0 })
+  await node.api.client.resource(pods, 'default').delete('web', { gracePeriodSeconds: 0 })
   await node.start()
   await node.run(2000)
   t.same(await node.host.runtime.list(), [])
@@ -152,7 +152,7 @@ t.test('a pod that does not fit is rejected with a single status write', async (
   const node = await nodeWith()
   const containers = [containerOf('c', { resources: { requests: { cpu: '3' } } })]
   const conditions = [{ type: 'PodScheduled', status: 'True' }]
-  await node.api.resource(pods, 'default').create({ ...podOf({ containers }), status: { conditions } })
+  node.api.set(pods, { ...podOf({ containers }), status: { conditions } })
   await node.run(1000)
   const refused = await node.pod('web')
   t.match(refused?.status, { phase: 'Failed', reason: 'OutOfcpu', conditions })
@@ -164,7 +164,7 @@ t.test('a pod that does not fit is rejected with a single status write', async (
 
 t.test('node affinity is checked against fresh node labels', async (t) => {
   const node = await nodeWith()
-  const client = node.api.resource(nodes)
+  const client = node.api.client.resource(nodes)
   const found = await client.get('n1')
   await client.update({
     ...found,
@@ -186,9 +186,8 @@ t.test('a resize is applied if it fits, and otherwise reported as pending', asyn
   await node.create('web', requesting('500m'))
   await node.create('other', requesting('1'))
   await node.run(1000)
-  const client = node.api.resource(pods, 'default')
   const resizeTo = async (cpu: string) => {
-    await client.update({ ...(await client.get('web')), spec: { nodeName: 'n1', ...requesting(cpu) } })
+    node.api.change(pods, 'default', 'web', (pod) => ({ ...pod, spec: { ...pod.spec, ...requesting(cpu) } }))
     await node.run(1000)
     const status = (await node.pod('web'))?.status
     const pending = status?.conditions?.find(({ type }) => type === 'PodResizePending')
@@ -198,7 +197,7 @@ t.test('a resize is applied if it fits, and otherwise reported as pending', asyn
   t.same(await resizeTo('1500m'), { has: '800m', reason: 'Deferred' })
   t.same(await resizeTo('64'), { has: '800m', reason: 'Infeasible' })
   await resizeTo('1500m')
-  await node.api.resource(pods, 'default').delete('other', { gracePeriodSeconds: 0 })
+  await node.api.client.resource(pods, 'default').delete('other', { gracePeriodSeconds: 0 })
   await node.run(1000)
   t.match((await node.pod('web'))?.status?.containerStatuses, [
     { restartCount: 0, resources: { requests: { cpu: '1500m' } } },
@@ -210,8 +209,8 @@ t.test('no status is written for a pod that was force-deleted', async (t) => {
   const node = await nodeWith()
   await node.create('web')
   await node.run(1000)
-  await node.api.resource(pods, 'default').delete('web', { gracePeriodSeconds: 0 })
-  const calls = t.capture(node.api, 'resource', node.api.resource.bind(node.api))
+  await node.api.client.resource(pods, 'default').delete('web', { gracePeriodSeconds: 0 })
+  const calls = t.capture(node.api.client, 'resource', node.api.client.resource.bind(node.api))
   await node.run(60_000)
   t.same(await node.running(), [])
   t.equal(calls().filter(({ args }) => args[0] === pods).length, 0)
@@ -308,7 +307,7 @@ t.test('a completed pod keeps its records for its logs until it is deleted', asy
   await node.run(2000)
   t.equal((await node.pod('job'))?.status?.phase, 'Succeeded')
   t.equal((await node.host.runtime.list()).length, 1)
-  await node.api.resource(pods, 'default').delete('job', { gracePeriodSeconds: 30 })
+  await node.api.client.resource(pods, 'default').delete('job', { gracePeriodSeconds: 30 })
   await node.run(2000)
   t.equal(await node.pod('job'), undefined)
   t.same(await node.host.runtime.list(), [])
@@ -319,7 +318,7 @@ t.test('a pod that the node controller has marked as not ready becomes ready aga
   const node = await nodeWith()
   await node.create('web')
   await node.run(1000)
-  const api = node.api.resource(pods, 'default')
+  const api = node.api.client.resource(pods, 'default')
   const pod = await api.get('web')
   await api.updateStatus({
     ...pod,
@@ -333,10 +332,10 @@ t.test('a late write of the scheduler does not leave a running pod unschedulable
   const node = await nodeWith()
   await node.create('web')
   await node.run(1000)
-  const api = node.api.resource(pods, 'default')
+  const api = node.api.client.resource(pods, 'default')
   const { status, ...pod } = await api.get('web')
   const conditions = [...(status?.conditions ?? []), { type: 'PodScheduled', status: 'False' }]
-  await api.updateStatus({ ...pod, status: { ...status, conditions, nominatedNodeName: 'other' } })
+  node.api.set(pods, { ...pod, status: { ...status, conditions, nominatedNodeName: 'other' } })
   await node.run(1000)
   const repaired = (await api.get('web')).status
   t.equal(repaired?.nominatedNodeName, undefined)
@@ -369,7 +368,7 @@ t.test(
     const container = containerOf('c', { command: ['sh', '-c', 'exit 1'], resources })
     await node.create('crash', { containers: [container] })
     await node.run(100_000)
-    const api = node.api.resource(pods, 'default')
+    const api = node.api.client.resource(pods, 'default')
     const pod = await api.get('crash')
     t.match(pod.status?.containerStatuses, [
       { state: { waiting: { reason: 'CrashLoopBackOff' } }, resources },
@@ -386,7 +385,7 @@ async function statusesAfterNewImage(spec: Partial<PodSpec>, image = 'skedia.loc
   const node = await nodeWith()
   await node.create('web', spec)
   await node.run(15_000)
-  const api = node.api.resource(pods, 'default')
+  const api = node.api.client.resource(pods, 'default')
   const pod = await api.get('web')
   const changed = (containers: readonly Container[] = []) => containers.map((one) => ({ ...one, image }))
   const containers = changed(pod.spec?.containers)
@@ -438,7 +437,7 @@ t.test('a pod with a long grace period does not suspend eviction', async (t) => 
   await node.create('slow', { priority: 9, containers: [containerOf('c', { lifecycle })] })
   await node.create('batch')
   await node.run(1000)
-  await node.api.resource(pods, 'default').delete('slow', { gracePeriodSeconds: 3600 })
+  await node.api.client.resource(pods, 'default').delete('slow', { gracePeriodSeconds: 3600 })
   node.usage = { memoryAvailableBytes: 1 }
   await node.run(15_000)
   t.same(await node.running(), ['slow/c/0'])
@@ -452,7 +451,7 @@ t.test('a node can shorten the back-off of crashing containers', async (t) => {
     await node.start({ restartDelayMsMax })
     const pod = podOf({}, 'crash')
     const annotations = { 'simulation.skedia.dev/exit-after': '1s' }
-    await node.api.resource(pods, 'default').create({ ...pod, metadata: { ...pod.metadata, annotations } })
+    node.api.set(pods, { ...pod, metadata: { ...pod.metadata, annotations } })
     await node.run(60_000)
     return (await node.pod('crash'))?.status?.containerStatuses?.[0]?.restartCount ?? 0
   }

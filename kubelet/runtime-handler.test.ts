@@ -1,22 +1,21 @@
 import t from 'tap'
 import { runtimeClasses } from '../api/node/runtime-class.ts'
 import type { PodSpec } from '../api/types.ts'
+import { TestApi } from '../client/testing/test-api.ts'
 import { SimWorld } from '../platform/sim/index.ts'
 import { createFakeNodeHost } from './runtime/fake/fake-node-host.ts'
 import { runtimeHandlerOf } from './runtime-handler.ts'
-import { MemoryApi } from './testing/memory-api.ts'
 import { podOf } from './testing/pod-fixtures.ts'
 
 t.test('a RuntimeClass selects its handler, and an unknown one is an error', async (t) => {
   const world = new SimWorld(1n)
   const { clock } = world.startProcess({ name: 'n1', machine: world.machine('n1') }).platform
-  const client = new MemoryApi(clock)
+  const api = new TestApi(clock)
+  const { client } = api
   const host = createFakeNodeHost({ clock }, { podCidr: '10.244.0.0/24' })
   for (const handler of ['', 'gvisor']) {
     const metadata = { name: handler || 'usual' }
-    await client
-      .resource(runtimeClasses)
-      .create({ apiVersion: 'node.k8s.io/v1', kind: 'RuntimeClass', metadata, handler })
+    api.set(runtimeClasses, { apiVersion: 'node.k8s.io/v1', kind: 'RuntimeClass', metadata, handler })
   }
   const of = (spec: Partial<PodSpec>) =>
     runtimeHandlerOf({ client, host }, podOf(spec), new AbortController().signal)

@@ -4,20 +4,25 @@ import { defaultFeatures } from '../api/features.ts'
 import { valueAt } from '../api/meta/json.ts'
 import { forbidden } from '../api/meta/status.ts'
 import type { PodStatus } from '../api/types.ts'
+import { TestApi } from '../client/testing/test-api.ts'
 import { sleep } from '../platform/clock.ts'
 import { SimWorld } from '../platform/sim/index.ts'
 import type { Pod } from './pod.ts'
 import { StatusManager, withStatus } from './status-manager.ts'
-import { MemoryApi } from './testing/memory-api.ts'
 import { podOf } from './testing/pod-fixtures.ts'
 
 async function setUp(pendingDelayMs = 0) {
   const world = new SimWorld(1n)
   const { platform } = world.startProcess({ name: 'n1', machine: world.machine('n1') })
-  const api = new MemoryApi(platform.clock)
-  const manager = new StatusManager({ client: api, clock: platform.clock, log: platform.log, pendingDelayMs })
-  const client = api.resource(pods, 'default')
-  const pod = await client.create(podOf())
+  const api = new TestApi(platform.clock)
+  const manager = new StatusManager({
+    client: api.client,
+    clock: platform.clock,
+    log: platform.log,
+    pendingDelayMs,
+  })
+  const client = api.client.resource(pods, 'default')
+  const pod = api.set(pods, podOf())
   return { world, clock: platform.clock, api, manager, client, pod }
 }
 
@@ -61,9 +66,9 @@ t.test('writes are retried until the apiserver is reachable, with the newest sta
 
 t.test('a denied write is retried soon, because the authorizer may be behind', async (t) => {
   const { world, api, manager, client, pod } = await setUp()
-  const resource = api.resource.bind(api)
-  api.resource = (kind, namespace) => {
-    api.resource = resource
+  const resource = api.client.resource.bind(api)
+  api.client.resource = (kind, namespace) => {
+    api.client.resource = resource
     const denied = () => Promise.reject(forbidden(pods, 'web', 'no relationship found'))
     return { ...resource(kind, namespace), updateStatus: denied }
   }
@@ -85,10 +90,10 @@ t.test('deletion completes only after the pod has terminated', async (t) => {
 })
 
 t.test('a new pod of the same name is left alone', async (t) => {
-  const { world, manager, client, pod } = await setUp()
+  const { world, api, manager, client, pod } = await setUp()
   await client.delete('web', { gracePeriodSeconds: 0 })
   const sameName: Pod = { ...podOf(), metadata: { name: 'web', namespace: 'default', uid: 'another' } }
-  await client.create(sameName)
+  api.set(pods, sameName)
   manager.set(pod, { phase: 'Failed' }, true)
   await world.run(2000)
   const found = await client.get('web')
@@ -134,11 +139,11 @@ t.test('a finished pod keeps an address that a restarted kubelet no longer knows
 })
 
 t.test('a status that waits behind a slow write is replaced by a newer one', async (t) => {
-  const { world, clock, api, manager, client, pod } = await setUp()
-  const other = await client.create(podOf({}, 'other'))
+  const { world, clock, api, manager, pod } = await setUp()
+  const other = api.set(pods, podOf({}, 'other'))
   const sent: string[] = []
-  const resource = api.resource.bind(api)
-  api.resource = (kind, namespace) => ({
+  const resource = api.client.resource.bind(api)
+  api.client.resource = (kind, namespace) => ({
     ...resource(kind, namespace),
     updateStatus: async (object) => {
       sent.push(`${object.metadata.name} ${String(valueAt(object, ['status', 'phase']))}`)
@@ -167,9 +172,9 @@ t.test('a finished pod keeps its last address when a restarted kubelet knows an 
 
 t.test('a change that overtakes the response to a write is corrected', async (t) => {
   const { world, api, manager, client, pod } = await setUp()
-  const resource = api.resource.bind(api)
-  api.resource = (kind, namespace) => {
-    api.resource = resource
+  const resource = api.client.resource.bind(api)
+  api.client.resource = (kind, namespace) => {
+    api.client.resource = resource
     return {
       ...resource(kind, namespace),
       updateStatus: async (object) => {

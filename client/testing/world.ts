@@ -23,7 +23,7 @@ export interface TestWorld {
 export async function testWorld(seed: bigint, replicas = 2): Promise<TestWorld> {
   const world = new SimWorld(seed)
   const storeProcess = world.startProcess({ name: 'store', machine: world.machine('store') })
-  const cluster = new FakeCluster(storeProcess.platform)
+  const cluster = new FakeCluster(storeProcess.platform.clock)
   const names = Array.from({ length: replicas }, (_, index) => `a${index + 1}`)
   const servers: SimProcess[] = []
   for (const name of names) {

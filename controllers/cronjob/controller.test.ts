@@ -17,10 +17,9 @@ const minutely: CronJob = {
         completions: 1,
         parallelism: 1,
         backoffLimit: 6,
-        selector: { matchLabels: { app: 'cj' } },
         template: {
           metadata: { labels: { app: 'cj' } },
-          spec: { restartPolicy: 'Never', containers: [{ name: 'c' }] },
+          spec: { restartPolicy: 'Never', containers: [{ name: 'c', image: 'web:1' }] },
         },
       },
     },
@@ -34,10 +33,9 @@ t.test(
     const world = await ClusterWorld.start(1n, { managers: 2, controllers: names })
     world.outcomeOf = () => 'Succeeded'
     const made: string[] = []
-    world.cluster.admit = (object) => {
-      if (object.kind === 'Job') made.push(object.metadata.name ?? '')
-      return object
-    }
+    world.cluster.objects.onChangeOf(jobs, ({ before, after }) => {
+      if (after && !before) made.push(after.metadata.name)
+    })
     world.cluster.set(cronJobs, minutely)
     for (let minute = 0; minute < 4; minute += 1) {
       await world.base.world.run(58_000 + minute * 1000)

@@ -10,8 +10,9 @@ import type { Kind } from '../../api/kind.ts'
 import { anyKind } from '../../api/meta/kind-definition.ts'
 import { ClusterWorld } from '../testing/cluster-world.ts'
 import { deploymentOf, podOf, statefulSetOf } from '../testing/objects.ts'
+import { claimOf } from '../volumes/objects.fixture.ts'
 
-const volumeClaimTemplate = { spec: { accessModes: ['ReadWriteOnce'] } }
+const volumeClaimTemplate = { spec: { ...claimOf('tmp').spec } }
 const scratchPod = podOf({
   name: 'web',
   spec: { volumes: [{ name: 'tmp', ephemeral: { volumeClaimTemplate } }] },

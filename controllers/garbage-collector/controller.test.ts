@@ -1,7 +1,6 @@
 import t from 'tap'
 import { configMaps } from '../../api/core/config-map.ts'
 import { commonKinds } from '../../api/catalog.ts'
-import { anyKind } from '../../api/meta/kind-definition.ts'
 import type { ConfigMap, OwnerReference } from '../../api/types.ts'
 import { seededRandom } from '../../platform/random.ts'
 import { ClusterWorld } from '../testing/cluster-world.ts'
@@ -48,9 +47,7 @@ function remove(
   name: string,
   propagationPolicy: 'Background' | 'Foreground' | 'Orphan',
 ): void {
-  const anyConfigMaps = anyKind(configMaps)
-  const target = { kind: anyConfigMaps, namespace: 'default', name, subresource: undefined }
-  world.cluster.delete(anyConfigMaps, target, { propagationPolicy })
+  world.cluster.delete(configMaps, 'default', name, { propagationPolicy })
 }
 
 async function started(seed: bigint): Promise<ClusterWorld> {
@@ -78,8 +75,8 @@ t.test('foreground deletion keeps the owner until its blocking dependents are go
   put(world, 'c', [reference('b', { block: true })])
   await world.base.world.run(1000)
   const order: string[] = []
-  world.cluster.watch(world.cluster.version, ({ type, object }) => {
-    if (type === 'DELETED') order.push(object.metadata.name ?? '')
+  world.cluster.objects.onChange(({ before, after }) => {
+    if (before && !after) order.push(before.metadata.name)
   })
   remove(world, 'a', 'Foreground')
   t.ok(find(world, 'a'))

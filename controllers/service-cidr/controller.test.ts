@@ -1,13 +1,10 @@
 import t from 'tap'
 import { services } from '../../api/core/service.ts'
-import { anyKind } from '../../api/meta/kind-definition.ts'
 import { ipAddresses } from '../../api/networking/ip-address.ts'
 import { serviceCIDRs } from '../../api/networking/service-cidr.ts'
 import type { Service, ServiceCIDR } from '../../api/types.ts'
 import { serviceCidrFinalizer } from './controller.ts'
 import { ClusterWorld } from '../testing/cluster-world.ts'
-
-const kind = anyKind(serviceCIDRs)
 
 const rangeOf = (name: string, cidr: string): ServiceCIDR => ({
   apiVersion: 'networking.k8s.io/v1',
@@ -36,7 +33,7 @@ t.test(
     t.match([ready('kubernetes'), ready('more')], [{ status: 'True' }, { status: 'True' }])
     t.same(cluster.get(serviceCIDRs, undefined, 'more')?.metadata.finalizers, [serviceCidrFinalizer])
     for (const name of ['kubernetes', 'more']) {
-      cluster.delete(kind, { kind, name, namespace: undefined, subresource: undefined }, {})
+      cluster.delete(serviceCIDRs, undefined, name)
     }
     await world.until(
       () => cluster.get(serviceCIDRs, undefined, 'more') === undefined,

@@ -8,6 +8,7 @@ import { persistedMeta } from '../../api/testing/persisted-meta.ts'
 import type { StatefulSetPersistentVolumeClaimRetentionPolicy } from '../../api/types.ts'
 import { ClusterWorld } from '../testing/cluster-world.ts'
 import { podOf } from '../testing/objects.ts'
+import { claimOf } from '../volumes/objects.fixture.ts'
 import { claimOwners, claimsFor } from './claims.ts'
 
 const policyOf = (whenDeleted: string, whenScaled: string) => ({ whenDeleted, whenScaled })
@@ -22,10 +23,15 @@ function setOf(policy: StatefulSetPersistentVolumeClaimRetentionPolicy, replicas
       replicas,
       serviceName: 'db',
       selector: { matchLabels: labels },
-      template: { metadata: { labels }, spec: { containers: [{ name: 'c' }] } },
+      template: { metadata: { labels }, spec: { containers: [{ name: 'c', image: 'web:1' }] } },
       persistentVolumeClaimRetentionPolicy: policy,
       volumeClaimTemplates: [
-        { apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata: { name: 'data' }, spec: {} },
+        {
+          apiVersion: 'v1',
+          kind: 'PersistentVolumeClaim',
+          metadata: { name: 'data' },
+          spec: claimOf('data').spec,
+        },
       ],
     },
   }
@@ -47,7 +53,11 @@ t.test('a PVC is owned by nothing, by its StatefulSet, or by a pod that is being
 
 t.test('scale-down applies the retention policy, and a new pod gets a new PVC', async (t) => {
   const world = await ClusterWorld.start(3n, {
-    controllers: ['statefulset-controller', 'garbage-collector-controller'],
+    controllers: [
+      'statefulset-controller',
+      'garbage-collector-controller',
+      'persistentvolumeclaim-protection-controller',
+    ],
   })
   const names = () =>
     world.cluster

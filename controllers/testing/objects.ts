@@ -62,7 +62,7 @@ export function podOf(options: PodOptions): Pod {
         ? { ownerReferences: [ownerReferenceFor(options.owner.object, options.owner.resource)] }
         : {}),
     },
-    spec: { containers: [{ name: 'c' }], nodeName: options.nodeName, ...options.spec },
+    spec: { containers: [{ name: 'c', image: 'web:1' }], nodeName: options.nodeName, ...options.spec },
     status: {
       phase,
       conditions: [{ type: 'Ready', status: ready ? 'True' : 'False', lastTransitionTime: readyAt }],

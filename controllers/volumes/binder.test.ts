@@ -8,7 +8,7 @@ import { storageClasses } from '../../api/storage/storage-class.ts'
 import { ClusterWorld } from '../testing/cluster-world.ts'
 import { claimOf, defaultClassOf, volumeOf } from './objects.fixture.ts'
 
-const controllers = ['persistentvolume-binder-controller']
+const controllers = ['persistentvolume-binder-controller', 'persistentvolume-protection-controller']
 const phaseOf = (world: ClusterWorld, name: string) =>
   world.cluster.get(persistentVolumeClaims, 'default', name)?.status?.phase
 
@@ -78,7 +78,7 @@ t.test('a released PV is not rebound, and is retained or deleted according to it
   await world.until(() => policies.every((name) => phaseOf(world, name) === 'Bound'), 'all to be bound')
   for (const name of policies) world.cluster.remove(persistentVolumeClaims, 'default', name)
   const phases = () => world.cluster.all(persistentVolumes).map(({ status }) => status?.phase)
-  const wanted = ['Released', 'Failed', 'Failed']
+  const wanted = ['Failed', 'Failed', 'Released']
   await world.until(() => phases().join() === wanted.join(), 'the phases to follow')
   t.match(world.cluster.get(persistentVolumes, undefined, 'Recycle')?.status?.message, /No recycler plugin/)
 })

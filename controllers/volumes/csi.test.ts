@@ -114,7 +114,11 @@ function serveDriver(world: ClusterWorld): string[] {
 }
 
 t.test('a CSI volume is provisioned, attached, detached and deleted', async (t) => {
-  const controllers = ['persistentvolume-attach-detach-controller', 'persistentvolume-binder-controller']
+  const controllers = [
+    'persistentvolume-attach-detach-controller',
+    'persistentvolume-binder-controller',
+    'persistentvolume-protection-controller',
+  ]
   const world = await ClusterWorld.start(1n, { controllers })
   const calls = serveDriver(world)
   world.cluster.set(nodes, nodeOf('n1'))

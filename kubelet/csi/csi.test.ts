@@ -5,6 +5,7 @@ import { csiDrivers } from '../../api/storage/csi-driver.ts'
 import { csiNodes } from '../../api/storage/csi-node.ts'
 import { attachmentNameOf } from '../../api/storage/csi-volumes.ts'
 import { volumeAttachments } from '../../api/storage/volume-attachment.ts'
+import { TestApi } from '../../client/testing/test-api.ts'
 import { toHex } from '../../platform/hex.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import { enumField, flag, int, repeated, text } from '../../platform/protobuf/field.ts'
@@ -19,7 +20,6 @@ import {
 import { TaskGroup } from '../../platform/tasks.ts'
 import { DraPlugins } from '../devices/dra-plugins.ts'
 import { CsiTestDriver, type TestDriverOptions } from '../testing/csi-test-driver.ts'
-import { MemoryApi } from '../testing/memory-api.ts'
 import { podOf } from '../testing/pod-fixtures.ts'
 import { CsiRegistry } from './csi-registry.ts'
 import { type CsiMount, CsiVolumes } from './csi-volumes.ts'
@@ -62,8 +62,9 @@ async function nodeWithDriver(
 ) {
   // Not the test's own directory: a socket's path has at most 107 bytes.
   const rootDir = mkdtempSync('/tmp/csi-')
-  const client = new MemoryApi(platform.clock)
-  await client.resource(nodes).create({ apiVersion: 'v1', kind: 'Node', metadata: { name: 'n1' } })
+  const api = new TestApi(platform.clock)
+  const { client } = api
+  api.set(nodes, { apiVersion: 'v1', kind: 'Node', metadata: { name: 'n1' } })
   const host = new LinuxCsiHost({ ...platform, rootDir })
   const tasks = new TaskGroup((error) => {
     throw error
@@ -93,7 +94,7 @@ async function nodeWithDriver(
   }
   await until(() => driver.methodsCalled().includes('NotifyRegistrationStatus'))
   const volumes = new CsiVolumes({ ...common, registry })
-  return { rootDir, client, host, registry, driver, volumes, until }
+  return { rootDir, api, client, host, registry, driver, volumes, until }
 }
 
 const withoutAttaching = {
@@ -128,9 +129,9 @@ t.test(
 )
 
 t.test('a volume is staged once, published for each pod, and torn down in reverse', async (t) => {
-  const { client, driver, volumes, host } = await nodeWithDriver(t)
+  const { api, driver, volumes, host } = await nodeWithDriver(t)
   await t.rejects(volumes.mount(mountOf('a'), signal), /is not attached to this node yet/)
-  await client.resource(volumeAttachments).create({
+  api.set(volumeAttachments, {
     apiVersion: 'storage.k8s.io/v1',
     kind: 'VolumeAttachment',
     metadata: { name: attachment },
@@ -166,8 +167,8 @@ t.test('a volume is staged once, published for each pod, and torn down in revers
 })
 
 t.test('a failed mount is still torn down, and a failed teardown keeps its record', async (t) => {
-  const { client, driver, volumes, host } = await nodeWithDriver(t)
-  await client.resource(csiDrivers).create(withoutAttaching)
+  const { api, driver, volumes, host } = await nodeWithDriver(t)
+  api.set(csiDrivers, withoutAttaching)
   driver.failing = { NodePublishVolume: 'no such disk', NodeUnpublishVolume: 'busy' }
   await t.rejects(
     volumes.mount(mountOf('a'), signal),
@@ -182,8 +183,8 @@ t.test('a failed mount is still torn down, and a failed teardown keeps its recor
 })
 
 t.test('a pod does not wait for its volume to be unstaged, which is retried', async (t) => {
-  const { client, driver, volumes, host, until } = await nodeWithDriver(t)
-  await client.resource(csiDrivers).create(withoutAttaching)
+  const { api, driver, volumes, host, until } = await nodeWithDriver(t)
+  api.set(csiDrivers, withoutAttaching)
   await volumes.mount(mountOf('a'), signal)
   driver.failing = { NodeUnstageVolume: 'busy' }
   await volumes.release('uid-a')
@@ -194,8 +195,8 @@ t.test('a pod does not wait for its volume to be unstaged, which is retried', as
 })
 
 t.test('paths are translated for a driver in a pod', async (t) => {
-  const { client, driver, volumes, rootDir } = await nodeWithDriver(t, { isInPod: true })
-  await client.resource(csiDrivers).create(withoutAttaching)
+  const { api, driver, volumes, rootDir } = await nodeWithDriver(t, { isInPod: true })
+  api.set(csiDrivers, withoutAttaching)
   const target = await volumes.mount(mountOf('a'), signal)
   t.ok(target.startsWith(`${rootDir}/pods/`))
   t.equal(driver.calls.at(-1)?.request['targetPath'], target.replace(rootDir, '/var/lib/kubelet'))
@@ -203,10 +204,11 @@ t.test('paths are translated for a driver in a pod', async (t) => {
 })
 
 t.test('a driver receives its requested tokens and the block access type', async (t) => {
-  const { client, driver, volumes } = await nodeWithDriver(t)
-  await client
-    .resource(csiDrivers)
-    .create({ ...withoutAttaching, spec: { attachRequired: false, tokenRequests: [{ audience: 'vault' }] } })
+  const { api, driver, volumes } = await nodeWithDriver(t)
+  api.set(csiDrivers, {
+    ...withoutAttaching,
+    spec: { attachRequired: false, tokenRequests: [{ audience: 'vault' }] },
+  })
   await volumes.mount({ ...mountOf('a'), spec: { volumeMode: 'Block' } }, signal)
   t.match(driver.calls.at(-1)?.request, {
     volumeCapability: { block: {} },
@@ -215,12 +217,10 @@ t.test('a driver receives its requested tokens and the block access type', async
 })
 
 t.test('an inline volume requires the Ephemeral lifecycle mode', async (t) => {
-  const { client, volumes } = await nodeWithDriver(t)
+  const { api, volumes } = await nodeWithDriver(t)
   const inline = { ...mountOf('a'), isEphemeral: true }
   await t.rejects(volumes.mount(inline, signal), /"Ephemeral" not supported/)
-  await client
-    .resource(csiDrivers)
-    .create({ ...withoutAttaching, spec: { volumeLifecycleModes: ['Ephemeral'] } })
+  api.set(csiDrivers, { ...withoutAttaching, spec: { volumeLifecycleModes: ['Ephemeral'] } })
   t.match(await volumes.mount(inline, signal), /mount$/)
   await t.rejects(volumes.mount(mountOf('b'), signal), /"Persistent" not supported/)
 })

@@ -1,8 +1,8 @@
 import t from 'tap'
 import { deepEqual } from '../../api/meta/json.ts'
+import { TestApi } from '../../client/testing/test-api.ts'
 import { simIdentity } from '../../platform/sim/index.ts'
 import { SimWorld } from '../../platform/sim/index.ts'
-import { MemoryApi } from '../testing/memory-api.ts'
 import {
   allocatableOf,
   capacityOf,
@@ -19,7 +19,7 @@ const gibibyte = 1024 ** 3
 const observation: NodeObservation = {
   config: {
     nodeName: 'n1',
-    client: new MemoryApi(platform.clock),
+    client: new TestApi(platform.clock).client,
     rootDir: '/node',
     address: '10.0.0.1',
     port: 10_250,

@@ -106,7 +106,7 @@ function ending(node: RealNode): void {
 
 function configuration(node: RealNode): void {
   void t.test('volumes, environment, user and read-only root follow the pod spec', async (t) => {
-    await node.api.resource(configMaps, 'default').create({
+    await node.api.client.resource(configMaps, 'default').create({
       apiVersion: 'v1',
       kind: 'ConfigMap',
       metadata: { name: 'settings', namespace: 'default' },
@@ -188,7 +188,7 @@ function devices(node: RealNode): void {
     await plugin.register()
     await node.until(
       'the node to offer the devices',
-      async () => (await node.api.resource(nodes).get('n1')).status?.allocatable?.[dongles] === '3',
+      async () => (await node.api.client.resource(nodes).get('n1')).status?.allocatable?.[dongles] === '3',
     )
     const claim: PersistentVolumeClaim = {
       apiVersion: 'v1',
@@ -201,8 +201,8 @@ function devices(node: RealNode): void {
       metadata: { name: 'raw' },
       spec: { local: { path: block }, volumeMode: 'Block' },
     }
-    await node.api.resource(persistentVolumes).create(volumeBoundTo(volume, claim))
-    await node.api.resource(persistentVolumeClaims, 'default').create(claimBoundTo(claim, volume))
+    node.api.set(persistentVolumes, volumeBoundTo(volume, claim))
+    node.api.set(persistentVolumeClaims, claimBoundTo(claim, volume))
     const limits = { [dongles]: '2', 'hugepages-2Mi': '4Mi' }
     await node.create('devices', {
       volumes: [

@@ -44,7 +44,7 @@ t.test('a static pod runs without an apiserver, and gets its mirror once one is 
 t.test('a deleted mirror is recreated without affecting the static pod', async (t) => {
   const node = await nodeWithManifest()
   const [before, records] = [await node.pod('web-n1'), await node.host.runtime.list()]
-  await node.api.resource(pods, 'default').delete('web-n1')
+  await node.api.client.resource(pods, 'default').delete('web-n1')
   await node.run(3000)
   const after = await node.pod('web-n1')
   t.not(after?.metadata.uid, before?.metadata.uid)
@@ -112,7 +112,7 @@ t.test('host processes are mirrored with their state, and never started as conta
     ]
     node.files.write(config.hostProcessesFile, JSON.stringify(entries))
     await node.run(3000)
-    const { items } = await node.api.resource(pods).list()
+    const { items } = await node.api.client.resource(pods).list()
     t.same(
       items.map(({ metadata }) => metadata.name),
       ['store-m1'],

@@ -3,6 +3,7 @@ import { mkdtempSync } from 'node:fs'
 import { pods } from '../../api/core/pod.ts'
 import { isPodTerminal } from '../../api/core/pod-conditions.ts'
 import type { Container, ContainerStateTerminated, PodSpec } from '../../api/types.ts'
+import { TestApi } from '../../client/testing/test-api.ts'
 import { assert } from '../../platform/assert.ts'
 import { sleep } from '../../platform/clock.ts'
 import { unmountUnder } from '../../platform/mounts.ts'
@@ -11,7 +12,6 @@ import { createCa, issueCertificate } from '../../platform/node/certificates.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import { type Kubelet, type NodeHost, startKubelet } from '../index.ts'
 import type { Pod } from '../pod.ts'
-import { MemoryApi } from './memory-api.ts'
 import { podOf } from './pod-fixtures.ts'
 
 const waitMsMax = 60_000
@@ -20,8 +20,8 @@ export const script = (text: string): Partial<Container> => ({ command: ['sh', '
 
 export class RealNode<Host extends NodeHost = NodeHost> {
   readonly platform = createNodePlatform({ component: 'test', logLevel: 'error' })
-  readonly api = new MemoryApi(this.platform.clock)
-  readonly pods = this.api.resource(pods, 'default')
+  readonly api = new TestApi(this.platform.clock)
+  readonly pods = this.api.client.resource(pods, 'default')
   /** Kept short because of the length limit of Unix socket paths. */
   readonly dir = mkdtempSync('/tmp/skedia-node-')
   readonly machine = {
@@ -59,7 +59,11 @@ export class RealNode<Host extends NodeHost = NodeHost> {
     const tls = { ...issued, certificateAuthority: ca.certificate }
     // A hugetlbfs volume can be mounted even if no huge pages are reserved.
     const config = { ...this.machine, address: '127.0.0.1', port: 0, capacity: { 'hugepages-2Mi': '4Mi' } }
-    const kubelet = await startKubelet(this.platform, { ...config, client: this.api, serverTls: tls }, host)
+    const kubelet = await startKubelet(
+      this.platform,
+      { ...config, client: this.api.client, serverTls: tls },
+      host,
+    )
     this.#running = { host, kubelet, tls }
   }
 
@@ -73,7 +77,6 @@ export class RealNode<Host extends NodeHost = NodeHost> {
   /** Removes the bridge, cgroups and directory. Call `stop` first. */
   async remove(): Promise<void> {
     const { bridge, cgroupRoot } = this.machine
-    this.api.close()
     await this.shell(
       `ip link delete ${bridge}; find /sys/fs/cgroup/*${cgroupRoot} /sys/fs/cgroup${cgroupRoot} -depth -type d -exec rmdir {} +`,
     )
@@ -105,7 +108,7 @@ export class RealNode<Host extends NodeHost = NodeHost> {
   }
 
   async create(name: string, spec: Partial<PodSpec>): Promise<void> {
-    await this.pods.create(podOf({ restartPolicy: 'Never', terminationGracePeriodSeconds: 2, ...spec }, name))
+    this.api.set(pods, podOf({ restartPolicy: 'Never', terminationGracePeriodSeconds: 2, ...spec }, name))
   }
 
   /** Waits for the pod to finish and returns its first container's terminated state. */

@@ -3,6 +3,7 @@ import { pods } from '../../api/core/pod.ts'
 import type { Resource } from '../../api/kind.ts'
 import type { Pod, PodSpec } from '../../api/types.ts'
 import type { ApiObject } from '../../client/index.ts'
+import { TestApi } from '../../client/testing/test-api.ts'
 import type { Files } from '../../platform/files.ts'
 import { type SimProcess, SimWorld, simIdentity } from '../../platform/sim/index.ts'
 import {
@@ -13,13 +14,12 @@ import {
   startKubelet,
 } from '../index.ts'
 import type { MachineFacts, MachineUsage } from '../node-host.ts'
-import { MemoryApi } from './memory-api.ts'
 import { podOf } from './pod-fixtures.ts'
 
 /** One node with its API, in virtual time. */
 export class SimulatedNode {
   readonly world = new SimWorld(1n)
-  readonly api: MemoryApi
+  readonly api: TestApi
   readonly host: FakeNodeHost
   /** Overrides the machine's resource usage. */
   usage: Partial<MachineUsage> = {}
@@ -29,7 +29,7 @@ export class SimulatedNode {
   constructor(facts: Partial<MachineFacts> = {}) {
     const hardware = this.world.startProcess({ name: 'hardware', machine: this.world.machine('n1') })
     this.#process = hardware
-    this.api = new MemoryApi(hardware.platform.clock)
+    this.api = new TestApi(hardware.platform.clock)
     this.host = createFakeNodeHost(hardware.platform, {
       podCidr: '10.244.1.0/24',
       facts: { cpuMillis: 2000, ...facts },
@@ -47,9 +47,9 @@ export class SimulatedNode {
       this.#process.platform,
       {
         nodeName: 'n1',
-        client: this.api,
+        client: this.api.client,
         rootDir: '/node',
-        address: 'n1',
+        address: '10.64.0.1',
         port: undefined,
         podCidr: '10.244.1.0/24',
         serverTls: simIdentity('ca', 'system:node:n1', ['system:nodes']),
@@ -72,7 +72,7 @@ export class SimulatedNode {
   }
 
   async create(name: string, spec: Partial<PodSpec> = {}): Promise<void> {
-    await this.api.resource(pods, 'default').create(podOf(spec, name))
+    this.api.set(pods, podOf(spec, name))
   }
 
   async pod(name: string): Promise<Pod | undefined> {
@@ -85,7 +85,7 @@ export class SimulatedNode {
     namespace?: string,
   ): Promise<T | undefined> {
     try {
-      return await this.api.resource(resource, namespace).get(name)
+      return await this.api.client.resource(resource, namespace).get(name)
     } catch {
       return undefined
     }

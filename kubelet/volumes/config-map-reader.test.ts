@@ -1,17 +1,17 @@
 import t from 'tap'
 import { configMaps } from '../../api/core/config-map.ts'
+import { TestApi } from '../../client/testing/test-api.ts'
 import { SimWorld } from '../../platform/sim/index.ts'
-import { MemoryApi } from '../testing/memory-api.ts'
 import { createConfigMapReader } from './config-map-reader.ts'
 
 t.test('caches only the root CA, for less than a minute, and never a failure', async (t) => {
   const world = new SimWorld(1n)
   const { clock } = world.startProcess({ name: 'n1', machine: world.machine('n1') }).platform
-  const api = new MemoryApi(clock)
+  const api = new TestApi(clock)
   const { signal } = new AbortController()
-  const reader = createConfigMapReader(clock, api, signal)
+  const reader = createConfigMapReader(clock, api.client, signal)
   const read = (name: string) => reader('default', name, signal)
-  const client = api.resource(configMaps, 'default')
+  const client = api.client.resource(configMaps, 'default')
   for (const name of ['kube-root-ca.crt', 'other']) {
     await t.rejects(read(name))
     await client.create({ apiVersion: 'v1', kind: 'ConfigMap', metadata: { name } })

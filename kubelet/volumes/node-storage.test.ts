@@ -11,8 +11,8 @@ import type {
   PodSecurityContext,
   Volume,
 } from '../../api/types.ts'
+import { TestApi } from '../../client/testing/test-api.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
-import { MemoryApi } from '../testing/memory-api.ts'
 import { podOf } from '../testing/pod-fixtures.ts'
 import { LinuxStorageHost } from './linux-storage-host.ts'
 import { LinuxVolumeHost } from './linux-volume-host.ts'
@@ -41,7 +41,8 @@ interface Node {
 
 async function nodeIn(t: { testdir(): string }): Promise<Node> {
   const root = t.testdir()
-  const client = new MemoryApi(clock)
+  const api = new TestApi(clock)
+  const { client } = api
   const volumes = new LinuxVolumeHost({ files, processes, rootDir: root })
   const host = new LinuxStorageHost({ files, processes, rootDir: root })
   const storage = new NodeStorage({
@@ -55,7 +56,7 @@ async function nodeIn(t: { testdir(): string }): Promise<Node> {
     csi: undefined,
   })
   const labels = { 'kubernetes.io/hostname': 'n1' }
-  await client.resource(nodes).create({ apiVersion: 'v1', kind: 'Node', metadata: { name: 'n1', labels } })
+  api.set(nodes, { apiVersion: 'v1', kind: 'Node', metadata: { name: 'n1', labels } })
   return {
     root,
     storage,
@@ -67,8 +68,8 @@ async function nodeIn(t: { testdir(): string }): Promise<Node> {
         metadata: { name: 'pv' },
         spec,
       }
-      await client.resource(persistentVolumes).create(volumeBoundTo(volume, claim))
-      await client.resource(persistentVolumeClaims, 'default').create(claimBoundTo(claim, volume))
+      api.set(persistentVolumes, volumeBoundTo(volume, claim))
+      api.set(persistentVolumeClaims, claimBoundTo(claim, volume))
       return await storage.mount(podOf({ securityContext }), mounted, signal)
     },
   }
@@ -133,8 +134,9 @@ t.test('fsGroup is applied recursively to a local volume', async (t) => {
 })
 
 t.test('a claim that is not bound is not mounted', async (t) => {
-  const client = new MemoryApi(clock)
-  await client.resource(persistentVolumeClaims, 'default').create(claim)
+  const api = new TestApi(clock)
+  const { client } = api
+  api.set(persistentVolumeClaims, claim)
   const root = t.testdir()
   const storage = new NodeStorage({
     client,

@@ -1,6 +1,6 @@
 /**
  * A model of the Kubernetes API whose state is the log of objects. It applies `write-model.ts`, and the
- * admission that controllers and the scheduler depend on. It has no authorization, managed fields or Events.
+ * admission that controllers and the scheduler depend on. It has no authorization or managed fields.
  * `model-api.test.ts` holds its results to the real apiserver's, and `model-faults.test.ts` its failures.
  */
 import { namespaces } from '../../../api/core/namespace.ts'
@@ -35,7 +35,7 @@ import { type ApiObject, keyOf, type ListOptions, type ListResult, objectKey } f
 import type { Platform } from '../../../platform/platform.ts'
 import { uuid } from '../../../platform/random.ts'
 import type { Collection, Write } from '../../objects/api-backend.ts'
-import { isLogged, type ObjectLog, type Stored } from '../../objects/object-log.ts'
+import { type ObjectLog, type Stored } from '../../objects/object-log.ts'
 import { Selection } from '../../objects/read-model.ts'
 import { effectOf, stepsOf } from '../../objects/write-model.ts'
 import { driverResponse } from './model-driver.ts'
@@ -114,7 +114,7 @@ export class ModelApi {
     const { kind, verb, subresource, options } = write
     if (kind.kind === 'SubjectAccessReview') return { status: { allowed: true } }
     if (subresource === 'storage') return driverResponse(write)
-    if (!isLogged(kind)) return write.body
+    if (kind.isAction) return write.body
     const { objects } = this
     if (subresource === 'eviction') this.#chargeBudget(write)
     const names =

@@ -18,12 +18,13 @@ import {
   type WatchOptions,
   type WatchStream,
 } from '../../../client/index.ts'
-import { discoveryOf } from '../../../client/testing/fake-apiserver.ts'
 import { assert } from '../../../platform/assert.ts'
 import { sleep } from '../../../platform/clock.ts'
 import { NetworkError } from '../../../platform/network.ts'
 import { pick } from '../../../platform/random.ts'
 import type { ApiBackend, Collection } from '../../objects/api-backend.ts'
+import { discoveryOf } from '../../objects/discovery.ts'
+import { isLogged } from '../../objects/object-log.ts'
 import { Selection } from '../../objects/read-model.ts'
 import { type ModelLink, Notifier } from '../model-link.ts'
 import type { ModelApi } from './model-api.ts'
@@ -119,7 +120,7 @@ export function modelBackend(
           raceWithDeletion(write, write.name, write.subresource === 'status' ? 12 : 2)
         if (faults.random.int(2) === 0) refuseSometimes(faults)
         else if (faults.occurs('refuse')) api.touch(write)
-        const response = api.write(write)
+        const response = isLogged(write.kind) || write.kind.isAction ? api.write(write) : write.body
         // The apiserver has lost the store's response, and could not find out in time what became of it.
         if (faults.occurs('lose')) throw timeout('the outcome of the write is unknown')
         return response

@@ -61,7 +61,7 @@ t.test('a pod that needs a feature that the runtime lacks is refused', async (t)
   t.equal(pod.status?.reason, 'SupplementalGroupsPolicyNotSupported')
   const spec = { containers: [], hostUsers: false }
   await t.rejects(
-    runtimeHandlerOf({ client: node.api, host: node.host }, { spec }, new AbortController().signal),
+    runtimeHandlerOf({ client: node.api.client, host: node.host }, { spec }, new AbortController().signal),
     /hostUsers/,
   )
 })
