@@ -355,15 +355,14 @@ t.test('an image may have many layers and repeat one', async (t) => {
 t.test('the mirror pod of a host process has its log, and no exec', async (t) => {
   const { files } = node.platform
   const logFile = `${node.dir}/m1.log`
-  const isShown = async () =>
-    (await node.pods.list()).items.some(({ metadata }) => metadata.name === 'store-m1')
+  const isShown = async () => node.api.get(pods, 'kube-system', 'store-m1') !== undefined
   files.write(
     logFile,
     '{"time":"2026-01-01T00:00:00Z","msg":"old"}\n{"time":"2026-01-03T00:00:00Z","msg":"new"}\n',
   )
   files.write(
     node.machine.hostProcessesFile,
-    JSON.stringify([{ name: 'm1', component: 'store', nodeName: 'n1', logFile }]),
+    JSON.stringify([{ name: 'm1', component: 'store', image: 'store:1', nodeName: 'n1', logFile }]),
   )
   await node.until('the mirror', isShown)
   const log = await node.stream('/containerLogs/kube-system/store-m1/store?sinceTime=2026-01-02T00:00:00Z')

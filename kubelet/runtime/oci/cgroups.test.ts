@@ -44,8 +44,9 @@ t.test('cgroup v1 and v2 accounting files yield the same statistics', async (t) 
   }
   const stats = cgroupStats(2, (_, name) => v2[name])
   t.strictSame(
-    cgroupStats(1, (_, name) => v1[name]),
+    { ...cgroupStats(1, (_, name) => v1[name]), pressure: {} },
     stats,
+    'only v2 has pressure files',
   )
   t.has(stats, { workingSetBytes: 700, rssBytes: 600, cacheBytes: 400, cpuNanoseconds: 5000 })
   t.same(stats?.blockDevices, [{ device: '8:0', reads: 1, writes: 2, readBytes: 10, writeBytes: 20 }])
