@@ -203,8 +203,8 @@ t.test('an unresponsive node is tainted and its pods are replaced elsewhere', as
   await world.until(isUnreachable, 'the taint', 90_000)
   await world.until(
     () => world.activePods().filter(({ spec }) => spec?.nodeName !== 'n1').length === 6,
-    'replacements',
-    60_000,
+    'replacements, after the default toleration of five minutes',
+    360_000,
   )
   world.deadNodes.delete('n1')
   await world.until(() => isRolledOut(world, 6, 'web:1'), 'the old pods to be gone')

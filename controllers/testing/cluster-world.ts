@@ -32,6 +32,7 @@ export class ClusterWorld {
   outcomeOf: (pod: Pod) => 'Succeeded' | 'Failed' | undefined = () => undefined
   /** Nodes whose kubelet is dead: their pods do not change and their Lease is not renewed. */
   readonly deadNodes = new Set<string>()
+  readonly #podNumbers = new Map<string, number>()
   readonly #controllers: readonly string[] | undefined
 
   private constructor(base: TestWorld, controllers: readonly string[] | undefined) {
@@ -155,7 +156,7 @@ export class ClusterWorld {
   #setPhase(pod: Pod, phase: string): void {
     const now = formatTime(this.base.world.nowMs + epochOf(this.base))
     const ready = phase === 'Running' ? 'True' : 'False'
-    const ip = `10.0.0.${(Number(/\d+$/.exec(pod.metadata.uid)?.[0] ?? '0') % 250) + 1}`
+    const ip = `10.0.0.${(this.#numberOf(pod) % 250) + 1}`
     this.cluster.change(pods, pod.metadata.namespace, pod.metadata.name, (known) => ({
       ...known,
       status: {
@@ -169,12 +170,18 @@ export class ClusterWorld {
     }))
   }
 
+  /** Counts pods in the order in which they are seen. */
+  #numberOf({ metadata: { uid } }: Pod): number {
+    const number = this.#podNumbers.get(uid) ?? this.#podNumbers.size
+    this.#podNumbers.set(uid, number)
+    return number
+  }
+
   #pickNode(pod: Pod): string | undefined {
     const candidates = this.cluster
       .all(nodes)
       .filter((node) => !this.deadNodes.has(node.metadata.name) && isSchedulable(node))
-    return candidates[Number(/\d+$/.exec(pod.metadata.uid)?.[0] ?? '0') % Math.max(candidates.length, 1)]
-      ?.metadata.name
+    return candidates[this.#numberOf(pod) % Math.max(candidates.length, 1)]?.metadata.name
   }
 
   /** Restores the Ready condition, as a kubelet does after its node was marked Unknown. */
