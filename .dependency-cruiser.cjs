@@ -24,7 +24,7 @@ module.exports = {
     only('platform', [], 'platform/ is the lowest layer. Move what it needs into it.'),
     only('raft', ['platform'], 'Raft must not depend on the store or Kubernetes. Declare what it needs in raft/state-machine.ts.'),
     only('store', ['platform', 'raft'], 'The store must not depend on Kubernetes.'),
-    only('api', [], 'api/ is pure and does no I/O. Pass in what it needs.', { exceptFrom: test, exceptTo: '^platform/(der|duration|memoize|text-encoding)\\.ts$' }),
+    only('api', [], 'api/ is pure and does no I/O. Pass in what it needs.', { exceptFrom: test, exceptTo: '^platform/(assert|der|duration|memoize|protobuf/(reader|writer)|text-encoding)\\.ts$' }),
     only('client', ['platform', 'api'], 'Clients reach the API server only through the API.', { exceptFrom: test }),
     only('dashboard', ['platform', 'api', 'client'], 'Code that needs the supervisor or the store belongs in cluster/observer.'),
     only('apiserver', ['platform', 'api', 'store'], 'The apiserver must not depend on its clients.', { exceptFrom: test }),

@@ -7,7 +7,9 @@
  *
  * Source: k8s.io/apimachinery pkg/runtime/serializer/protobuf, gogo/protobuf.
  */
-import protobuf from 'protobufjs/minimal.js'
+import { messageOf } from '../../platform/assert.ts'
+import { ProtoReader } from '../../platform/protobuf/reader.ts'
+import { ProtoWriter } from '../../platform/protobuf/writer.ts'
 import { exactValue, int64Max, int64Min, isNumber, jsonInteger } from './int64.ts'
 import { parseJsonText, stringifyJson } from './json-text.ts'
 import { isArray, isObject, setField } from './json.ts'
@@ -16,8 +18,6 @@ import type { Definition, Embedded, FieldSchema, ScalarKind, TypeSchema } from '
 import { definitionOf, jsonSchemaPropsName } from './schema.ts'
 import { parseTime } from './time.ts'
 
-type Reader = protobuf.Reader
-type Writer = protobuf.Writer
 type MutableObject = Record<string, unknown>
 
 /** Thrown for a malformed message. */
@@ -31,10 +31,11 @@ export class ProtobufError extends Error {
 const wireVarint = 0
 const wire64 = 1
 const wireBytes = 2
+const slabBytes = 2048
 const nanosPerMs = 1_000_000
 const utf8 = new TextDecoder()
 
-/** Maps field numbers to fields. Computed once per definition. */
+/** Maps field numbers to fields, and lists them last first. Computed once per definition. */
 interface Layout {
   readonly byNumber: ReadonlyMap<number, FieldSchema>
   readonly embedded: readonly { readonly number: number; readonly layout: Layout }[]
@@ -52,8 +53,8 @@ function layoutOfEmbedded(
     const field = definition.fields.get(name)
     if (field !== undefined && number > 0) fields.push([number, field])
   }
-  fields.sort((a, b) => a[0] - b[0])
-  const embedded = inner.map((part) => ({
+  fields.sort((a, b) => b[0] - a[0])
+  const embedded = inner.toReversed().map((part) => ({
     number: part.number,
     layout: layoutOfEmbedded(definition, part.fields, part.embedded),
   }))
@@ -79,39 +80,35 @@ function layoutOf(definition: Definition): Layout {
 
 // ---- reading
 
-function readDelimited<T>(reader: Reader, read: (inner: Reader) => T): T {
-  return read(protobuf.Reader.create(reader.bytes()))
+/** Unlike `nested`, it has no limit on depth, which a CRD's schema could reach. */
+function readDelimited<T>(reader: ProtoReader, read: (inner: ProtoReader) => T): T {
+  return read(new ProtoReader(reader.bytes()))
 }
 
-function eachField(reader: Reader, onField: (number: number, wireType: number) => boolean): void {
-  while (reader.pos < reader.len) {
-    const tag = reader.uint32()
-    if (!onField(tag >>> 3, tag & 7)) reader.skipType(tag & 7)
+function eachField(reader: ProtoReader, onField: (number: number, wireType: number) => boolean): void {
+  while (!reader.isAtEnd) {
+    const tag = reader.tag()
+    if (!onField(tag >>> 3, tag & 7)) reader.skip(tag)
   }
 }
 
-function readInt64(reader: Reader): unknown {
-  const { low, high } = reader.int64()
-  return high === 0 ? low >>> 0 : jsonInteger((BigInt(high) << 32n) | BigInt(low >>> 0))
-}
-
-function readText(reader: Reader, number: number): string {
+function readText(reader: ProtoReader, number: number): string {
   let text = ''
   eachField(reader, (found) => {
     if (found !== number) return false
-    text = reader.string()
+    text = reader.text()
     return true
   })
   return text
 }
 
 /** Returns an RFC 3339 string, or undefined for the zero time (an empty message). */
-function readTime(reader: Reader, withMicros: boolean): string | undefined {
-  if (reader.len === reader.pos) return undefined
+function readTime(reader: ProtoReader, withMicros: boolean): string | undefined {
+  if (reader.isAtEnd) return undefined
   let seconds = 0
   let nanos = 0
   eachField(reader, (number) => {
-    if (number === 1) seconds = Number(reader.int64())
+    if (number === 1) seconds = reader.int()
     else if (number === 2) nanos = reader.int32()
     else return false
     return true
@@ -120,21 +117,21 @@ function readTime(reader: Reader, withMicros: boolean): string | undefined {
   return withMicros ? `${text}.${String(Math.floor(nanos / 1000)).padStart(6, '0')}Z` : `${text}Z`
 }
 
-function readIntOrString(reader: Reader): number | string {
+function readIntOrString(reader: ProtoReader): number | string {
   let isText = false
   let integer = 0
   let text = ''
   eachField(reader, (number) => {
-    if (number === 1) isText = Number(reader.int64()) === 1
+    if (number === 1) isText = reader.int() === 1
     else if (number === 2) integer = reader.int32()
-    else if (number === 3) text = reader.string()
+    else if (number === 3) text = reader.text()
     else return false
     return true
   })
   return isText ? text : integer
 }
 
-function readJson(reader: Reader): unknown {
+function readJson(reader: ProtoReader): unknown {
   let value: unknown
   eachField(reader, (number) => {
     if (number !== 1) return false
@@ -148,15 +145,15 @@ function readJson(reader: Reader): unknown {
 const schemaType: TypeSchema = { kind: 'struct', name: jsonSchemaPropsName }
 
 /** Decodes the unions JSONSchemaPropsOrArray, …OrBool and …OrStringArray from field 1 or 2. */
-function readSchemaChoice(reader: Reader, kind: ScalarKind): unknown {
+function readSchemaChoice(reader: ProtoReader, kind: ScalarKind): unknown {
   let schema: unknown
   let allows = false
   const list: unknown[] = []
   eachField(reader, (number) => {
-    if (kind === 'schemaOrBool' && number === 1) allows = reader.bool()
+    if (kind === 'schemaOrBool' && number === 1) allows = reader.flag()
     else if (number === (kind === 'schemaOrBool' ? 2 : 1)) schema = readValue(reader, schemaType)
     else if (kind === 'schemaOrArray' && number === 2) list.push(readValue(reader, schemaType))
-    else if (kind === 'schemaOrStrings' && number === 2) list.push(reader.string())
+    else if (kind === 'schemaOrStrings' && number === 2) list.push(reader.text())
     else return false
     return true
   })
@@ -164,20 +161,20 @@ function readSchemaChoice(reader: Reader, kind: ScalarKind): unknown {
   return kind === 'schemaOrBool' ? allows : list
 }
 
-function readScalar(reader: Reader, kind: ScalarKind): unknown {
+function readScalar(reader: ProtoReader, kind: ScalarKind): unknown {
   switch (kind) {
     case 'string':
-      return reader.string()
+      return reader.text()
     case 'bytes':
       return Buffer.from(reader.bytes()).toString('base64')
     case 'int32':
       return reader.int32()
     case 'int64':
-      return readInt64(reader)
+      return jsonInteger(reader.big())
     case 'double':
       return reader.double()
     case 'boolean':
-      return reader.bool()
+      return reader.flag()
     case 'quantity':
       return readDelimited(reader, (inner) => readText(inner, 1))
     case 'time':
@@ -200,7 +197,7 @@ function readScalar(reader: Reader, kind: ScalarKind): unknown {
   }
 }
 
-function readValue(reader: Reader, type: TypeSchema): unknown {
+function readValue(reader: ProtoReader, type: TypeSchema): unknown {
   switch (type.kind) {
     case 'struct':
       return readDelimited(reader, (inner) => readMessage(inner, layoutOf(definitionOf(type.name)), {}))
@@ -218,11 +215,11 @@ function readValue(reader: Reader, type: TypeSchema): unknown {
   }
 }
 
-function readEntry(reader: Reader, value: TypeSchema, into: MutableObject): void {
+function readEntry(reader: ProtoReader, value: TypeSchema, into: MutableObject): void {
   let key = ''
   let found: unknown = value.kind === 'string' || value.kind === 'bytes' ? '' : undefined
   eachField(reader, (number) => {
-    if (number === 1) key = reader.string()
+    if (number === 1) key = reader.text()
     else if (number === 2) found = readValue(reader, value)
     else return false
     return true
@@ -235,10 +232,10 @@ function isVarint(type: TypeSchema): boolean {
   return type.kind === 'int32' || type.kind === 'int64' || type.kind === 'boolean'
 }
 
-function readRepeated(reader: Reader, item: TypeSchema, wireType: number, list: unknown[]): void {
+function readRepeated(reader: ProtoReader, item: TypeSchema, wireType: number, list: unknown[]): void {
   if (wireType === wireBytes && isVarint(item)) {
     readDelimited(reader, (packed) => {
-      while (packed.pos < packed.len) list.push(readValue(packed, item))
+      while (!packed.isAtEnd) list.push(readValue(packed, item))
     })
   } else list.push(readValue(reader, item))
 }
@@ -264,7 +261,12 @@ function expectedWireType(type: TypeSchema): number {
   return type.kind === 'double' ? wire64 : wireBytes
 }
 
-function readField(reader: Reader, field: FieldSchema, wireType: number, object: MutableObject): boolean {
+function readField(
+  reader: ProtoReader,
+  field: FieldSchema,
+  wireType: number,
+  object: MutableObject,
+): boolean {
   const { type, name } = field
   if (type.kind === 'list') {
     readRepeated(reader, type.item, wireType, ownList(object, name))
@@ -284,7 +286,7 @@ function readField(reader: Reader, field: FieldSchema, wireType: number, object:
   return true
 }
 
-function readMessage(reader: Reader, layout: Layout, object: MutableObject): MutableObject {
+function readMessage(reader: ProtoReader, layout: Layout, object: MutableObject): MutableObject {
   eachField(reader, (number, wireType) => {
     const field = layout.byNumber.get(number)
     if (field !== undefined) return readField(reader, field, wireType, object)
@@ -299,118 +301,108 @@ function readMessage(reader: Reader, layout: Layout, object: MutableObject): Mut
 /** @throws ProtobufError if the input is truncated or does not match the definition */
 export function decodeMessage(bytes: Uint8Array, definition: Definition): Record<string, unknown> {
   try {
-    return readMessage(protobuf.Reader.create(bytes), layoutOf(definition), {})
+    return readMessage(new ProtoReader(bytes), layoutOf(definition), {})
   } catch (error) {
-    if (error instanceof ProtobufError) throw error
-    throw new ProtobufError(`proto: ${error instanceof Error ? error.message : String(error)}`)
+    throw malformed(error)
   }
 }
 
-// ---- writing
-
-function tag(writer: Writer, number: number, wireType: number): Writer {
-  return writer.uint32(((number << 3) | wireType) >>> 0)
+function malformed(error: unknown): ProtobufError {
+  return new ProtobufError(messageOf(error).replace(/^(proto: )?/, 'proto: '))
 }
 
-function writeDelimited(writer: Writer, number: number, write: () => void): void {
-  tag(writer, number, wireBytes).fork()
+// ---- writing, from the last field to the first
+
+function writeTag(writer: ProtoWriter, number: number, wireType: number): void {
+  writer.varint(number * 8 + wireType)
+}
+
+function writeDelimited(writer: ProtoWriter, number: number, write: () => void): void {
+  const before = writer.length
   write()
-  writer.ldelim()
+  writer.varint(writer.length - before)
+  writeTag(writer, number, wireBytes)
 }
 
-function toLong(value: unknown): number | protobuf.Long {
-  if (Number.isSafeInteger(value) || !isNumber(value)) return Number(value)
-  const exact = BigInt(exactValue(value))
-  // Releases before 0.3.0 rounded the limits of int64 to values just outside the range.
-  const clamped = exact > int64Max ? int64Max : exact < int64Min ? int64Min : exact
-  return { low: Number(BigInt.asIntN(32, clamped)), high: Number(clamped >> 32n), unsigned: false }
+function writeText(writer: ProtoWriter, number: number, text: string): void {
+  writer.text(text)
+  writeTag(writer, number, wireBytes)
 }
 
-function writeTime(writer: Writer, number: number, text: string): void {
+function writeInteger(writer: ProtoWriter, number: number, value: unknown): void {
+  if (Number.isSafeInteger(value) || !isNumber(value)) writer.signed(Number(value) || 0)
+  else {
+    const exact = BigInt(exactValue(value))
+    // Releases before 0.3.0 rounded the limits of int64 to values just outside the range.
+    const clamped = exact > int64Max ? int64Max : exact < int64Min ? int64Min : exact
+    writer.varint64(Number(clamped >> 32n), Number(BigInt.asUintN(32, clamped)))
+  }
+  writeTag(writer, number, wireVarint)
+}
+
+function writeTime(writer: ProtoWriter, text: string): void {
   const ms = parseTime(text)
-  writeDelimited(writer, number, () => {
-    if (ms === undefined) return
-    const seconds = Math.floor(ms / 1000)
-    const fraction = /\.(\d+)/.exec(text)?.[1]
-    const nanos =
-      fraction === undefined
-        ? (ms - seconds * 1000) * nanosPerMs
-        : Number(fraction.padEnd(9, '0').slice(0, 9))
-    tag(writer, 1, wireVarint).int64(seconds)
-    tag(writer, 2, wireVarint).int32(nanos)
-  })
+  if (ms === undefined) return
+  const seconds = Math.floor(ms / 1000)
+  const fraction = /\.(\d+)/.exec(text)?.[1]
+  const nanos =
+    fraction === undefined ? (ms - seconds * 1000) * nanosPerMs : Number(fraction.padEnd(9, '0').slice(0, 9))
+  writeInteger(writer, 2, nanos)
+  writeInteger(writer, 1, seconds)
 }
 
-function writeIntOrString(writer: Writer, number: number, value: unknown): void {
-  writeDelimited(writer, number, () => {
-    const isText = typeof value === 'string'
-    tag(writer, 1, wireVarint).int64(isText ? 1 : 0)
-    tag(writer, 2, wireVarint).int32(isText ? 0 : Number(value))
-    tag(writer, 3, wireBytes).string(isText ? value : '')
-  })
+function writeIntOrString(writer: ProtoWriter, value: unknown): void {
+  const isText = typeof value === 'string'
+  writeText(writer, 3, isText ? value : '')
+  writeInteger(writer, 2, isText ? 0 : Number(value) | 0)
+  writeInteger(writer, 1, Number(isText))
 }
 
-function writeSchemaChoice(writer: Writer, number: number, kind: ScalarKind, value: unknown): void {
-  writeDelimited(writer, number, () => {
-    const isSchema = isObject(value)
-    if (kind === 'schemaOrBool') {
-      tag(writer, 1, wireVarint).bool(isSchema || value === true)
-      if (isSchema) writeValue(writer, 2, schemaType, value)
-    } else if (isSchema) writeValue(writer, 1, schemaType, value)
-    else if (isArray(value)) {
-      for (const item of value) {
-        writeValue(writer, 2, kind === 'schemaOrArray' ? schemaType : { kind: 'string' }, item)
-      }
-    }
-  })
+function writeSchemaChoice(writer: ProtoWriter, kind: ScalarKind, value: unknown): void {
+  const isSchema = isObject(value)
+  if (kind === 'schemaOrBool') {
+    writeValue(writer, 2, schemaType, value)
+    writeInteger(writer, 1, Number(isSchema || value === true))
+  } else if (isSchema) writeValue(writer, 1, schemaType, value)
+  else writeItems(writer, 2, kind === 'schemaOrArray' ? schemaType : { kind: 'string' }, value)
 }
 
-function writeScalar(writer: Writer, number: number, kind: ScalarKind, value: unknown): void {
+function writeScalar(writer: ProtoWriter, number: number, kind: ScalarKind, value: unknown): void {
   switch (kind) {
     case 'string':
-      tag(writer, number, wireBytes).string(String(value))
-      return
+      return writeText(writer, number, String(value))
     case 'bytes':
-      tag(writer, number, wireBytes).bytes(Buffer.from(String(value), 'base64'))
-      return
+      return writeDelimited(writer, number, () => writer.raw(Buffer.from(String(value), 'base64')))
     case 'int32':
-      tag(writer, number, wireVarint).int32(Number(value))
-      return
+      return writeInteger(writer, number, Number(value) | 0)
     case 'int64':
-      tag(writer, number, wireVarint).int64(toLong(value))
-      return
+      return writeInteger(writer, number, value)
     case 'double':
-      tag(writer, number, wire64).double(Number(value))
-      return
+      writer.double(Number(value))
+      return writeTag(writer, number, wire64)
     case 'boolean':
-      tag(writer, number, wireVarint).bool(value === true)
-      return
+      return writeInteger(writer, number, Number(value === true))
     case 'quantity':
-      writeDelimited(writer, number, () => tag(writer, 1, wireBytes).string(String(value)))
-      return
+      return writeDelimited(writer, number, () => writeText(writer, 1, String(value)))
     case 'time':
     case 'microTime':
-      writeTime(writer, number, String(value))
-      return
+      return writeDelimited(writer, number, () => writeTime(writer, String(value)))
     case 'intOrString':
-      writeIntOrString(writer, number, value)
-      return
+      return writeDelimited(writer, number, () => writeIntOrString(writer, value))
     case 'raw':
     case 'fields':
     case 'json':
-      writeDelimited(writer, number, () => tag(writer, 1, wireBytes).string(stringifyJson(value)))
-      return
+      return writeDelimited(writer, number, () => writeText(writer, 1, stringifyJson(value)))
     case 'schemaOrArray':
     case 'schemaOrBool':
     case 'schemaOrStrings':
-      writeSchemaChoice(writer, number, kind, value)
-      return
+      return writeDelimited(writer, number, () => writeSchemaChoice(writer, kind, value))
     case 'any':
       return
   }
 }
 
-function writeValue(writer: Writer, number: number, type: TypeSchema, value: unknown): void {
+function writeValue(writer: ProtoWriter, number: number, type: TypeSchema, value: unknown): void {
   switch (type.kind) {
     case 'struct':
       if (isObject(value)) {
@@ -418,10 +410,7 @@ function writeValue(writer: Writer, number: number, type: TypeSchema, value: unk
       }
       return
     case 'list':
-      writeDelimited(writer, number, () => {
-        for (const item of isArray(value) ? value : []) writeValue(writer, 1, type.item, item)
-      })
-      return
+      return writeDelimited(writer, number, () => writeItems(writer, 1, type.item, value))
     case 'map':
       return
     default:
@@ -429,26 +418,20 @@ function writeValue(writer: Writer, number: number, type: TypeSchema, value: unk
   }
 }
 
-function writeMap(
-  writer: Writer,
-  number: number,
-  type: TypeSchema,
-  map: { readonly [key: string]: unknown },
-): void {
-  for (const key of Object.keys(map).sort()) {
-    writeDelimited(writer, number, () => {
-      tag(writer, 1, wireBytes).string(key)
-      writeValue(writer, 2, type, map[key])
-    })
-  }
+function writeItems(writer: ProtoWriter, number: number, type: TypeSchema, list: unknown): void {
+  for (const item of isArray(list) ? list.toReversed() : []) writeValue(writer, number, type, item)
 }
 
-function writeField(writer: Writer, number: number, type: TypeSchema, value: unknown): void {
-  if (type.kind === 'list') {
-    for (const item of isArray(value) ? value : []) writeValue(writer, number, type.item, item)
-  } else if (type.kind === 'map') {
-    if (isObject(value)) writeMap(writer, number, type.value, value)
-  } else writeValue(writer, number, type, value)
+function writeField(writer: ProtoWriter, number: number, type: TypeSchema, value: unknown): void {
+  if (type.kind === 'list') return writeItems(writer, number, type.item, value)
+  if (type.kind !== 'map') return writeValue(writer, number, type, value)
+  if (!isObject(value)) return
+  for (const key of Object.keys(value).sort().reverse()) {
+    writeDelimited(writer, number, () => {
+      writeValue(writer, 2, type.value, value[key])
+      writeText(writer, 1, key)
+    })
+  }
 }
 
 function hasAnyField(layout: Layout, object: { readonly [key: string]: unknown }): boolean {
@@ -458,13 +441,17 @@ function hasAnyField(layout: Layout, object: { readonly [key: string]: unknown }
   )
 }
 
-function writeMessage(writer: Writer, layout: Layout, object: { readonly [key: string]: unknown }): void {
+function writeMessage(
+  writer: ProtoWriter,
+  layout: Layout,
+  object: { readonly [key: string]: unknown },
+): void {
+  for (const { number, layout: inner } of layout.embedded) {
+    if (hasAnyField(inner, object)) writeDelimited(writer, number, () => writeMessage(writer, inner, object))
+  }
   for (const [number, field] of layout.fields) {
     const value = object[field.name]
     if (value !== undefined && value !== null) writeField(writer, number, field.type, value)
-  }
-  for (const { number, layout: inner } of layout.embedded) {
-    if (hasAnyField(inner, object)) writeDelimited(writer, number, () => writeMessage(writer, inner, object))
   }
 }
 
@@ -473,14 +460,15 @@ export function encodeMessage(
   object: { readonly [key: string]: unknown },
   definition: Definition,
 ): Uint8Array {
-  const writer = protobuf.Writer.create()
+  const writer = new ProtoWriter(slabBytes)
   writeMessage(writer, layoutOf(definition), object)
-  return writer.finish()
+  // The watch cache keeps the result, which must not hold on to a half-empty slab.
+  return Buffer.from(writer.finish())
 }
 
 // ---- the envelope
 
-const magic = [0x6b, 0x38, 0x73, 0x00]
+const magic = Uint8Array.of(0x6b, 0x38, 0x73, 0x00)
 
 /** `runtime.Unknown`: raw bytes and their type. */
 export interface Envelope {
@@ -506,24 +494,24 @@ export function openEnvelope(bytes: Uint8Array): Envelope {
   let raw: Uint8Array = new Uint8Array(0)
   let contentType = ''
   try {
-    const reader = protobuf.Reader.create(bytes.subarray(magic.length))
+    const reader = new ProtoReader(bytes.subarray(magic.length))
     eachField(reader, (number) => {
       if (number === 1) {
         readDelimited(reader, (inner) =>
           eachField(inner, (innerNumber) => {
-            if (innerNumber === 1) apiVersion = inner.string()
-            else if (innerNumber === 2) kind = inner.string()
+            if (innerNumber === 1) apiVersion = inner.text()
+            else if (innerNumber === 2) kind = inner.text()
             else return false
             return true
           }),
         )
       } else if (number === 2) raw = reader.bytes()
-      else if (number === 4) contentType = reader.string()
+      else if (number === 4) contentType = reader.text()
       else return false
       return true
     })
   } catch (error) {
-    throw new ProtobufError(`proto: ${error instanceof Error ? error.message : String(error)}`)
+    throw malformed(error)
   }
   return { apiVersion, kind, raw, contentType }
 }
@@ -536,18 +524,19 @@ export function sealEnvelope(
   { apiVersion, kind, raw }: Omit<Envelope, 'contentType'>,
   items: readonly Uint8Array[] = [],
 ): Uint8Array {
-  const writer = protobuf.Writer.create()
-  // A varint below 128 encodes as a single identical byte.
-  for (const byte of magic) writer.uint32(byte)
-  writeDelimited(writer, 1, () => {
-    tag(writer, 1, wireBytes).string(apiVersion)
-    tag(writer, 2, wireBytes).string(kind)
-  })
+  const writer = new ProtoWriter(0)
+  // At most six bytes precede each item.
+  writer.reserve(items.reduce((sum, { length }) => sum + length + 6, raw.length))
+  writeText(writer, 4, '')
+  writeText(writer, 3, '')
   writeDelimited(writer, 2, () => {
+    for (const item of items.toReversed()) writeDelimited(writer, itemsNumber, () => writer.raw(item))
     writer.raw(raw)
-    for (const item of items) tag(writer, itemsNumber, wireBytes).bytes(item)
   })
-  tag(writer, 3, wireBytes).string('')
-  tag(writer, 4, wireBytes).string('')
+  writeDelimited(writer, 1, () => {
+    writeText(writer, 2, kind)
+    writeText(writer, 1, apiVersion)
+  })
+  writer.raw(magic)
   return writer.finish()
 }

@@ -4,11 +4,10 @@
  * and each path's PATCH operation, which clients check for `fieldValidation` and `dryRun`.
  * Source: google/gnostic openapiv2/OpenAPIv2.proto (field numbers).
  */
-import protobuf from 'protobufjs/minimal.js'
 import { stringifyJson } from '../../api/meta/json-text.ts'
 import { isArray, isObject } from '../../api/meta/json.ts'
+import { ProtoWriter } from '../../platform/protobuf/writer.ts'
 
-type Writer = protobuf.Writer
 type Json = Readonly<Record<string, unknown>>
 
 /** The encoded subset of a v2 document. Fragments have no `info`. */
@@ -42,7 +41,7 @@ const fields = {
 } as const
 
 export function encodeDocument(document: DocumentV2): Uint8Array {
-  const writer = protobuf.Writer.create()
+  const writer = new ProtoWriter(65_536)
   const { info } = document
   if (info) {
     text(writer, fields.document.swagger, '2.0')
@@ -52,23 +51,27 @@ export function encodeDocument(document: DocumentV2): Uint8Array {
     })
   }
   message(writer, fields.document.paths, (inner) => {
-    for (const [path, item] of Object.entries(document.paths)) writePath(inner, path, item)
+    for (const [path, item] of Object.entries(document.paths).reverse()) writePath(inner, path, item)
   })
   message(writer, fields.document.definitions, (inner) => writeNamedSchemas(inner, document.definitions))
   return writer.finish()
 }
 
-function message(writer: Writer, field: number, write: (inner: Writer) => void): void {
-  writer.uint32((field << 3) | 2).fork()
+/** The writer works backwards. That only matters for repeated fields, which are written last item first. */
+function message(writer: ProtoWriter, field: number, write: (inner: ProtoWriter) => void): void {
+  const before = writer.length
   write(writer)
-  writer.ldelim()
+  writer.varint(writer.length - before)
+  writer.varint((field << 3) | 2)
 }
 
-function text(writer: Writer, field: number, value: unknown): void {
-  if (typeof value === 'string') writer.uint32((field << 3) | 2).string(value)
+function text(writer: ProtoWriter, field: number, value: unknown): void {
+  if (typeof value !== 'string') return
+  writer.text(value)
+  writer.varint((field << 3) | 2)
 }
 
-function writePath(writer: Writer, path: string, item: unknown): void {
+function writePath(writer: ProtoWriter, path: string, item: unknown): void {
   const patch = isObject(item) ? item['patch'] : undefined
   if (!isObject(patch)) return
   message(writer, fields.paths.path, (named) => {
@@ -79,17 +82,17 @@ function writePath(writer: Writer, path: string, item: unknown): void {
   })
 }
 
-function writeOperation(writer: Writer, operation: { readonly [key: string]: unknown }): void {
+function writeOperation(writer: ProtoWriter, operation: { readonly [key: string]: unknown }): void {
   text(writer, fields.operation.operationId, operation['operationId'])
   const parameters = operation['parameters']
-  for (const parameter of isArray(parameters) ? parameters : []) {
+  for (const parameter of isArray(parameters) ? parameters.toReversed() : []) {
     if (isObject(parameter)) writeQueryParameter(writer, parameter)
   }
   writeExtensions(writer, fields.operation.extension, operation)
 }
 
 /** ParametersItem.parameter → Parameter.non_body_parameter → query_parameter_sub_schema. */
-function writeQueryParameter(writer: Writer, parameter: { readonly [key: string]: unknown }): void {
+function writeQueryParameter(writer: ProtoWriter, parameter: { readonly [key: string]: unknown }): void {
   message(writer, fields.operation.parameters, (item) =>
     message(item, 1, (inner) =>
       message(inner, 2, (nonBody) =>
@@ -103,8 +106,8 @@ function writeQueryParameter(writer: Writer, parameter: { readonly [key: string]
   )
 }
 
-function writeNamedSchemas(writer: Writer, schemas: { readonly [name: string]: unknown }): void {
-  for (const [name, schema] of Object.entries(schemas)) {
+function writeNamedSchemas(writer: ProtoWriter, schemas: { readonly [name: string]: unknown }): void {
+  for (const [name, schema] of Object.entries(schemas).reverse()) {
     if (!isObject(schema)) continue
     message(writer, 1, (named) => {
       text(named, fields.named.name, name)
@@ -113,14 +116,14 @@ function writeNamedSchemas(writer: Writer, schemas: { readonly [name: string]: u
   }
 }
 
-function writeSchema(writer: Writer, schema: { readonly [key: string]: unknown }): void {
+function writeSchema(writer: ProtoWriter, schema: { readonly [key: string]: unknown }): void {
   const { schema: field } = fields
   text(writer, field.ref, schema['$ref'])
   text(writer, field.format, schema['format'])
   text(writer, field.description, schema['description'])
   if (schema['default'] !== undefined) writeAny(writer, field.default, schema['default'])
   const required = schema['required']
-  for (const name of isArray(required) ? required : []) text(writer, field.required, name)
+  for (const name of isArray(required) ? required.toReversed() : []) text(writer, field.required, name)
   const additional = schema['additionalProperties']
   if (isObject(additional))
     message(writer, field.additionalProperties, (item) =>
@@ -136,8 +139,12 @@ function writeSchema(writer: Writer, schema: { readonly [key: string]: unknown }
 }
 
 /** Writes `x-…` extensions as NamedAny. The values must be YAML, and JSON is valid YAML. */
-function writeExtensions(writer: Writer, field: number, object: { readonly [key: string]: unknown }): void {
-  for (const [name, value] of Object.entries(object)) {
+function writeExtensions(
+  writer: ProtoWriter,
+  field: number,
+  object: { readonly [key: string]: unknown },
+): void {
+  for (const [name, value] of Object.entries(object).reverse()) {
     if (!name.startsWith('x-')) continue
     message(writer, field, (named) => {
       text(named, fields.named.name, name)
@@ -146,6 +153,6 @@ function writeExtensions(writer: Writer, field: number, object: { readonly [key:
   }
 }
 
-function writeAny(writer: Writer, field: number, value: unknown): void {
+function writeAny(writer: ProtoWriter, field: number, value: unknown): void {
   message(writer, field, (any) => text(any, 2, `${stringifyJson(value)}\n`))
 }

@@ -99,7 +99,8 @@ export class ProtoReader {
   }
 
   int32(): number {
-    return this.int() | 0
+    const value = this.uint()
+    return value < two28 ? value : this.#low | 0
   }
 
   uint32(): number {
@@ -115,6 +116,17 @@ export class ProtoReader {
   id(): string {
     this.#varint64()
     return hex8(this.#high) + hex8(this.#low)
+  }
+
+  /** An exact int64. */
+  big(): bigint {
+    this.#varint64()
+    return (BigInt(this.#high | 0) << 32n) | BigInt(this.#low)
+  }
+
+  double(): number {
+    this.#pass(8)
+    return new DataView(this.#bytes.buffer, this.#bytes.byteOffset).getFloat64(this.#at - 8, true)
   }
 
   #length(): number {

@@ -121,6 +121,12 @@ export class ProtoWriter {
     this.varint64(Number.parseInt(hex.slice(0, 8), 16), Number.parseInt(hex.slice(8), 16))
   }
 
+  double(value: number): void {
+    this.reserve(8)
+    this.#at -= 8
+    this.#slab.writeDoubleLE(value, this.#at)
+  }
+
   /** Writes bytes without a length prefix. */
   raw(bytes: Uint8Array): void {
     this.reserve(bytes.length)
