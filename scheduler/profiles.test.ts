@@ -2,11 +2,11 @@ import t from 'tap'
 import { selectorFromLabels } from '../api/meta/selector.ts'
 import { type Explanation, explanationReason, recordedExplanation } from './explanation.ts'
 import { configuredCluster } from './testing/configured-cluster.ts'
-import type { FakeCluster } from './testing/fake-cluster.ts'
+import type { CoreCluster } from './testing/core-cluster.ts'
 import { nodeOf, podOf, type PodShape } from './testing/objects.ts'
 
 /** Schedules the pod and returns the recorded explanation. */
-async function decide(cluster: FakeCluster, shape: PodShape): Promise<Explanation | undefined> {
+async function decide(cluster: CoreCluster, shape: PodShape): Promise<Explanation | undefined> {
   cluster.setPod(podOf(shape))
   await cluster.runUntilIdle()
   const found = cluster.events.findLast(
@@ -19,7 +19,7 @@ function withArgs(plugin: string, args: string): string {
   return `profiles: [{pluginConfig: [{name: ${plugin}, args: {${args}}}]}]`
 }
 
-function addBusyAndIdleNode(cluster: FakeCluster): void {
+function addBusyAndIdleNode(cluster: CoreCluster): void {
   for (const name of ['busy', 'idle']) cluster.setNode(nodeOf({ name }))
   cluster.setPod(podOf({ name: 'old', nodeName: 'busy', cpu: '2', memory: '4Gi' }))
 }

@@ -4,18 +4,13 @@ import { labelSelectorFrom } from '../api/meta/selector.ts'
 import { SimWorld } from '../platform/sim/index.ts'
 import { runs } from '../platform/testing/runs.ts'
 import { podAmounts } from './cache/amounts.ts'
-import { type FakeBindResult, FakeCluster } from './testing/fake-cluster.ts'
+import { type BindResult, CoreCluster } from './testing/core-cluster.ts'
 import { bindingsMax } from './scheduler-core.ts'
 import { nodeOf, podOf } from './testing/objects.ts'
 
-function clusterIn(world: SimWorld): FakeCluster {
-  const { platform } = world.startProcess({ name: 's1', machine: world.machine('s1') })
-  return new FakeCluster({ platform, run: (durationMs) => world.run(durationMs) })
-}
-
-async function withCluster(seed: bigint, work: (cluster: FakeCluster) => Promise<void>): Promise<void> {
+async function withCluster(seed: bigint, work: (cluster: CoreCluster) => Promise<void>): Promise<void> {
   const world = new SimWorld(seed)
-  const cluster = clusterIn(world)
+  const cluster = new CoreCluster(world)
   try {
     await work(cluster)
   } finally {
@@ -219,14 +214,14 @@ const podPlan = fc.record({
   priority: fc.constantFrom(0, 0, 0, 10),
 })
 const bindResults = fc.array(
-  fc.constantFrom<FakeBindResult[]>('ok', 'ok', 'refused', 'lost before', 'lost after'),
+  fc.constantFrom<BindResult[]>('ok', 'ok', 'refused', 'lost before', 'lost after'),
   {
     maxLength: 30,
   },
 )
 const smallPod = { cpu: 1, atMs: 0, livesMs: undefined, priority: 0 } as const
 /** The fourth pod's binding fails often enough for 45 s of total backoff. */
-const sevenRefusals: FakeBindResult[] = ['ok', 'ok', 'ok', ...Array<FakeBindResult>(7).fill('refused')]
+const sevenRefusals: BindResult[] = ['ok', 'ok', 'ok', ...Array<BindResult>(7).fill('refused')]
 
 void t.test(
   'under any failures, no node is overcommitted, no pod is bound twice, and every pod that fits is bound',
@@ -238,7 +233,7 @@ void t.test(
       fc.bigInt({ min: 0n, max: 1n << 32n }),
       async (plans, planned, informerDelayMs, seed) => {
         const world = new SimWorld(seed)
-        const cluster = clusterIn(world)
+        const cluster = new CoreCluster(world)
         cluster.informerDelayMs = informerDelayMs
         const left = [...planned]
         cluster.outcomeOf = () => left.shift() ?? 'ok'
@@ -274,7 +269,7 @@ void t.test(
   },
 )
 
-function usedMilliCpu(cluster: FakeCluster): ReadonlyMap<string, number> {
+function usedMilliCpu(cluster: CoreCluster): ReadonlyMap<string, number> {
   const used = new Map([
     ['n1', 0],
     ['n2', 0],
@@ -287,14 +282,14 @@ function usedMilliCpu(cluster: FakeCluster): ReadonlyMap<string, number> {
   return used
 }
 
-function assertNotOvercommitted(cluster: FakeCluster): void {
+function assertNotOvercommitted(cluster: CoreCluster): void {
   for (const [nodeName, milliCpu] of usedMilliCpu(cluster)) {
     if (milliCpu > 10_000) throw new Error(`${nodeName} is overcommitted: ${milliCpu} of 10000`)
   }
 }
 
 /** Asserts that no pending pod fits, even with preemption. */
-function assertNothingFits(cluster: FakeCluster): void {
+function assertNothingFits(cluster: CoreCluster): void {
   for (const pod of cluster.pods()) {
     if (pod.spec?.nodeName) continue
     const wanted = podAmounts(pod).milliCpu

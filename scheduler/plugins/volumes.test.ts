@@ -1,4 +1,6 @@
 import t from 'tap'
+import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.ts'
+import { persistentVolumes } from '../../api/core/persistent-volume.ts'
 import {
   bindCompletedAnnotation,
   claimBoundTo,
@@ -7,16 +9,17 @@ import {
   withAnnotation,
 } from '../../api/core/volume-binding.ts'
 import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../api/persisted.ts'
+import { csiNodes } from '../../api/storage/csi-node.ts'
+import { storageClasses } from '../../api/storage/storage-class.ts'
 import { persistedMeta } from '../../api/testing/persisted-meta.ts'
 import type { PersistentVolumeSpec } from '../../api/types.ts'
 import { SimWorld } from '../../platform/sim/index.ts'
-import { FakeCluster } from '../testing/fake-cluster.ts'
+import { CoreCluster } from '../testing/core-cluster.ts'
 import { nodeOf, podOf } from '../testing/objects.ts'
 
-async function withCluster(nodes: number, work: (cluster: FakeCluster) => Promise<void>): Promise<void> {
+async function withCluster(nodes: number, work: (cluster: CoreCluster) => Promise<void>): Promise<void> {
   const world = new SimWorld(1n)
-  const { platform } = world.startProcess({ name: 's1', machine: world.machine('s1') })
-  const cluster = new FakeCluster({ platform, run: (durationMs) => world.run(durationMs) })
+  const cluster = new CoreCluster(world)
   for (let index = 1; index <= nodes; index += 1)
     cluster.setNode(nodeOf({ name: `n${index}`, labels: { 'topology.kubernetes.io/zone': `z${index}` } }))
   try {
@@ -64,7 +67,12 @@ function volumeOf(
     apiVersion: 'v1',
     kind: 'PersistentVolume',
     metadata: persistedMeta({ name, resourceVersion: '', labels }),
-    spec: { capacity: { storage: '1Gi' }, accessModes: ['ReadWriteOnce'], ...spec },
+    spec: {
+      capacity: { storage: '1Gi' },
+      accessModes: ['ReadWriteOnce'],
+      csi: { driver: 'a.example', volumeHandle: name },
+      ...spec,
+    },
     status: { phase: 'Available' },
   }
 }
@@ -80,27 +88,26 @@ function classOf(name: string, provisioner: string): StorageClass {
 }
 
 /** A claim and its volume, both bound. */
-function putBound(cluster: FakeCluster, claim: PersistentVolumeClaim, volume: PersistentVolume): void {
-  cluster.put(cluster.storage.volumes, volumeBoundTo(volume, claim))
-  cluster.put(cluster.storage.claims, claimBoundTo(claim, volume))
+function putBound(cluster: CoreCluster, claim: PersistentVolumeClaim, volume: PersistentVolume): void {
+  cluster.api.set(persistentVolumes, volumeBoundTo(volume, claim))
+  cluster.api.set(persistentVolumeClaims, claimBoundTo(claim, volume))
 }
 
 void t.test(
   'a pod reports a missing, lost or unbound claim, and is scheduled once it is bound',
   async (t) => {
     await withCluster(1, async (cluster) => {
-      const { claims } = cluster.storage
       cluster.setPod(using('web', 'data'))
       await cluster.run(20)
       t.match(
         cluster.messagesOf('web').at(-1),
         /^0\/1 nodes are available: persistentvolumeclaim "data" not found\./,
       )
-      cluster.put(claims, claimOf('data'))
+      cluster.api.set(persistentVolumeClaims, claimOf('data'))
       await cluster.run(2000)
       t.match(cluster.messagesOf('web').at(-1), /pod has unbound immediate PersistentVolumeClaims/)
       const lost = { ...claimOf('data', { volumeName: 'v' }), status: { phase: 'Lost' } }
-      cluster.put(claims, lost)
+      cluster.api.set(persistentVolumeClaims, lost)
       await cluster.run(5000)
       t.match(cluster.messagesOf('web').at(-1), /"data" bound to non-existent persistentvolume "v"/)
       t.equal(cluster.nodeOf('web'), undefined)
@@ -131,12 +138,12 @@ void t.test('a pod is scheduled to the node or zone that can access its bound vo
 
 void t.test('consecutive pods get different volumes, and are bound after their volumes', async (t) => {
   await withCluster(2, async (cluster) => {
-    const { claims, volumes, classes } = cluster.storage
-    cluster.put(classes, classOf('local', 'kubernetes.io/no-provisioner'))
+    const { claims, volumes } = cluster.storage
+    cluster.api.set(storageClasses, classOf('local', 'kubernetes.io/no-provisioner'))
     const spec = { storageClassName: 'local' }
-    for (const name of ['a', 'b', 'c']) cluster.put(claims, claimOf(name, spec))
-    cluster.put(volumes, volumeOf('v1', { ...spec, ...onNode('n1') }))
-    cluster.put(volumes, volumeOf('v2', { ...spec, ...onNode('n2') }))
+    for (const name of ['a', 'b', 'c']) cluster.api.set(persistentVolumeClaims, claimOf(name, spec))
+    cluster.api.set(persistentVolumes, volumeOf('v1', { ...spec, ...onNode('n1') }))
+    cluster.api.set(persistentVolumes, volumeOf('v2', { ...spec, ...onNode('n2') }))
     for (const name of ['a', 'b', 'c']) cluster.setPod(using(name, name))
     await cluster.run(50)
     const holders = volumes.list().map((volume) => volume.spec?.claimRef?.name)
@@ -146,7 +153,7 @@ void t.test('consecutive pods get different volumes, and are bound after their v
     t.match(cluster.messagesOf(left).at(-1), /node\(s\) didn't find available persistent volumes to bind/)
     for (const volume of volumes.list()) {
       const claim = claims.get('default', volume.spec?.claimRef?.name ?? '')
-      if (claim) cluster.put(claims, claimBoundTo(claim, volume))
+      if (claim) cluster.api.set(persistentVolumeClaims, claimBoundTo(claim, volume))
     }
     await cluster.run(1000)
     t.same(
@@ -158,14 +165,15 @@ void t.test('consecutive pods get different volumes, and are bound after their v
 
 void t.test('a volume is provisioned for the selected node, and a failure causes rescheduling', async (t) => {
   await withCluster(1, async (cluster) => {
-    const { claims, classes } = cluster.storage
-    cluster.put(classes, classOf('made', 'example.com/disks'))
-    cluster.put(claims, claimOf('data', { storageClassName: 'made' }))
+    const { claims } = cluster.storage
+    cluster.api.set(storageClasses, classOf('made', 'example.com/disks'))
+    cluster.api.set(persistentVolumeClaims, claimOf('data', { storageClassName: 'made' }))
     cluster.setPod(using('web', 'data'))
     await cluster.run(50)
     const chosen = claims.get('default', 'data')
     t.equal(chosen?.metadata.annotations?.[selectedNodeAnnotation], 'n1')
-    if (chosen) cluster.put(claims, withAnnotation(chosen, selectedNodeAnnotation, undefined))
+    if (chosen)
+      cluster.api.set(persistentVolumeClaims, withAnnotation(chosen, selectedNodeAnnotation, undefined))
     await cluster.run(1500)
     t.match(cluster.messagesOf('web').at(-1), /provisioning failed for PVC "data"/)
     await cluster.run(3000)
@@ -179,11 +187,10 @@ void t.test('a volume is provisioned for the selected node, and a failure causes
 
 void t.test('hundreds of pods that wait for provisioning do not block other pods', async (t) => {
   await withCluster(1, async (cluster) => {
-    const { claims, classes } = cluster.storage
     cluster.setNode(nodeOf({ name: 'big', cpu: '1000', memory: '1000Gi', pods: 1000 }))
-    cluster.put(classes, classOf('made', 'example.com/absent'))
+    cluster.api.set(storageClasses, classOf('made', 'example.com/absent'))
     for (let index = 0; index < 300; index += 1) {
-      cluster.put(claims, claimOf(`c${index}`, { storageClassName: 'made' }))
+      cluster.api.set(persistentVolumeClaims, claimOf(`c${index}`, { storageClassName: 'made' }))
       cluster.setPod(using(`p${index}`, `c${index}`))
     }
     await cluster.run(500)
@@ -213,7 +220,7 @@ void t.test('only one pod can use a ReadWriteOncePod claim', async (t) => {
 void t.test('the CSI volume limit is enforced, counting shared volumes once', async (t) => {
   await withCluster(1, async (cluster) => {
     const driver = 'csi.example.com'
-    cluster.put(cluster.storage.csiNodes, {
+    cluster.api.set(csiNodes, {
       apiVersion: 'storage.k8s.io/v1',
       kind: 'CSINode',
       metadata: persistedMeta({ name: 'n1' }),
@@ -236,13 +243,13 @@ void t.test('the CSI volume limit is enforced, counting shared volumes once', as
 void t.test('a claim counts as bound only when the claim itself records the binding', async (t) => {
   await withCluster(1, async (cluster) => {
     const half = claimOf('data', { volumeName: 'v' })
-    cluster.put(cluster.storage.volumes, volumeOf('v', {}))
-    cluster.put(cluster.storage.claims, half)
+    cluster.api.set(persistentVolumes, volumeOf('v', {}))
+    cluster.api.set(persistentVolumeClaims, half)
     cluster.setPod(using('web', 'data'))
     await cluster.run(20)
     t.equal(cluster.nodeOf('web'), undefined)
     const known = cluster.storage.claims.get('default', 'data')
-    if (known) cluster.put(cluster.storage.claims, withAnnotation(known, bindCompletedAnnotation, 'yes'))
+    if (known) cluster.api.set(persistentVolumeClaims, withAnnotation(known, bindCompletedAnnotation, 'yes'))
     await cluster.run(5000)
     t.equal(cluster.nodeOf('web'), 'n1')
   })
@@ -251,16 +258,16 @@ void t.test('a claim counts as bound only when the claim itself records the bind
 for (const loss of ['deleted', 'released']) {
   void t.test(`a pod gets another volume if the reserved one is ${loss} before it is bound`, async (t) => {
     await withCluster(1, async (cluster) => {
-      const { claims, volumes, classes } = cluster.storage
+      const { volumes } = cluster.storage
       const spec = { storageClassName: 'local' }
-      cluster.put(classes, classOf('local', 'kubernetes.io/no-provisioner'))
-      cluster.put(claims, claimOf('data', spec))
-      cluster.put(volumes, volumeOf('v1', spec))
+      cluster.api.set(storageClasses, classOf('local', 'kubernetes.io/no-provisioner'))
+      cluster.api.set(persistentVolumeClaims, claimOf('data', spec))
+      cluster.api.set(persistentVolumes, volumeOf('v1', spec))
       cluster.setPod(using('web', 'data'))
       await cluster.run(50)
       if (loss === 'deleted') volumes.apply({ type: 'DELETED', object: volumeOf('v1', spec) })
-      else cluster.put(volumes, volumeOf('v1', { storageClassName: 'other' }))
-      cluster.put(volumes, volumeOf('v2', spec))
+      else cluster.api.set(persistentVolumes, volumeOf('v1', { storageClassName: 'other' }))
+      cluster.api.set(persistentVolumes, volumeOf('v2', spec))
       await cluster.run(15_000)
       t.equal(volumes.get(undefined, 'v2')?.spec?.claimRef?.name, 'data')
     })

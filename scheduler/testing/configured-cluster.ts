@@ -1,8 +1,8 @@
-/** A `FakeCluster` whose scheduler has read a configuration file. */
+/** A `CoreCluster` whose scheduler has read a configuration file. */
 import type { Test } from 'tap'
 import { SimWorld } from '../../platform/sim/index.ts'
 import { parseConfiguration, type SchedulerConfiguration } from '../configuration/configuration-file.ts'
-import { FakeCluster } from './fake-cluster.ts'
+import { CoreCluster } from './core-cluster.ts'
 
 /** `body` is YAML without `apiVersion` and `kind`. Reading a referenced file returns its path. */
 export function configurationOf(body: string): SchedulerConfiguration {
@@ -11,13 +11,8 @@ export function configurationOf(body: string): SchedulerConfiguration {
 }
 
 /** The cluster ends with the test, which fails if the scheduler has crashed. */
-export function configuredCluster(t: Test, body: string, world: SimWorld = new SimWorld(1n)): FakeCluster {
-  const { platform } = world.startProcess({ name: 's1', machine: world.machine('s1') })
-  const cluster = new FakeCluster({
-    platform,
-    run: (durationMs) => world.run(durationMs),
-    settings: configurationOf(body).settings,
-  })
+export function configuredCluster(t: Test, body: string, world: SimWorld = new SimWorld(1n)): CoreCluster {
+  const cluster = new CoreCluster(world, configurationOf(body).settings)
   t.teardown(async () => {
     await cluster.close()
     if (world.violations.length > 0) throw new Error(JSON.stringify(world.violations))

@@ -1,7 +1,15 @@
-/** Measures the scheduler's queue, cache and plugins in this process, against an in-memory API. */
+/** Measures the scheduler's queue, cache and plugins in this process. A binding only updates the cache. */
 import { selectorFromLabels } from '../../../api/meta/selector.ts'
+import type { Node, Pod } from '../../../api/persisted.ts'
+import { Cache } from '../../../client/index.ts'
 import { SimWorld } from '../../../platform/sim/index.ts'
-import { FakeCluster } from '../../../scheduler/testing/fake-cluster.ts'
+import { feedCore } from '../../../scheduler/cluster-events.ts'
+import { defaultSettings } from '../../../scheduler/configuration/plugin-selection.ts'
+import { createSchedulerApi } from '../../../scheduler/scheduler-api.ts'
+import { SchedulerCore } from '../../../scheduler/scheduler-core.ts'
+import { StorageView } from '../../../scheduler/storage-view.ts'
+import { emptyStorage } from '../../../scheduler/testing/empty-storage.ts'
+import { emptyClient } from '../../sim/controllers/model-client.ts'
 import { benchNode, benchPod, type Workload } from './workloads.ts'
 
 const runningPerNode = 10
@@ -15,23 +23,49 @@ export async function decisionMicroseconds(
   { nodes, pods }: { nodes: number; pods: number },
 ): Promise<number> {
   const world = new SimWorld(1n)
-  const { platform } = world.startProcess({ name: 's1', machine: world.machine('s1') })
-  const cluster = new FakeCluster({ platform, run: (durationMs) => world.run(durationMs) })
-  cluster.selectorOf = ({ labels }) => selectorFromLabels(labels)
+  const caches = { nodes: new Cache<Node>(), pods: new Cache<Pod>(), storage: emptyStorage() }
+  let boundCount = 0
+  const core = new SchedulerCore({
+    platform: world.startProcess({ name: 's1', machine: world.machine('s1') }).platform,
+    api: {
+      ...createSchedulerApi(emptyClient, () => {}),
+      bind: async ({ pod }, nodeName) => {
+        boundCount += 1
+        caches.pods.apply({
+          type: 'MODIFIED',
+          object: { ...pod, spec: { containers: [], ...pod.spec, nodeName } },
+        })
+      },
+      patchStatus: async () => {},
+    },
+    settings: defaultSettings(),
+    listers: {
+      disruptionBudgets: () => [],
+      defaultSelector: ({ labels }) => selectorFromLabels(labels),
+      namespaceLabels: () => ({}),
+      storage: new StorageView(caches.storage),
+    },
+    findPod: (namespace, name) => caches.pods.get(namespace, name),
+  })
+  feedCore(core, caches)
   const running = nodes * runningPerNode
   const present = running + nodes * (workload.waitingPerNode ?? 0)
-  for (let index = 0; index < nodes; index += 1) cluster.setNode(benchNode(index))
+  for (let index = 0; index < nodes; index += 1)
+    caches.nodes.apply({ type: 'ADDED', object: benchNode(index) })
   for (let index = 0; index < present; index += 1) {
     const place =
       index < running ? { nodeName: `node-${index % nodes}` } : { schedulingGates: [{ name: 'later' }] }
-    cluster.podCache.apply({ type: 'ADDED', object: benchPod(index, workload, place) })
+    caches.pods.apply({ type: 'ADDED', object: benchPod(index, workload, place) })
   }
+  const stop = new AbortController()
+  void core.run(stop.signal)
   const before = process.cpuUsage()
-  for (let index = 0; index < pods; index += 1) cluster.setPod(benchPod(present + index, workload))
-  await cluster.runUntilIdle()
+  for (let index = 0; index < pods; index += 1)
+    caches.pods.apply({ type: 'ADDED', object: benchPod(present + index, workload) })
+  while (core.queue.lengths.active + core.queue.lengths.inFlight > 0) await world.run(100)
   const { user, system } = process.cpuUsage(before)
-  await cluster.close()
-  if (cluster.bindings.length !== pods)
-    throw new Error(`${workload.name}: only ${cluster.bindings.length} of ${pods} pods fit ${nodes} nodes`)
+  stop.abort(new Error('the benchmark has ended'))
+  if (boundCount !== pods)
+    throw new Error(`${workload.name}: only ${boundCount} of ${pods} pods fit ${nodes} nodes`)
   return (user + system) / pods
 }
