@@ -14,7 +14,7 @@ import { pick, type Random, seededRandom } from '../../platform/random.ts'
 import { etcdMethods } from '../../store/etcd-protocol/methods.ts'
 import { startStoreMember } from '../../store/index.ts'
 import { StoreCluster } from '../processes/store-cluster.ts'
-import { hasEtcd } from '../processes/store-member.ts'
+import { hasEtcd } from '../processes/store-tools.ts'
 import { skip } from '../../platform/testing/skip.ts'
 
 t.setTimeout(300_000)

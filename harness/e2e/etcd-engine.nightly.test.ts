@@ -12,7 +12,7 @@ import { createCa, issueCertificate } from '../../platform/node/certificates.ts'
 import { storeClientConformance } from '../../store/client/conformance/store-client.conformance.ts'
 import { createEtcdClient } from '../../store/client/index.ts'
 import { StoreCluster, type StoreClusterOptions, type TlsFiles } from '../processes/store-cluster.ts'
-import { hasEtcd } from '../processes/store-member.ts'
+import { hasEtcd } from '../processes/store-tools.ts'
 import { E2eCluster } from './cluster.ts'
 import { skip } from '../../platform/testing/skip.ts'
 

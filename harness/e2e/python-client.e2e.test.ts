@@ -6,7 +6,8 @@ import { execFile, execFileSync } from 'node:child_process'
 import { tmpdir } from 'node:os'
 import t from 'tap'
 import { createNodePlatform } from '../../platform/node/platform.ts'
-import { StoreProcesses } from '../processes/store-processes.ts'
+import { StoreCluster } from '../processes/store-cluster.ts'
+import { untilCapable } from '../processes/store-tools.ts'
 import { skip } from '../../platform/testing/skip.ts'
 
 t.setTimeout(120_000)
@@ -60,7 +61,7 @@ try:
   raise AssertionError('the watch is not told of the compaction')
 except etcd3.exceptions.RevisionCompactedError as error: assert error.compacted_revision == now
 
-assert [m.name for m in c.members] == ['m1'] and c.status().leader.name == 'm1'
+assert [m.name for m in c.members] == ['s1'] and c.status().leader.name == 's1'
 with tempfile.TemporaryFile() as file:
   c.snapshot(file)
   assert file.tell() > 16384
@@ -79,16 +80,11 @@ function hasClient(): boolean {
 if (hasClient()) {
   void t.test("Python's etcd3 client works", async (t) => {
     const platform = createNodePlatform({ component: 'e2e', logLevel: 'silent' })
-    const store = new StoreProcesses(platform, `${tmpdir()}/skedia-e2e-python`)
+    const store = new StoreCluster({ dir: `${tmpdir()}/skedia-e2e-python`, basePort: port })
+    store.clear()
     t.teardown(() => store.close())
-    const { endpoint } = await store.start({
-      program: 'skedia',
-      name: 'm1',
-      dataDir: `${store.dir}/m1`,
-      clientPort: port,
-      peerPort: port + 1,
-    })
-    await store.untilCapable(endpoint)
+    await store.serve(0)
+    await untilCapable(platform, store.clientAddress(0))
     const output = await new Promise<string>((resolve) => {
       execFile(python, ['-c', program, `${port}`], { timeout: 90_000 }, (_error, stdout, stderr) => {
         resolve(`${stdout}${stderr}`)

@@ -6,8 +6,8 @@ import { sleep } from '../../platform/clock.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import * as auth from '../../store/etcd-protocol/auth.ts'
 import * as kv from '../../store/etcd-protocol/kv.ts'
-import { hasEtcd } from '../processes/store-member.ts'
-import { StoreProcesses } from '../processes/store-processes.ts'
+import { StoreCluster } from '../processes/store-cluster.ts'
+import { etcdctl, hasEtcd, untilCapable } from '../processes/store-tools.ts'
 import { skip } from '../../platform/testing/skip.ts'
 
 t.setTimeout(300_000)
@@ -24,23 +24,17 @@ function channelTo(port: number) {
 }
 
 void t.test('a JWT is accepted until it expires, then rejected as in etcd', async (t) => {
-  const store = new StoreProcesses(platform, `${tmpdir()}/skedia-e2e-jwt`)
+  const store = new StoreCluster({ dir: `${tmpdir()}/skedia-e2e-jwt`, basePort: 28_221 })
+  store.clear()
   t.teardown(() => store.close())
   const { privateKey, publicKey } = generateKeyPairSync('rsa', { modulusLength: 2048 })
   writeFileSync(`${store.dir}/priv.pem`, privateKey.export({ type: 'pkcs8', format: 'pem' }))
   writeFileSync(`${store.dir}/pub.pem`, publicKey.export({ type: 'spki', format: 'pem' }))
   const keys = `pub-key=${store.dir}/pub.pem,priv-key=${store.dir}/priv.pem`
-  const { endpoint } = await store.start({
-    program: 'skedia',
-    name: 'm1',
-    dataDir: `${store.dir}/m1`,
-    clientPort: 28_221,
-    peerPort: 28_222,
-    flags: [`--auth-token=jwt,sign-method=RS256,${keys},ttl=6s`],
-  })
+  await store.serve(0, { flags: [`--auth-token=jwt,sign-method=RS256,${keys},ttl=6s`] })
   const channel = channelTo(28_221)
   t.teardown(() => channel.close())
-  await store.untilCapable(endpoint)
+  await untilCapable(platform, store.clientAddress(0))
   const call = (path: string, message: Uint8Array, token?: string) =>
     channel.unary(`/etcdserverpb.${path}`, message, {
       timeoutMs: 10_000,
@@ -63,23 +57,18 @@ if (!hasEtcd()) {
   skip(t, 'needs etcdctl (Debian package etcd-client)')
 } else {
   void t.test('etcdctl manages users and roles, and permissions apply while auth is enabled', async (t) => {
-    const store = new StoreProcesses(platform, `${tmpdir()}/skedia-e2e-auth`)
+    const store = new StoreCluster({ dir: `${tmpdir()}/skedia-e2e-auth`, basePort: 28_231 })
+    store.clear()
     t.teardown(() => store.close())
-    const { endpoint } = await store.start({
-      program: 'skedia',
-      name: 'm1',
-      dataDir: `${store.dir}/m1`,
-      clientPort: 28_231,
-      peerPort: 28_232,
-    })
+    const endpoint = await store.serve(0)
     const says = async (args: string, expected: string | RegExp, user?: string) => {
       const flags = user === undefined ? [] : ['--user', user]
-      const { stdout, stderr } = await store.etcdctl(endpoint, ...flags, ...args.split(' '))
+      const { stdout, stderr } = await etcdctl(endpoint, ...flags, ...args.split(' '))
       t.match(`${stdout}${stderr}`, expected, args)
     }
     const root = 'root:rootpw'
     const joe = 'joe:joepw'
-    await store.untilCapable(endpoint)
+    await untilCapable(platform, store.clientAddress(0))
     await says('auth enable', 'root user does not exist')
     await says('user add root:rootpw', 'User root created')
     await says('user add root:again', 'user name already exists')

@@ -1,8 +1,8 @@
 import { tmpdir } from 'node:os'
 import t from 'tap'
 import { createNodePlatform } from '../../platform/node/platform.ts'
-import { hasEtcd } from '../processes/store-member.ts'
-import { StoreProcesses } from '../processes/store-processes.ts'
+import { StoreCluster } from '../processes/store-cluster.ts'
+import { etcdctl, etcdutl, hasEtcd, keysAt, skedia, untilCapable } from '../processes/store-tools.ts'
 import { skip } from '../../platform/testing/skip.ts'
 
 t.setTimeout(300_000)
@@ -11,10 +11,11 @@ const platform = createNodePlatform({ component: 'e2e', logLevel: 'silent' })
 const root = ['--user', 'root:rootpw']
 
 /** Writes keys with history, a lease and users, and compacts. */
-async function fill(store: StoreProcesses, endpoint: string): Promise<void> {
-  await store.untilCapable(endpoint)
+async function fill(store: StoreCluster): Promise<void> {
+  const endpoint = store.clientUrl(0)
+  await untilCapable(platform, store.clientAddress(0))
   const ctl = async (...args: string[]) => {
-    const ran = await store.etcdctl(endpoint, ...args)
+    const ran = await etcdctl(endpoint, ...args)
     if (ran.code !== 0) throw new Error(`etcdctl ${args.join(' ')}: ${ran.stderr}`)
     return ran.stdout
   }
@@ -36,105 +37,80 @@ if (!hasEtcd()) {
   skip(t, 'needs etcd (Debian packages etcd-server and etcd-client)')
 } else {
   void t.test("three members restored from etcd's snapshot serve the same keys and users", async (t) => {
-    const store = new StoreProcesses(platform, `${tmpdir()}/skedia-e2e-from-etcd`)
+    const store = new StoreCluster({ dir: `${tmpdir()}/skedia-e2e-from-etcd`, basePort: 28_201 })
+    store.clear()
     t.teardown(() => store.close())
-    const etcd = await store.start({
-      program: 'etcd',
-      name: 'default',
-      dataDir: `${store.dir}/etcd`,
-      clientPort: 28_201,
-      peerPort: 28_202,
-    })
-    await fill(store, etcd.endpoint)
+    const etcd = await store.serve(0, { program: 'etcd' })
+    await fill(store)
     const file = `${store.dir}/etcd.snap`
-    t.match(await store.etcdctl(etcd.endpoint, ...root, 'snapshot', 'save', file), { code: 0 })
-    const keys = await store.keys(etcd.endpoint, ...root)
+    t.match(await etcdctl(etcd, ...root, 'snapshot', 'save', file), { code: 0 })
+    const keys = await keysAt(etcd, ...root)
     const [ours, theirs] = await Promise.all([
-      store.skedia('snapshot', 'status', file),
-      store.etcdutl('snapshot', 'status', file),
+      skedia('snapshot', 'status', file),
+      etcdutl('snapshot', 'status', file),
     ])
     t.equal(ours.stdout, theirs.stdout)
-    await etcd.stop()
-    const members = ['m1', 'm2', 'm3'].map((name, index) => ({
-      program: 'skedia' as const,
-      name,
-      dataDir: `${store.dir}/${name}`,
-      clientPort: 28_203 + 2 * index,
-      peerPort: 28_204 + 2 * index,
-    }))
-    const initialCluster = members
-      .map(({ name, peerPort }) => `${name}=http://127.0.0.1:${peerPort}`)
-      .join(',')
-    for (const { name, dataDir } of members) {
-      const flags = [`--name=${name}`, `--data-dir=${dataDir}`, `--initial-cluster=${initialCluster}`]
-      t.match(await store.skedia('snapshot', 'restore', file, ...flags), { code: 0 })
+    await store.stop(0, 'SIGTERM')
+    const members = [1, 2, 3]
+    const initialCluster = members.map((index) => `s${index + 1}=${store.peerUrl(index)}`).join(',')
+    for (const index of members) {
+      const flags = [
+        `--name=s${index + 1}`,
+        `--data-dir=${store.dataDir(index)}`,
+        `--initial-cluster=${initialCluster}`,
+      ]
+      t.match(await skedia('snapshot', 'restore', file, ...flags, '--initial-cluster-token=skedia-e2e'), {
+        code: 0,
+      })
     }
-    const again = await store.skedia('snapshot', 'restore', file, `--data-dir=${store.dir}/m1`)
+    const again = await skedia('snapshot', 'restore', file, `--data-dir=${store.dataDir(1)}`)
     t.match(again, { code: 73, stderr: /is not empty/ })
-    const started = await Promise.all(members.map((member) => store.start({ ...member, initialCluster })))
-    const [first] = started
-    if (first === undefined) return
-    for (const { endpoint } of started) t.strictSame(await store.keys(endpoint, ...root), keys)
-    t.match(await store.etcdctl(first.endpoint, 'get', 'key1'), { stderr: /user name is empty/ })
-    t.match(await store.etcdctl(first.endpoint, '--user', 'joe:joepw', 'get', 'key1'), { code: 0 })
-    t.match(await store.etcdctl(first.endpoint, '--user', 'joe:joepw', 'put', 'key1', 'x'), {
+    const started = await Promise.all(members.map((index) => store.serve(index, { members })))
+    const first = store.clientUrl(1)
+    for (const endpoint of started) t.strictSame(await keysAt(endpoint, ...root), keys)
+    t.match(await etcdctl(first, 'get', 'key1'), { stderr: /user name is empty/ })
+    t.match(await etcdctl(first, '--user', 'joe:joepw', 'get', 'key1'), { code: 0 })
+    t.match(await etcdctl(first, '--user', 'joe:joepw', 'put', 'key1', 'x'), {
       stderr: /permission denied/,
     })
-    const old = await store.etcdctl(first.endpoint, ...root, 'get', 'key1', '--rev=15')
+    const old = await etcdctl(first, ...root, 'get', 'key1', '--rev=15')
     t.match(old.stderr, /required revision has been compacted/)
   })
 
   void t.test("an etcd restored from Skedia's snapshot serves the same keys and users", async (t) => {
-    const store = new StoreProcesses(platform, `${tmpdir()}/skedia-e2e-to-etcd`)
+    const store = new StoreCluster({ dir: `${tmpdir()}/skedia-e2e-to-etcd`, basePort: 28_211 })
+    store.clear()
     t.teardown(() => store.close())
-    const skedia = await store.start({
-      program: 'skedia',
-      name: 'm1',
-      dataDir: `${store.dir}/m1`,
-      clientPort: 28_211,
-      peerPort: 28_212,
-    })
-    await fill(store, skedia.endpoint)
+    const source = await store.serve(0)
+    await fill(store)
     const file = `${store.dir}/skedia.snap`
-    t.match(await store.etcdctl(skedia.endpoint, ...root, 'snapshot', 'save', file), { code: 0 })
-    const saved = await store.skedia(
-      'snapshot',
-      'save',
-      `${store.dir}/own.snap`,
-      `--endpoints=${skedia.endpoint}`,
-      ...root,
-    )
+    t.match(await etcdctl(source, ...root, 'snapshot', 'save', file), { code: 0 })
+    const saved = await skedia('snapshot', 'save', `${store.dir}/own.snap`, `--endpoints=${source}`, ...root)
     t.match(saved, { code: 0, stdout: /saved at/ })
-    const keys = await store.keys(skedia.endpoint, ...root)
-    await skedia.stop()
+    const keys = await keysAt(source, ...root)
+    await store.stop(0, 'SIGTERM')
     for (const each of [file, `${store.dir}/own.snap`]) {
-      const theirs = await store.etcdutl('snapshot', 'status', each)
+      const theirs = await etcdutl('snapshot', 'status', each)
       t.match(theirs, { code: 0 })
-      t.equal((await store.skedia('snapshot', 'status', each)).stdout, theirs.stdout)
+      t.equal((await skedia('snapshot', 'status', each)).stdout, theirs.stdout)
     }
-    const cluster = ['--name=e1', '--initial-cluster=e1=http://127.0.0.1:28214']
-    const restored = await store.etcdutl(
+    const cluster = ['--name=s2', '--initial-cluster=s2=http://127.0.0.1:28214']
+    const restored = await etcdutl(
       'snapshot',
       'restore',
       file,
-      `--data-dir=${store.dir}/e1`,
+      `--data-dir=${store.dataDir(1)}`,
       '--initial-advertise-peer-urls=http://127.0.0.1:28214',
       ...cluster,
     )
     t.match(restored, { code: 0 })
-    const etcd = await store.start({
-      program: 'etcd',
-      name: 'e1',
-      dataDir: `${store.dir}/e1`,
-      clientPort: 28_213,
-      peerPort: 28_214,
-    })
-    t.strictSame(await store.keys(etcd.endpoint, ...root), keys)
-    t.match(await store.etcdctl(etcd.endpoint, '--user', 'joe:joepw', 'get', 'key1'), { code: 0 })
-    t.match(await store.etcdctl(etcd.endpoint, '--user', 'joe:joepw', 'get', 'large'), {
+    const etcd = await store.serve(1, { program: 'etcd' })
+    t.strictSame(await keysAt(etcd, ...root), keys)
+    t.match(await etcdctl(etcd, '--user', 'joe:joepw', 'get', 'key1'), { code: 0 })
+    t.match(await etcdctl(etcd, '--user', 'joe:joepw', 'get', 'large'), {
       stderr: /permission denied/,
     })
-    t.match(await store.etcdctl(etcd.endpoint, ...root, 'put', 'new', 'x'), { code: 0 })
-    t.match(await store.etcdctl(etcd.endpoint, ...root, 'defrag'), { code: 0 })
+    t.match(await etcdctl(etcd, ...root, 'put', 'new', 'x'), { code: 0 })
+    t.match(await etcdctl(etcd, ...root, 'defrag'), { code: 0 })
   })
 }

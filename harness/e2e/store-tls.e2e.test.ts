@@ -5,16 +5,16 @@ import { sleep } from '../../platform/clock.ts'
 import type { TlsIdentity } from '../../platform/network.ts'
 import { createCa, issueCertificate } from '../../platform/node/certificates.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
-import { hasEtcd } from '../processes/store-member.ts'
-import { StoreProcesses } from '../processes/store-processes.ts'
+import { StoreCluster } from '../processes/store-cluster.ts'
+import { etcdctl, hasEtcd, skedia } from '../processes/store-tools.ts'
 import { skip } from '../../platform/testing/skip.ts'
 
 t.setTimeout(120_000)
 
 const platform = createNodePlatform({ component: 'e2e', logLevel: 'silent' })
-const names = ['m1', 'm2', 'm3']
-const clientPort = (index: number) => 21_610 + index
-const peerPort = (index: number) => 21_620 + index
+const members = [0, 1, 2]
+const basePort = 21_610
+const clientPort = (index: number) => basePort + 2 * index
 /** A put of `a=1`, and a read of `a`. */
 const put = new Uint8Array([10, 1, 97, 18, 1, 49])
 const range = new Uint8Array([10, 1, 97])
@@ -38,24 +38,6 @@ async function writeCertificates(dir: string): Promise<TlsIdentity> {
   }
   for (const [name, text] of Object.entries(files)) writeFileSync(`${dir}/${name}`, text)
   return { certificateAuthority: ca.certificate, ...client }
-}
-
-function flags(dir: string, index: number): readonly string[] {
-  const cluster = names.map((name, each) => `${name}=https://127.0.0.1:${peerPort(each)}`)
-  return [
-    `--listen-client-urls=https://127.0.0.1:${clientPort(index)}`,
-    `--advertise-client-urls=https://127.0.0.1:${clientPort(index)}`,
-    `--listen-peer-urls=https://127.0.0.1:${peerPort(index)}`,
-    `--initial-advertise-peer-urls=https://127.0.0.1:${peerPort(index)}`,
-    `--initial-cluster=${cluster.join()}`,
-    `--cert-file=${dir}/member.crt`,
-    `--key-file=${dir}/member.key`,
-    `--trusted-ca-file=${dir}/ca.crt`,
-    '--client-cert-auth',
-    `--peer-cert-file=${dir}/member.crt`,
-    `--peer-key-file=${dir}/member.key`,
-    `--peer-trusted-ca-file=${dir}/ca.crt`,
-  ]
 }
 
 /** Makes one call on a new connection, with retries. */
@@ -86,21 +68,15 @@ async function call(
 }
 
 void t.test('three members switch to certificates of a new CA without a restart', async (t) => {
-  const store = new StoreProcesses(platform, `${tmpdir()}/skedia-e2e-tls`)
+  const dir = `${tmpdir()}/skedia-e2e-tls`
+  const pki = `${dir}/pki`
+  const files = { ca: `${pki}/ca.crt`, certificate: `${pki}/member.crt`, key: `${pki}/member.key` }
+  const store = new StoreCluster({ dir, basePort, tls: { ...files, isForPeers: true } })
+  store.clear()
   t.teardown(() => store.close())
-  const pki = `${store.dir}/pki`
   mkdirSync(pki)
   const first = await writeCertificates(pki)
-  const start = (index: number) =>
-    store.start({
-      program: 'skedia',
-      name: names[index] ?? '',
-      dataDir: `${store.dir}/${names[index]}`,
-      clientPort: clientPort(index),
-      peerPort: peerPort(index),
-      flags: flags(pki, index),
-    })
-  const [m1] = await Promise.all([start(0), start(1), start(2)])
+  await Promise.all(members.map((index) => store.serve(index, { members })))
   await call(clientPort(0), first, '/etcdserverpb.KV/Put', put)
   const anonymous = { certificateAuthority: first.certificateAuthority }
   await t.rejects(call(clientPort(0), anonymous, '/etcdserverpb.KV/Range', range, 0), { code: 14 })
@@ -110,8 +86,8 @@ void t.test('three members switch to certificates of a new CA without a restart'
   t.ok((await call(clientPort(1), second, '/etcdserverpb.KV/Range', range)).length > 40)
   await t.rejects(call(clientPort(1), first, '/etcdserverpb.KV/Range', range, 0), { code: 14 })
 
-  await m1.stop()
-  await start(0)
+  await store.stop(0, 'SIGTERM')
+  await store.serve(0, { members })
   const response = await call(clientPort(0), second, '/etcdserverpb.KV/Range', range)
   t.ok(response.length > 40, 'its peers trust the new CA without a restart')
   const http = platform.network.httpClient({ tls: second, connectTimeoutMs: 2_000 })
@@ -120,50 +96,47 @@ void t.test('three members switch to certificates of a new CA without a restart'
   health.body.cancel()
   http.close()
   if (!hasEtcd()) return skip(t, 'needs etcdctl')
-  const endpoints = names.map((_, index) => `https://127.0.0.1:${clientPort(index)}`).join()
+  const endpoints = members.map((index) => store.clientUrl(index)).join()
   const tls = [`--cacert=${pki}/ca.crt`, `--cert=${pki}/client.crt`, `--key=${pki}/client.key`]
-  t.match(await store.etcdctl(endpoints, ...tls, 'get', 'a'), { code: 0, stdout: 'a\n1\n' })
-  t.match(await store.etcdctl(endpoints, ...tls, 'endpoint', 'health'), { code: 0 })
+  t.match(await etcdctl(endpoints, ...tls, 'get', 'a'), { code: 0, stdout: 'a\n1\n' })
+  t.match(await etcdctl(endpoints, ...tls, 'endpoint', 'health'), { code: 0 })
 })
 
 void t.test('a member with --auto-tls generates a certificate and reuses it', async (t) => {
-  const store = new StoreProcesses(platform, `${tmpdir()}/skedia-e2e-auto-tls`)
+  const store = new StoreCluster({ dir: `${tmpdir()}/skedia-e2e-auto-tls`, basePort: basePort })
+  store.clear()
   t.teardown(() => store.close())
   const start = () =>
-    store.start({
-      program: 'skedia',
-      name: 'm1',
-      dataDir: `${store.dir}/m1`,
-      clientPort: clientPort(5),
-      peerPort: peerPort(5),
+    store.serve(5, {
       flags: [
         '--auto-tls',
         '--peer-auto-tls',
         `--listen-client-urls=https://127.0.0.1:${clientPort(5)}`,
         `--advertise-client-urls=https://127.0.0.1:${clientPort(5)}`,
-        `--listen-peer-urls=https://127.0.0.1:${peerPort(5)}`,
-        `--initial-advertise-peer-urls=https://127.0.0.1:${peerPort(5)}`,
-        `--initial-cluster=m1=https://127.0.0.1:${peerPort(5)}`,
+        `--listen-peer-urls=https://127.0.0.1:${clientPort(5) + 1}`,
+        `--initial-advertise-peer-urls=https://127.0.0.1:${clientPort(5) + 1}`,
+        `--initial-cluster=s6=https://127.0.0.1:${clientPort(5) + 1}`,
       ],
     })
-  const member = await start()
-  const tls = { certificateAuthority: readFileSync(`${store.dir}/m1/.auto-tls/client.crt`, 'utf8') }
+  await start()
+  const tls = { certificateAuthority: readFileSync(`${store.dataDir(5)}/.auto-tls/client.crt`, 'utf8') }
   await call(clientPort(5), tls, '/etcdserverpb.KV/Put', put)
-  await member.stop()
+  await store.stop(5, 'SIGTERM')
   await start()
   t.ok((await call(clientPort(5), tls, '/etcdserverpb.KV/Range', range)).length > 40)
 })
 
 void t.test('invalid flags are named, with exit code 64', async (t) => {
-  const store = new StoreProcesses(platform, `${tmpdir()}/skedia-e2e-store-flags`)
+  const store = new StoreCluster({ dir: `${tmpdir()}/skedia-e2e-store-flags`, basePort: basePort })
+  store.clear()
   t.teardown(() => store.close())
   const dataDir = `--data-dir=${store.dir}/m1`
-  t.match(await store.skedia('store', dataDir, '--listen-client-urls=https://127.0.0.1:21690'), {
+  t.match(await skedia('store', dataDir, '--listen-client-urls=https://127.0.0.1:21690'), {
     code: 64,
     stderr:
       /TLS key\/cert \(--cert-file, --key-file\) must be provided for client url https:\/\/127\.0\.0\.1:21690/,
   })
-  t.match(await store.skedia('store', dataDir, '--initial-cluster=m2=http://127.0.0.1:1'), {
+  t.match(await skedia('store', dataDir, '--initial-cluster=m2=http://127.0.0.1:1'), {
     code: 64,
     stderr: /couldn't find local name "default" in the initial cluster configuration/,
   })

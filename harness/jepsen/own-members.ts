@@ -14,6 +14,7 @@ import { toHex } from '../../platform/hex.ts'
 import { type Address, formatAddress, type HttpClient } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { createEtcdClient, createStoreClient, type StoreClient } from '../../store/client/index.ts'
+import { type MemberLocation, memberFlags } from '../processes/member-flags.ts'
 import { FakeTime, findFakeTime } from './fake-time.ts'
 import { Namespaces } from './namespaces.ts'
 import type { FaultFamily } from './plan.ts'
@@ -215,16 +216,13 @@ class OwnMembers implements Subject {
 
   #commandOf(name: string): readonly string[] {
     const { program, shell } = this.#options
-    const flags = [
-      `--name=${name}`,
-      `--data-dir=${this.#dir}/${name}/data`,
-      `--listen-client-urls=${this.#url(name, 'client')}`,
-      `--advertise-client-urls=${this.#url(name, 'client')}`,
-      `--listen-peer-urls=${this.#url(name, 'peer')}`,
-      `--initial-advertise-peer-urls=${this.#url(name, 'peer')}`,
-      `--initial-cluster=${this.members.map((each) => `${each}=${this.#url(each, 'peer')}`).join(',')}`,
-      '--snapshot-count=500',
-    ]
+    const locationOf = (each: string): MemberLocation => ({
+      name: each,
+      dataDir: `${this.#dir}/${each}/data`,
+      clientUrl: this.#url(each, 'client'),
+      peerUrl: this.#url(each, 'peer'),
+    })
+    const flags = [...memberFlags(locationOf(name), this.members.map(locationOf)), '--snapshot-count=500']
     // With etcd's default timeouts, most faults would end before an election.
     if (program === 'etcd') return ['etcd', ...flags, '--heartbeat-interval=50', '--election-timeout=400']
     const faultPort = [

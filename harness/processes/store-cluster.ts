@@ -1,33 +1,52 @@
-/** One cluster of store members, Skedia's or etcd's, as the child processes of a test. */
+/** One cluster of store members, Skedia's or etcd's, as the child processes of a test or benchmark. */
 import type { ChildProcess } from 'node:child_process'
-import { readFileSync, rmSync } from 'node:fs'
+import { mkdirSync, readFileSync, rmSync } from 'node:fs'
 import type { Address } from '../../platform/network.ts'
-import { end, untilListening } from './children.ts'
-import { type StoreProgram, startMember } from './store-member.ts'
+import { end, start, untilListening } from './children.ts'
+import { type MemberLocation, memberFlags } from './member-flags.ts'
+
+export type StoreProgram = 'etcd' | 'skedia'
 
 export interface TlsFiles {
   readonly ca: string
   readonly certificate: string
   readonly key: string
+  /** Whether the peer ports use them too. */
+  readonly isForPeers?: boolean
 }
 
 export interface StoreClusterOptions {
   /** Default: skedia. */
   readonly program?: StoreProgram
   /** Enables mutual TLS on the client ports. */
-  readonly tls?: TlsFiles
+  readonly tls?: TlsFiles | undefined
   readonly dir: string
   /** Member n uses client port base + 2n, and the next port for peers. */
   readonly basePort: number
   /** Further flags for every member. */
   readonly flags?: readonly string[]
+  readonly env?: Readonly<Record<string, string>>
+}
+
+export interface MemberStart {
+  /** The whole cluster, including this member. Default: only this member. */
+  readonly members?: readonly number[]
+  /** Default: new. */
+  readonly state?: 'new' | 'existing'
+  /** Default: the cluster's. */
+  readonly program?: StoreProgram
+  /** Runs Skedia, in place of `node bin/skedia.js`. */
+  readonly command?: readonly string[]
+  readonly flags?: readonly string[]
 }
 
 export class StoreCluster {
+  readonly dir: string
   readonly #options: StoreClusterOptions
   readonly #children = new Map<number, ChildProcess>()
 
   constructor(options: StoreClusterOptions) {
+    this.dir = options.dir
     this.#options = options
   }
 
@@ -44,11 +63,11 @@ export class StoreCluster {
   }
 
   peerUrl(index: number): string {
-    return `http://127.0.0.1:${this.peerAddress(index).port}`
+    return `${this.#options.tls?.isForPeers ? 'https' : 'http'}://127.0.0.1:${this.peerAddress(index).port}`
   }
 
   dataDir(index: number): string {
-    return `${this.#options.dir}/s${index + 1}`
+    return `${this.dir}/s${index + 1}`
   }
 
   pid(index: number): number {
@@ -61,7 +80,7 @@ export class StoreCluster {
 
   /** A member's output. */
   log(index: number): string {
-    return readFileSync(`${this.#options.dir}/s${index + 1}.log`, 'utf8')
+    return readFileSync(`${this.dir}/s${index + 1}.log`, 'utf8')
   }
 
   /** A metric without labels, of each of the first `count` members. */
@@ -74,46 +93,45 @@ export class StoreCluster {
     return Promise.all(Array.from({ length: count }, (_, index) => read(index)))
   }
 
-  /** Wipes the data directories and starts `count` members as a new cluster. */
-  async start(count: number): Promise<void> {
-    rmSync(this.#options.dir, { recursive: true, force: true })
-    const members = Array.from({ length: count }, (_, index) => index)
-    for (const index of members) this.spawn(index, { members, state: 'new' })
-    await Promise.all(members.map((index) => this.untilListening(index)))
+  /** Leaves the directory empty. */
+  clear(): void {
+    rmSync(this.dir, { recursive: true, force: true })
+    mkdirSync(this.dir, { recursive: true })
   }
 
-  /** Starts one member. `members` lists the whole cluster, including this one. */
-  spawn(
-    index: number,
-    cluster: {
-      readonly members: readonly number[]
-      readonly state: 'new' | 'existing'
-      readonly flags?: readonly string[]
-    },
-  ): ChildProcess {
-    const { program = 'skedia', dir, tls, flags = [] } = this.#options
-    const child = startMember(program, {
-      name: `s${index + 1}`,
-      dataDir: this.dataDir(index),
-      clientUrl: this.clientUrl(index),
-      peerUrl: this.peerUrl(index),
-      initialCluster: cluster.members.map((each) => `s${each + 1}=${this.peerUrl(each)}`).join(','),
-      logDir: dir,
-      flags: [
-        `--initial-cluster-state=${cluster.state}`,
-        '--initial-cluster-token=skedia-e2e',
-        ...(tls
-          ? [
-              `--cert-file=${tls.certificate}`,
-              `--key-file=${tls.key}`,
-              `--trusted-ca-file=${tls.ca}`,
-              '--client-cert-auth',
-            ]
-          : []),
-        ...flags,
-        ...(cluster.flags ?? []),
-      ],
-    })
+  /** Wipes the data directories and starts `count` members as a new cluster. */
+  async start(count: number): Promise<void> {
+    this.clear()
+    const members = Array.from({ length: count }, (_, index) => index)
+    await Promise.all(members.map((index) => this.serve(index, { members })))
+  }
+
+  /** Starts one member, and resolves with its client URL when it accepts connections. */
+  async serve(index: number, how: MemberStart = {}): Promise<string> {
+    this.spawn(index, how)
+    await this.untilListening(index)
+    return this.clientUrl(index)
+  }
+
+  /** Starts one member. Its output goes to `log`. */
+  spawn(index: number, how: MemberStart = {}): ChildProcess {
+    const { tls, flags = [], env = {} } = this.#options
+    const { members = [index], state = 'new', command = [process.execPath, 'bin/skedia.js'] } = how
+    const isEtcd = (how.program ?? this.#options.program) === 'etcd'
+    const member = this.#location(index)
+    const [path = '', ...args] = [
+      ...(isEtcd ? ['etcd'] : [...command, 'store']),
+      ...memberFlags(
+        member,
+        members.map((each) => this.#location(each)),
+      ),
+      `--initial-cluster-state=${state}`,
+      '--initial-cluster-token=skedia-e2e',
+      ...(tls ? tlsFlags(tls) : []),
+      ...flags,
+      ...(how.flags ?? []),
+    ]
+    const child = start({ path, args, env, name: member.name, directory: this.dir })
     this.#children.set(index, child)
     return child
   }
@@ -141,6 +159,20 @@ export class StoreCluster {
   /** Stops all members and removes their data. */
   async close(): Promise<void> {
     await Promise.all([...this.#children.keys()].map((index) => this.stop(index, 'SIGKILL')))
-    rmSync(this.#options.dir, { recursive: true, force: true })
+    rmSync(this.dir, { recursive: true, force: true })
   }
+
+  #location(index: number): MemberLocation {
+    const urls = { clientUrl: this.clientUrl(index), peerUrl: this.peerUrl(index) }
+    return { name: `s${index + 1}`, dataDir: this.dataDir(index), ...urls }
+  }
+}
+
+function tlsFlags({ ca, certificate, key, isForPeers }: TlsFiles): readonly string[] {
+  const files = (isForPeers ? ['', 'peer-'] : ['']).flatMap((role) => [
+    `--${role}cert-file=${certificate}`,
+    `--${role}key-file=${key}`,
+    `--${role}trusted-ca-file=${ca}`,
+  ])
+  return [...files, '--client-cert-auth']
 }

@@ -9,7 +9,7 @@ import { createNodePlatform } from '../../platform/node/platform.ts'
 import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import { findKubeApiserver, KubeApiserver } from '../e2e/kube-apiserver.ts'
 import { StoreCluster } from '../processes/store-cluster.ts'
-import { hasEtcd } from '../processes/store-member.ts'
+import { hasEtcd } from '../processes/store-tools.ts'
 import type { Send } from './trials.ts'
 
 export interface Server extends AsyncDisposable {

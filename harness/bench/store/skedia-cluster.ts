@@ -1,18 +1,16 @@
 /** Three `skedia store` processes, with or without mutual TLS. */
-import type { ChildProcess } from 'node:child_process'
-import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { writeFileSync } from 'node:fs'
+import { fetchProfile } from '../../../cluster/profiling/profile-client.ts'
 import type { Address, TlsIdentity } from '../../../platform/network.ts'
 import { createCa, issueCertificate } from '../../../platform/node/certificates.ts'
 import { createNodePlatform } from '../../../platform/node/platform.ts'
+import type { ClinicTool, Recording } from '../../../platform/node/profiling/recorder.ts'
 import type { Platform } from '../../../platform/platform.ts'
 import { createStoreClient, type StoreClient } from '../../../store/client/index.ts'
-import { end, pidOf, start, until } from '../../processes/children.ts'
-import { memberFlags } from '../../processes/store-member.ts'
-import { GrpcDriver } from './grpc-driver.ts'
+import type { MemberStart } from '../../processes/store-cluster.ts'
+import { BenchCluster } from './bench-cluster.ts'
 import { NativeDriver } from './native-driver.ts'
-import type { Cluster, MemberProcess, Subject } from './subject.ts'
-import { fetchProfile } from '../../../cluster/profiling/profile-client.ts'
-import type { ClinicTool, Recording } from '../../../platform/node/profiling/recorder.ts'
+import type { MemberProcess, Subject } from './subject.ts'
 
 export interface SkediaClusterOptions {
   readonly directory: string
@@ -37,100 +35,43 @@ interface HealthStatus {
 
 const faultToken = 'bench'
 
-export class SkediaCluster implements Cluster {
-  readonly name = 'skedia'
-  readonly members: readonly (MemberProcess & { readonly healthPort: number; readonly peerPort: number })[]
-  readonly platform: Platform
+export class SkediaCluster extends BenchCluster {
+  readonly platform: Platform = createNodePlatform({ component: 'bench', logLevel: 'silent' })
   readonly #options: SkediaClusterOptions
-  readonly #children = new Map<string, ChildProcess>()
   #tls: TlsIdentity | undefined
 
   constructor(options: SkediaClusterOptions) {
-    this.#options = options
-    this.platform = createNodePlatform({ component: 'bench', logLevel: 'silent' })
-    this.members = [1, 2, 3].map((n) => ({
-      name: `m${n}`,
-      pid: 0,
-      clientPort: options.basePort + n,
-      peerPort: options.basePort + 10 + n,
-      healthPort: options.basePort + 20 + n,
-    }))
-  }
-
-  /** Issues certificates if needed and starts all members. */
-  async open(): Promise<this> {
-    const { directory, isTls } = this.#options
-    rmSync(directory, { recursive: true, force: true })
-    mkdirSync(directory, { recursive: true })
-    writeFileSync(`${directory}/token`, faultToken)
-    if (isTls) this.#tls = await issueTo(directory)
-    for (const member of this.members) this.restart(member)
-    await until('every member of skedia is up', () => this.#areUp())
-    await this.leader()
-    return this
-  }
-
-  async #areUp(): Promise<boolean> {
-    const up = await Promise.all(this.members.map((member) => this.isServing(member)))
-    return up.every((isUp) => isUp)
-  }
-
-  restart(member: MemberProcess): void {
-    const { bin, directory, nodeFlags, env } = this.#options
-    const { name } = member
-    const flags = nodeFlags?.(name)
-    // Without a profiler the command is run as a user runs it, so that it sets its own Node flags.
-    const before = flags ? [process.execPath, ...flags] : []
-    const [path = bin, ...args] = before
-    const child = start({
-      path,
-      args: [...args, ...(before.length > 0 ? [bin] : []), 'store', ...this.#flags(name)],
+    const { directory: dir, basePort, isTls, flags = [], env } = options
+    const files = { ca: `${dir}/ca.crt`, certificate: `${dir}/member.crt`, key: `${dir}/member.key` }
+    super({
+      dir,
+      basePort: basePort + 1,
+      tls: isTls ? { ...files, isForPeers: true } : undefined,
+      flags: [
+        `--fault-token-file=${dir}/token`,
+        `--profiling-token-file=${dir}/token`,
+        '--log-level=warn',
+        ...flags,
+      ],
       env: { SKEDIA_SUPERVISED: '1', ...env },
-      name,
-      directory,
     })
-    this.#children.set(name, child)
-    member.pid = pidOf(child)
+    this.#options = options
   }
 
-  #flags(name: string): readonly string[] {
-    const { directory, isTls } = this.#options
-    const scheme = isTls ? 'https' : 'http'
-    const self = this.members.find((member) => member.name === name)
-    if (self === undefined) throw new Error(`there is no member ${name}`)
-    const url = (port: number) => `${scheme}://127.0.0.1:${port}`
-    const certificates = ['', 'peer-'].flatMap((role) => [
-      `--${role}cert-file=${directory}/member.crt`,
-      `--${role}key-file=${directory}/member.key`,
-      `--${role}trusted-ca-file=${directory}/ca.crt`,
-    ])
-    return [
-      ...memberFlags({
-        name,
-        dataDir: `${directory}/${name}`,
-        clientUrl: url(self.clientPort),
-        peerUrl: url(self.peerPort),
-        initialCluster: this.members.map((each) => `${each.name}=${url(each.peerPort)}`).join(','),
-      }),
-      '--initial-cluster-token=bench',
-      `--healthz-bind-address=127.0.0.1:${self.healthPort}`,
-      `--fault-token-file=${directory}/token`,
-      `--profiling-token-file=${directory}/token`,
-      '--quota-backend-bytes=17179869184',
-      '--log-level=warn',
-      ...(isTls ? certificates : []),
-      ...(this.#options.flags ?? []),
-    ]
+  protected override async prepare(): Promise<void> {
+    writeFileSync(`${this.store.dir}/token`, faultToken)
+    if (this.#options.isTls) this.#tls = await issueTo(this.store.dir)
   }
 
-  async leader(): Promise<MemberProcess> {
-    let found: MemberProcess | undefined
-    await until('a member of skedia leads', async () => {
-      for (const member of this.members) if ((await this.status(member))?.leading === true) found = member
-      return found !== undefined
-    })
-    if (found === undefined) throw new Error('unreachable')
-    return found
+  protected override startOf(member: MemberProcess): MemberStart {
+    const { bin, nodeFlags } = this.#options
+    // Without a profiler the command is run as a user runs it, so that it sets its own Node flags.
+    const command = nodeFlags ? [process.execPath, ...nodeFlags(member.name), bin] : [bin]
+    return { command, flags: [`--healthz-bind-address=${new URL(healthUrlOf(member)).host}`] }
+  }
+
+  protected async isLeading(member: MemberProcess): Promise<boolean> {
+    return (await this.status(member))?.leading === true
   }
 
   async isServing(member: MemberProcess): Promise<boolean> {
@@ -139,9 +80,8 @@ export class SkediaCluster implements Cluster {
 
   /** A member's status, or undefined if it does not respond. */
   async status(member: MemberProcess): Promise<HealthStatus | undefined> {
-    const port = this.members.find(({ name }) => name === member.name)?.healthPort ?? 0
     try {
-      const response = await fetch(`http://127.0.0.1:${port}/status`, { signal: AbortSignal.timeout(1000) })
+      const response = await fetch(`${healthUrlOf(member)}/status`, { signal: AbortSignal.timeout(1000) })
       const status: unknown = await response.json()
       return status as HealthStatus // unsafe: our own health endpoint
     } catch {
@@ -151,30 +91,20 @@ export class SkediaCluster implements Cluster {
 
   /** A member's Prometheus metrics. */
   async metrics(member: MemberProcess): Promise<string> {
-    const port = this.members.find(({ name }) => name === member.name)?.healthPort ?? 0
-    return (await fetch(`http://127.0.0.1:${port}/metrics`)).text()
+    return (await fetch(`${healthUrlOf(member)}/metrics`)).text()
   }
 
   profile(member: MemberProcess, tool: ClinicTool, durationMs: number): Promise<Recording> {
-    const port = this.members.find(({ name }) => name === member.name)?.healthPort ?? 0
     return fetchProfile(this.platform, {
-      healthUrl: `http://127.0.0.1:${port}`,
+      healthUrl: healthUrlOf(member),
       token: faultToken,
       tool,
       durationMs,
     })
   }
 
-  readonly cut = (member: MemberProcess): Promise<void> => this.#act(member, 'cut')
-  readonly heal = (member: MemberProcess): Promise<void> => this.#act(member, 'heal')
-
-  async #act(member: MemberProcess, action: string): Promise<void> {
-    const port = this.members.find(({ name }) => name === member.name)?.healthPort ?? 0
-    const headers = { authorization: `Bearer ${faultToken}` }
-    const response = await fetch(`http://127.0.0.1:${port}/${action}`, { method: 'POST', headers })
-    if (!response.ok)
-      throw new Error(`${action} of ${member.name}: ${response.status} ${await response.text()}`)
-  }
+  readonly cut = (member: MemberProcess): Promise<void> => act(member, 'cut')
+  readonly heal = (member: MemberProcess): Promise<void> => act(member, 'heal')
 
   /** A client of the native protocol. */
   client(): StoreClient {
@@ -190,32 +120,17 @@ export class SkediaCluster implements Cluster {
       connect: () => Promise.resolve(new NativeDriver(this.client())),
     }
   }
-
-  /** The cluster, accessed through etcd's gRPC API; requests go to the leader. */
-  grpc(): Subject {
-    return {
-      label: 'skedia gRPC',
-      cluster: this,
-      connect: async () => new GrpcDriver(await leaderFirst(this)),
-    }
-  }
-
-  /** Stops all members gracefully, so that they write their profiles. */
-  async stop(): Promise<void> {
-    await Promise.all([...this.#children.values()].map((child) => end(child, 'SIGTERM')))
-  }
-
-  async close(): Promise<void> {
-    for (const child of this.#children.values()) await end(child)
-    rmSync(this.#options.directory, { recursive: true, force: true })
-  }
 }
 
-/** Client URLs, the leader's first. */
-export async function leaderFirst(cluster: Cluster): Promise<readonly string[]> {
-  const leader = await cluster.leader()
-  const others = cluster.members.filter((member) => member !== leader)
-  return [leader, ...others].map(({ clientPort }) => `http://127.0.0.1:${clientPort}`)
+function healthUrlOf({ clientPort }: MemberProcess): string {
+  return `http://127.0.0.1:${clientPort + 20}`
+}
+
+async function act(member: MemberProcess, action: string): Promise<void> {
+  const headers = { authorization: `Bearer ${faultToken}` }
+  const response = await fetch(`${healthUrlOf(member)}/${action}`, { method: 'POST', headers })
+  if (!response.ok)
+    throw new Error(`${action} of ${member.name}: ${response.status} ${await response.text()}`)
 }
 
 async function issueTo(directory: string): Promise<TlsIdentity> {

@@ -22,8 +22,8 @@ export interface Cluster {
   /** Whether the member serves serializable reads. */
   isServing(member: MemberProcess): Promise<boolean>
   /** Partitions a member. Undefined if that would need root. */
-  readonly cut: ((member: MemberProcess) => Promise<void>) | undefined
-  readonly heal: ((member: MemberProcess) => Promise<void>) | undefined
+  readonly cut?: (member: MemberProcess) => Promise<void>
+  readonly heal?: (member: MemberProcess) => Promise<void>
   /** Ends all processes and removes their data. */
   close(): Promise<void>
 }
