@@ -32,8 +32,7 @@ export async function createReview(parts: Parts, request: ResourceExchange): Pro
   const problems = kind.validateCreate?.(review, parts.features) ?? []
   if (problems.length > 0) throw invalid({ group: kind.group, resource: kind.kind }, '', problems)
   const status = await statusOf(parts, request, review)
-  const metadata = { creationTimestamp: null, ...review.metadata }
-  return encodedResponse(representation, 201, { ...review, metadata, status })
+  return encodedResponse(representation, 201, { ...review, status })
 }
 
 async function statusOf(

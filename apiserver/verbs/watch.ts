@@ -235,7 +235,6 @@ class WatchBody implements ByteSource {
       apiVersion: apiVersionOf(kind),
       metadata: {
         resourceVersion: String(revision),
-        creationTimestamp: null,
         ...(isInitialEnd ? { annotations: { 'k8s.io/initial-events-end': 'true' } } : {}),
       },
     })

@@ -149,6 +149,7 @@ async function currentHash(
     template: set.spec?.template,
     collisionCount,
     revisions,
+    features: context.features,
   })
   const revision = await syncHistory(context.client, plan, signal)
   if (!revision) {

@@ -2,6 +2,7 @@ import t from 'tap'
 import { controllerRevisions } from '../../api/apps/controller-revision.ts'
 import { statefulSets } from '../../api/apps/stateful-set.ts'
 import { daemonSets } from '../../api/apps/daemon-set.ts'
+import { defaultFeatures, resolveFeatures } from '../../api/features.ts'
 import type { ControllerRevision, DaemonSet, StatefulSet } from '../../api/persisted.ts'
 import { controllerOf } from '../../api/meta/owner.ts'
 import { anyKind } from '../../api/meta/kind-definition.ts'
@@ -19,7 +20,14 @@ const owner: DaemonSet = {
 }
 const template = (image: string) => ({ spec: { containers: [{ name: 'c', image }] } })
 const plan = (image: string, revisions: readonly ControllerRevision[], collisionCount?: number) =>
-  planHistory({ owner, resource: daemonSets, template: template(image), collisionCount, revisions })
+  planHistory({
+    owner,
+    resource: daemonSets,
+    template: template(image),
+    collisionCount,
+    revisions,
+    features: defaultFeatures,
+  })
 
 t.test('a new template gets the next revision, and a rolled-back one is renumbered', (t) => {
   const first = plan('a', [])
@@ -51,6 +59,14 @@ t.test('differently serialized revisions of one template are equal', (t) => {
   t.end()
 })
 
+t.test('a revision of Kubernetes 1.33 stays current in later releases, whose bytes differ', async (t) => {
+  const { revision } = plan('a', [])
+  const old = { ...revision, metadata: owner.metadata, data: templatePatch(template('a'), 33) }
+  t.match(JSON.stringify(old.data), '"metadata":{"creationTimestamp":null}')
+  t.match(JSON.stringify(revision.data), '"metadata":{}')
+  t.equal(plan('a', [old]).type, 'keep')
+})
+
 t.test('revisions of StatefulSets are named by upstream’s hash of the bytes', (t) => {
   const set: StatefulSet = { apiVersion: 'apps/v1', kind: 'StatefulSet', metadata: owner.metadata }
   const { revision } = planHistory({
@@ -59,6 +75,7 @@ t.test('revisions of StatefulSets are named by upstream’s hash of the bytes', 
     template: template('a'),
     collisionCount: undefined,
     revisions: [],
+    features: resolveFeatures({ version: '1.33' }),
   })
   // FNV-1 of '{"spec":{"template":{"$patch":"replace",…}}}' and the collision count 0, by Go's hash/fnv.
   t.equal(revision.metadata.name, 'd-75f4cdc4f5')
@@ -104,7 +121,7 @@ for (const kind of [anyKind(statefulSets), anyKind(daemonSets)]) {
     await world.base.world.run(5000)
     const current = defined(cluster.all(controllerRevisions)[0], 'a revision')
     const late = { ...current.metadata, name: 'web-late', uid: 'late' }
-    const data = templatePatch(template('other'))
+    const data = templatePatch(template('other'), 36)
     cluster.set(controllerRevisions, { ...current, metadata: late, data, revision: 2 })
     await world.base.world.run(5000)
     t.equal(cluster.all(controllerRevisions).find((each) => each.metadata.name !== late.name)?.revision, 3)

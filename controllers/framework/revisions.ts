@@ -4,6 +4,7 @@
  * Source: Kubernetes pkg/controller/history/controller_history.go.
  */
 import { controllerRevisions } from '../../api/apps/controller-revision.ts'
+import type { Features } from '../../api/features.ts'
 import type { Resource } from '../../api/kind.ts'
 import { fnv32, hashOf, safeEncode } from '../../api/meta/hash.ts'
 import { stringifyJson } from '../../api/meta/json-text.ts'
@@ -38,6 +39,7 @@ export interface HistoryOptions<O extends ApiObject> {
   readonly collisionCount: number | undefined
   /** The revisions that the owner controls. */
   readonly revisions: readonly ControllerRevision[]
+  readonly features: Features
 }
 
 /** The revision of the owner's template. */
@@ -82,7 +84,7 @@ export function planHistory<O extends ApiObject>(options: HistoryOptions<O>): Hi
 
 /** Whether two revisions contain the same template, regardless of serialization. */
 function isSameData(a: Unsaved<ControllerRevision>, b: Unsaved<ControllerRevision>): boolean {
-  return deepEqual(templatePatch(templateOf(a)), templatePatch(templateOf(b)))
+  return deepEqual(templatePatch(templateOf(a), Infinity), templatePatch(templateOf(b), Infinity))
 }
 
 /** Oldest first. */
@@ -106,7 +108,7 @@ function newRevision<O extends ApiObject>(
   revision: number,
 ): Named<Unsaved<ControllerRevision>> {
   const { owner, resource, template, collisionCount } = options
-  const data = templatePatch(template)
+  const data = templatePatch(template, options.features.minor)
   const isDaemon = resource.kind === 'DaemonSet'
   const hash = isDaemon
     ? hashOf(data, collisionCount)

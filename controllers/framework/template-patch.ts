@@ -2,10 +2,10 @@
  * Serializes a pod template as the strategic merge patch in a ControllerRevision. The bytes must equal
  * upstream's, because clients find the current revision by comparing them.
  *
- *   {"spec":{"template":{"$patch":"replace","metadata":{"creationTimestamp":null,"labels":{…}},"spec":{…}}}}
+ *   {"spec":{"template":{"$patch":"replace","metadata":{"labels":{…}},"spec":{…}}}}
  *
- * Go emits non-pointer structs even when they are empty (`metadata`, `creationTimestamp`, `resources`), omits
- * empty lists and maps, and sorts keys.
+ * Go emits non-pointer structs even when they are empty (`metadata`, `resources`), omits empty lists and
+ * maps, and sorts keys. Before 1.34 it also emits `"creationTimestamp":null`.
  * Source: Kubernetes pkg/controller/daemon/update.go, pkg/controller/statefulset (getPatch).
  */
 import { isArray, isObject, type JsonObject, trusted, valueAt } from '../../api/meta/json.ts'
@@ -24,11 +24,11 @@ const mapFields: ReadonlySet<string> = new Set([
 ])
 const containerFields: ReadonlySet<string> = new Set(['containers', 'ephemeralContainers', 'initContainers'])
 
-/** The data of a revision of `template`. */
-export function templatePatch(template: PodTemplateSpec | undefined): JsonObject {
+/** The data of a revision of `template`, in Kubernetes 1.`minor`. */
+export function templatePatch(template: PodTemplateSpec | undefined, minor: number): JsonObject {
   const { $patch: _, metadata, spec, ...rest }: JsonObject = { ...template }
   const written = { $patch: 'replace', ...rest, metadata: metadataOf(metadata), spec: spec ?? {} }
-  return { spec: { template: sorted(written, '') } }
+  return { spec: { template: sorted(written, '', minor) } }
 }
 
 /** The template that a revision holds. */
@@ -44,14 +44,15 @@ function metadataOf(metadata: unknown): JsonObject {
 }
 
 /** Sorts keys and applies Go's omitempty rules. `field` is the name of the value. */
-function sorted(value: unknown, field: string): unknown {
-  if (isArray(value)) return value.map((item) => sorted(item, containerFields.has(field) ? 'container' : ''))
+function sorted(value: unknown, field: string, minor: number): unknown {
+  if (isArray(value))
+    return value.map((item) => sorted(item, containerFields.has(field) ? 'container' : '', minor))
   if (!isObject(value)) return value
   const full = completed(value, field)
   const entries = Object.entries(full)
-    .filter(([key, child]) => !isLeftOut(key, child))
+    .filter(([key, child]) => !isLeftOut(key, child, minor))
     .sort(([a], [b]) => (a < b ? -1 : 1))
-  return Object.fromEntries(entries.map(([key, child]) => [key, sorted(child, key)]))
+  return Object.fromEntries(entries.map(([key, child]) => [key, sorted(child, key, minor)]))
 }
 
 function completed(value: JsonObject, field: string): JsonObject {
@@ -65,8 +66,8 @@ function completed(value: JsonObject, field: string): JsonObject {
   }
 }
 
-function isLeftOut(key: string, value: unknown): boolean {
-  if (value === undefined || (value === null && key !== 'creationTimestamp')) return true
+function isLeftOut(key: string, value: unknown, minor: number): boolean {
+  if (value === undefined || (value === null && (key !== 'creationTimestamp' || minor >= 34))) return true
   if (isArray(value)) return value.length === 0
   return isObject(value) && mapFields.has(key) && Object.keys(value).length === 0
 }

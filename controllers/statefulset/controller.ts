@@ -112,6 +112,7 @@ async function syncRevisions(
     template,
     collisionCount,
     revisions: known,
+    features: context.features,
   })
   const found = await syncHistory(context.client, history, signal)
   if (!found) {
