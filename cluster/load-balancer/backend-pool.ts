@@ -81,6 +81,11 @@ export class Backend {
     })
   }
 
+  /** Whether the state is from before a pause. */
+  get isOutdated(): boolean {
+    return this.#result !== undefined
+  }
+
   /** Resolves when the state is current, which after a pause takes one health check. */
   async refresh(): Promise<void> {
     this.#resume?.()
@@ -113,6 +118,17 @@ export class BackendPool {
     this.#preferredHost = preferredHost
   }
 
+  /** Resolves when a backend is known to be ready, or else when all states are current. */
+  refresh(): Promise<unknown> {
+    const isReady = deferred<void>()
+    const refreshed = this.backends.map(async (backend) => {
+      await backend.refresh()
+      const isPreferred = this.#preferredHost === undefined || backend.address.host === this.#preferredHost
+      if (backend.state === 'ready' && isPreferred) isReady.resolve()
+    })
+    return Promise.race([isReady.promise, Promise.all(refreshed)])
+  }
+
   /**
    * The backends in order of preference: by state, then fewest connections, then round-robin. Dead ones are
    * still tried last, because they may have restarted since the last check.
@@ -127,6 +143,7 @@ export class BackendPool {
       .sort(
         (one, other) =>
           order[one.state] - order[other.state] ||
+          Number(one.isOutdated) - Number(other.isOutdated) ||
           distance(one) - distance(other) ||
           one.connections.size - other.connections.size,
       )

@@ -57,12 +57,12 @@ async function world() {
   await sim.run(2_000)
   if (running === undefined) throw new Error('the load balancer did not start')
   const started: LoadBalancer = running
-  const connect = async (): Promise<ByteConnection> => {
+  const connect = async (waitMs = 500): Promise<ByteConnection> => {
     let connection: ByteConnection | undefined
     void kubectl.platform.network.dialBytes({ address: frontAddress, timeoutMs: 1_000 }).then((one) => {
       connection = one
     })
-    await sim.run(500)
+    await sim.run(waitMs)
     if (connection === undefined) throw new Error('not connected')
     return connection
   }
@@ -160,3 +160,11 @@ void t.test(
     t.same(counts(), { 'a1:1': 2, 'a2:1': 2 })
   },
 )
+
+void t.test('after an idle period, a frozen backend does not delay the first connection', async (t) => {
+  const { sim, states, connect, counts } = await world()
+  await sim.run(20_000)
+  states.a1.silent = true
+  await connect(timeoutMsMin / 2)
+  t.same(counts(), { 'a1:1': 0, 'a2:1': 1 })
+})

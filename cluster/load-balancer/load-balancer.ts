@@ -130,7 +130,7 @@ async function pass(
   client: ByteConnection,
   signal: AbortSignal,
 ): Promise<Backend | undefined> {
-  await Promise.all(pool.backends.map((backend) => backend.refresh()))
+  await pool.refresh()
   const dialled = await dial(platform, pool, signal)
   if (dialled === undefined) {
     client.cancel()
