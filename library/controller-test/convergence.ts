@@ -6,7 +6,7 @@ import { deepEqual } from '../../api/meta/json.ts'
 import { type Baseline, seeds, throwIfStepFailed } from './baseline.ts'
 import { Expectation } from './expectation.ts'
 import { haveCommonProblem } from './problems.ts'
-import type { Snapshot } from './snapshot.ts'
+import { historyMark, type Snapshot } from './snapshot.ts'
 import type { Oracle, TrialResult } from './trial.ts'
 import type { Finding, Problem } from './types.ts'
 
@@ -14,7 +14,7 @@ import type { Finding, Problem } from './types.ts'
 const historicKinds = /^(ControllerRevision|ReplicaSet|PersistentVolume|PersistentVolumeClaim) /
 /** A status may record history, so only its summary is compared. */
 const historicPaths =
-  /^status\.(?!(phase|state|ready|conditions\[(Ready|Available)\]\.status|conditions\[<history>\])$)|^metadata\.annotations\..*(revision|generation)$/i
+  /^status\.(?!(phase|state|ready|conditions\[(Ready|Available)\]\.status)$)|^metadata\.annotations\..*(revision|generation)$/i
 
 export const notComparedAcrossPaths =
   'between paths to a state: old revisions, volume claims, and a status apart from its phase and readiness'
@@ -120,7 +120,11 @@ function withoutHistory({ objects }: Snapshot): Snapshot {
     .filter(({ id }) => !historicKinds.test(id))
     .map(({ id, fields }) => ({
       id,
-      fields: Object.fromEntries(Object.entries(fields).filter(([path]) => !historicPaths.test(path))),
+      fields: Object.fromEntries(
+        Object.entries(fields).filter(
+          ([path]) => !historicPaths.test(path) || path === `status.conditions${historyMark}`,
+        ),
+      ),
     }))
   return { objects: current, deleted: [] }
 }

@@ -43,3 +43,11 @@ t.test('observedGeneration is compared by whether it has caught up, not by its v
     'status.conditions[Ready].observedGeneration': '"<outdated>"',
   })
 })
+
+t.test("a Secret's values are compared by their hashes", async (t) => {
+  const secret = objectOf('v1', 'Secret', { data: { a: 'b25l', b: 'b25l', c: 'dHdv' } })
+  const fields = new Normalizer().fields(secret)
+  t.notMatch(JSON.stringify(fields), /b25l|dHdv/)
+  t.equal(fields['data.a'], fields['data.b'])
+  t.not(fields['data.a'], fields['data.c'])
+})

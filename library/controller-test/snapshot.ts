@@ -1,4 +1,5 @@
 /** Reduces objects to the fields that should not depend on timing, so that runs can be compared. */
+import { createHash } from 'node:crypto'
 import { isPodReady } from '../../api/core/pod-conditions.ts'
 import { canonicalJson, fieldOf, isArray, isObject, trusted } from '../../api/meta/json.ts'
 import type { Pod } from '../../api/types.ts'
@@ -133,7 +134,7 @@ export class Normalizer {
         fields[text(path)] = text(JSON.stringify(isNormalized ? withSortedKeys(value) : value))
       else for (const [key, item] of Object.entries(value)) visit(item, path === '' ? key : `${path}.${key}`)
     }
-    visit(withoutNodeDetails(object), '')
+    visit(withHashedSecrets(withoutNodeDetails(object)), '')
     return fields
   }
 }
@@ -147,6 +148,15 @@ function withoutNodeDetails(object: ApiObject): object {
   const annotations = { ...pod.metadata.annotations, 'skedia.dev/nodes-considered': undefined }
   const status = { phase: pod.status?.phase, ready: isPodReady(pod) }
   return { metadata: { ...pod.metadata, annotations }, spec: { ...pod.spec, nodeName: undefined }, status }
+}
+
+/** Findings end up in CI logs. */
+function withHashedSecrets(object: object): object {
+  const data = fieldOf(object, 'data')
+  if (fieldOf(object, 'kind') !== 'Secret' || !isObject(data)) return object
+  const hashOf = (value: unknown): string => createHash('sha256').update(String(value)).digest('hex')
+  const hashes = Object.entries(data).map(([key, value]) => [key, `<hash ${hashOf(value).slice(0, 8)}>`])
+  return { ...object, data: Object.fromEntries(hashes) }
 }
 
 /** Some controllers append a condition for each change, so that types repeat and old entries stay True. */
