@@ -75,7 +75,8 @@ export interface ApiserverConfig {
   /** The client CA in PEM, as published to pods in `kube-root-ca.crt`. */
   readonly clientCa: string
   readonly store: StoreClient
-  readonly serviceAccountKey: ServiceAccountKey
+  /** The keys of ServiceAccount tokens, or the Unix socket of a service that holds them. */
+  readonly serviceAccountKey: ServiceAccountKey | { readonly signerSocket: string }
   readonly serviceAccountIssuer: string
   /** Whether the tokens that pods get by default stay valid for a year. Default: true. */
   readonly extendsTokenExpiration?: boolean

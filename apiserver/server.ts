@@ -20,7 +20,9 @@ import { WebhookSink } from './audit/webhook-sink.ts'
 import { Authenticator } from './authn/authenticator.ts'
 import { storedBoundObjects } from './authn/bound-objects.ts'
 import { createAuthentication, listenerTls } from './authn/catalog.ts'
+import { ExternalSigner } from './authn/external-signer.ts'
 import { ServiceAccountTokens } from './authn/service-account-tokens.ts'
+import { localSigner, type TokenSigner } from './authn/token-signer.ts'
 import { cachedRbacObjects } from './authz/cached-rbac.ts'
 import { createAuthorizer } from './authz/catalog.ts'
 import { RbacAuthorizer } from './authz/rbac.ts'
@@ -81,6 +83,8 @@ export async function startApiserver(platform: Platform, config: ApiserverConfig
   const tasks = new TaskGroup((error, name) => log.error('a background task failed', { task: name, error }))
   try {
     const parts = buildParts({ ...platform, log }, config, tasks)
+    // Fails if an external signer is out of reach.
+    await parts.tokens.signer.lifetimeSecondsMax()
     const auditor = config.audit && auditorOf(parts.platform, config.audit)
     const listeners = await listenAll(parts, handlerOf(parts, auditor))
     startTasks(parts)
@@ -193,8 +197,7 @@ export function buildParts(platform: Platform, config: ApiserverConfig, tasks: T
   const tokens = new ServiceAccountTokens(
     { clock, crypto: platform.crypto, random: platform.random.fork('token-ids') },
     {
-      privateKey: config.serviceAccountKey.privateKey,
-      publicKeys: config.serviceAccountKey.publicKeys,
+      signer: signerOf(platform, config, tasks.signal),
       issuer: config.serviceAccountIssuer,
       extendsExpiration: config.extendsTokenExpiration,
       audiences: config.apiAudiences ?? [config.serviceAccountIssuer],
@@ -242,6 +245,16 @@ export function buildParts(platform: Platform, config: ApiserverConfig, tasks: T
     readiness: { isBootstrapped: false, isShuttingDown: false },
     health: new HealthRecord(metrics.another()),
   }
+}
+
+function signerOf(
+  platform: Platform,
+  { serviceAccountKey: key }: ApiserverConfig,
+  signal: AbortSignal,
+): TokenSigner {
+  return 'signerSocket' in key
+    ? new ExternalSigner(platform, key.signerSocket, signal)
+    : localSigner(platform.crypto, key)
 }
 
 function startPlugins(transformer: ValueTransformer | undefined, tasks: TaskGroup): readonly Kms[] {

@@ -3,9 +3,11 @@ import { readFileSync } from 'node:fs'
 import t from 'tap'
 
 void t.test('every test cited in docs/security.md exists', (t) => {
-  const named = [...readFileSync('docs/security.md', 'utf8').matchAll(/`([\w/-]+\.test\.ts)`: (.+) \|$/gm)]
-  t.ok(named.length >= 20, 'the tables are parsed')
-  for (const [, file = '', claim = ''] of named) {
+  const named = [
+    ...readFileSync('docs/security.md', 'utf8').matchAll(/^- .*\[(.+)\]\(\.\.\/(.+\.test\.ts)\)/gm),
+  ]
+  t.ok(named.length >= 40, 'the lists are parsed')
+  for (const [, claim = '', file = ''] of named) {
     const quote = claim.includes("'") ? '"' : "'"
     t.match(readFileSync(file, 'utf8'), `${quote}${claim}${quote}`, claim)
   }

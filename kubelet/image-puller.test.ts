@@ -1,6 +1,9 @@
 import t from 'tap'
 import { secrets } from '../api/core/secret.ts'
+import { trusted } from '../api/meta/json.ts'
+import { SimWorld } from '../platform/sim/index.ts'
 import { pullDecision, pullPolicyOf } from './image-puller.ts'
+import type { Image } from './images/image-service.ts'
 import { PullRecords } from './images/pull-records.ts'
 import { containerOf } from './testing/pod-fixtures.ts'
 import { SimulatedNode } from './testing/simulated-node.ts'
@@ -60,4 +63,22 @@ t.test('a private image on the node serves only pods with credentials that have 
   }
   t.same(await node.running(), ['first/c/0', 'again/c/0'])
   t.same(pulls, ['right', 'wrong', undefined])
+})
+
+t.test('an image whose pull a crash interrupted is private until a pull succeeds', async (t) => {
+  const world = new SimWorld(1n)
+  const { platform } = world.startProcess({ name: 'images', machine: world.machine('n1') })
+  const [name, owner] = ['example.com/app:1', ['secret', 'u', 'p']]
+  const pulled = trusted<Image>({ id: 'sha256:a' })
+  const find = async () => pulled
+  void new PullRecords(platform, '/records').record(name, owner, () => new Promise(() => {}))
+  const restarted = new PullRecords(platform, '/records')
+  t.ok(await restarted.isPrivate(pulled.id, find))
+  t.notOk(await restarted.isPrivate('sha256:other', find))
+  await t.rejects(restarted.record(name, owner, () => Promise.reject(new Error('denied'))))
+  t.ok(await restarted.isPrivate(pulled.id, find), 'a failed pull does not release it')
+  t.notOk(restarted.hasPulled(pulled.id, owner))
+  await restarted.record(name, owner, find)
+  t.ok(restarted.hasPulled(pulled.id, owner))
+  t.same(platform.files.list('/records'), ['sha256-a'])
 })

@@ -3,8 +3,8 @@ import { secrets } from '../api/core/secret.ts'
 import { isNotFound } from '../api/meta/status.ts'
 import type { Container, ObjectReference, Secret } from '../api/types.ts'
 import { messageOf } from '../platform/assert.ts'
-import { type Image, ImageError, type RegistryCredentials } from './images/image-service.ts'
-import { matchingCredentials } from './images/credentials.ts'
+import { type Image, ImageError } from './images/image-service.ts'
+import { matchingCredentials, type PullLogin } from './images/credentials.ts'
 import { parseReference } from './images/reference.ts'
 import { localRegistry } from './images/registry.ts'
 import type { Waiting } from './pod-model.ts'
@@ -99,41 +99,38 @@ async function mayUse(
 ): Promise<boolean> {
   const { host, config, features } = context
   const records = host.pullRecords
-  if (
-    !features.gates.KubeletEnsureSecretPulledImages ||
-    config.sharesPrivateImages ||
-    !records?.isPrivate(id)
+  if (!features.gates.KubeletEnsureSecretPulledImages || config.sharesPrivateImages || !records) return true
+  if (!(await records.isPrivate(id, (pulled) => host.images.find(pulled)))) return true
+  return (await credentialsFor(context, pod, name, signal)).some(
+    ({ owner }) => owner && records.hasPulled(id, owner),
   )
-    return true
-  return (await credentialsFor(context, pod, name, signal)).some((one) => records.hasPulled(id, one))
 }
 
 /** Tries each credential in turn, or pulls anonymously if there are none. */
 async function pullWith(
   context: WorkerContext,
   name: string,
-  candidates: readonly RegistryCredentials[],
+  candidates: readonly PullLogin[],
   signal: AbortSignal,
 ): Promise<Image> {
   const { host, metrics } = context
-  const [credentials, ...others] = candidates
+  const [{ credentials, owner } = { credentials: undefined, owner: undefined }, ...others] = candidates
   try {
-    const image = await metrics.runtime('pull_image', () => host.images.pull(name, { credentials, signal }))
-    host.pullRecords?.add(image.id, credentials)
-    return image
+    const pull = () => metrics.runtime('pull_image', () => host.images.pull(name, { credentials, signal }))
+    return await (host.pullRecords?.record(name, owner, pull) ?? pull())
   } catch (error) {
     if (signal.aborted || others.length === 0) throw error
     return await pullWith(context, name, others, signal)
   }
 }
 
-/** The matching credentials from the pod's imagePullSecrets, most specific first. */
+/** The matching credentials from the pod's imagePullSecrets, most specific first, then the providers'. */
 async function credentialsFor(
   context: WorkerContext,
   pod: Pod,
   image: string,
   signal: AbortSignal,
-): Promise<readonly RegistryCredentials[]> {
+): Promise<readonly PullLogin[]> {
   const found: Secret[] = []
   for (const { name } of pod.spec?.imagePullSecrets ?? []) {
     if (!name) continue
@@ -143,5 +140,10 @@ async function credentialsFor(
       if (!isNotFound(error)) throw error
     }
   }
-  return matchingCredentials(parseReference(image), found)
+  const own = matchingCredentials(parseReference(image), found).map((credentials) => ({
+    credentials,
+    owner: ['secret', credentials.username, credentials.password],
+  }))
+  const { client, config } = context
+  return [...own, ...((await config.credentialProviders?.loginsFor({ client, pod, image, signal })) ?? [])]
 }

@@ -1,5 +1,7 @@
 /** The kubelet's entry point. */
 export { createCriNodeHost } from './cri-node-host.ts'
+export { parseCredentialProviders } from './images/credential-provider-config.ts'
+export { CredentialProviders } from './images/credential-providers.ts'
 export {
   buildWebImages,
   type Image,

@@ -2,6 +2,7 @@
 import type { Features } from '../api/features.ts'
 import type { ApiClient, Informers } from '../client/index.ts'
 import type { TlsIdentity } from '../platform/network.ts'
+import type { CredentialProviders } from './images/credential-providers.ts'
 
 export interface KubeletConfig {
   readonly nodeName: string
@@ -54,6 +55,7 @@ export interface KubeletConfig {
   readonly restartDelayMsMax?: number | undefined
   /** Lets any pod use an image that is present, although it was pulled with another pod's credentials. */
   readonly sharesPrivateImages?: boolean | undefined
+  readonly credentialProviders?: CredentialProviders | undefined
   /** The command line, for `/flagz`. */
   readonly args?: readonly string[] | undefined
 }

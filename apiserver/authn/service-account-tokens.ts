@@ -10,17 +10,10 @@ import type { KubeObject } from '../../api/kind.ts'
 import { isObject } from '../../api/meta/json.ts'
 import { type Clock, parseTime } from '../../platform/clock.ts'
 import type { Crypto } from '../../platform/crypto.ts'
-import type { SignMethod } from '../../platform/crypto.ts'
-import {
-  accountTokenMethodOf,
-  accountTokenMethods,
-  type Claims,
-  keyIdOf,
-  signJwt,
-  verifyJwt,
-} from '../../platform/jwt.ts'
+import { accountTokenMethods, type Claims, parseJwt } from '../../platform/jwt.ts'
 import { type Random, uuid } from '../../platform/random.ts'
 import type { TokenAuthenticator, TokenResult } from './authenticator.ts'
+import type { TokenSigner } from './token-signer.ts'
 import { serviceAccountUserName, type User } from './user.ts'
 
 /**
@@ -43,8 +36,7 @@ const legacyPrefix = 'kubernetes.io/serviceaccount/'
 const invalidSinceLabel = 'kubernetes.io/legacy-token-invalid-since'
 
 export interface TokenKeys {
-  readonly privateKey: string
-  readonly publicKeys: readonly string[]
+  readonly signer: TokenSigner
   readonly issuer: string
   /** The API server's audiences, used when a request specifies none. */
   readonly audiences: readonly string[]
@@ -83,8 +75,6 @@ export class ServiceAccountTokens implements TokenAuthenticator {
   readonly #keys: TokenKeys
   readonly #objects: BoundObjects
   readonly #cache = new Map<string, { readonly verdict: TokenResult | undefined; readonly untilMs: number }>()
-  #method: SignMethod | undefined
-  #keyId: string | undefined
 
   constructor(
     platform: { clock: Clock; crypto: Crypto; random: Random },
@@ -96,8 +86,9 @@ export class ServiceAccountTokens implements TokenAuthenticator {
     this.#objects = objects
   }
 
-  /** Returns a signed token and its expiry in Unix milliseconds. */
-  issue(spec: TokenSpec): { readonly token: string; readonly expiresMs: number } {
+  /** Returns a signed token and its expiry in Unix milliseconds. @throws ApiError 500 */
+  async issue(spec: TokenSpec): Promise<{ readonly token: string; readonly expiresMs: number }> {
+    const secondsMax = await this.signer.lifetimeSecondsMax()
     const now = Math.floor(this.#platform.clock.wallMs() / 1000)
     const expires = now + spec.expirationSeconds
     const isExtended =
@@ -110,7 +101,7 @@ export class ServiceAccountTokens implements TokenAuthenticator {
     }
     const claims: Claims = {
       aud: spec.audiences.length === 0 ? this.#keys.audiences : spec.audiences,
-      exp: isExtended ? now + extendedSeconds : expires,
+      exp: isExtended ? now + Math.min(extendedSeconds, secondsMax) : expires,
       iat: now,
       iss: this.#keys.issuer,
       jti: uuid(this.#platform.random),
@@ -124,25 +115,16 @@ export class ServiceAccountTokens implements TokenAuthenticator {
       nbf: now,
       sub: serviceAccountUserName(spec.namespace, spec.name),
     }
-    const { crypto } = this.#platform
-    const { privateKey } = this.#keys
-    this.#method ??= accountTokenMethodOf(crypto, crypto.publicKeyOf(privateKey))
-    return {
-      token: signJwt(crypto, { privateKey, keyId: this.keyId(), method: this.#method }, claims),
-      expiresMs: expires * 1000,
-    }
+    return { token: await this.signer.sign(claims), expiresMs: expires * 1000 }
+  }
+
+  get signer(): TokenSigner {
+    return this.#keys.signer
   }
 
   /** The API server's audiences. */
   get audiences(): readonly string[] {
     return this.#keys.audiences
-  }
-
-  /** The id of the signing key. */
-  keyId(): string {
-    const { crypto } = this.#platform
-    this.#keyId ??= keyIdOf(crypto, crypto.publicKeyOf(this.#keys.privateKey))
-    return this.#keyId
   }
 
   /** Whether tokens bound to this object are still valid. */
@@ -173,13 +155,15 @@ export class ServiceAccountTokens implements TokenAuthenticator {
   }
 
   async #verify(token: string, audiences: readonly string[]): Promise<TokenResult | undefined> {
-    const { publicKeys } = this.#keys
-    const claims = accountTokenMethods
-      .map((method) => verifyJwt(this.#platform.crypto, { method, publicKeys }, token))
-      .find((verified) => verified !== undefined)
-    if (!claims) return undefined
+    const jwt = parseJwt(token)
+    if (!jwt || !accountTokenMethods.includes(jwt.method)) return undefined
+    const { method, claims } = jwt
+    if (claims['iss'] !== legacyIssuer && claims['iss'] !== this.#keys.issuer) return undefined
+    const keys = await this.signer.keys(jwt.keyId)
+    if (!keys.some(({ publicKey }) => this.#platform.crypto.verify({ method, publicKey }, jwt.signed)))
+      return undefined
     if (claims['iss'] === legacyIssuer) return await this.#verifyLegacy(claims, token, audiences)
-    if (!this.#isTimely(claims) || claims['iss'] !== this.#keys.issuer) return undefined
+    if (!this.#isTimely(claims)) return undefined
     const tokenAudiences = textsOf(claims['aud'])
     const wanted = audiences.length === 0 ? this.#keys.audiences : audiences
     const shared = wanted.filter((audience) => tokenAudiences.includes(audience))

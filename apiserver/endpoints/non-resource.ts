@@ -35,7 +35,7 @@ export async function serveNonResource(
     documents.zPages(path, headers['accept']) ??
     documents.discovery.serve(path, headers) ??
     (await documents.openApi.serve(path, headers, signal)) ??
-    serveOpenId(parts, path)
+    (await serveOpenId(parts, path))
   if (!response) throw pageNotFound()
   return response
 }

@@ -1,32 +1,29 @@
 /** OpenID discovery for the ServiceAccount issuer, which lets external systems verify its tokens. */
-import { accountTokenMethodOf, keyIdOf } from '../../platform/jwt.ts'
+import { accountTokenMethodOf } from '../../platform/jwt.ts'
 import type { HttpResponse } from '../../platform/network.ts'
 import { publicJwk } from '../authn/jwk.ts'
 import type { Parts } from '../parts.ts'
 
+const configurationPath = '/.well-known/openid-configuration'
+
 /** Returns undefined if `path` is not an OpenID endpoint. */
-export function serveOpenId(parts: Parts, path: string): HttpResponse | undefined {
-  const { serviceAccountIssuer: issuer, serviceAccountKey } = parts.config
-  const { crypto } = parts.platform
-  const methodOf = (pem: string) => accountTokenMethodOf(crypto, pem)
-  if (path === '/.well-known/openid-configuration')
-    return json('application/json', {
-      issuer,
-      jwks_uri: `${issuer.replace(/\/$/, '')}/openid/v1/jwks`,
-      response_types_supported: ['id_token'],
-      subject_types_supported: ['public'],
-      id_token_signing_alg_values_supported: [...new Set(serviceAccountKey.publicKeys.map(methodOf))].sort(),
+export async function serveOpenId(parts: Parts, path: string): Promise<HttpResponse | undefined> {
+  if (path !== configurationPath && path !== '/openid/v1/jwks') return undefined
+  const issuer = parts.config.serviceAccountIssuer
+  const keys = (await parts.tokens.signer.keys())
+    .filter(({ isListed }) => isListed)
+    .map(({ id, publicKey }) => {
+      const alg = accountTokenMethodOf(parts.platform.crypto, publicKey)
+      return { use: 'sig', kid: id, alg, ...publicJwk(publicKey, alg) }
     })
-  if (path !== '/openid/v1/jwks') return undefined
-  // A key file may also hold a certificate, as envtest's does, or the private key.
-  const publicKeys = serviceAccountKey.publicKeys.map((pem) => crypto.publicKeyOf(pem))
-  const keys = publicKeys.map((pem) => ({
-    use: 'sig',
-    kid: keyIdOf(crypto, pem),
-    alg: methodOf(pem),
-    ...publicJwk(pem, methodOf(pem)),
-  }))
-  return json('application/jwk-set+json', { keys })
+  if (path !== configurationPath) return json('application/jwk-set+json', { keys })
+  return json('application/json', {
+    issuer,
+    jwks_uri: `${issuer.replace(/\/$/, '')}/openid/v1/jwks`,
+    response_types_supported: ['id_token'],
+    subject_types_supported: ['public'],
+    id_token_signing_alg_values_supported: [...new Set(keys.map(({ alg }) => alg))].sort(),
+  })
 }
 
 function json(type: string, value: unknown): HttpResponse {

@@ -25,8 +25,8 @@ export interface Impersonation {
 type Target = Pick<AccessAttributes, 'group' | 'resource' | 'subresource' | 'namespace' | 'name'>
 
 /**
- * Undefined if the request does not impersonate. `access` is the request as its sender's. @throws ApiError
- * 400, 403
+ * Undefined if the request does not impersonate. `access` is the request as its sender's.
+ * @throws ApiError 400, 403
  */
 export async function impersonate(
   { authorizer, hasConstraints }: { readonly authorizer: Authorizer; readonly hasConstraints?: boolean },

@@ -46,9 +46,12 @@ export async function serveToken(parts: Parts, request: ResourceExchange): Promi
       `the UID in the token request (${uid}) does not match the UID of the service account (${account.metadata.uid})`,
     )
   const wanted = asKind('TokenRequest', given).spec
-  const seconds = expirationOf(wanted?.expirationSeconds)
+  const requested = expirationOf(wanted?.expirationSeconds)
+  const seconds = Math.min(requested, await parts.tokens.signer.lifetimeSecondsMax())
+  if (seconds < requested)
+    request.warnings.push(`requested expiration of ${requested} seconds shortened to ${seconds} seconds`)
   const spec = await tokenSpec(parts, request, account, wanted, seconds)
-  const { token, expiresMs } = parts.tokens.issue(spec)
+  const { token, expiresMs } = await parts.tokens.issue(spec)
   const response = {
     kind: 'TokenRequest',
     apiVersion: 'authentication.k8s.io/v1',

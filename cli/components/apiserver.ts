@@ -29,6 +29,7 @@ import {
   type Switches,
 } from './feature-flags.ts'
 import { liveIdentity } from '../../cluster/pki/live-identity.ts'
+import { readAccountKeys, checkAccountKeyFlags, type AccountKeyFlags } from './account-key-flags.ts'
 import { addNetworkFlags, bindHostsOf, type NetworkFlags } from './network-flags.ts'
 import { defaultApiserverName } from './replica-names.ts'
 import { addRevokedGroupsFlag, revokedGroupsOf } from './revoked-groups.ts'
@@ -38,7 +39,8 @@ import { createSideThread } from './side-thread.ts'
 import { addStoreFlags, describeStore } from './store-access.ts'
 
 export interface ApiserverFlags
-  extends ComponentFlags,
+  extends AccountKeyFlags,
+    ComponentFlags,
     StoreFlags,
     AccessFlags,
     AdmissionFlags,
@@ -58,8 +60,6 @@ export interface ApiserverFlags
   readonly kubeletClientKey?: string
   readonly proxyClientCertFile?: string
   readonly proxyClientKeyFile?: string
-  readonly serviceAccountKeyFile: readonly string[]
-  readonly serviceAccountSigningKeyFile: string
   readonly serviceAccountIssuer: string
   readonly serviceAccountExtendTokenExpiration: boolean
   readonly apiAudiences?: readonly string[]
@@ -108,14 +108,15 @@ export const apiserver: Subcommand = {
       .option('--allow-privileged [bool]', 'allow privileged containers (default: true)', parseBoolean)
       .option('--proxy-client-cert-file <file>', 'client certificate for aggregated API servers')
       .option('--proxy-client-key-file <file>', 'private key for --proxy-client-cert-file')
-      .requiredOption(
+      .option(
         '--service-account-key-file <file>',
         'public key that verifies ServiceAccount tokens; repeatable',
         collect,
       )
-      .requiredOption(
-        '--service-account-signing-key-file <file>',
-        'private key that signs ServiceAccount tokens',
+      .option('--service-account-signing-key-file <file>', 'private key that signs ServiceAccount tokens')
+      .option(
+        '--service-account-signing-endpoint <path>',
+        'Unix socket of a signer, in place of those two keys',
       )
       .option(
         '--service-account-issuer <url>',
@@ -143,9 +144,10 @@ export const apiserver: Subcommand = {
       .option('--encryption-provider-config <file>', 'EncryptionConfiguration file for encryption at rest')
       .addOption(new Option('--envtest-nodes <count>').argParser(Number).hideHelp())
     addServingFlags(addAdmissionFlags(addFeatureFlags(addAccessFlags(addNetworkFlags(command)))))
-    addComponentFlags(addRevokedGroupsFlag(command)).action(() =>
-      choose((shell) => runApiserver(shell, command.opts<ApiserverFlags>())),
-    )
+    addComponentFlags(addRevokedGroupsFlag(command)).action(() => {
+      checkAccountKeyFlags(command)
+      choose((shell) => runApiserver(shell, command.opts<ApiserverFlags>()))
+    })
   },
 }
 
@@ -315,16 +317,7 @@ function readCredentials(flags: ApiserverFlags) {
               certificate: readFlagFile(files, '--proxy-client-cert-file', flags.proxyClientCertFile),
               privateKey: readFlagFile(files, '--proxy-client-key-file', flags.proxyClientKeyFile),
             },
-      serviceAccountKey: {
-        privateKey: readFlagFile(
-          files,
-          '--service-account-signing-key-file',
-          flags.serviceAccountSigningKeyFile,
-        ),
-        publicKeys: flags.serviceAccountKeyFile.map((path) =>
-          readFlagFile(files, '--service-account-key-file', path),
-        ),
-      },
+      serviceAccountKey: readAccountKeys(flags),
     }
   } catch (error) {
     throw startError(nameOf(flags), error)

@@ -74,7 +74,7 @@ async function startAdditions(
     ...common,
     controllers: ['*', ...(nodeCount > 0 ? [] : nodeControllers.map((name) => `-${name}-controller`))],
     rootCa: tls.certificate,
-    serviceAccountPrivateKey: serviceAccountKey.privateKey,
+    ...('privateKey' in serviceAccountKey && { serviceAccountPrivateKey: serviceAccountKey.privateKey }),
     isOnlyReplica: true,
   })
   const kubelets = Array.from({ length: nodeCount }, (_, index) => {

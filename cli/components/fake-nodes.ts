@@ -2,8 +2,7 @@
  * Many simulated nodes in one process. `--kubeconfig` names a directory of credentials:
  *
  * - With `fake.kubeconfig` and `fake-server.crt`, all nodes share those and a few connections, and
- * impersonate
- *   their own users. Certificates and handshakes would otherwise take half of the time to start them.
+ *   impersonate their own users. Certificates and handshakes would otherwise take half of their start time.
  * - Without, node N has `fake-N.kubeconfig`, `fake-N-server.crt` and a connection of its own.
  */
 import { createInformers } from '../../client/index.ts'

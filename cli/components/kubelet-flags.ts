@@ -38,6 +38,8 @@ export interface KubeletFlags extends ComponentFlags, FeatureFlags, ApiAccessFla
   readonly containerRuntimeEndpoint?: string
   readonly cpuCfsQuotaPeriod?: number
   readonly maxContainerRestartPeriod?: number
+  readonly imageCredentialProviderConfig?: string
+  readonly imageCredentialProviderBinDir?: string
   readonly imagePullCredentialsVerificationPolicy?: string
   readonly podMaxPids?: number
   readonly runtimeRoot: string
@@ -122,6 +124,8 @@ function addPodFlags(command: Command): Command {
         "whether a pod may use an image that was pulled with another pod's credentials",
       ).choices(['NeverVerifyPreloadedImages', 'NeverVerify']),
     )
+    .option('--image-credential-provider-config <file>', 'programs that supply the credentials of registries')
+    .option('--image-credential-provider-bin-dir <path>', 'the directory of those programs')
     .option('--cni-bin-dir <path,…>', 'directories with CNI plugins (default: the usual locations)')
     .option('--host-gateway <ip>', "the host's address; a registry there may use plain HTTP")
     .option('--host-loopback <ip>', "the address of the host's loopback, for pulls from localhost")

@@ -5,17 +5,20 @@ import { readRegistryCas } from '../../cluster/definition/node-settings.ts'
 import { readIdentity } from '../../cluster/pki/identities.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import {
+  CredentialProviders,
   createCriNodeHost,
   createFakeNodeHost,
   createLinuxNodeHost,
   type KubeletConfig,
   type NodeHost,
+  parseCredentialProviders,
   startKubelet,
 } from '../../kubelet/index.ts'
 import type { TlsIdentity } from '../../platform/network.ts'
 import { createNodeFiles, setUmask } from '../../platform/node/files.ts'
 import type { Component, Platform } from '../../platform/platform.ts'
 import type { Subcommand } from '../subcommand.ts'
+import { parsed } from './access-flags.ts'
 import { clientOf, readApiAccess } from './api-access.ts'
 import { dnsPort } from './dns-flags.ts'
 import { startFakeNodes } from './fake-nodes.ts'
@@ -55,6 +58,7 @@ async function startOne(platform: Platform, flags: KubeletFlags, shell: Shell): 
   const { ignoredFields, resolvConf } = flags
   if (ignoredFields.length > 0)
     platform.log.warn('ignoring unsupported fields of --config', { fields: ignoredFields.join(', ') })
+  const credentialProviders = readCredentialProviders(platform, flags)
   const host = await hostOf(platform, flags, shell)
   const { client, close: closeClient } = await openClient(platform, flags)
   const running = await startKubelet(
@@ -63,6 +67,7 @@ async function startOne(platform: Platform, flags: KubeletFlags, shell: Shell): 
       ...configOf(flags),
       client,
       args: shell.args,
+      credentialProviders,
       serverTls: withLiveCa(platform, flags, await ownServerIdentity(platform, flags)),
     },
     resolvConf === undefined ? host : { ...host, resolvConf: () => platform.files.readText(resolvConf) },
@@ -76,6 +81,24 @@ async function startOne(platform: Platform, flags: KubeletFlags, shell: Shell): 
       await closeClient()
     },
   }
+}
+
+/** @throws Error if the configuration is invalid, or a program is missing */
+function readCredentialProviders(platform: Platform, flags: KubeletFlags): CredentialProviders | undefined {
+  const { imageCredentialProviderConfig: path, imageCredentialProviderBinDir: directory = '' } = flags
+  if (path === undefined) return undefined
+  const flag = '--image-credential-provider-config'
+  const text = readFlagFile(platform.files, flag, path)
+  const providers = parsed(flag, () => parseCredentialProviders(text))
+  for (const { name, token } of providers) {
+    if (!directory || !platform.files.exists(`${directory}/${name}`))
+      throw new Error(`--image-credential-provider-bin-dir has no program ${name}`)
+    if (token && !featuresOf(flags).gates.KubeletServiceAccountTokenForCredentialProviders)
+      throw new Error(
+        `${flag}: tokenAttributes need the gate KubeletServiceAccountTokenForCredentialProviders`,
+      )
+  }
+  return new CredentialProviders(platform, providers, directory)
 }
 
 async function openClient(

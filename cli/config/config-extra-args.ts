@@ -48,6 +48,7 @@ const reserved = [
   '--container-runtime-endpoint',
   '--revoked-groups-file',
   '--force-new-cluster',
+  '--service-account-signing-endpoint',
 ]
 
 /** Reads no file. @throws ConfigError */

@@ -128,3 +128,16 @@ t.test('after a failed attempt, provisioning waits for the scheduler to select a
   t.equal(failures.length, 1)
   t.notMatch(failures[0]?.message, /volumeBindingMode/)
 })
+
+t.test('a local-path claim with a data source is refused instead of created empty', async (t) => {
+  const world = await ClusterWorld.start(4n, { controllers })
+  const local = { provisioner: localPathDriver, volumeBindingMode: 'WaitForFirstConsumer' }
+  world.cluster.set(storageClasses, defaultClassOf('standard', local))
+  const dataSource = { kind: 'PersistentVolumeClaim', name: 'original' }
+  const claim = claimOf('c', { storageClassName: 'standard', dataSource, dataSourceRef: dataSource })
+  world.cluster.set(persistentVolumeClaims, withAnnotation(claim, selectedNodeAnnotation, 'n2'))
+  const failure = () => world.cluster.all(events).find(({ reason }) => reason === 'ProvisioningFailed')
+  await world.until(() => failure() !== undefined, 'a warning')
+  t.match(failure()?.message, /dataSource is not supported/)
+  t.same(world.cluster.all(persistentVolumes), [])
+})

@@ -1,9 +1,10 @@
 /** `skedia up --config` turns on auditing, OIDC and encryption, and names ranges and nodes. */
 import { execFileSync } from 'node:child_process'
 import { generateKeyPairSync, sign } from 'node:crypto'
-import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { chmodSync, existsSync, readFileSync, writeFileSync } from 'node:fs'
 import t from 'tap'
 import { fetchText } from '../../cluster/health/http-text.ts'
+import { parseJwt } from '../../platform/jwt.ts'
 import { createSelfSigned } from '../../platform/node/certificates.ts'
 import { skipFile } from '../../platform/testing/skip.ts'
 import { E2eCluster, testTimeoutMs } from './cluster.ts'
@@ -41,7 +42,12 @@ const directory = t.testdir({
     '{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: Metadata, resources: [{resources: [secrets]}]}]}',
   'keys.yaml': `{apiVersion: apiserver.config.k8s.io/v1, kind: EncryptionConfiguration, resources: [{resources: [secrets],
     providers: [{aesgcm: {keys: [{name: one, secret: ${btoa('k'.repeat(32))}}]}}]}]}`,
+  'providers.yaml': `{apiVersion: kubelet.config.k8s.io/v1, kind: CredentialProviderConfig, providers: [{name: login,
+    apiVersion: credentialprovider.kubelet.k8s.io/v1, matchImages: ["*.test"], defaultCacheDuration: 1m,
+    tokenAttributes: {serviceAccountTokenAudience: registry, cacheType: ServiceAccount, requireServiceAccount: true}}]}`,
+  login: '#!/bin/sh\ncat > "$0.tmp" && mv "$0.tmp" "$0.json"',
 })
+chmodSync(`${directory}/login`, 0o755)
 const config = `
 minimal: true
 runtime: fake
@@ -54,7 +60,7 @@ nodes:
   - {name: small, labels: {size: s}}
   - {name: gpu, taints: ["gpu=yes:NoSchedule"]}
 extraArgs:
-  kubelet: {max-pods: 50}
+  kubelet: {max-pods: 50, image-credential-provider-config: providers.yaml, image-credential-provider-bin-dir: .}
   apiserver:
     audit-policy-file: policy.yaml
     audit-log-path: audit.log
@@ -115,6 +121,32 @@ await t.test('a Secret is audited and stored encrypted, and an ID token is accep
     text: /sso:dev/,
   })
 })
+
+await t.test(
+  "a credential provider gets the pod's token, for an audience that RBAC allows",
+  limits,
+  async (t) => {
+    const rules = [
+      { apiGroups: [''], resources: ['registry'], verbs: ['request-serviceaccounts-token-audience'] },
+    ]
+    const role = {
+      apiVersion: 'rbac.authorization.k8s.io/v1',
+      kind: 'ClusterRole',
+      metadata: { name: 'pull' },
+      rules,
+    }
+    shell(`echo '${JSON.stringify(role)}' | kubectl create -f -
+    kubectl create clusterrolebinding pull --clusterrole pull --group system:nodes
+    kubectl run private --image images.test/app:1
+    kubectl wait pod/private --for condition=Ready --timeout 90s`)
+    const { image, serviceAccountToken } = JSON.parse(readFileSync(`${directory}/login.json`, 'utf8'))
+    t.equal(image, 'images.test/app')
+    t.match(parseJwt(serviceAccountToken)?.claims, {
+      aud: ['registry'],
+      'kubernetes.io': { pod: { name: 'private' } },
+    })
+  },
+)
 
 await t.test('an edited file is applied, unless it renames a node or changes a range', limits, async (t) => {
   await cluster.mustSkedia('down')

@@ -34,6 +34,8 @@ export interface KubeApiserverOptions {
   readonly dir: string
   readonly port: number
   readonly etcdUrls: readonly string[]
+  /** An external signer, in place of a key for ServiceAccount tokens. */
+  readonly signerSocket?: string
   /** Further flags. */
   readonly flags?: readonly string[]
 }
@@ -97,8 +99,12 @@ export class KubeApiserver {
       `--tls-private-key-file=${dir}/leaf.key`,
       `--client-ca-file=${dir}/ca.crt`,
       '--service-account-issuer=https://kubernetes.default.svc',
-      `--service-account-key-file=${dir}/tokens.key`,
-      `--service-account-signing-key-file=${dir}/tokens.key`,
+      ...(this.#options.signerSocket
+        ? [`--service-account-signing-endpoint=${this.#options.signerSocket}`]
+        : [
+            `--service-account-key-file=${dir}/tokens.key`,
+            `--service-account-signing-key-file=${dir}/tokens.key`,
+          ]),
       // The plugin needs ServiceAccounts, which only controllers create.
       '--disable-admission-plugins=ServiceAccount',
       '--authorization-mode=RBAC',

@@ -2,6 +2,7 @@
 import { resourceSlices } from '../../api/resource/resource-slice.ts'
 import type { ApiClient } from '../../client/index.ts'
 import { type Clock, sleep, type Timer } from '../../platform/clock.ts'
+import { grpcCodes } from '../../platform/grpc.ts'
 import type { Network } from '../../platform/network.ts'
 import type { TaskGroup } from '../../platform/tasks.ts'
 import { RpcClient } from '../rpc/socket-rpc.ts'
@@ -63,8 +64,8 @@ export class DraPlugins {
     }
     this.#plugins.set(socket, plugin)
     tasks.run('watch device health', async (signal) => {
-      for (; this.#plugins.get(socket) === plugin; await sleep(platform.clock, rewatchMs, signal))
-        await this.#watchHealth(plugin)
+      while (this.#plugins.get(socket) === plugin && (await this.#watchHealth(plugin)))
+        await sleep(platform.clock, rewatchMs, signal)
     })
     return undefined
   }
@@ -94,10 +95,10 @@ export class DraPlugins {
     }
   }
 
-  /** Resolves when the driver ends the stream, which one without the service does at once. */
-  async #watchHealth({ rpc, health: known }: Plugin): Promise<void> {
+  /** Resolves when the driver ends the stream, with false if it lacks the service. */
+  async #watchHealth({ rpc, health: known }: Plugin): Promise<boolean> {
     const { platform, onHealthChange } = this.#options
-    await rpc.watch(watchDeviceHealth, ({ devices = [] }) => {
+    const { code } = await rpc.watch(watchDeviceHealth, ({ devices = [] }) => {
       for (const { device, health = 'Unknown', message, timeoutSeconds = 0 } of devices) {
         const key = `${device?.poolName}/${device?.deviceName}`
         known.get(key)?.expiry.cancel()
@@ -112,10 +113,11 @@ export class DraPlugins {
       }
       onHealthChange()
     })
-    if (known.size === 0) return
+    const hadDevices = known.size > 0
     for (const { expiry } of known.values()) expiry.cancel()
     known.clear()
-    onHealthChange()
+    if (hadDevices) onHealthChange()
+    return code !== grpcCodes.unimplemented
   }
 
   /** Keeps the scheduler from allocating devices that nothing can prepare. */

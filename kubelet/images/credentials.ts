@@ -9,6 +9,13 @@ import type { Secret } from '../../api/types.ts'
 import type { RegistryCredentials } from './image-service.ts'
 import type { ImageReference } from './reference.ts'
 
+/** Credentials that a pod may pull with. */
+export interface PullLogin {
+  readonly credentials: RegistryCredentials
+  /** Identifies the pods that may then use the image. Undefined if the credentials are the node's. */
+  readonly owner: readonly string[] | undefined
+}
+
 interface Login {
   readonly scope: string
   readonly credentials: RegistryCredentials
@@ -27,7 +34,15 @@ export function credentialsInConfig(
   image: Pick<ImageReference, 'registry' | 'repository'>,
   text: string,
 ): readonly RegistryCredentials[] {
-  return matching(image, loginsOf(record(JSON.parse(text)).auths))
+  return credentialsInAuths(image, record(JSON.parse(text)).auths)
+}
+
+/** The same for a map of keys to logins. */
+export function credentialsInAuths(
+  image: Pick<ImageReference, 'registry' | 'repository'>,
+  auths: unknown,
+): readonly RegistryCredentials[] {
+  return matching(image, loginsOf(auths))
 }
 
 function matching(
@@ -35,7 +50,7 @@ function matching(
   logins: readonly Login[],
 ): readonly RegistryCredentials[] {
   return logins
-    .filter(({ scope }) => fits(scope, image))
+    .filter(({ scope }) => isInScope(scope, image))
     .sort((a, b) => (a.scope < b.scope ? 1 : a.scope > b.scope ? -1 : 0))
     .map(({ credentials }) => credentials)
 }
@@ -64,7 +79,7 @@ function credentialsOf(login: Readonly<Record<string, unknown>>): RegistryCreden
   return colon > 0 ? { username: decoded.slice(0, colon), password: decoded.slice(colon + 1) } : undefined
 }
 
-function fits(
+export function isInScope(
   scope: string,
   { registry, repository }: Pick<ImageReference, 'registry' | 'repository'>,
 ): boolean {

@@ -1,5 +1,11 @@
 /** gRPC over Unix sockets, for CSI drivers, device plugins and CRI runtimes. */
-import { type GrpcChannel, grpcCodes, GrpcError, type GrpcHandler } from '../../platform/grpc.ts'
+import {
+  type GrpcChannel,
+  grpcCodes,
+  GrpcError,
+  type GrpcHandler,
+  type GrpcStatus,
+} from '../../platform/grpc.ts'
 import type { Listener, Network } from '../../platform/network.ts'
 import {
   decodeMessage,
@@ -68,20 +74,20 @@ export class RpcClient {
     }
   }
 
-  /** Calls a server-streaming method with an empty request. Resolves with the final status message. */
+  /** Calls a server-streaming method with an empty request. Resolves with the final status. */
   watch<Response extends MessageTable>(
     method: Method<MessageTable, Response>,
     onMessage: (message: MessageOf<Response>) => void,
-  ): Promise<string> {
+  ): Promise<GrpcStatus> {
     return new Promise((resolve) => {
       const stream = this.#channel.stream(method.path)
-      stream.onEnd = ({ message }) => resolve(message)
+      stream.onEnd = resolve
       stream.onMessage = (bytes) => {
         try {
           onMessage(decodeMessage(method.response, bytes))
         } catch (error) {
           stream.cancel()
-          resolve(String(error))
+          resolve({ code: grpcCodes.internal, message: String(error) })
         }
       }
       stream.send(new Uint8Array())

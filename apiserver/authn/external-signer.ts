@@ -1,0 +1,130 @@
+/**
+ * Has a service on a Unix socket sign ServiceAccount tokens, so that the apiserver never holds the key
+ * (KEP-740). Source: k8s.io/externaljwt apis/v1/api.proto.
+ */
+import { internalError } from '../../api/meta/status.ts'
+import { messageOf } from '../../platform/assert.ts'
+import type { GrpcChannel } from '../../platform/grpc.ts'
+import { accountTokenMethods, type Claims, parseJwt } from '../../platform/jwt.ts'
+import type { Platform } from '../../platform/platform.ts'
+import { bytes, flag, int, text } from '../../platform/protobuf/field.ts'
+import { decodeMessage, encodeMessage, type MessageOf, many } from '../../platform/protobuf/sparse.ts'
+import type { TokenSigner, VerificationKey } from './token-signer.ts'
+
+export const signerService = '/v1.ExternalJWTSigner/'
+
+export const signerMethods = {
+  Sign: { request: { claims: text(1) }, response: { header: text(1), signature: text(2) } },
+  FetchKeys: {
+    request: {},
+    response: { keys: many(1, { id: text(1), der: bytes(2), isExcluded: flag(3) }), refreshSeconds: int(3) },
+  },
+  Metadata: { request: {}, response: { lifetimeSecondsMax: int(1) } },
+} as const
+
+type Method = keyof typeof signerMethods
+
+const timeoutMs = 10_000
+/** Anyone can send a token with an unknown key id. */
+const refetchMsMin = 1_000
+const lifetimeSecondsMin = 600
+
+export class ExternalSigner implements TokenSigner {
+  readonly #platform: Pick<Platform, 'clock' | 'log' | 'network'>
+  readonly #socketPath: string
+  readonly #channel: GrpcChannel
+  #keys: readonly VerificationKey[] = []
+  #fetching: Promise<void> | undefined
+  #fetchedMs = -Infinity
+  #expiresMs = -Infinity
+  #lifetimeSecondsMax: number | undefined
+
+  /** The connection closes when `signal` aborts. */
+  constructor(
+    platform: Pick<Platform, 'clock' | 'log' | 'network'>,
+    socketPath: string,
+    signal: AbortSignal,
+  ) {
+    this.#platform = platform
+    this.#socketPath = socketPath
+    this.#channel = platform.network.grpcChannel({
+      address: { host: socketPath, port: 0 },
+      connectTimeoutMs: timeoutMs,
+      messageBytesMax: 1 << 20,
+    })
+    signal.addEventListener('abort', () => this.#channel.close(), { once: true })
+  }
+
+  async sign(claims: Claims): Promise<string> {
+    const payload = Buffer.from(JSON.stringify(claims)).toString('base64url')
+    const { header, signature } = await this.#call('Sign', { claims: payload })
+    const token = `${header ?? ''}.${payload}.${signature ?? ''}`
+    const jwt = parseJwt(token)
+    if (!jwt || !accountTokenMethods.includes(jwt.method)) throw this.#error('its token is malformed')
+    // A key that the signer has just begun to use must not wait for the limit on fetches.
+    if (!this.#keys.some(({ id }) => id === jwt.keyId)) this.#fetchedMs = -Infinity
+    const key = (await this.keys(jwt.keyId)).find(({ id }) => id === jwt.keyId)
+    if (!key?.isListed) throw this.#error(`it signed with the key "${jwt.keyId}", which it does not publish`)
+    return token
+  }
+
+  /** While the signer is down, the last keys apply. */
+  async keys(wantedId?: string): Promise<readonly VerificationKey[]> {
+    const nowMs = this.#platform.clock.monotonicMs()
+    const isMissing = Boolean(wantedId) && !this.#keys.some(({ id }) => id === wantedId)
+    if (!isMissing && nowMs < this.#expiresMs) return this.#keys
+    if (nowMs - this.#fetchedMs >= refetchMsMin) this.#fetching ??= this.#fetch()
+    // A signer that hangs must not delay the tokens of known keys.
+    if (isMissing || this.#keys.length === 0) await this.#fetching
+    return this.#keys
+  }
+
+  async lifetimeSecondsMax(): Promise<number> {
+    const seconds = this.#lifetimeSecondsMax ?? (await this.#call('Metadata', {})).lifetimeSecondsMax ?? 0
+    if (seconds < lifetimeSecondsMin)
+      throw this.#error(`its tokens last ${seconds} s, which is under ten minutes`)
+    this.#lifetimeSecondsMax = seconds
+    return seconds
+  }
+
+  async #fetch(): Promise<void> {
+    const { clock, log } = this.#platform
+    try {
+      const { keys = [], refreshSeconds = 0 } = await this.#call('FetchKeys', {})
+      if (keys.length === 0) throw this.#error('it has no keys')
+      this.#keys = keys.map(({ id = '', der = [], isExcluded }) => ({
+        id,
+        publicKey: pemOf(Buffer.from(der)),
+        isListed: !isExcluded,
+      }))
+      this.#expiresMs = clock.monotonicMs() + 1000 * refreshSeconds
+    } catch (error) {
+      log.warn('cannot fetch the keys of ServiceAccount tokens', { error: messageOf(error) })
+    }
+    this.#fetchedMs = clock.monotonicMs()
+    this.#fetching = undefined
+  }
+
+  async #call<M extends Method>(
+    method: M,
+    fields: object,
+  ): Promise<MessageOf<(typeof signerMethods)[M]['response']>> {
+    const { request, response } = signerMethods[method]
+    try {
+      const reply = await this.#channel.unary(signerService + method, encodeMessage(request, fields), {
+        timeoutMs,
+      })
+      return decodeMessage<(typeof signerMethods)[M]['response']>(response, reply)
+    } catch (error) {
+      throw this.#error(messageOf(error))
+    }
+  }
+
+  #error(problem: string): Error {
+    return internalError(`the token signer at ${this.#socketPath} failed: ${problem}`)
+  }
+}
+
+function pemOf(der: Buffer): string {
+  return `-----BEGIN PUBLIC KEY-----\n${der.toString('base64').replace(/.{1,64}/g, '$&\n')}-----END PUBLIC KEY-----\n`
+}

@@ -1,0 +1,43 @@
+/** What signs ServiceAccount tokens, and knows the keys that verify them. */
+import type { Crypto } from '../../platform/crypto.ts'
+import { accountTokenMethodOf, type Claims, keyIdOf, signJwt } from '../../platform/jwt.ts'
+import type { ServiceAccountKey } from '../config.ts'
+
+export interface VerificationKey {
+  readonly id: string
+  /** PEM (SPKI). */
+  readonly publicKey: string
+  /** Whether OpenID discovery shows it. */
+  readonly isListed: boolean
+}
+
+export interface TokenSigner {
+  /** @throws ApiError 500 */
+  sign(claims: Claims): Promise<string>
+  /** `wantedId` is the key that a token names. */
+  keys(wantedId?: string): Promise<readonly VerificationKey[]>
+  /** @throws ApiError 500 */
+  lifetimeSecondsMax(): Promise<number>
+}
+
+/** Parses the keys when they are first needed, which keeps that out of the server's start. */
+export function localSigner(crypto: Crypto, { privateKey, publicKeys }: ServiceAccountKey): TokenSigner {
+  let signing: Parameters<typeof signJwt>[1] | undefined
+  let keys: readonly VerificationKey[] | undefined
+  // A key file may also hold a certificate, as envtest's does, or the private key.
+  const keyOf = (pem: string): VerificationKey => {
+    const publicKey = crypto.publicKeyOf(pem)
+    return { id: keyIdOf(crypto, publicKey), publicKey, isListed: true }
+  }
+  return {
+    sign: async (claims) => {
+      if (signing === undefined) {
+        const { id, publicKey } = keyOf(privateKey)
+        signing = { privateKey, keyId: id, method: accountTokenMethodOf(crypto, publicKey) }
+      }
+      return signJwt(crypto, signing, claims)
+    },
+    keys: async () => (keys ??= publicKeys.map(keyOf)),
+    lifetimeSecondsMax: async () => Infinity,
+  }
+}
