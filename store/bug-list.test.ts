@@ -27,15 +27,12 @@ const wanted = [
 
 void t.test('every required bug is listed with an existing test', async (t) => {
   const list = readFileSync(`${root}docs/bugs.md`, 'utf8')
-  const rows = list.split('\n').flatMap((line) => {
-    const cells = line.split('|').map((cell) => cell.trim())
-    const file = /^`(.*)`$/.exec(cells[3] ?? '')?.[1]
-    return file === undefined ? [] : [{ bug: cells[1] ?? '', file, title: cells[4] ?? '' }]
-  })
-  t.ok(rows.length > 40, `${rows.length} rows`)
   for (const bug of wanted) t.ok(list.includes(bug), `${bug} is in the list`)
-  for (const { bug, file, title } of rows) {
-    const source = existsSync(`${root}${file}`) ? readFileSync(`${root}${file}`, 'utf8') : ''
-    t.ok(title !== '' && source.includes(title), `${bug}: ${file} has "${title}"`)
-  }
+  const linked = [...list.matchAll(/^- \[.*\]\(\.\.\/(.*)\)$/gm)]
+  const known = [...list.matchAll(/^\| `(.*)` \| (.*) \|$/gm)]
+  t.ok(linked.length > 40 && known.length > 10, 'the lists are parsed')
+  for (const [, file = ''] of linked) t.ok(existsSync(`${root}${file}`), file)
+  for (const [, file, bugs = ''] of known)
+    for (const bug of bugs.split(', '))
+      t.match(readFileSync(`${root}${file}`, 'utf8'), bug, `${file}: ${bug}`)
 })

@@ -43,6 +43,8 @@ const testPackages = [
   { program: 'slirp4netns', package: 'slirp4netns', why: 'for the rootless tests' },
   { program: 'newuidmap', package: 'uidmap', why: 'for the rootless tests' },
   { program: 'sudo', package: 'sudo', why: 'for the sudo tests' },
+  { program: 'curl', package: 'curl', why: "for the manual's commands" },
+  { program: 'jq', package: 'jq', why: "for the manual's commands" },
   { program: 'strace', package: 'strace', why: 'for the power cut tests' },
   { program: 'vde_switch', package: 'vde-switch', why: 'for the test of a slow network' },
   { program: 'wirefilter', package: 'vde-wirefilter', why: 'for the test of a slow network' },

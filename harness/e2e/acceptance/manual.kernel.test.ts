@@ -1,0 +1,62 @@
+/**
+ * Runs the commands of the README and the guides as they are printed, from the installed tarball. The steps
+ * share a cluster, so the first failure ends the run. `manual.nightly.test.ts` has the slow ones.
+ */
+import t, { type Test } from 'tap'
+import { skipFile } from '../../../platform/testing/skip.ts'
+import { testTimeoutMs } from '../cluster.ts'
+import { hasKubectl } from '../user.ts'
+import { Reader } from './reader.ts'
+
+if (!hasKubectl()) skipFile(t, 'needs kubectl')
+
+const reader = new Reader()
+t.setTimeout(2 * testTimeoutMs)
+t.teardown(() => reader.close())
+
+async function step(name: string, body: (t: Test) => Promise<unknown>): Promise<void> {
+  if (t.passing()) await t.test(name, { timeout: testTimeoutMs }, body)
+}
+
+await step('the quick start', async (t) => {
+  await reader.open(t)
+  const follow = (heading: string) => reader.follow('docs/quick-start.md', heading)
+  await follow('Start a cluster')
+  t.match(await follow('Deploy an application'), /successfully rolled out/)
+  t.match(await follow('Kill the leader'), /0 lost.*scaled/s)
+})
+
+await step('diagnosis', async (t) => {
+  t.match(await reader.follow('docs/troubleshooting.md', 'Names do not resolve'), /10\.96\.0\.1\b/)
+  const running = [/ -f$/, /\S/] as const
+  t.match(await reader.follow('docs/nodes.md', 'The control plane as pods', { running }), /"msg"/)
+  await reader.interrupt()
+  await reader.waitFor('skedia status', /✓/)
+  t.equal(await reader.follow('docs/operations.md', 'Status'), 'true')
+})
+
+await step("the dashboard's API", async (t) => {
+  await reader.follow('docs/dashboard.md', 'Terminal and scripts', { running: [/-sN/, /^/] })
+  t.match(await reader.waitFor('cat ~/output', /killed/), /m\d/)
+  await reader.interrupt()
+  await reader.run('skedia heal')
+})
+
+await step('a backup, and the kubeconfig', async (t) => {
+  await reader.follow('docs/operations.md', 'Backup and restore', { skipped: /--backup-hook/ })
+  t.match(await reader.run('kubectl get deployments -o name'), /web/)
+  await reader.run('skedia down --purge')
+  await reader.follow('docs/everyday-commands.md', 'Add the cluster to your kubeconfig')
+  t.match(await reader.run('unset KUBECONFIG; kubectl get nodes'), /n1 +Ready/)
+})
+
+await step('the README', async (t) => {
+  // The cluster is running, as after `npm start`.
+  t.match(await reader.follow('README.md', 'Skedia', { skipped: /^npm / }), /0 lost.*linearizable.*\.html/s)
+  t.notMatch(await reader.run('skedia ls'), /running/)
+})
+
+await step('a standalone store', async (t) => {
+  const running = [/^npx/, /leader/] as const
+  t.match(await reader.follow('docs/etcd.md', 'Run one member', { running }), /world.*d29ybGQ=.*"true"/s)
+})

@@ -1,0 +1,24 @@
+/** The manual's commands that take too long for `manual.kernel.test.ts`. */
+import { cpSync } from 'node:fs'
+import t from 'tap'
+import { testTimeoutMs } from '../cluster.ts'
+import { Reader } from './reader.ts'
+
+t.setTimeout(3 * testTimeoutMs)
+
+t.test('checks, profiles and changes of members', { timeout: 3 * testTimeoutMs }, async (t) => {
+  const reader = new Reader()
+  t.teardown(() => reader.close())
+  await reader.open(t)
+  await reader.follow('docs/installation.md', 'Installation', { skipped: /^npm / })
+  await reader.follow('docs/checking.md', 'Checking a cluster')
+  t.match(await reader.follow('docs/profiling.md', 'Targets and load'), /\.html/)
+  await reader.follow('docs/operations.md', 'Members and nodes')
+  await reader.follow('docs/troubleshooting.md', 'Pods are simulated')
+  await reader.follow('docs/everyday-commands.md', 'Shell completion')
+  await reader.run('skedia down')
+  await reader.follow('docs/kind-and-k3d.md', 'Names')
+  cpSync('examples', `${reader.terminal.directory}/examples`, { recursive: true })
+  const prose = { skipped: /bin\/manager/, failing: /partial-create/ }
+  t.match(await reader.follow('docs/test-controller.md', 'Test your controller', prose), /missing: Service/)
+})
