@@ -164,6 +164,11 @@ t.test('a failed pod keeps a reason that a restarted kubelet no longer knows', a
   t.match(withStatus({ ...podOf(), status }, { phase: 'Failed' }).status, status)
 })
 
+t.test('a pod that another component has failed stays failed', async (t) => {
+  for (const phase of ['Running', 'Succeeded'])
+    t.equal(withStatus({ ...podOf(), status: { phase: 'Failed' } }, { phase }).status?.phase, 'Failed')
+})
+
 t.test('a finished pod keeps its last address when a restarted kubelet knows an earlier one', async (t) => {
   const status = { phase: 'Failed', podIP: '10.0.0.2', podIPs: [{ ip: '10.0.0.2' }] }
   const earlier = { phase: 'Failed', podIP: '10.0.0.1', podIPs: [{ ip: '10.0.0.1' }] }

@@ -220,6 +220,9 @@ function versionOf(pod: Pod): number {
 
 /** Merges the status into the pod, preserving other writers' conditions. Each condition type appears once. */
 export function withStatus(pod: Pod, status: PodStatus): Pod {
+  const isFinished = status.phase === 'Succeeded' || status.phase === 'Failed'
+  // The pod garbage collector can fail a pod whose node is out of reach. A final phase never changes.
+  if (isPodTerminal(pod) && !isFinished) return pod
   const own = new Set<string>([...ownConditions, ...(status.conditions ?? []).map(({ type }) => type)])
   const others = (pod.status?.conditions ?? [])
     .filter((condition) => !own.has(condition.type))
@@ -229,10 +232,9 @@ export function withStatus(pod: Pod, status: PodStatus): Pod {
     })
   // After a restart, a pod's checkpoint can predate its start time, its address and the reason why it
   // failed. The sandbox of a finished pod is gone by then.
-  const { podIP, podIPs, reason, message } = pod.status ?? {}
-  const isFinished = status.phase === 'Succeeded' || status.phase === 'Failed'
+  const { phase, podIP, podIPs, reason, message } = pod.status ?? {}
   const addresses = isFinished && podIP !== undefined ? { podIP, podIPs } : {}
-  const final = isPodTerminal(pod) ? { ...addresses, ...(reason && { reason, message }) } : {}
+  const final = isPodTerminal(pod) ? { phase, ...addresses, ...(reason && { reason, message }) } : {}
   const conditions = [...(status.conditions ?? []), ...others]
   const { resourceClaimStatuses } = pod.status ?? {}
   const startTime = pod.status?.startTime ?? status.startTime

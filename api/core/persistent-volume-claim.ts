@@ -197,7 +197,7 @@ export const persistentVolumeClaims = defineKind<PersistentVolumeClaim>({
   shortNames: ['pvc'],
   hasStatus: true,
   setDefaults,
-  prepareForCreate: (claim) => withDataSource({ ...claim, status: { phase: 'Pending' } }),
+  prepareForCreate: (claim) => withDataSource({ ...claim, status: {} }),
   prepareForUpdate: withDataSource,
   validate: ({ spec }, { gates }) =>
     collect(

@@ -296,12 +296,20 @@ function contains(tree: unknown, leaf: unknown): boolean {
 /** Types in which an empty list differs from a missing one: a manager owns it, or it prevents a default. */
 const keepsEmptyLists = /\.(Role|ClusterRole|EndpointSlice|HPAScalingRules)$/
 
-/** Whether Go would omit the value when serializing. */
-function isAbsent(value: unknown, field: FieldSchema, owner: Definition): boolean {
+/** The same for the structs in this type, where validation refuses an empty list too. */
+const refusesEmptyLists = 'io.k8s.api.resource.v1.ResourceClaimTemplateSpec'
+
+/** Whether Go would omit the value when serializing. `location` is the owner's. */
+function isAbsent(value: unknown, field: FieldSchema, owner: Definition, location: Location): boolean {
   if (field.zeroIsAbsent) return value === '' || value === 0 || value === false
   if (field.isRequired) return false
   if (field.type.kind === 'list')
-    return isArray(value) && value.length === 0 && !keepsEmptyLists.test(owner.name)
+    return (
+      isArray(value) &&
+      value.length === 0 &&
+      !keepsEmptyLists.test(owner.name) &&
+      location?.owner !== refusesEmptyLists
+    )
   if (field.type.kind !== 'map' || !isObject(value)) return false
   for (const _ in value) return false
   return true
@@ -327,7 +335,7 @@ function decodeStruct(
       continue
     }
     const decoded = decodeValue(value, field.type, fieldLocation, context)
-    if (isAbsent(decoded, field, definition)) delete object[name]
+    if (isAbsent(decoded, field, definition, location)) delete object[name]
     else if (decoded !== value) object[name] = decoded
   }
 }
