@@ -293,8 +293,8 @@ function contains(tree: unknown, leaf: unknown): boolean {
     : tree === leaf
 }
 
-/** Types in which an empty list differs from a missing one: a manager owns it, or it prevents a default. */
-const keepsEmptyLists = /\.(Role|ClusterRole|EndpointSlice|HPAScalingRules)$/
+/** Types in which an empty list differs from a missing one: for ownership, a default or validation. */
+const keepsEmptyLists = /\.(Role|ClusterRole|EndpointSlice|HPAScalingRules|ResourceSliceSpec)$/
 
 /** The same for the structs in this type, where validation refuses an empty list too. */
 const refusesEmptyLists = 'io.k8s.api.resource.v1.ResourceClaimTemplateSpec'

@@ -103,7 +103,8 @@ function withHostPortsOf(next: PodSpec, previous: PodSpec): PodSpec {
 
 function isZero(definition: string, field: FieldSchema, value: unknown): boolean {
   if (value === null) return field.type.kind === 'time' || field.type.kind === 'microTime'
-  if (isArray(value)) return value.length === 0
+  // The decoder keeps an empty list in these types only where validation tells it from a missing one.
+  if (isArray(value)) return value.length === 0 && !/\.(ObjectMeta|ResourceSliceSpec)$/.test(definition)
   if (field.type.kind === 'struct')
     return isObject(field.default) && deepEqual(valueInFormOf(field.type, value, {}), {})
   return (!value && value === field.default) || value === plainZeros.get(`${definition}.${field.name}`)

@@ -147,11 +147,11 @@ function isDeclared({ type, custom, isResource }: Typed, element: string): boole
   return custom === undefined ? type?.kind === 'struct' : ownProperty(custom, name) !== undefined
 }
 
-/** Returns a key field that the item omits and that has no default. */
-function omittedKey(item: unknown, shape: Shape): string | undefined {
-  if (shape.kind !== 'list') return undefined
+/** An item may omit some of its keys, as a device's status omits `shareID`. */
+function omitsAllKeys(item: unknown, shape: Shape): boolean {
+  if (shape.kind !== 'list') return false
   const own = isObject(item) ? item : {}
-  return shape.keys.find((key) => own[key] === undefined && keyDefault(shape.item, key) === undefined)
+  return shape.keys.every((key) => own[key] === undefined && keyDefault(shape.item, key) === undefined)
 }
 
 function itemProblems(list: readonly unknown[], shape: Shape, path: readonly string[]): string[] {
@@ -159,12 +159,11 @@ function itemProblems(list: readonly unknown[], shape: Shape, path: readonly str
   return list.flatMap((item, index) => {
     if (item === null)
       return [`${formatPath(path)}: element ${index}: associative list may not have a null element`]
-    const omitted = omittedKey(item, shape)
     const element = elementOf(item, shape)
     const isDuplicate = seen.has(element)
     seen.add(element)
-    if (omitted !== undefined) {
-      const why = `omits key field ${JSON.stringify(omitted)} (and doesn't have default value)`
+    if (shape.kind === 'list' && omitsAllKeys(item, shape)) {
+      const why = `omits all key fields ["${shape.keys.join('" "')}"] (and doesn't have default values for any key fields)`
       return [`${formatPath(path)}: element ${index}: associative list with keys has an element that ${why}`]
     }
     return isDuplicate ? [`${formatPath(path)}: duplicate entries for key ${formatPath([element])}`] : []

@@ -7,7 +7,7 @@
  */
 import type { KubeObject } from '../../api/kind.ts'
 import { judge } from '../../api/leniency.ts'
-import { fieldOf, isObject, type JsonObject, withFields } from '../../api/meta/json.ts'
+import { fieldOf, isObject, withFields } from '../../api/meta/json.ts'
 import { generateName } from '../../api/meta/names.ts'
 import {
   alreadyExists,
@@ -56,14 +56,13 @@ export async function createOnce(
   scope: WriteScope,
   given: KubeObject,
 ): Promise<WriteOutcome | undefined> {
-  const { validated, defaulted } = await prepareCreate(parts, scope, given)
+  const { validated, withoutDefaults } = await prepareCreate(parts, scope, given)
   const prepared = await runCreateHook(parts, scope, validated)
   const written = withHook(prepared, async (object) => {
     if (!scope.dryRun && /^0*[1-9]\d*$/.test(given.metadata.resourceVersion ?? ''))
       throw badRequest('resourceVersion should not be set on objects to be created')
     // kube-apiserver adds the defaults of a status only when it reads the object back.
-    const { status } = object
-    const shown = isObject(status) ? withFields(object, { status: withFields(status, defaulted) }) : object
+    const shown = withFields(object, { status: withoutDefaults(object.status) })
     await parts.admission.validate(createAttributes(scope, shown))
     const stored = scope.dryRun ? undefined : await writeNew(parts, scope, object)
     return { stored, isWritten: stored !== undefined }
@@ -84,7 +83,7 @@ async function prepareCreate(
   parts: RegistryParts,
   scope: WriteScope,
   given: KubeObject,
-): Promise<{ readonly validated: Validated; readonly defaulted: JsonObject }> {
+): Promise<{ readonly validated: Validated; readonly withoutDefaults: (status: unknown) => unknown }> {
   const { kind } = scope
   const { features } = parts
   const placed = ensureNamespace(scope, given)
@@ -101,15 +100,16 @@ async function prepareCreate(
   if (problems.length > 0)
     throw invalid({ group: kind.group, resource: kind.kind }, object.metadata.name ?? '', problems)
   assert(isIdentified(object), 'a new object passed validation without a name or uid')
-  return { validated: object, defaulted: defaultsIn(object.status, prepared.status) }
+  return { validated: object, withoutDefaults: removerOfDefaults(prepared.status, object.status) }
 }
 
-/** The fields that defaulting has added, each as undefined. A zero is not a default: Go always writes it. */
-function defaultsIn(status: unknown, before: unknown): JsonObject {
-  const added = Object.entries(isObject(status) ? status : {}).filter(
-    ([name, value]) => value !== 0 && fieldOf(before, name) === undefined,
-  )
-  return Object.fromEntries(added.map(([name]) => [name, undefined]))
+/** Removes from a status what defaulting has added. A zero is not a default: Go always writes it. */
+function removerOfDefaults(before: unknown, after: unknown): (status: unknown) => unknown {
+  if (before === undefined && after !== undefined) return () => undefined
+  const added = Object.entries(isObject(after) ? after : {})
+    .filter(([name, value]) => value !== 0 && fieldOf(before, name) === undefined)
+    .map(([name]) => [name, undefined])
+  return (status) => (isObject(status) ? withFields(status, Object.fromEntries(added)) : status)
 }
 
 function isIdentified(object: KubeObject): object is Validated {

@@ -17,6 +17,8 @@ export interface Mismatch {
   readonly changedOnSkedia: readonly string[]
   /** The step is a watch, and differs only by upstream events that repeat the previous state. */
   readonly hasOnlyRepeats: boolean
+  /** The step before was an apply, and only upstream has a value at `path`. */
+  readonly isMissingAfterApply: boolean
 }
 
 /** By what Skedia does. */
@@ -71,6 +73,12 @@ export const deliberate: Readonly<Record<string, (mismatch: Mismatch) => boolean
     step.verb === 'reviews' &&
     kind === 'Thing' &&
     /^\d\.NEW\.metadata\.(labels|annotations|finalizers|ownerReferences)$/.test(path),
+  'prunes an applied custom resource before admission, not after it': ({
+    kind,
+    step,
+    path,
+    isMissingAfterApply,
+  }) => step.verb === 'reviews' && kind === 'Thing' && isMissingAfterApply && /^\d\.NEW\.spec\./.test(path),
   'calls webhooks once for a deleted pod, and not again when it is terminating': ({ kind, step, path }) =>
     step.verb === 'reviews' && kind === 'Pod' && /^\d\.OLD\.metadata\.(generation|deletion\w+)$/.test(path),
   'knows the fields that only earlier releases have': ({ path, upstream }) =>

@@ -116,8 +116,11 @@ function compare(
     const paths = all
       .filter((path) => {
         const isNoOp = hasSameValues && foundBefore[path] === found.observation[path]
+        const isMissingAfterApply = steps[index - 1]?.verb === 'apply' && !(path in found.observation)
         const [name] =
-          Object.entries(deliberate).find(([, applies]) => applies({ ...facts, path, isNoOp })) ?? []
+          Object.entries(deliberate).find(([, applies]) =>
+            applies({ ...facts, path, isNoOp, isMissingAfterApply }),
+          ) ?? []
         if (name) excuses.add(name)
         return !name
       })

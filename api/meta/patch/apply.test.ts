@@ -362,7 +362,7 @@ void t.test('list items with duplicate or missing keys are rejected', (t) => {
       force: false,
       nowMs,
     })
-  t.throws(nameless, { code: 400, message: /\.secrets: element 0: .* omits key field "name"/ })
+  t.throws(nameless, { code: 400, message: /\.secrets: element 0: .* omits all key fields \["name"\]/ })
   t.end()
 })
 

@@ -39,7 +39,7 @@ await step("the dashboard's API", async (t) => {
   await reader.follow('docs/dashboard.md', 'Terminal and scripts', { running: [/-sN/, /^/] })
   t.match(await reader.waitFor('cat ~/output', /killed/), /m\d/)
   await reader.interrupt()
-  await reader.run('skedia heal')
+  await reader.run('skedia start leader')
 })
 
 await step('a backup, and the kubeconfig', async (t) => {
