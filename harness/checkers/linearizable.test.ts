@@ -195,3 +195,25 @@ t.test(
     )
   },
 )
+
+t.test('a list of many leases neither slows the search nor hides a wrong key', async (t) => {
+  const list = steps({ type: 'get', key: 'l/', isPrefix: true })
+  const scriptOf = () => {
+    const script = new Script()
+    for (let n = 0; n < 60; n += 1) script.run(put(`l/${n}/a`, `${n}`, `L${n}`))
+    for (let n = 0; n < 60; n += 2)
+      script.background(steps({ type: 'delete', key: 'l/', isPrefix: true, lease: `L${n}` }))
+    return script.run(list)
+  }
+  const resultOf = (script: Script) =>
+    checkLinearizable(script.history().operations, { deadEndsMax: 100 }).result
+  t.equal(resultOf(scriptOf()), 'held')
+  t.equal(
+    resultOf(
+      scriptOf()
+        .run(put('l/1/a', 'new', 'L1'))
+        .run(list, { isStale: true }),
+    ),
+    'violated',
+  )
+})

@@ -43,16 +43,40 @@ export function partitionsOf(operations: readonly Operation[]): readonly Partiti
         operation.outcome.type === 'unknown' &&
         mayWrite(operation.request)),
   )
-  const groups = new KeyGroups(relevant)
+  const lists = new Set(listsOfLeases(relevant))
+  const others = relevant.filter((operation) => !lists.has(operation))
+  const listed = [...lists].flatMap(({ outcome }) => (outcome.type === 'ok' ? outcome.results.flat() : []))
+  const groups = new KeyGroups([...others.map(partsOf), ...listed.map(({ key }) => [{ key }])])
   const byRoot = new Map<string, Transacted[]>()
-  for (const operation of relevant) addTo(byRoot, groups.rootOf(partsOf(operation)[0]?.key ?? ''), operation)
+  for (const operation of others) addTo(byRoot, groups.rootOf(partsOf(operation)[0]?.key ?? ''), operation)
   const keysByRoot = new Map<string, string[]>()
   for (const key of groups.keys) addTo(keysByRoot, groups.rootOf(key), key)
-  return [...byRoot].map(([root, group]) => ({
-    keys: keysByRoot.get(root) ?? [],
-    completed: group.filter(isOk),
-    ...possibleWritesOf([...group, ...expiriesIn(group)]),
-  }))
+  return [...new Set([...byRoot.keys(), ...keysByRoot.keys()])].map((root) => {
+    const keys = keysByRoot.get(root) ?? []
+    const group = [...(byRoot.get(root) ?? []), ...[...lists].flatMap((list) => shareOf(list, keys))]
+    return { keys, completed: group.filter(isOk), ...possibleWritesOf([...group, ...expiriesIn(group)]) }
+  })
+}
+
+/**
+ * The complete lists that cover the keys of several leases. Each lease is a choice for the search, so joining
+ * them would make it exponential. Every group checks its share of such a list; only `witness.ts` checks that
+ * the shares are of one moment.
+ */
+function listsOfLeases(operations: readonly Transacted[]): readonly Transacted[] {
+  const leased = operations.flatMap(putsOf).filter(({ lease }) => lease !== undefined)
+  return operations.filter(({ request: { guards, success } }) => {
+    const [step] = success
+    if (guards.length > 0 || success.length > 1 || step?.type !== 'get' || !step.isPrefix || step.limit)
+      return false
+    return new Set(leased.filter(({ key }) => covers(step, key)).map(({ lease }) => lease)).size > 1
+  })
+}
+
+function shareOf(list: Transacted, keys: readonly string[]): readonly Transacted[] {
+  if (!isOk(list) || !partsOf(list).some((part) => keys.some((key) => covers(part, key)))) return []
+  const results = list.outcome.results.map((entries) => entries.filter(({ key }) => keys.includes(key)))
+  return [{ ...list, outcome: { ...list.outcome, results } }]
 }
 
 /**
@@ -86,10 +110,10 @@ class KeyGroups {
   readonly keys: readonly string[]
   readonly #parents = new Map<string, string>()
 
-  constructor(operations: readonly Transacted[]) {
+  /** Each item has the keys of one operation. */
+  constructor(operations: readonly (readonly Keys[])[]) {
     const prefixes = new Set<string>()
-    for (const operation of operations) {
-      const parts = partsOf(operation)
+    for (const parts of operations) {
       for (const { key, isPrefix } of parts) {
         this.#join(parts[0]?.key ?? key, key)
         if (isPrefix) prefixes.add(key)

@@ -16,7 +16,7 @@ export interface Prose {
 
 export class Reader {
   readonly terminal = new Terminal()
-  /** The lines that set variables. Every command has a shell of its own, so they are repeated. */
+  /** The lines that export variables. Every command has a shell of its own, so they are repeated. */
   readonly #prelude = [
     `export XDG_CACHE_HOME='${process.env['XDG_CACHE_HOME'] || `${homedir()}/.cache`}'`,
     'export HOME="$PWD" npm_config_update_notifier=false',
@@ -41,11 +41,17 @@ export class Reader {
   /** Runs the commands of one section, and returns all their output. @throws if one fails */
   async follow(page: string, heading: string, { skipped, running, failing }: Prose = {}): Promise<string> {
     const outputs: string[] = []
+    let earlier = ''
     for (const line of commandsOf(page, heading).filter((one) => !skipped?.test(one))) {
-      if (/^(export |cd |\w+=)/.test(line)) this.#prelude.push(line)
-      else if (running?.[0].test(line)) outputs.push(await this.#start(line, running[1]))
+      if (line.startsWith('export ')) this.#prelude.push(line)
+      else if (/^(cd |\w+=)/.test(line)) earlier += `${line}\n`
+      else if (running?.[0].test(line)) outputs.push(await this.#start(earlier + line, running[1]))
       else
-        outputs.push(await this.run(failing?.test(line) ? `code=0; ${line} || code=$?; [ $code = 1 ]` : line))
+        outputs.push(
+          await this.run(
+            earlier + (failing?.test(line) ? `code=0; ${line} || code=$?; [ $code = 1 ]` : line),
+          ),
+        )
     }
     return outputs.join('\n')
   }
@@ -57,11 +63,12 @@ export class Reader {
 
   async close(): Promise<void> {
     await this.interrupt()
-    await this.run('skedia down --all --purge').finally(() => this.terminal.close())
+      .then(() => this.run('skedia down --all --purge'))
+      .finally(() => this.terminal.close())
   }
 
   async #start(line: string, ready: RegExp): Promise<string> {
-    const script = [...this.#prelude.slice(3), line].join('\n').replaceAll("'", `'\\''`)
+    const script = line.replaceAll("'", `'\\''`)
     await this.run(`setsid sh -c '${script}' > ~/output 2>&1 < /dev/null & echo $! >> ~/groups`)
     return await this.waitFor('cat ~/output', ready)
   }
