@@ -12,11 +12,16 @@ export async function serveOpenId(parts: Parts, path: string): Promise<HttpRespo
   const issuer = parts.config.serviceAccountIssuer
   const keys = (await parts.tokens.signer.keys())
     .filter(({ isListed }) => isListed)
-    .map(({ id, publicKey }) => {
-      const alg = accountTokenMethodOf(parts.platform.crypto, publicKey)
-      return { use: 'sig', kid: id, alg, ...publicJwk(publicKey, alg) }
+    .map((key) => ({ ...key, alg: accountTokenMethodOf(parts.platform.crypto, key.publicKey) }))
+  if (path !== configurationPath)
+    return json('application/jwk-set+json', {
+      keys: keys.map(({ id, publicKey, alg }) => ({
+        use: 'sig',
+        kid: id,
+        alg,
+        ...publicJwk(publicKey, alg),
+      })),
     })
-  if (path !== configurationPath) return json('application/jwk-set+json', { keys })
   return json('application/json', {
     issuer,
     jwks_uri: `${issuer.replace(/\/$/, '')}/openid/v1/jwks`,

@@ -11,7 +11,7 @@ type Entries = Generator<readonly [string, string]>
 
 /** Values that the server draws or reads from its clock. Only their presence is compared. */
 const volatile =
-  /(metadata\.(uid|resourceVersion|\w+Timestamp)|last\w+Time|clusterIPs?(\.0)?|[nN]odePort|controller-uid)$/
+  /(metadata\.(uid|resourceVersion|\w+Timestamp)|last\w+Time|timeAdded|clusterIPs?(\.0)?|[nN]odePort|controller-uid)$/
 /** The requester of a CertificateSigningRequest: the two servers have different administrators. */
 const requester = /spec\.(username|groups|extra)$/
 
