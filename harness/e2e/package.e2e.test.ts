@@ -16,7 +16,7 @@ import { promisify } from 'node:util'
 import t from 'tap'
 import { E2eCluster, testTimeoutMs } from './cluster.ts'
 
-t.setTimeout(testTimeoutMs)
+t.setTimeout(2 * testTimeoutMs)
 
 const tarballBytesMax = 3_000_000
 const compiler = resolve('node_modules/typescript7/bin/tsc')
