@@ -1,6 +1,7 @@
 /** One run: selects the tests, creates the clusters, and records each result as it arrives. */
 import { tmpdir } from 'node:os'
 import { execPath } from 'node:process'
+import { toHex } from '../../platform/hex.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { type E2eBinary, listTests, logOf, runTests, suiteVersion } from './e2e-test.ts'
 import { mirroredRegistry, startLayoutRegistry } from './layout-registry.ts'
@@ -83,7 +84,7 @@ export async function runConformance(options: RunOptions, context: RunContext): 
 /** Calls `use` with the directories of new clusters. Afterwards it saves their logs and deletes them. */
 async function withClusters(
   options: RunOptions,
-  { platform: { files, processes }, signal, print }: RunContext,
+  { platform: { files, processes, crypto }, signal, print }: RunContext,
   use: (clusters: readonly string[]) => Promise<void>,
 ): Promise<void> {
   const run = (command: string, ...args: readonly string[]) =>
@@ -104,7 +105,8 @@ async function withClusters(
   try {
     while (clusters.length < options.clusters) {
       signal.throwIfAborted()
-      const name = `conformance-${processes.pid}-${clusters.length + 1}`
+      // Every run has the same process id, in its own namespace.
+      const name = `conformance-${toHex(crypto.randomBytes(3))}`
       const cluster = `${tmpdir()}/skedia-${name}`
       clusters.push(cluster)
       await skedia('up', '--detach', '--name', name, '--dir', cluster, ...settings)
