@@ -1,5 +1,5 @@
 /** Reads a CredentialProviderConfig. Source: k8s.io/kubelet config/v1/types.go. */
-import { isArray, isObject, type JsonObject } from '../../api/meta/json.ts'
+import { listAt, objectAt, textAt } from '../../api/meta/file-fields.ts'
 import { parseYaml } from '../../api/meta/yaml.ts'
 import { parseDuration } from '../../platform/duration.ts'
 
@@ -30,71 +30,73 @@ const versions = '(v1|v1beta1|v1alpha1)'
 
 /** @throws Error that names the invalid field */
 export function parseCredentialProviders(text: string): readonly CredentialProvider[] {
-  const root = new Section('', parseYaml(text, nestingMax).value, 'apiVersion kind providers')
-  root.text('apiVersion', `kubelet.config.k8s.io/${versions}`)
-  root.text('kind', 'CredentialProviderConfig')
-  return root.list('providers', 1).map((value, index) => {
-    const fields = 'name matchImages apiVersion defaultCacheDuration args env tokenAttributes'
-    const provider = new Section(`providers[${index}].`, value, fields)
-    const cacheMs = parseDuration(provider.text('defaultCacheDuration')) ?? -1
-    if (cacheMs < 0) throw provider.invalid('defaultCacheDuration', 'a duration such as 10m')
-    const variables = provider.list('env').map((one) => new Section(`${provider.at}env.`, one, 'name value'))
-    return {
-      name: provider.text('name', String.raw`\w[\w.-]*`),
-      matchImages: provider.list('matchImages', 1).map(String),
-      apiVersion: provider.text('apiVersion', `credentialprovider.kubelet.k8s.io/${versions}`),
-      cacheMs,
-      args: provider.list('args').map(String),
-      env: Object.fromEntries(variables.map((one) => [one.text('name'), one.text('value', '[^]*')])),
-      token: tokenAttributesOf(provider),
-    }
-  })
+  const root = objectAt(parseYaml(text, nestingMax).value, '', ['apiVersion', 'kind', 'providers'])
+  matchAt(root['apiVersion'], 'apiVersion', `kubelet.config.k8s.io/${versions}`)
+  matchAt(root['kind'], 'kind', 'CredentialProviderConfig')
+  const providers = listAt(root['providers'], 'providers')
+  if (providers.length === 0) throw new Error('providers: must not be empty')
+  return providers.map((value, index) => providerAt(value, `providers[${index}]`))
 }
 
-function tokenAttributesOf({ at, fields }: Section): TokenAttributes | undefined {
-  if (fields['tokenAttributes'] === undefined) return undefined
+function providerAt(value: unknown, at: string): CredentialProvider {
+  const known = 'name matchImages apiVersion defaultCacheDuration args env tokenAttributes'
+  const { name, matchImages, apiVersion, defaultCacheDuration, args, env, tokenAttributes } = objectAt(
+    value,
+    at,
+    known.split(' '),
+  )
+  // Unlike other durations, this one may be zero.
+  const cacheMs = parseDuration(String(defaultCacheDuration)) ?? -1
+  if (cacheMs < 0) throw new Error(`${at}.defaultCacheDuration: must be a duration like 10m`)
+  const patterns = textsAt(matchImages, `${at}.matchImages`)
+  if (patterns.length === 0) throw new Error(`${at}.matchImages: must not be empty`)
+  const variables = listAt(env, `${at}.env`).map((one) => objectAt(one, `${at}.env`, ['name', 'value']))
+  return {
+    name: matchAt(name, `${at}.name`, String.raw`\w[\w.-]*`),
+    matchImages: patterns,
+    apiVersion: matchAt(apiVersion, `${at}.apiVersion`, `credentialprovider.kubelet.k8s.io/${versions}`),
+    cacheMs,
+    args: textsAt(args, `${at}.args`),
+    env: Object.fromEntries(
+      variables.map((one) => [
+        textAt(one['name'], `${at}.env.name`),
+        textAt(one['value'], `${at}.env.value`, true),
+      ]),
+    ),
+    token: tokenAttributes === undefined ? undefined : tokenAt(tokenAttributes, `${at}.tokenAttributes`),
+  }
+}
+
+function tokenAt(value: unknown, at: string): TokenAttributes {
   const [required, optional] = [
     'requiredServiceAccountAnnotationKeys',
     'optionalServiceAccountAnnotationKeys',
   ]
-  const known = `serviceAccountTokenAudience cacheType requireServiceAccount ${required} ${optional}`
-  const token = new Section(`${at}tokenAttributes.`, fields['tokenAttributes'], known)
-  const requiresAccount = token.fields['requireServiceAccount']
-  if (typeof requiresAccount !== 'boolean') throw token.invalid('requireServiceAccount', 'true or false')
+  const fields = objectAt(value, at, [
+    'serviceAccountTokenAudience',
+    'cacheType',
+    'requireServiceAccount',
+    required,
+    optional,
+  ])
+  const requiresAccount = fields['requireServiceAccount']
+  if (typeof requiresAccount !== 'boolean')
+    throw new Error(`${at}.requireServiceAccount: must be true or false`)
   return {
-    audience: token.text('serviceAccountTokenAudience'),
-    isPerPod: token.text('cacheType', 'Token|ServiceAccount') === 'Token',
+    audience: textAt(fields['serviceAccountTokenAudience'], `${at}.serviceAccountTokenAudience`),
+    isPerPod: matchAt(fields['cacheType'], `${at}.cacheType`, 'Token|ServiceAccount') === 'Token',
     requiresAccount,
-    requiredAnnotations: token.list(required).map(String),
-    optionalAnnotations: token.list(optional).map(String),
+    requiredAnnotations: textsAt(fields[required], `${at}.${required}`),
+    optionalAnnotations: textsAt(fields[optional], `${at}.${optional}`),
   }
 }
 
-class Section {
-  readonly at: string
-  readonly fields: JsonObject
+function textsAt(value: unknown, at: string): readonly string[] {
+  return listAt(value, at).map((one, index) => textAt(one, `${at}[${index}]`, true))
+}
 
-  /** `known` lists the fields, separated by spaces. */
-  constructor(at: string, value: unknown, known: string) {
-    this.at = at
-    this.fields = isObject(value) ? value : {}
-    const unknown = Object.keys(this.fields).find((name) => !known.split(' ').includes(name))
-    if (unknown !== undefined) throw new Error(`${at}${unknown}: unknown field`)
-  }
-
-  text(name: string, pattern = '.+'): string {
-    const value = this.fields[name]
-    if (typeof value === 'string' && new RegExp(`^(${pattern})$`).test(value)) return value
-    throw this.invalid(name, `a string that matches ${pattern}`)
-  }
-
-  list(name: string, lengthMin = 0): readonly unknown[] {
-    const value = this.fields[name] ?? []
-    if (isArray(value) && value.length >= lengthMin) return value
-    throw this.invalid(name, lengthMin > 0 ? 'a list that is not empty' : 'a list')
-  }
-
-  invalid(name: string, expected: string): Error {
-    return new Error(`${this.at}${name}: expected ${expected}`)
-  }
+function matchAt(value: unknown, at: string, pattern: string): string {
+  const text = textAt(value, at)
+  if (!new RegExp(`^(${pattern})$`).test(text)) throw new Error(`${at}: must match ${pattern}`)
+  return text
 }
