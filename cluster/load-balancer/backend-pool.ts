@@ -121,9 +121,10 @@ export class BackendPool {
   /** Resolves when a backend is known to be ready, or else when all states are current. */
   refresh(): Promise<unknown> {
     const isReady = deferred<void>()
+    const near = this.backends.filter(({ address }) => address.host === this.#preferredHost)
     const refreshed = this.backends.map(async (backend) => {
       await backend.refresh()
-      const isPreferred = this.#preferredHost === undefined || backend.address.host === this.#preferredHost
+      const isPreferred = near.length === 0 || near.includes(backend)
       if (backend.state === 'ready' && isPreferred) isReady.resolve()
     })
     return Promise.race([isReady.promise, Promise.all(refreshed)])
