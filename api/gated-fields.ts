@@ -6,7 +6,7 @@ import { anyContainer, inKind, inPodSpecs, type KindFields, podSpecPaths } from 
 import { type Features, isOnByDefault } from './features.ts'
 import { isSwitchable, type UpstreamGate } from './gates.ts'
 import type { KubeObject } from './kind.ts'
-import { findFields, mapFields } from './meta/field-pattern.ts'
+import { type FoundField, findFields, mapFields } from './meta/field-pattern.ts'
 import { fieldOf, isArray } from './meta/json.ts'
 
 const anyStatus = 'status.containerStatuses|initContainerStatuses|ephemeralContainerStatuses.*'
@@ -24,15 +24,33 @@ const results = (name: string): KindFields =>
   inKind('ResourceClaim', `status.allocation.devices.results.*.${name}`)
 const claims = (name: string): KindFields => inKind('PersistentVolumeClaim', name)
 
-const gatedFields: Partial<Record<UpstreamGate, KindFields>> = {
+/** Whether this value of a field belongs to the feature. By default, every value does. */
+type Condition = (value: unknown, features: Features) => boolean
+type GatedField = readonly [kind: string, pattern: string, isGated?: Condition]
+
+const where = (fields: KindFields, isGated: Condition): readonly GatedField[] =>
+  fields.map(([kind, pattern]) => [kind, pattern, isGated])
+
+const gatedFields: Partial<Record<UpstreamGate, readonly GatedField[]>> = {
   ClusterTrustBundleProjection: inPodSpecs('volumes.*.projected.sources.*.clusterTrustBundle'),
-  ContainerRestartRules: inPodSpecs(`${anyContainer}.restartPolicyRules`),
+  // 1.33 refuses these policies instead.
+  ContainerRestartRules: [
+    ...inPodSpecs(`${anyContainer}.restartPolicyRules`),
+    ...where(inPodSpecs('containers|ephemeralContainers.*.restartPolicy'), (_, { minor }) => minor >= 34),
+    ...where(
+      inPodSpecs('initContainers.*.restartPolicy'),
+      (policy, { minor }) => minor >= 34 && policy !== 'Always',
+    ),
+  ],
   ContainerStopSignals: inPodSpecs(`${anyContainer}.lifecycle.stopSignal`),
   CoordinatedLeaderElection: inKind('Lease', 'spec.strategy|preferredHolder'),
   CRDObservedGenerationTracking: inKind(
     'CustomResourceDefinition',
     'status.observedGeneration',
     'status.conditions.*.observedGeneration',
+  ),
+  CrossNamespaceVolumeDataSource: where(claims('spec.dataSourceRef'), (source) =>
+    Boolean(fieldOf(source, 'namespace')),
   ),
   CSIServiceAccountTokenSecrets: inKind('CSIDriver', 'spec.serviceAccountTokenInSecrets'),
   DeploymentReplicaSetTerminatingReplicas: ['Deployment', 'ReplicaSet'].map((kind) => [
@@ -104,7 +122,7 @@ const gatedFields: Partial<Record<UpstreamGate, KindFields>> = {
 
 interface DisabledFeature {
   readonly gate: string
-  readonly patterns: readonly string[]
+  readonly fields: readonly { readonly pattern: string; readonly isGated: (value: unknown) => boolean }[]
 }
 
 /** A cache of a pure computation, by kind. */
@@ -121,9 +139,14 @@ function disabledIn(features: Features, kind: string): readonly DisabledFeature[
       )
       .map(([gate, fields]) => ({
         gate,
-        patterns: fields.filter(([own]) => own === kind).map(([, pattern]) => pattern),
+        fields: fields
+          .filter(([own]) => own === kind)
+          .map(([, pattern, isGated]) => ({
+            pattern,
+            isGated: (value: unknown) => isGated?.(value, features) ?? true,
+          })),
       }))
-      .filter(({ patterns }) => patterns.length > 0)
+      .filter(({ fields }) => fields.length > 0)
   byKind.set(kind, disabled)
   return disabled
 }
@@ -139,9 +162,9 @@ export function withGatesApplied(
 ): KubeObject {
   let object = given
   for (const feature of disabledIn(features, given.kind)) {
-    const { gate, patterns } = feature
-    const [used] = patterns.flatMap((pattern) => findFields(object, pattern))
-    if (!used || patterns.some((pattern) => findFields(previous, pattern).length > 0)) continue
+    const { gate } = feature
+    const [used] = usesOf(feature, object)
+    if (!used || usesOf(feature, previous).length > 0) continue
     const isKept = features.isLenient && !isOnByDefault(gate, features.version)
     warnings.push(
       `${used.field}: accepted, but ${isKept ? 'it has no effect' : 'dropped'}, because the feature gate ${gate} is off`,
@@ -151,15 +174,24 @@ export function withGatesApplied(
   return object
 }
 
+function usesOf({ fields }: DisabledFeature, object: unknown): readonly FoundField[] {
+  return fields.flatMap(({ pattern, isGated }) =>
+    findFields(object, pattern).filter(({ value }) => isGated(value)),
+  )
+}
+
 /** The object as a component should act on it. */
 export function withoutDisabledFields<T extends { readonly kind: string }>(features: Features, object: T): T {
   return disabledIn(features, object.kind).reduce(without, object)
 }
 
-function without<T extends { readonly kind: string }>(object: T, { gate, patterns }: DisabledFeature): T {
+function without<T extends { readonly kind: string }>(object: T, { gate, fields }: DisabledFeature): T {
   const spec = podSpecPaths.get(object.kind)
   if (gate === 'ImageVolume' && spec) return withoutImageVolumes(object, spec)
-  return patterns.reduce((left, pattern) => mapFields(left, pattern, () => undefined), object)
+  return fields.reduce(
+    (left, { pattern, isGated }) => mapFields(left, pattern, (value) => (isGated(value) ? undefined : value)),
+    object,
+  )
 }
 
 /** A volume without a source would become an emptyDir, so the whole volume goes, and its mounts. */

@@ -8,6 +8,7 @@ import type { Column } from '../kind.ts'
 import { ageColumn, column, nameColumn, unset } from '../meta/columns.ts'
 import { checkEach, checkText, checkUnique, collect, type Problems } from '../meta/field-checks.ts'
 import { type FieldError, invalidValue, notSupported, required, tooMany } from '../meta/field-error.ts'
+import { mapFields } from '../meta/field-pattern.ts'
 import { parseIpAddress } from '../meta/ip-address.ts'
 import { nonSpecialIpProblems } from '../meta/ip-validation.ts'
 import { mapList, withDefaults, withFields } from '../meta/json.ts'
@@ -25,11 +26,14 @@ const shownMax = 3
 
 function setDefaults(slice: EndpointSlice): EndpointSlice {
   return withFields(slice, {
-    // Only the removed v1beta1 API could set the topology.
-    endpoints:
-      mapList(slice.endpoints, (endpoint) => withFields(endpoint, { deprecatedTopology: undefined })) ?? [],
+    endpoints: slice.endpoints ?? [],
     ports: mapList(slice.ports, (port) => withDefaults(port, { name: '', protocol: 'TCP' })),
   })
+}
+
+/** Only the removed v1beta1 API could set the topology. */
+function withoutTopology(slice: EndpointSlice): EndpointSlice {
+  return mapFields(slice, 'endpoints.*.deprecatedTopology', () => undefined)
 }
 
 function validate(slice: EndpointSlice): readonly FieldError[] {
@@ -115,6 +119,8 @@ export const endpointSlices = defineKind<EndpointSlice>({
   hasGeneration: true,
   generationCounts: 'labels',
   setDefaults,
+  prepareForCreate: withoutTopology,
+  prepareForUpdate: withoutTopology,
   validate,
   warnings: ({ addressType }) =>
     addressType === 'FQDN' ? ['spec.addressType: FQDN endpoints are deprecated'] : [],

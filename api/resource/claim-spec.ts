@@ -84,7 +84,8 @@ export function claimSpecProblems(field: string, { devices = {} }: ResourceClaim
             distinctAttribute === undefined &&
             required(path, 'one of "matchAttribute" or "distinctAttribute" is required'),
           qualifiedAttributeProblems(`${path}.matchAttribute`, matchAttribute),
-          qualifiedAttributeProblems(`${path}.distinctAttribute`, distinctAttribute),
+          matchAttribute === undefined &&
+            qualifiedAttributeProblems(`${path}.distinctAttribute`, distinctAttribute),
         ),
     ),
     checkEach(`${at}.config`, config, (path, one) =>
