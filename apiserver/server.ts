@@ -197,7 +197,7 @@ export function buildParts(platform: Platform, config: ApiserverConfig, tasks: T
   const tokens = new ServiceAccountTokens(
     { clock, crypto: platform.crypto, random: platform.random.fork('token-ids') },
     {
-      signer: signerOf(platform, config, tasks.signal),
+      signer: startSigner(platform, config, tasks),
       issuer: config.serviceAccountIssuer,
       extendsExpiration: config.extendsTokenExpiration,
       audiences: config.apiAudiences ?? [config.serviceAccountIssuer],
@@ -247,14 +247,15 @@ export function buildParts(platform: Platform, config: ApiserverConfig, tasks: T
   }
 }
 
-function signerOf(
+function startSigner(
   platform: Platform,
   { serviceAccountKey: key }: ApiserverConfig,
-  signal: AbortSignal,
+  tasks: TaskGroup,
 ): TokenSigner {
-  return 'signerSocket' in key
-    ? new ExternalSigner(platform, key.signerSocket, signal)
-    : localSigner(platform.crypto, key)
+  if (!('signerSocket' in key)) return localSigner(platform.crypto, key)
+  const signer = new ExternalSigner(platform, key.signerSocket)
+  tasks.run('token signer', (signal) => signer.run(signal))
+  return signer
 }
 
 function startPlugins(transformer: ValueTransformer | undefined, tasks: TaskGroup): readonly Kms[] {

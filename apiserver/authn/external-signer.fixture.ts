@@ -11,6 +11,7 @@ export class TestSigner {
   /** The first one signs. */
   readonly keys: { id: string; privateKey: string; der: Uint8Array; isExcluded?: boolean }[] = []
   isDown = false
+  fetchCount = 0
   readonly #platform: Platform
 
   constructor(platform: Platform) {
@@ -42,8 +43,10 @@ export class TestSigner {
   #respond(method: string, message: Uint8Array): Uint8Array {
     const { Sign, FetchKeys, Metadata } = signerMethods
     if (method === 'Metadata') return encodeMessage(Metadata.response, { lifetimeSecondsMax: 7200 })
-    if (method === 'FetchKeys')
+    if (method === 'FetchKeys') {
+      this.fetchCount += 1
       return encodeMessage(FetchKeys.response, { keys: this.keys, refreshSeconds: 1 })
+    }
     const claims = JSON.parse(
       Buffer.from(decodeMessage(Sign.request, message).claims ?? '', 'base64url').toString(),
     )

@@ -4,6 +4,7 @@
  */
 import { internalError } from '../../api/meta/status.ts'
 import { messageOf } from '../../platform/assert.ts'
+import { sleep } from '../../platform/clock.ts'
 import type { GrpcChannel } from '../../platform/grpc.ts'
 import { accountTokenMethods, type Claims, parseJwt } from '../../platform/jwt.ts'
 import type { Platform } from '../../platform/platform.ts'
@@ -36,15 +37,10 @@ export class ExternalSigner implements TokenSigner {
   #keys: readonly VerificationKey[] = []
   #fetching: Promise<void> | undefined
   #fetchedMs = -Infinity
-  #expiresMs = -Infinity
+  #refreshMs = 0
   #lifetimeSecondsMax: number | undefined
 
-  /** The connection closes when `signal` aborts. */
-  constructor(
-    platform: Pick<Platform, 'clock' | 'log' | 'network'>,
-    socketPath: string,
-    signal: AbortSignal,
-  ) {
+  constructor(platform: Pick<Platform, 'clock' | 'log' | 'network'>, socketPath: string) {
     this.#platform = platform
     this.#socketPath = socketPath
     this.#channel = platform.network.grpcChannel({
@@ -52,7 +48,15 @@ export class ExternalSigner implements TokenSigner {
       connectTimeoutMs: timeoutMs,
       messageBytesMax: 1 << 20,
     })
+  }
+
+  /** Fetches the keys as often as the signer asks, and closes the connection when `signal` aborts. */
+  async run(signal: AbortSignal): Promise<void> {
     signal.addEventListener('abort', () => this.#channel.close(), { once: true })
+    for (;;) {
+      await (this.#fetching ??= this.#fetch())
+      await sleep(this.#platform.clock, Math.max(this.#refreshMs, refetchMsMin), signal)
+    }
   }
 
   async sign(claims: Claims): Promise<string> {
@@ -70,12 +74,9 @@ export class ExternalSigner implements TokenSigner {
 
   /** While the signer is down, the last keys apply. */
   async keys(wantedId?: string): Promise<readonly VerificationKey[]> {
-    const nowMs = this.#platform.clock.monotonicMs()
-    const isMissing = Boolean(wantedId) && !this.#keys.some(({ id }) => id === wantedId)
-    if (!isMissing && nowMs < this.#expiresMs) return this.#keys
-    if (nowMs - this.#fetchedMs >= refetchMsMin) this.#fetching ??= this.#fetch()
-    // A signer that hangs must not delay the tokens of known keys.
-    if (isMissing || this.#keys.length === 0) await this.#fetching
+    if (this.#keys.some(({ id }) => !wantedId || id === wantedId)) return this.#keys
+    if (this.#platform.clock.monotonicMs() - this.#fetchedMs >= refetchMsMin) this.#fetching ??= this.#fetch()
+    await this.#fetching
     return this.#keys
   }
 
@@ -97,8 +98,9 @@ export class ExternalSigner implements TokenSigner {
         publicKey: pemOf(Buffer.from(der)),
         isListed: !isExcluded,
       }))
-      this.#expiresMs = clock.monotonicMs() + 1000 * refreshSeconds
+      this.#refreshMs = 1000 * refreshSeconds
     } catch (error) {
+      this.#refreshMs = 0
       log.warn('cannot fetch the keys of ServiceAccount tokens', { error: messageOf(error) })
     }
     this.#fetchedMs = clock.monotonicMs()

@@ -124,7 +124,12 @@ function addPodFlags(command: Command): Command {
         "whether a pod may use an image that was pulled with another pod's credentials",
       ).choices(['NeverVerifyPreloadedImages', 'NeverVerify']),
     )
-    .option('--image-credential-provider-config <file>', 'programs that supply the credentials of registries')
+    .addOption(
+      new Option(
+        '--image-credential-provider-config <file>',
+        'programs that supply the credentials of registries',
+      ).conflicts('fakeNodes'),
+    )
     .option('--image-credential-provider-bin-dir <path>', 'the directory of those programs')
     .option('--cni-bin-dir <path,…>', 'directories with CNI plugins (default: the usual locations)')
     .option('--host-gateway <ip>', "the host's address; a registry there may use plain HTTP")

@@ -59,8 +59,11 @@ t.test('tokens follow the keys and the longest lifetime of the signer', { timeou
   t.ok(await isValid(second), 'the last keys still apply')
   signer.isDown = false
   signer.keys.pop()
-  await until('the first key is withdrawn', async () => !(await listed()).includes('first'))
+  // The second fetch shows that the first one has been processed.
+  const wanted = signer.fetchCount + 2
+  await until('the keys are fetched without any request', async () => signer.fetchCount >= wanted)
   t.notOk(await isValid(unused))
+  t.notMatch(await listed(), /first/)
 })
 
 t.test('a signer excludes key files, and one of them is required', async (t) => {
