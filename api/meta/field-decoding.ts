@@ -293,10 +293,24 @@ function contains(tree: unknown, leaf: unknown): boolean {
     : tree === leaf
 }
 
-/** Types in which an empty list differs from a missing one: for ownership, a default or validation. */
-const keepsEmptyLists = /\.(Role|ClusterRole|EndpointSlice|HPAScalingRules|ResourceSliceSpec)$/
+/** Types in which an empty list differs from a missing one: for a default or validation. */
+const keepsEmptyLists = /\.(HPAScalingRules|ResourceSliceSpec)$/
 
-/** The same for the structs in this type, where validation refuses an empty list too. */
+/** The optional lists whose Go field lacks `omitempty`. */
+const alwaysWritten: ReadonlyMap<string, readonly string[]> = new Map([
+  ['AllocatedDeviceStatus', ['conditions']],
+  ['ClusterRole', ['rules']],
+  ['ContainerImage', ['names']],
+  ['CSINodeDriver', ['topologyKeys']],
+  ['DeviceClaim', ['requests']],
+  ['EndpointSlice', ['endpoints', 'ports']],
+  ['HorizontalPodAutoscalerStatus', ['currentMetrics']],
+  ['ProjectedVolumeSource', ['sources']],
+  ['ResourcePolicyRule', ['namespaces']],
+  ['Role', ['rules']],
+])
+
+/** Validation refuses an empty list in the structs of this type. */
 const refusesEmptyLists = 'io.k8s.api.resource.v1.ResourceClaimTemplateSpec'
 
 /** Whether Go would omit the value when serializing. `location` is the owner's. */
@@ -308,6 +322,7 @@ function isAbsent(value: unknown, field: FieldSchema, owner: Definition, locatio
       isArray(value) &&
       value.length === 0 &&
       !keepsEmptyLists.test(owner.name) &&
+      !alwaysWritten.get(shortName(owner.name))?.includes(field.name) &&
       location?.owner !== refusesEmptyLists
     )
   if (field.type.kind !== 'map' || !isObject(value)) return false

@@ -46,7 +46,7 @@ export function inFormOf(definition: string, next: KubeObject, previous: KubeObj
   const shared = deepEqual(next['spec'], previous['spec'])
     ? withFields(next, { spec: previous['spec'] })
     : next
-  return structInFormOf(definition, shared, { ...previous, metadata, status })
+  return structInFormOf(definition, shared, { ...previous, metadata, status: previous['status'] && status })
 }
 
 function structInFormOf<T extends JsonObject>(definition: string, next: T, previous: JsonObject): T {

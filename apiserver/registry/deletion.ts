@@ -70,6 +70,7 @@ export async function deleteObject(
     if (!stored) throw notFound(scope.kind, name)
     const object = await readStored(scope.kind, stored)
     checkPreconditions(scope.kind, name, object, options)
+    if (isGracePending(object, options)) return { object, isGone: false }
     if (!scope.isAdmitted)
       await parts.admission.validate(
         attributesOf(scope, {
@@ -92,6 +93,12 @@ export async function deleteObject(
     sometimes('registry: a deletion loses a race and is repeated')
     stored = result.found
   }
+}
+
+/** During a grace period, only a request for a shorter one has any effect or reaches admission. */
+function isGracePending({ metadata }: KubeObject, { gracePeriodSeconds = Infinity }: DeleteOptions): boolean {
+  const current = metadata.deletionGracePeriodSeconds ?? 0
+  return current > 0 && (gracePeriodSeconds < 0 ? 1 : gracePeriodSeconds) >= current
 }
 
 /** As in kube-apiserver, admission sees the grace period that a first deletion will have. */

@@ -78,7 +78,11 @@ export const deliberate: Readonly<Record<string, (mismatch: Mismatch) => boolean
     step,
     path,
     isMissingAfterApply,
-  }) => step.verb === 'reviews' && kind === 'Thing' && isMissingAfterApply && /^\d\.NEW\.spec\./.test(path),
+  }) =>
+    step.verb === 'reviews' &&
+    kind === 'Thing' &&
+    isMissingAfterApply &&
+    /^\d\.NEW\.(spec|status)\./.test(path),
   'calls webhooks once for a deleted pod, and not again when it is terminating': ({ kind, step, path }) =>
     step.verb === 'reviews' && kind === 'Pod' && /^\d\.OLD\.metadata\.(generation|deletion\w+)$/.test(path),
   'knows the fields that only earlier releases have': ({ path, upstream }) =>

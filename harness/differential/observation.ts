@@ -50,6 +50,8 @@ function* bodyEntries(body: unknown, type: TypeSchema | undefined): Entries {
 
 /** In a built-in kind, an empty value is left out wherever Skedia's schema says that it means "absent". */
 function* entries(value: unknown, type: TypeSchema | undefined, path: string): Entries {
+  // Go writes the same zero-length bytes as null or as "".
+  if (type?.kind === 'bytes' && value === null) return yield [path, '""']
   if (value === undefined || (type && value === null) || requester.test(path)) return
   if (path.endsWith('.managedFields') && isArray(value)) yield* owners(value, path)
   else if (!isObject(value) && !isArray(value))
@@ -60,6 +62,7 @@ function* entries(value: unknown, type: TypeSchema | undefined, path: string): E
       const field = type?.kind === 'struct' ? findDefinition(type.name)?.fields.get(key) : undefined
       const isZero =
         child === '' ||
+        child === null ||
         (key === 'divisor' && child === '0') ||
         (!child && (field?.zeroIsAbsent || field?.isRequired))
       const childType = type?.kind === 'list' ? type.item : type?.kind === 'map' ? type.value : field?.type

@@ -297,6 +297,9 @@ function deleted(write: Write, before: KubeObject, { nowMs }: WriteContext): Kub
   const { kind, options } = write
   checkPreconditions(write, options.preconditions ?? {}, before)
   const { finalizers = [], deletionTimestamp, deletionGracePeriodSeconds, generation } = before.metadata
+  // During a grace period, a second deletion does nothing unless it asks for a shorter one.
+  if (deletionGracePeriodSeconds && (options.gracePeriodSeconds ?? Infinity) >= deletionGracePeriodSeconds)
+    return before
   const own = finalizers.filter((name) => name !== 'orphan' && name !== 'foregroundDeletion')
   const isUndecided = deletionTimestamp === undefined && own.length === finalizers.length
   const policy = options.propagationPolicy ?? (isUndecided && kind.orphansByDefault ? 'Orphan' : undefined)
@@ -304,8 +307,7 @@ function deleted(write: Write, before: KubeObject, { nowMs }: WriteContext): Kub
   const usual = kind.gracePeriodSeconds?.(before)
   const seconds = usual === undefined ? 0 : (options.gracePeriodSeconds ?? usual)
   const finalized = withMetadata(before, { finalizers: wanted.length > 0 ? wanted : undefined })
-  // A second deletion can only shorten the grace period.
-  if (deletionTimestamp !== undefined && seconds >= (deletionGracePeriodSeconds ?? 0)) return finalized
+  if (deletionTimestamp !== undefined && !deletionGracePeriodSeconds) return finalized
   const marked = withMetadata(finalized, {
     deletionTimestamp: (seconds === 0 && deletionTimestamp) || formatTime(nowMs + seconds * 1000),
     deletionGracePeriodSeconds: seconds,
