@@ -224,7 +224,12 @@ function bound({ kind, name, body }: Write, before: KubeObject, { nowMs }: Write
     { type: 'PodScheduled', status: 'True' },
     formatTime(nowMs),
   )
-  return { ...before, spec: { ...spec, nodeName }, status: { ...status, conditions } }
+  // A binding ends the nomination (KEP-5278).
+  return {
+    ...before,
+    spec: { ...spec, nodeName },
+    status: withFields(status ?? {}, { conditions, nominatedNodeName: undefined }),
+  }
 }
 
 function disrupted({ body }: Write, before: KubeObject, { nowMs }: WriteContext): KubeObject {
