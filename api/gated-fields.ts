@@ -68,7 +68,6 @@ const gatedFields: Partial<Record<UpstreamGate, readonly GatedField[]>> = {
   DRADeviceBindingConditions: [
     ...devices('bindsToNode|bindingConditions|bindingFailureConditions'),
     ...results('bindingConditions|bindingFailureConditions'),
-    ...inKind('ResourceClaim', 'status.allocation.allocationTimestamp'),
   ],
   DRADeviceTaints: [...devices('taints'), ...requests('tolerations'), ...results('tolerations')],
   DRAExtendedResource: [
