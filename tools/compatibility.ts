@@ -1,5 +1,5 @@
 /** Renders `docs/compatibility.md` from the API catalog, the controller catalog and test results. */
-import { readFileSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
 import { catalog } from '../api/catalog.ts'
 import { isOnByDefault, kubernetesVersions, latestVersion } from '../api/features.ts'
 import { gaps } from '../api/gaps.ts'
@@ -7,7 +7,7 @@ import { missingGates, switchableGates } from '../api/gates.ts'
 import type { Kind } from '../api/kind.ts'
 import { subresourcesOf } from '../api/meta/kind-definition.ts'
 import { controllerCatalog } from '../controllers/index.ts'
-import { committedResultsPath, parseResults, verdicts } from '../harness/conformance/results.ts'
+import { readPublished, verdicts } from '../harness/conformance/results.ts'
 import { access, admissionPlugins, type Feature } from './features.ts'
 
 /** The part of the page that is not derived from the code. */
@@ -18,26 +18,25 @@ const notes = `## Missing features
 | an Ingress controller | none comes with the cluster, as upstream |`
 
 function conformanceSection(): string {
-  const { commit, suite, images, selected, results } = parseResults(
-    readFileSync(committedResultsPath, 'utf8'),
-  )
-  if (results.length !== selected || !/^[0-9a-f]+$/.test(commit))
-    throw new Error(`${committedResultsPath} must be a complete run at a commit without local changes`)
-  const row = (name: string, isConformance: boolean): readonly string[] => {
-    const own = results.filter(({ test }) => test.includes('[Conformance]') === isConformance)
+  const lists = readPublished({
+    list: (path) => readdirSync(path),
+    readText: (path) => readFileSync(path, 'utf8'),
+  })
+  const rows = lists.map(({ path, commit, suite, images, selected, results }) => {
+    if (results.length !== selected || !/^[0-9a-f]+$/.test(commit))
+      throw new Error(`${path} must be a complete run at a commit without local changes`)
+    const own = results.filter(({ test }) => test.includes('[Conformance]'))
     const counts = verdicts.map((wanted) => own.filter(({ verdict }) => verdict === wanted).length)
-    return [name, ...[own.length, ...counts].map(String)]
-  }
-  const rows = [row('conformance', true), row('selected others', false)].filter(([, count]) => count !== '0')
+    return [`[${suite}](../${path})`, `\`${commit}\``, images, ...[own.length, ...counts].map(String)]
+  })
   const paragraphs = [
     '## Conformance',
     `Skedia differs on purpose in [some responses](../harness/differential/deliberate.ts), and a
 [differential test](../harness/differential/README.md) compares the rest with kube-apiserver.`,
-    `The end-to-end tests of Kubernetes ${suite}, built from OpenShift's patched copy, on two runc nodes at commit \`${commit}\`:`,
-    table(['tests', 'run', ...verdicts], rows),
-    `\`passed-alone\` tests failed at first, and passed when run again with no other test on the cluster.
-${images === 'stand-ins' ? "The container images were stand-ins for upstream's. " : ''}This is one run, not a certification. See the
-[result list](../${committedResultsPath}) and [how it was made](../harness/conformance/README.md).`,
+    "The conformance tests, built from OpenShift's patched copy of Kubernetes, on two runc nodes that act as the suite's release:",
+    table(['suite', 'commit', 'images', 'run', ...verdicts], rows.toReversed()),
+    `\`passed-alone\` tests failed at first, and passed when run again with no other test on the cluster. Each row is one run, not a
+certification. See [how they were made](../harness/conformance/README.md).`,
   ]
   return paragraphs.join('\n\n')
 }

@@ -1,4 +1,5 @@
 /** The result list: `# key: value` lines that describe the run, then one tab-separated line per test. */
+import type { Files } from '../../platform/files.ts'
 
 /** `passed-alone` failed at first, and passed when it was run again with nothing else on its cluster. */
 export const verdicts = ['passed', 'passed-alone', 'skipped', 'failed'] as const
@@ -22,8 +23,16 @@ export interface ResultList {
   readonly results: readonly Result[]
 }
 
-/** The list that the documentation quotes, relative to the repository. */
-export const committedResultsPath = 'harness/conformance/results.tsv'
+/** The lists that the documentation quotes, one for each release. Relative to the repository. */
+const publishedDirectory = 'harness/conformance/results'
+
+/** Oldest release first. */
+export function readPublished(
+  files: Pick<Files, 'list' | 'readText'>,
+): readonly (ResultList & { readonly path: string })[] {
+  const paths = files.list(publishedDirectory).map((name) => `${publishedDirectory}/${name}`)
+  return paths.sort().map((path) => ({ path, ...parseResults(files.readText(path)) }))
+}
 
 export function formatResults({ commit, suite, images, selected, results }: ResultList): string {
   const head = Object.entries({ commit, suite, images, selected }).map(([key, value]) => `# ${key}: ${value}`)

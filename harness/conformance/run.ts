@@ -5,7 +5,7 @@ import { toHex } from '../../platform/hex.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { type E2eBinary, listTests, logOf, runTests, suiteVersion } from './e2e-test.ts'
 import { mirroredRegistry, startLayoutRegistry } from './layout-registry.ts'
-import { committedResultsPath, formatResults, parseResults, type Result, tally } from './results.ts'
+import { formatResults, type Result, readPublished, tally } from './results.ts'
 import { type Batch, planSchedule, runSchedule } from './schedule.ts'
 
 /** Paths are absolute. */
@@ -67,9 +67,7 @@ export async function runConformance(options: RunOptions, context: RunContext): 
     }
     files.write(path, formatResults({ ...head, results: [...results.values()] }))
   }
-  const earlier = files.exists(committedResultsPath)
-    ? parseResults(files.readText(committedResultsPath)).results
-    : []
+  const earlier = readPublished(files).flatMap((list) => list.results)
   await withClusters(options, context, async (clusters) => {
     const capacity = { clusters, processes: options.processes }
     await runSchedule(planSchedule(tests, earlier), capacity, runBatch)
