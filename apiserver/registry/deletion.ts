@@ -236,8 +236,10 @@ async function executePlan(
     const removal = await remove(parts, scope, key, current)
     if ('isGone' in removal) return removal
     const { found } = removal
-    if (!found || (await readStored(scope.kind, found)).metadata.uid !== object.metadata.uid)
-      return { object, isGone: true }
+    const latest = found && (await readStored(scope.kind, found))
+    if (!found || !latest || latest.metadata.uid !== object.metadata.uid) return { object, isGone: true }
+    // Another deletion can add the finalizer of its propagation policy.
+    if (!isDeletable(scope.kind, latest)) return { object, isGone: false }
     current = found
   }
   // The kubelet or pod garbage collection removes it.
