@@ -132,6 +132,13 @@ function podIpsOf(
 
 /** The next phase, which never precedes the previous one. */
 export function phaseOf(input: PodStatusInput): Phase {
+  const phase = observedPhase(input)
+  const stored = input.pod.status?.phase
+  // After a restart, the checkpoint can predate the failure that ended the pod.
+  return isTerminal(phase) && (stored === 'Succeeded' || stored === 'Failed') ? stored : phase
+}
+
+function observedPhase(input: PodStatusInput): Phase {
   const { pod, observed, previous } = input
   if (previous?.phase === 'Succeeded' || previous?.phase === 'Failed') return previous.phase
   const isAnythingAlive = observed.containers.some(isAlive)
