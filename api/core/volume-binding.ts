@@ -161,8 +161,10 @@ export function findVolumeFor<V extends Named<PersistentVolume>>(
 
 /** Checks that apply to both pre-bound and available volumes. */
 function isUsable(volume: PersistentVolume, claim: PersistentVolumeClaim): boolean {
+  // Protection keeps a Bound volume until its claim is gone, so a binding that has come so far must finish.
+  const isHalfBound = volume.status?.phase === 'Bound' && isReservedFor(volume, claim)
   return (
-    volume.metadata.deletionTimestamp === undefined &&
+    (volume.metadata.deletionTimestamp === undefined || isHalfBound) &&
     !isVolumeModeDifferent(claim, volume) &&
     compareQuantities(storageOf(volume.spec?.capacity), requestedStorage(claim)) >= 0
   )
