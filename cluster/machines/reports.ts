@@ -86,6 +86,9 @@ export class Reports {
     return {
       etcd,
       rebuilding: peers.flatMap((peer) => (this.of(peer)?.isRebuilding ? peer.address : [])),
+      lastSeenRebuilding: peers.flatMap((peer) =>
+        !this.of(peer) && this.#received.get(peer.number)?.report.isRebuilding ? peer.address : [],
+      ),
       observations: peers.flatMap((peer) => this.#observationsOf(peer, !cluster.etcd && !etcd)),
       problems: peers.flatMap((peer) => problemsOf(cluster, peer, this.of(peer))),
       machines: all.map((one) => ({

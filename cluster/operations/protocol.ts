@@ -27,7 +27,7 @@ export interface RecoveryPlan {
   readonly unreachable: readonly string[]
   /** The unreachable members that still have a data directory on this machine. */
   readonly withData: readonly string[]
-  /** The addresses of the other machines, if they are enough for a quorum of their own. */
+  /** The addresses of the other machines, if they may have a quorum, or a recovered store, of their own. */
   readonly possibleQuorum?: readonly string[]
 }
 

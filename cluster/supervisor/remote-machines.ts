@@ -20,6 +20,8 @@ export interface RemoteState {
   readonly problems: readonly Problem[]
   /** The addresses of the machines that are replacing their store. */
   readonly rebuilding: readonly string[]
+  /** The addresses of unreachable machines that were doing so when they last reported. */
+  readonly lastSeenRebuilding: readonly string[]
   /** For workers, which have no access to an external etcd. */
   readonly etcd: readonly EtcdEndpointView[] | undefined
 }

@@ -6,6 +6,7 @@ import { lockDirectory } from '../directory/directory.ts'
 import { findCluster } from '../directory/location.ts'
 import { openStoreOf } from '../faults/probe-targets.ts'
 import { CliError, describeError } from '../messages/cli-error.ts'
+import { fullDiskError } from '../messages/full-disk.ts'
 import { type RunningNetwork, startClusterNetwork } from '../network/cluster-network.ts'
 import type { Upgrade } from '../operations/intent.ts'
 import { Journal, lockOperations, newEntry } from '../operations/journal.ts'
@@ -126,9 +127,11 @@ async function assumeServices(
         lock?.release()
       })
     } catch (error) {
-      if (describeError(error) !== reported)
-        options.onNote(`the new supervisor keeps trying: ${describeError(error)}`)
-      reported = describeError(error)
+      // There is no control port yet, so `status` cannot give this advice.
+      const fix = fullDiskError(error, dir)?.fixes[0]
+      const note = `${describeError(error)}${fix ? ` · ${fix.command} (${fix.why})` : ''}`
+      if (note !== reported) options.onNote(`the new supervisor keeps trying: ${note}`)
+      reported = note
     }
     await sleep(platform.clock, retryMs, signal)
   }

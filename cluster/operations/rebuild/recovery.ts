@@ -24,9 +24,13 @@ import { rebuildOperation } from './rebuild.ts'
 /** @throws CliError if recovery is unnecessary or impossible */
 export async function planRecovery(managed: ManagedCluster): Promise<RecoveryPlan> {
   const { supervisor, platform, dir } = managed
+  // A rival that is cut off now would no longer count after the exchange.
+  const rivals = supervisor.remote?.state().rebuilding ?? []
   await supervisor.remote?.announce()
   const { cluster } = managed
   if (cluster.isRemoved) throw removedError(cluster)
+  if (rivals.length > 0)
+    throw refusal(`machine ${rivals.join(' and ')} is recovering it`, { command: 'skedia status' })
   if (managed.journal.entries().some(({ intent }) => intent.kind === 'rebuild'))
     throw refusal('an earlier recovery has not finished', { command: 'skedia status' })
   const observations = await supervisor.observeAll()
@@ -53,7 +57,10 @@ export async function planRecovery(managed: ManagedCluster): Promise<RecoveryPla
     withData: unreachable.flatMap((row) =>
       hasMemberData(platform, dir, row.name) && !row.dataLost ? row.name : [],
     ),
-    possibleQuorum: remote.length >= majority ? remote.map(({ address }) => address) : [],
+    possibleQuorum:
+      remote.length >= majority
+        ? remote.map(({ address }) => address)
+        : (supervisor.remote?.state().lastSeenRebuilding ?? []),
   }
 }
 

@@ -103,7 +103,10 @@ export class SimSite implements Site {
       this.simulation.violate('liveness', `skedia ${args[0]} on ${machine} does not end`),
     )
     const outcome = await runCommand(host, args, {
-      onNote: (note) => world.log(machine, 'output', note),
+      onNote: (note) => {
+        world.log(machine, 'output', note)
+        this.repair(machine, note.split(' · ')[1] ?? '')
+      },
       onConfirmed: (waiver) => this.ledger.waive(waiver),
     })
     deadline.cancel()
