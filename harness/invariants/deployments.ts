@@ -66,11 +66,13 @@ function scalingProblem(view: View, set: ReplicaSet, before: number): Problem {
   const { type, rollingUpdate } = deployment.spec?.strategy ?? {}
   const isGrowing = replicasOf(set) > before
   if (type === 'Recreate') {
+    // As upstream, a change of `replicas` first scales the active set, even an old one that was adopted.
+    const rivals = before > 0 ? sets.filter((each) => wantedImage(each) !== wantedImage(set)) : old
     const running = view
       .lasting(pods, namespace, isPodActive)
-      .filter((pod) => old.some(({ metadata }) => metadata.uid === controllerOf(pod)?.uid))
+      .filter((pod) => rivals.some(({ metadata }) => metadata.uid === controllerOf(pod)?.uid))
     return unless(
-      !isGrowing || sum(old.map(replicasOf)) + running.length === 0,
+      !isGrowing || sum(rivals.map(replicasOf)) + running.length === 0,
       'was scaled up before the old pods were gone',
     )
   }

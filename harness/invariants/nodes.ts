@@ -111,7 +111,9 @@ export const schedulerInvariant: Invariant = {
     const active = objects.list(pods).filter(isPodActive)
     return firstProblem(active, (pod) => {
       if (nodeOf(pod) !== '' || pod.spec?.schedulingGates?.length) return undefined
-      if (!findCondition(pod.status?.conditions, 'PodScheduled')) return 'does not say why it is pending'
+      const condition = findCondition(pod.status?.conditions, 'PodScheduled')
+      if (!condition) return 'does not say why it is pending'
+      if (condition.reason === 'SchedulerError') return 'has not been tried again after an error'
       if (!hasUsableClaims(objects, pod)) return undefined
       const rivals = active.filter(({ spec }) => (spec?.priority ?? 0) >= (pod.spec?.priority ?? 0))
       const free = objects

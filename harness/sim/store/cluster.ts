@@ -161,8 +161,10 @@ export class StoreCluster {
         // The check requires five stable seconds before a change, and safety must not depend on it.
         strictReconfigCheck: false,
       },
-      addressOf: (each) => {
-        const flag = each === name || this.#areFlagsCurrent() ? addressOf(each) : peerAddress(each)
+      addressOf: (each, isRestart) => {
+        // As in etcd, a new member needs the addresses that `member add` prints.
+        const isCurrent = each === name || !isRestart || this.#areFlagsCurrent()
+        const flag = isCurrent ? addressOf(each) : peerAddress(each)
         sometimes('store: a member starts with outdated flags', flag.port !== addressOf(each).port)
         return flag
       },

@@ -34,7 +34,7 @@ const moveDelayMs = 20
 interface MemberOptions {
   readonly config: Omit<StoreMemberConfig, 'backend' | 'dataDir'>
   /** A member's peer address, as the operator writes it into `--initial-cluster`. */
-  readonly addressOf: (name: string) => Address
+  readonly addressOf: (name: string, isRestart: boolean) => Address
   readonly checkpointMs: number
   readonly isUnprobed: boolean
   readonly observer: RaftObserver
@@ -56,6 +56,7 @@ export class SimMember {
   #sent: WireMessage[] = []
   #diskRequests = 0
   #isDamaged = false
+  #hasStarted = false
   #peerAddress: Address
 
   constructor(simulation: Simulation, options: MemberOptions) {
@@ -182,7 +183,7 @@ export class SimMember {
     const listenPeer = this.#peerAddress
     const initialCluster = config.initialCluster.map(({ name }) => ({
       name,
-      address: this.#options.addressOf(name),
+      address: this.#options.addressOf(name, this.#hasStarted),
     }))
     const report = this.#simulation.trace
     const trace = report && ((event: object) => process.isAlive && report(event))
@@ -191,6 +192,7 @@ export class SimMember {
       { ...config, listenPeer, initialCluster, dataDir, backend: this.backend },
     )
     this.#running = { member, status: undefined }
+    this.#hasStarted = true
     this.#simulation.background(
       'removal',
       member.removed.then(() => this.slot.takeDown('kill')),

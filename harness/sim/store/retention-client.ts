@@ -43,8 +43,14 @@ export async function checkRetention(
   }
   let last: number | undefined
   await simulation.eventually('an automatic compaction', compactWithinMs, async () => {
-    last ??= await write(client)
-    return (await isCompacted(client, last - 1)) ? undefined : `revision ${last - 1} is readable`
+    // All the members that the first client knew may have been replaced.
+    const current = store.nativeClient(simulation.outside)
+    try {
+      last ??= await write(current)
+      return (await isCompacted(current, last - 1)) ? undefined : `revision ${last - 1} is readable`
+    } finally {
+      await current.close()
+    }
   })
   sometimes('store: history is compacted automatically')
 }
