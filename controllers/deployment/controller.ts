@@ -95,9 +95,17 @@ async function reconcile(
     hasRunningPods: (uid) => pods.byIndex(controllerIndex, uid).some((pod) => !isPodTerminal(pod)),
     nowMs: context.nowMs(),
   })
-  await execute({ context, deployment, signal }, plan)
-  const hasCreated = plan.actions.some(({ type }) => type === 'create-replica-set')
-  return hasCreated ? afterCreate : { requeueAfterMs: plan.requeueAfterMs }
+  const performing = { context, deployment, signal }
+  const creates = plan.actions.some(({ type }) => type === 'create-replica-set')
+  if (!creates || (await isCollisionCountCurrent(performing))) await execute(performing, plan)
+  return creates ? afterCreate : { requeueAfterMs: plan.requeueAfterMs }
+}
+
+/** The count is part of a ReplicaSet's name, so a stale one could give a template a second ReplicaSet. */
+async function isCollisionCountCurrent({ context, deployment, signal }: Performing): Promise<boolean> {
+  const { namespace, name } = deployment.metadata
+  const live = await ignoreNotFound(context.client.resource(deployments, namespace).get(name, { signal }))
+  return live !== undefined && live.status?.collisionCount === deployment.status?.collisionCount
 }
 
 /**
