@@ -187,7 +187,13 @@ export function withoutDisabledFields<T extends { readonly kind: string }>(featu
 function without<T extends { readonly kind: string }>(object: T, { gate, fields }: DisabledFeature): T {
   const spec = podSpecPaths.get(object.kind)
   if (gate === 'ImageVolume' && spec) return withoutImageVolumes(object, spec)
-  return fields.reduce(
+  // A lifecycle with nothing but a stop signal goes too.
+  const isSignalOnly = (value: unknown) => Object.keys(value ?? {}).join() === 'stopSignal'
+  const emptied =
+    gate === 'ContainerStopSignals' && spec
+      ? [{ pattern: `${spec}.${anyContainer}.lifecycle`, isGated: isSignalOnly }]
+      : []
+  return [...emptied, ...fields].reduce(
     (left, { pattern, isGated }) => mapFields(left, pattern, (value) => (isGated(value) ? undefined : value)),
     object,
   )

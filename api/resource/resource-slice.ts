@@ -66,16 +66,23 @@ function setDefaults(slice: ResourceSlice): ResourceSlice {
 }
 
 function setDeviceDefaults(device: Device): Device {
-  const withValues = <T extends { readonly value?: unknown }>(
-    amounts: Readonly<Record<string, T>> | undefined,
+  const withEach = <T extends object>(
+    map: Readonly<Record<string, T>> | undefined,
+    field: keyof T & string,
+    quantity: string,
   ) =>
-    amounts && Object.values(amounts).some(({ value }) => value === undefined)
-      ? Object.fromEntries(Object.entries(amounts).map(([name, amount]) => [name, { value: '0', ...amount }]))
-      : amounts
+    map && Object.values(map).some((one) => one[field] === undefined)
+      ? Object.fromEntries(Object.entries(map).map(([name, one]) => [name, { [field]: quantity, ...one }]))
+      : map
   return withFields(device, {
-    capacity: withValues(device.capacity),
+    capacity: withEach(device.capacity, 'value', '0'),
     consumesCounters: mapList(device.consumesCounters, (one) =>
-      withFields(one, { counters: withValues(one.counters) }),
+      withFields(one, { counters: withEach(one.counters, 'value', '0') }),
+    ),
+    nodeAllocatableResourceMappings: withEach(
+      device.nodeAllocatableResourceMappings,
+      'allocationMultiplier',
+      '1',
     ),
   })
 }
