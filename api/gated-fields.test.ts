@@ -30,3 +30,12 @@ void t.test("a claim's data source is dropped only if it names a namespace", asy
   t.strictSame(claim(dataSourceRef), { spec: { dataSourceRef }, warnings: [] })
   t.strictSame(claim({ ...dataSourceRef, namespace: 'other' }).spec, {})
 })
+
+void t.test('a stop signal takes its lifecycle with it, unless that has a hook', async (t) => {
+  const preStop = { sleep: { seconds: 1 } }
+  const containers = [
+    { lifecycle: { stopSignal: 'SIGINT' } },
+    { lifecycle: { stopSignal: 'SIGINT', preStop } },
+  ]
+  t.strictSame(write('1.36', 'Pod', { containers }).spec, { containers: [{}, { lifecycle: { preStop } }] })
+})

@@ -32,7 +32,7 @@ const plainScalars = new Set(
   JSONSchemaProps.exclusiveMinimum JSONSchemaProps.uniqueItems JSONSchemaProps.nullable
   JSONSchemaProps.x-kubernetes-embedded-resource JSONSchemaProps.x-kubernetes-int-or-string
   HTTPGetAction.port FlowSchemaSpec.matchingPrecedence LimitedPriorityLevelConfiguration.borrowingLimit
-  APIServiceSpec.insecureSkipTLSVerify VolumeError.errorCode DeleteOptions.ignoreStoreRead
+  APIServiceSpec.insecureSkipTLSVerify DeleteOptions.ignoreStoreRead
   QueuingConfiguration.queues QueuingConfiguration.handSize QueuingConfiguration.queueLengthLimit *.sslEnabled
   ISCSIVolumeSource.chapAuthDiscovery ISCSIVolumeSource.chapAuthSession
   ISCSIPersistentVolumeSource.chapAuthDiscovery ISCSIPersistentVolumeSource.chapAuthSession
@@ -77,7 +77,9 @@ const emptyTexts = new Set(
   LocalVolumeSource.fsType CSIVolumeSource.fsType PodDNSConfigOption.value PortStatus.error
   IngressPortStatus.error Endpoint.zone StorageClass.reclaimPolicy DeviceAttribute.string
   DeviceAttribute.version ResourceSliceSpec.nodeName Device.nodeName *.extendedResourceName *.shareID
-  DeviceConstraint.matchAttribute DeviceConstraint.distinctAttribute *.hostnameOverride`.split(/\s+/),
+  DeviceConstraint.matchAttribute DeviceConstraint.distinctAttribute *.hostnameOverride *.stopSignal
+  *.currentVolumeAttributesClassName *.podGroupName *.capacityKey ResourceHealth.message
+  ClusterTrustBundleProjection.name ClusterTrustBundleProjection.signerName`.split(/\s+/),
 )
 /** Go's embedded structs, by their protobuf field. */
 const embedded = new Set(
