@@ -100,7 +100,8 @@ const gatedFields: Partial<Record<UpstreamGate, readonly GatedField[]>> = {
     ...inKind('CSIDriver', 'spec.nodeAllocatableUpdatePeriodSeconds'),
     ...inKind('VolumeAttachment', 'status.attachError|detachError.errorCode'),
   ],
-  NodeDeclaredFeatures: inKind('Node', 'status.declaredFeatures'),
+  // A kube-apiserver that knows this field accepts it in a status update, whatever the gate.
+  NodeDeclaredFeatures: where(inKind('Node', 'status.declaredFeatures'), (_, { minor }) => minor < 35),
   PodCertificateRequest: inPodSpecs('volumes.*.projected.sources.*.podCertificate'),
   PodLevelResources: inPodSpecs('resources'),
   PodObservedGenerationTracking: inKind(

@@ -135,8 +135,8 @@ export interface Kind<T = KubeObject> extends Resource<T> {
   readonly deprecatedSince?: number
   /** Objects expire this long after their last write (Events). */
   readonly ttlSeconds?: number
-  /** Must be idempotent. */
-  readonly setDefaults: (object: T) => T
+  /** Must be idempotent. With `features`, the fields whose gate is off get no defaults. */
+  readonly setDefaults: (object: T, features?: Features) => T
   /** Normalizes a new object, for example by resetting its status. The registry handles common metadata. */
   readonly prepareForCreate: (object: T, features: Features) => T
   /** Normalizes a regular update. The registry handles `status` and `generation`. */

@@ -4,12 +4,12 @@
  * Source: kubernetes pkg/apis/apps/v1/defaults.go, validation, pkg/registry/apps/statefulset/strategy.go.
  */
 import { setClaimDefaults, withMirroredDataSource } from '../core/claim-defaults.ts'
-import { validateClaimSpec } from '../core/claim-validation.ts'
+import { classNameProblems, validateClaimSpec } from '../core/claim-validation.ts'
 import { setPodTemplateDefaults } from '../core/pod-spec-defaults.ts'
 import { fractionWarnings } from '../core/resource-validation.ts'
 import type { Features } from '../features.ts'
 import { ageColumn, column, nameColumn, workloadColumns } from '../meta/columns.ts'
-import { checkEach, checkText } from '../meta/field-checks.ts'
+import { checkEach, checkText, collect } from '../meta/field-checks.ts'
 import { type FieldError, forbiddenField, invalidValue, notSupported, required } from '../meta/field-error.ts'
 import { deepEqual, mapList, withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
@@ -176,9 +176,13 @@ export const statefulSets = defineKind<StatefulSet>({
   },
   setDefaults,
   validate,
-  validateCreate: ({ spec }, { minor }) =>
+  validateCreate: ({ spec }, { minor, gates }) =>
     checkEach('spec.volumeClaimTemplates', minor >= 34 ? spec?.volumeClaimTemplates : [], (at, claim) =>
-      validateClaimSpec(claim.spec, `${at}.spec`),
+      collect(
+        validateClaimSpec(claim.spec, `${at}.spec`),
+        gates.VolumeAttributesClass &&
+          classNameProblems(claim.spec?.volumeAttributesClassName, `${at}.spec.volumeAttributesClassName`),
+      ),
     ),
   validateUpdate,
   warnings,

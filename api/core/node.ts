@@ -146,12 +146,12 @@ function withoutConfigSource(node: Node): Node {
   return withFields(node, { spec: node.spec && withFields(node.spec, { configSource: undefined }) })
 }
 
-function validateStatus({ status }: Node, { gates }: Features): Problems {
+function validateStatus({ status }: Node, { minor }: Features): Problems {
   return collect(
     validateAmounts('status.capacity', status?.capacity),
     validateAmounts('status.allocatable', status?.allocatable),
     checkUnique('status.addresses', status?.addresses),
-    gates.NodeDeclaredFeatures && declaredFeatureProblems(status?.declaredFeatures ?? []),
+    minor >= 35 && declaredFeatureProblems(status?.declaredFeatures ?? []),
   )
 }
 

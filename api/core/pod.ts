@@ -49,11 +49,13 @@ function setStatusDefaults(pod: Pod, status: PodStatus): PodStatus {
   })
 }
 
-function setDefaults(pod: Pod): Pod {
+function setDefaults(pod: Pod, features?: Features): Pod {
+  const withResources =
+    features?.gates.PodLevelResources === false ? (spec: PodSpec) => spec : withPodResourceDefaults
   const spec: PodSpec = setPodSpecDefaults(pod.spec ?? { containers: [] })
   return withFields(pod, {
     status: pod.status && setStatusDefaults(pod, pod.status),
-    spec: withPodResourceDefaults(
+    spec: withResources(
       withFields(withDefaults(spec, { enableServiceLinks: true }), {
         terminationGracePeriodSeconds:
           (spec.terminationGracePeriodSeconds ?? 0) < 0 ? 1 : spec.terminationGracePeriodSeconds,

@@ -87,7 +87,7 @@ async function prepareCreate(
   const { kind } = scope
   const { features } = parts
   const placed = ensureNamespace(scope, given)
-  const requested = recordManager(parts, scope, undefined, kind.setDefaults(placed))
+  const requested = recordManager(parts, scope, undefined, kind.setDefaults(placed, features))
   const admitted = (await parts.admission.mutate(createAttributes(scope, requested))) ?? requested
   const filled = fillSystemFields(parts, kind, ensureNamespace(scope, admitted))
   const prepared = kind.prepareForCreate(gated(features, scope, filled), features)

@@ -138,7 +138,7 @@ async function prepareUpdate(
   checkVersion(scope, attempt.name, given, current)
   const kept = keepSystemFields(scope, attempt.name, given, current)
   const split = inFormOf(kind.definition, splitStatus(scope, kept, current), current)
-  const requested = recordManager(parts, scope, current, kind.setDefaults(split))
+  const requested = recordManager(parts, scope, current, kind.setDefaults(split, parts.features))
   const attributes = updateAttributes(scope, attempt, requested, current)
   const admitted = scope.isAdmitted ? requested : ((await parts.admission.mutate(attributes)) ?? requested)
   const mutated =

@@ -13,6 +13,8 @@ import { builtInTargets, targetOf } from './targets.ts'
 
 /** A sequence whose last step differs. The values are those at the differing paths; null: absent. */
 export interface Difference extends Sequence {
+  /** The release that both servers acted as. */
+  readonly version?: KubernetesVersion
   readonly upstream: Readonly<Record<string, string | null>>
   readonly skedia: Readonly<Record<string, string | null>>
   readonly messages: readonly unknown[]
@@ -66,7 +68,7 @@ export async function* findDifferences(
     })
     const result = await fc.check(property, { seed: ownSeed, numRuns: 1, unbiased: true })
     for (const name of excuses) onDeliberate(name)
-    if (smallest) yield smallest
+    if (smallest) yield { ...smallest, version }
     else if (result.failed) throw result.errorInstance
   }
 }

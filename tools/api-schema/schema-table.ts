@@ -79,7 +79,8 @@ const emptyTexts = new Set(
   DeviceAttribute.version ResourceSliceSpec.nodeName Device.nodeName *.extendedResourceName *.shareID
   DeviceConstraint.matchAttribute DeviceConstraint.distinctAttribute *.hostnameOverride *.stopSignal
   *.currentVolumeAttributesClassName *.podGroupName *.capacityKey ResourceHealth.message
-  ClusterTrustBundleProjection.name ClusterTrustBundleProjection.signerName`.split(/\s+/),
+  ClusterTrustBundleProjection.name ClusterTrustBundleProjection.signerName LeaseSpec.strategy
+  LeaseSpec.preferredHolder`.split(/\s+/),
 )
 /** Go's embedded structs, by their protobuf field. */
 const embedded = new Set(
