@@ -96,3 +96,22 @@ void t.test('a namespace waits for both kinds of finalizers', (t) => {
   t.ok(isDeletable(namespaces, namespace({})))
   t.end()
 })
+
+void t.test(
+  'a shortened grace period counts from the first deletion, and never ends in the past',
+  async (t) => {
+    const deleting = { deletionTimestamp: '2026-01-01T00:00:05Z', deletionGracePeriodSeconds: 30 }
+    const endOf = (gracePeriodSeconds: number) => {
+      const plan = planDeletion(
+        pods,
+        pod({ nodeName: 'n1' }, deleting),
+        { ...plain, gracePeriodSeconds },
+        nowMs,
+      )
+      return 'object' in plan && plan.object.metadata.deletionTimestamp
+    }
+    t.equal(endOf(28), '2026-01-01T00:00:03Z')
+    t.equal(endOf(20), '2026-01-01T00:00:00Z')
+    t.equal(endOf(0), '2026-01-01T00:00:00Z')
+  },
+)

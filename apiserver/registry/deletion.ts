@@ -15,7 +15,7 @@ import type { Kind, KubeObject } from '../../api/kind.ts'
 import { deepClone, type JsonObject } from '../../api/meta/json.ts'
 import { conflict, notFound } from '../../api/meta/status.ts'
 import type { Persisted } from '../../api/persisted.ts'
-import { formatTime } from '../../platform/clock.ts'
+import { formatTime, parseTime } from '../../platform/clock.ts'
 import { sometimes } from '../../platform/coverage.ts'
 import { objectKey } from '../storage/keys.ts'
 import { encodeForStore, type StoredObject } from '../storage/stored-object.ts'
@@ -183,15 +183,16 @@ function markDeleted(
   object: KubeObject,
   mark: { finalizers: readonly string[]; graceSeconds: number; nowMs: number },
 ): KubeObject {
-  const generation = object.metadata.generation
+  const { generation, deletionTimestamp = '', deletionGracePeriodSeconds = 0 } = object.metadata
+  const msOf = (seconds: number): number => Math.min(seconds, graceSecondsMax) * 1000
+  // A shortened grace period still counts from the first deletion.
+  const endMs = parseTime(deletionTimestamp)
+  const startMs = endMs === undefined ? mark.nowMs : endMs - msOf(deletionGracePeriodSeconds)
   const marked = withMetadata(object, {
-    deletionTimestamp:
-      mark.graceSeconds === 0 && object.metadata.deletionTimestamp !== undefined
-        ? object.metadata.deletionTimestamp
-        : formatTime(mark.nowMs + Math.min(mark.graceSeconds, graceSecondsMax) * 1000),
+    deletionTimestamp: formatTime(Math.max(mark.nowMs, startMs + msOf(mark.graceSeconds))),
     deletionGracePeriodSeconds: mark.graceSeconds,
     finalizers: mark.finalizers.length === 0 ? undefined : mark.finalizers,
-    generation: generation && object.metadata.deletionTimestamp === undefined ? generation + 1 : generation,
+    generation: generation && endMs === undefined ? generation + 1 : generation,
   })
   return kind.prepareForDeletion?.(marked) ?? marked
 }
