@@ -37,7 +37,7 @@ function setDefaults(service: Service): Service {
     externalTrafficPolicy: !isExternalName && isExternallyReachable(base) ? 'Cluster' : undefined,
     allocateLoadBalancerNodePorts: base.type === 'LoadBalancer' ? true : undefined,
   })
-  return withFields(withIpModes(service), {
+  return withFields(withStatusDefaults(service), {
     spec: withFields(spec, {
       ports: mapList(spec.ports, setPortDefaults),
       sessionAffinityConfig:
@@ -129,12 +129,13 @@ const columns: readonly Column<Service>[] = [
   }),
 ]
 
-function withIpModes(service: Service): Service {
+function withStatusDefaults(service: Service): Service {
   const given = service.status?.loadBalancer?.ingress
   const ingress = mapList(given, (entry) => (entry.ip ? withDefaults(entry, { ipMode: 'VIP' }) : entry))
-  return ingress === given
+  // A status always has `loadBalancer`, which is no pointer in Go.
+  return ingress === given && (!service.status || service.status.loadBalancer)
     ? service
-    : { ...service, status: { ...service.status, loadBalancer: { ingress } } }
+    : { ...service, status: { ...service.status, loadBalancer: ingress ? { ingress } : {} } }
 }
 
 function warnings({ metadata, spec = {} }: Service, { minor }: Features): readonly string[] {
