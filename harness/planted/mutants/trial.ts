@@ -91,9 +91,10 @@ export async function continueTrial(
   return { cpuMs: spentMs(), seeds, caught: { by, message: violation.message.slice(0, 500) } }
 }
 
-function requireHeld({ result, layer, seed }: Outcome): void {
-  if (result === 'violated')
-    throw new Error(`the unmodified code fails: npm run sim -- --layer ${layer} --seeds 1 --base ${seed}`)
+function requireHeld({ result, layer, seed, run }: Outcome): void {
+  if (result !== 'violated') return
+  const command = `npm run sim -- --layer ${layer} --seeds 1 --base ${seed}`
+  throw new Error(`the unmodified code fails: ${command}\n${run?.verdict.violations[0]?.message ?? ''}`)
 }
 
 async function run(
