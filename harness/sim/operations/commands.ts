@@ -22,7 +22,10 @@ import { clusterDirectory as dir, type Host, type HostProcess } from './host.ts'
 import type { Waiver } from './ledger.ts'
 // The supervisor imports these on demand. A first import takes real time, which would make a run differ.
 import '../../../cluster/machines/machine-server.ts'
+import '../../../cluster/machines/token-list.ts'
 import '../../../cluster/operations/operations.ts'
+import '../../../cluster/operations/rebuild/rebuild.ts'
+import '../../../cluster/operations/rebuild/recovery.ts'
 import '../../../cluster/operations/rebuild/restore.ts'
 
 export interface CommandHooks {
