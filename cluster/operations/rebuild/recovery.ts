@@ -24,7 +24,7 @@ import { rebuildOperation } from './rebuild.ts'
 /** @throws CliError if recovery is unnecessary or impossible */
 export async function planRecovery(managed: ManagedCluster): Promise<RecoveryPlan> {
   const { supervisor, platform, dir } = managed
-  // A rival that is cut off now would no longer count after the exchange.
+  // Read first: the report of a rival that is cut off expires during the exchange.
   const rivals = supervisor.remote?.state().rebuilding ?? []
   await supervisor.remote?.announce()
   const { cluster } = managed
