@@ -30,7 +30,8 @@ const publishedDirectory = 'harness/conformance/results'
 export function readPublished(
   files: Pick<Files, 'list' | 'readText'>,
 ): readonly (ResultList & { readonly path: string })[] {
-  const paths = files.list(publishedDirectory).map((name) => `${publishedDirectory}/${name}`)
+  const names = files.list(publishedDirectory).filter((name) => name.endsWith('.tsv'))
+  const paths = names.map((name) => `${publishedDirectory}/${name}`)
   return paths.sort().map((path) => ({ path, ...parseResults(files.readText(path)) }))
 }
 
