@@ -39,3 +39,12 @@ void t.test('a stop signal takes its lifecycle with it, unless that has a hook',
   ]
   t.strictSame(write('1.36', 'Pod', { containers }).spec, { containers: [{}, { lifecycle: { preStop } }] })
 })
+
+void t.test('a lenient apiserver drops an empty list of pod-level claims, as 0.3.0 did', async (t) => {
+  const pod = { apiVersion: 'v1', kind: 'Pod', metadata: {}, spec: { resources: { claims: [] } } }
+  const features = resolveFeatures({ version: '1.36', isLenient: true })
+  t.strictSame(withGatesApplied(features, pod, { previous: undefined, warnings: [] })['spec'], {
+    resources: {},
+  })
+  t.strictSame(write('1.36', 'Pod', pod.spec).spec, pod.spec, 'a named version leaves it to validation')
+})

@@ -7,7 +7,7 @@ import { type Features, isOnByDefault } from './features.ts'
 import { isSwitchable, type UpstreamGate } from './gates.ts'
 import type { KubeObject } from './kind.ts'
 import { type FoundField, findFields, mapFields } from './meta/field-pattern.ts'
-import { fieldOf, isArray } from './meta/json.ts'
+import { deepEqual, fieldOf, isArray } from './meta/json.ts'
 
 const anyStatus = 'status.containerStatuses|initContainerStatuses|ephemeralContainerStatuses.*'
 const devices = (...patterns: readonly string[]): KindFields =>
@@ -160,7 +160,7 @@ export function withGatesApplied(
   given: KubeObject,
   { previous, warnings }: { readonly previous: KubeObject | undefined; readonly warnings: string[] },
 ): KubeObject {
-  let object = given
+  let object = features.isLenient ? withoutEmptyPodClaims(given) : given
   for (const feature of disabledIn(features, given.kind)) {
     const { gate } = feature
     const [used] = usesOf(feature, object)
@@ -172,6 +172,15 @@ export function withGatesApplied(
     if (!isKept) object = without(object, feature)
   }
   return object
+}
+
+/** Kubernetes refuses even an empty list of pod-level claims. Skedia 0.3.0 dropped it. */
+function withoutEmptyPodClaims(object: KubeObject): KubeObject {
+  const spec = podSpecPaths.get(object.kind)
+  if (spec === undefined) return object
+  return mapFields(object, `${spec}.resources.claims`, (claims) =>
+    deepEqual(claims, []) ? undefined : claims,
+  )
 }
 
 function usesOf({ fields }: DisabledFeature, object: unknown): readonly FoundField[] {

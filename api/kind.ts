@@ -141,6 +141,8 @@ export interface Kind<T = KubeObject> extends Resource<T> {
   readonly prepareForCreate: (object: T, features: Features) => T
   /** Normalizes a regular update. The registry handles `status` and `generation`. */
   readonly prepareForUpdate: (next: T, previous: T, features: Features) => T
+  /** Normalizes an update through `/status`. */
+  readonly prepareForStatusUpdate?: (next: T, previous: T) => T
   /** Validates an object. The registry validates the metadata. */
   readonly validate: (object: T, features: Features, onCost?: CostListener) => readonly FieldError[]
   /** Additional validation that applies only on create. */

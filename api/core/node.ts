@@ -204,6 +204,11 @@ export const nodes = defineKind<Node>({
   // The status is kept on create, because the kubelet sends it when it registers the node.
   prepareForCreate: withoutConfigSource,
   prepareForUpdate: (next, previous) => (previous.spec?.configSource ? next : withoutConfigSource(next)),
+  // Kubernetes 1.24 removed dynamic kubelet configuration.
+  prepareForStatusUpdate: (next, previous) =>
+    next.status?.config && !previous.status?.config
+      ? withFields(next, { status: withFields(next.status, { config: undefined }) })
+      : next,
   validate,
   validateStatusUpdate: (next, _previous, features) => validateStatus(next, features),
   warnings,

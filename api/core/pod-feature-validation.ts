@@ -16,7 +16,7 @@ import {
 } from '../meta/field-checks.ts'
 import { duplicate, fieldNotFound, forbiddenField, invalidValue, required } from '../meta/field-error.ts'
 import { dns1123LabelProblems, dns1123SubdomainProblems, envVarNameProblems } from '../meta/names.ts'
-import type { Container, FileKeySelector, PodSpec, ResourceClaim } from '../types.ts'
+import type { Container, FileKeySelector, PodSpec, ResourceClaim, Volume } from '../types.ts'
 import { containersByField } from './pod-containers.ts'
 import { podResourceProblems } from './pod-level-resources.ts'
 import { restartProblems } from './restart-rules.ts'
@@ -59,8 +59,12 @@ export function podFeatureProblems(spec: PodSpec, field: string, features: Featu
       checkEach(`${field}.volumes`, spec.volumes, (at, { image }) =>
         checkEnum(`${at}.image.pullPolicy`, image?.pullPolicy, ['Always', 'IfNotPresent', 'Never']),
       ),
-    // Skedia 0.3.0 had pod-level resources without these rules.
-    gates.PodLevelResources && !(features.isLenient && minor < 34) && podResourceProblems(spec, field),
+    // Skedia 0.3.0 had these fields without these rules.
+    !(features.isLenient && minor < 34) &&
+      collect(
+        gates.PodLevelResources && podResourceProblems(spec, field),
+        checkEach(`${field}.volumes`, spec.volumes, secretNameProblems),
+      ),
   )
 }
 
@@ -70,6 +74,13 @@ export function imageVolumeProblems(spec: PodSpec | undefined, { gates }: Featur
   return checkEach('spec.volumes', spec?.volumes, (at, { image }) =>
     image ? requireText(`${at}.image.reference`, image.reference) : [],
   )
+}
+
+function secretNameProblems(at: string, volume: Volume): Problems {
+  return (['cinder', 'storageos'] as const).flatMap((source) => {
+    const secret = volume[source]?.secretRef
+    return secret ? requireText(`${at}.${source}.secretRef.name`, secret.name) : []
+  })
 }
 
 function initResizeProblems(at: string, container: Container): Problems {

@@ -73,7 +73,7 @@ function profileProblems(
         : [invalidValue(profileField, localhostProfile, `can only be set when ${sort} type is Localhost`)]),
     ]
   }
-  if ((localhostProfile ?? '') === '')
+  if (localhostProfile === undefined || (localhostProfile === '' && sort === 'AppArmor'))
     return [required(profileField, `must be set when ${sort} type is Localhost`)]
   return checkText(
     profileField,

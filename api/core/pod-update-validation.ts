@@ -15,10 +15,10 @@ import {
   type Problems,
   requireText,
 } from '../meta/field-checks.ts'
-import { type FieldError, forbiddenField, invalidValue } from '../meta/field-error.ts'
+import { type FieldError, forbiddenField, invalidValue, required } from '../meta/field-error.ts'
 import { dualStackProblems, ipAddressProblems } from '../meta/ip-validation.ts'
-import { deepEqual, mapList, withFields } from '../meta/json.ts'
-import { dns1123SubdomainProblems, qualifiedNameProblems } from '../meta/names.ts'
+import { canonicalJson, deepEqual, fieldOf, mapList, withFields } from '../meta/json.ts'
+import { dns1123LabelProblems, dns1123SubdomainProblems, qualifiedNameProblems } from '../meta/names.ts'
 import type { Affinity, Container, NodeSelectorTerm, Pod, PodSpec } from '../types.ts'
 import { validateContainerStatuses } from './container-status-validation.ts'
 import { appArmorChangeProblems, podAnnotationProblems } from './pod-annotations.ts'
@@ -122,7 +122,7 @@ export function validatePodStatusUpdate(next: Pod, previous: Pod, { gates }: Fea
       ),
     ),
     checkRange('status.observedGeneration', status.observedGeneration, 0),
-    gates.DynamicResourceAllocation && claimStatusProblems(next),
+    gates.DynamicResourceAllocation && [...claimStatusProblems(next), ...extendedClaimProblems(next)],
     gates.ClearingNominatedNodeNameAfterBinding &&
       Boolean(previous.spec?.nodeName && status.nominatedNodeName) &&
       status.nominatedNodeName !== previous.status?.nominatedNodeName &&
@@ -207,5 +207,36 @@ function nodeSelectionProblems(next: PodSpec, previous: PodSpec): Problems {
       ? invalidValue(field, after, 'no additions/deletions to non-empty NodeSelectorTerms list are allowed')
       : !before.every(isKept) &&
           invalidValue(field, after, 'only additions are allowed (no mutations or deletions)'),
+  )
+}
+
+function extendedClaimProblems({ spec, status }: Pod): Problems {
+  const at = 'status.extendedResourceClaimStatus'
+  if (!status?.extendedResourceClaimStatus) return []
+  const { requestMappings = [], resourceClaimName } = status.extendedResourceClaimStatus
+  const containers = [...(spec?.containers ?? []), ...(spec?.initContainers ?? [])]
+  return collect(
+    requestMappings.length === 0 &&
+      required(`${at}.requestMappings`, 'at least one request mapping is required'),
+    checkEach(
+      `${at}.requestMappings`,
+      requestMappings,
+      (field, { containerName, resourceName, requestName }) => {
+        const container = containers.find(({ name }) => name === containerName)
+        return collect(
+          container
+            ? fieldOf(container.resources?.requests, resourceName ?? '') === undefined &&
+                invalidValue(
+                  `${field}.resourceName`,
+                  resourceName,
+                  'must be a resource that the container requests',
+                )
+            : invalidValue(`${field}.containerName`, containerName, 'must be the name of a container'),
+          requireText(`${field}.requestName`, requestName, dns1123LabelProblems),
+        )
+      },
+    ),
+    checkUnique(`${at}.requestMappings`, requestMappings.map(canonicalJson)),
+    requireText(`${at}.resourceClaimName`, resourceClaimName, dns1123SubdomainProblems),
   )
 }

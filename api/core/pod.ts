@@ -20,6 +20,7 @@ import { podColumns } from './pod-columns.ts'
 import { imageVolumeProblems } from './pod-feature-validation.ts'
 import { withPodResourceDefaults } from './pod-level-resources.ts'
 import { qosClass } from './pod-resources.ts'
+import { withKeptStatusFields } from './pod-status-update.ts'
 import { setPodSpecDefaults } from './pod-spec-defaults.ts'
 import { validatePodSpec } from './pod-spec-validation.ts'
 import {
@@ -39,13 +40,12 @@ function requestsFromLimits(container: Container): Container {
 }
 
 /** `podIP` mirrors `podIPs[0]`. It takes precedence on a mismatch, because older clients set only `podIP`. */
-function setStatusDefaults(pod: Pod, status: PodStatus): PodStatus {
+function setStatusDefaults(status: PodStatus): PodStatus {
   const first = status.podIPs?.[0]?.ip
   const podIP = status.podIP ?? first
   return withFields(status, {
     podIP,
     podIPs: podIP && podIP !== first ? [{ ip: podIP }] : status.podIPs,
-    qosClass: status.qosClass ?? qosClass(pod),
   })
 }
 
@@ -54,7 +54,7 @@ function setDefaults(pod: Pod, features?: Features): Pod {
     features?.gates.PodLevelResources === false ? (spec: PodSpec) => spec : withPodResourceDefaults
   const spec: PodSpec = setPodSpecDefaults(pod.spec ?? { containers: [] })
   return withFields(pod, {
-    status: pod.status && setStatusDefaults(pod, pod.status),
+    status: pod.status && setStatusDefaults(pod.status),
     spec: withResources(
       withFields(withDefaults(spec, { enableServiceLinks: true }), {
         terminationGracePeriodSeconds:
@@ -159,6 +159,7 @@ export const pods = defineKind<Pod>({
     ...validatePodUpdate(next, setDefaults(previous)),
     ...validateMirrorAnnotation(next, previous),
   ],
+  prepareForStatusUpdate: withKeptStatusFields,
   validateStatusUpdate: validatePodStatusUpdate,
   columns: podColumns,
   selectableFields: {

@@ -26,14 +26,13 @@ const shownMax = 3
 
 function setDefaults(slice: EndpointSlice): EndpointSlice {
   return withFields(slice, {
-    endpoints: slice.endpoints ?? [],
     ports: mapList(slice.ports, (port) => withDefaults(port, { name: '', protocol: 'TCP' })),
   })
 }
 
-/** Only the removed v1beta1 API could set the topology. */
-function withoutTopology(slice: EndpointSlice): EndpointSlice {
-  return mapFields(slice, 'endpoints.*.deprecatedTopology', () => undefined)
+/** Clients expect a list of endpoints. Only the removed v1beta1 API could set their topology. */
+function prepare(slice: EndpointSlice): EndpointSlice {
+  return mapFields(withDefaults(slice, { endpoints: [] }), 'endpoints.*.deprecatedTopology', () => undefined)
 }
 
 function validate(slice: EndpointSlice): readonly FieldError[] {
@@ -119,8 +118,8 @@ export const endpointSlices = defineKind<EndpointSlice>({
   hasGeneration: true,
   generationCounts: 'labels',
   setDefaults,
-  prepareForCreate: withoutTopology,
-  prepareForUpdate: withoutTopology,
+  prepareForCreate: prepare,
+  prepareForUpdate: prepare,
   validate,
   warnings: ({ addressType }) =>
     addressType === 'FQDN' ? ['spec.addressType: FQDN endpoints are deprecated'] : [],

@@ -310,8 +310,13 @@ const alwaysWritten: ReadonlyMap<string, readonly string[]> = new Map([
   ['Role', ['rules']],
 ])
 
-/** Validation refuses an empty list in the structs of this type. */
-const refusesEmptyLists = 'io.k8s.api.resource.v1.ResourceClaimTemplateSpec'
+/** Whether validation refuses an empty list in the struct at this location. */
+function refusesEmptyLists(location: Location): boolean {
+  return (
+    location?.owner === 'io.k8s.api.resource.v1.ResourceClaimTemplateSpec' ||
+    (location?.owner === 'io.k8s.api.core.v1.PodSpec' && location.key === 'resources')
+  )
+}
 
 /** Whether Go would omit the value when serializing. `location` is the owner's. */
 function isAbsent(value: unknown, field: FieldSchema, owner: Definition, location: Location): boolean {
@@ -323,7 +328,7 @@ function isAbsent(value: unknown, field: FieldSchema, owner: Definition, locatio
       value.length === 0 &&
       !keepsEmptyLists.test(owner.name) &&
       !alwaysWritten.get(shortName(owner.name))?.includes(field.name) &&
-      location?.owner !== refusesEmptyLists
+      !refusesEmptyLists(location)
     )
   if (field.type.kind !== 'map' || !isObject(value)) return false
   for (const _ in value) return false

@@ -2,7 +2,7 @@
  * The fields that Go serializes even when they are empty: structs that are not pointers, and fields without
  * `omitempty`. Skedia does not store them, but patches and field ownership must behave as if they were there.
  */
-import { isArray, isObject, type JsonObject, mapList, withDefaults, withFields } from './json.ts'
+import { deepEqual, isArray, isObject, type JsonObject, mapList, withDefaults, withFields } from './json.ts'
 import {
   type Definition,
   type FieldSchema,
@@ -17,7 +17,8 @@ const exceptions = new Map<string, unknown>([
   HorizontalPodAutoscalerStatus.currentMetrics ProjectedVolumeSource.sources ResourcePolicyRule.namespaces
   Role.rules TypedLocalObjectReference.apiGroup TypedObjectReference.apiGroup HTTPIngressPath.pathType
   IngressClassParametersReference.scope AzureFilePersistentVolumeSource.secretNamespace ControllerRevision.data
-  AllocatedDeviceStatus.conditions ObjectMeta.creationTimestamp Event.eventTime EventSeries.lastObservedTime`
+  AllocatedDeviceStatus.conditions ObjectMeta.creationTimestamp Event.eventTime EventSeries.lastObservedTime
+  EndpointSlice.endpoints`
     .split(/\s+/)
     .map((name) => [name, null] as const),
   ['ResourceFieldSelector.divisor', '0'],
@@ -28,11 +29,12 @@ const exceptions = new Map<string, unknown>([
   ['Event.reportingInstance', ''],
   ['NodeRuntimeHandler.name', ''],
 ])
-/** By type, a field that Skedia stores as '' and Go omits. */
+/** By type, a field that Skedia keeps when it is empty and Go omits. */
 const omittedIfBlank = new Map([
   ['io.k8s.api.core.v1.EndpointPort', 'name'],
   ['io.k8s.api.core.v1.EnvVar', 'value'],
   ['io.k8s.api.core.v1.PersistentVolumeSpec', 'storageClassName'],
+  ['io.k8s.api.resource.v1.ResourceSliceSpec', 'sharedCounters'],
 ])
 const plainTimes = /(Condition|ContainerState\w+|Event|VolumeError)$/
 
@@ -64,7 +66,8 @@ function withGoZeros(value: unknown, type: TypeSchema | undefined): unknown {
   if (!definition || !isObject(value)) return value
   const filled = withDefaults(value, zerosOf(definition))
   const omitted = omittedIfBlank.get(definition.name)
-  return omitted && filled[omitted] === '' ? withFields(filled, { [omitted]: undefined }) : filled
+  const isBlank = omitted && (filled[omitted] === '' || deepEqual(filled[omitted], []))
+  return isBlank ? withFields(filled, { [omitted]: undefined }) : filled
 }
 
 /**
@@ -86,5 +89,7 @@ export function inGoForm(value: unknown, type: TypeSchema | undefined): unknown 
 
 /** Since Kubernetes 1.34, nobody owns an empty `creationTimestamp`. A JSON patch may still name it. */
 export function withOwnedZeros(value: unknown, type: TypeSchema | undefined): unknown {
-  return type?.kind === 'struct' && type.name === objectMetaName ? value : withGoZeros(value, type)
+  return type?.kind === 'struct' && type.name === objectMetaName && isObject(value)
+    ? withFields(value, { creationTimestamp: value['creationTimestamp'] ?? undefined })
+    : withGoZeros(value, type)
 }

@@ -65,7 +65,9 @@ export function defineKind<T>({
     validateUpdate: noProblems,
     selectableFields: {},
     ...given,
-    setDefaults: zeroStatus ? (object) => withStatusDefaults(setDefaults(object), zeroStatus) : setDefaults,
+    setDefaults: zeroStatus
+      ? (object, features) => withStatusDefaults(setDefaults(object, features), zeroStatus)
+      : setDefaults,
   }
 }
 

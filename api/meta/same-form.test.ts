@@ -43,3 +43,12 @@ void t.test('a template keeps the form in which an earlier release stored it', a
   const unpublished = templateWith(false, {}, {})
   t.strictSame(inFormOf(definition, unpublished, templateWith(false, { hostPort: 80 }, {})), unpublished)
 })
+
+void t.test('a status keeps its stored form only if nothing in it changes', async (t) => {
+  const node = (status: object): KubeObject => ({ apiVersion: 'v1', kind: 'Node', metadata: {}, status })
+  const definition = 'io.k8s.api.core.v1.Node'
+  const stored = node({ phase: 'Running' })
+  t.strictSame(inFormOf(definition, node({ phase: 'Running', nodeInfo: {} }), stored), stored)
+  const changed = node({ phase: 'Pending', nodeInfo: {} })
+  t.strictSame(inFormOf(definition, changed, stored), changed)
+})

@@ -46,7 +46,11 @@ export function inFormOf(definition: string, next: KubeObject, previous: KubeObj
   const shared = deepEqual(next['spec'], previous['spec'])
     ? withFields(next, { spec: previous['spec'] })
     : next
-  return structInFormOf(definition, shared, { ...previous, metadata, status: previous['status'] && status })
+  const whole = structInFormOf(definition, shared, { ...previous, metadata })
+  // A status that changes is stored as it was written, so that its writer finds every field again.
+  return !previous['status'] || deepEqual(whole['status'], previous['status'])
+    ? whole
+    : withFields(whole, { status })
 }
 
 function structInFormOf<T extends JsonObject>(definition: string, next: T, previous: JsonObject): T {
@@ -104,7 +108,8 @@ function withHostPortsOf(next: PodSpec, previous: PodSpec): PodSpec {
 function isZero(definition: string, field: FieldSchema, value: unknown): boolean {
   if (value === null) return field.type.kind === 'time' || field.type.kind === 'microTime'
   // The decoder keeps an empty list in these types only where validation tells it from a missing one.
-  if (isArray(value)) return value.length === 0 && !/\.(ObjectMeta|ResourceSliceSpec)$/.test(definition)
+  if (isArray(value))
+    return value.length === 0 && !/\.(ObjectMeta|ResourceRequirements|ResourceSliceSpec)$/.test(definition)
   if (field.type.kind === 'struct')
     return isObject(field.default) && deepEqual(valueInFormOf(field.type, value, {}), {})
   return (!value && value === field.default) || value === plainZeros.get(`${definition}.${field.name}`)

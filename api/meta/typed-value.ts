@@ -234,6 +234,8 @@ export function compareValues(before: unknown, after: unknown, typed: Typed, add
   if (before === after || (typed.type !== undefined && deepEqual(before, after))) return noDifference
   if (before === undefined) return { ...noDifference, added: allPathsOf(after, typed, addsZeros) }
   if (after === undefined) return { ...noDifference, removed: allPathsOf(before, typed, addsZeros) }
+  // Go reads a stored empty list as nil.
+  if (addsZeros && after === null && typed.type && deepEqual(before, [])) return noDifference
   const [oldShape, newShape] = [shapeOf(before, typed), shapeOf(after, typed)]
   if (oldShape === atomic && newShape === atomic)
     return deepEqual(before, after) ? noDifference : { ...noDifference, modified: leafSet }

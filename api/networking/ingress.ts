@@ -168,7 +168,7 @@ export const ingresses = defineKind<Ingress>({
   shortNames: ['ing'],
   storagePath: 'ingress',
   hasStatus: true,
-  prepareForCreate: (ingress) => ({ ...ingress, status: { loadBalancer: {} } }),
+  zeroStatus: { loadBalancer: {} },
   validateStatusUpdate: ({ status }) => validateBalancerStatus(status?.loadBalancer?.ingress),
   hasGeneration: true,
   validate,

@@ -47,6 +47,19 @@ export function shareIdOf(share: DeviceName & { readonly shareID?: string | unde
   return `${deviceIdOf(share)}/${share.shareID ?? ''}`
 }
 
+/** Drops the statuses of devices that are being deallocated, which a scheduler need not know about. */
+function prepareForStatusUpdate(next: Claim, previous: Claim): Claim {
+  const { status } = next
+  if (status?.allocation || !status?.devices) return next
+  const released = previous.status?.allocation?.devices?.results?.map(shareIdOf) ?? []
+  const left = status.devices.filter((device) => !released.includes(shareIdOf(device)))
+  return withFields(next, { status: withFields(status, { devices: left.length > 0 ? left : undefined }) })
+}
+
+function shareIdProblems(id: string): readonly string[] {
+  return /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/.test(id) ? [] : ['must be a UUID in lower case']
+}
+
 function validateStatusUpdate({ metadata, spec, status = {} }: Claim, previous: Claim): Problems {
   const { allocation, reservedFor = [], devices } = status
   const before = previous.status ?? {}
@@ -83,7 +96,6 @@ function allocationProblems(
   { devices = {}, nodeSelector }: AllocationResult,
   claim: DeviceClaim,
 ): Problems {
-  const isUuid = (text: string) => /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/.test(text)
   return collect(
     checkCount(`${at}.devices.results`, devices.results, claimDevicesMax),
     checkEach(`${at}.devices.results`, devices.results, (field, result) =>
@@ -91,9 +103,7 @@ function allocationProblems(
         requestNameProblems(`${field}.request`, result.request, claim),
         deviceNameProblems(field, result),
         bindingConditionProblems(field, result),
-        checkText(`${field}.shareID`, result.shareID, (id) =>
-          isUuid(id) ? [] : ['must be a UUID in lower case'],
-        ),
+        checkText(`${field}.shareID`, result.shareID, shareIdProblems),
       ),
     ),
     checkCount(`${at}.devices.config`, devices.config, 2 * claimDevicesMax),
@@ -110,10 +120,11 @@ function allocationProblems(
 
 function deviceStatusProblems(
   at: string,
-  { conditions, data, networkData = {} }: AllocatedDeviceStatus,
+  { conditions, data, networkData = {}, shareID }: AllocatedDeviceStatus,
 ): Problems {
   const network = `${at}.networkData`
   return collect(
+    checkText(`${at}.shareID`, shareID, shareIdProblems),
     checkCount(`${at}.conditions`, conditions, 8),
     validateConditions(conditions, `${at}.conditions`),
     data && rawObjectProblems(`${at}.data`, data),
@@ -150,6 +161,7 @@ export const resourceClaims = defineKind<Claim>({
   hasStatus: true,
   statusKeeps: allMetadata,
   setDefaults: (claim) => withFields(claim, { spec: setClaimSpecDefaults(claim.spec) }),
+  prepareForStatusUpdate,
   validate: ({ spec }) => claimSpecProblems('spec', spec),
   // The spec is immutable, so its selectors need not be compiled again.
   judgesChanges: true,

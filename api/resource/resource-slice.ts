@@ -60,8 +60,15 @@ function validate({ spec }: ResourceSlice): Problems {
 function setDefaults(slice: ResourceSlice): ResourceSlice {
   const spec = withDefaults(slice.spec ?? {}, { driver: '' })
   const pool = withDefaults(spec.pool ?? {}, { name: '', generation: 0, resourceSliceCount: 0 })
+  // An empty list counts only beside the other list, where validation refuses it.
+  const kept = <T>(list: readonly T[] | undefined) =>
+    list?.length || (spec.devices && spec.sharedCounters) ? list : undefined
   return withFields(slice, {
-    spec: withFields(spec, { pool, devices: mapList(spec.devices, setDeviceDefaults) }),
+    spec: withFields(spec, {
+      pool,
+      devices: mapList(kept(spec.devices), setDeviceDefaults),
+      sharedCounters: kept(spec.sharedCounters),
+    }),
   })
 }
 

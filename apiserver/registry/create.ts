@@ -21,7 +21,7 @@ import { StoreError } from '../../store/client/store-client.ts'
 import type { Attributes } from '../admission/plugin.ts'
 import { objectKey } from '../storage/keys.ts'
 import { encodeForStore, type StoredObject } from '../storage/stored-object.ts'
-import { commonProblems, gated } from './universal-rules.ts'
+import { commonProblems, defaulted, gated } from './universal-rules.ts'
 import { toStorage } from './conversion.ts'
 import { recordManager } from './field-managers.ts'
 import { hookKey, type Prepared, unprepared, type Validated, withHook } from './hooks.ts'
@@ -87,11 +87,11 @@ async function prepareCreate(
   const { kind } = scope
   const { features } = parts
   const placed = ensureNamespace(scope, given)
-  const requested = recordManager(parts, scope, undefined, kind.setDefaults(placed, features))
+  const requested = recordManager(parts, scope, undefined, defaulted(parts.hooks, kind, placed, features))
   const admitted = (await parts.admission.mutate(createAttributes(scope, requested))) ?? requested
   const filled = fillSystemFields(parts, kind, ensureNamespace(scope, admitted))
   const prepared = kind.prepareForCreate(gated(features, scope, filled), features)
-  const object = kind.setDefaults(prepared)
+  const object = defaulted(parts.hooks, kind, prepared)
   const problems = judge(features, scope, (release) => [
     ...commonProblems(kind, object, release),
     ...kind.validate(object, release, scope.onCost),

@@ -2,14 +2,13 @@
 import type { Clock } from '../../platform/clock.ts'
 import type { Random } from '../../platform/random.ts'
 import type { ObjectStorage } from '../storage/object-storage.ts'
-import { resourceClaimHook, resourceSliceHook } from './device-hooks.ts'
 import type { ResourceHook, ResourceHooks } from './hooks.ts'
 import { definitionHook } from '../custom-resources/definition-hook.ts'
 import { certificateSigningRequestHook } from './csr-hook.ts'
 import { namespaceHook } from './namespace-hook.ts'
-import { nodeHook } from './node-hook.ts'
 import { persistentVolumeHook } from './persistent-volume-hook.ts'
 import { podHook } from './pod-hook.ts'
+import { resourceSliceHook } from './resource-slice-hook.ts'
 import { serviceHook } from './service-hook.ts'
 
 export interface HookParts {
@@ -25,10 +24,8 @@ export function createHooks(parts: HookParts): ResourceHooks {
     ['certificatesigningrequests.certificates.k8s.io', certificateSigningRequestHook(parts)],
     ['customresourcedefinitions.apiextensions.k8s.io', definitionHook(parts.clock)],
     ['namespaces', namespaceHook()],
-    ['nodes', nodeHook],
     ['persistentvolumes', persistentVolumeHook(parts.clock)],
     ['pods', podHook(parts.clock)],
-    ['resourceclaims.resource.k8s.io', resourceClaimHook()],
     ['resourceslices.resource.k8s.io', resourceSliceHook(parts.clock)],
     ['services', serviceHook(parts)],
   ])

@@ -21,6 +21,8 @@ export interface Prepared {
 }
 
 export interface ResourceHook {
+  /** Adds the defaults that a kind cannot compute, because they need a clock. */
+  readonly setDefaults?: (object: KubeObject) => KubeObject
   /** Adjusts an updated object before validation. Must be pure. */
   readonly shapeUpdate?: (next: KubeObject, previous: KubeObject) => KubeObject
   /** Like `shapeUpdate`, for the status subresource. */

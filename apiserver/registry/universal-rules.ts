@@ -5,7 +5,19 @@ import type { Kind, KubeObject } from '../../api/kind.ts'
 import type { Problems } from '../../api/meta/field-checks.ts'
 import { metadataProblems } from '../../api/meta/metadata-validation.ts'
 import { strictAddressProblems } from '../../api/strict-addresses.ts'
+import { hookKey, type ResourceHooks } from './hooks.ts'
 import type { WriteScope } from './scope.ts'
+
+/** With `features`, the fields whose gate is off get no defaults. */
+export function defaulted(
+  hooks: ResourceHooks,
+  kind: Kind,
+  object: KubeObject,
+  features?: Features,
+): KubeObject {
+  const filled = kind.setDefaults(object, features)
+  return hooks.get(hookKey(kind))?.setDefaults?.(filled) ?? filled
+}
 
 /** Drops the fields whose feature gate is off. */
 export function gated(

@@ -18,7 +18,7 @@ import { sometimes } from '../../platform/coverage.ts'
 import type { Attributes } from '../admission/plugin.ts'
 import { objectKey } from '../storage/keys.ts'
 import { encodeForStore, type StoredObject } from '../storage/stored-object.ts'
-import { commonProblems, gated } from './universal-rules.ts'
+import { commonProblems, defaulted, gated } from './universal-rules.ts'
 import { isStoredForm, readStored, toStorage } from './conversion.ts'
 import { createOnce, leaseOf } from './create.ts'
 import { isDeletable } from './deletion.ts'
@@ -138,7 +138,7 @@ async function prepareUpdate(
   checkVersion(scope, attempt.name, given, current)
   const kept = keepSystemFields(scope, attempt.name, given, current)
   const split = inFormOf(kind.definition, splitStatus(scope, kept, current), current)
-  const requested = recordManager(parts, scope, current, kind.setDefaults(split, parts.features))
+  const requested = recordManager(parts, scope, current, defaulted(parts.hooks, kind, split, parts.features))
   const attributes = updateAttributes(scope, attempt, requested, current)
   const admitted = scope.isAdmitted ? requested : ((await parts.admission.mutate(attributes)) ?? requested)
   const mutated =
@@ -146,7 +146,7 @@ async function prepareUpdate(
       ? requested
       : inFormOf(kind.definition, keepUid(ensureNamespace(scope, admitted), current), current)
   const shaped = shapeOf(parts, scope, gated(parts.features, scope, mutated, current), current)
-  const object = bumpGeneration(scope, kind.setDefaults(shaped), current)
+  const object = bumpGeneration(scope, defaulted(parts.hooks, kind, shaped), current)
   const problems = judge(parts.features, scope, (release) => [
     ...addedProblems(commonProblems(kind, object, release), () => commonProblems(kind, current, release)),
     ...metadataUpdateProblems(object, current),
@@ -174,7 +174,10 @@ function shapeOf(
 ): KubeObject {
   const hook = parts.hooks.get(hookKey(kind))
   const mode = modeOf(subresource)
-  if (mode === 'status') return hook?.shapeStatus?.(next, current) ?? next
+  if (mode === 'status') {
+    const shaped = hook?.shapeStatus?.(next, current) ?? next
+    return kind.prepareForStatusUpdate?.(shaped, current) ?? shaped
+  }
   if (mode === 'free') return next
   return kind.prepareForUpdate(hook?.shapeUpdate?.(next, current) ?? next, current, parts.features)
 }

@@ -1,5 +1,5 @@
 /** The differences from kube-apiserver that Skedia keeps on purpose. */
-import { deepEqual } from '../../api/meta/json.ts'
+import { canonicalJson } from '../../api/meta/json.ts'
 import type { Step } from './sequence.ts'
 
 /** One path at which the outcomes of a step differ. */
@@ -17,7 +17,7 @@ export interface Mismatch {
   readonly changedOnSkedia: readonly string[]
   /** The step is a watch, and differs only by upstream events that repeat the previous state. */
   readonly hasOnlyRepeats: boolean
-  /** The step before was an apply, and only upstream has a value at `path`. */
+  /** The step before was an apply, and only upstream has a value at `path` or below it. */
   readonly isMissingAfterApply: boolean
 }
 
@@ -97,10 +97,10 @@ export const deliberate: Readonly<Record<string, (mismatch: Mismatch) => boolean
 function writesEmptyIntoAtomic({ path, step, changedOnSkedia }: Mismatch): boolean {
   const [, owned] = /^\.metadata\.managedFields \S+ (\S+)$/.exec(path) ?? []
   const isInside = (field: string) => field.startsWith(`${owned}.`)
-  const isEmpty = (value: unknown) => deepEqual(value, []) || deepEqual(value, {})
+  const holdsEmpty = (value: unknown) => /\[\]|\{\}/.test(canonicalJson(value ?? null))
   return (
     step.verb !== 'apply' &&
-    (step.edits ?? []).some((edit) => isEmpty(edit.value) && isInside(`.${edit.path.join('.')}`)) &&
+    (step.edits ?? []).some((edit) => holdsEmpty(edit.value) && isInside(`.${edit.path.join('.')}`)) &&
     !changedOnSkedia.some(isInside)
   )
 }

@@ -118,7 +118,8 @@ function compare(
     const paths = all
       .filter((path) => {
         const isNoOp = hasSameValues && foundBefore[path] === found.observation[path]
-        const isMissingAfterApply = steps[index - 1]?.verb === 'apply' && !(path in found.observation)
+        const isMissingAfterApply =
+          steps[index - 1]?.verb === 'apply' && isOnlyIn(wanted.observation, found.observation, path)
         const [name] =
           Object.entries(deliberate).find(([, applies]) =>
             applies({ ...facts, path, isNoOp, isMissingAfterApply }),
@@ -150,6 +151,13 @@ function hasOnlyRepeats(upstream: readonly Outcome[], wanted: Observation, found
     isLonger &&
     wanted['code'] === found['code'] &&
     deepEqual(changesOf(wanted, first), changesOf(found, first))
+  )
+}
+
+/** Whether `other` lacks the value at `path`, or has an empty object where `one` has fields. */
+function isOnlyIn(one: Observation, other: Observation, path: string): boolean {
+  return (
+    !(path in other) || (other[path] === '{}' && Object.keys(one).some((own) => own.startsWith(`${path}.`)))
   )
 }
 

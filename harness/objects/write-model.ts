@@ -254,9 +254,8 @@ function updated(write: Write, given: KubeObject, before: KubeObject): KubeObjec
   refuseInvalid(write, metadataProblems(write, given.metadata, before.metadata))
   if (subresource === 'status') {
     const fixed = Object.fromEntries((kind.statusKeeps ?? []).map((field) => [field, before.metadata[field]]))
-    const object = kind.setDefaults(
-      withMetadata({ ...before, metadata: kept.metadata, status: kept['status'] }, fixed),
-    )
+    const next = withMetadata({ ...before, metadata: kept.metadata, status: kept['status'] }, fixed)
+    const object = kind.setDefaults(kind.prepareForStatusUpdate?.(next, before) ?? next)
     refuseInvalid(write, kind.validateStatusUpdate?.(object, before, defaultFeatures) ?? [])
     return object
   }

@@ -1,0 +1,14 @@
+/** Records when a device was tainted, which is when its pods' tolerations begin to run out. */
+import { mapFields } from '../../api/meta/field-pattern.ts'
+import { isObject, withDefaults } from '../../api/meta/json.ts'
+import { type Clock, formatTime } from '../../platform/clock.ts'
+import type { ResourceHook } from './hooks.ts'
+
+export function resourceSliceHook(clock: Clock): ResourceHook {
+  return {
+    setDefaults: (slice) =>
+      mapFields(slice, 'spec.devices.*.taints.*', (taint) =>
+        isObject(taint) ? withDefaults(taint, { timeAdded: formatTime(clock.wallMs()) }) : taint,
+      ),
+  }
+}
