@@ -1,0 +1,34 @@
+import t from 'tap'
+import { trusted } from '../../api/meta/json.ts'
+import type { Clock } from '../../platform/clock.ts'
+import type { ClusterFile, MachineRecord } from '../definition/cluster-file.ts'
+import { Reports } from './reports.ts'
+
+const machineOf = (number: number) =>
+  trusted<MachineRecord>({ number, address: `10.0.0.${number}`, role: 'control-plane' })
+const [own, rival, other] = [machineOf(1), machineOf(2), machineOf(3)]
+const cluster = trusted<ClusterFile>({ machine: own, registry: { machines: [own, rival, other] } })
+const report = {
+  version: '0.4.0',
+  registryVersion: 1,
+  wallMs: 0,
+  monotonicMs: 0,
+  observations: [],
+  problems: [],
+}
+
+void t.test('a machine that is cut off while it replaces its store is remembered as doing so', async (t) => {
+  let nowMs = 0
+  const reports = new Reports(trusted<Clock>({ monotonicMs: () => nowMs, wallMs: () => nowMs }))
+  const known = () => {
+    const { rebuilding, lastSeenRebuilding } = reports.summarize(cluster)
+    return { rebuilding, lastSeenRebuilding }
+  }
+  reports.receive(rival, { ...report, isRebuilding: true })
+  reports.receive(other, report)
+  t.strictSame(known(), { rebuilding: [rival.address], lastSeenRebuilding: [] })
+  nowMs += 60_000
+  t.strictSame(known(), { rebuilding: [], lastSeenRebuilding: [rival.address] })
+  reports.receive(rival, report)
+  t.strictSame(known(), { rebuilding: [], lastSeenRebuilding: [] }, 'until it reports otherwise')
+})
