@@ -18,6 +18,8 @@ export class Containers {
   readonly #objects: ObjectLog
   /** Every container that was ever started, in its latest known state. */
   readonly #started = new Map<string, ContainerRecord>()
+  /** The IDs of containers whose image changed while they ran. They restart even if the change is reverted. */
+  readonly #outdated = new Set<string>()
 
   /** A container takes `terminateMs` to exit after SIGTERM. */
   constructor(simulation: Simulation, objects: ObjectLog, terminateMs: number) {
@@ -39,7 +41,10 @@ export class Containers {
       }
       host.runtime.subscribe((podUid) => this.#check(this.#checkStarts(name, host, podUid)))
     }
-    objects.onChangeOf(pods, (change) => this.#check(this.#checkEnd(change)))
+    objects.onChangeOf(pods, (change) => {
+      simulation.background('containers', this.#noteImageChanges(change))
+      this.#check(this.#checkEnd(change))
+    })
   }
 
   async killContainer(pod: Stored<Pod>): Promise<void> {
@@ -83,6 +88,16 @@ export class Containers {
     this.#simulation.background('containers', find.then(report))
   }
 
+  async #noteImageChanges({ before, after }: ObjectChange): Promise<void> {
+    if (!before || !after) return
+    const [old, next] = [before, after].map((pod) => asKind('Pod', pod).spec)
+    const changed = next?.containers.filter(({ image }, index) => image !== old?.containers[index]?.image)
+    if (!changed?.length) return
+    const records = (await this.hosts.get(next?.nodeName ?? '')?.runtime.list(after.metadata.uid)) ?? []
+    for (const { id, containerName, state } of records)
+      if (state !== 'exited' && changed.some(({ name }) => name === containerName)) this.#outdated.add(id)
+  }
+
   async #checkStarts(node: string, host: FakeNodeHost, podUid: string | undefined): Promise<Problem> {
     const records = (await host.runtime.list(podUid)).filter(({ state }) => state !== 'created')
     const fresh = records.filter(({ id }) => !this.#started.has(id))
@@ -94,7 +109,8 @@ export class Containers {
       const others = [...this.#started.values()].filter(
         (each) => each.podUid === record.podUid && each.id !== record.id,
       )
-      const problem = pod?.spec?.nodeName === node ? startProblem(pod, record, others) : 'on another node'
+      const problem =
+        pod?.spec?.nodeName === node ? startProblem(pod, record, others, this.#outdated) : 'on another node'
       if (problem) return `container ${containerName} of pod ${podName} was started ${problem}`
     }
     return undefined
@@ -117,7 +133,12 @@ export class Containers {
 }
 
 /** `others` are the containers that the pod has had before. */
-function startProblem({ spec }: Pod, record: ContainerRecord, others: readonly ContainerRecord[]): Problem {
+function startProblem(
+  { spec }: Pod,
+  record: ContainerRecord,
+  others: readonly ContainerRecord[],
+  outdated: ReadonlySet<string>,
+): Problem {
   const earlier = others.filter(({ containerName }) => containerName === record.containerName)
   const inits = spec?.initContainers ?? []
   const index = inits.findIndex(({ name }) => name === record.containerName)
@@ -128,6 +149,7 @@ function startProblem({ spec }: Pod, record: ContainerRecord, others: readonly C
   // A changed image restarts a container under any policy, and a new sandbox repeats the init containers.
   const isFinal = (each: ContainerRecord): boolean =>
     each.specHash === record.specHash &&
+    !outdated.has(each.id) &&
     (spec?.restartPolicy === 'Never' || (spec?.restartPolicy === 'OnFailure' && each.exitCode === 0))
   const last = earlier.at(-1)
   return (
