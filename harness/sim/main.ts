@@ -21,6 +21,8 @@ const listedMax = 100
 const { processes, files, clock } = createNodePlatform({ component: 'sim', logLevel: 'error' })
 const pathOf = (relative: string): string => decodeURIComponent(new URL(relative, import.meta.url).pathname)
 const print = (text: string): void => void process.stdout.write(text)
+// A reader such as `head` may leave early. The verdict is then only in the exit code.
+process.stdout.on('error', () => {})
 const keyOf = ({ layer, seed }: Outcome): string => `${layer} seed ${seed}`
 
 /** The trace hashes of the first and the repeated run of each seed, by `keyOf`. */
