@@ -17,6 +17,7 @@ import {
 import { duplicate, fieldNotFound, forbiddenField, invalidValue, required } from '../meta/field-error.ts'
 import { dns1123LabelProblems, dns1123SubdomainProblems, envVarNameProblems } from '../meta/names.ts'
 import type { Container, FileKeySelector, PodSpec, ResourceClaim, Volume } from '../types.ts'
+import { classNameProblems } from './claim-validation.ts'
 import { containersByField } from './pod-containers.ts'
 import { podResourceProblems } from './pod-level-resources.ts'
 import { restartProblems } from './restart-rules.ts'
@@ -55,6 +56,13 @@ export function podFeatureProblems(spec: PodSpec, field: string, features: Featu
     }),
     gates.DynamicResourceAllocation && claimProblems(`${field}.resourceClaims`, spec),
     gates.HostnameOverride && hostnameProblems(`${field}.hostnameOverride`, spec),
+    gates.VolumeAttributesClass &&
+      checkEach(`${field}.volumes`, spec.volumes, (at, { ephemeral }) =>
+        classNameProblems(
+          ephemeral?.volumeClaimTemplate?.spec?.volumeAttributesClassName,
+          `${at}.ephemeral.volumeClaimTemplate.spec.volumeAttributesClassName`,
+        ),
+      ),
     gates.ImageVolume &&
       checkEach(`${field}.volumes`, spec.volumes, (at, { image }) =>
         checkEnum(`${at}.image.pullPolicy`, image?.pullPolicy, ['Always', 'IfNotPresent', 'Never']),

@@ -19,16 +19,8 @@ import type {
   PodTemplateSpec,
   Probe,
 } from '../types.ts'
+import { defaultPullPolicy } from './pull-policy.ts'
 import { setVolumeDefaults } from './volume-defaults.ts'
-
-/** The tag of an image reference. It defaults to `latest`, or is empty if there is only a digest. */
-export function imageTag(image: string): string {
-  const at = image.indexOf('@')
-  const name = at < 0 ? image : image.slice(0, at)
-  const colon = name.lastIndexOf(':')
-  if (colon > name.lastIndexOf('/')) return name.slice(colon + 1)
-  return at < 0 ? 'latest' : ''
-}
 
 function setHttpGetDefaults(action: HTTPGetAction): HTTPGetAction {
   return withDefaults(action, { path: '/', scheme: 'HTTP' })
@@ -83,15 +75,11 @@ function setContainerDefaults<C extends Container | EphemeralContainer>(
   container: C,
   isHostNetwork: boolean,
 ): C {
-  const { image = '' } = container
-  // 64 hexadecimal digits are an image ID.
-  const isReference = /^\w[\w.:/@[\]-]{0,254}$/.test(image) && !/^[\da-f]{64}$/.test(image)
-  const imagePullPolicy = isReference && imageTag(image) === 'latest' ? 'Always' : 'IfNotPresent'
   const base = withDefaults<C, Container | EphemeralContainer>(container, {
     resources: {},
     terminationMessagePath: '/dev/termination-log',
     terminationMessagePolicy: 'File',
-    imagePullPolicy,
+    imagePullPolicy: defaultPullPolicy(container.image),
   })
   return withFields<C, Container | EphemeralContainer>(base, {
     ports: mapList(base.ports, (port) => setPortDefaults(port, isHostNetwork)),

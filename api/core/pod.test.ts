@@ -5,7 +5,7 @@ import type { ContainerStatus, Pod, PodStatus } from '../types.ts'
 import { podStatusText } from './pod-columns.ts'
 import { qosClass, podLimits, podRequests } from './pod-resources.ts'
 import { formatQuantity } from '../meta/quantity.ts'
-import { imageTag } from './pod-spec-defaults.ts'
+import { defaultPullPolicy } from './pull-policy.ts'
 import { pods } from './pod.ts'
 
 const nowMs = Date.UTC(2026, 0, 2, 0, 10)
@@ -48,11 +48,11 @@ void t.test('a pod gets the same defaults as upstream', (t) => {
 })
 
 void t.test('imagePullPolicy defaults to Always if the tag is latest or missing', (t) => {
-  t.equal(imageTag('busybox'), 'latest')
-  t.equal(imageTag('localhost:5000/busybox'), 'latest')
-  t.equal(imageTag('localhost:5000/busybox:1.2'), '1.2')
-  t.equal(imageTag('busybox@sha256:abc'), '')
-  t.equal(imageTag('busybox:1@sha256:abc'), '1')
+  t.equal(defaultPullPolicy('busybox'), 'Always')
+  t.equal(defaultPullPolicy('localhost:5000/busybox'), 'Always')
+  t.equal(defaultPullPolicy('localhost:5000/busybox:1.2'), 'IfNotPresent')
+  t.equal(defaultPullPolicy('busybox@sha256:abc'), 'IfNotPresent')
+  t.equal(defaultPullPolicy('busybox:1@sha256:abc'), 'IfNotPresent')
   t.end()
 })
 

@@ -14,7 +14,7 @@ import {
   type TextRule,
 } from '../meta/field-checks.ts'
 import { invalidValue, required } from '../meta/field-error.ts'
-import { fieldOf } from '../meta/json.ts'
+import { fieldOf, isArray } from '../meta/json.ts'
 import { dns1123LabelProblems, dns1123SubdomainProblems } from '../meta/names.ts'
 import type {
   AzureDiskVolumeSource,
@@ -59,6 +59,10 @@ const requiredFields: Readonly<Record<string, readonly string[]>> = {
 }
 const unitMax = 255
 
+function isBlank(value: unknown): boolean {
+  return isArray(value) ? value.length === 0 : !value
+}
+
 export function validateStorageSource(at: string, volumeName: string, sources: Sources): Problems {
   const {
     awsElasticBlockStore,
@@ -76,9 +80,9 @@ export function validateStorageSource(at: string, volumeName: string, sources: S
   const endpointsNamespace = fieldOf(sources.glusterfs, 'endpointsNamespace')
   return collect(
     Object.entries(sources).flatMap(([type, source]) =>
-      (requiredFields[type] ?? []).flatMap((name) =>
-        requireText(`${at}.${type}.${name}`, String(fieldOf(source, name) ?? '')),
-      ),
+      (requiredFields[type] ?? [])
+        .filter((name) => isBlank(fieldOf(source, name)))
+        .map((name) => required(`${at}.${type}.${name}`)),
     ),
     checkText(`${at}.hostPath.path`, hostPath?.path, backstepProblems),
     checkEnum(`${at}.hostPath.type`, hostPath?.type, hostPathTypes),

@@ -5,6 +5,7 @@
  */
 import { mapList, withDefaults, withFields } from '../meta/json.ts'
 import type { DownwardAPIVolumeFile, ProjectedVolumeSource, Volume, VolumeProjection } from '../types.ts'
+import { defaultPullPolicy } from './pull-policy.ts'
 
 const readableByAll = 0o644
 const tokenLifetimeSeconds = 3600
@@ -47,11 +48,7 @@ export function setVolumeDefaults(volume: Volume): Volume {
         items: mapList(downwardAPI.items, setDownwardFileDefaults),
       }),
     projected: projected && setProjectedDefaults(projected),
-    image:
-      image &&
-      withDefaults(image, {
-        pullPolicy: /(:latest)$|^[^:@]+$/.test(image.reference ?? '') ? 'Always' : 'IfNotPresent',
-      }),
+    image: image && withDefaults(image, { pullPolicy: defaultPullPolicy(image.reference) }),
     ephemeral:
       volume.ephemeral &&
       withFields(volume.ephemeral, {

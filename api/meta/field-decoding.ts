@@ -251,12 +251,13 @@ function decodeList(list: unknown[], item: TypeSchema, location: Location, conte
 }
 
 function decodeMap(map: MutableObject, type: TypeSchema, location: Location, context: Context): void {
+  // Only the device API has other maps of quantities, which are not rounded.
+  const isResourceList = type.kind === 'quantity' && !location?.owner?.startsWith('io.k8s.api.resource.')
   for (const key of Object.keys(map)) {
     const value = map[key]
     const valueLocation = { parent: location, key, owner: undefined }
     const decoded = value === null ? zeroOf(type) : decodeValue(value, type, valueLocation, context)
-    // Every map of quantities is a resource list.
-    map[key] = type.kind === 'quantity' ? canonicalAmount(String(decoded)) : decoded
+    map[key] = isResourceList ? canonicalAmount(String(decoded)) : decoded
   }
 }
 

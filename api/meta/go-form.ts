@@ -34,6 +34,7 @@ const omittedIfBlank = new Map([
   ['io.k8s.api.core.v1.EndpointPort', 'name'],
   ['io.k8s.api.core.v1.EnvVar', 'value'],
   ['io.k8s.api.core.v1.PersistentVolumeSpec', 'storageClassName'],
+  ['io.k8s.api.core.v1.ResourceRequirements', 'claims'],
   ['io.k8s.api.resource.v1.ResourceSliceSpec', 'sharedCounters'],
 ])
 const plainTimes = /(Condition|ContainerState\w+|Event|VolumeError)$/

@@ -15,8 +15,9 @@ import {
   requireText,
 } from '../meta/field-checks.ts'
 import { forbiddenField, invalidValue } from '../meta/field-error.ts'
+import { mapFields } from '../meta/field-pattern.ts'
 import { ipBlockProblems } from '../meta/ip-validation.ts'
-import { withFields } from '../meta/json.ts'
+import { isObject, withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import { validateConditions } from '../meta/status-validation.ts'
 import type {
@@ -45,6 +46,14 @@ export const consumersMax = 256
 /** Identifies one allocation of a device, which may have several. */
 export function shareIdOf(share: DeviceName & { readonly shareID?: string | undefined }): string {
   return `${deviceIdOf(share)}/${share.shareID ?? ''}`
+}
+
+function setDefaults(claim: Claim): Claim {
+  return mapFields(
+    withFields(claim, { spec: setClaimSpecDefaults(claim.spec) }),
+    'status.allocation.devices.results.*.tolerations.*',
+    (toleration) => (isObject(toleration) ? withDefaults(toleration, { operator: 'Equal' }) : toleration),
+  )
 }
 
 /** Drops the statuses of devices that are being deallocated, which a scheduler need not know about. */
@@ -160,7 +169,7 @@ export const resourceClaims = defineKind<Claim>({
   deletionReturnsObject: true,
   hasStatus: true,
   statusKeeps: allMetadata,
-  setDefaults: (claim) => withFields(claim, { spec: setClaimSpecDefaults(claim.spec) }),
+  setDefaults,
   prepareForStatusUpdate,
   validate: ({ spec }) => claimSpecProblems('spec', spec),
   // The spec is immutable, so its selectors need not be compiled again.

@@ -5,7 +5,7 @@ import { driverNameProblems } from '../core/storage-source-validation.ts'
 import type { Features } from '../features.ts'
 import { allMetadata, type Column } from '../kind.ts'
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
-import { checkText, collect, type Problems, requireText } from '../meta/field-checks.ts'
+import { checkRange, checkText, collect, type Problems, requireText } from '../meta/field-checks.ts'
 import { forbiddenField, required } from '../meta/field-error.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import { dns1123SubdomainProblems } from '../meta/names.ts'
@@ -54,6 +54,17 @@ function inlineVolumeProblems(spec: PersistentVolumeSpec, features: Features): P
   )
 }
 
+function validateStatusUpdate(
+  { status }: VolumeAttachment,
+  _previous: VolumeAttachment,
+  { gates }: Features,
+): Problems {
+  if (!gates.MutableCSINodeAllocatableCount) return []
+  return (['attachError', 'detachError'] as const).flatMap((name) =>
+    checkRange(`status.${name}.errorCode`, status?.[name]?.errorCode, 0, 2 ** 31 - 1),
+  )
+}
+
 const columns: readonly Column<VolumeAttachment>[] = [
   nameColumn(),
   column('Attacher', 'The driver that attaches the volume.', ({ spec }) => spec?.attacher ?? ''),
@@ -79,5 +90,6 @@ export const volumeAttachments = defineKind<VolumeAttachment>({
   updatesUnconditionally: false,
   validate,
   validateUpdate: (next, previous) => immutableProblems(next.spec, previous.spec, 'spec'),
+  validateStatusUpdate,
   columns,
 })
