@@ -103,7 +103,12 @@ export class SchedulerCore {
     this.#options = options
     this.#features = options.features ?? defaultFeatures
     this.#tasks = new TaskGroup((error) => platform.fatal(error))
-    this.#statuses = new StatusWriter({ api, tasks: this.#tasks, log: platform.log })
+    this.#statuses = new StatusWriter({
+      api,
+      tasks: this.#tasks,
+      log: platform.log,
+      onFailure: (uid) => this.queue.retry(uid),
+    })
     this.#metrics = createSchedulerMetrics(platform.metrics)
     this.cache = new SchedulerCache(platform.clock)
     this.#random = platform.random.fork('scheduler')

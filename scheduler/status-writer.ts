@@ -1,7 +1,7 @@
 /**
  * Writes pod status updates in the background, one request per pod at a time, so that an old result never
- * overwrites a newer one. Superseded updates are dropped. A failed write is not retried, because the pod's
- * next attempt writes again.
+ * overwrites a newer one. Superseded updates are dropped. A failed write is not repeated, because it may
+ * be outdated by then. The pod is attempted again instead.
  */
 import { isNotFound } from '../api/meta/status.ts'
 import { messageOf } from '../platform/assert.ts'
@@ -14,13 +14,15 @@ export class StatusWriter {
   readonly #api: SchedulerApi
   readonly #tasks: TaskGroup
   readonly #log: Log
+  readonly #onFailure: (uid: string) => void
   /** By uid, the update to send after the in-flight request. */
   readonly #next = new Map<string, StatusChange | undefined>()
 
-  constructor(options: { api: SchedulerApi; tasks: TaskGroup; log: Log }) {
+  constructor(options: { api: SchedulerApi; tasks: TaskGroup; log: Log; onFailure: (uid: string) => void }) {
     this.#api = options.api
     this.#tasks = options.tasks
     this.#log = options.log
+    this.#onFailure = options.onFailure
   }
 
   write(pod: PodInfo, change: StatusChange): void {
@@ -38,8 +40,9 @@ export class StatusWriter {
         this.#next.set(pod.uid, undefined)
         await this.#api.patchStatus(pod, change, signal).catch((error: unknown) => {
           signal.throwIfAborted()
-          if (!isNotFound(error))
-            this.#log.warn(`could not write the status of pod ${pod.key}`, { error: messageOf(error) })
+          if (isNotFound(error)) return
+          this.#log.warn(`could not write the status of pod ${pod.key}`, { error: messageOf(error) })
+          this.#onFailure(pod.uid)
         })
       }
     } finally {

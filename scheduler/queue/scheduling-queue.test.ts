@@ -297,3 +297,15 @@ function applyStep(
       clock.advance(step.ms)
   }
 }
+
+void t.test('a retried pod waits out its backoff, even if the queue is otherwise empty', async (t) => {
+  const { clock, queue } = setup()
+  const info = podInfoOf(podOf({ name: 'a' }))
+  queue.add(info)
+  const popped = queue.pop()
+  if (popped) queue.requeue(popped, info, byNode)
+  queue.retry(info.uid)
+  t.equal(queue.pop(), undefined)
+  clock.advance(1000)
+  t.equal(queue.pop()?.info, info)
+})

@@ -232,6 +232,16 @@ export class SchedulingQueue {
     if (pod) this.#activate(pod)
   }
 
+  /** Attempts an unschedulable pod again after its full backoff, although nothing has changed. */
+  retry(uid: string): void {
+    const pod = this.#unschedulable.get(uid)
+    if (pod === undefined || pod.isGated) return
+    this.#unschedulable.delete(uid)
+    pod.backoffUntilMs = this.#nowMs() + this.#backoffMs(pod)
+    pod.errors += 1
+    this.#wait(pod)
+  }
+
   /** Wakes all waiters and stops returning pods. */
   close(): void {
     this.#isClosed = true

@@ -18,7 +18,7 @@ export class Containers {
   readonly #objects: ObjectLog
   /** Every container that was ever started, in its latest known state. */
   readonly #started = new Map<string, ContainerRecord>()
-  /** The IDs of containers whose image changed while they ran. They restart even if the change is reverted. */
+  /** Containers whose image changed while they ran. They restart even if the change is reverted. */
   readonly #outdated = new Set<string>()
 
   /** A container takes `terminateMs` to exit after SIGTERM. */
