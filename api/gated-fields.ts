@@ -174,6 +174,15 @@ export function withGatesApplied(
   return object
 }
 
+/** Takes back the defaults that `filled` has in fields of `given` whose gate is off. */
+export function withoutGatedDefaults({ gates }: Features, given: KubeObject, filled: KubeObject): KubeObject {
+  const spec = podSpecPaths.get(given.kind)
+  if (gates.ImageVolume || spec === undefined) return filled
+  const pattern = `${spec}.volumes.*.image`
+  const images = findFields(given, pattern).map(({ value }) => value)
+  return mapFields(filled, pattern, () => images.shift())
+}
+
 /** Kubernetes refuses even an empty list of pod-level claims. Skedia 0.3.0 dropped it. */
 function withoutEmptyPodClaims(object: KubeObject): KubeObject {
   const spec = podSpecPaths.get(object.kind)

@@ -19,7 +19,14 @@ import { type FieldError, forbiddenField, invalidValue, required } from '../meta
 import { dualStackProblems, ipAddressProblems } from '../meta/ip-validation.ts'
 import { canonicalJson, deepEqual, fieldOf, mapList, withFields } from '../meta/json.ts'
 import { dns1123LabelProblems, dns1123SubdomainProblems, qualifiedNameProblems } from '../meta/names.ts'
-import type { Affinity, Container, NodeSelectorTerm, Pod, PodSpec } from '../types.ts'
+import type {
+  Affinity,
+  Container,
+  NodeSelectorTerm,
+  Pod,
+  PodExtendedResourceClaimStatus,
+  PodSpec,
+} from '../types.ts'
 import { validateContainerStatuses } from './container-status-validation.ts'
 import { appArmorChangeProblems, podAnnotationProblems } from './pod-annotations.ts'
 import { mirrorAnnotation } from './pod-conditions.ts'
@@ -213,7 +220,8 @@ function nodeSelectionProblems(next: PodSpec, previous: PodSpec): Problems {
 function extendedClaimProblems({ spec, status }: Pod): Problems {
   const at = 'status.extendedResourceClaimStatus'
   if (!status?.extendedResourceClaimStatus) return []
-  const { requestMappings = [], resourceClaimName } = status.extendedResourceClaimStatus
+  const { requestMappings = [], resourceClaimName }: Partial<PodExtendedResourceClaimStatus> =
+    status.extendedResourceClaimStatus
   const containers = [...(spec?.containers ?? []), ...(spec?.initContainers ?? [])]
   return collect(
     requestMappings.length === 0 &&

@@ -1,6 +1,6 @@
 /** The rules that the registry applies to objects of every kind, besides the kind's own. */
 import type { Features } from '../../api/features.ts'
-import { withGatesApplied } from '../../api/gated-fields.ts'
+import { withGatesApplied, withoutGatedDefaults } from '../../api/gated-fields.ts'
 import type { Kind, KubeObject } from '../../api/kind.ts'
 import type { Problems } from '../../api/meta/field-checks.ts'
 import { metadataProblems } from '../../api/meta/metadata-validation.ts'
@@ -15,7 +15,8 @@ export function defaulted(
   object: KubeObject,
   features?: Features,
 ): KubeObject {
-  const filled = kind.setDefaults(object, features)
+  const all = kind.setDefaults(object, features)
+  const filled = features && !isCustom(kind) ? withoutGatedDefaults(features, object, all) : all
   return hooks.get(hookKey(kind))?.setDefaults?.(filled) ?? filled
 }
 
