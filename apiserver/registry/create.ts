@@ -25,7 +25,7 @@ import { commonProblems, defaulted, gated } from './universal-rules.ts'
 import { toStorage } from './conversion.ts'
 import { recordManager } from './field-managers.ts'
 import { hookKey, type Prepared, unprepared, type Validated, withHook } from './hooks.ts'
-import { fillSystemFields, ensureNamespace, withMetadata } from './metadata.ts'
+import { distinctOwners, fillSystemFields, ensureNamespace, withMetadata } from './metadata.ts'
 import type { RegistryParts } from './registry-parts.ts'
 import { attributesOf, type WriteOutcome, type WriteScope, writtenOutcome } from './scope.ts'
 
@@ -86,7 +86,9 @@ async function prepareCreate(
 ): Promise<{ readonly validated: Validated; readonly withoutDefaults: (status: unknown) => unknown }> {
   const { kind } = scope
   const { features } = parts
-  const placed = ensureNamespace(scope, given)
+  const placed = withMetadata(ensureNamespace(scope, given), {
+    ownerReferences: distinctOwners(given.metadata),
+  })
   const requested = recordManager(parts, scope, undefined, defaulted(parts.hooks, kind, placed, features))
   const admitted = (await parts.admission.mutate(createAttributes(scope, requested))) ?? requested
   const filled = fillSystemFields(parts, kind, ensureNamespace(scope, admitted))

@@ -51,7 +51,7 @@ export function fillSystemFields(
 }
 
 /** Removes exact duplicates from the owner references. */
-function distinctOwners({ ownerReferences: owners }: ObjectMeta): ObjectMeta['ownerReferences'] {
+export function distinctOwners({ ownerReferences: owners }: ObjectMeta): ObjectMeta['ownerReferences'] {
   if (owners === undefined || owners.length < 2) return owners
   return [...new Map(owners.map((owner) => [canonicalJson(owner), owner])).values()]
 }

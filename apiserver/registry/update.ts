@@ -141,11 +141,10 @@ async function prepareUpdate(
   const requested = recordManager(parts, scope, current, defaulted(parts.hooks, kind, split, parts.features))
   const attributes = updateAttributes(scope, attempt, requested, current)
   const admitted = scope.isAdmitted ? requested : ((await parts.admission.mutate(attributes)) ?? requested)
-  const mutated =
-    admitted === requested
-      ? requested
-      : inFormOf(kind.definition, keepUid(ensureNamespace(scope, admitted), current), current)
-  const shaped = shapeOf(parts, scope, gated(parts.features, scope, mutated, current), current)
+  const mutated = admitted === requested ? requested : keepUid(ensureNamespace(scope, admitted), current)
+  const allowed = gated(parts.features, scope, mutated, current)
+  const formed = allowed === requested ? allowed : inFormOf(kind.definition, allowed, current)
+  const shaped = shapeOf(parts, scope, formed, current)
   const object = bumpGeneration(scope, defaulted(parts.hooks, kind, shaped), current)
   const problems = judge(parts.features, scope, (release) => [
     ...addedProblems(commonProblems(kind, object, release), () => commonProblems(kind, current, release)),

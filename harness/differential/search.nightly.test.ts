@@ -7,7 +7,7 @@ import { findKubeApiserver } from '../e2e/kube-apiserver.ts'
 import { findDifferences } from './search.ts'
 
 const sequences = 1_000
-/** Rare differences remain. At the rate in the README, chance exceeds this bound in about 1 of 50 runs. */
+/** Rare differences remain. At the rate in the README, chance exceeds this bound in about 1 of 500 runs. */
 const differencesMax = 3
 const timeout = 900_000
 
