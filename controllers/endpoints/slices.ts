@@ -61,7 +61,11 @@ export function planFamily(
     for (const slice of kept) left.delete(slice)
     for (const { slice, endpoints } of contents) {
       const next = sliceWith(owner, { type, ports: group.ports, endpoints }, slice)
-      if (!slice) create.push({ ...next, metadata: { ...next.metadata, name: freeName(owner, type, names) } })
+      if (!slice)
+        create.push({
+          ...next,
+          metadata: { ...next.metadata, name: freeName(owner, [type, group.ports], names) },
+        })
       else if (!isSameSlice(slice, next)) update.push(next)
     }
   }
@@ -154,10 +158,10 @@ function sliceWith(
   }
 }
 
-/** Reserves the first unused name in the sequence. */
-function freeName(owner: SliceOwner, type: AddressType, names: Set<string | undefined>): string {
+/** Reserves a group's first unused name. With shared names, a stale cache could give a group two of them. */
+function freeName(owner: SliceOwner, group: readonly unknown[], names: Set<string | undefined>): string {
   for (let ordinal = 0; ; ordinal += 1) {
-    const suffix = hashOf([owner.uid, type, ordinal]).slice(0, 5)
+    const suffix = hashOf([owner.uid, group, ordinal]).slice(0, 5)
     const name = `${owner.name.slice(0, 57)}-${suffix}${ordinal < 1000 ? '' : ordinal}`
     if (names.has(name)) continue
     names.add(name)
