@@ -220,8 +220,8 @@ function nodeSelectionProblems(next: PodSpec, previous: PodSpec): Problems {
 function extendedClaimProblems({ spec, status }: Pod): Problems {
   const at = 'status.extendedResourceClaimStatus'
   if (!status?.extendedResourceClaimStatus) return []
-  const { requestMappings = [], resourceClaimName }: Partial<PodExtendedResourceClaimStatus> =
-    status.extendedResourceClaimStatus
+  const given: Partial<PodExtendedResourceClaimStatus> = status.extendedResourceClaimStatus
+  const { requestMappings = [], resourceClaimName } = given
   const containers = [...(spec?.containers ?? []), ...(spec?.initContainers ?? [])]
   return collect(
     requestMappings.length === 0 &&
