@@ -1,4 +1,5 @@
 /** Ensures that a container's image is present, according to its pull policy, and records the events. */
+import { defaultPullPolicy } from '../api/core/pull-policy.ts'
 import { secrets } from '../api/core/secret.ts'
 import { isNotFound } from '../api/meta/status.ts'
 import type { Container, ObjectReference, Secret } from '../api/types.ts'
@@ -28,8 +29,7 @@ export function pullDecision(
 export function pullPolicyOf(container: Container): PullPolicy {
   const { imagePullPolicy: policy } = container
   if (policy === 'Always' || policy === 'Never' || policy === 'IfNotPresent') return policy
-  const { tag } = parseReference(container.image ?? '')
-  return tag === 'latest' ? 'Always' : 'IfNotPresent'
+  return defaultPullPolicy(container.image)
 }
 
 /** Returns the image, or the container's waiting state if it is unavailable. */

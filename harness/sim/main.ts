@@ -22,7 +22,9 @@ const { processes, files, clock } = createNodePlatform({ component: 'sim', logLe
 const pathOf = (relative: string): string => decodeURIComponent(new URL(relative, import.meta.url).pathname)
 const print = (text: string): void => void process.stdout.write(text)
 // A reader such as `head` may leave early. The verdict is then only in the exit code.
-process.stdout.on('error', () => {})
+process.stdout.on('error', (error: NodeJS.ErrnoException) => {
+  if (error.code !== 'EPIPE') throw error
+})
 const keyOf = ({ layer, seed }: Outcome): string => `${layer} seed ${seed}`
 
 /** The trace hashes of the first and the repeated run of each seed, by `keyOf`. */
