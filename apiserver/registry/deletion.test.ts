@@ -41,6 +41,12 @@ void t.test('pod deletion depends on the node, phase, grace period and earlier d
     ['confirmed by the kubelet', pod(running, deleting), { gracePeriodSeconds: 0 }, 'mark-and-remove'],
     ['forced with a finalizer', pod(running, { finalizers: ['x/y'] }), { gracePeriodSeconds: 0 }, 'mark 0'],
     ['marked, but not removed', pod({}, { ...deleting, deletionGracePeriodSeconds: 0 }), {}, 'remove'],
+    [
+      'marked, and deleted again in the foreground',
+      pod({}, { ...deleting, deletionGracePeriodSeconds: 0 }),
+      { propagationPolicy: 'Foreground' },
+      'remove',
+    ],
   ]
   for (const [name, object, options, expected] of rows) {
     const plan = planDeletion(pods, object, { ...plain, ...options }, nowMs)

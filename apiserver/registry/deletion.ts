@@ -124,6 +124,9 @@ export function planDeletion(
   options: DeleteOptions,
   nowMs: number,
 ): DeletionPlan {
+  // An earlier deletion is about to remove this pod. A finalizer of a propagation policy must not undo that.
+  const isDecided = kind.gracePeriodSeconds !== undefined && object.metadata.deletionGracePeriodSeconds === 0
+  if (isDecided && isDeletable(kind, object)) return { action: 'remove' }
   const finalizers = plannedFinalizers(kind, object, options.propagationPolicy)
   const graceSeconds = gracePeriodOf(kind, object, options)
   const isPending = finalizers.length > 0 || graceSeconds > 0 || kind.hasOwnFinalizers?.(object) === true
@@ -239,8 +242,6 @@ async function executePlan(
     const { found } = removal
     const latest = found && (await readStored(scope.kind, found))
     if (!found || !latest || latest.metadata.uid !== object.metadata.uid) return { object, isGone: true }
-    // Another deletion can add the finalizer of its propagation policy.
-    if (!isDeletable(scope.kind, latest)) return { object, isGone: false }
     current = found
   }
   // The kubelet or pod garbage collection removes it.

@@ -300,6 +300,7 @@ function checkPreconditions({ kind, name }: Write, wanted: ObjectMeta, { metadat
 function deleted(write: Write, before: KubeObject, { nowMs }: WriteContext): KubeObject {
   const { kind, options } = write
   checkPreconditions(write, options.preconditions ?? {}, before)
+  if (isAboutToBeRemoved(before)) return before
   const { finalizers = [], deletionTimestamp, deletionGracePeriodSeconds, generation } = before.metadata
   // During a grace period, a second deletion does nothing unless it asks for a shorter one.
   if (deletionGracePeriodSeconds && (options.gracePeriodSeconds ?? Infinity) >= deletionGracePeriodSeconds)
