@@ -12,16 +12,20 @@ import type { User } from './user.ts'
 import { flag, verb, type Workload } from './workload.ts'
 
 const driver = 'gpu.example.com'
+const fabricDriver = 'fabric.example.com'
 const devicesOf = (count: number) => Array.from({ length: count }, (_, index) => ({ name: `gpu-${index}` }))
-const wanting = (count: number) => ({
-  devices: { requests: [{ name: 'gpu', exactly: { deviceClassName: 'gpu', count } }] },
+const wanting = (count: number, deviceClassName = 'gpu') => ({
+  devices: { requests: [{ name: 'gpu', exactly: { deviceClassName, count } }] },
+})
+const classOf = (name: string) => ({
+  spec: { selectors: [{ cel: { expression: `device.driver == "${name}"` } }] },
 })
 const createPod = (user: User, claim: object, index = 0) =>
   user.create(pods, `gpu-${user.serial}-${index}`, {
     ...templateOf('gpu', 1, { resourceClaims: [{ name: 'gpu', ...claim }] }),
   })
 
-/** Pods on all nodes compete for three network-attached devices. */
+/** Pods on all nodes compete for three network-attached devices, and for one that its driver must attach first. */
 export const devicesWorkload: Workload = {
   name: 'devices',
   controllers: [
@@ -31,7 +35,12 @@ export const devicesWorkload: Workload = {
   ],
   setUp: async (user) => {
     const pool = { name: 'rack', generation: 1, resourceSliceCount: 1 }
-    await user.ensure(deviceClasses, 'gpu', { spec: {} })
+    await user.ensure(deviceClasses, 'gpu', classOf(driver))
+    await user.ensure(deviceClasses, 'fabric', classOf(fabricDriver))
+    const devices = [{ name: 'link', bindingConditions: ['Attached'], bindingFailureConditions: ['Failed'] }]
+    await user.ensure(resourceSlices, 'fabric', {
+      spec: { driver: fabricDriver, pool, allNodes: true, devices },
+    })
     await user.ensure(resourceSlices, 'rack', {
       spec: { driver, pool, allNodes: true, devices: devicesOf(3) },
     })
@@ -50,6 +59,16 @@ export const devicesWorkload: Workload = {
       await user.ensure(resourceClaims, 'shared', { spec: wanting(1) })
       await createPod(user, { resourceClaimName: 'shared' })
     }),
+    attach: verb({ type: ['Failed', 'Attached'] }, async (user, { type }) => {
+      await user.ensure(resourceClaims, 'fabric', { spec: wanting(1, 'fabric') })
+      await createPod(user, { resourceClaimName: 'fabric' })
+      await user.sleep(1_000)
+      const conditions = [
+        { type, status: 'True', reason: type, message: '', lastTransitionTime: '2026-01-01T00:00:00Z' },
+      ]
+      const devices = [{ driver: fabricDriver, pool: 'rack', device: 'link', conditions }]
+      await user.patch(resourceClaims, 'fabric', { status: { devices } }, 'status')
+    }),
     'delete-pod': verb({ index: indexes, isForced: flag }, (user, { index, isForced }) =>
       user.withOne(pods, index, ({ metadata }) =>
         user.delete(pods, metadata.name, isForced ? { gracePeriodSeconds: 0 } : {}),
@@ -65,7 +84,7 @@ export const devicesWorkload: Workload = {
       return user.patch(resourceSlices, 'rack', { spec: { devices } })
     }),
   },
-  // With enough devices, and without the claim that may be gone, every pod must run.
+  // With enough devices, and without the claims that may be gone or never be attached, every pod must run.
   finish: async (user) => {
     await user.patch(resourceSlices, 'rack', { spec: { devices: devicesOf(128) } })
     for (const { metadata, spec } of user.all(pods))

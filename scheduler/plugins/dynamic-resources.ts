@@ -99,7 +99,7 @@ export function dynamicResources(handle: Handle): Plugin {
           (claim.status?.reservedFor ?? []).every(({ uid }) => uid === pod.uid),
       )
       if (own) await devices.writer.deallocate(own, signal)
-      sometimes('scheduler: a claim is deallocated for another node', own !== undefined)
+      sometimes('scheduler: a claim that its pod cannot use is deallocated', own !== undefined)
       return { nominatedNodeName: undefined, message: own ? 'deallocation of ResourceClaim completed' : '' }
     },
     preScore: (state) =>

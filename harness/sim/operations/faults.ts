@@ -9,25 +9,31 @@ import type { Host, HostProcess } from './host.ts'
 
 const kinds = ['kill', 'power cut', 'power cut everywhere', 'full disk', 'partition', 'stall'] as const
 
+export type FaultKind = (typeof kinds)[number]
+
 export class StepFault {
   readonly #world: SimWorld
   readonly #hosts: () => readonly Host[]
-  readonly #kind: (typeof kinds)[number]
+  readonly #kind: FaultKind
   #stepsLeft: number
   #changesLeft: number
   /** The process whose step has begun. */
   #victim: HostProcess | undefined
   #state: 'armed' | 'active' | 'ended' = 'armed'
 
-  /** `steps` is about how many the operation has. */
+  /** `steps` is about how many the operation has. Without a `kind`, any is chosen. */
   constructor(
     world: SimWorld,
     hosts: () => readonly Host[],
-    { random, steps }: { readonly random: Random; readonly steps: number },
+    {
+      random,
+      steps,
+      kind,
+    }: { readonly random: Random; readonly steps: number; readonly kind: FaultKind | undefined },
   ) {
     this.#world = world
     this.#hosts = hosts
-    this.#kind = pick(random, kinds)
+    this.#kind = kind ?? pick(random, kinds)
     this.#stepsLeft = 1 + random.int(steps)
     this.#changesLeft = pick(random, [0, 1, 1, 2, 3, 1 + random.int(12)])
   }

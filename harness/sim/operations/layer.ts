@@ -10,7 +10,7 @@ import { follow, type Outcome, tendOnce } from '../../operator/advice.ts'
 import { type ActionScenario, actionLayer, type Player } from '../actions.ts'
 import type { Layer } from '../layer.ts'
 import type { Simulation } from '../simulation.ts'
-import { isolate, StepFault } from './faults.ts'
+import { type FaultKind, isolate, StepFault } from './faults.ts'
 import { clusterDirectory, type Host } from './host.ts'
 import { SimSite } from './site.ts'
 
@@ -25,6 +25,8 @@ const kinds = {
   'recover needlessly': [3, 70],
   restore: [3, 70],
   upgrade: [2, 70],
+  'kill upgrade': [2, 60],
+  'isolate upgrade': [2, 60],
   'renew certificates': [1, 60],
   'change address': [2, 60],
 } as const
@@ -47,7 +49,14 @@ const stepCounts: Partial<Record<Kind, number>> = {
   'recover needlessly': 13,
   restore: 10,
   upgrade: 40,
+  'kill upgrade': 20,
+  'isolate upgrade': 20,
   'change address': 2,
+}
+/** Combinations that chance would reach less than once in fifty seeds. */
+const faultKinds: Partial<Record<Kind, FaultKind>> = {
+  'kill upgrade': 'kill',
+  'isolate upgrade': 'partition',
 }
 const machinesMax = 4
 const dayMs = 86_400_000
@@ -81,7 +90,11 @@ class OperationsPlayer implements Player<Kind> {
   async act(kind: Kind, random: Random): Promise<void> {
     const [site, { world }] = [this.#site, this.#simulation]
     if (kind === 'restore') await this.#takeBackup(random)
-    const fault = new StepFault(world, () => site.hosts, { random, steps: stepCounts[kind] ?? 7 })
+    const fault = new StepFault(world, () => site.hosts, {
+      random,
+      steps: stepCounts[kind] ?? 7,
+      kind: faultKinds[kind],
+    })
     site.fault = random.int(6) > 0 ? fault : undefined
     await this.#perform(kind, random)
     for (let rounds = random.int(4); rounds > 0; rounds -= 1) {
@@ -121,7 +134,10 @@ class OperationsPlayer implements Player<Kind> {
         if (site.backup === undefined) return undefined
         for (const each of random.int(2) === 0 ? site.hosts : [host]) await this.#run(each, 'down')
         return this.#run(host, 'up', '--restore', defined(site.valueOf('FILE', host.address), 'a backup'))
+      case 'isolate upgrade':
+        return this.#upgrade(site.controlPlane())
       case 'upgrade':
+      case 'kill upgrade':
         return this.#upgrade(random.int(2) === 0 ? site.controlPlane() : [pick(random, site.hosts)])
       case 'renew certificates': {
         const jumpMs = pick(random, [300, 400]) * dayMs
