@@ -24,7 +24,7 @@ const site = new RealSite(() => new Map(machines.map((machine) => [machine.addre
 const load = new WriteLoad()
 const options = { timeout: 1_800_000 }
 
-t.setTimeout(3_500_000)
+t.setTimeout(7_000_000)
 t.teardown(async () => {
   await load.stop()
   await lan.close()

@@ -3,7 +3,7 @@ import t from 'tap'
 import { bugs } from './bugs.ts'
 import { hunt } from './hunt.ts'
 
-t.setTimeout(3_500_000)
+t.setTimeout(7_000_000)
 
 for (const bug of bugs) {
   t.test(`the simulation notices that ${bug.name.replaceAll('-', ' ')}`, { timeout: 900_000 }, async (t) => {

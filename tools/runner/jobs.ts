@@ -1,6 +1,6 @@
 /** The jobs of `npm test`, `npm run check` and `npm run nightly`. */
 import { spawnSync } from 'node:child_process'
-import { existsSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { layers } from '../../harness/sim/layers/catalog.ts'
 import { moduleNames, sourcePaths } from '../sources.ts'
@@ -20,9 +20,6 @@ export interface Job extends PoolJob {
   /** Set if this machine cannot run the job. */
   readonly skipReason?: string | undefined
 }
-
-/** Large clusters are sensitive to timeouts, so these jobs get all cores. */
-const alone = Number.POSITIVE_INFINITY
 
 /** `times` multiplies the number of simulation seeds and property test runs. */
 export function testJobs(times: number): readonly Job[] {
@@ -55,12 +52,24 @@ function changedPaths(): readonly string[] {
   return (git('diff', '--name-only', base) + git('ls-files', '--others', '--exclude-standard')).split('\n')
 }
 
+/** These measure what a cluster does with its share of the CPU, so nothing may run beside them. */
+const quietTests = /^harness\/e2e\/(overload|starved)\./
+/** These share no ports or addresses with other tests. */
+const independentTests = /^(library|harness\/(checkers|planted|power-cuts|report|spec))\//
+
+/** What `npm test` leaves out. The tests of the machine lane take longest, and the others fill the remaining cores. */
 export function nightlyJobs(times: number): readonly Job[] {
+  const files = testFiles('nightly', { cores: 1, timeoutSeconds: 7200 })
+  const quiet = files.filter(({ name }) => quietTests.test(name))
+  const independent = files.filter(({ name }) => independentTests.test(name))
+  const onThisMachine = files.filter((job) => !quiet.includes(job) && !independent.includes(job))
+  const propertyTests = unitTests(times).filter(({ name }) => /\bruns\(/.test(readFileSync(name, 'utf8')))
   return [
-    ...unitTests(times),
-    ...simulations(times),
+    ...quiet.map((job) => ({ ...job, cores: Number.POSITIVE_INFINITY })),
+    ...onThisMachine.map((job) => ({ ...job, lane: 'machine' })),
     simulationSearch(),
-    ...testFiles('nightly', { cores: alone, timeoutSeconds: 3600 }),
+    ...independent,
+    ...propertyTests,
   ]
 }
 
@@ -101,7 +110,8 @@ function simulations(times: number): readonly Job[] {
 /** Searches all layers with seeds that differ each day. Fails if a coverage counter stays at zero. */
 function simulationSearch(): Job {
   const base = new Date().toISOString().slice(0, 10).replaceAll('-', '')
-  return simulation('sim-search', 3600, '--time', '30m', '--base', `${base}000000`, '--require-coverage')
+  const flags = ['--time', '1h', '--jobs', '1', '--base', `${base}000000`, '--require-coverage']
+  return { ...simulation('sim-search', 7200, ...flags), cores: 1 }
 }
 
 function simulation(name: string, timeoutSeconds: number, ...flags: readonly string[]): Job {

@@ -1,5 +1,6 @@
 import { spawnSync } from 'node:child_process'
 import t from 'tap'
+import { sourcePaths } from '../sources.ts'
 import { runCommand } from './command.ts'
 import { readPlan } from './plan.ts'
 import { runPool } from './pool.ts'
@@ -93,4 +94,23 @@ t.test('jobs run in parallel unless they share a lane or need all cores', async 
     running.delete(name)
   })
   t.same(seen, ['a', 'ac', 'cb', 'd', 'e'])
+})
+
+t.test('the nightly run has every nightly file once, and only those that need quiet run alone', async (t) => {
+  const { jobs } = readPlan(['--nightly'], {})
+  const files = jobs.filter(({ step }) => step === 'nightly')
+  t.same(
+    files.map(({ name }) => name).sort(),
+    sourcePaths()
+      .filter((path) => path.endsWith('.nightly.test.ts'))
+      .sort(),
+  )
+  t.same(
+    jobs.filter(({ cores }) => cores > 1).map(({ name }) => name),
+    ['harness/e2e/overload.nightly.test.ts', 'harness/e2e/starved.nightly.test.ts'],
+  )
+  t.ok(
+    jobs.some(({ name }) => name === 'raft/log.test.ts'),
+    'a property test',
+  )
 })
