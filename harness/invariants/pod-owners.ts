@@ -261,7 +261,8 @@ export const statefulSetInvariant: Invariant = {
       const [set] = sets
       const ordinal = ordinalOf(pod)
       if (!set || isPodTerminal(pod)) return undefined
-      if (pod.spec?.nodeName && !after) return 'was deleted without a grace period'
+      if (pod.spec?.nodeName && !after?.metadata.deletionGracePeriodSeconds)
+        return 'was deleted without a grace period'
       if (sets.some((each) => ordinal >= replicasOf(each))) return undefined
       const isOutdated = sets.some(
         (each) => wantedImage(each) !== imageOf(pod) && ordinal >= partitionOf(each),
