@@ -4,12 +4,30 @@ import { isPodTerminal } from '../../api/core/pod-conditions.ts'
 import { claimNamesOf } from '../../api/resource/pod-claims.ts'
 import { resourceClaims } from '../../api/resource/resource-claim.ts'
 import { resourceSlices } from '../../api/resource/resource-slice.ts'
-import type { ResourceV1ResourceClaim as Claim } from '../../api/types.ts'
-import { firstProblem, type Invariant, isLive, onDelete, onUpdate, type Rule, unless } from './invariant.ts'
+import type { Pod, ResourceV1ResourceClaim as Claim } from '../../api/types.ts'
+import {
+  firstProblem,
+  type Invariant,
+  isLive,
+  onDelete,
+  onUpdate,
+  type Rule,
+  unless,
+  type View,
+} from './invariant.ts'
 
 const devicesOf = ({ status }: Claim): string[] =>
   (status?.allocation?.devices?.results ?? []).map(({ device }) => device)
 const consumersOf = ({ status }: Claim) => status?.reservedFor ?? []
+
+/** Whether a device of the pod has binding conditions, for which the scheduler waits in PreBind (KEP-5007). */
+export function waitsForDevices(pod: Pod, view: View): boolean {
+  return claimNamesOf(pod)
+    .flatMap((name) => view.states(resourceClaims, pod.metadata?.namespace, name))
+    .some((claim) =>
+      claim?.status?.allocation?.devices?.results?.some(({ bindingConditions }) => bindingConditions),
+    )
+}
 
 /** The scheduler's rules. */
 export const allocationRules: readonly Rule[] = [

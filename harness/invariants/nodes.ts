@@ -15,7 +15,7 @@ import type { Node, Pod, Taint } from '../../api/types.ts'
 import { keyOf } from '../../client/index.ts'
 import type { ObjectChange, ObjectLog } from '../objects/object-log.ts'
 import { outOfServiceTaint, silentZone, zoneLabel } from '../workloads/outages.ts'
-import { allocationRules } from './devices.ts'
+import { allocationRules, waitsForDevices } from './devices.ts'
 import {
   beginsDeletion,
   firstProblem,
@@ -71,8 +71,8 @@ function hasUsableClaims(objects: ObjectLog, pod: Persisted<Pod>): boolean {
 }
 
 function bindingProblem(pod: Persisted<Pod>, view: View, change: ObjectChange<Pod>): Problem {
-  // The binding of a pod with claims waits until they are bound, long after the node was chosen.
-  const chosenAt = claimNamesOf(pod).length > 0 ? 0 : view.horizon
+  // The binding of a pod with claims waits until they are bound or attached, long after the node was chosen.
+  const chosenAt = claimNamesOf(pod).length > 0 || waitsForDevices(pod, view) ? 0 : view.horizon
   const node = view.objects.states(nodes, nodeOf(pod), chosenAt).findLast((each) => accepts(each, pod))
   if (!node) return `was bound to ${nodeOf(pod)}, which does not accept it`
   const unbound = claimNamesOf(pod).find(
