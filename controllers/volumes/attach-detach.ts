@@ -23,7 +23,7 @@ import {
 } from '../framework/controller.ts'
 import { createOnce, ignoreNotFound } from '../framework/errors.ts'
 import { nodeIndex, reportAttached } from './attached-volumes.ts'
-import { planAttachments } from './attachment-plan.ts'
+import { isSingleNode, planAttachments } from './attachment-plan.ts'
 import { syncAttachment } from './attacher.ts'
 import { addClaimIndex, claimKeysOf, podsUsing } from './claim-pods.ts'
 import { watchDrivers } from './drivers.ts'
@@ -40,6 +40,8 @@ interface State {
   readonly waits: Waits
   /** By volume, the names of the attachments that were requested and that the cache has not shown since. */
   readonly unseen: Map<string, readonly string[]>
+  /** By single-node volume, the uid of the attachment for which the driver may be called. */
+  readonly holders: Map<string, string>
 }
 
 export const attachDetachController: Controller = {
@@ -55,12 +57,16 @@ export const attachDetachController: Controller = {
     addClaimIndex(pods)
     attachments.addIndex(volumeIndex, ({ spec }) => [spec.source.persistentVolumeName ?? ''])
     attachments.addIndex(nodeIndex, ({ spec }) => [spec.nodeName])
-    const state: State = { context, waits: new Map(), unseen: new Map() }
+    const state: State = { context, waits: new Map(), unseen: new Map(), holders: new Map() }
     const queue = context.reconciler('attach-detach', {
       reconcile: (name, signal) => reconcile(state, name, signal),
     })
     const requested = context.reconciler('volume-attachments', {
-      reconcile: (name, signal) => syncAttachment(context, name, signal),
+      reconcile: (name, signal) => {
+        const attachment = attachments.get(undefined, name)
+        if (attachment && !claimVolume(state, attachment)) return detach(context, [attachment], signal)
+        return syncAttachment(context, name, signal)
+      },
     })
     const reported = context.reconciler('volumes-attached', {
       reconcile: (name, signal) => reportAttached(context, name, signal),
@@ -82,7 +88,11 @@ export const attachDetachController: Controller = {
     attachments.onChange({
       add: syncDesiredAttachment,
       update: (_, one) => syncDesiredAttachment(one),
-      delete: syncDesiredAttachment,
+      delete: (one) => {
+        const volume = one.spec.source.persistentVolumeName ?? ''
+        if (state.holders.get(volume) === one.metadata.uid) state.holders.delete(volume)
+        syncDesiredAttachment(one)
+      },
     })
   },
 }
@@ -132,6 +142,24 @@ async function reconcile(
     context.recorder(component).event(pod, 'Warning', 'FailedAttachVolume', message)
   if (plan.awaited.length + plan.blocked.length > 0) return { requeueAfterMs }
   return unseen.has(name) ? afterCreate : undefined
+}
+
+/**
+ * Returns false if a single-node volume belongs to another attachment. It has two if a creation timed out, and
+ * took effect after the controller had chosen another node.
+ */
+function claimVolume({ context, holders }: State, attachment: VolumeAttachment): boolean {
+  const name = attachment.spec.source.persistentVolumeName ?? ''
+  const volume = context.informer(persistentVolumes).get(undefined, name)
+  if (!volume || !isSingleNode(volume) || !isOwn(attachment) || attachment.status?.attached) return true
+  const all = context.informer(volumeAttachments).byIndex(volumeIndex, name)
+  const holder =
+    all.find(({ status }) => status?.attached) ??
+    all.find(({ metadata }) => metadata.uid === holders.get(name)) ??
+    all.find(({ metadata }) => metadata.finalizers?.length) ??
+    attachment
+  holders.set(name, holder.metadata.uid)
+  return holder.metadata.uid === attachment.metadata.uid
 }
 
 /** Whether it has a name that this controller gives, and has not been deleted yet. */

@@ -34,6 +34,10 @@ export interface AttachmentPlan {
   readonly awaited: readonly string[]
 }
 
+export function isSingleNode({ spec }: PersistentVolume): boolean {
+  return (spec?.accessModes ?? []).every((mode) => mode.startsWith('ReadWriteOnce'))
+}
+
 export function planAttachments({
   volume,
   pods,
@@ -41,7 +45,7 @@ export function planAttachments({
   nodeOf,
   waitedMs,
 }: ObservedAttachments): AttachmentPlan {
-  const { csi, accessModes = [] } = volume.spec ?? {}
+  const csi = volume.spec?.csi
   const placed = pods.filter((pod) => (pod.spec?.nodeName ?? '') !== '' && !isPodTerminal(pod))
   const wanted = [...new Set(placed.map((pod) => pod.spec?.nodeName ?? ''))].sort()
   const name = csi === undefined ? '' : uniqueVolumeName(csi)
@@ -54,7 +58,7 @@ export function planAttachments({
     ({ spec, metadata }) => !wanted.includes(spec.nodeName) && metadata.deletionTimestamp === undefined,
   )
   const detach = spare.filter(({ spec }) => !isInUse(spec.nodeName))
-  const isExclusive = accessModes.every((mode) => mode.startsWith('ReadWriteOnce'))
+  const isExclusive = isSingleNode(volume)
   const holders = attachments.map(({ spec }) => spec.nodeName)
   const missing = wanted.filter((nodeName) => !holders.includes(nodeName))
   const isTaken = isExclusive && holders.length > 0

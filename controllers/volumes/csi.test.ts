@@ -273,3 +273,33 @@ t.test('a volume that reaches the cache after its claim and its pod is attached'
   await world.until(() => cluster.all(volumeAttachments)[0]?.status?.attachError !== undefined, 'an error')
   t.notMatch(world.base.world.logLines.join('\n'), /unexpectedly/, 'a missing driver is not logged as a bug')
 })
+
+t.test('an attachment whose creation timed out does not attach a single-node volume twice', async (t) => {
+  for (const [mode, isLate, left] of [
+    ['ReadWriteOnce', true, 1],
+    ['ReadWriteOnce', false, 1],
+    ['ReadWriteMany', true, 2],
+  ] as const) {
+    const world = await ClusterWorld.start(1n, { controllers: ['persistentvolume-attach-detach-controller'] })
+    const { cluster } = world
+    const calls = serveDriver(world)
+    const volumes = [{ name: 'data', persistentVolumeClaim: { claimName: 'data' } }]
+    const claimRef = { namespace: 'default', name: 'data' }
+    const attached = () => cluster.all(volumeAttachments).filter(({ status }) => status?.attached)
+    cluster.set(persistentVolumes, volumeOf('v', { csi, claimRef, accessModes: [mode] }))
+    for (const name of ['n1', 'n2']) {
+      const spec = { drivers: [{ name: driver, nodeID: `id-${name}` }] }
+      cluster.set(csiNodes, { apiVersion: 'storage.k8s.io/v1', kind: 'CSINode', metadata: { name }, spec })
+    }
+    await world.base.world.run(1000)
+    for (const [index, nodeName] of ['n1', 'n2'].entries()) {
+      const metadata = { name: `csi-${String(index).repeat(64)}` }
+      cluster.set(volumeAttachments, { ...attachmentOf(nodeName), metadata })
+      cluster.set(pods, podOf({ name: nodeName, nodeName, spec: { volumes } }))
+      if (isLate) await world.until(() => attached().length > 0, 'the first attachment')
+    }
+    await world.base.world.run(10_000)
+    t.same([cluster.all(volumeAttachments).length, attached().length], [left, left], mode)
+    t.notOk(calls.includes('ControllerUnpublishVolume'), 'the driver never attached the other one')
+  }
+})

@@ -6,7 +6,7 @@ import { isPodTerminal } from '../../api/core/pod-conditions.ts'
 import { claimNameOf, claimNamesOf } from '../../api/core/volume-claims.ts'
 import { claimProtection, volumeProtection } from '../../api/core/volume-protection.ts'
 import { parseQuantity, toNumber } from '../../api/meta/quantity.ts'
-import type { PersistentVolumeClaim, Pod } from '../../api/persisted.ts'
+import type { PersistentVolumeClaim, Pod, VolumeAttachment } from '../../api/persisted.ts'
 import { volumeAttachments } from '../../api/storage/volume-attachment.ts'
 import { volumeAttributesClasses } from '../../api/storage/volume-attributes-class.ts'
 import type { PersistentVolume } from '../../api/types.ts'
@@ -200,6 +200,17 @@ export const expanderInvariant: Invariant = {
     ),
 }
 
+function isRival(a: VolumeAttachment, b: VolumeAttachment): boolean {
+  return (
+    a.metadata.uid !== b.metadata.uid &&
+    a.spec.source.persistentVolumeName === b.spec.source.persistentVolumeName
+  )
+}
+
+function rivalsOf(objects: ObjectLog, attachment: VolumeAttachment): VolumeAttachment[] {
+  return objects.list(volumeAttachments).filter((other) => isRival(other, attachment))
+}
+
 export const attachDetachInvariant: Invariant = {
   safety: [
     onCreate(volumeAttachments, ({ spec }, view) =>
@@ -210,22 +221,25 @@ export const attachDetachInvariant: Invariant = {
         'is not for a CSI volume',
       ),
     ),
-    onCreate(volumeAttachments, ({ metadata, spec }, view, change) => {
-      const rival = view.objects.list(volumeAttachments).find((other) => {
+    onCreate(volumeAttachments, (attachment, view, change) => {
+      // A request that timed out may still be processed (StatusReasonTimeout), and nothing can withdraw it.
+      if (!view.isKnown(change, termOf(change))) return undefined
+      const rival = rivalsOf(view.objects, attachment).find((other) => {
         const creation = view.objects
           .history(volumeAttachments, keyOf(other))
           .findLast(({ before }) => !before)
-        const isOfVolume = other.spec.source.persistentVolumeName === spec.source.persistentVolumeName
-        return (
-          isOfVolume &&
-          other.metadata.uid !== metadata.uid &&
-          creation &&
-          view.isKnown(creation, termOf(change))
-        )
+        return creation && view.isKnown(creation, termOf(change))
       })
       return rival && `attaches a ReadWriteOnce volume that is still attached to ${rival.spec.nodeName}`
     }),
-    onDelete(volumeAttachments, ({ spec }, view) => {
+    onUpdate(volumeAttachments, (_, attachment, view) => {
+      const rival = rivalsOf(view.objects, attachment).find(({ status }) => status?.attached)
+      return unless(!rival || !attachment.status?.attached, `is attached to ${rival?.spec.nodeName} too`)
+    }),
+    onDelete(volumeAttachments, (attachment, view) => {
+      const { spec, status } = attachment
+      const isSurplus = view.all(volumeAttachments).some((other) => isRival(other, attachment))
+      if (isSurplus && !status?.attached) return undefined
       const volume = view.objects.get(persistentVolumes, spec.source.persistentVolumeName ?? '')
       const claim = volume && claimOf(view.objects, volume)
       const users = view.lasting(
