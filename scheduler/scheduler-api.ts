@@ -79,8 +79,8 @@ export function createSchedulerApi(
 }
 
 /**
- * The result of an attempt is conditional on the pod's resourceVersion. Otherwise a request that timed out
- * could arrive later, and overwrite a newer result or the binding.
+ * The result of an attempt and a nomination are conditional on the pod's resourceVersion. Otherwise a request
+ * that timed out could arrive later, and overwrite a newer result or the binding.
  */
 async function patchStatus(
   client: ApiClient,
@@ -94,7 +94,7 @@ async function patchStatus(
   if (change.nominatedNodeName !== undefined) status.nominatedNodeName = change.nominatedNodeName || null
   const resource = client.resource(pods, pod.namespace)
   const options = { signal }
-  const isResult = change.condition?.type === 'PodScheduled'
+  const isResult = change.condition?.type === 'PodScheduled' || Boolean(change.nominatedNodeName)
   let { resourceVersion } = pod.pod.metadata
   for (let attempt = 1; ; attempt += 1) {
     const metadata = { uid: pod.uid, ...(isResult && { resourceVersion }) }

@@ -98,6 +98,14 @@ export const schedulerInvariant: Invariant = {
     onUpdate(pods, (before, after, view, change) =>
       nodeOf(before) === nodeOf(after) ? undefined : bindingProblem(after, view, change),
     ),
+    onUpdate(pods, (before, { status }) =>
+      unless(
+        nodeOf(before) === '' ||
+          !status?.nominatedNodeName ||
+          status.nominatedNodeName === before.status?.nominatedNodeName,
+        'was nominated after it was bound',
+      ),
+    ),
     onDelete(pods, (victim, view) =>
       unless(
         view

@@ -3,8 +3,9 @@
  * algorithms with the apiserver, and nothing of its registry. The model API executes it, and the audit
  * compares real apiservers with it. Source: Kubernetes' "API Concepts" and "API Conventions".
  */
-import { defaultFeatures } from '../../api/features.ts'
+import { defaultFeatures, type Features } from '../../api/features.ts'
 import type { Kind, KubeObject } from '../../api/kind.ts'
+import { judge } from '../../api/leniency.ts'
 import { asKind } from '../../api/meta/as-kind.ts'
 import { decodeValue } from '../../api/meta/codec.ts'
 import { setCondition } from '../../api/meta/conditions.ts'
@@ -111,7 +112,8 @@ function decoded({ group, version, kind, schema }: Kind, body: unknown): KubeObj
   return decodeValue(deepClone(body), { group, version, kind, schema }).object
 }
 
-function refuseInvalid({ kind, name }: Write, problems: readonly FieldError[]): void {
+function refuseInvalid({ kind, name }: Write, validate: (features: Features) => readonly FieldError[]): void {
+  const problems = judge(defaultFeatures, { kind, warnings: [] }, validate)
   // Whether a Service is valid depends on what the allocators fill in.
   if (problems.length > 0 && kind.kind !== 'Service')
     throw invalid({ group: kind.group, resource: kind.kind }, name, problems)
@@ -144,9 +146,9 @@ function created(write: Write, given: KubeObject, context: WriteContext): KubeOb
     deletionGracePeriodSeconds: undefined,
   })
   const object = kind.setDefaults(kind.prepareForCreate(filled, defaultFeatures))
-  refuseInvalid(write, [
-    ...kind.validate(object, defaultFeatures),
-    ...(kind.validateCreate?.(object, defaultFeatures) ?? []),
+  refuseInvalid(write, (features) => [
+    ...kind.validate(object, features),
+    ...(kind.validateCreate?.(object, features) ?? []),
   ])
   if (kind.kind !== 'Namespace') return object
   return { ...object, spec: { finalizers: ['kubernetes'] }, status: { phase: 'Active' } }
@@ -251,20 +253,20 @@ function updated(write: Write, given: KubeObject, before: KubeObject): KubeObjec
   const { deletionTimestamp, deletionGracePeriodSeconds } = before.metadata
   const system = { name, namespace, uid, resourceVersion, generation, creationTimestamp }
   const kept = withMetadata(given, { ...system, deletionTimestamp, deletionGracePeriodSeconds })
-  refuseInvalid(write, metadataProblems(write, given.metadata, before.metadata))
+  refuseInvalid(write, () => metadataProblems(write, given.metadata, before.metadata))
   if (subresource === 'status') {
     const fixed = Object.fromEntries((kind.statusKeeps ?? []).map((field) => [field, before.metadata[field]]))
     const next = withMetadata({ ...before, metadata: kept.metadata, status: kept['status'] }, fixed)
     const object = kind.setDefaults(kind.prepareForStatusUpdate?.(next, before) ?? next)
-    refuseInvalid(write, kind.validateStatusUpdate?.(object, before, defaultFeatures) ?? [])
+    refuseInvalid(write, (features) => kind.validateStatusUpdate?.(object, before, features) ?? [])
     return object
   }
   if (subresource !== '' && subresource !== 'scale') return kept
   const defaulted = kind.setDefaults(kind.hasStatus ? withFields(kept, { status: before['status'] }) : kept)
   const object = kind.setDefaults(kind.prepareForUpdate(defaulted, before, defaultFeatures))
-  refuseInvalid(write, [
-    ...kind.validate(object, defaultFeatures),
-    ...kind.validateUpdate(object, before, defaultFeatures),
+  refuseInvalid(write, (features) => [
+    ...kind.validate(object, features),
+    ...kind.validateUpdate(object, before, features),
   ])
   const counted = (each: KubeObject): unknown => [
     { ...each, metadata: {}, status: {} },
