@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process'
 import { randomInt } from 'node:crypto'
 import t from 'tap'
 import { latestVersion } from '../../api/features.ts'
@@ -13,7 +14,9 @@ const timeout = 900_000
 
 t.setTimeout(timeout)
 void t.test('few generated sequences end differently than on kube-apiserver', { timeout }, async (t) => {
-  if (findKubeApiserver() === undefined) return skip(t, 'needs kube-apiserver')
+  const binary = findKubeApiserver()
+  if (!binary || !execFileSync(binary, ['--version']).includes(`v${latestVersion}.`))
+    return skip(t, `needs kube-apiserver ${latestVersion}`)
   const seed = randomInt(2 ** 31)
   let found = 0
   for await (const difference of findDifferences({ version: latestVersion, seed, count: sequences })) {

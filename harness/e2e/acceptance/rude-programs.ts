@@ -79,12 +79,12 @@ export async function checkExec(t: Test, terminal: Terminal): Promise<void> {
 
 export async function checkPortForward(t: Test, terminal: Terminal): Promise<void> {
   const client = `
-    const { once } = require('events')
     const open = (port) => require('net').connect({ port, host: '127.0.0.1', allowHalfOpen: true }).on('error', () => {})
     const ask = async (port) => {
       const socket = open(port).on('data', (bytes) => { process.stdout.write(bytes); socket.writable && socket.end('bye') })
       if (port === 9002) socket.end('request')
-      await once(socket, 'end')
+      // kubectl resets a connection that it closes with unread bytes.
+      await new Promise((resolve) => socket.on('end', resolve).on('close', resolve))
       socket.destroy()
     }
     ;(async () => {
