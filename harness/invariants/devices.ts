@@ -20,7 +20,7 @@ const devicesOf = ({ status }: Claim): string[] =>
   (status?.allocation?.devices?.results ?? []).map(({ device }) => device)
 const consumersOf = ({ status }: Claim) => status?.reservedFor ?? []
 
-/** Whether a device of the pod has binding conditions, for which the scheduler waits in PreBind (KEP-5007). */
+/** Whether a device of the pod has binding conditions, which the scheduler awaits in PreBind (KEP-5007). */
 export function waitsForDevices(pod: Pod, view: View): boolean {
   return claimNamesOf(pod)
     .flatMap((name) => view.states(resourceClaims, pod.metadata?.namespace, name))

@@ -25,7 +25,7 @@ const createPod = (user: User, claim: object, index = 0) =>
     ...templateOf('gpu', 1, { resourceClaims: [{ name: 'gpu', ...claim }] }),
   })
 
-/** Pods on all nodes compete for three network-attached devices, and for one that its driver must attach first. */
+/** Pods on all nodes compete for three network-attached devices, and for one that must be attached first. */
 export const devicesWorkload: Workload = {
   name: 'devices',
   controllers: [
