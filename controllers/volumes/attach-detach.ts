@@ -145,8 +145,8 @@ async function reconcile(
 }
 
 /**
- * Returns false if a single-node volume belongs to another attachment. It has two if a creation timed out, and
- * took effect after the controller had chosen another node.
+ * Returns false if a single-node volume belongs to another attachment. It has two if a creation timed out
+ * and took effect after the controller had chosen another node.
  */
 function claimVolume({ context, holders }: State, attachment: VolumeAttachment): boolean {
   const name = attachment.spec.source.persistentVolumeName ?? ''

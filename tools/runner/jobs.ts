@@ -57,7 +57,7 @@ const quietTests = /^harness\/e2e\/(overload|starved)\./
 /** These share no ports or addresses with other tests. */
 const independentTests = /^(library|harness\/(checkers|planted|power-cuts|report|spec))\//
 
-/** What `npm test` leaves out. The machine lane takes longest, and the other jobs fill the remaining cores. */
+/** What `npm test` leaves out. The machine lane takes longest, and other jobs fill the remaining cores. */
 export function nightlyJobs(times: number): readonly Job[] {
   const files = testFiles('nightly', { cores: 1, timeoutSeconds: 7200 })
   const quiet = files.filter(({ name }) => quietTests.test(name))
