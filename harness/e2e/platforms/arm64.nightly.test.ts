@@ -59,6 +59,6 @@ await t.test(
   'three members on LevelDB keep a cluster with simulated pods through a kill',
   limits,
   async (t) => {
-    t.match(await takeTour(t, sh, '--runtime fake --base-port 29700 --timeout 900'), /linux arm64/)
+    t.match(await takeTour(t, sh, '--runtime fake --base-port 29700', '--timeout 900'), /linux arm64/)
   },
 )

@@ -16,13 +16,13 @@ export function shellWith(directory: string, env: Readonly<Record<string, string
   }
 }
 
-/** Returns the banner of `up`. */
-export async function takeTour(t: Test, sh: Script, flags: string): Promise<string> {
+/** Returns the banner of `up`. `timeout` is a flag for the commands that start processes. */
+export async function takeTour(t: Test, sh: Script, flags: string, timeout = ''): Promise<string> {
   t.teardown(() => sh('skedia down --purge || true'))
-  const banner = await sh(`skedia up --detach --minimal --members 3 ${flags}`)
+  const banner = await sh(`skedia up --detach --minimal --members 3 ${flags} ${timeout}`)
   await sh('kubectl create deployment web --image=skedia.local/web:1 --replicas=2')
   t.match(JSON.parse(await sh('skedia kill leader --json')), { lost: 0, duplicated: 0 })
-  await sh('skedia start leader')
+  await sh(`skedia start leader ${timeout}`)
   const isAvailable = async () => /2\/2/.test(await sh('kubectl get deployment web || true'))
   await until('the deployment', isAvailable, { timeoutMs: 300_000, everyMs: 500 })
   t.match(JSON.parse(await sh('skedia status -o json')), { quorum: true })
