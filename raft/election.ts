@@ -224,7 +224,7 @@ export function stepVoteRequest(state: RaftState, message: VoteRequest): void {
 
 /** Returns the commit position to include in a vote response. */
 export function commitOf(state: RaftState): Pick<VoteResponse, 'commitIndex' | 'commitTerm'> {
-  const { commitIndex } = state.log
+  const commitIndex = state.log.firmCommitIndex
   return { commitIndex, commitTerm: termOf(state.log, commitIndex) }
 }
 

@@ -22,7 +22,7 @@ export function broadcastHeartbeat(state: RaftState, leader: LeaderRole): void {
   leader.quietUntilMs = quietMs > 0 ? nowMs + quietMs : Math.min(leader.quietUntilMs, nowMs)
   for (const [to, progress] of leader.progress) {
     // Never send a commit index beyond the peer's match index (etcd #5664).
-    const commitIndex = toLogIndex(Math.min(state.log.commitIndex, progress.matchIndex))
+    const commitIndex = toLogIndex(Math.min(state.log.firmCommitIndex, progress.matchIndex))
     const readId = leader.readRound?.id ?? 0
     state.outbox.messages.push({
       type: 'heartbeat',

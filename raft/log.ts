@@ -7,9 +7,10 @@
  *
  *   offset     the last compacted entry; its index and term are kept for the consistency check
  *   evicted    the last entry dropped from memory, except for its term; lagging peers read from the WAL
- *   applied    the last entry returned for applying; at most min(commit, stable), so the state machine is
+ *   applied    the last entry returned for applying; at most min(firm, stable), so the state machine is
  *              never ahead of the local WAL
  *   commit     the last entry known to be committed; at most last, and never decreases
+ *   firm       commit, but before any membership change whose commit is not on the local disk yet
  *   stable     the last entry that is durable on the local disk
  *   submitted  the last entry passed to the WAL, possibly not yet synced
  *
@@ -53,6 +54,7 @@ interface PendingAppend {
   readonly sinceMs: number
   /** The last index that this write will make stable; 0 if it has no entries. */
   lastIndex: LogIndex
+  readonly commitIndex: LogIndex
   /** When other members committed all of this write's entries; undefined until then. */
   overtakenMs: number | undefined
 }
@@ -66,6 +68,7 @@ export class RaftLog {
   /** The in-memory entries. */
   #entries: Entry[]
   #commitIndex: LogIndex
+  #durableCommitIndex: LogIndex
   #appliedIndex: LogIndex
   #stableIndex: LogIndex
   #submittedIndex: LogIndex
@@ -99,6 +102,7 @@ export class RaftLog {
     this.#appliedIndex = appliedIndex
     const commit = Math.max(restored.commitIndex, appliedIndex)
     this.#commitIndex = toLogIndex(Math.min(commit, this.lastIndex))
+    this.#durableCommitIndex = this.#commitIndex
     this.#evict()
   }
 
@@ -119,6 +123,15 @@ export class RaftLog {
     return this.#commitIndex
   }
 
+  /**
+   * The commit index to apply up to and to tell peers. A removed member leaves when it hears of the commit,
+   * so a member that forgot the commit in a crash could wait for that member's vote for ever.
+   */
+  get firmCommitIndex(): LogIndex {
+    const change = this.#committedChangeAfter(this.#durableCommitIndex)
+    return change === undefined ? this.#commitIndex : toLogIndex(change - 1)
+  }
+
   get appliedIndex(): LogIndex {
     return this.#appliedIndex
   }
@@ -137,20 +150,28 @@ export class RaftLog {
     return this.#pending[0]?.overtakenMs
   }
 
+  /** Whether entries, or the commit of a membership change, need a write. */
   get hasUnsubmitted(): boolean {
-    return this.#submittedIndex < this.lastIndex
+    if (this.#submittedIndex < this.lastIndex) return true
+    const submittedCommitIndex = this.#pending.at(-1)?.commitIndex ?? this.#durableCommitIndex
+    return this.#committedChangeAfter(submittedCommitIndex) !== undefined
   }
 
   get hasApplicable(): boolean {
-    return this.#appliedIndex < Math.min(this.#commitIndex, this.#stableIndex)
+    return this.#appliedIndex < Math.min(this.firmCommitIndex, this.#stableIndex)
   }
 
   /** Whether a membership change is committed but not applied. */
   hasUnappliedConfChange(): boolean {
-    for (let index = this.#appliedIndex + 1; index <= this.#commitIndex; index += 1) {
-      if (this.#entries[index - this.#evictedIndex - 1]?.kind === 'conf-change') return true
+    return this.#committedChangeAfter(this.#appliedIndex) !== undefined
+  }
+
+  /** The index of the first membership change after `after` that is committed but not applied. */
+  #committedChangeAfter(after: LogIndex): number | undefined {
+    for (let index = Math.max(after, this.#appliedIndex) + 1; index <= this.#commitIndex; index += 1) {
+      if (this.#entries[index - this.#evictedIndex - 1]?.kind === 'conf-change') return index
     }
-    return false
+    return undefined
   }
 
   /** The term at `index`; undefined when it is compacted or beyond the end. */
@@ -232,7 +253,7 @@ export class RaftLog {
     return true
   }
 
-  /** Returns the next write for the WAL. Sequence numbers are consecutive. */
+  /** Returns the next write for the WAL, which must store the commit index too. Sequences are consecutive. */
   nextWrite(nowMs: number): LogWrite {
     this.#sequence += 1
     const first = toLogIndex(this.#submittedIndex + 1)
@@ -241,8 +262,9 @@ export class RaftLog {
     assert(entries[0] === undefined || entries[0].index === first, () => `write does not begin at ${first}`)
     this.#submittedIndex = this.lastIndex
     const lastIndex = entries.length > 0 ? this.lastIndex : toLogIndex(0)
-    const overtakenMs = lastIndex <= this.#commitIndex ? nowMs : undefined
-    this.#pending.push({ sequence: this.#sequence, sinceMs: nowMs, lastIndex, overtakenMs })
+    const commitIndex = this.#commitIndex
+    const overtakenMs = lastIndex <= commitIndex ? nowMs : undefined
+    this.#pending.push({ sequence: this.#sequence, sinceMs: nowMs, lastIndex, commitIndex, overtakenMs })
     return { sequence: this.#sequence, prevTerm, entries }
   }
 
@@ -250,8 +272,9 @@ export class RaftLog {
   stableTo(sequence: number): boolean {
     const before = this.#stableIndex
     while (this.#pending[0] && this.#pending[0].sequence <= sequence) {
-      const done = this.#pending.shift()
-      if (done && done.lastIndex > this.#stableIndex) this.#stableIndex = done.lastIndex
+      const done = defined(this.#pending.shift(), 'a pending write')
+      if (done.lastIndex > this.#stableIndex) this.#stableIndex = done.lastIndex
+      this.#durableCommitIndex = done.commitIndex
     }
     assert(
       this.#stableIndex <= this.#submittedIndex,
@@ -262,7 +285,7 @@ export class RaftLog {
 
   /** Returns the next committed and stable entries, and marks them as applied. */
   takeApplicable(bytesMax: number): readonly Entry[] {
-    const limit = toLogIndex(Math.min(this.#commitIndex, this.#stableIndex))
+    const limit = toLogIndex(Math.min(this.firmCommitIndex, this.#stableIndex))
     const entries = this.#slice(toLogIndex(this.#appliedIndex + 1), limit, bytesMax)
     const last = entries.at(-1)
     if (!last) return entries

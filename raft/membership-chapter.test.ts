@@ -32,6 +32,8 @@ const auto = (...changes: readonly SingleChange[]): ConfChange => ({ transition:
 
 class Cluster {
   readonly raw: RawCluster
+  /** Members whose disks complete no write. */
+  readonly stalled = new Set<RawMember>()
 
   constructor(...voters: readonly number[]) {
     this.raw = new RawCluster({ seed: 1n, core, voters: voters.map(id) })
@@ -53,7 +55,7 @@ class Cluster {
       isBusy = false
       for (const member of this.raw.members.values()) {
         while (this.raw.process(member)) isBusy = true
-        if (member.node) isBusy = this.raw.sync(member) || isBusy
+        if (member.node && !this.stalled.has(member)) isBusy = this.raw.sync(member) || isBusy
       }
       for (const message of this.raw.network.splice(0)) {
         isBusy = true
@@ -85,6 +87,27 @@ class Cluster {
 
   propose(n: number, text: string): boolean {
     return this.at(n).core.propose(new TextEncoder().encode(text)).accepted
+  }
+
+  /** Proposes a change at `leader` and stores it everywhere. From then on, the disk of `n` stalls. */
+  changeAndStall(leader: number, change: ConfChange, n: number): this {
+    this.change(leader, change)
+    this.raw.process(this.at(leader))
+    for (const message of this.raw.network.splice(0)) this.raw.deliver(message)
+    for (const member of this.raw.members.values()) while (this.raw.process(member) || this.raw.sync(member));
+    this.stalled.add(this.at(n))
+    return this.settle()
+  }
+
+  /** Crashes `n`, and with it every member that has left by then. Then restarts `n`. */
+  restartWithoutRemoved(n: number): this {
+    for (const [other, member] of this.raw.members) {
+      const { role, confState } = member.core.status()
+      if (role.kind !== 'leader' && !joint.isVoter(confState, other)) this.raw.crash(member, 0)
+    }
+    this.crash(n).stalled.clear()
+    this.raw.start(this.at(n))
+    return this.run(2000)
   }
 
   crash(...members: readonly number[]): this {
@@ -217,9 +240,35 @@ void t.test('4.2.2: a removed leader starts no further change', async (t) => {
     for (const n of senders) while (c.raw.process(c.at(n)) || c.raw.sync(c.at(n)));
     for (const message of c.raw.network.splice(0)) c.raw.deliver(message)
   }
-  while (c.raw.process(c.at(1)));
+  while (c.raw.process(c.at(1)) || c.raw.sync(c.at(1)));
   t.same([c.role(1), c.conf(1).voters], ['leader', [id(2), id(3)]])
   t.equal(c.change(1, auto(gone(2))), 'the leader has been removed')
+})
+
+void t.test('4.2.2: a removed leader stays until the commit is on the disk of its successor', async (t) => {
+  const c = new Cluster(1, 2)
+    .elect(1)
+    .changeAndStall(1, auto(gone(1)), 2)
+    .run(150)
+  t.equal(c.role(1), 'leader')
+  t.equal(c.restartWithoutRemoved(2).role(2), 'leader')
+})
+
+void t.test('4.2.2: a removal stays secret until its commit is on the disk of the leader', async (t) => {
+  const c = new Cluster(1, 2)
+    .elect(1)
+    .changeAndStall(1, auto(gone(2)), 1)
+    .run(150)
+  t.equal(c.commit(1), 2, 'it is committed')
+  for (const n of [1, 2]) t.same(c.conf(n).voters, ['1', '2'], `${n} has not applied it`)
+  t.equal(c.restartWithoutRemoved(1).role(1), 'leader')
+})
+
+void t.test('3.10: a transfer succeeds although its target was still applying a change', async (t) => {
+  const c = new Cluster(1, 2, 3).elect(1).changeAndStall(1, auto(gone(3)), 2)
+  t.ok(c.at(1).core.transferLeadership(id(2), c.raw.nowMs))
+  c.settle().stalled.clear()
+  t.equal(c.run(100).role(2), 'leader')
 })
 
 void t.test('4.2.3: a member unaware of its removal cannot depose the leader', async (t) => {

@@ -100,14 +100,14 @@ export class Pacing {
   sent(
     id: MemberId,
     progress: Progress,
-    log: Readonly<Record<'lastIndex' | 'commitIndex', LogIndex>>,
+    log: Readonly<Record<'lastIndex' | 'firmCommitIndex', LogIndex>>,
     nowMs: number,
   ): void {
     const peer = this.#peer(id)
     const lacksEntries = progress.nextIndex <= log.lastIndex
     if (!lacksEntries) peer.sentBytes = this.#appendedBytes
     const canTakeEntries = progress.state === 'replicate' && !progress.isPaused
-    const isDeferred = (lacksEntries && canTakeEntries) || progress.lacksCommit(log.commitIndex)
+    const isDeferred = (lacksEntries && canTakeEntries) || progress.lacksCommit(log.firmCommitIndex)
     peer.dueMs = isDeferred ? this.#dueMsOf(peer, nowMs) : undefined
   }
 

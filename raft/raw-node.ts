@@ -497,10 +497,7 @@ export class RawNode {
     const state = this.#state
     const { term, vote, log } = state
     const isChanged = term !== this.#written.term || vote !== this.#written.vote
-    // Persist the commit index after a membership change. Otherwise a restarted member could wait for votes
-    // from removed members.
-    const hasNewMembers = state.confIndex > this.#written.commitIndex
-    if (!isChanged && !log.hasUnsubmitted && !hasNewMembers) return undefined
+    if (!isChanged && !log.hasUnsubmitted) return undefined
     const hardState: HardState = { term, vote, commitIndex: log.commitIndex }
     const hasNewHardState = isChanged || log.commitIndex !== this.#written.commitIndex
     this.#written = hardState

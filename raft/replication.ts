@@ -20,10 +20,11 @@ import { toLogIndex } from './types.ts'
 export function sendAppends(state: RaftState, leader: LeaderRole): void {
   const { log, nowMs } = state
   const { pacing } = leader
+  const commitIndex = log.firmCommitIndex
   if (nowMs >= pacing.dueMs) pacing.chooseQuorum(state.confState, leader.progress)
   for (const [to, progress] of leader.progress) {
     if (!pacing.defersEntries(to, progress, nowMs)) sendAppendsTo(state, to, progress)
-    if (progress.lacksCommit(log.commitIndex) && !pacing.defersCommit(to, progress, log.commitIndex, nowMs))
+    if (progress.lacksCommit(commitIndex) && !pacing.defersCommit(to, progress, commitIndex, nowMs))
       sendAppend(state, { to, progress, isEmpty: true })
     pacing.sent(to, progress, log, nowMs)
   }
@@ -56,7 +57,7 @@ function sendAppend(
     return false
   }
   const entries = target.isEmpty ? [] : log.slice(progress.nextIndex, options.maxMessageBytes)
-  const { commitIndex } = log
+  const commitIndex = log.firmCommitIndex
   outbox.messages.push({
     type: 'append',
     from: state.id,
@@ -99,7 +100,7 @@ export function stepAppendRejected(state: RaftState, leader: LeaderRole, message
   progress.rejected(message.prevIndex, guess.index)
 }
 
-/** Schedules an append if the peer is being probed, or lacks entries or the commit index. */
+/** Sends again what the peer may have missed: a probe, entries, the commit index or a transfer. */
 export function stepHeartbeatResponse(
   state: RaftState,
   leader: LeaderRole,
@@ -109,8 +110,12 @@ export function stepHeartbeatResponse(
   if (!progress) return
   const { log } = state
   progress.knownCommitIndex = toLogIndex(Math.max(progress.knownCommitIndex, message.commitIndex))
-  const lacksCommit = message.commitIndex < Math.min(log.commitIndex, progress.matchIndex)
+  const lacksCommit = message.commitIndex < Math.min(log.firmCommitIndex, progress.matchIndex)
   if (progress.state === 'probe' || progress.matchIndex < log.lastIndex || lacksCommit) progress.forceAppend()
+  // The target of a transfer ignores the request to campaign while it has a membership change to apply.
+  if (leader.transfer?.to !== message.from) return
+  leader.transfer.isSent = false
+  sendTimeoutNowIfReady(state, leader)
 }
 
 /** Returns to probing after a transport failure, because in-flight appends may be lost. */

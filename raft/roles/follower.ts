@@ -122,7 +122,7 @@ function stepHeartbeat(state: RaftState, role: FollowerRole, message: Heartbeat)
     to: message.from,
     term: state.term,
     readId: message.readId,
-    commitIndex: log.commitIndex,
+    commitIndex: log.firmCommitIndex,
     timing: message.timing && { sentMs: message.timing.sentMs, slowdown: state.timing.local },
   })
 }

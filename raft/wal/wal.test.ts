@@ -134,6 +134,19 @@ void t.test('a torn last frame is discarded regardless of its contents', async (
   t.pass('3 frames or 4, never an error')
 })
 
+void t.test('a torn frame does not return when a later torn write supplies its missing bytes', async (t) => {
+  const { path, bytes, ends } = await sample(4)
+  const [start = 0, end = 0] = ends.slice(2)
+  const tear = start + 24
+  const fixture = new Fixture(1n)
+  fixture.disk.open(path, { create: true }).write(bytes.slice().fill(0, tear), 0)
+  await fixture.kill()
+  t.same(indexesOf(fixture.wal.recovered), [1, 2, 3])
+  fixture.disk.open(path).write(bytes.subarray(tear, end), tear)
+  await fixture.kill()
+  t.same(indexesOf(fixture.wal.recovered), [1, 2, 3])
+})
+
 void t.test(
   'a flipped bit before the last frame is reported as corruption, with file and offset',
   async (t) => {

@@ -21,7 +21,7 @@ import { tunable } from '../../platform/tunable.ts'
 import type { DiskWrite } from '../raw-node.ts'
 import type { Entry, HardState, LogIndex, LogPosition } from '../types.ts'
 import { toLogIndex, toTerm } from '../types.ts'
-import { aligned, frameAt, sealFrame, segmentHeaderBytes } from './frame.ts'
+import { aligned, frameAt, frameHeaderBytes, sealFrame, segmentHeaderBytes } from './frame.ts'
 import { type FrameLocation, FrameIndex } from './frame-index.ts'
 import { Latencies } from './latencies.ts'
 import { entriesOf, RecordWriter } from './records.ts'
@@ -136,12 +136,15 @@ export class Wal {
    * and peers are about to rely on them. Call this before any write.
    *
    * The last frame is rewritten first. After a failed sync, Linux keeps the pages readable but marks them
-   * clean, so another sync alone would not write them (see fsync(2)).
+   * clean, so another sync alone would not write them (see fsync(2)). The header of a torn frame after it is
+   * erased, or a second torn write with the same bytes in the missing sectors would bring that frame back.
    */
   confirm(done: () => void): void {
-    const { file } = defined(this.#current, 'a recovered WAL')
+    const { file, sizeBytes } = defined(this.#current, 'a recovered WAL')
     const { position, lastFrameAt } = defined(this.#recovered, 'the recovered WAL').tail
-    file.write(file.read(lastFrameAt, position - lastFrameAt), lastFrameAt)
+    const bytes = new Uint8Array(Math.min(position + frameHeaderBytes, sizeBytes) - lastFrameAt)
+    bytes.set(file.read(lastFrameAt, position - lastFrameAt))
+    file.write(bytes, lastFrameAt)
     file.sync((error) => {
       if (error) this.#fail(error)
       else {

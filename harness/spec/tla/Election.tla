@@ -16,7 +16,7 @@ ElectionRules == {
     "recent-leader",         \* A member that hears from a leader grants no pre-vote (dissertation 4.2.3).
     "reject-stale-leader",   \* A leader is told of a member's later term, and steps down.
     "commit-in-response",    \* A response to a vote request carries the commit index.
-    "persist-commit",        \* The commit index is written when a change is applied.
+    "persist-commit",        \* A change is applied only once its commit is on the disk.
     "removed-leader-resigns",\* ... once the remaining voters know of its removal.
     "removed-leader-is-idle",\* Until then it proposes no further change.
     "leave-joint",           \* Every leader leaves a joint configuration (etcd 12136).
