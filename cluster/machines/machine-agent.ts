@@ -166,6 +166,15 @@ export class MachineAgent implements RemoteMachines {
     await this.#requireListed()
   }
 
+  async sendRegistry(timeoutMs: number): Promise<void> {
+    const { cluster } = this.#managed
+    const peers = controlPlaneOf(cluster).filter(({ number }) => this.reachable().includes(number))
+    const body = { registry: cluster.registry }
+    await Promise.allSettled(
+      peers.map(({ address }) => this.#client.call(address, '/registry', body, { timeoutMs })),
+    )
+  }
+
   async changeRegistry(change: (registry: Registry) => Registry, timeoutMs?: number): Promise<void> {
     const { platform, cluster } = this.#managed
     // A client for the old members could reach the store that a recovery has abandoned.

@@ -6,7 +6,7 @@
  *     /join            holder of a join token     JoinGrant
  *     /heartbeat       any machine                HeartbeatResponse
  *     /certificates    any machine                certificates for its own node
- *     /dismiss         control-plane machines     {}, once this machine has left the cluster
+ *     /registry        control-plane machines     {}, once this machine has adopted it or has left
  *     /act, /operate   control-plane machines     as on the control port
  */
 import { valueAt } from '../../api/meta/json.ts'
@@ -107,7 +107,7 @@ async function route(managed: ManagedCluster, agent: MachineAgent, request: Http
       registry: isCallerBehind ? registry : undefined,
     } satisfies HeartbeatResponse
   }
-  if (caller.role === 'control-plane' && request.url === '/dismiss') {
+  if (caller.role === 'control-plane' && request.url === '/registry') {
     await agent.adopt(valueAt(body, ['registry']) as Registry) // unsafe: as in its heartbeat responses
     return {}
   }

@@ -33,6 +33,8 @@ export interface RemoteMachines {
   reachable(): readonly number[]
   /** Exchanges reports with the reachable machines now. @throws CliError if they have removed this one */
   announce(): Promise<void>
+  /** Sends the registry to the reachable control-plane machines. One that misses it gets it by heartbeat. */
+  sendRegistry(timeoutMs: number): Promise<void>
   /** Sends a control request to another control-plane machine. @throws CliError */
   forward<T>(
     machine: MachineRecord,

@@ -93,7 +93,10 @@ void t.test(
     t.equal(await statusFor('n4'), 200)
     await worker.mustSkedia('down')
     await third.mustSkedia('machine', 'remove', worker.address, '--force')
-    t.same([await statusFor('n4'), await statusFor('p4')], [401, 401], 'its certificates are revoked')
+    await third.waitFor('the revocation', 10_000, async () =>
+      (await statusFor('n4')) === 401 ? true : undefined,
+    )
+    t.equal(await statusFor('p4'), 401, 'all its certificates are revoked')
     t.match(await worker.skedia('up', '--detach'), { code: 1, stderr: /^✗ this machine has been removed/ })
   },
 )

@@ -32,7 +32,7 @@ export type ChangeStep = Step &
     | { readonly kind: 'publish-url'; readonly id: string; readonly peerUrl: string }
     | { readonly kind: 'drain' | 'await-node' | 'delete-node' | 'clean-node'; readonly node: string }
     | { readonly kind: 'register' | 'unregister'; readonly machine: MachineRecord }
-    | { readonly kind: 'create-network' | 'issue-certificates' }
+    | { readonly kind: 'send-registry' | 'create-network' | 'issue-certificates' }
   )
 
 /** Undefined if there is nothing to do, so that a plan is a chain of `??`. */

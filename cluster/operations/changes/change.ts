@@ -110,6 +110,8 @@ async function perform(managed: ManagedCluster, step: ChangeStep, timeoutMs: num
       return remote().changeRegistry((registry) => withContact(registry, step.machine), timeoutMs)
     case 'unregister':
       return remote().changeRegistry((registry) => withoutMachine(registry, step.machine), timeoutMs)
+    case 'send-registry':
+      return remote().sendRegistry(timeoutMs)
     case 'drain':
       return withApi(platform, managed, (api) => drainNode(api, nodeNameOf(managed.cluster, step.node)))
     case 'await-node':

@@ -30,13 +30,17 @@ export function planMachineRemove(
         machine,
       }
     )
-  // By the time its last report is stale, it has stopped its kubelet, which could register the node again.
-  if (isUp) return waitFor(`${address} to leave`)
-  return once<ChangeStep>(progress, {
-    kind: 'delete-node',
-    name: `delete the node ${node}`,
-    node: machine.nodeName ?? node,
-  })
+  return (
+    // Their apiservers accept its certificates until they know.
+    once<ChangeStep>(progress, { kind: 'send-registry', name: 'inform the other control-plane machines' }) ??
+    // By the time its last report is stale, it has stopped its kubelet, which could register the node again.
+    (isUp ? waitFor(`${address} to leave`) : undefined) ??
+    once<ChangeStep>(progress, {
+      kind: 'delete-node',
+      name: `delete the node ${node}`,
+      node: machine.nodeName ?? node,
+    })
+  )
 }
 
 export function planAddressChange(facts: Facts): Next {

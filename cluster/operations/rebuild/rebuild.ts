@@ -304,7 +304,7 @@ class Rebuilder {
     const body = { registry: readClusterFile(platform.files, dir)?.registry }
     const limits = { timeoutMs: stretchMs(dismissalTimeoutMs, platform.clock.slowdown()) }
     const dismiss = ({ address }: MachineRecord) =>
-      client.call(address, '/dismiss', body, limits).catch((error: unknown) => {
+      client.call(address, '/registry', body, limits).catch((error: unknown) => {
         const cause = describeError(error)
         this.#parts.onNote?.(
           `machine ${address} may still run the old store (${cause}); run skedia down there`,
