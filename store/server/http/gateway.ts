@@ -6,7 +6,12 @@
  * Source: grpc-gateway v1 `runtime`, as used by etcd 3.4, including its errors, headers and leniency.
  */
 import { type GrpcHandler, grpcCodes, type GrpcStatus } from '../../../platform/grpc.ts'
-import type { ByteSource, HttpRequest, HttpResponse } from '../../../platform/network.ts'
+import {
+  type ByteSource,
+  type HttpRequest,
+  type HttpResponse,
+  NetworkError,
+} from '../../../platform/network.ts'
 import { type EtcdMethod, etcdMethods } from '../../etcd-protocol/methods.ts'
 import { ProtoError } from '../../../platform/protobuf/reader.ts'
 import { type GatewayResponse, GatewayCall } from './gateway-call.ts'
@@ -146,8 +151,9 @@ class BodyTooLarge extends Error {
   }
 }
 
-/** Converts a parse error to a response. Rethrows other errors. */
+/** Converts a failure to read the request to a response. Rethrows other errors. */
 function refusalOf(error: unknown, codeOfJson: number): HttpResponse {
+  if (error instanceof NetworkError) return refused(grpcCodes.cancelled, error.message)
   if (error instanceof BodyTooLarge) return refused(grpcCodes.resourceExhausted, error.message)
   if (error instanceof JsonBodyError || error instanceof ProtoError) return refused(codeOfJson, error.message)
   throw error

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { defined } from '../../../platform/assert.ts'
-import type { HttpClient } from '../../../platform/network.ts'
+import { type HttpClient, NetworkError } from '../../../platform/network.ts'
 import { createNodeMetrics } from '../../../platform/node/metrics.ts'
 import { ClusterFixture, type FixtureOptions } from '../../cluster.fixture.ts'
 import { createGateway } from './gateway.ts'
@@ -159,6 +159,23 @@ void t.test('a call is not started if its client has already disconnected', asyn
     t.equal(response.status, 408)
   }
   t.equal(started, 0)
+})
+
+void t.test('a client that disconnects in the middle of its body is no failure of the server', async (t) => {
+  const gateway = createGateway({ grpc: () => t.fail('a call started'), messageBytesMax: 1000 })
+  const reset = new NetworkError({ code: 'ECONNRESET', message: 'reset', maybeDelivered: true })
+  for (const url of ['/v3/watch', '/v3/kv/put']) {
+    const response = await gateway({
+      method: 'POST',
+      url,
+      headers: {},
+      body: { read: () => Promise.reject(reset), cancel: () => {} },
+      peer: undefined,
+      remote: { host: 'client', port: 1 },
+      signal: new AbortController().signal,
+    })
+    t.equal(response.status, 408)
+  }
 })
 
 void t.test('health is false with an alarm that is not excluded, and without a leader', async (t) => {
