@@ -13,9 +13,13 @@ import { createListers } from './listers.ts'
 import { type CoreOptions, SchedulerCore } from './scheduler-core.ts'
 
 const takeOverRetryMs = 200
+const fencePeriodMs = 2_000
 
 export interface ClusterView {
-  /** Must precede `withCore` in each term as leader. @throws the signal's reason */
+  /**
+   * Must precede `withCore` in each term as leader. Fences abandoned allocations until `signal` aborts.
+   * @throws the signal's reason
+   */
   takeOver(signal: AbortSignal): Promise<void>
   /**
    * Waits for the informers and runs `work` with a new core, which is closed afterwards.
@@ -45,11 +49,20 @@ export function watchCluster(
     devices: view?.informers,
   }
   informers.start()
+  const keepFencing = async (writer: ClaimWriter, signal: AbortSignal): Promise<void> => {
+    try {
+      for (; ; await writer.fenceAbandoned(signal)) await sleep(platform.clock, fencePeriodMs, signal)
+    } catch (error) {
+      if (!signal.aborted) throw error
+    }
+  }
   return {
     async takeOver(signal) {
+      if (devices === undefined) return
       for (; ; await sleep(platform.clock, takeOverRetryMs, signal)) {
         try {
-          return await devices?.writer.takeOver(signal)
+          await devices.writer.takeOver(signal)
+          return tasks.run('fence allocations', () => keepFencing(devices.writer, signal))
         } catch (error) {
           signal.throwIfAborted()
           platform.log.warn('could not take over the allocation of devices', { error: messageOf(error) })

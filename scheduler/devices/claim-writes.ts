@@ -56,11 +56,20 @@ export class ClaimWriter {
       },
     )
     for (const claim of items) {
-      const isPending =
-        !claim.status?.allocation && claim.metadata.finalizers?.includes(claimFinalizer) === true
-      sometimes('scheduler: a new leader fences an allocation', isPending)
-      this.#view.assume(isPending ? await this.#withoutFinalizer(claim, signal) : claim)
+      sometimes('scheduler: a new leader fences an allocation', isPending(claim))
+      this.#view.assume(isPending(claim) ? await this.#withoutFinalizer(claim, signal) : claim)
     }
+  }
+
+  /**
+   * Fences the allocations that stopped half-way, and that no pod is being bound with. Until then the view
+   * counts their devices as taken. The result is not assumed, since a pod may hold the claim by then.
+   */
+  async fenceAbandoned(signal: AbortSignal): Promise<void> {
+    const abandoned = this.#view.informers.claims
+      .list()
+      .filter((claim) => isPending(claim) && !this.#view.isHeld(claim))
+    await Promise.allSettled(abandoned.map((claim) => this.#withoutFinalizer(claim, signal)))
   }
 
   async #reserveOnce(planned: ResourceClaim, pod: PodInfo, signal: AbortSignal): Promise<void> {
@@ -103,4 +112,9 @@ export class ClaimWriter {
   #resource({ metadata }: ResourceClaim) {
     return this.#client.resource(resourceClaims, metadata.namespace)
   }
+}
+
+/** Whether the claim is between the two writes of an allocation or deallocation. */
+function isPending({ metadata, status }: ResourceClaim): boolean {
+  return !status?.allocation && metadata.finalizers?.includes(claimFinalizer) === true
 }
