@@ -65,7 +65,16 @@ export class CoreCluster implements Administration {
   }
 
   get leader(): CoreMember | undefined {
-    const first = this.members.get(rankMembers([...this.members.keys()], this.members)[0] ?? '')
+    // A member that has missed its own removal can be a candidate in a term that the others never reach.
+    const relevant = [...this.members].filter(
+      ([id, { status }]) => this.names.some((name) => name === id) || status?.role === 'leader',
+    )
+    const first = this.members.get(
+      rankMembers(
+        relevant.map(([id]) => id),
+        this.members,
+      )[0] ?? '',
+    )
     return first?.status?.role === 'leader' ? first : undefined
   }
 
