@@ -129,6 +129,7 @@ export class SchedulerCore {
       features: this.#features,
       snapshot: () => this.#snapshot,
       podNow: (pod) => this.#podNow(pod),
+      isOnNode: ({ uid }) => this.cache.nodeOf(uid) !== undefined,
       nominator: this.queue.nominator,
       extenders: this.#extenders,
       listers,

@@ -38,6 +38,8 @@ export interface Handle {
   snapshot(): Snapshot
   /** The latest cached version of the pod, if its uid is unchanged. */
   podNow(pod: PodInfo): Pod | undefined
+  /** Whether the pod is bound or assumed. An `assignedPod` event announces the end of that. */
+  isOnNode(pod: PodInfo): boolean
   readonly filters: FilterRunner
   readonly nominator: Nominator
   readonly listers: Listers

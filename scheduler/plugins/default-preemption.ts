@@ -32,7 +32,10 @@ export function defaultPreemption(handle: Handle): Plugin {
   const preemptions = new Map<string, Preemption>()
   const isTerminating = (victim: PodInfo) => handle.podNow(victim)?.metadata.deletionTimestamp !== undefined
   const isInFlight = ({ isEvicting, victims }: Preemption) =>
-    isEvicting || victims.some((victim) => handle.podNow(victim) !== undefined && !isTerminating(victim))
+    isEvicting ||
+    victims.some(
+      (victim) => handle.isOnNode(victim) && handle.podNow(victim) !== undefined && !isTerminating(victim),
+    )
   const start = (pod: PodInfo, candidate: Candidate) => {
     for (const [uid, { pod: other }] of preemptions) if (!handle.podNow(other)) preemptions.delete(uid)
     const preemption: Preemption = { pod, victims: candidate.victims, isEvicting: true }

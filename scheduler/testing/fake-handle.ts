@@ -20,6 +20,7 @@ export function fakeHandle(parts: Partial<Handle> = {}): Handle {
     extenders: new Extenders([], silentLog),
     snapshot: () => emptySnapshot,
     podNow: (pod) => pod.pod,
+    isOnNode: () => true,
     filters: { filter: () => undefined, filterWithNominated: () => undefined, adjust: () => {} },
     nominator: new Nominator(),
     listers: {
