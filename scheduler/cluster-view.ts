@@ -2,6 +2,7 @@
 import { nodes } from '../api/core/node.ts'
 import { pods } from '../api/core/pod.ts'
 import { defaultFeatures } from '../api/features.ts'
+import { isConflict } from '../api/meta/status.ts'
 import { type ApiClient, createInformers } from '../client/index.ts'
 import { messageOf } from '../platform/assert.ts'
 import { sleep } from '../platform/clock.ts'
@@ -50,10 +51,14 @@ export function watchCluster(
   }
   informers.start()
   const keepFencing = async (writer: ClaimWriter, signal: AbortSignal): Promise<void> => {
-    try {
-      for (; ; await writer.fenceAbandoned(signal)) await sleep(platform.clock, fencePeriodMs, signal)
-    } catch (error) {
-      if (!signal.aborted) throw error
+    while (!signal.aborted) {
+      try {
+        await sleep(platform.clock, fencePeriodMs, signal)
+        await writer.fenceAbandoned(signal)
+      } catch (error) {
+        if (!signal.aborted && !isConflict(error))
+          platform.log.warn('could not fence an abandoned allocation', { error: messageOf(error) })
+      }
     }
   }
   return {

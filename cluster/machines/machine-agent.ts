@@ -170,9 +170,13 @@ export class MachineAgent implements RemoteMachines {
     const { cluster } = this.#managed
     const peers = controlPlaneOf(cluster).filter(({ number }) => this.reachable().includes(number))
     const body = { registry: cluster.registry }
-    await Promise.allSettled(
-      peers.map(({ address }) => this.#client.call(address, '/registry', body, { timeoutMs })),
-    )
+    const send = ({ address }: MachineRecord) =>
+      this.#client.call(address, '/registry', body, { timeoutMs }).catch((error: unknown) => {
+        this.#managed.note(
+          `machine ${address} learns of the change with its next heartbeat: ${describeError(error)}`,
+        )
+      })
+    await Promise.all(peers.map(send))
   }
 
   async changeRegistry(change: (registry: Registry) => Registry, timeoutMs?: number): Promise<void> {

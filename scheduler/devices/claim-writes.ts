@@ -62,14 +62,14 @@ export class ClaimWriter {
   }
 
   /**
-   * Fences the allocations that stopped half-way, and that no pod is being bound with. Until then the view
-   * counts their devices as taken. The result is not assumed, since a pod may hold the claim by then.
+   * Fences the allocations that stopped half-way, and that no pod is being bound with, so that the view
+   * frees their devices. The result is not assumed, since a pod may take the claim during the write.
    */
   async fenceAbandoned(signal: AbortSignal): Promise<void> {
     const abandoned = this.#view.informers.claims
       .list()
       .filter((claim) => isPending(claim) && !this.#view.isHeld(claim))
-    await Promise.allSettled(abandoned.map((claim) => this.#withoutFinalizer(claim, signal)))
+    await Promise.all(abandoned.map((claim) => this.#withoutFinalizer(claim, signal)))
   }
 
   async #reserveOnce(planned: ResourceClaim, pod: PodInfo, signal: AbortSignal): Promise<void> {
