@@ -138,7 +138,7 @@ class OperationsPlayer implements Player<Kind> {
         return this.#upgrade(site.controlPlane())
       case 'upgrade':
       case 'kill upgrade':
-        return this.#upgrade(random.int(2) === 0 ? site.controlPlane() : [pick(random, site.hosts)])
+        return this.#upgrade(random.int(2) === 0 ? site.controlPlane() : [pick(random, site.enrolled())])
       case 'renew certificates': {
         const jumpMs = pick(random, [300, 400]) * dayMs
         for (const { machine } of site.hosts) machine.clock.wallOffsetMs += jumpMs

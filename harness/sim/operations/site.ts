@@ -81,6 +81,11 @@ export class SimSite implements Site {
     return readClusterFile(this.storageOf(host).files, dir)
   }
 
+  /** A machine that lost power early in its `join` has no cluster. */
+  enrolled(): readonly Host[] {
+    return this.hosts.filter((host) => this.#isEnrolled(host))
+  }
+
   controlPlane(): readonly Host[] {
     return this.hosts.filter((host) => this.definitionOf(host)?.token !== undefined)
   }
@@ -187,9 +192,7 @@ export class SimSite implements Site {
   }
 
   #isIdle(): boolean {
-    return this.hosts.every(
-      (host) => !this.#isEnrolled(host) || new Journal(this.storageOf(host), dir).entries().length === 0,
-    )
+    return this.enrolled().every((host) => new Journal(this.storageOf(host), dir).entries().length === 0)
   }
 
   #provideBackup(host: Host): void {
