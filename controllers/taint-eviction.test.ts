@@ -41,16 +41,24 @@ t.test('the shortest toleration applies, and any untolerated taint evicts immedi
 t.test('a pod that arrives after the taint gets its full tolerationSeconds', (t) => {
   const late = { ...tolerating(300), status: { startTime: '2026-01-01T00:01:30Z' } }
   t.equal(evictionMs(late, [taint], nowMs), epochMs + 90_000 + 300_000)
+  const conditions = [{ type: 'PodScheduled', status: 'True', lastTransitionTime: '2026-01-01T00:01:20Z' }]
+  const justBound = { ...tolerating(300), status: { conditions } }
+  t.equal(evictionMs(justBound, [taint], nowMs), epochMs + 80_000 + 300_000)
   t.end()
 })
 
-t.test('a toleration also expires under a taint without timeAdded', async (t) => {
-  const world = await ClusterWorld.start(1n, { controllers: ['taint-eviction-controller'] })
-  const tolerations = [{ key: 'k', operator: 'Exists', tolerationSeconds: 10 }]
-  world.cluster.set(pods, podOf({ name: 'p', nodeName: 'n3', spec: { tolerations } }))
-  world.cluster.set(nodes, { ...nodeOf('n3'), spec: { taints: [{ key: 'k', effect: 'NoExecute' }] } })
-  await world.base.world.run(8000)
-  t.equal(world.activePods().length, 1)
-  await world.base.world.run(5000)
-  t.equal(world.activePods().length, 0)
-})
+for (const timeAdded of [undefined, '2026-01-01T00:00:00Z'])
+  t.test(`a toleration counts from when the taint appears, with timeAdded ${timeAdded}`, async (t) => {
+    const world = await ClusterWorld.start(1n, { controllers: ['taint-eviction-controller'] })
+    const tolerations = [{ key: 'k', operator: 'Exists', tolerationSeconds: 10 }]
+    world.cluster.set(pods, podOf({ name: 'p', nodeName: 'n3', spec: { tolerations } }))
+    await world.base.world.run(20_000)
+    world.cluster.set(nodes, {
+      ...nodeOf('n3'),
+      spec: { taints: [{ key: 'k', effect: 'NoExecute', timeAdded }] },
+    })
+    await world.base.world.run(8000)
+    t.equal(world.activePods().length, 1)
+    await world.base.world.run(5000)
+    t.equal(world.activePods().length, 0)
+  })

@@ -1,9 +1,8 @@
 /**
  * Evicts pods that do not tolerate their node's NoExecute taints, or whose toleration has expired.
  *
- * `tolerationSeconds` counts from when the taint was added or the pod arrived, whichever is later, so a
- * leader change does not affect it. A taint without `timeAdded`, as from `kubectl taint`, counts from when
- * this leader first saw it.
+ * `tolerationSeconds` counts from when this leader first saw the taint, or from when the pod arrived if that
+ * is later. A node taint's own `timeAdded` would shorten it: it is set before the write, which can be slow.
  *
  * Source: Kubernetes pkg/controller/tainteviction.
  */
@@ -11,7 +10,7 @@ import { nodes } from '../api/core/node.ts'
 import { isPodTerminating } from '../api/core/pod-conditions.ts'
 import { pods as podResource } from '../api/core/pod.ts'
 import { isSameTaint, toleratesTaint } from '../api/core/taints.ts'
-import { setCondition } from '../api/meta/conditions.ts'
+import { findCondition, setCondition } from '../api/meta/conditions.ts'
 import { deepEqual } from '../api/meta/json.ts'
 import { parseTime } from '../api/meta/time.ts'
 import type { Node, Pod } from '../api/persisted.ts'
@@ -29,7 +28,8 @@ export function evictionMs(
   nowMs: number,
   all = pod.spec?.tolerations ?? [],
 ): number | undefined {
-  const startedMs = parseTime(pod.status?.startTime) ?? parseTime(pod.metadata.creationTimestamp) ?? nowMs
+  const boundAt = findCondition(pod.status?.conditions, 'PodScheduled')?.lastTransitionTime
+  const startedMs = parseTime(pod.status?.startTime ?? boundAt ?? pod.metadata.creationTimestamp) ?? nowMs
   let earliest: number | undefined
   for (const taint of taints) {
     if (taint.effect !== 'NoExecute') continue
@@ -46,7 +46,7 @@ export function evictionMs(
   return earliest
 }
 
-/** The NoExecute taints of the nodes that have some, each with a `timeAdded`. */
+/** The NoExecute taints of the nodes that have some, each with the time of its first sight. */
 type TaintsByNode = Map<string, readonly Taint[]>
 
 export const taintEvictionController: Controller = {
@@ -84,7 +84,7 @@ function datedTaints(node: Node, known: readonly Taint[], now: string): readonly
     .filter(({ effect }) => effect === 'NoExecute')
     .map((taint) => ({
       ...taint,
-      timeAdded: taint.timeAdded ?? known.find((other) => isSameTaint(other, taint))?.timeAdded ?? now,
+      timeAdded: known.find((other) => isSameTaint(other, taint))?.timeAdded ?? now,
     }))
 }
 
