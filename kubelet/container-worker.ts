@@ -158,7 +158,8 @@ export class ContainerWorker implements ContainerWork {
 
   /** The pod is terminating: cancels the postStart hook and shortens any running grace period. */
   terminateBy(deadlineMs: number): void {
-    this.#replaced = undefined
+    // A start in flight may still succeed, so the exit that it follows is not final yet.
+    if (this.#operation !== 'starting') this.#replaced = undefined
     this.#hook?.abort()
     this.#grace?.shorten(deadlineMs)
   }

@@ -212,3 +212,20 @@ t.test('a container that runs again against its restartPolicy keeps its final st
   t.match(next.status, { podIP: '10.0.0.9', initContainerStatuses: [done] })
   t.same(pods.validateStatusUpdate?.(next, pod, defaultFeatures), [])
 })
+
+t.test('a pod stays unready when a container runs again that is shown as terminated', async (t) => {
+  const readiness = (status: string) => ['Ready', 'ContainersReady'].map((type) => ({ type, status }))
+  const container = { name: 'web', image: 'web', imageID: '', restartCount: 0 }
+  const status = {
+    conditions: readiness('False'),
+    containerStatuses: [{ ...container, ready: false, state: { terminated: { exitCode: 1 } } }],
+  }
+  const next = withStatus(
+    { ...podOf({ restartPolicy: 'Never' }), status },
+    {
+      conditions: readiness('True'),
+      containerStatuses: [{ ...container, ready: true, state: { running: {} } }],
+    },
+  )
+  t.same(next.status, status)
+})

@@ -8,6 +8,7 @@
 import { containerStatusLists, finalStatusUndoneBy } from '../api/core/container-status-validation.ts'
 import { pods } from '../api/core/pod.ts'
 import { isPodReady, isPodTerminal } from '../api/core/pod-conditions.ts'
+import { findCondition } from '../api/meta/conditions.ts'
 import { deepEqual } from '../api/meta/json.ts'
 import { ApiError, isConflict, isNotFound } from '../api/meta/status.ts'
 import type { PodCondition, PodStatus } from '../api/types.ts'
@@ -235,14 +236,15 @@ export function withStatus(pod: Pod, status: PodStatus): Pod {
   const { phase, podIP, podIPs, reason, message } = pod.status ?? {}
   const addresses = isFinished && podIP !== undefined ? { podIP, podIPs } : {}
   const final = isPodTerminal(pod) ? { phase, ...addresses, ...(reason && { reason, message }) } : {}
-  const conditions = [...(status.conditions ?? []), ...others]
+  const shown = withFinalStatuses(pod, status)
+  const conditions = [...(shown.conditions ?? []), ...others]
   const { resourceClaimStatuses } = pod.status ?? {}
   const startTime = pod.status?.startTime ?? status.startTime
   return {
     ...pod,
     status: {
       ...addresses,
-      ...withFinalStatuses(pod, status),
+      ...shown,
       ...final,
       ...(startTime && { startTime }),
       ...(resourceClaimStatuses && { resourceClaimStatuses }),
@@ -261,5 +263,12 @@ function withFinalStatuses(pod: Pod, status: PodStatus): PodStatus {
     if (!status[list]?.some((one) => finalStatusUndoneBy(one, list, pod))) continue
     result = { ...result, [list]: status[list].map((one) => finalStatusUndoneBy(one, list, pod) ?? one) }
   }
-  return result
+  if (result.containerStatuses === status.containerStatuses) return result
+  // A pod is not ready while one of its containers is shown as terminated.
+  const conditions = status.conditions?.map((condition) =>
+    condition.status === 'True' && (condition.type === 'Ready' || condition.type === 'ContainersReady')
+      ? (findCondition(pod.status?.conditions, condition.type) ?? condition)
+      : condition,
+  )
+  return { ...result, conditions }
 }
