@@ -116,15 +116,26 @@ export const deploymentInvariant: Invariant = {
       replicaSets,
       ({ before, after }, view) => after && scalingProblem(view, after, before ? replicasOf(before) : 0),
     ),
-    onDelete(replicaSets, (set, view) =>
-      unless(
+    onDelete(replicaSets, (set, view) => {
+      // Of several adopted sets with the wanted template, only the oldest is current (kubernetes#40415).
+      const hasOlderTwin = ownedBy(
+        view.all(replicaSets, set.metadata.namespace),
+        controllerOf(set)?.uid ?? '',
+      ).some(
+        (each) =>
+          each.metadata.uid !== set.metadata.uid &&
+          wantedImage(each) === wantedImage(set) &&
+          (each.metadata.creationTimestamp ?? '') <= (set.metadata.creationTimestamp ?? ''),
+      )
+      return unless(
         view
           .versionsOf(replicaSets, set)
           .some((each) => replicasOf(each) + (each.status?.replicas ?? 0) === 0) &&
-          view.owners(deployments, set).some((each) => wantedImage(each) !== wantedImage(set)),
+          (hasOlderTwin ||
+            view.owners(deployments, set).some((each) => wantedImage(each) !== wantedImage(set))),
         'was deleted while in use',
-      ),
-    ),
+      )
+    }),
   ],
   findWork: (objects) =>
     firstProblem(objects.list(deployments).filter(isLive), (deployment) => {
