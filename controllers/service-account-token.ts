@@ -8,7 +8,12 @@ import { serviceAccounts } from '../api/core/service-account.ts'
 import type { Secret, ServiceAccount } from '../api/persisted.ts'
 import { keyOf, splitKey } from '../client/index.ts'
 import { accountTokenMethodOf, keyIdOf, signJwt } from '../platform/jwt.ts'
-import type { Controller, ControllerContext } from './framework/controller.ts'
+import {
+  afterCacheMiss,
+  type Controller,
+  type ControllerContext,
+  type ReconcileResult,
+} from './framework/controller.ts'
 import { ignoreNotFound } from './framework/errors.ts'
 
 export const tokenSecretType = 'kubernetes.io/service-account-token'
@@ -86,7 +91,7 @@ async function reconcile(
   privateKey: string,
   key: string,
   signal: AbortSignal,
-): Promise<void> {
+): Promise<ReconcileResult | void> {
   const { namespace, name } = splitKey(key)
   const secret = context.informer(secrets).get(namespace, name)
   if (!secret) return
@@ -109,4 +114,5 @@ async function reconcile(
   if (action.type === 'delete') {
     await ignoreNotFound(resource.delete(name, { preconditions: { uid, resourceVersion }, signal }))
   }
+  if (account && !cached) return afterCacheMiss
 }

@@ -15,12 +15,15 @@ import { resourceClaims } from '../../api/resource/resource-claim.ts'
 import type { PodResourceClaim } from '../../api/types.ts'
 import { keyOf, objectKey, splitKey } from '../../client/index.ts'
 import { messageOf } from '../../platform/assert.ts'
-import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
+import {
+  afterCacheMiss,
+  type Controller,
+  type ControllerContext,
+  type ReconcileResult,
+} from '../framework/controller.ts'
 import { createOnce, ignoreNotFound } from '../framework/errors.ts'
 
 const optional = { isOptional: true }
-/** A pod that is created and deleted while the watch is broken causes no event. */
-const uncachedPodRetryMs = 5000
 const nameStemMax = 56
 
 export const resourceClaimController: Controller = {
@@ -174,7 +177,7 @@ async function reconcileClaim(
       pod = await ignoreNotFound(
         context.client.resource(podResource, namespace).get(consumer.name, { signal }),
       )
-      result = { requeueAfterMs: uncachedPodRetryMs }
+      result = afterCacheMiss
     }
     if (!isPod || (pod?.metadata.uid === consumer.uid && !isDone(pod))) reservedFor.push(consumer)
   }

@@ -11,7 +11,12 @@ import { deepEqual } from '../../api/meta/json.ts'
 import { serviceNameLabel } from '../../api/meta/labels.ts'
 import type { Endpoints, EndpointSlice, Pod, Service } from '../../api/persisted.ts'
 import { keyOf, objectKey, splitKey, type WorkQueue } from '../../client/index.ts'
-import type { Controller, ControllerContext } from '../framework/controller.ts'
+import {
+  afterCacheMiss,
+  type Controller,
+  type ControllerContext,
+  type ReconcileResult,
+} from '../framework/controller.ts'
 import { createOnce, ignoreNotFound } from '../framework/errors.ts'
 import { applySlicePlan } from './apply-slices.ts'
 import { isProvisionedHere, planEndpoints } from './endpoints-plan.ts'
@@ -141,7 +146,7 @@ async function reconcileEndpoints(
   context: ControllerContext,
   key: string,
   signal: AbortSignal,
-): Promise<void> {
+): Promise<ReconcileResult | void> {
   const { namespace, name } = splitKey(key)
   const resource = context.client.resource(endpoints, namespace)
   const existing = context.informer(endpoints).get(namespace, name)
@@ -150,7 +155,8 @@ async function reconcileEndpoints(
     // Endpoints have no owner reference, so this controller deletes them with their Service.
     const isServiceGone = !context.informer(services).get(namespace, name)
     if (!existing || !isServiceGone) return
-    if (await ignoreNotFound(context.client.resource(services, namespace).get(name, { signal }))) return
+    if (await ignoreNotFound(context.client.resource(services, namespace).get(name, { signal })))
+      return afterCacheMiss
     const preconditions = { uid: existing.metadata.uid }
     await ignoreNotFound(resource.delete(name, { preconditions, signal }))
     return

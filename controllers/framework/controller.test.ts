@@ -2,8 +2,10 @@ import t from 'tap'
 import { deployments } from '../../api/apps/deployment.ts'
 import { replicaSets } from '../../api/apps/replica-set.ts'
 import { statefulSets } from '../../api/apps/stateful-set.ts'
+import { jobs } from '../../api/batch/job.ts'
 import { configMaps } from '../../api/core/config-map.ts'
 import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.ts'
+import { persistentVolumes } from '../../api/core/persistent-volume.ts'
 import { pods } from '../../api/core/pod.ts'
 import { serviceAccounts } from '../../api/core/service-account.ts'
 import type { Kind } from '../../api/kind.ts'
@@ -50,6 +52,65 @@ for (const [controller, kind, setUp] of cases) {
       cluster.intercept = () => undefined
       await world.until(() => created().length > 0, `a new ${kind.kind}`)
       t.equal(created().length, 1)
+    },
+  )
+}
+
+const metadata = { name: 'unseen', namespace: 'default', uid: 'u1', resourceVersion: '1' }
+const ownerReferences = [{ apiVersion: 'batch/v1', kind: 'Job', name: 'unseen', uid: 'u1', controller: true }]
+const setOwnedPod = ({ cluster }: ClusterWorld, finalizers: string[]) => {
+  const pod = podOf({ name: 'p' })
+  cluster.set(pods, { ...pod, metadata: { ...pod.metadata, ownerReferences, finalizers } })
+}
+
+const waiting: readonly [
+  controller: string,
+  unseen: Kind,
+  setUp: (world: ClusterWorld) => unknown,
+  isDone: (world: ClusterWorld) => boolean,
+][] = [
+  [
+    'garbage-collector-controller',
+    anyKind(jobs),
+    (world) => setOwnedPod(world, []),
+    (world) => world.activePods().length === 0,
+  ],
+  [
+    'job-controller',
+    anyKind(jobs),
+    (world) => setOwnedPod(world, ['batch.kubernetes.io/job-tracking']),
+    (world) => !world.activePods()[0]?.metadata.finalizers?.length,
+  ],
+  [
+    'persistentvolume-binder-controller',
+    anyKind(persistentVolumeClaims),
+    ({ cluster }) =>
+      cluster.set(persistentVolumes, {
+        apiVersion: 'v1',
+        kind: 'PersistentVolume',
+        metadata: { name: 'v' },
+        spec: { claimRef: metadata, persistentVolumeReclaimPolicy: 'Retain' },
+      }),
+    ({ cluster }) => cluster.all(persistentVolumes)[0]?.status?.phase === 'Released',
+  ],
+]
+
+for (const [controller, kind, setUp, isDone] of waiting) {
+  t.test(
+    `${controller} notices the deletion of a ${kind.kind} that only a live read has shown`,
+    async (t) => {
+      const world = await ClusterWorld.start(1n, { controllers: [controller], managers: 0 })
+      setUp(world)
+      world.cluster.serve = (path) =>
+        path.endsWith(`/${kind.resource}/unseen`)
+          ? { apiVersion: 'v1', kind: kind.kind, metadata }
+          : undefined
+      await world.startManager('c1')
+      await world.base.world.run(10_000)
+      t.notOk(isDone(world))
+      world.cluster.serve = () => undefined
+      await world.base.world.run(10_000)
+      t.ok(isDone(world))
     },
   )
 }

@@ -66,6 +66,9 @@ export interface ReconcileResult {
  */
 export const afterCreate: ReconcileResult = { requeueAfterMs: 30_000 }
 
+/** The result after a live read has found an object that the cache lacks: its deletion may go unseen too. */
+export const afterCacheMiss: ReconcileResult = { requeueAfterMs: 5000 }
+
 export interface Reconciler {
   /**
    * Never runs concurrently for one key. It is level-triggered: it must read the current state from the

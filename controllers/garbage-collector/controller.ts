@@ -15,7 +15,12 @@ import type { OwnerReference } from '../../api/types.ts'
 import type { ApiObject, WorkQueue } from '../../client/index.ts'
 import { unreachable } from '../../platform/assert.ts'
 import { sometimes } from '../../platform/coverage.ts'
-import type { Controller, ControllerContext } from '../framework/controller.ts'
+import {
+  afterCacheMiss,
+  type Controller,
+  type ControllerContext,
+  type ReconcileResult,
+} from '../framework/controller.ts'
 import { AbsentOwners } from './absent-owners.ts'
 import {
   blockingDependents,
@@ -140,7 +145,11 @@ async function readLive(
   }
 }
 
-async function collect(collector: Collector, uid: string, signal: AbortSignal): Promise<void> {
+async function collect(
+  collector: Collector,
+  uid: string,
+  signal: AbortSignal,
+): Promise<ReconcileResult | void> {
   const { graph } = collector
   const node = graph.get(uid)
   if (!node || (node.isDeleting && !node.isWaiting)) return
@@ -152,7 +161,7 @@ async function collect(collector: Collector, uid: string, signal: AbortSignal): 
     removeNode(collector, uid)
     return
   }
-  if (node.isVirtual) return
+  if (node.isVirtual) return afterCacheMiss
   if (node.isWaiting) {
     await finishForeground(collector, { node, kind, live, signal })
     return

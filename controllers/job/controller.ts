@@ -12,7 +12,12 @@ import type { Job, Pod } from '../../api/persisted.ts'
 import { keyOf, splitKey, type WorkQueue } from '../../client/index.ts'
 import { sometimes } from '../../platform/coverage.ts'
 import { addOwnerIndexes, adoptAndRelease, candidatesFor } from '../framework/adoption.ts'
-import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
+import {
+  afterCacheMiss,
+  type Controller,
+  type ControllerContext,
+  type ReconcileResult,
+} from '../framework/controller.ts'
 import { throwIfFailed } from '../framework/errors.ts'
 import { Expectations } from '../framework/expectations.ts'
 import { handleOwned, ownerKeyIn } from '../framework/owned.ts'
@@ -106,7 +111,11 @@ function watchOrphans(
   context.informer(podResource).onChange({ add: syncContext, update: (_, pod) => syncContext(pod) })
 }
 
-async function releaseOrphan(state: JobState, key: string, signal: AbortSignal): Promise<void> {
+async function releaseOrphan(
+  state: JobState,
+  key: string,
+  signal: AbortSignal,
+): Promise<ReconcileResult | void> {
   const { context } = state
   const { namespace, name } = splitKey(key)
   const pod = context.informer(podResource).get(namespace, name)
@@ -121,7 +130,8 @@ async function releaseOrphan(state: JobState, key: string, signal: AbortSignal):
         throw error
       })
     sometimes('job: a pod has outlived its Job', job?.metadata.uid !== controller.uid)
-    if (job?.metadata.uid === controller.uid) return
+    const isCached = context.informer(jobs).get(namespace, controller.name)?.metadata.uid === controller.uid
+    if (job?.metadata.uid === controller.uid) return isCached ? undefined : afterCacheMiss
   }
   await release(state, pod, signal)
 }

@@ -16,7 +16,12 @@ import { defaultStorageClassOf, storageClasses } from '../../api/storage/storage
 import type { PersistentVolume, PersistentVolumeClaim } from '../../api/persisted.ts'
 import { keyOf, objectKey, splitKey, type WorkQueue } from '../../client/index.ts'
 import { messageOf, unreachable } from '../../platform/assert.ts'
-import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
+import {
+  afterCacheMiss,
+  type Controller,
+  type ControllerContext,
+  type ReconcileResult,
+} from '../framework/controller.ts'
 import { addClaimIndex, podsUsing } from './claim-pods.ts'
 import { publishCapacities } from './capacity.ts'
 import { bind, setClaimStatus, setVolumePhase, statusWithoutVolume } from './binding.ts'
@@ -182,16 +187,19 @@ async function reconcileVolume(
   if (volume === undefined) return undefined
   const claim = await claimOf(context, volume, signal)
   const plan = planVolume({ volume, claim })
+  const cached =
+    claim && context.informer(persistentVolumeClaims).get(claim.metadata.namespace, claim.metadata.name)
+  const result = cached?.metadata.uid === claim?.metadata.uid ? undefined : afterCacheMiss
   switch (plan.type) {
     case 'phase':
       await setVolumePhase(context, volume, { phase: plan.phase }, signal)
-      return undefined
+      return result
     case 'sync-claim':
       queues.claims.add(reservedKey(volume))
-      return undefined
+      return result
     case 'mismatch':
       if (claim) reportMismatch(context, volume, claim)
-      return undefined
+      return result
     case 'unbind': {
       const volumes = context.client.resource(persistentVolumes)
       const free = await volumes.update(unboundVolume(volume), { signal })

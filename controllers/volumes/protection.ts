@@ -18,11 +18,14 @@ import {
 import type { ObjectMeta, Volume } from '../../api/types.ts'
 import { keyOf, listAll, splitKey } from '../../client/index.ts'
 import { sometimes } from '../../platform/coverage.ts'
-import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
+import {
+  afterCacheMiss,
+  type Controller,
+  type ControllerContext,
+  type ReconcileResult,
+} from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
 import { addClaimIndex, claimKeysOf, podsUsing } from './claim-pods.ts'
-
-const uncachedPodRetryMs = 5000
 
 /** The desired finalizers, or undefined if they are unchanged. Pure. */
 export function planProtection(
@@ -90,7 +93,7 @@ async function reconcileClaim(
   const finalizers = planProtection(claim.metadata, claimProtection, live?.items.some(isUser) ?? false)
   sometimes('volumes: a claim in use is being deleted', isLeaving)
   // If the pod is gone before a broken watch resumes, no event reports its deletion.
-  if (finalizers === undefined) return { requeueAfterMs: uncachedPodRetryMs }
+  if (finalizers === undefined) return afterCacheMiss
   const next = { ...claim, metadata: { ...claim.metadata, finalizers } }
   await ignoreNotFound(context.client.resource(persistentVolumeClaims, namespace).update(next, { signal }))
   return undefined
