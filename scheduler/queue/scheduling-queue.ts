@@ -131,7 +131,11 @@ export class SchedulingQueue {
   update(previous: PodInfo, next: PodInfo): void {
     const changes = ownPodChanges(previous.pod, next.pod)
     const nominated = next.pod.status?.nominatedNodeName ?? ''
-    if (nominated !== (previous.pod.status?.nominatedNodeName ?? '')) this.nominator.nominate(next, nominated)
+    if (nominated !== (previous.pod.status?.nominatedNodeName ?? '')) {
+      // A later attempt decided otherwise before it could see this write, so it did not correct it.
+      if (nominated !== (this.nominator.nodeOf(next.uid) ?? '')) this.retry(next.uid)
+      this.nominator.nominate(next, nominated)
+    }
     if (this.#inFlight.has(next.uid)) {
       for (const change of changes) this.#inFlight.record(change, next.uid)
       return
