@@ -426,7 +426,12 @@ export class PodWorker {
     const setup = this.#volumesReady.catch(() => {})
     this.#tasks.run('refresh volumes', async (signal) => {
       await setup
-      await this.#volumes.refresh(facts, signal)
+      await this.#volumes.refresh(facts, signal).catch((error: unknown) => {
+        signal.throwIfAborted()
+        const message = `MountVolume.SetUp failed: ${messageOf(error)}`
+        this.#context.events.eventFor(referenceTo(this.#pod), 'Warning', 'FailedMount', message)
+        this.#wakeAfter(1000)
+      })
     })
   }
 
