@@ -151,10 +151,7 @@ function chargeProblem({ status: before }: ResourceQuota, { status: after }: Res
   return exceeded && `was charged beyond its limit, to ${exceeded.toReversed().join(' ')}`
 }
 
-/** The apiserver's own writes have no request of their kind as a cause. */
-function isCharge({ before, after, causes }: ObjectChange<PodDisruptionBudget>): boolean {
-  return (
-    causes.length === 0 &&
-    (after?.status?.disruptionsAllowed ?? 0) === (before?.status?.disruptionsAllowed ?? 0) - 1
-  )
+/** A second charge for one name within a second changes only the count, so it can match an open request. */
+function isCharge({ before, after }: ObjectChange<PodDisruptionBudget>): boolean {
+  return (after?.status?.disruptionsAllowed ?? 0) === (before?.status?.disruptionsAllowed ?? 0) - 1
 }
