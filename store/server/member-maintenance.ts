@@ -86,12 +86,14 @@ export class MemberMaintenance {
   }
 
   #swapIfReady(): void {
-    const { replica, operations } = this.#options
+    const { replica, operations, self } = this.#options
     const { replacement } = replica.machine.state.members
     if (!replacement || this.#isBusy) return
     const { add, remove } = replacement
     const record = replica.machine.state.members.get(add)
-    if (record?.name === '' || promotionBlocker(operations.progressOf(add)) !== undefined) return
+    // A replacement that was promoted by hand can be the leader, which does not track its own progress.
+    const isBehind = add !== self.id && promotionBlocker(operations.progressOf(add)) !== undefined
+    if (record?.name === '' || isBehind) return
     const changes = [
       { type: 'add-voter' as const, id: toMemberId(add) },
       { type: 'remove' as const, id: toMemberId(remove) },
