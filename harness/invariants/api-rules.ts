@@ -54,14 +54,13 @@ export const apiRules: Readonly<Record<string, readonly Rule[]>> = {
       const budgets = view.lasting(podDisruptionBudgets, pod.metadata.namespace, ({ spec }) =>
         matchesLabels(labelSelectorFrom(spec?.selector), pod.metadata.labels),
       )
-      const isCharged = view.objects
-        .changesOf(podDisruptionBudgets)
-        .some(
-          (change) =>
-            change.revision > createdAt &&
-            isCharge(change) &&
-            change.after?.status?.disruptedPods?.[pod.metadata.name],
-        )
+      const isCharged = view.objects.changesOf(podDisruptionBudgets).some((change) => {
+        const chargedAt = change.after?.status?.disruptedPods?.[pod.metadata.name]
+        if (change.revision <= createdAt || !isDecrement(change) || chargedAt === undefined) return false
+        // The apiserver's own writes have no request of their kind as a cause. But a second charge for one
+        // name within a second changes only the count, so it can match an open request.
+        return change.causes.length === 0 || chargedAt >= (pod.metadata.creationTimestamp ?? '')
+      })
       return unless(
         budgets.length === 0 || isCharged,
         'was evicted while ready, without a charge to its budget',
@@ -69,7 +68,7 @@ export const apiRules: Readonly<Record<string, readonly Rule[]>> = {
     }),
     onUpdate(podDisruptionBudgets, ({ metadata, status }, _after, _view, change) => {
       const isCurrent = (status?.observedGeneration ?? 0) >= (metadata.generation ?? 0)
-      const isAllowed = isCharge(change) && isCurrent && (status?.disruptionsAllowed ?? 0) > 0
+      const isAllowed = isDecrement(change) && isCurrent && (status?.disruptionsAllowed ?? 0) > 0
       return unless(
         change.causes.length > 0 || isAllowed,
         `was charged with the status ${JSON.stringify(status)}`,
@@ -151,7 +150,6 @@ function chargeProblem({ status: before }: ResourceQuota, { status: after }: Res
   return exceeded && `was charged beyond its limit, to ${exceeded.toReversed().join(' ')}`
 }
 
-/** A second charge for one name within a second changes only the count, so it can match an open request. */
-function isCharge({ before, after }: ObjectChange<PodDisruptionBudget>): boolean {
+function isDecrement({ before, after }: ObjectChange<PodDisruptionBudget>): boolean {
   return (after?.status?.disruptionsAllowed ?? 0) === (before?.status?.disruptionsAllowed ?? 0) - 1
 }
