@@ -7,6 +7,7 @@ import { configMaps } from '../../api/core/config-map.ts'
 import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.ts'
 import { persistentVolumes } from '../../api/core/persistent-volume.ts'
 import { pods } from '../../api/core/pod.ts'
+import { secrets } from '../../api/core/secret.ts'
 import { serviceAccounts } from '../../api/core/service-account.ts'
 import type { Kind } from '../../api/kind.ts'
 import { anyKind } from '../../api/meta/kind-definition.ts'
@@ -92,6 +93,22 @@ const waiting: readonly [
         spec: { claimRef: metadata, persistentVolumeReclaimPolicy: 'Retain' },
       }),
     ({ cluster }) => cluster.all(persistentVolumes)[0]?.status?.phase === 'Released',
+  ],
+  [
+    'serviceaccount-token-controller',
+    anyKind(serviceAccounts),
+    ({ cluster }) =>
+      cluster.set(secrets, {
+        apiVersion: 'v1',
+        kind: 'Secret',
+        type: 'kubernetes.io/service-account-token',
+        metadata: {
+          name: 's',
+          namespace: 'default',
+          annotations: { 'kubernetes.io/service-account.name': 'unseen' },
+        },
+      }),
+    ({ cluster }) => cluster.all(secrets).length === 0,
   ],
 ]
 

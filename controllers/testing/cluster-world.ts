@@ -15,6 +15,7 @@ import { type ControllerManager, startControllerManager } from '../manager.ts'
 import { isNodeReady } from '../framework/node-state.ts'
 import { type TestWorld, testWorld } from '../../client/testing/world.ts'
 import type { SimProcess } from '../../platform/sim/index.ts'
+import { simTokenKey } from '../../platform/sim/index.ts'
 import { nodeOf } from './objects.ts'
 
 /** Shorter than the defaults, to speed up leader changes. */
@@ -73,6 +74,7 @@ export class ClusterWorld {
       identity,
       client,
       rootCa: 'CA',
+      serviceAccountPrivateKey: simTokenKey('service accounts').privateKey,
       leaderElection,
       controllers: this.#controllers,
     })
