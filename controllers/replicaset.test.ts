@@ -2,10 +2,11 @@ import fc from 'fast-check'
 import t from 'tap'
 import { replicaSets } from '../api/apps/replica-set.ts'
 import { pods } from '../api/core/pod.ts'
-import { forbidden, namespaceTerminating } from '../api/meta/status.ts'
+import { forbidden, namespaceTerminating, timeout } from '../api/meta/status.ts'
 import type { ReplicaSet } from '../api/persisted.ts'
 import { persistedMeta } from '../api/testing/persisted-meta.ts'
 import { runs } from '../platform/testing/runs.ts'
+import { uncertainGraceMs } from './framework/expectations.ts'
 import { planReplicaSet, replicaSetStatus } from './replicaset.ts'
 import { ClusterWorld } from './testing/cluster-world.ts'
 import { epochMs, podOf } from './testing/objects.ts'
@@ -106,6 +107,27 @@ t.test(
     isClosed = false
     await world.until(() => world.activePods().length === 20, 'all pods', 120_000)
     await world.until(() => condition() === undefined, 'the condition to go')
+  },
+)
+
+t.test(
+  'ReplicaFailure stays while the outcome of a create is unknown, unless no pod is missing',
+  async (t) => {
+    const world = await ClusterWorld.start(3n, { controllers: ['replicaset-controller'] })
+    let attempts = 0
+    world.cluster.intercept = ({ method, target }) => {
+      if (method !== 'POST' || target.kind.resource !== 'pods') return undefined
+      attempts += 1
+      const error = attempts === 1 ? forbidden(target.kind, '', 'exceeded quota') : timeout('no response')
+      return { type: 'refuse', error }
+    }
+    const current = () => world.cluster.get(replicaSets, 'default', 'web')
+    const failure = () => current()?.status?.conditions?.[0]?.message
+    world.cluster.set(replicaSets, setOf(1))
+    await world.until(() => attempts === 4, 'two grace periods')
+    t.match(failure(), /exceeded quota/)
+    world.cluster.set(replicaSets, { ...setOf(0), ...current(), spec: setOf(0).spec })
+    await world.until(() => failure() === undefined, 'the condition to go', uncertainGraceMs / 2)
   },
 )
 

@@ -179,7 +179,10 @@ async function reconcile<O extends ApiObject>(
   const mayAct = expectations.isSatisfied(key)
   const observed = await observe(syncContext, object)
   const failure = mayAct ? await act(syncContext, object, observed) : undefined
-  const status = replicaSetStatus(observed, failure, context.now())
+  const computed = replicaSetStatus(observed, failure, context.now())
+  // A reconcile that has to wait for its cache does not learn whether a failure is over.
+  const isWaiting = !mayAct && planReplicaSet(observed).type !== 'none'
+  const status = isWaiting ? { ...computed, conditions: observed.replicaSet.status?.conditions } : computed
   if (!isSameStatus(status, observed.replicaSet.status)) {
     await context.client.resource(kind.resource, namespace).updateStatus({ ...object, status }, { signal })
   }
