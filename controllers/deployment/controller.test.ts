@@ -1,8 +1,13 @@
+import assert from 'node:assert/strict'
 import t from 'tap'
 import { deployments } from '../../api/apps/deployment.ts'
 import { replicaSets } from '../../api/apps/replica-set.ts'
+import { trusted } from '../../api/meta/json.ts'
+import { controllerOf } from '../../api/meta/owner.ts'
+import type { ReplicaSet } from '../../api/persisted.ts'
 import { ClusterWorld } from '../testing/cluster-world.ts'
 import { deploymentOf } from '../testing/objects.ts'
+import { planDeployment } from './plan.ts'
 
 /** The ReplicaSets of a Deployment whose collision count is 1, at once or before a response can arrive. */
 async function setNames(isCacheStale: boolean): Promise<string[]> {
@@ -19,4 +24,55 @@ async function setNames(isCacheStale: boolean): Promise<string[]> {
 
 t.test('a ReplicaSet is not named after a collision count that only the cache still has', async (t) => {
   t.same(await setNames(true), await setNames(false))
+})
+
+t.test('an orphan that the cache has not seen yet is adopted, and is no hash collision', async (t) => {
+  const world = await ClusterWorld.start(2n, { controllers: ['deployment-controller'] })
+  world.cluster.intercept = ({ method, target, body }) => {
+    if (method === 'POST' && target.kind.resource === 'replicasets' && world.replicaSetCount() === 0) {
+      const set = trusted<ReplicaSet>(body)
+      world.cluster.set(replicaSets, { ...set, metadata: { ...set.metadata, ownerReferences: undefined } })
+    }
+    return undefined
+  }
+  world.createDeployment(deploymentOf('web'))
+  const status = () => world.cluster.get(deployments, 'default', 'web')?.status
+  await world.until(() => world.cluster.all(replicaSets).some(controllerOf), 'a ReplicaSet with an owner')
+  t.equal(world.replicaSetCount(), 1)
+  t.equal(status()?.collisionCount, undefined)
+})
+
+t.test('an adopted ReplicaSet is not scaled by a cache that lacks its sibling', async (t) => {
+  const world = await ClusterWorld.start(3n, { controllers: ['deployment-controller'] })
+  const sets = () => world.cluster.all(replicaSets)
+  const total = () => sets().reduce((sum, { spec }) => sum + (spec?.replicas ?? 0), 0)
+  world.createDeployment(deploymentOf('web', { replicas: 3 }))
+  await world.until(() => sets().length === 1, 'the first ReplicaSet')
+  const [first] = sets()
+  assert(first)
+  world.cluster.remove(deployments, 'default', 'web')
+  await world.base.world.run(1000)
+  world.cluster.change(replicaSets, 'default', first.metadata.name, (set) => ({
+    ...set,
+    metadata: { ...set.metadata, ownerReferences: undefined },
+  }))
+  const totals: number[] = []
+  world.cluster.intercept = ({ method, target }) => {
+    const web = world.cluster.get(deployments, 'default', 'web')
+    if (web && method === 'PATCH' && target.kind.resource === 'replicasets' && sets().length === 1) {
+      const [create] = planDeployment({
+        deployment: web,
+        replicaSets: [],
+        hasRunningPods: () => false,
+        nowMs: 0,
+      }).actions
+      assert(create?.type === 'create-replica-set')
+      world.cluster.set(replicaSets, create.replicaSet)
+    }
+    totals.push(total())
+    return undefined
+  }
+  world.createDeployment(deploymentOf('web', { replicas: 4, image: 'web:2' }))
+  await world.until(() => sets().length === 2 && total() === 5, 'the surge limit')
+  t.equal(Math.max(...totals), 3 + 4)
 })

@@ -8,15 +8,21 @@ import { deployments } from '../../api/apps/deployment.ts'
 import { replicaSets } from '../../api/apps/replica-set.ts'
 import { isPodTerminal } from '../../api/core/pod-conditions.ts'
 import { pods as podResource } from '../../api/core/pod.ts'
-import { isControlledBy } from '../../api/meta/owner.ts'
 import { isEverything, labelSelectorFrom } from '../../api/meta/selector.ts'
 import { isAlreadyExists, isNamespaceTerminating } from '../../api/meta/status.ts'
 import type { Deployment, Named } from '../../api/persisted.ts'
 import type { DeploymentStatus, ReplicaSet } from '../../api/types.ts'
 import { keyOf, splitKey } from '../../client/index.ts'
 import { messageOf, unreachable } from '../../platform/assert.ts'
-import { addOwnerIndexes, adoptAndRelease, candidatesFor, controllerIndex } from '../framework/adoption.ts'
 import {
+  addOwnerIndexes,
+  adoptAndRelease,
+  candidatesFor,
+  controllerIndex,
+  planAdoption,
+} from '../framework/adoption.ts'
+import {
+  afterCacheMiss,
   afterCreate,
   type Controller,
   type ControllerContext,
@@ -79,15 +85,18 @@ async function reconcile(
     context.recorder('deployment-controller').event(deployment, 'Warning', 'SelectingAll', message)
     return undefined
   }
+  const candidates = candidatesFor(context.informer(replicaSets), deployment)
   const owned = await adoptAndRelease({
     client: context.client,
     owner: deployment,
     ownerResource: deployments,
     resource: replicaSets,
     selector,
-    candidates: candidatesFor(context.informer(replicaSets), deployment),
+    candidates,
     signal,
   })
+  // A cache that shows an adoption also shows every ReplicaSet that was created before it.
+  if (owned.some((set) => !candidates.includes(set))) return afterCacheMiss
   const pods = context.informer(podResource)
   const plan = planDeployment({
     deployment,
@@ -188,8 +197,8 @@ function recordScale(
 }
 
 /**
- * Creates the new ReplicaSet. An existing one with the same owner and template is reused; any other is a hash
- * collision.
+ * Creates the new ReplicaSet. An existing one with the same template is reused if the Deployment owns it or
+ * will adopt it; any other is a hash collision.
  */
 async function createSet(
   { context, deployment, signal }: Performing,
@@ -206,7 +215,8 @@ async function createSet(
     if (!isAlreadyExists(error)) throw error
   }
   const found = await sets.get(replicaSet.metadata.name, { signal })
-  if (isControlledBy(found, deployment) && isSameTemplate(found.spec?.template, deployment.spec?.template)) {
+  const { owned, adopt } = planAdoption(deployment, labelSelectorFrom(deployment.spec?.selector), [found])
+  if ([...owned, ...adopt].some(({ spec }) => isSameTemplate(spec?.template, deployment.spec?.template))) {
     return undefined
   }
   const collisionCount = (deployment.status?.collisionCount ?? 0) + 1
