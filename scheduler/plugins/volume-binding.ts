@@ -10,11 +10,12 @@
  */
 import {
   isClaimBound,
+  isVolumeReachable,
   selectedNodeAnnotation,
   volumeBoundTo,
   withAnnotation,
 } from '../../api/core/volume-binding.ts'
-import type { PersistentVolume, PersistentVolumeClaim } from '../../api/persisted.ts'
+import type { Node, PersistentVolume, PersistentVolumeClaim } from '../../api/persisted.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { sleep, withDeadline } from '../../platform/clock.ts'
 import type { PodInfo } from '../cache/pod-info.ts'
@@ -30,9 +31,13 @@ const name = 'VolumeBinding'
 const pollMinMs = 20
 const pollMaxMs = 1000
 
+interface Placement extends NodeVolumes {
+  readonly node: Node
+}
+
 interface Findings {
   readonly claims: PodClaims
-  readonly byNode: Map<string, NodeVolumes>
+  readonly byNode: Map<string, Placement>
   /** Set by reserve: what preBind writes. */
   assumed: Assumed | undefined
 }
@@ -40,8 +45,9 @@ interface Findings {
 interface Assumed {
   readonly volumes: readonly PersistentVolume[]
   readonly claims: readonly PersistentVolumeClaim[]
-  /** Keys of all claims that must be bound before the pod is. */
-  readonly names: readonly string[]
+  /** All claims that must be bound before the pod is. */
+  readonly awaited: readonly PersistentVolumeClaim[]
+  readonly node: Node
 }
 
 /** Whether one of the pod's claims was created or updated. */
@@ -79,7 +85,7 @@ export function volumeBinding(handle: Handle): Plugin {
       if (findings === undefined) return undefined
       const volumes = volumesOnNode(view, findings.claims, node)
       if (typeof volumes === 'string') return unresolvable(name, volumes)
-      findings.byNode.set(nodeName, volumes)
+      findings.byNode.set(nodeName, { ...volumes, node })
       return undefined
     },
     reserve(state, _pod, nodeName) {
@@ -87,7 +93,7 @@ export function volumeBinding(handle: Handle): Plugin {
       const volumes = findings?.byNode.get(nodeName)
       if (findings === undefined || volumes === undefined) return undefined
       if (volumes.ties.length + volumes.provisions.length === 0) return undefined
-      findings.assumed = assume(view, volumes, nodeName)
+      findings.assumed = assume(view, volumes)
       state.waitsForOthers = true
       return undefined
     },
@@ -116,13 +122,12 @@ export function volumeBinding(handle: Handle): Plugin {
   }
 }
 
-function assume(view: StorageView, { ties, provisions }: NodeVolumes, nodeName: string): Assumed {
+function assume(view: StorageView, { ties, provisions, node }: Placement): Assumed {
   const volumes = ties.map(({ claim, volume }) => volumeBoundTo(volume, claim))
-  const claims = provisions.map((claim) => withAnnotation(claim, selectedNodeAnnotation, nodeName))
+  const claims = provisions.map((claim) => withAnnotation(claim, selectedNodeAnnotation, node.metadata.name))
   for (const volume of volumes) view.assumeVolume(volume)
   for (const claim of claims) view.assumeClaim(claim)
-  const names = [...ties.map(({ claim }) => claim), ...claims].map(({ metadata }) => metadata.name)
-  return { volumes, claims, names }
+  return { volumes, claims, awaited: [...ties.map(({ claim }) => claim), ...claims], node }
 }
 
 /** Each write carries the observed resourceVersion, so a concurrent binding causes a Conflict. */
@@ -153,10 +158,15 @@ function areBound(handle: Handle, { pod, nodeName, assumed }: Wait): boolean {
     if (isSeen && volume.spec?.claimRef?.uid !== spec?.claimRef?.uid)
       throw new Error(`ClaimRef got reset for pv "${metadata.name}"`)
   }
-  return assumed.names.every((claimName) => {
+  return assumed.awaited.every(({ metadata: { name: claimName, uid } }) => {
     const claim = claims.get(pod.namespace, claimName)
-    if (claim === undefined) throw new Error(`persistentvolumeclaim "${claimName}" not found`)
-    if (isClaimBound(claim)) return volumes.get(undefined, claim.spec?.volumeName ?? '') !== undefined
+    if (claim?.metadata.uid !== uid) throw new Error(`persistentvolumeclaim "${claimName}" not found`)
+    if (isClaimBound(claim)) {
+      const volume = volumes.get(undefined, claim.spec?.volumeName ?? '')
+      if (volume && !isVolumeReachable(volume, assumed.node))
+        throw new Error(`pv "${volume.metadata.name}" node affinity doesn't match node "${nodeName}"`)
+      return volume !== undefined
+    }
     const written = assumed.claims.find(({ metadata }) => metadata.name === claimName)
     const isSeen = written?.metadata.resourceVersion !== claim.metadata.resourceVersion
     // A provisioner signals failure by removing the annotation.

@@ -273,3 +273,35 @@ for (const loss of ['deleted', 'released']) {
     })
   })
 }
+
+void t.test('a pod gets another volume if its claim is replaced before it is bound', async (t) => {
+  await withCluster(1, async (cluster) => {
+    const spec = { storageClassName: 'local' }
+    const claim = claimOf('data', spec)
+    cluster.api.set(storageClasses, classOf('local', 'kubernetes.io/no-provisioner'))
+    cluster.api.set(persistentVolumeClaims, claim)
+    cluster.api.set(persistentVolumes, volumeOf('v1', spec))
+    cluster.setPod(using('web', 'data'))
+    await cluster.run(50)
+    cluster.storage.claims.apply({ type: 'DELETED', object: claim })
+    cluster.api.set(persistentVolumeClaims, { ...claim, metadata: { ...claim.metadata, uid: 'second' } })
+    cluster.api.set(persistentVolumes, volumeOf('v2', spec))
+    await cluster.run(15_000)
+    t.equal(cluster.storage.volumes.get(undefined, 'v2')?.spec?.claimRef?.uid, 'second')
+  })
+})
+
+void t.test('a pod follows a volume that was provisioned for another node', async (t) => {
+  await withCluster(2, async (cluster) => {
+    cluster.api.set(storageClasses, classOf('local', 'a.example'))
+    const claim = claimOf('data', { storageClassName: 'local' })
+    cluster.api.set(persistentVolumeClaims, claim)
+    cluster.setPod(using('web', 'data'))
+    await cluster.run(50)
+    const annotations = cluster.storage.claims.get('default', 'data')?.metadata.annotations
+    const other = annotations?.[selectedNodeAnnotation] === 'n1' ? 'n2' : 'n1'
+    putBound(cluster, claim, volumeOf('v', onNode(other)))
+    await cluster.run(15_000)
+    t.equal(cluster.nodeOf('web'), other)
+  })
+})
