@@ -5,13 +5,18 @@ import { simIdentity, SimWorld } from '../../platform/sim/index.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
 import { createContext } from './context.ts'
 
-t.test('a periodic task that is interrupted by the end of a term logs no error', async (t) => {
+function setUp() {
   const world = new SimWorld(1n)
   const { platform } = world.startProcess({ name: 'c1', machine: world.machine('c1') })
   const tls = simIdentity('ca', 'c1')
   const client = createApiClient(platform, { servers: ['https://a1:6443'], tls, userAgent: 'test' })
   const tasks = new TaskGroup((error) => t.fail(error.message))
   const running = createContext(platform, { identity: 'c1', client, rootCa: 'ca' }, tasks)
+  return { world, platform, tasks, running }
+}
+
+t.test('a periodic task that is interrupted by the end of a term logs no error', async (t) => {
+  const { world, platform, tasks, running } = setUp()
   let runs = 0
   running.contextOf('ttl-controller').every('slow', 1000, (signal) => {
     runs += 1
@@ -21,4 +26,28 @@ t.test('a periodic task that is interrupted by the end of a term logs no error',
   await tasks.close()
   t.equal(runs, 1)
   t.notMatch(world.logLines.join('\n'), 'reconcile failed')
+})
+
+t.test('a key that keeps changing is paced, and does not delay other keys', async (t) => {
+  const { world, platform, tasks, running } = setUp()
+  const timesMs: Record<string, number[]> = { busy: [], quiet: [] }
+  const queue = running.contextOf('ttl-controller').reconciler('loop', {
+    workers: 1,
+    reconcile: async (key) => {
+      timesMs[key]?.push(world.nowMs)
+      await sleep(platform.clock, 1)
+      if (key === 'busy') queue.add(key)
+    },
+  })
+  queue.add('busy')
+  queue.addAfter('quiet', 510)
+  await Promise.all([running.start(), world.run(10_000)])
+  await Promise.all([tasks.close(), world.run(10)])
+  const { busy = [], quiet = [] } = timesMs
+  t.ok(busy.length > 400 && busy.length < 520, `${busy.length} reconciles in ten seconds`)
+  t.ok(
+    busy.every((atMs, index) => atMs - (busy[index - 1] ?? 0) < 53),
+    'no long pause',
+  )
+  t.same(quiet.map(Math.round), [510])
 })

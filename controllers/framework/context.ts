@@ -13,6 +13,7 @@ import type {
   ControllerPlatform,
   Reconciler,
 } from './controller.ts'
+import { Pacer } from './pacer.ts'
 
 const workersDefault = 5
 /** The maximum retry delay for a failing key. */
@@ -117,12 +118,16 @@ function startWorkers(options: {
 }): void {
   const { platform, tasks, name, queue, reconciler } = options
   const workers = reconciler.workers ?? workersDefault
+  const pacer = new Pacer(platform.clock)
   for (let worker = 0; worker < workers; worker += 1) {
     tasks.run(`${name} worker ${worker}`, async (signal) => {
       for (;;) {
         const key = await queue.next()
         if (key === undefined || signal.aborted) return
-        await work({ platform, name, queue, reconciler, key, signal })
+        const waitMs = pacer.admit(key)
+        if (waitMs === 0) await work({ platform, name, queue, reconciler, key, signal })
+        else queue.addAfter(key, waitMs)
+        queue.done(key)
       }
     })
   }
@@ -146,8 +151,6 @@ async function work(options: {
     if (signal.aborted) return
     report(platform, name, key, error)
     queue.addRateLimited(key)
-  } finally {
-    queue.done(key)
   }
 }
 
