@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { createNodePlatform } from '../../platform/node/platform.ts'
-import { type Outcome, runBatch } from '../sim/batch.ts'
+import { type Batch, type Outcome, runBatch } from '../sim/batch.ts'
 import { type Bug, buildMutant } from './patch.ts'
 
 export interface Hunt {
@@ -13,31 +13,44 @@ export interface Hunt {
   readonly caught: Outcome['run']
 }
 
-/** `seconds` is CPU time, so the number of seeds hardly depends on machine load. */
+/**
+ * `seconds` is CPU time, so the number of seeds hardly depends on machine load.
+ * @throws if the failing seed also fails in the same build without the bug
+ */
 export async function hunt(
   bug: Bug,
   { seconds, shrinks }: { readonly seconds: number; readonly shrinks: boolean },
 ): Promise<Hunt> {
+  const layers = bug.layers.map((name) => ({ name, base: '1', stride: 1 }))
+  const outcomes = await runWith(bug, { layers, cpuMs: seconds * 1000 }, shrinks)
+  const failed = outcomes.find(({ result }) => result === 'violated')
+  if (failed) {
+    const items = [{ layer: failed.layer, seed: failed.seed }]
+    for (const control of await runWith(undefined, { items }, false)) requireHeld(control)
+  }
+  return {
+    seeds: outcomes.length,
+    seconds: Math.ceil(outcomes.reduce((sum, { cpuMs }) => sum + cpuMs, 0) / 1000),
+    caught: failed?.run,
+  }
+}
+
+/** @throws if this outcome of unmodified code is a violation */
+export function requireHeld({ result, layer, seed, run }: Outcome): void {
+  if (result !== 'violated') return
+  const command = `npm run sim -- --layer ${layer} --seeds 1 --base ${seed}`
+  throw new Error(`the unmodified code fails: ${command}\n${run?.verdict.violations[0]?.message ?? ''}`)
+}
+
+async function runWith(bug: Bug | undefined, work: Batch['work'], shrinks: boolean): Promise<Outcome[]> {
   const { processes } = createNodePlatform({ component: 'planted', logLevel: 'error' })
   const directory = mkdtempSync(resolve('dist/mutant-'))
   const outcomes: Outcome[] = []
   try {
     const worker = { processes, node: process.execPath, script: await buildMutant(bug, directory) }
-    await runBatch(
-      worker,
-      {
-        work: { layers: bug.layers.map((name) => ({ name, base: '1', stride: 1 })), cpuMs: seconds * 1000 },
-        shrinks,
-        bails: true,
-      },
-      (outcome) => outcomes.push(outcome),
-    )
+    await runBatch(worker, { work, shrinks, bails: true }, (outcome) => outcomes.push(outcome))
   } finally {
     rmSync(directory, { recursive: true })
   }
-  return {
-    seeds: outcomes.length,
-    seconds: Math.ceil(outcomes.reduce((sum, { cpuMs }) => sum + cpuMs, 0) / 1000),
-    caught: outcomes.find(({ result }) => result === 'violated')?.run,
-  }
+  return outcomes
 }

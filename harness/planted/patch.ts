@@ -30,20 +30,26 @@ export function patchedSource({ name, file, find, replace }: Patch): string {
   return parts.join(replace)
 }
 
-/** The directory must be inside the project, so that packages resolve. @returns the program's path */
-export async function buildMutant(
-  bug: Bug,
-  directory: string,
-  entry: string = 'harness/sim/worker.ts',
-): Promise<string> {
+function plant(bug: Bug): Plugin {
   const [target, contents] = [resolve(bug.file), patchedSource(bug)]
-  const plant: Plugin = {
+  return {
     name: 'plant',
     setup: (builder) =>
       builder.onLoad({ filter: new RegExp(`${bug.file}$`) }, ({ path }) =>
         path === target ? { contents, loader: 'ts' } : undefined,
       ),
   }
+}
+
+/**
+ * Without a bug, this builds the control. The directory must be inside the project, so that packages resolve.
+ * @returns the program's path
+ */
+export async function buildMutant(
+  bug: Bug | undefined,
+  directory: string,
+  entry: string = 'harness/sim/worker.ts',
+): Promise<string> {
   const { metafile } = await build({
     entryPoints: [entry],
     outdir: directory,
@@ -53,11 +59,11 @@ export async function buildMutant(
     packages: 'external',
     // Each layer is a chunk of its own, so that a worker loads only what it runs.
     splitting: true,
-    plugins: [plant],
+    plugins: bug ? [plant(bug)] : [],
     metafile: true,
     logLevel: 'silent',
   })
-  if (!(bug.file in metafile.inputs))
+  if (bug && !(bug.file in metafile.inputs))
     throw new Error(`cannot plant ${bug.name}: the simulation does not load ${bug.file}`)
   return `${directory}/${basename(entry, '.ts')}.js`
 }

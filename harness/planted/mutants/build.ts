@@ -24,9 +24,6 @@ export function readGuards(): readonly Guard[] {
 /** The directory must be inside the project, so that packages resolve. */
 export async function buildAllMutants(guards: readonly Guard[], directory: string): Promise<void> {
   const contentsOf = (path: string): string | undefined => {
-    // Here an on-demand import has a chunk of its own, which only another on-demand import loads in advance.
-    if (path === 'harness/sim/operations/commands.ts')
-      return readFileSync(path, 'utf8').replace(/^import ('.*')$/gm, 'await import($1)')
     const own = guards.filter((guard) => guard.path === path)
     return own.length === 0
       ? undefined

@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs'
 import type { Processes } from '../../../platform/processes.ts'
 import { type Batch, type Outcome, runBatch, WorkerError } from '../../sim/batch.ts'
 import { layers } from '../../sim/layers/catalog.ts'
+import { requireHeld } from '../hunt.ts'
 import { writeEntry } from './build.ts'
 import { hangExitCode, hangSignal, type Switch } from './guard-switch.ts'
 import type { Guard, Mutant } from './guards.ts'
@@ -89,12 +90,6 @@ export async function continueTrial(
   await run(build, `${name}-control`, {}, { items: [{ layer: last.layer, seed: last.seed }] }, requireHeld)
   const by = `${violation.checker} in ${last.layer} seed ${last.seed}`
   return { cpuMs: spentMs(), seeds, caught: { by, message: violation.message.slice(0, 500) } }
-}
-
-function requireHeld({ result, layer, seed, run }: Outcome): void {
-  if (result !== 'violated') return
-  const command = `npm run sim -- --layer ${layer} --seeds 1 --base ${seed}`
-  throw new Error(`the unmodified code fails: ${command}\n${run?.verdict.violations[0]?.message ?? ''}`)
 }
 
 async function run(
