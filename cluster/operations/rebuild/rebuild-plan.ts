@@ -18,7 +18,7 @@ export interface RebuildFacts {
   readonly rivals: readonly string[]
   /** The members to build from the snapshot. */
   readonly founders: readonly string[]
-  /** Other machines may run the old store, and no heartbeat has told them that it is being replaced. */
+  /** Other machines may run the old store, or start it again if a disk that seemed lost comes back. */
   readonly hasUnawareMachines: boolean
 }
 

@@ -134,7 +134,7 @@ class Rebuilder {
       survivor: source && 'survivor' in source ? source.survivor : undefined,
       rivals: this.#parts.managed?.supervisor.remote?.state().rebuilding ?? [],
       founders: (source && cluster?.membership?.founders) ?? [],
-      hasUnawareMachines: this.#intent.cause === 'restore' && this.#formerPeers().length > 0,
+      hasUnawareMachines: this.#intent.cause !== 'join' && this.#formerPeers().length > 0,
     }
   }
 
