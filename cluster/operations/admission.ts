@@ -3,7 +3,7 @@ import { type MachineRole, numbersOfKind } from '../definition/cluster-file.ts'
 import { firstUnused, nodesMax } from '../definition/cluster-plan.ts'
 import { CliError } from '../messages/cli-error.ts'
 import { newAsidePath } from '../store/member-data.ts'
-import { refusalOf } from './changes/member-safety.ts'
+import { requireSafe } from './changes/member-safety.ts'
 import { type Change, isChange } from './intent.ts'
 import { type Entry, newEntry } from './journal.ts'
 import type { ManagedCluster } from './managed-cluster.ts'
@@ -65,8 +65,7 @@ async function memberChange(
       found: `the members are ${names.join(' ')}`,
       fixes: [{ command: 'skedia member list' }],
     })
-  const refusal = refusalOf(status, change, name)
-  if (refusal) throw refusal
+  await requireSafe(managed.platform.clock, () => managed.supervisor.status(), { change, name })
   if (change === 'replace' && (joining ?? name) !== name)
     throw new CliError({
       code: 'E_OPERATION',
@@ -95,10 +94,10 @@ async function machineRemoval(managed: ManagedCluster, target: string, isForced:
       message: 'a machine cannot remove itself',
       found: 'run the command on another control-plane machine',
     })
-  const status = await managed.supervisor.status()
-  const hasMember = machine.role === 'control-plane' && cluster.etcd === undefined
-  const refusal = hasMember ? refusalOf(status, 'remove', `m${machine.number}`) : undefined
-  if (refusal) throw refusal
+  if (machine.role === 'control-plane' && cluster.etcd === undefined) {
+    const name = `m${machine.number}`
+    await requireSafe(managed.platform.clock, () => managed.supervisor.status(), { change: 'remove', name })
+  }
   return { kind: 'machine remove', machine, isForced }
 }
 

@@ -1,16 +1,37 @@
-/** Refuses membership changes that would endanger the quorum, and names the safe step. Pure. */
+/** Refuses membership changes that would endanger the quorum, and names the safe step. */
+import { type Clock, sleep } from '../../../platform/clock.ts'
 import { CliError, type ErrorCode, type Fix } from '../../messages/cli-error.ts'
 import { membersMax } from '../../definition/cluster-plan.ts'
 import type { ClusterStatus, MemberRow } from '../../supervisor/cluster-status.ts'
 
 type StoreState = Pick<ClusterStatus, 'store' | 'quorum' | 'members' | 'machines'>
 
+type MemberChange = 'add' | 'remove' | 'replace'
+
+/** Three heartbeats between machines. */
+const settleMs = 3_000
+const pollMs = 100
+
+/**
+ * Just after an election, the reports of other machines are of the previous term, and make healthy members
+ * look unhealthy. So a refusal waits, for a limited time, until the terms agree. @throws CliError
+ */
+export async function requireSafe(
+  clock: Clock,
+  observe: () => Promise<StoreState>,
+  { change, name }: { readonly change: MemberChange; readonly name: string },
+): Promise<void> {
+  for (const endMs = clock.monotonicMs() + settleMs; ; await sleep(clock, pollMs)) {
+    const status = await observe()
+    const refusal = refusalOf(status, change, name)
+    if (refusal === undefined) return
+    const terms = new Set(status.members.flatMap(({ term }) => term ?? []))
+    if (terms.size < 2 || clock.monotonicMs() >= endMs) throw refusal
+  }
+}
+
 /** Undefined if the change is safe now. */
-export function refusalOf(
-  status: StoreState,
-  change: 'add' | 'remove' | 'replace',
-  name: string,
-): CliError | undefined {
+export function refusalOf(status: StoreState, change: MemberChange, name: string): CliError | undefined {
   const refusal = (found: string, fixes: readonly Fix[], code: ErrorCode = 'E_OPERATION') =>
     new CliError({ code, message: `cannot ${change} member ${name}`, found, fixes })
   if (status.store === 'etcd')
