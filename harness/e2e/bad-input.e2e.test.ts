@@ -1,5 +1,5 @@
 /** User errors and machine failures must cause a clear error, a documented exit code, and no data loss. */
-import { cpSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import t, { type Test } from 'tap'
 import { type ApiClient, createApiClient } from '../../client/index.ts'
@@ -13,6 +13,7 @@ const configMaps = '/api/v1/namespaces/default/configmaps'
 const configMap = { apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: 'bad-input' } }
 
 t.setTimeout(testTimeoutMs)
+t.before(() => cluster.purge())
 t.teardown(async () => {
   user.close()
   await cluster.purge()
@@ -210,9 +211,11 @@ void t.test(
   "another member's directory and a corrupt LevelDB are rejected, and the intact directory is accepted",
   { timeout: testTimeoutMs },
   async (t) => {
-    swapDirectoryOfM2((directory) => cpSync(`${cluster.dir}/data/m3/identity`, `${directory}/identity`))
-    await refusal(/it belongs to member m3, not to m2/)
-    swapDirectoryOfM2((directory) => {
+    await restartM2(1, (directory) => cpSync(`${cluster.dir}/data/m3/identity`, `${directory}/identity`))
+    await cluster.waitFor('the status to name the foreign directory', 60_000, async () =>
+      (await cluster.skedia('status')).stdout.includes('it belongs to member m3, not to m2'),
+    )
+    const corrupt = await restartM2(60, (directory) => {
       const database = `${directory}/db-1`
       for (const name of readdirSync(database).filter((one) => one.startsWith('MANIFEST'))) {
         const bytes = readFileSync(`${database}/${name}`)
@@ -220,8 +223,8 @@ void t.test(
         writeFileSync(`${database}/${name}`, bytes)
       }
     })
-    await refusal(/LevelDB found it damaged .* This member stops rather than serve wrong data/)
-    swapDirectoryOfM2(() => {})
+    t.match(corrupt.stderr, /LevelDB found it damaged .* This member stops rather than serve wrong data/)
+    t.match(await restartM2(60, () => {}), { code: 0 })
     await cluster.waitFor(
       'm2 to follow again',
       60_000,
@@ -241,22 +244,12 @@ void t.test(
   },
 )
 
-/** Replaces m2's directory with an altered copy in one step, because m2 keeps restarting. */
-function swapDirectoryOfM2(alter: (directory: string) => void): void {
-  const data = `${cluster.dir}/data`
-  cpSync(`${cluster.dir}/intact`, `${cluster.dir}/next`, { recursive: true })
-  alter(`${cluster.dir}/next`)
-  renameSync(`${data}/m2`, `${cluster.dir}/before`)
-  renameSync(`${cluster.dir}/next`, `${data}/m2`)
-  rmSync(`${cluster.dir}/before`, { recursive: true })
-}
-
-/** Waits for m2 to log a new startup failure that matches `reason`. */
-async function refusal(reason: RegExp): Promise<void> {
-  const log = () => readFileSync(`${cluster.dir}/logs/m2.log`, 'utf8')
-  const seen = log().length
-  await cluster.waitFor(`m2 to refuse: ${reason}`, 60_000, async () => {
-    const logged = log().slice(seen)
-    return logged.includes('E_DATA') && reason.test(logged)
-  })
+/** m2 is killed first: in its restart loop, it could read some files before the change and others after it. */
+async function restartM2(seconds: number, alter: (directory: string) => void): Promise<CommandResult> {
+  const directory = `${cluster.dir}/data/m2`
+  await cluster.mustSkedia('kill', 'm2')
+  rmSync(directory, { recursive: true })
+  cpSync(`${cluster.dir}/intact`, directory, { recursive: true })
+  alter(directory)
+  return cluster.skedia('start', 'm2', '--timeout', `${seconds}`)
 }
