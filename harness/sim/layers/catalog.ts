@@ -1,5 +1,6 @@
 /** The layers of the simulation. Each is loaded on demand, because loading costs as much as many runs. */
 import type { BaseScenario, Layer } from '../layer.ts'
+import { preloadSupervisor } from '../operations/preload.ts'
 
 export interface LayerEntry {
   /** The value of `--layer`, and the `scope` of its scenarios. */
@@ -67,7 +68,10 @@ export const layers: readonly LayerEntry[] = [
     summary: 'supervisors that repair, restore and upgrade a cluster on simulated machines',
     share: 3,
     testSeeds: 8,
-    load: async () => (await import('../operations/layer.ts')).operationsLayer,
+    load: async () => {
+      await preloadSupervisor()
+      return (await import('../operations/layer.ts')).operationsLayer
+    },
   },
 ]
 

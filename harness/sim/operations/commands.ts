@@ -21,15 +21,6 @@ import type { Outcome } from '../../operator/advice.ts'
 import { clusterDirectory as dir, type Host, type HostProcess } from './host.ts'
 import type { Waiver } from './ledger.ts'
 
-// The supervisor imports these on demand. A first import takes real time, which would make a run differ.
-// A static import would not do: in a bundle, each on-demand import has a chunk of its own.
-await import('../../../cluster/machines/machine-server.ts')
-await import('../../../cluster/machines/token-list.ts')
-await import('../../../cluster/operations/operations.ts')
-await import('../../../cluster/operations/rebuild/rebuild.ts')
-await import('../../../cluster/operations/rebuild/recovery.ts')
-await import('../../../cluster/operations/rebuild/restore.ts')
-
 export interface CommandHooks {
   readonly onNote: (note: string) => void
   /** The user has confirmed a recovery. */

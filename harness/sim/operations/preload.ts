@@ -1,0 +1,12 @@
+/**
+ * Loads what the supervisor imports on demand. A first import takes real time, which would make a run differ.
+ * A static import would not do: in a bundle, each on-demand import has a chunk of its own.
+ */
+export async function preloadSupervisor(): Promise<void> {
+  await import('../../../cluster/machines/machine-server.ts')
+  await import('../../../cluster/machines/token-list.ts')
+  await import('../../../cluster/operations/operations.ts')
+  await import('../../../cluster/operations/rebuild/rebuild.ts')
+  await import('../../../cluster/operations/rebuild/recovery.ts')
+  await import('../../../cluster/operations/rebuild/restore.ts')
+}
