@@ -244,7 +244,7 @@ void t.test(
   },
 )
 
-/** m2 is killed first: in its restart loop, it could read some files before the change and others after it. */
+/** m2 is killed first: in its restart loop, it could read files from before and after the change. */
 async function restartM2(seconds: number, alter: (directory: string) => void): Promise<CommandResult> {
   const directory = `${cluster.dir}/data/m2`
   await cluster.mustSkedia('kill', 'm2')
