@@ -98,3 +98,20 @@ t.test('a recreated StatefulSet adopts its orphaned revisions', async (t) => {
     .map(({ metadata, revision }) => `${metadata.ownerReferences?.[0]?.name} ${revision}`)
   t.same(history.sort(), ['db 7', 'db 8'])
 })
+
+t.test(
+  'a pod that has waited long for the deletion of its PVC is created as soon as it is gone',
+  async (t) => {
+    const world = await ClusterWorld.start(3n, { controllers: ['statefulset-controller'] })
+    const { cluster } = world
+    const claim = claimOf('data-db-0')
+    const ownerReferences = [{ apiVersion: 'v1', kind: 'Pod', name: 'db-0', uid: 'earlier' }]
+    cluster.set(persistentVolumeClaims, { ...claim, metadata: { ...claim.metadata, ownerReferences } })
+    cluster.set(statefulSets, setOf(policyOf('Retain', 'Delete'), 1))
+    await world.base.world.run(100_000)
+    t.same(cluster.all(pods), [])
+    cluster.remove(persistentVolumeClaims, 'default', 'data-db-0')
+    await world.base.world.run(1000)
+    t.equal(cluster.all(pods).length, 1)
+  },
+)

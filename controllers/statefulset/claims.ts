@@ -15,9 +15,24 @@ import { ownerReferenceFor } from '../../api/meta/owner.ts'
 import { conflict } from '../../api/meta/status.ts'
 import type { Named, Pod, StatefulSet } from '../../api/persisted.ts'
 import type { OwnerReference, PersistentVolumeClaim } from '../../api/types.ts'
+import { keyOf, type WorkQueue } from '../../client/index.ts'
 import type { ControllerContext } from '../framework/controller.ts'
 import { createOnce, ignoreNotFound } from '../framework/errors.ts'
 import { claimName, firstOrdinal, ordinalOf, podName, wantedReplicas } from './identity.ts'
+
+const claimIndex = 'claim'
+
+/** A set waits for a PVC that is being deleted, and can set a PVC's owners only once the cache shows it. */
+export function requeueOnClaimChange(context: ControllerContext, queue: WorkQueue): void {
+  const sets = context.informer(statefulSets)
+  sets.addIndex(claimIndex, (set) => claimsFor(set, 0).map(keyOf))
+  const enqueue = (claim: PersistentVolumeClaim) => {
+    for (const set of sets.byIndex(claimIndex, keyOf(claim).replace(/-\d+$/, '-0'))) queue.add(keyOf(set))
+  }
+  context
+    .informer(persistentVolumeClaims)
+    .onChange({ add: enqueue, update: (_, claim) => enqueue(claim), delete: enqueue })
+}
 
 /** Builds the PVCs for an ordinal. */
 export function claimsFor(set: StatefulSet, ordinal: number): readonly Named<PersistentVolumeClaim>[] {

@@ -5,7 +5,6 @@
  */
 import { controllerRevisions } from '../../api/apps/controller-revision.ts'
 import { statefulSets } from '../../api/apps/stateful-set.ts'
-import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.ts'
 import { pods as podResource } from '../../api/core/pod.ts'
 import { labelSelectorFrom } from '../../api/meta/selector.ts'
 import { isAlreadyExists } from '../../api/meta/status.ts'
@@ -33,7 +32,7 @@ import {
 } from '../framework/revisions.ts'
 import { templateOf } from '../framework/template-patch.ts'
 import { isSameStatus } from '../framework/status.ts'
-import { ensureClaims, reconcileClaimOwners } from './claims.ts'
+import { ensureClaims, reconcileClaimOwners, requeueOnClaimChange } from './claims.ts'
 import { ordinalOf, type Revision, statefulPod } from './identity.ts'
 import { planStatefulSet, type StatefulSetPlan } from './plan.ts'
 
@@ -46,12 +45,12 @@ export const statefulSetController: Controller = {
     const pods = context.informer(podResource)
     addOwnerIndexes(pods)
     addOwnerIndexes(context.informer(controllerRevisions))
-    context.informer(persistentVolumeClaims)
     const queue = context.reconciler('statefulset', {
       reconcile: (key, signal) => reconcile(context, key, signal),
     })
     sets.onChange({ add: (set) => queue.add(keyOf(set)), update: (_, set) => queue.add(keyOf(set)) })
     requeueOnRevisionChange(context, 'StatefulSet', queue)
+    requeueOnClaimChange(context, queue)
     handleOwned({
       owners: sets,
       kind: 'StatefulSet',
