@@ -9,10 +9,13 @@ import { nodes } from '../../api/core/node.ts'
 import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.ts'
 import { persistentVolumes } from '../../api/core/persistent-volume.ts'
 import { pods as podResource } from '../../api/core/pod.ts'
+import { deepEqual } from '../../api/meta/json.ts'
 import { csiDrivers } from '../../api/storage/csi-driver.ts'
+import { csiNodes } from '../../api/storage/csi-node.ts'
 import { attachmentNameOf } from '../../api/storage/csi-volumes.ts'
 import { volumeAttachments } from '../../api/storage/volume-attachment.ts'
-import type { PersistentVolume, Pod, Unsaved, VolumeAttachment } from '../../api/persisted.ts'
+import type { Named, PersistentVolume, Pod, Unsaved, VolumeAttachment } from '../../api/persisted.ts'
+import type { CSIDriver } from '../../api/types.ts'
 import { keyOf, objectKey, splitKey, type WorkQueue } from '../../client/index.ts'
 import { toHex } from '../../platform/hex.ts'
 import {
@@ -30,6 +33,7 @@ import { watchDrivers } from './drivers.ts'
 
 const component = 'attachdetach-controller'
 const volumeIndex = 'volume'
+const pendingIndex = 'pending'
 const requeueAfterMs = 2000
 
 /** By volume and node, the monotonic time at which the wait for an unmount began. */
@@ -51,12 +55,13 @@ export const attachDetachController: Controller = {
     const claims = context.informer(persistentVolumeClaims)
     const attachments = context.informer(volumeAttachments)
     const volumes = context.informer(persistentVolumes)
-    context.informer(nodes)
     watchDrivers(context)
-    context.informer(csiDrivers)
     addClaimIndex(pods)
     attachments.addIndex(volumeIndex, ({ spec }) => [spec.source.persistentVolumeName ?? ''])
     attachments.addIndex(nodeIndex, ({ spec }) => [spec.nodeName])
+    attachments.addIndex(pendingIndex, ({ metadata, status }) =>
+      status?.attached && !metadata.deletionTimestamp ? [] : [''],
+    )
     const state: State = { context, waits: new Map(), unseen: new Map(), holders: new Map() }
     const queue = context.reconciler('attach-detach', {
       reconcile: (name, signal) => reconcile(state, name, signal),
@@ -71,6 +76,11 @@ export const attachDetachController: Controller = {
     const reported = context.reconciler('volumes-attached', {
       reconcile: (name, signal) => reportAttached(context, name, signal),
     })
+    // Until a driver is registered, its attachments are left to an external attacher.
+    const enqueuePending = () => {
+      for (const attachment of attachments.byIndex(pendingIndex, '')) requested.add(keyOf(attachment))
+    }
+    context.informer(csiNodes).onChange({ add: enqueuePending, update: enqueuePending })
     const enqueueForPod = (pod: Pod) => {
       if (!pod.spec?.nodeName) return
       for (const key of claimKeysOf(pod)) enqueueVolumeOf(context, queue, key)
@@ -78,8 +88,23 @@ export const attachDetachController: Controller = {
     pods.onChange({ add: enqueueForPod, update: (_, pod) => enqueueForPod(pod), delete: enqueueForPod })
     claims.onChange({ update: (_, claim) => enqueueVolumeOf(context, queue, keyOf(claim)) })
     // A volume can reach the cache after its claim and its pods, and be deleted before its attachments.
-    const enqueueVolume = (volume: PersistentVolume) => queue.add(keyOf(volume))
+    const enqueueVolume = (volume: PersistentVolume) => {
+      queue.add(keyOf(volume))
+      for (const { spec } of attachments.byIndex(volumeIndex, keyOf(volume))) reported.add(spec.nodeName)
+    }
     volumes.onChange({ add: enqueueVolume, delete: enqueueVolume })
+    const enqueueDriver = ({ metadata }: Named<CSIDriver>) => {
+      for (const volume of volumes.list())
+        if (volume.spec?.csi?.driver === metadata.name) queue.add(keyOf(volume))
+    }
+    context.informer(csiDrivers).onChange({ add: enqueueDriver, delete: enqueueDriver })
+    // The last report may have been compared with a node that the cache did not show yet.
+    context.informer(nodes).onChange({
+      add: (node) => reported.add(keyOf(node)),
+      update: (old, node) => {
+        if (!deepEqual(old.status?.volumesAttached, node.status?.volumesAttached)) reported.add(keyOf(node))
+      },
+    })
     const syncDesiredAttachment = (attachment: VolumeAttachment) => {
       requested.add(keyOf(attachment))
       reported.add(attachment.spec.nodeName)

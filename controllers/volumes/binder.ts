@@ -12,6 +12,7 @@ import { pods as podResource } from '../../api/core/pod.ts'
 import { nodes } from '../../api/core/node.ts'
 import { claimClassOf, volumeClassOf, unboundVolume } from '../../api/core/volume-binding.ts'
 import { isConflict, isNotFound } from '../../api/meta/status.ts'
+import { csiNodes } from '../../api/storage/csi-node.ts'
 import { defaultStorageClassOf, storageClasses } from '../../api/storage/storage-class.ts'
 import type { PersistentVolume, PersistentVolumeClaim } from '../../api/persisted.ts'
 import { keyOf, objectKey, splitKey, type WorkQueue } from '../../client/index.ts'
@@ -37,6 +38,7 @@ const provisionWorkers = 10
 
 const classIndex = 'storage-class'
 const claimIndex = 'claim'
+const phaseIndex = 'phase'
 
 interface Queues {
   readonly claims: WorkQueue
@@ -56,6 +58,7 @@ export const persistentVolumeBinder: Controller = {
     claims.addIndex(classIndex, (claim) => [claimClassOf(claim)])
     volumes.addIndex(classIndex, (volume) => [volumeClassOf(volume)])
     volumes.addIndex(claimIndex, (volume) => [reservedKey(volume)])
+    volumes.addIndex(phaseIndex, ({ status }) => [status?.phase ?? ''])
     addClaimIndex(pods)
     const queues: Queues = {
       claims: context.reconciler('volume-claims', {
@@ -100,6 +103,11 @@ export const persistentVolumeBinder: Controller = {
       add: ({ metadata }) => enqueueForClass(metadata.name),
       update: (_, { metadata }) => enqueueForClass(metadata.name),
     })
+    // Until a driver is registered, its volumes are left to an external provisioner.
+    const enqueueReleased = () => {
+      for (const volume of volumes.byIndex(phaseIndex, 'Released')) queues.volumes.add(keyOf(volume))
+    }
+    context.informer(csiNodes).onChange({ add: enqueueReleased, update: enqueueReleased })
     publishCapacities(context)
   },
 }

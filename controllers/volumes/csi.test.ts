@@ -3,6 +3,7 @@ import { nodes } from '../../api/core/node.ts'
 import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.ts'
 import { persistentVolumes } from '../../api/core/persistent-volume.ts'
 import { pods } from '../../api/core/pod.ts'
+import { claimBoundTo, provisionedByAnnotation } from '../../api/core/volume-binding.ts'
 import { csiDrivers } from '../../api/storage/csi-driver.ts'
 import { csiNodes } from '../../api/storage/csi-node.ts'
 import { storageClasses } from '../../api/storage/storage-class.ts'
@@ -302,4 +303,132 @@ t.test('an attachment whose creation timed out does not attach a single-node vol
     t.same([cluster.all(volumeAttachments).length, attached().length], [left, left], mode)
     t.notOk(calls.includes('ControllerUnpublishVolume'), 'the driver never attached the other one')
   }
+})
+
+t.test('a claim is expanded whether its volume or its driver appears last', async (t) => {
+  for (const last of ['volume', 'driver']) {
+    const world = await ClusterWorld.start(1n, { controllers: ['persistentvolume-expander-controller'] })
+    const { cluster } = world
+    serveDriver(world)
+    const status = { phase: 'Bound', capacity: { storage: '1Gi' } }
+    cluster.set(persistentVolumeClaims, {
+      ...claimBoundTo(claimOf('data', { storage: '3Gi' }), volumeOf('v')),
+      status,
+    })
+    const claim = () => cluster.get(persistentVolumeClaims, 'default', 'data')
+    const claimRef = { namespace: 'default', name: 'data', uid: defined(claim(), 'the claim').metadata.uid }
+    const annotations = { [provisionedByAnnotation]: driver }
+    const spec = { drivers: [{ name: driver, nodeID: 'id-n2' }] }
+    const steps = [
+      () =>
+        cluster.set(
+          persistentVolumes,
+          volumeOf('v', { csi, hostPath: undefined, claimRef }, { annotations }),
+        ),
+      () =>
+        cluster.set(csiNodes, {
+          apiVersion: 'storage.k8s.io/v1',
+          kind: 'CSINode',
+          metadata: { name: 'n2' },
+          spec,
+        }),
+    ]
+    for (const step of last === 'volume' ? steps.toReversed() : steps) {
+      await world.base.world.run(5000)
+      step()
+    }
+    await world.until(() => claim()?.status?.capacity?.['storage'] === '3Gi', 'the claim to grow', 1000)
+    t.same(cluster.get(persistentVolumes, undefined, 'v')?.spec?.capacity, { storage: '3Gi' }, last)
+  }
+})
+
+t.test('a node that lists a detached volume is corrected', async (t) => {
+  const world = await ClusterWorld.start(1n, { controllers: ['persistentvolume-attach-detach-controller'] })
+  const node = nodeOf('n1')
+  const volumesAttached = [{ name: `kubernetes.io/csi/${driver}^h`, devicePath: '' }]
+  for (const change of ['a new node', 'a late update']) {
+    world.cluster.set(nodes, { ...node, status: { ...node.status, volumesAttached } })
+    await world.base.world.run(5000)
+    t.equal(world.cluster.get(nodes, undefined, 'n1')?.status?.volumesAttached, undefined, change)
+  }
+})
+
+t.test('an attachment is removed when a late CSIDriver says that none is required', async (t) => {
+  const world = await ClusterWorld.start(1n, { controllers: ['persistentvolume-attach-detach-controller'] })
+  const { cluster } = world
+  serveDriver(world)
+  const metadata = { name: 'n2' }
+  const spec = { drivers: [{ name: driver, nodeID: 'id-n2' }] }
+  cluster.set(csiNodes, { apiVersion: 'storage.k8s.io/v1', kind: 'CSINode', metadata, spec })
+  const volumes = [{ name: 'data', persistentVolumeClaim: { claimName: 'data' } }]
+  cluster.set(persistentVolumeClaims, claimOf('data', { volumeName: 'v' }))
+  cluster.set(persistentVolumes, volumeOf('v', { csi, claimRef: { namespace: 'default', name: 'data' } }))
+  cluster.set(pods, podOf({ name: 'web', nodeName: 'n2', spec: { volumes } }))
+  await world.base.world.run(60_000)
+  t.match(cluster.all(volumeAttachments), [{ status: { attached: true } }])
+  cluster.set(csiDrivers, {
+    apiVersion: 'storage.k8s.io/v1',
+    kind: 'CSIDriver',
+    metadata: { name: driver },
+    spec: { attachRequired: false },
+  })
+  await world.base.world.run(5000)
+  t.same(cluster.all(volumeAttachments), [])
+})
+
+t.test('a failing expansion is retried with backoff, and keeps its error', async (t) => {
+  const world = await ClusterWorld.start(1n, { controllers: ['persistentvolume-expander-controller'] })
+  const { cluster } = world
+  let calls = 0
+  cluster.intercept = ({ target }) => {
+    if (target.subresource !== 'storage') return undefined
+    calls += 1
+    return { type: 'refuse', error: internalError('the pool is full') }
+  }
+  const spec = { drivers: [{ name: driver, nodeID: 'id-n2' }] }
+  cluster.set(csiNodes, { apiVersion: 'storage.k8s.io/v1', kind: 'CSINode', metadata: { name: 'n2' }, spec })
+  const status = { phase: 'Bound', capacity: { storage: '1Gi' } }
+  cluster.set(persistentVolumeClaims, {
+    ...claimBoundTo(claimOf('data', { storage: '3Gi' }), volumeOf('v')),
+    status,
+  })
+  const claim = () => defined(cluster.get(persistentVolumeClaims, 'default', 'data'), 'the claim')
+  const claimRef = { namespace: 'default', name: 'data', uid: claim().metadata.uid }
+  const annotations = { [provisionedByAnnotation]: driver }
+  cluster.set(persistentVolumes, volumeOf('v', { csi, claimRef }, { annotations }))
+  await world.base.world.run(30_000)
+  t.ok(calls > 5 && calls < 30, `${calls} calls`)
+  t.match(claim().status?.conditions, [{ type: 'Resizing', message: /the pool is full/ }])
+})
+
+t.test('an attachment is attached when its driver is registered later', async (t) => {
+  const world = await ClusterWorld.start(1n, { controllers: ['persistentvolume-attach-detach-controller'] })
+  const { cluster } = world
+  serveDriver(world)
+  const volumes = [{ name: 'data', persistentVolumeClaim: { claimName: 'data' } }]
+  cluster.set(persistentVolumeClaims, claimOf('data', { volumeName: 'v' }))
+  cluster.set(persistentVolumes, volumeOf('v', { csi, claimRef: { namespace: 'default', name: 'data' } }))
+  cluster.set(pods, podOf({ name: 'web', nodeName: 'n2', spec: { volumes } }))
+  await world.base.world.run(60_000)
+  const spec = { drivers: [{ name: driver, nodeID: 'id-n2' }] }
+  cluster.set(csiNodes, { apiVersion: 'storage.k8s.io/v1', kind: 'CSINode', metadata: { name: 'n2' }, spec })
+  await world.base.world.run(1000)
+  t.match(cluster.all(volumeAttachments), [{ status: { attached: true } }])
+})
+
+t.test('a released volume is deleted when its driver is registered later', async (t) => {
+  const world = await ClusterWorld.start(1n, { controllers: ['persistentvolume-binder-controller'] })
+  const { cluster } = world
+  const calls = serveDriver(world)
+  const claimRef = { namespace: 'default', name: 'data', uid: 'gone' }
+  const source = { csi, hostPath: undefined, claimRef, persistentVolumeReclaimPolicy: 'Delete' }
+  const annotations = { [provisionedByAnnotation]: driver }
+  cluster.set(persistentVolumes, volumeOf('v', source, { annotations, phase: 'Bound' }))
+  await world.base.world.run(60_000)
+  t.match(cluster.all(persistentVolumes), [{ status: { phase: 'Released' } }])
+  const spec = { drivers: [{ name: driver, nodeID: 'id-n2' }] }
+  cluster.set(csiNodes, { apiVersion: 'storage.k8s.io/v1', kind: 'CSINode', metadata: { name: 'n2' }, spec })
+  await world.base.world.run(1000)
+  t.same(calls, ['DeleteVolume'])
+  t.same(cluster.all(persistentVolumes), [])
 })

@@ -18,6 +18,7 @@ import { persistentVolumes } from '../../api/core/persistent-volume.ts'
 import { provisionedByAnnotation, requestedStorage, storageOf } from '../../api/core/volume-binding.ts'
 import { isConflict } from '../../api/meta/status.ts'
 import { compareQuantities, formatQuantity, quantityOf, toWhole } from '../../api/meta/quantity.ts'
+import { csiNodes } from '../../api/storage/csi-node.ts'
 import { storageClasses } from '../../api/storage/storage-class.ts'
 import type { PersistentVolume, PersistentVolumeClaim } from '../../api/persisted.ts'
 import { keyOf, splitKey } from '../../client/index.ts'
@@ -29,12 +30,13 @@ import { hasOwnSidecar, NoControllerService, type StorageDriver, watchDrivers } 
 import { modifyVolume, needsModification } from './modification.ts'
 
 const component = 'volume_expand'
+const pendingIndex = 'pending-change'
 
 export const volumeExpander: Controller = {
   name: 'persistentvolume-expander-controller',
   start: (context) => {
     const claims = context.informer(persistentVolumeClaims)
-    context.informer(persistentVolumes)
+    claims.addIndex(pendingIndex, (claim) => (needsExpansion(claim) || needsModification(claim) ? [''] : []))
     watchDrivers(context)
     context.informer(storageClasses)
     const queue = context.reconciler('volume-expansion', {
@@ -43,11 +45,21 @@ export const volumeExpander: Controller = {
     const modifications = context.reconciler('volume-modification', {
       reconcile: (key, signal) => modifyVolume(context, key, signal),
     })
-    const syncContext = (claim: PersistentVolumeClaim) => {
+    const enqueue = (claim: PersistentVolumeClaim) => {
       if (needsModification(claim)) modifications.add(keyOf(claim))
       if (needsExpansion(claim)) queue.add(keyOf(claim))
     }
-    claims.onChange({ add: syncContext, update: (_, claim) => syncContext(claim) })
+    claims.onChange({ add: enqueue, update: (_, claim) => enqueue(claim) })
+    // A volume, or its latest version, can reach the cache after its claim.
+    const enqueueClaimOf = ({ spec }: PersistentVolume) => {
+      const claim = claims.get(spec?.claimRef?.namespace, spec?.claimRef?.name ?? '')
+      if (claim) enqueue(claim)
+    }
+    context
+      .informer(persistentVolumes)
+      .onChange({ add: enqueueClaimOf, update: (_, one) => enqueueClaimOf(one) })
+    const enqueuePending = () => claims.byIndex(pendingIndex, '').forEach(enqueue)
+    context.informer(csiNodes).onChange({ add: enqueuePending, update: enqueuePending })
   },
 }
 
@@ -65,7 +77,8 @@ async function reconcile(context: ControllerContext, key: string, signal: AbortS
   if (waitsForNode(claim)) return
   const write = (of: PersistentVolumeClaim, growth: ExpansionStage) =>
     setClaimStatus(context, of, expansionStatus(of, growth, context.now()), signal)
-  const updated = await write(claim, { state: 'requested' })
+  // A retry keeps the last error: a changed status would bring the claim back without its backoff.
+  const updated = isResizing(claim) ? claim : await write(claim, { state: 'requested' })
   try {
     await write(updated, await grow(context, { claim, volume, driver }, signal))
   } catch (error) {
@@ -77,6 +90,15 @@ async function reconcile(context: ControllerContext, key: string, signal: AbortS
     await write(updated, { state: 'failed', message })
     throw error
   }
+}
+
+/** Whether the status already reports an expansion to the requested size. */
+function isResizing(claim: PersistentVolumeClaim): boolean {
+  const { conditions = [], allocatedResources } = claim.status ?? {}
+  return (
+    conditions.some(({ type }) => type === 'Resizing') &&
+    (!allocatedResources || compareQuantities(storageOf(allocatedResources), requestedStorage(claim)) === 0)
+  )
 }
 
 function reportExternal(context: ControllerContext, claim: PersistentVolumeClaim): void {
