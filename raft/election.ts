@@ -113,6 +113,7 @@ function requestVotes(state: RaftState, role: CandidateRole): void {
       isTransfer: role.isTransfer,
       lastIndex: log.lastIndex,
       lastTerm: log.lastTerm,
+      ...commitOf(state),
     }
     if (isPre) outbox.messages.push(request)
     else outbox.messagesAfterSync.push(request)
@@ -222,17 +223,17 @@ export function stepVoteRequest(state: RaftState, message: VoteRequest): void {
   if (isGranted) postponeCampaign(state, message)
 }
 
-/** Returns the commit position to include in a vote response. */
+/** Returns the commit position to include in a vote request or response. */
 export function commitOf(state: RaftState): Pick<VoteResponse, 'commitIndex' | 'commitTerm'> {
   const commitIndex = state.log.firmCommitIndex
   return { commitIndex, commitTerm: termOf(state.log, commitIndex) }
 }
 
 /** Adopts the sender's commit index if this log has the same entry. This is safe in any term or role. */
-export function learnCommit(state: RaftState, message: VoteResponse): void {
+export function learnCommit(state: RaftState, message: VoteRequest | VoteResponse): void {
   const { commitIndex: index, commitTerm: term } = message
   if (state.role.kind === 'leader' || state.installing || !state.log.matches({ index, term })) return
-  sometimes('raft: a vote response advances the commit index', index > state.log.commitIndex)
+  sometimes('raft: a vote message advances the commit index', index > state.log.commitIndex)
   state.log.commitTo(index, state.nowMs)
 }
 

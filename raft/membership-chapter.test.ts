@@ -11,6 +11,7 @@ import * as joint from './quorum/joint.ts'
 import type { RawMember } from './raw-cluster.fixture.ts'
 import { RawCluster } from './raw-cluster.fixture.ts'
 import type { CoreOptions } from './state.ts'
+import { noCommit } from './subject.fixture.ts'
 import type { ConfState, MemberId } from './types.ts'
 import { toMemberId, toTerm } from './types.ts'
 
@@ -183,7 +184,14 @@ void t.test('4.1: a member accepts appends and vote requests from outside its co
   // After an election timeout, 9 requests a vote from 3, which does not know it.
   c.crash(1, 2, 4).run(600)
   const { term, log } = c.at(3).core.status()
-  const request = { type: 'vote', from: id(9), to: id(3), isPre: false, isTransfer: false } as const
+  const request = {
+    type: 'vote',
+    from: id(9),
+    to: id(3),
+    isPre: false,
+    isTransfer: false,
+    ...noCommit,
+  } as const
   const { lastIndex, lastTerm } = log
   c.at(3).core.step({ ...request, term: toTerm(term + 1), lastIndex, lastTerm }, c.raw.nowMs)
   t.equal(c.at(3).core.status().vote, '9')
@@ -203,6 +211,26 @@ void t.test('4.2.1: a learner catches up without counting toward commits or elec
   t.equal(c.commit(1), before, 'its ack does not count toward a majority')
   c.run(1000)
   t.not(c.role(4), 'candidate', 'it does not campaign')
+})
+
+void t.test('4.2.1: a learner with the longest log hears of its promotion from a candidate', async (t) => {
+  const c = new Cluster(1).elect(1).join(2, 1)
+  c.change(1, auto(learner(2)))
+  c.settle().run(100)
+  c.change(1, auto(voter(2)))
+  while (c.raw.process(c.at(1)));
+  for (const message of c.raw.network.splice(0)) c.raw.deliver(message)
+  c.raw.sync(c.at(1))
+  while (c.raw.process(c.at(1)));
+  c.propose(1, 'x')
+  while (c.raw.process(c.at(1)));
+  // The commit reaches the leader's disk, and the next entry only the learner's.
+  c.raw.crash(c.at(1), 1)
+  c.settle().raw.start(c.at(1))
+  c.settle()
+  t.same([c.conf(1).voters, c.conf(2).voters], [['1', '2'], ['1']])
+  t.ok(c.at(2).core.status().log.lastIndex > c.at(1).core.status().log.lastIndex)
+  t.equal(c.run(2000).role(2), 'leader')
 })
 
 void t.test('4.2.1: an unreachable learner does not block progress', async (t) => {
@@ -287,6 +315,7 @@ void t.test('4.2.3: a member with a recent leader neither votes nor updates its 
   const { term } = c.at(2).core.status()
   c.raw.deliver({
     type: 'vote',
+    ...noCommit,
     from: id(9),
     to: id(2),
     term: toTerm(term + 5),

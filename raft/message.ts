@@ -75,6 +75,12 @@ export interface VoteRequest extends Envelope {
   readonly isTransfer: boolean
   readonly lastIndex: LogIndex
   readonly lastTerm: Term
+  /**
+   * The candidate's commit position, or zero from 0.3.0. Without it, a learner that missed the commit of its
+   * promotion could refuse every candidate for its shorter log, and never campaign itself.
+   */
+  readonly commitIndex: LogIndex
+  readonly commitTerm: Term
 }
 
 export interface VoteResponse extends Envelope {

@@ -189,7 +189,7 @@ export class RawNode {
     )
     this.#observe(nowMs)
     const state = this.#state
-    if (message.type === 'vote-response') learnCommit(state, message)
+    if (message.type === 'vote' || message.type === 'vote-response') learnCommit(state, message)
     if (message.term < state.term) this.#stepOlderTerm(message)
     else if (message.term === state.term || this.#enterTerm(message)) this.#stepCurrentTerm(message)
   }

@@ -191,6 +191,7 @@ export function vote(
     isTransfer: false,
     lastIndex: toLogIndex(lastIndex),
     lastTerm: toTerm(lastTerm),
+    ...noCommit,
     ...rest,
   }
 }

@@ -54,7 +54,15 @@ const message: fc.Arbitrary<WireMessage> = fc.oneof(
     .record({ term, commitIndex: index, readId: number })
     .map((m): Message => ({ ...ends, type: 'heartbeat-response', ...m })),
   fc
-    .record({ term, isPre: flag, isTransfer: flag, lastIndex: index, lastTerm: term })
+    .record({
+      term,
+      isPre: flag,
+      isTransfer: flag,
+      lastIndex: index,
+      lastTerm: term,
+      commitIndex: index,
+      commitTerm: term,
+    })
     .map((m): Message => ({ ...ends, type: 'vote', ...m })),
   fc
     .record({ term, isPre: flag, isGranted: flag, commitIndex: index, commitTerm: term })
@@ -227,4 +235,11 @@ void t.test('a single-term append round-trips, including large numbers', async (
     }),
     { numRuns: runs(100) },
   )
+})
+
+t.test('a vote request of 0.3.0 has no commit position', (t) => {
+  t.match(decodeMessages(pack([[6, 2, true, false, 7, 1]]), ends), [
+    { lastIndex: 7, commitIndex: 0, commitTerm: 0 },
+  ])
+  t.end()
 })

@@ -58,7 +58,7 @@ function encodeMessage(m: WireMessage): readonly unknown[] {
     case 'heartbeat-response':
       return [5, m.term, m.readId, m.commitIndex, ...encodeTiming(m.timing)]
     case 'vote':
-      return [6, m.term, m.isPre, m.isTransfer, m.lastIndex, m.lastTerm]
+      return [6, m.term, m.isPre, m.isTransfer, m.lastIndex, m.lastTerm, m.commitIndex, m.commitTerm]
     case 'vote-response':
       return [7, m.term, m.isPre, m.isGranted, m.commitIndex, m.commitTerm]
     case 'snapshot':
@@ -193,6 +193,8 @@ function decodeRareMessage(f: readonly unknown[], envelope: Envelope): WireMessa
         isTransfer: flag(f[3]),
         lastIndex: index(f[4]),
         lastTerm: term(f[5]),
+        commitIndex: index(f[6] ?? 0),
+        commitTerm: term(f[7] ?? 0),
       }
     case 7:
       return {

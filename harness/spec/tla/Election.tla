@@ -15,6 +15,7 @@ ElectionRules == {
     "pre-vote",              \* A member campaigns only if a quorum would vote for it (dissertation 9.6).
     "recent-leader",         \* A member that hears from a leader grants no pre-vote (dissertation 4.2.3).
     "reject-stale-leader",   \* A leader is told of a member's later term, and steps down.
+    "commit-in-request",     \* A vote request carries the commit index.
     "commit-in-response",    \* A response to a vote request carries the commit index.
     "persist-commit",        \* A change is applied only once its commit is on the disk.
     "removed-leader-resigns",\* ... once the remaining voters know of its removal.
@@ -53,7 +54,11 @@ Disorder(m) ==
 
 BecomeCalm ==
     /\ isCalm' = TRUE
-    /\ \E lost \in SUBSET Members : Cardinality(lost) <= LostMax /\ stopped' = stopped \cup lost
+    /\ \E lost \in SUBSET Members :
+           /\ Cardinality(lost) <= LostMax
+           \* Some member must know a configuration of which a quorum is left.
+           /\ lost # {} => \E m \in Running \ lost : IsQuorum(Running \ lost, Conf(m))
+           /\ stopped' = stopped \cup lost
     /\ UNCHANGED <<vars, transfer>>
 
 -----------------------------------------------------------------------------
@@ -105,6 +110,7 @@ Timeout(c) ==
     /\ role[c] # "leader" /\ MayCampaign(c)
     /\ \/ \E m \in Peers(c) :
               \/ mem[m].term > mem[c].term /\ Follow(c, mem[m].term)
+              \/ On("commit-in-request") /\ LearnCommit(m, mem[c].commit)
               \/ On("commit-in-response") /\ LearnCommit(c, mem[m].commit)
        \/ /\ On("pre-vote") => IsQuorum({c} \cup {m \in Peers(c) : WouldGrant(m, c)}, Conf(c))
           /\ mem[c].term < TermsMax /\ Campaign(c, mem[c].term + 1)

@@ -122,6 +122,12 @@ export const scopes: readonly Scope[] = [
     {},
     ['commit-in-response', 'persist-commit'],
   ),
+  election(
+    'promotion',
+    { founders: '12', terms: '1', proposals: 1, confs: ['123'], changes: 1 },
+    { lost: 1 },
+    ['commit-in-request'],
+  ),
   election('removed-leader', { terms: '1', confs: ['23', '2'], changes: 2 }, {}, [
     'removed-leader-is-idle',
     'removed-leader-resigns',
