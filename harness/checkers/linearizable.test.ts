@@ -217,3 +217,16 @@ t.test('a list of many leases neither slows the search nor hides a wrong key', a
     'violated',
   )
 })
+
+t.test('an unknown write that nobody saw can attach a key to a lease, which then deletes it', async (t) => {
+  const resultOf = (lease: string | undefined) => {
+    const script = new Script()
+      .run(put('l/a', '1'))
+      .run(put('l/a', '2', lease), { observed: 'unknown' })
+      .background(steps({ type: 'delete', key: 'l/a' }))
+      .run(steps({ type: 'get', key: 'l/a' }))
+    return checkLinearizable(script.history().operations).result
+  }
+  t.equal(resultOf('L'), 'held')
+  t.equal(resultOf(undefined), 'violated', 'without the lease, nothing explains the deletion')
+})

@@ -142,8 +142,8 @@ class KeyGroups {
 }
 
 /**
- * An unknown write that was never observed matters only if it made a guard fail. If that is impossible, it
- * cannot affect the verdict and is dropped.
+ * An unknown write that was never observed matters only if it made a guard fail, or attached another write's
+ * key to a lease. If that is impossible, it cannot affect the verdict and is dropped.
  */
 function possibleWritesOf(group: readonly Transacted[]): Pick<Partition, 'possible' | 'isAmbiguous'> {
   const unknown = group
@@ -152,8 +152,12 @@ function possibleWritesOf(group: readonly Transacted[]): Pick<Partition, 'possib
   if (unknown.length === 0) return { possible: [], isAmbiguous: false }
   const traces = tracesOf(unknown.flatMap(putsOf), group)
   const blindlyGuarded = new Set(group.flatMap(keysGuardedBlindly))
+  const putsByKey = new Map<string, Put[]>()
+  for (const put of group.flatMap(putsOf)) addTo(putsByKey, put.key, put)
   const isNoticed = (put: Put): boolean =>
-    blindlyGuarded.has(put.key) || traces.get(put)?.revision !== undefined
+    blindlyGuarded.has(put.key) ||
+    traces.get(put)?.revision !== undefined ||
+    (put.lease !== undefined && (putsByKey.get(put.key) ?? []).some(({ lease }) => lease !== put.lease))
   const revisionOf = (put: Put): number => {
     const trace = traces.get(put)
     return (trace?.writers === 1 && trace.revision) || -1
