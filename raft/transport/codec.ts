@@ -7,7 +7,7 @@
  * `useRecords: false` keeps each frame decodable even if earlier frames were lost.
  */
 import { createPackr, showValue } from '../../platform/msgpack.ts'
-import type { Envelope, Forwarded, HeartbeatTiming, WireMessage } from '../message.ts'
+import type { Envelope, Forwarded, HeartbeatTiming, VoteRequest, WireMessage } from '../message.ts'
 import type { ConfState, Entry, EntryKind, LogIndex, MemberId, Term } from '../types.ts'
 import { toLogIndex, toMemberId, toTerm } from '../types.ts'
 import { encodeAppends } from './append-frame.ts'
@@ -58,7 +58,7 @@ function encodeMessage(m: WireMessage): readonly unknown[] {
     case 'heartbeat-response':
       return [5, m.term, m.readId, m.commitIndex, ...encodeTiming(m.timing)]
     case 'vote':
-      return [6, m.term, m.isPre, m.isTransfer, m.lastIndex, m.lastTerm, m.commitIndex, m.commitTerm]
+      return [6, m.term, m.isPre, m.isTransfer, m.lastIndex, m.lastTerm, ...encodeCommit(m)]
     case 'vote-response':
       return [7, m.term, m.isPre, m.isGranted, m.commitIndex, m.commitTerm]
     case 'snapshot':
@@ -85,6 +85,11 @@ function encodeMessage(m: WireMessage): readonly unknown[] {
 /** Releases before 0.4.0 ignore these last fields. */
 function encodeTiming(timing: Partial<HeartbeatTiming> | undefined): readonly unknown[] {
   return timing ? [timing.sentMs, timing.slowdown, timing.quietMs ?? 0] : []
+}
+
+/** Releases before 0.4.0 ignore these last fields, and send none. */
+function encodeCommit({ commitIndex, commitTerm }: VoteRequest): readonly unknown[] {
+  return commitIndex === 0 && commitTerm === 0 ? [] : [commitIndex, commitTerm]
 }
 
 function encodeEntries(entries: readonly Entry[]): readonly unknown[] {
