@@ -107,10 +107,10 @@ function simulations(times: number): readonly Job[] {
   )
 }
 
-/** Searches all layers with seeds that differ each day. Fails if a coverage counter stays at zero. */
+/** Searches all layers with seeds that differ each hour. Fails if a coverage counter stays at zero. */
 function simulationSearch(): Job {
-  const base = new Date().toISOString().slice(0, 10).replaceAll('-', '')
-  const flags = ['--time', '1h', '--jobs', '1', '--base', `${base}000000`, '--require-coverage']
+  const base = new Date().toISOString().slice(0, 13).replaceAll(/[-T]/g, '')
+  const flags = ['--time', '1h', '--jobs', '1', '--base', `${base}00000`, '--require-coverage']
   return { ...simulation('sim-search', 7200, ...flags), cores: 1 }
 }
 
