@@ -7,6 +7,9 @@
 import type { PersistentVolumeSpec } from '../types.ts'
 import type { CsiVolumeCapability } from './csi-calls.ts'
 
+/** Marks a node whose volumes the attach-detach controller attaches and reports. */
+export const managedAttachAnnotation = 'volumes.kubernetes.io/controller-managed-attach-detach'
+
 export interface CsiVolume {
   readonly driver: string
   readonly volumeHandle: string

@@ -11,7 +11,6 @@ import { persistentVolumes } from '../../api/core/persistent-volume.ts'
 import { pods as podResource } from '../../api/core/pod.ts'
 import { deepEqual } from '../../api/meta/json.ts'
 import { csiDrivers } from '../../api/storage/csi-driver.ts'
-import { csiNodes } from '../../api/storage/csi-node.ts'
 import { attachmentNameOf } from '../../api/storage/csi-volumes.ts'
 import { volumeAttachments } from '../../api/storage/volume-attachment.ts'
 import type { Named, PersistentVolume, Pod, Unsaved, VolumeAttachment } from '../../api/persisted.ts'
@@ -25,7 +24,7 @@ import {
   type ReconcileResult,
 } from '../framework/controller.ts'
 import { createOnce, ignoreNotFound } from '../framework/errors.ts'
-import { nodeIndex, reportAttached } from './attached-volumes.ts'
+import { nodeIndex, reportAttached, watchNodes } from './attached-volumes.ts'
 import { isSingleNode, planAttachments } from './attachment-plan.ts'
 import { syncAttachment } from './attacher.ts'
 import { addClaimIndex, claimKeysOf, podsUsing } from './claim-pods.ts'
@@ -55,7 +54,6 @@ export const attachDetachController: Controller = {
     const claims = context.informer(persistentVolumeClaims)
     const attachments = context.informer(volumeAttachments)
     const volumes = context.informer(persistentVolumes)
-    watchDrivers(context)
     addClaimIndex(pods)
     attachments.addIndex(volumeIndex, ({ spec }) => [spec.source.persistentVolumeName ?? ''])
     attachments.addIndex(nodeIndex, ({ spec }) => [spec.nodeName])
@@ -76,11 +74,9 @@ export const attachDetachController: Controller = {
     const reported = context.reconciler('volumes-attached', {
       reconcile: (name, signal) => reportAttached(context, name, signal),
     })
-    // Until a driver is registered, its attachments are left to an external attacher.
-    const enqueuePending = () => {
+    watchDrivers(context, () => {
       for (const attachment of attachments.byIndex(pendingIndex, '')) requested.add(keyOf(attachment))
-    }
-    context.informer(csiNodes).onChange({ add: enqueuePending, update: enqueuePending })
+    })
     const enqueueForPod = (pod: Pod) => {
       if (!pod.spec?.nodeName) return
       for (const key of claimKeysOf(pod)) enqueueVolumeOf(context, queue, key)
@@ -98,13 +94,7 @@ export const attachDetachController: Controller = {
         if (volume.spec?.csi?.driver === metadata.name) queue.add(keyOf(volume))
     }
     context.informer(csiDrivers).onChange({ add: enqueueDriver, delete: enqueueDriver })
-    // The last report may have been compared with a node that the cache did not show yet.
-    context.informer(nodes).onChange({
-      add: (node) => reported.add(keyOf(node)),
-      update: (old, node) => {
-        if (!deepEqual(old.status?.volumesAttached, node.status?.volumesAttached)) reported.add(keyOf(node))
-      },
-    })
+    watchNodes(context, reported)
     const syncDesiredAttachment = (attachment: VolumeAttachment) => {
       requested.add(keyOf(attachment))
       reported.add(attachment.spec.nodeName)
@@ -112,7 +102,9 @@ export const attachDetachController: Controller = {
     }
     attachments.onChange({
       add: syncDesiredAttachment,
-      update: (_, one) => syncDesiredAttachment(one),
+      update: (old, one) => {
+        if (!onlyRecordsFailure(old, one)) syncDesiredAttachment(one)
+      },
       delete: (one) => {
         const volume = one.spec.source.persistentVolumeName ?? ''
         if (state.holders.get(volume) === one.metadata.uid) state.holders.delete(volume)
@@ -120,6 +112,17 @@ export const attachDetachController: Controller = {
       },
     })
   },
+}
+
+/** The attempt that failed is retried with backoff, which a reaction to its own error would bypass. */
+function onlyRecordsFailure(old: VolumeAttachment, next: VolumeAttachment): boolean {
+  const stateOf = ({ metadata, status }: VolumeAttachment) => [
+    metadata.uid,
+    metadata.deletionTimestamp,
+    metadata.finalizers,
+    status?.attached === true,
+  ]
+  return next.status?.attachError !== undefined && deepEqual(stateOf(old), stateOf(next))
 }
 
 function enqueueVolumeOf(context: ControllerContext, queue: WorkQueue, claimKey: string): void {

@@ -5,10 +5,11 @@
 import { nodes } from '../../api/core/node.ts'
 import { persistentVolumes } from '../../api/core/persistent-volume.ts'
 import { deepEqual } from '../../api/meta/json.ts'
-import { uniqueVolumeName } from '../../api/storage/csi-volumes.ts'
+import { managedAttachAnnotation, uniqueVolumeName } from '../../api/storage/csi-volumes.ts'
 import { volumeAttachments } from '../../api/storage/volume-attachment.ts'
-import type { PersistentVolume, VolumeAttachment } from '../../api/persisted.ts'
+import type { Node, PersistentVolume, VolumeAttachment } from '../../api/persisted.ts'
 import type { AttachedVolume } from '../../api/types.ts'
+import { keyOf, type WorkQueue } from '../../client/index.ts'
 import type { ControllerContext } from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
 
@@ -25,6 +26,21 @@ export function attachedVolumes(
     .flatMap(({ spec }) => volumeOf(spec.source.persistentVolumeName ?? '')?.spec?.csi ?? [])
     .map((csi) => ({ name: uniqueVolumeName(csi), devicePath: '' }))
     .toSorted((a, b) => (a.name < b.name ? -1 : 1))
+}
+
+/** Enqueues a node whose list changes, as the last report may have been compared with a stale node. */
+export function watchNodes(context: ControllerContext, queue: WorkQueue): void {
+  const attachments = context.informer(volumeAttachments)
+  const enqueue = (node: Node) => {
+    const isManaged = node.metadata.annotations?.[managedAttachAnnotation] !== undefined
+    if (isManaged || attachments.byIndex(nodeIndex, keyOf(node)).length > 0) queue.add(keyOf(node))
+  }
+  context.informer(nodes).onChange({
+    add: enqueue,
+    update: (old, node) => {
+      if (!deepEqual(old.status?.volumesAttached, node.status?.volumesAttached)) enqueue(node)
+    },
+  })
 }
 
 /** Patches the Node's status if it differs. @throws ApiError, NetworkError */

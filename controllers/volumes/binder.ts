@@ -12,7 +12,6 @@ import { pods as podResource } from '../../api/core/pod.ts'
 import { nodes } from '../../api/core/node.ts'
 import { claimClassOf, volumeClassOf, unboundVolume } from '../../api/core/volume-binding.ts'
 import { isConflict, isNotFound } from '../../api/meta/status.ts'
-import { csiNodes } from '../../api/storage/csi-node.ts'
 import { defaultStorageClassOf, storageClasses } from '../../api/storage/storage-class.ts'
 import type { PersistentVolume, PersistentVolumeClaim } from '../../api/persisted.ts'
 import { keyOf, objectKey, splitKey, type WorkQueue } from '../../client/index.ts'
@@ -54,8 +53,8 @@ export const persistentVolumeBinder: Controller = {
     const classes = context.informer(storageClasses)
     const pods = context.informer(podResource)
     context.informer(nodes)
-    watchDrivers(context)
     claims.addIndex(classIndex, (claim) => [claimClassOf(claim)])
+    claims.addIndex(phaseIndex, ({ status }) => [status?.phase ?? ''])
     volumes.addIndex(classIndex, (volume) => [volumeClassOf(volume)])
     volumes.addIndex(claimIndex, (volume) => [reservedKey(volume)])
     volumes.addIndex(phaseIndex, ({ status }) => [status?.phase ?? ''])
@@ -103,11 +102,10 @@ export const persistentVolumeBinder: Controller = {
       add: ({ metadata }) => enqueueForClass(metadata.name),
       update: (_, { metadata }) => enqueueForClass(metadata.name),
     })
-    // Until a driver is registered, its volumes are left to an external provisioner.
-    const enqueueReleased = () => {
+    watchDrivers(context, () => {
       for (const volume of volumes.byIndex(phaseIndex, 'Released')) queues.volumes.add(keyOf(volume))
-    }
-    context.informer(csiNodes).onChange({ add: enqueueReleased, update: enqueueReleased })
+      for (const claim of claims.byIndex(phaseIndex, 'Pending')) queues.claims.add(keyOf(claim))
+    })
     publishCapacities(context)
   },
 }

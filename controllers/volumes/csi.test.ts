@@ -6,6 +6,7 @@ import { pods } from '../../api/core/pod.ts'
 import { claimBoundTo, provisionedByAnnotation } from '../../api/core/volume-binding.ts'
 import { csiDrivers } from '../../api/storage/csi-driver.ts'
 import { csiNodes } from '../../api/storage/csi-node.ts'
+import { managedAttachAnnotation } from '../../api/storage/csi-volumes.ts'
 import { storageClasses } from '../../api/storage/storage-class.ts'
 import { volumeAttachments } from '../../api/storage/volume-attachment.ts'
 import { internalError, notFound } from '../../api/meta/status.ts'
@@ -21,6 +22,12 @@ import { claimOf, classOf, volumeOf } from './objects.fixture.ts'
 
 const driver = 'disks.example.com'
 const csi = { driver, volumeHandle: 'h' }
+const registrationOf = (name: string) => ({
+  apiVersion: 'storage.k8s.io/v1',
+  kind: 'CSINode',
+  metadata: { name },
+  spec: { drivers: [{ name: driver, nodeID: `id-${name}` }] },
+})
 const attachmentOf = (nodeName: string): VolumeAttachment => ({
   apiVersion: 'storage.k8s.io/v1',
   kind: 'VolumeAttachment',
@@ -262,8 +269,7 @@ t.test('a volume that reaches the cache after its claim and its pod is attached'
   const world = await ClusterWorld.start(1n, { controllers: ['persistentvolume-attach-detach-controller'] })
   const { cluster } = world
   serveDriver(world)
-  const spec = { drivers: [{ name: driver, nodeID: 'id-n2' }] }
-  cluster.set(csiNodes, { apiVersion: 'storage.k8s.io/v1', kind: 'CSINode', metadata: { name: 'n2' }, spec })
+  cluster.set(csiNodes, registrationOf('n2'))
   const volumes = [{ name: 'data', persistentVolumeClaim: { claimName: 'data' } }]
   cluster.set(persistentVolumeClaims, claimOf('data', { volumeName: 'v' }))
   cluster.set(pods, podOf({ name: 'web', nodeName: 'n1', spec: { volumes } }))
@@ -288,10 +294,7 @@ t.test('an attachment whose creation timed out does not attach a single-node vol
     const claimRef = { namespace: 'default', name: 'data' }
     const attached = () => cluster.all(volumeAttachments).filter(({ status }) => status?.attached)
     cluster.set(persistentVolumes, volumeOf('v', { csi, claimRef, accessModes: [mode] }))
-    for (const name of ['n1', 'n2']) {
-      const spec = { drivers: [{ name: driver, nodeID: `id-${name}` }] }
-      cluster.set(csiNodes, { apiVersion: 'storage.k8s.io/v1', kind: 'CSINode', metadata: { name }, spec })
-    }
+    for (const name of ['n1', 'n2']) cluster.set(csiNodes, registrationOf(name))
     await world.base.world.run(1000)
     for (const [index, nodeName] of ['n1', 'n2'].entries()) {
       const metadata = { name: `csi-${String(index).repeat(64)}` }
@@ -318,20 +321,13 @@ t.test('a claim is expanded whether its volume or its driver appears last', asyn
     const claim = () => cluster.get(persistentVolumeClaims, 'default', 'data')
     const claimRef = { namespace: 'default', name: 'data', uid: defined(claim(), 'the claim').metadata.uid }
     const annotations = { [provisionedByAnnotation]: driver }
-    const spec = { drivers: [{ name: driver, nodeID: 'id-n2' }] }
     const steps = [
       () =>
         cluster.set(
           persistentVolumes,
           volumeOf('v', { csi, hostPath: undefined, claimRef }, { annotations }),
         ),
-      () =>
-        cluster.set(csiNodes, {
-          apiVersion: 'storage.k8s.io/v1',
-          kind: 'CSINode',
-          metadata: { name: 'n2' },
-          spec,
-        }),
+      () => cluster.set(csiNodes, registrationOf('n2')),
     ]
     for (const step of last === 'volume' ? steps.toReversed() : steps) {
       await world.base.world.run(5000)
@@ -342,24 +338,26 @@ t.test('a claim is expanded whether its volume or its driver appears last', asyn
   }
 })
 
-t.test('a node that lists a detached volume is corrected', async (t) => {
+t.test('a node that lists a detached volume is corrected, if the controller manages it', async (t) => {
   const world = await ClusterWorld.start(1n, { controllers: ['persistentvolume-attach-detach-controller'] })
   const node = nodeOf('n1')
   const volumesAttached = [{ name: `kubernetes.io/csi/${driver}^h`, devicePath: '' }]
+  const status = { ...node.status, volumesAttached }
+  world.cluster.set(nodes, { ...nodeOf('other'), status })
+  const metadata = { ...node.metadata, annotations: { [managedAttachAnnotation]: 'true' } }
   for (const change of ['a new node', 'a late update']) {
-    world.cluster.set(nodes, { ...node, status: { ...node.status, volumesAttached } })
+    world.cluster.set(nodes, { ...node, metadata, status })
     await world.base.world.run(5000)
     t.equal(world.cluster.get(nodes, undefined, 'n1')?.status?.volumesAttached, undefined, change)
   }
+  t.same(world.cluster.get(nodes, undefined, 'other')?.status?.volumesAttached, volumesAttached)
 })
 
 t.test('an attachment is removed when a late CSIDriver says that none is required', async (t) => {
   const world = await ClusterWorld.start(1n, { controllers: ['persistentvolume-attach-detach-controller'] })
   const { cluster } = world
   serveDriver(world)
-  const metadata = { name: 'n2' }
-  const spec = { drivers: [{ name: driver, nodeID: 'id-n2' }] }
-  cluster.set(csiNodes, { apiVersion: 'storage.k8s.io/v1', kind: 'CSINode', metadata, spec })
+  cluster.set(csiNodes, registrationOf('n2'))
   const volumes = [{ name: 'data', persistentVolumeClaim: { claimName: 'data' } }]
   cluster.set(persistentVolumeClaims, claimOf('data', { volumeName: 'v' }))
   cluster.set(persistentVolumes, volumeOf('v', { csi, claimRef: { namespace: 'default', name: 'data' } }))
@@ -385,8 +383,7 @@ t.test('a failing expansion is retried with backoff, and keeps its error', async
     calls += 1
     return { type: 'refuse', error: internalError('the pool is full') }
   }
-  const spec = { drivers: [{ name: driver, nodeID: 'id-n2' }] }
-  cluster.set(csiNodes, { apiVersion: 'storage.k8s.io/v1', kind: 'CSINode', metadata: { name: 'n2' }, spec })
+  cluster.set(csiNodes, registrationOf('n2'))
   const status = { phase: 'Bound', capacity: { storage: '1Gi' } }
   cluster.set(persistentVolumeClaims, {
     ...claimBoundTo(claimOf('data', { storage: '3Gi' }), volumeOf('v')),
@@ -410,8 +407,7 @@ t.test('an attachment is attached when its driver is registered later', async (t
   cluster.set(persistentVolumes, volumeOf('v', { csi, claimRef: { namespace: 'default', name: 'data' } }))
   cluster.set(pods, podOf({ name: 'web', nodeName: 'n2', spec: { volumes } }))
   await world.base.world.run(60_000)
-  const spec = { drivers: [{ name: driver, nodeID: 'id-n2' }] }
-  cluster.set(csiNodes, { apiVersion: 'storage.k8s.io/v1', kind: 'CSINode', metadata: { name: 'n2' }, spec })
+  cluster.set(csiNodes, registrationOf('n2'))
   await world.base.world.run(1000)
   t.match(cluster.all(volumeAttachments), [{ status: { attached: true } }])
 })
@@ -426,9 +422,44 @@ t.test('a released volume is deleted when its driver is registered later', async
   cluster.set(persistentVolumes, volumeOf('v', source, { annotations, phase: 'Bound' }))
   await world.base.world.run(60_000)
   t.match(cluster.all(persistentVolumes), [{ status: { phase: 'Released' } }])
-  const spec = { drivers: [{ name: driver, nodeID: 'id-n2' }] }
-  cluster.set(csiNodes, { apiVersion: 'storage.k8s.io/v1', kind: 'CSINode', metadata: { name: 'n2' }, spec })
+  cluster.set(csiNodes, registrationOf('n2'))
   await world.base.world.run(1000)
   t.same(calls, ['DeleteVolume'])
   t.same(cluster.all(persistentVolumes), [])
+})
+
+t.test('a pending claim is provisioned as soon as its driver is registered', async (t) => {
+  const world = await ClusterWorld.start(1n, { controllers: ['persistentvolume-binder-controller'] })
+  const { cluster } = world
+  serveDriver(world)
+  cluster.set(nodes, nodeOf('n2'))
+  cluster.set(storageClasses, classOf('disks', { provisioner: driver }))
+  cluster.set(persistentVolumeClaims, claimOf('c', { storageClassName: 'disks' }))
+  await world.base.world.run(10_000)
+  cluster.set(csiNodes, registrationOf('n2'))
+  await world.base.world.run(1000)
+  t.match(cluster.all(persistentVolumeClaims), [{ status: { phase: 'Bound' } }])
+})
+
+t.test('an attachment that fails with a new error each time is retried with backoff', async (t) => {
+  const world = await ClusterWorld.start(1n, { controllers: ['persistentvolume-attach-detach-controller'] })
+  const { cluster } = world
+  serveDriver(world)
+  const serve = defined(cluster.intercept, 'the driver')
+  let calls = 0
+  cluster.intercept = (request) => {
+    if (Object(request.body).method !== 'ControllerPublishVolume') return serve(request)
+    calls += 1
+    return { type: 'refuse', error: internalError(`request ${calls} failed`) }
+  }
+  cluster.set(csiNodes, registrationOf('n2'))
+  const volumes = [{ name: 'data', persistentVolumeClaim: { claimName: 'data' } }]
+  cluster.set(persistentVolumeClaims, claimOf('data', { volumeName: 'v' }))
+  cluster.set(persistentVolumes, volumeOf('v', { csi, claimRef: { namespace: 'default', name: 'data' } }))
+  cluster.set(pods, podOf({ name: 'web', nodeName: 'n2', spec: { volumes } }))
+  await world.base.world.run(30_000)
+  t.ok(calls > 5 && calls < 30, `${calls} calls`)
+  cluster.intercept = serve
+  await world.base.world.run(60_000)
+  t.match(cluster.all(volumeAttachments), [{ status: { attached: true } }])
 })

@@ -100,9 +100,12 @@ const sidecars: Readonly<Record<CsiMethod, string>> = {
 }
 const sidecarIndex = 'csi-sidecar'
 
-/** Call this when a controller that calls drivers starts. */
-export function watchDrivers(context: ControllerContext): void {
-  context.informer(csiNodes)
+/**
+ * Call this when a controller that calls drivers starts. Until a driver is registered, its work is left to
+ * external sidecars, so `onRegistered` must enqueue everything that may be waiting.
+ */
+export function watchDrivers(context: ControllerContext, onRegistered: () => void): void {
+  context.informer(csiNodes).onChange({ add: onRegistered, update: onRegistered })
   context
     .informer(pods)
     .addIndex(sidecarIndex, ({ spec }) =>

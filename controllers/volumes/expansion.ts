@@ -18,7 +18,6 @@ import { persistentVolumes } from '../../api/core/persistent-volume.ts'
 import { provisionedByAnnotation, requestedStorage, storageOf } from '../../api/core/volume-binding.ts'
 import { isConflict } from '../../api/meta/status.ts'
 import { compareQuantities, formatQuantity, quantityOf, toWhole } from '../../api/meta/quantity.ts'
-import { csiNodes } from '../../api/storage/csi-node.ts'
 import { storageClasses } from '../../api/storage/storage-class.ts'
 import type { PersistentVolume, PersistentVolumeClaim } from '../../api/persisted.ts'
 import { keyOf, splitKey } from '../../client/index.ts'
@@ -37,7 +36,6 @@ export const volumeExpander: Controller = {
   start: (context) => {
     const claims = context.informer(persistentVolumeClaims)
     claims.addIndex(pendingIndex, (claim) => (needsExpansion(claim) || needsModification(claim) ? [''] : []))
-    watchDrivers(context)
     context.informer(storageClasses)
     const queue = context.reconciler('volume-expansion', {
       reconcile: (key, signal) => reconcile(context, key, signal),
@@ -58,8 +56,7 @@ export const volumeExpander: Controller = {
     context
       .informer(persistentVolumes)
       .onChange({ add: enqueueClaimOf, update: (_, one) => enqueueClaimOf(one) })
-    const enqueuePending = () => claims.byIndex(pendingIndex, '').forEach(enqueue)
-    context.informer(csiNodes).onChange({ add: enqueuePending, update: enqueuePending })
+    watchDrivers(context, () => claims.byIndex(pendingIndex, '').forEach(enqueue))
   },
 }
 

@@ -12,6 +12,7 @@ import {
   zeroQuantity,
   compareQuantities,
 } from '../../api/meta/quantity.ts'
+import { managedAttachAnnotation } from '../../api/storage/csi-volumes.ts'
 import type { ContainerImage, Node, NodeCondition } from '../../api/types.ts'
 import { formatTime } from '../../platform/clock.ts'
 import type { Pressure } from '../eviction/thresholds.ts'
@@ -113,7 +114,7 @@ export function newNode(observation: NodeObservation): Node {
     metadata: {
       name: config.nodeName,
       labels: nodeLabelsOf(config, facts),
-      annotations: { 'volumes.kubernetes.io/controller-managed-attach-detach': 'true' },
+      annotations: { [managedAttachAnnotation]: 'true' },
     },
     spec: {
       ...(config.podCidr === ''
