@@ -22,6 +22,8 @@ class Fixture {
   readonly hub: WatchHub
   /** Number of records read for watchers. */
   reads = 0
+  /** Number of revisions read for lagging watchers. */
+  scanned = 0
 
   constructor() {
     this.hub = new WatchHub({ source: () => this.#source(), onBehind: () => {} })
@@ -42,6 +44,7 @@ class Fixture {
 
   /** Reads changes from the records, as if the change log had evicted them. */
   #changesAt(revision: number) {
+    this.scanned += 1
     const { mvcc } = this.real.state
     const changes: Change[] = []
     for (let sub = 0; ; sub += 1) {
@@ -475,22 +478,50 @@ void t.test('watch guarantees hold with slow readers, late starts and compaction
   t.end()
 })
 
+/** Pumps once, with time for two revisions. */
+function pumpBriefly({ hub }: Fixture): void {
+  let polls = 0
+  hub.pump(() => (polls += 1) > 1)
+}
+
 void t.test('lagging watchers take turns even with a small time budget', (t) => {
   const fixture = new Fixture()
-  for (let i = 0; i < 10; i += 1) fixture.change([['k', `${i}`]])
-  const watchers = [fixture.watch(all, 2), fixture.watch(all, 2), fixture.watch(all, 2)]
-  let turns = 0
-  for (; fixture.hub.behindCount > 0; turns += 1) {
-    let polls = 0
-    // Time for two revisions.
-    fixture.hub.pump(() => (polls += 1) > 2)
-    if (turns === 2)
-      t.ok(
-        watchers.every(({ lines }) => lines.length > 0),
-        'all have made progress',
-      )
-  }
-  t.ok(turns >= 10, `${turns} turns`)
-  for (const { lines } of watchers) t.equal(lines.length, 10)
+  for (let i = 0; i < 60; i += 1) fixture.change([['k', `${i}`]])
+  const watchers = [fixture.watch(all, 2), fixture.watch(all, 22), fixture.watch(all, 42)]
+  for (let turns = 0; turns < 6; turns += 1) pumpBriefly(fixture)
+  t.equal(fixture.scanned, 12)
+  for (const { lines } of watchers) t.ok(lines.length > 0, 'it has made progress')
+  while (fixture.hub.behindCount > 0) pumpBriefly(fixture)
+  t.same(
+    watchers.map(({ lines }) => lines.length),
+    [60, 40, 20],
+  )
+  t.end()
+})
+
+void t.test('watchers that resume from different revisions share their scans of the history', (t) => {
+  const fixture = new Fixture()
+  const [keys, revisions] = [40, 2000]
+  for (let i = 0; i < revisions; i += 1) fixture.change([[`k${i % keys}`, `${i}`]])
+  const watchers = Array.from({ length: keys }, (_, i) => fixture.watch(one(`k${i}`), 2 + i * keys))
+  while (fixture.hub.behindCount > 0) pumpBriefly(fixture)
+  t.ok(fixture.scanned <= 2 * revisions, `${fixture.scanned} revisions were read`)
+  t.same(
+    watchers.map(({ lines }) => lines.length),
+    watchers.map((_, i) => revisions / keys - i),
+  )
+  t.end()
+})
+
+void t.test('a watcher whose connection fills during a shared scan keeps its place', (t) => {
+  const fixture = new Fixture()
+  fixture.change([['k', 'v']])
+  const [first, second] = [fixture.watch(all, 2), fixture.watch(all, 2)]
+  Object.defineProperty(second, 'isReady', { get: () => first.batches.length === 0 })
+  fixture.hub.pump()
+  t.same([first.lines, second.lines], [['2 put k=v'], []])
+  first.batches.length = 0
+  fixture.hub.pump()
+  t.same(second.lines, ['2 put k=v'])
   t.end()
 })

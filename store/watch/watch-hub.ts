@@ -74,7 +74,7 @@ export interface WatchOptions {
   readonly noDelete?: boolean
 }
 
-/** Limits on the revisions and bytes scanned for one watcher before moving to the next. */
+/** Limits on the revisions and bytes that one scan collects for a watcher. */
 const pumpRevisionsMax = tunable('watch batch revisions', 1000, [1, 3])
 const pumpBytesMax = tunable('watch batch bytes', 512 * 1024, [1, 300])
 
@@ -102,6 +102,12 @@ export class Watcher {
 interface PendingBatch {
   readonly events: OutgoingEvent[]
   bytes: number
+}
+
+interface Scan {
+  readonly batches: ReadonlyMap<Watcher, PendingBatch>
+  /** The first revision that was not read. */
+  readonly next: number
 }
 
 function addTo(into: PendingBatch, event: OutgoingEvent): void {
@@ -146,6 +152,7 @@ export class WatchHub {
   /** The newest revision published. */
   #revision: number
   #isPublishing = false
+  #isTurnOfOldest = false
 
   /** `onBehind` is called when a watcher needs `pump`, which must not run within that call. */
   constructor({ source, onBehind }: { readonly source: () => WatchSource; readonly onBehind: () => void }) {
@@ -253,43 +260,69 @@ export class WatchHub {
   }
 
   /**
-   * Sends one bounded batch to each ready lagging watcher, until `shouldYield` returns true. The time limit
-   * matters when a member dies: hundreds of watchers may arrive at once, each with thousands of revisions to
-   * scan.
+   * Sends one bounded batch to each ready lagging watcher, until `shouldYield` returns true. When a member or
+   * an apiserver dies, hundreds of watchers may arrive at once, each thousands of revisions behind. They
+   * share scans: every other scan starts at the oldest cursor, and gathers the watchers that it reaches.
    */
   pump(shouldYield: () => boolean = () => false): void {
+    const source = this.#source()
+    const waiting = new Set<Watcher>()
     for (const watcher of [...this.#behind]) {
-      if (!watcher.sink.isReady()) continue
-      // Move it to the back of the queue.
-      this.#behind.delete(watcher)
-      this.#behind.add(watcher)
-      this.#pumpOne(watcher, shouldYield)
+      if (watcher.isEnded || !watcher.sink.isReady()) continue
+      if (watcher.next < source.compactRevision) {
+        sometimes('store: a watch ends as compacted')
+        this.#end(watcher, compactedError(watcher.next, source.compactRevision))
+      } else if (watcher.next > source.revision) this.#becomeSynced(watcher)
+      else waiting.add(watcher)
+    }
+    while (waiting.size > 0) {
+      const cursors = Array.from(waiting, ({ next }) => next)
+      const from = cursors.reduce((first, next) => (this.#isTurnOfOldest ? Math.min(first, next) : first))
+      this.#isTurnOfOldest = !this.#isTurnOfOldest
+      const { batches, next } = this.#scan(from, [...waiting], shouldYield)
+      for (const [watcher, { events }] of batches) {
+        waiting.delete(watcher)
+        this.#advance(watcher, events, next)
+      }
       if (shouldYield()) return
     }
   }
 
-  #pumpOne(watcher: Watcher, shouldYield: () => boolean): void {
+  /** Reads at least revision `from`, for those `candidates` whose cursors the scan passes. */
+  #scan(from: number, candidates: readonly Watcher[], shouldYield: () => boolean): Scan {
     const source = this.#source()
-    if (watcher.next < source.compactRevision) {
-      sometimes('store: a watch ends as compacted')
-      this.#end(watcher, compactedError(watcher.next, source.compactRevision))
-      return
-    }
-    const pending: PendingBatch = { events: [], bytes: 0 }
-    const until = Math.min(source.revision, watcher.next + pumpRevisionsMax() - 1)
-    while (watcher.next <= until && pending.bytes < pumpBytesMax() && !shouldYield()) {
-      for (const change of source.changesAt(watcher.next).changes) {
-        if (!isInRange(watcher.options.range, change.key)) continue
-        const revision = watcher.next
+    const until = Math.min(source.revision, from + pumpRevisionsMax() - 1)
+    const ahead = candidates.filter(({ next }) => next >= from && next <= until)
+    ahead.sort((a, b) => a.next - b.next)
+    const batches = new Map<Watcher, PendingBatch>()
+    let isFull = false
+    let next = from
+    do {
+      const revision = next
+      for (let joins = ahead[batches.size]; joins?.next === revision; joins = ahead[batches.size])
+        batches.set(joins, { events: [], bytes: 0 })
+      for (const change of source.changesAt(revision).changes) {
         const variants = new ChangeEvents(change, () => this.#previousOf(change, revision))
-        if (variants.isWanted(watcher)) addTo(pending, variants.eventFor(watcher))
+        for (const [watcher, pending] of batches) {
+          if (!isInRange(watcher.options.range, change.key) || !variants.isWanted(watcher)) continue
+          addTo(pending, variants.eventFor(watcher))
+          isFull ||= pending.bytes >= pumpBytesMax()
+        }
       }
-      watcher.next += 1
-    }
-    if (pending.events.length > 0) {
-      this.#deliver(watcher, { revision: watcher.next - 1, events: pending.events })
-    }
-    if (watcher.next > source.revision && !watcher.isEnded) this.#becomeSynced(watcher)
+      next += 1
+    } while (next <= until && !isFull && !shouldYield())
+    return { batches, next }
+  }
+
+  #advance(watcher: Watcher, events: readonly OutgoingEvent[], next: number): void {
+    // Another watcher of the same scan may have filled or closed the connection.
+    if (watcher.isEnded || !watcher.sink.isReady()) return
+    // Move it to the back of the queue.
+    this.#behind.delete(watcher)
+    this.#behind.add(watcher)
+    watcher.next = next
+    if (events.length > 0) this.#deliver(watcher, { revision: next - 1, events })
+    if (next > this.#source().revision && !watcher.isEnded) this.#becomeSynced(watcher)
   }
 
   #becomeSynced(watcher: Watcher): void {
