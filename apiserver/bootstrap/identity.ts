@@ -16,6 +16,7 @@ import type { KubeObject } from '../../api/kind.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { formatMicroTime, parseTime, sleep, withDeadline } from '../../platform/clock.ts'
 import type { Address } from '../../platform/network.ts'
+import { cacheWarmer } from '../cacher/warm-up.ts'
 import type { Parts } from '../parts.ts'
 import { collectionPrefix } from '../storage/keys.ts'
 import { restoreSystemObjects } from './bootstrap.ts'
@@ -32,10 +33,13 @@ const livenessMs = 30_000
 
 /** Renews the Lease and reconciles the endpoints until the signal aborts. */
 export async function runIdentity(parts: Parts, signal: AbortSignal): Promise<void> {
+  const warmCaches = cacheWarmer(parts)
   while (!signal.aborted) {
     try {
       await renew(parts)
-      await reconcileEndpoints(parts)
+      const { addresses, revision } = await liveReplicas(parts)
+      warmCaches({ revision, replicaCount: addresses.length })
+      await reconcileEndpoints(parts, addresses)
       await restoreSystemObjects(parts)
     } catch (error) {
       parts.platform.log.warn('failed to update the identity Lease or the kubernetes Service', {
@@ -51,7 +55,7 @@ export async function removeOwnLease(parts: Parts): Promise<void> {
   if (!parts.readiness.isBootstrapped) return
   const leave = async () => {
     await deleteIfPresent(parts, anyKind(leases), namespace, leaseName(parts))
-    await reconcileEndpoints(parts)
+    await reconcileEndpoints(parts, (await liveReplicas(parts)).addresses)
   }
   try {
     await withDeadline(
@@ -101,15 +105,17 @@ async function renew(parts: Parts): Promise<void> {
   }))
 }
 
-async function reconcileEndpoints(parts: Parts): Promise<void> {
-  const prefix = collectionPrefix(leases, namespace)
-  const { objects } = await parts.storage.list({ prefix })
-  const nowMs = parts.platform.clock.wallMs()
+async function liveReplicas(
+  parts: Parts,
+): Promise<{ readonly addresses: readonly Address[]; readonly revision: number }> {
+  const { objects, revision } = await parts.storage.list({ prefix: collectionPrefix(leases, namespace) })
+  const found = objects.map((stored) => stored.object())
+  return { addresses: liveAddresses(found, parts.platform.clock.wallMs()), revision }
+}
+
+async function reconcileEndpoints(parts: Parts, addresses: readonly Address[]): Promise<void> {
   // Skip loopback addresses: pods cannot reach them, and endpoint validation rejects them.
-  const alive = liveAddresses(
-    objects.map((stored) => stored.object()),
-    nowMs,
-  ).filter(({ host }) => addressProblem(host) === undefined)
+  const alive = addresses.filter(({ host }) => addressProblem(host) === undefined)
   if (alive.length === 0) return
   await reconcileSlices(parts, alive)
   const legacy = endpointsObject(alive)

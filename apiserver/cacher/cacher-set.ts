@@ -1,6 +1,7 @@
 /**
  * One watch cache per storage path, started on first use: a small cluster needs only a few, and an apiserver
- * is ready before any resource is loaded. Kinds that share storage (events) share a cache.
+ * is ready before any resource is loaded. A busy one starts them all (`warm-up.ts`). Kinds that share storage
+ * (events) share a cache.
  */
 import type { KubeObject } from '../../api/kind.ts'
 import type { Persisted } from '../../api/persisted.ts'

@@ -6,7 +6,7 @@ import { TaskGroup } from '../../platform/tasks.ts'
 import { runs } from '../../platform/testing/runs.ts'
 import { MemoryStore } from '../memory-store.fixture.ts'
 import type { StoredObject } from '../storage/stored-object.ts'
-import { Cacher, RevisionTooOld, type WatchStart } from './cacher.ts'
+import { Cacher, objectsPerIteration, RevisionTooOld, type WatchStart } from './cacher.ts'
 import type { RingLimits } from './event-ring.ts'
 import { nodeNameOf } from './node-index.ts'
 import { SortedMap } from './sorted-map.ts'
@@ -313,6 +313,35 @@ void t.test('lists and watches of one node see its pods, and examine no others',
     cacher.list(prefix, 'n2').map(({ key }) => key),
     [`${prefix}b`, `${prefix}other`],
   )
+  await stop()
+})
+
+void t.test('pods are indexed while they load, so the first kubelet decodes none of them', async (t) => {
+  const store = new MemoryStore()
+  for (const name of ['a', 'b'])
+    store.put(
+      prefix + name,
+      JSON.stringify({ apiVersion: 'v1', kind: 'Pod', metadata: { name }, spec: { nodeName: name } }),
+    )
+  const { cacher, stop } = await running(store)
+  const decodes = cacher.list(prefix).map((object) => t.capture(object, 'object', object.object))
+  cacher.watch(startOf({ nodeName: 'a' }))
+  t.match(cacher.list(prefix, 'a'), [{ key: `${prefix}a` }])
+  t.same(
+    decodes.flatMap((calls) => calls()),
+    [],
+  )
+  await stop()
+})
+
+void t.test('a cache that is far behind catches up over several iterations of the event loop', async (t) => {
+  const store = new MemoryStore()
+  const { cacher, settle, stop } = await running(store)
+  const count = 3 * objectsPerIteration
+  for (let i = 0; i < count; i += 1) store.put(`${prefix}${i}`, pod(`${i}`, 'red'))
+  for (let i = 0; i < 20 * count; i += 1) await Promise.resolve()
+  t.equal(cacher.objectCount, objectsPerIteration)
+  while (cacher.objectCount < count) await settle()
   await stop()
 })
 

@@ -24,8 +24,8 @@ import {
   type Watch,
   type WatchBatch,
 } from '../../store/client/store-client.ts'
-import { keyBytes, keyText } from '../storage/keys.ts'
-import { type CurrentObjects, readCurrentObjects } from '../storage/current-objects.ts'
+import { keyBytes, keyText, kindPrefix } from '../storage/keys.ts'
+import { type CurrentObjects, readPages } from '../storage/current-objects.ts'
 import { fromStore, type StoredObject } from '../storage/stored-object.ts'
 import type { ValueTransformer } from '../storage/value-transformer.ts'
 import { CacheEvent } from './cache-event.ts'
@@ -35,6 +35,7 @@ import { NodeIndex, nodeNameOf } from './node-index.ts'
 import { SortedMap } from './sorted-map.ts'
 import { Watcher, type WatchItem } from './watcher.ts'
 
+const podsPrefix = kindPrefix({ storagePath: 'pods' })
 const reloadPauseMs = 100
 /** Interval between progress requests while a caller waits for a revision. */
 const progressIntervalMs = 20
@@ -42,6 +43,8 @@ const progressIntervalMs = 20
 const eventsInFlightMs = 50
 /** More scans would compete with the cache for the store, and keep it from catching up. */
 const scansMax = 2
+/** Loading and catching up yield to the event loop after this many objects, or they would delay requests. */
+export const objectsPerIteration = 100
 
 export interface CacherOptions {
   readonly clock: Clock
@@ -94,10 +97,10 @@ export class RevisionTooOld extends Error {
 
 export class Cacher {
   readonly #options: CacherOptions
-  readonly #objects = new SortedMap<StoredObject>()
+  #objects = new SortedMap<StoredObject>()
   /** Watchers without a node selector are stored under the empty name. */
   readonly #watchers = new NodeIndex<Watcher>()
-  /** Built on first use, so only the pod cache has it. */
+  /** Only the pod cache has it. */
   #keysByNode: NodeIndex<string> | undefined
   readonly #waiting = new Set<() => void>()
   #ring: EventRing | undefined
@@ -109,6 +112,7 @@ export class Cacher {
   #requestedFor = 0
   #hasProgress = true
   #scans = 0
+  #objectsSinceYield = 0
 
   constructor(options: CacherOptions) {
     this.#options = options
@@ -164,16 +168,8 @@ export class Cacher {
   /** Objects under `prefix` in key order, at `this.revision`. With `nodeName`, only the pods on that node. */
   list(prefix: string, nodeName?: string): readonly StoredObject[] {
     if (!nodeName) return this.#objects.withPrefix(prefix)
-    const keys = [...this.#indexByNode().on(nodeName)].filter((key) => key.startsWith(prefix))
+    const keys = [...(this.#keysByNode?.on(nodeName) ?? [])].filter((key) => key.startsWith(prefix))
     return keys.sort().flatMap((key) => this.#objects.get(key) ?? [])
-  }
-
-  #indexByNode(): NodeIndex<string> {
-    if (this.#keysByNode === undefined) {
-      this.#keysByNode = new NodeIndex()
-      for (const pod of this.#objects.withPrefix('')) this.#keysByNode.add(pod.key, nodeNameOf(pod))
-    }
-    return this.#keysByNode
   }
 
   /**
@@ -234,7 +230,6 @@ export class Cacher {
     })
     if (start.withInitial) watcher.begin(this.#initialItems(start))
     const { nodeName = '' } = start
-    if (nodeName !== '') this.#indexByNode()
     for (const event of ring.since(afterRevision))
       if (nodeName === '' || event.nodeNames.includes(nodeName)) watcher.push(event)
     if (watcher.end === 'open') this.#watchers.add(watcher, nodeName)
@@ -294,6 +289,7 @@ export class Cacher {
         if (!batch) break
         const kvs = batch.events.map(({ kv }) => kv)
         this.#apply(batch, await fromStore(kvs, this.#options.transformer))
+        if (this.#shouldYieldAfter(kvs.length)) await sleep(this.#options.clock, 0, signal)
       }
     } catch (error) {
       if (signal.aborted) return
@@ -327,21 +323,35 @@ export class Cacher {
   }
 
   async #loadAt(at: number | undefined, signal: AbortSignal): Promise<number> {
-    const { store, prefix, transformer, limits } = this.#options
-    const { objects: loaded, revision } = await readCurrentObjects(store, prefix, {
-      at,
-      signal,
-      transformer,
-      pageMax: limits.storePageMax,
-    })
-    this.#objects.clear()
-    this.#keysByNode = undefined
-    for (const object of loaded) this.#objects.set(object.key, object)
+    const { clock, store, prefix, transformer, limits } = this.#options
+    const objects = new SortedMap<StoredObject>()
+    const keysByNode = prefix === podsPrefix ? new NodeIndex<string>() : undefined
+    const pageMax = limits.storePageMax
+    let revision = 0
+    for await (const page of readPages(store, prefix, { at, signal, transformer, pageMax })) {
+      revision = page.revision
+      for (const object of page.objects) {
+        objects.set(object.key, object)
+        if (!keysByNode) continue
+        keysByNode.add(object.key, nodeNameOf(object))
+        object.forget()
+        if (this.#shouldYieldAfter(1)) await sleep(clock, 0, signal)
+      }
+    }
+    this.#objects = objects
+    this.#keysByNode = keysByNode
     this.#revision = revision
     this.#changes += 1
     this.#ring = new EventRing(revision, limits.ring)
     this.#wakeWaiting()
     return revision
+  }
+
+  #shouldYieldAfter(objectCount: number): boolean {
+    this.#objectsSinceYield += objectCount
+    if (this.#objectsSinceYield < objectsPerIteration) return false
+    this.#objectsSinceYield = 0
+    return true
   }
 
   /** `objects` are the decrypted objects of the batch's events. */

@@ -6,7 +6,7 @@ const chunkKeysMax = 512
 export class SortedMap<V> {
   readonly #map = new Map<string, V>()
   /** All keys in order. No chunk is empty. Names are ASCII, so UTF-16 order equals the store's byte order. */
-  #chunks: string[][] = []
+  readonly #chunks: string[][] = []
 
   get size(): number {
     return this.#map.size
@@ -26,11 +26,6 @@ export class SortedMap<V> {
     const { index, chunk, at } = this.#locate(key)
     chunk.splice(at, 1)
     if (chunk.length === 0) this.#chunks.splice(index, 1)
-  }
-
-  clear(): void {
-    this.#map.clear()
-    this.#chunks = []
   }
 
   /** Values whose key starts with `prefix`, in key order. */

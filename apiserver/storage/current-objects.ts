@@ -11,19 +11,36 @@ export interface CurrentObjects {
   readonly revision: number
 }
 
-/** Reads at revision `at`, or at the current revision. @throws StoreError, or the abort reason */
+interface ReadOptions {
+  /** The revision to read. The default is the current one. */
+  readonly at?: number | undefined
+  readonly signal?: AbortSignal
+  readonly pageMax?: number
+  readonly transformer: ValueTransformer | undefined
+}
+
+/** @throws StoreError, or the abort reason */
 export async function readCurrentObjects(
   store: StoreClient,
   prefix: string,
-  options: {
-    readonly at?: number | undefined
-    readonly signal?: AbortSignal
-    readonly pageMax?: number
-    readonly transformer: ValueTransformer | undefined
-  },
+  options: ReadOptions,
 ): Promise<CurrentObjects> {
-  const rangeEnd = prefixEnd(keyBytes(prefix))
   const objects: StoredObject[] = []
+  let revision = 0
+  for await (const page of readPages(store, prefix, options)) {
+    objects.push(...page.objects)
+    revision = page.revision
+  }
+  return { objects, revision }
+}
+
+/** Yields at least one page. All have the same revision. @throws StoreError, or the abort reason */
+export async function* readPages(
+  store: StoreClient,
+  prefix: string,
+  options: ReadOptions,
+): AsyncGenerator<CurrentObjects> {
+  const rangeEnd = prefixEnd(keyBytes(prefix))
   let key = keyBytes(prefix)
   let revision = options.at
   for (;;) {
@@ -37,9 +54,9 @@ export async function readCurrentObjects(
       { signal: options.signal },
     )
     revision ??= page.revision
-    objects.push(...(await fromStore(page.kvs, options.transformer)))
+    yield { objects: await fromStore(page.kvs, options.transformer), revision }
     const last = page.kvs.at(-1)
-    if (!page.more || !last) return { objects, revision }
+    if (!page.more || !last) return
     key = Uint8Array.of(...last.key, 0)
   }
 }
