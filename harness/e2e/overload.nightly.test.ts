@@ -52,6 +52,9 @@ t.test('the control plane stays available while all pods start at once', options
 })
 
 t.test('a flood and the loss of an apiserver stop neither heartbeats nor work', options, async (t) => {
+  // The worst case: all components move to a1, and none of them makes a2 load its caches.
+  await cluster.mustSkedia('kill', 'a2', '--no-measure')
+  await cluster.mustSkedia('start', 'a2')
   const flood = new Flood(cluster)
   t.teardown(() => flood.stop())
   const rateOver = async (durationMs: number): Promise<number> => {
@@ -60,6 +63,7 @@ t.test('a flood and the loss of an apiserver stop neither heartbeats nor work', 
     return Math.round((1000 * (flood.created - before)) / (clock.monotonicMs() - startMs))
   }
   flood.raiseTo(200)
+  await rateOver(25_000) // a2 warms up
   const peak = await rateOver(10_000)
   flood.raiseTo(6_000)
   await cluster.waitFor('status to report overload', 60_000, () => reportsOverload(cluster))

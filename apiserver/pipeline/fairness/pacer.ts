@@ -16,6 +16,8 @@ import type { Clock, Timer } from '../../../platform/clock.ts'
 export const costPerIteration = 16
 /** libuv accepts one connection per iteration, so iterations must be short while connections arrive. */
 const costPerIterationWhileAccepting = 2
+/** They stay short this long, because the handshake and the first request need five or six more. */
+const handshakeMs = 500
 /** Bounds the work that resumes at once when the store responds, and the store's queue ahead of a Lease. */
 const executingCostPerLane = 128
 /**
@@ -34,7 +36,7 @@ const overload = { backlogMs: 2_000, delayMs: 100, holdMs: 3_000 } as const
  * Each 429 is delayed, and they are spaced out. Otherwise thousands of clients that retry at once would keep
  * the server occupied with rejections.
  */
-const rejection = { delayMsMin: 1_000, delayMsMax: 10_000, intervalMs: 4 } as const
+const rejection = { delayMsMin: 1_000, delayMsMax: 10_000, intervalMs: 8 } as const
 
 export interface PacedRequest {
   readonly lane: string
@@ -76,7 +78,8 @@ export class Pacer {
   readonly #backlog = new Set<Lane>()
   #budget = costPerIteration
   #isScheduled = false
-  #isAccepting = false
+  #hasAccepted = false
+  #acceptingUntilMs = Number.NEGATIVE_INFINITY
   #backlogSinceMs = 0
   #overloadedUntilMs = Number.NEGATIVE_INFINITY
   #lastRejectionAtMs = Number.NEGATIVE_INFINITY
@@ -105,7 +108,7 @@ export class Pacer {
 
   /** A connection was accepted, so more may be waiting in the kernel's backlog. */
   noteConnection(): void {
-    this.#isAccepting = true
+    this.#hasAccepted = true
     this.#schedule()
   }
 
@@ -172,9 +175,11 @@ export class Pacer {
   }
 
   #nextIteration(): void {
-    this.#budget = this.#isAccepting ? costPerIterationWhileAccepting : costPerIteration
+    const nowMs = this.#clock.monotonicMs()
+    if (this.#hasAccepted) this.#acceptingUntilMs = nowMs + handshakeMs
+    this.#budget = nowMs < this.#acceptingUntilMs ? costPerIterationWhileAccepting : costPerIteration
     this.#isScheduled = false
-    this.#isAccepting = false
+    this.#hasAccepted = false
     // A Set's iterator also visits what is added meanwhile, so this loops until no lane can start a request.
     for (const lane of this.#backlog) {
       if (this.#budget <= 0) return
