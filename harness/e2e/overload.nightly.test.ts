@@ -33,12 +33,13 @@ async function staysAvailable(
   isDone: (elapsedMs: number) => Promise<boolean> | boolean,
 ): Promise<void> {
   const startMs = clock.monotonicMs()
-  let slowestMs = 0
+  let slowest = { tookMs: 0, atMs: 0 }
   do {
-    slowestMs = Math.max(slowestMs, await kubectlMs())
+    const probe = { atMs: Math.round(clock.monotonicMs() - startMs), tookMs: Math.round(await kubectlMs()) }
+    if (probe.tookMs > slowest.tookMs) slowest = probe
     await sleep(clock, 1_000)
   } while (!(await isDone(clock.monotonicMs() - startMs)))
-  t.ok(slowestMs < 2_000, `the slowest new connection took ${Math.round(slowestMs)} ms`)
+  t.ok(slowest.tookMs < 2_000, `the slowest new connection took ${slowest.tookMs} ms, at ${slowest.atMs} ms`)
   t.equal((await workload.leaderLeases()).transitions, 0, 'no leader lost its Lease')
   t.equal(await workload.nodesReadySince(readySinceMs), nodes, 'no node was ever NotReady')
   for (const { name, pid } of (await cluster.status()).processes)
