@@ -164,3 +164,25 @@ void t.test('commands beyond the queue limit are rejected as busy', async (t) =>
   forwarding.close()
   t.same(outcomes, ['busy', 'closing', 'timeout', 'timeout', 'timeout'])
 })
+
+void t.test('a lost command expires by the current timeout, not the one when it was sent', async (t) => {
+  const { world } = new SimCluster({ seed: 7n, size: 1 })
+  let timeoutMs = 32_000
+  const forwarding = new Forwarding({
+    self: toMemberId('1'),
+    clock: world.startProcess({ name: 'c', machine: world.machine('c') }).platform.clock,
+    timeoutMs: () => timeoutMs,
+    firstRequestId: 7,
+    route: () => ({ to: 'leader', id: toMemberId('2'), term: toTerm(1) }),
+    propose: () => ({ accepted: false, reason: 'not-leader', leaderId: undefined }),
+  })
+  const results: ForwardResult[] = []
+  forwarding.add(command('lost'), (result) => results.push(result))
+  forwarding.flush()
+  await world.run(5000)
+  forwarding.expire()
+  t.same(results, [])
+  timeoutMs = 4000
+  forwarding.expire()
+  t.match(results, [{ accepted: false, reason: 'timeout' }])
+})

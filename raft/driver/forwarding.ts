@@ -30,6 +30,7 @@ export type ForwardRoute =
 export interface ForwardingOptions {
   readonly self: MemberId
   readonly clock: Clock
+  /** Applies to pending commands too, so that a brief slowdown does not leave lost ones in the queue. */
   readonly timeoutMs: () => number
   /** Must be far from the ids used before a restart, so that a stale response matches no request. */
   readonly firstRequestId: number
@@ -40,7 +41,7 @@ export interface ForwardingOptions {
 
 interface Waiting {
   readonly data: Uint8Array
-  readonly deadlineMs: number
+  readonly sinceMs: number
   readonly done: (result: ForwardResult) => void
 }
 
@@ -75,8 +76,7 @@ export class Forwarding {
       return
     }
     this.#bytes += data.length
-    const deadlineMs = this.#options.clock.monotonicMs() + this.#options.timeoutMs()
-    this.#queue.push({ data, deadlineMs, done })
+    this.#queue.push({ data, sinceMs: this.#options.clock.monotonicMs(), done })
   }
 
   /** Returns the messages to send. On the leader, proposes the queued commands locally instead. */
@@ -131,11 +131,12 @@ export class Forwarding {
 
   /** Fails commands that have timed out. */
   expire(): void {
-    const nowMs = this.#options.clock.monotonicMs()
-    this.#end((sent) => sent.deadlineMs <= nowMs)
-    if (!this.#queue.some(({ deadlineMs }) => deadlineMs <= nowMs)) return
-    const late = this.#queue.filter(({ deadlineMs }) => deadlineMs <= nowMs)
-    this.#queue = this.#queue.filter(({ deadlineMs }) => deadlineMs > nowMs)
+    const cutoffMs = this.#options.clock.monotonicMs() - this.#options.timeoutMs()
+    const isLate = ({ sinceMs }: Waiting): boolean => sinceMs <= cutoffMs
+    this.#end(isLate)
+    if (!this.#queue.some(isLate)) return
+    const late = this.#queue.filter(isLate)
+    this.#queue = this.#queue.filter((waiting) => !isLate(waiting))
     for (const waiting of late)
       this.#finish(waiting, { accepted: false, reason: 'not-leader', leaderId: undefined })
   }

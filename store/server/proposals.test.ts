@@ -10,10 +10,10 @@ const done = { ok: true as const, revision: 2 }
 function fixture() {
   const proposals = new Proposals()
   const results: Parameters<Responder<Applied>>[0][] = []
-  const add = (index: number, term: number, expiresAtMs = 100) =>
+  const add = (index: number, term: number, sinceMs = 100) =>
     proposals.add(toLogIndex(index), {
       term: toTerm(term),
-      expiresAtMs,
+      sinceMs,
       sizeBytes: 10,
       responders: [(result) => results.push(result)],
     })

@@ -17,7 +17,7 @@ import type { Responder, Applied } from './responder.ts'
 
 interface Pending {
   readonly term: Term
-  readonly expiresAtMs: number
+  readonly sinceMs: number
   readonly sizeBytes: number
   /** One per command of the entry, in order. */
   readonly responders: readonly Responder<Applied>[]
@@ -86,10 +86,10 @@ export class Proposals {
     )
   }
 
-  /** Fails proposals that have timed out. */
-  expire(nowMs: number): void {
+  /** Fails proposals that have waited since `cutoffMs` or longer. */
+  expire(cutoffMs: number): void {
     this.#endWhere(
-      (_at, pending) => pending.expiresAtMs <= nowMs,
+      (_at, pending) => pending.sinceMs <= cutoffMs,
       () => unknown('it was not committed in time'),
     )
   }

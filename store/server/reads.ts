@@ -19,7 +19,7 @@ interface Ready {
 }
 
 interface PendingRead extends Ready {
-  readonly expiresAtMs: number
+  readonly sinceMs: number
 }
 
 export interface ReadsOptions {
@@ -56,7 +56,7 @@ export class Reads {
   }
 
   /** Calls `run` once a local read is linearizable, or `fail` if that cannot be confirmed. */
-  linearizable(expiresAtMs: number, run: () => void, fail: (error: StoreError) => void): void {
+  linearizable(sinceMs: number, run: () => void, fail: (error: StoreError) => void): void {
     if (this.#unconfirmed + this.#waiting.length + this.#ready.length >= readsMax()) {
       sometimes('store: too many reads are waiting')
       fail(new StoreError('too-many-requests', `${readsMax()} reads are already waiting; try again later`))
@@ -64,7 +64,7 @@ export class Reads {
     }
     this.#unconfirmed += 1
     if (this.#batch.length === 0) this.#raft.beforeTurn(() => this.#requestReadIndex())
-    this.#batch.push({ expiresAtMs, run, fail })
+    this.#batch.push({ sinceMs, run, fail })
   }
 
   #requestReadIndex(): void {
@@ -124,9 +124,10 @@ export class Reads {
     if (this.#ready.length > 0) this.#serveReady()
   }
 
-  expire(nowMs: number): void {
-    const expired = this.#waiting.filter((each) => each.expiresAtMs <= nowMs)
-    this.#waiting = this.#waiting.filter((each) => each.expiresAtMs > nowMs)
+  /** Fails reads that have waited since `cutoffMs` or longer. */
+  expire(cutoffMs: number): void {
+    const expired = this.#waiting.filter((each) => each.sinceMs <= cutoffMs)
+    this.#waiting = this.#waiting.filter((each) => each.sinceMs > cutoffMs)
     for (const { fail } of expired) fail(new StoreError('timeout', 'the member did not catch up in time'))
   }
 

@@ -117,7 +117,7 @@ export class Replica {
    */
   #awaitOutcomes({ index, term, sizeBytes, responders }: AppendedCommands): void {
     this.#lastProposalMs = this.#platform.clock.monotonicMs()
-    this.proposals.add(index, { term, sizeBytes, expiresAtMs: this.#deadlineMs(), responders })
+    this.proposals.add(index, { term, sizeBytes, sinceMs: this.#lastProposalMs, responders })
     if (index <= this.machine.state.index) this.proposals.missed(index)
   }
 
@@ -158,7 +158,7 @@ export class Replica {
     )
     // A restarted member goes back to its checkpoint; clients must not see that older state.
     if (isSerializable) this.atIndex(this.machine.appliedBeforeRestart, run, respond)
-    else this.#reads.linearizable(this.#deadlineMs(), run, respond)
+    else this.#reads.linearizable(this.#platform.clock.monotonicMs(), run, respond)
   }
 
   /** Continues an earlier `read` in a later turn of the event loop. */
@@ -168,7 +168,7 @@ export class Replica {
 
   /** Calls `run` once the entry at `index` has been applied here, or `fail` at the deadline. */
   atIndex(index: number, run: () => void, fail: (error: StoreError) => void): void {
-    this.#reads.atIndex({ index, expiresAtMs: this.#deadlineMs(), run, fail })
+    this.#reads.atIndex({ index, sinceMs: this.#platform.clock.monotonicMs(), run, fail })
   }
 
   /** Calls `confirmed` if a quorum confirms that this member still leads. */
@@ -176,7 +176,7 @@ export class Replica {
     // Defer with a timer, because `confirmed` may propose and that is not allowed inside Raft's apply.
     const onConfirmed = () =>
       this.#platform.clock.setTimer(0, () => (this.isLeader && !this.#isClosed ? confirmed() : undefined))
-    this.#reads.linearizable(this.#deadlineMs(), onConfirmed, () => {})
+    this.#reads.linearizable(this.#platform.clock.monotonicMs(), onConfirmed, () => {})
   }
 
   /** Returns the result of `run`, or the StoreError that it throws. Any other error halts the member. */
@@ -190,10 +190,6 @@ export class Replica {
       this.#platform.fatal(bug)
       return new StoreError('closed', `the member failed: ${bug.message}`)
     }
-  }
-
-  #deadlineMs(): number {
-    return this.#platform.clock.monotonicMs() + stretchMs(this.limits.requestTimeoutMs, this.raft.slowdown)
   }
 
   // ── This member in the cluster ────────────────────────────────────────────────────────────────────
@@ -290,8 +286,9 @@ export class Replica {
 
   /** Fails requests that have timed out. Call a few times a second. */
   tick(nowMs: number): void {
-    this.proposals.expire(nowMs)
-    this.#reads.expire(nowMs)
+    const cutoffMs = nowMs - stretchMs(this.limits.requestTimeoutMs, this.raft.slowdown)
+    this.proposals.expire(cutoffMs)
+    this.#reads.expire(cutoffMs)
   }
 
   close(): void {
