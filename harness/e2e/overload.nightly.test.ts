@@ -53,7 +53,7 @@ t.test('the control plane stays available while all pods start at once', options
 })
 
 t.test('a flood and the loss of an apiserver stop neither heartbeats nor work', options, async (t) => {
-  // The worst case: all components move to a1, and none of them makes a2 load its caches.
+  // All components move to a1, so a2 has warm caches only if it starts them by itself.
   await cluster.mustSkedia('kill', 'a2', '--no-measure')
   await cluster.mustSkedia('start', 'a2')
   const flood = new Flood(cluster)
