@@ -3,15 +3,14 @@
  * observed. Afterwards every acknowledged write is read back.
  */
 
-import { sleep } from '../../platform/clock.ts'
 import { toHex } from '../../platform/hex.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { CliError } from '../messages/cli-error.ts'
 import type { FoundCluster } from '../directory/location.ts'
 import type { Acted } from '../supervisor/supervisor.ts'
 import { apiTarget, type ProbeTarget, storeTarget } from './probe-targets.ts'
-import { type ProbeLimits, WriteProbe } from './write-probe.ts'
-import { compareWithStored, type FaultFigures, failoverStatsOf, hasResumed } from './write-record.ts'
+import { type ProbeLimits, waitForWrites, WriteProbe } from './write-probe.ts'
+import { compareWithStored, type FaultFigures, failoverStatsOf } from './write-record.ts'
 
 /** The measurements in `kill leader --json`. */
 export interface FaultReport {
@@ -26,11 +25,8 @@ export interface FaultReport {
   readonly recovered: boolean
 }
 
-/** Acknowledged writes before the fault is injected, and again after it. */
-const requiredWrites = 15
 const warmUpTimeoutMs = 8_000
 const recoveryTimeoutMs = 20_000
-const pollMs = 10
 
 interface Track {
   readonly target: ProbeTarget
@@ -53,13 +49,14 @@ export async function measureFault(
   // Each concurrent API write opens a connection, and costs the server a TLS handshake.
   const api = track(apiTarget(platform, found, run), { inFlightMax: 16, backoffAfter: 4 })
   const both = [store, api]
+  const probes = both.map((one) => one.probe)
   try {
     for (const one of both) one.probe.start()
-    await warmUp(platform, both, unmeasured)
+    await warmUp(platform, probes, unmeasured)
     const acted = await inject()
     // Converts the supervisor's wall time to this process's monotonic clock.
     const faultMs = platform.clock.monotonicMs() - (platform.clock.wallMs() - acted.atMs)
-    const hasRecovered = await waitForWrites(platform, both, faultMs, recoveryTimeoutMs)
+    const hasRecovered = await waitForWrites(platform.clock, probes, faultMs, recoveryTimeoutMs)
     await Promise.all(both.map((one) => one.probe.finish(hasRecovered ? 3_000 : 500)))
     return await report({ acted, store, api, faultMs, hasRecovered })
   } finally {
@@ -68,9 +65,9 @@ export async function measureFault(
   }
 }
 
-async function warmUp(platform: Platform, tracks: readonly Track[], unmeasured: string): Promise<void> {
-  if (await waitForWrites(platform, tracks, platform.clock.monotonicMs(), warmUpTimeoutMs)) return
-  const reason = tracks.flatMap((one) => one.probe.records().flatMap((record) => record.error ?? [])).at(-1)
+async function warmUp({ clock }: Platform, probes: readonly WriteProbe[], unmeasured: string): Promise<void> {
+  if (await waitForWrites(clock, probes, clock.monotonicMs(), warmUpTimeoutMs)) return
+  const reason = probes.flatMap((probe) => probe.records().flatMap((record) => record.error ?? [])).at(-1)
   throw new CliError({
     code: 'E_NO_QUORUM',
     message: 'writes are already failing, so the failover cannot be measured',
@@ -80,22 +77,6 @@ async function warmUp(platform: Platform, tracks: readonly Track[], unmeasured: 
       { command: unmeasured, why: 'inject the fault anyway' },
     ],
   })
-}
-
-async function waitForWrites(
-  platform: Platform,
-  tracks: readonly Track[],
-  sinceMs: number,
-  timeoutMs: number,
-): Promise<boolean> {
-  const deadlineMs = platform.clock.monotonicMs() + timeoutMs
-  for (;;) {
-    const nowMs = platform.clock.monotonicMs()
-    if (tracks.every((one) => hasResumed(one.probe.records(), { faultMs: sinceMs, count: requiredWrites })))
-      return true
-    if (nowMs > deadlineMs) return false
-    await sleep(platform.clock, pollMs)
-  }
 }
 
 async function report(input: {

@@ -70,7 +70,8 @@ export function openStoreOf(platform: Platform, found: FoundCluster): StoreClien
 export function apiTarget(platform: Platform, found: FoundCluster, run: string): ProbeTarget {
   const client = platform.network.httpClient({
     tls: clusterIdentity(platform.files, found.dir, 'admin'),
-    connectTimeoutMs: 3_000,
+    // A shorter timeout would abandon the handshakes of a slow apiserver, and give it new ones.
+    connectTimeoutMs: writeTimeoutMs,
   })
   const url = `${endpointOf(found.cluster)}/api/v1/namespaces/kube-system/configmaps`
   const label = `skedia.local/probe=${run}`

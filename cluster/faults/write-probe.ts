@@ -1,11 +1,17 @@
 /** A client that starts a write every 20 ms without waiting for earlier ones, and records their outcomes. */
 import { messageOf } from '../../platform/assert.ts'
 import { type Clock, sleep } from '../../platform/clock.ts'
+import { stretchMs } from '../../platform/slowdown.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
-import type { WriteRecord } from './write-record.ts'
+import { hasResumed, type WriteRecord } from './write-record.ts'
 
 export const writeEveryMs = 20
 const backoffMsMax = 500
+/** Writes are steady after this many acknowledgements in a row. */
+const requiredWrites = 15
+/** Bounds the wait for a cluster that acknowledges only some writes, as a multiple of the timeout. */
+const timeoutsMax = 5
+const pollMs = 10
 
 /** Keeps the probe from overloading the server whose recovery it measures. */
 export interface ProbeLimits {
@@ -89,5 +95,31 @@ export class WriteProbe {
     } finally {
       this.#inFlight -= 1
     }
+  }
+}
+
+/**
+ * Waits until the writes that each probe has sent since `sinceMs` are steady. A slow cluster is not a failed
+ * one, so the timeout restarts with each acknowledgement.
+ * @returns false if the writes did not become steady
+ */
+export async function waitForWrites(
+  clock: Clock,
+  probes: readonly WriteProbe[],
+  sinceMs: number,
+  timeoutMs: number,
+): Promise<boolean> {
+  const startMs = clock.monotonicMs()
+  const lastAckMs = (probe: WriteProbe): number =>
+    probe.records().reduce((latest, { ackedMs = 0 }) => Math.max(latest, ackedMs), startMs)
+  for (;;) {
+    const waiting = probes.filter(
+      (probe) => !hasResumed(probe.records(), { faultMs: sinceMs, count: requiredWrites }),
+    )
+    if (waiting.length === 0) return true
+    const [nowMs, limitMs] = [clock.monotonicMs(), stretchMs(timeoutMs, clock.slowdown())]
+    if (waiting.some((probe) => nowMs - lastAckMs(probe) > limitMs)) return false
+    if (nowMs - startMs > timeoutsMax * limitMs) return false
+    await sleep(clock, pollMs)
   }
 }
