@@ -56,6 +56,8 @@ function changedPaths(): readonly string[] {
 const quietTests = /^harness\/e2e\/(overload|starved)\./
 /** These share no ports or addresses with other tests. */
 const independentTests = /^(library|harness\/(checkers|planted|power-cuts|report|spec))\//
+/** These take over half an hour each. They start early, so that no core is idle at the end. */
+const longTests = /\/(controller-test|planted)\.nightly\./
 
 /** What `npm test` leaves out. The machine lane takes longest, and other jobs fill the remaining cores. */
 export function nightlyJobs(times: number): readonly Job[] {
@@ -68,7 +70,8 @@ export function nightlyJobs(times: number): readonly Job[] {
     ...quiet.map((job) => ({ ...job, cores: Number.POSITIVE_INFINITY })),
     ...onThisMachine.map((job) => ({ ...job, lane: 'machine' })),
     simulationSearch(),
-    ...independent,
+    ...independent.filter(({ name }) => longTests.test(name)),
+    ...independent.filter(({ name }) => !longTests.test(name)),
     ...propertyTests,
   ]
 }
