@@ -56,7 +56,7 @@ function changedPaths(): readonly string[] {
 const quietTests = /^harness\/e2e\/(overload|starved)\./
 /** These share no ports or addresses with other tests. */
 const independentTests = /^(library|harness\/(checkers|planted|power-cuts|report|spec))\//
-/** These take over half an hour each. They start early, so that no core is idle at the end. */
+/** These take about half an hour each. They start early, so that no core is idle at the end. */
 const longTests = /\/(controller-test|planted)\.nightly\./
 
 /** What `npm test` leaves out. The machine lane takes longest, and other jobs fill the remaining cores. */
