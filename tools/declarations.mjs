@@ -4,7 +4,8 @@ import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { entryPoints } from './bundle.mjs'
 
-export function writeDeclarations(root, compiler) {
+export function writeDeclarations(root) {
+  const compiler = join(root, 'node_modules', 'typescript7', 'bin', 'tsc')
   const [all, shipped, project] = ['declarations', 'types', 'declarations.json'].map((name) => join(root, 'dist', name))
   const compilerOptions = { outDir: all, declaration: true, emitDeclarationOnly: true, noCheck: true, incremental: false, tsBuildInfoFile: null }
   const files = entryPoints.map((path) => join(root, path))

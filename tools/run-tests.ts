@@ -2,10 +2,12 @@
  * The test runner. Runs the jobs in `runner/jobs.ts`, each as a process with a deadline, and prints failures
  * as they happen. The last line is `N passed, N failed, N skipped`. CONTRIBUTING.md describes the flags.
  */
+import { spawnSync } from 'node:child_process'
 import { setMaxListeners } from 'node:events'
 import { availableParallelism } from 'node:os'
 import { messageOf } from '../platform/assert.ts'
 import { runCommand } from './runner/command.ts'
+import { stageFor } from './runner/imports.ts'
 import type { Job } from './runner/jobs.ts'
 import { type Plan, readPlan } from './runner/plan.ts'
 import { runPool } from './runner/pool.ts'
@@ -94,6 +96,13 @@ function abortOnInterrupt(): AbortSignal {
   return controller.signal
 }
 
+/** The modules are already built, because this is one of them. Returns false if the rest fails to build. */
+function buildFor(jobs: readonly Job[]): boolean {
+  const stage = stageFor(jobs.map(({ name }) => name))
+  if (stage === 'modules') return true
+  return spawnSync(process.execPath, ['tools/setup.mjs', `--${stage}`], { stdio: 'inherit' }).status === 0
+}
+
 async function main(): Promise<number> {
   let plan: Plan
   try {
@@ -102,6 +111,7 @@ async function main(): Promise<number> {
     console.error(messageOf(error))
     return 64
   }
+  if (!buildFor(plan.jobs)) return 1
   const signal = abortOnInterrupt()
   const results: Result[] = []
   await runPool(plan.jobs, availableParallelism(), async (job) => {

@@ -2,13 +2,15 @@
  * Prepares a fresh clone: installs the locked npm dependencies and, as root with apt-get, missing system
  * packages, then rebuilds if sources have changed. It is plain JavaScript because it runs before the build.
  *
- *     node tools/setup.mjs               dependencies, packages for running containers, build
- *     node tools/setup.mjs --tests       also the packages for tests and benchmarks
- *     node tools/setup.mjs --no-system   only dependencies and build
+ *     node tools/setup.mjs             dependencies, and the build up to the bundle
+ *     node tools/setup.mjs --modules   stops before the bundle (see build.mjs)
+ *     node tools/setup.mjs --package   also the type declarations
+ *     node tools/setup.mjs --system    also the packages for running containers
+ *     node tools/setup.mjs --tests     also the packages for tests and benchmarks
  */
 import { spawnSync } from 'node:child_process'
-import { cpSync, existsSync, lstatSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
-import { dirname, join, relative } from 'node:path'
+import { existsSync, lstatSync, readFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { removeServicePolicy, withServicesDenied } from './service-policy.mjs'
 
@@ -18,7 +20,6 @@ if (process.platform === 'win32') {
 }
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)))
-const sourceDirectories = ['platform', 'raft', 'store', 'api', 'client', 'apiserver', 'controllers', 'scheduler', 'kubelet', 'proxy', 'dns', 'cloud', 'cluster', 'cli', 'dashboard', 'harness', 'library', 'tools']
 
 /** Programs that a node needs, with their Debian packages. */
 const systemPackages = [
@@ -67,10 +68,6 @@ function run(command, args, options = {}) {
   const result = spawnSync(command, args, { cwd: root, stdio: ['ignore', 'inherit', 'inherit'], ...options })
   if (result.error) fail(`${command} could not be started: ${result.error.message}`)
   return result.status ?? 1
-}
-
-function modifiedMs(path) {
-  return existsSync(path) ? statSync(path).mtimeMs : 0
 }
 
 function readJson(path) {
@@ -144,70 +141,15 @@ function aptInstall(missing, policyEnv) {
   return run('apt-get', ['update', '-qq'], quiet) === 0 && run('apt-get', install, quiet) === 0
 }
 
-function* walk(directory) {
-  for (const entry of readdirSync(directory, { withFileTypes: true })) {
-    const path = join(directory, entry.name)
-    if (entry.isDirectory()) yield* walk(path)
-    else yield path
-  }
-}
-
-function newestSourceMs() {
-  let newest = Math.max(modifiedMs(join(root, 'tsconfig.json')), modifiedMs(join(root, 'package-lock.json')))
-  for (const moduleName of sourceDirectories) {
-    const directory = join(root, moduleName)
-    if (!existsSync(directory)) continue
-    for (const path of walk(directory)) newest = Math.max(newest, modifiedMs(path))
-  }
-  return newest
-}
-
-/** Removes built files whose source is gone, so that no stale test or module is ever run. */
-function removeStale(dist) {
-  if (!existsSync(dist)) return
-  for (const path of walk(dist)) {
-    const match = /^(.*)\.(js|js\.map)$/.exec(relative(dist, path))
-    if (match && !existsSync(join(root, `${match[1]}.ts`))) rmSync(path)
-  }
-}
-
-/** Copies test data and other non-source files that the compiled code reads. */
-function copyData(dist) {
-  for (const moduleName of sourceDirectories) {
-    const directory = join(root, moduleName)
-    if (!existsSync(directory)) continue
-    for (const path of walk(directory)) {
-      if (/\.(tsx?|md|mjs|js|cjs)$/.test(path)) continue
-      const target = join(dist, relative(root, path))
-      mkdirSync(dirname(target), { recursive: true })
-      cpSync(path, target)
-    }
-  }
-}
-
-async function build() {
-  const dist = join(root, 'dist')
-  const stamp = join(dist, '.built')
-  if (modifiedMs(stamp) >= newestSourceMs()) return
-  process.stdout.write('setup: building, because sources are newer than the build\n')
-  const builtFrom = new Date()
-  removeStale(dist)
-  const compiler = join(root, 'node_modules', 'typescript7', 'bin', 'tsc')
-  if (run(process.execPath, [compiler, '-p', root]) !== 0) fail('the build failed; see the compiler errors above')
-  copyData(dist)
-  // Imported here, because esbuild does not exist before the first `npm ci`.
-  const { bundle } = await import('./bundle.mjs')
-  await bundle(root)
-  const { writeDeclarations } = await import('./declarations.mjs')
-  writeDeclarations(root, compiler)
-  const { writeDescriptions } = await import('./descriptions.mjs')
-  writeDescriptions(root)
-  writeFileSync(stamp, `${builtFrom.toISOString()} ${JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')).version}\n`)
-}
+const has = (flag) => process.argv.includes(`--${flag}`)
 
 checkNodeVersion()
-if (process.getuid?.() === 0) removeServicePolicy()
 installDependencies()
-if (!process.argv.includes('--no-system')) installPackages(systemPackages, 'without them, pods are simulated')
-if (process.argv.includes('--tests')) installPackages(testPackages, 'tests that need them are skipped')
-await build()
+if (has('system') || has('tests')) {
+  if (process.getuid?.() === 0) removeServicePolicy()
+  installPackages(systemPackages, 'without them, pods are simulated')
+}
+if (has('tests')) installPackages(testPackages, 'tests that need them are skipped')
+// Imported here, because esbuild does not exist before the first `npm ci`.
+const { build } = await import('./build.mjs')
+await build(root, ['modules', 'package'].find(has) ?? 'bundle').catch((error) => fail(`the build failed: ${error.message}`))
