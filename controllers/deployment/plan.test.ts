@@ -201,9 +201,13 @@ t.test('no step goes beyond maxSurge or below maxUnavailable, and every rollout 
           if (each.type === 'replicas') model.change({ replicas: each.replicas })
           if (each.type === 'pods') model.makeReady(each.count)
           if (each.type === 'unready') model.makeUnready(each.count)
-          const before = model.totals()
+          const before = { ...model.totals(), available: model.availableWithin() }
           model.planOnce()
           checkStep(model, before, each.type === 'replicas')
+          // The next sync may come before the ReplicaSets' status has followed their new sizes.
+          const stale = { ...model.totals(), available: model.availableWithin() }
+          model.planOnce()
+          checkStep(model, stale, false)
           model.followSizes()
         }
         model.settle()
@@ -277,4 +281,11 @@ t.test('proportional scaling totals exactly replicas plus surge, despite roundin
   )
   t.pass('300 scales')
   t.end()
+})
+
+t.test('pods that a ReplicaSet is about to delete do not count as available', async (t) => {
+  const model = midway(3, { 'web:1': [2, 8], 'web:2': [3, 0] })
+  model.makeSized()
+  model.planOnce()
+  t.same(model.sizes(), { 'web:1': 1, 'web:2': 3 })
 })

@@ -7,6 +7,7 @@
  *
  * Source: Kubernetes pkg/controller/deployment/rolling.go, recreate.go.
  */
+import type { ReplicaSet } from '../../api/types.ts'
 import {
   allSets,
   availableOf,
@@ -44,11 +45,16 @@ export function scaleOldSets(draft: Draft): boolean {
   if (sum(draft.old, sizeOf) === 0) return false
   const { deployment, current } = draft
   const minAvailable = desiredReplicas(deployment) - fenceposts(deployment).maxUnavailable
-  const unavailableNew = sizeOf(current) - availableOf(current)
+  const unavailableNew = sizeOf(current) - remainingAvailable(current)
   const spare = sum(allSets(draft), sizeOf) - minAvailable - unavailableNew
   if (spare <= 0) return false
   const cleaned = cleanUnhealthy(draft, spare)
   return shrinkAvailable(draft, minAvailable) + cleaned > 0
+}
+
+/** After a ReplicaSet is scaled down, its status still counts the pods that it is about to delete. */
+function remainingAvailable(set: ReplicaSet | undefined): number {
+  return Math.min(availableOf(set), sizeOf(set))
 }
 
 /** Removes up to `countMax` pods that are not available from old sets, oldest first. */
@@ -67,7 +73,7 @@ function cleanUnhealthy(draft: Draft, countMax: number): number {
 
 /** Removes available old pods while more than `minAvailable` remain in total. */
 function shrinkAvailable(draft: Draft, minAvailable: number): number {
-  const available = sum(allSets(draft), availableOf)
+  const available = sum(allSets(draft), remainingAvailable)
   let count = 0
   for (const set of [...draft.old]) {
     if (available - count <= minAvailable) break
