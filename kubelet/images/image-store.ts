@@ -82,14 +82,16 @@ export class ImageStore implements ImageService {
     name: string,
     options: { readonly credentials?: RegistryCredentials | undefined; readonly signal: AbortSignal },
   ): Promise<Image> {
-    const running = this.#pulls.get(name)
+    // Only the registry can say whether other credentials are good too. Layers are downloaded once anyway.
+    const key = JSON.stringify([name, options.credentials?.username, options.credentials?.password])
+    const running = this.#pulls.get(key)
     // The pod that started the pull may be deleted before it ends.
     if (running !== undefined)
       return running.image.catch((error: unknown) =>
         running.signal.aborted && !options.signal.aborted ? this.pull(name, options) : Promise.reject(error),
       )
-    const image = this.#pull(name, options).finally(() => this.#pulls.delete(name))
-    this.#pulls.set(name, { image, signal: options.signal })
+    const image = this.#pull(name, options).finally(() => this.#pulls.delete(key))
+    this.#pulls.set(key, { image, signal: options.signal })
     return image
   }
 

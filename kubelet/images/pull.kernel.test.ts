@@ -53,6 +53,8 @@ const serve: RequestListener = ({ method, url = '', headers: { host, authorizati
   const digest = /sha256:.*/.exec(pathname)?.[0] ?? latest
   requests.push(`${method} ${host}${pathname} ${authorization}`)
   if (host === 'vanity.test') response.writeHead(307, { location: `https://registry.test${pathname}` }).end()
+  else if (pathname.startsWith('/v2/private/') && authorization !== `Basic ${btoa('u:p')}`)
+    response.writeHead(401, { 'www-authenticate': 'Basic' }).end()
   else if (pathname === '/token') response.end('{"token":"abc"}')
   else if (host === 'registry.test' && authorization !== 'Bearer abc')
     response.writeHead(401, { 'www-authenticate': 'Bearer realm="https://registry.test/token"' }).end()
@@ -64,7 +66,7 @@ const serve: RequestListener = ({ method, url = '', headers: { host, authorizati
 const ca = await createCa({ commonName: 'corporate' })
 const { certificate, privateKey } = await issueCertificate(ca, {
   commonName: 'registry',
-  dnsNames: ['registry.test', 'vanity.test'],
+  dnsNames: ['registry.test', 'vanity.test', 'private.test'],
   usages: ['server'],
   days: 1,
 })
@@ -89,7 +91,7 @@ const proxyHost = `127.0.0.1:${address.port}`
 function puller(
   directory: string,
   overrides: ImageStoreConfig['environment'] = {},
-): (name: string) => Promise<string> {
+): (name: string, password?: string) => Promise<string> {
   platform.files.write(`${directory}/ca.pem`, ca.certificate)
   const url = `http://user:p%40ss@${proxyHost}`
   const environment = {
@@ -99,8 +101,11 @@ function puller(
     ...overrides,
   }
   const store = openImageStore(platform, { directory, architecture: 'amd64', environment })
-  const options = { credentials: { username: 'u', password: 'p' }, signal: new AbortController().signal }
-  return async (name) => platform.files.readText(`${(await store.pull(name, options)).layers[0]}/file`)
+  const { signal } = new AbortController()
+  return async (name, password = 'p') => {
+    const credentials = password === '' ? undefined : { username: 'u', password }
+    return platform.files.readText(`${(await store.pull(name, { credentials, signal })).layers[0]}/file`)
+  }
 }
 
 t.test('a pull goes through the proxy and answers a challenge after a redirect', async (t) => {
@@ -111,6 +116,20 @@ t.test('a pull goes through the proxy and answers a challenge after a redirect',
     [/ undefined$/, / undefined$/],
     'nor does the token',
   )
+})
+
+t.test('concurrent pulls of one image each succeed or fail by their own credentials', async (t) => {
+  const pull = puller(t.testdir())
+  for (const passwords of [
+    ['p', '', 'wrong', 'p'],
+    ['', 'p'],
+  ]) {
+    const results = await Promise.allSettled(passwords.map((one) => pull('private.test/private/app', one)))
+    t.same(
+      results.map(({ status }) => status === 'fulfilled'),
+      passwords.map((one) => one === 'p'),
+    )
+  }
 })
 
 t.test('an unchanged tag costs only a HEAD request, and a moved tag is pulled again', async (t) => {
