@@ -27,6 +27,7 @@ function specOf(
   more: Partial<Container> = {},
   spec: Partial<PodSpec> = {},
   own: Image = image,
+  mounts: ContainerSpec['mounts'] = [],
 ): ContainerSpec {
   const container = containerOf('c', more)
   return containerSpecOf({
@@ -42,7 +43,7 @@ function specOf(
     hugePages: [],
     image: own,
     environment: [{ name: 'WHO', value: 'me' }],
-    mounts: [],
+    mounts,
     hostname: 'web',
     nodeMemoryBytes: 1000,
   })
@@ -130,4 +131,10 @@ t.test("the container's security context overrides the pod's", async (t) => {
   )
   t.match(spec, { user: '5', group: 8, supplementalGroups: [3] })
   t.equal(specOf().user, '7')
+})
+
+t.test("an image's volume never covers the pod's, however its path is written", async (t) => {
+  const volumes = ['/data/', '//data', '/data/.', '/x/../data', '/cache/', '/cache']
+  const claim = { type: 'bind', source: '/claim', destination: '/data', isReadOnly: false } as const
+  t.same(specOf({}, {}, { ...image, config: { ...image.config, volumes } }, [claim]).imageVolumes, ['/cache'])
 })

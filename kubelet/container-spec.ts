@@ -5,6 +5,7 @@
 import { qosClass } from '../api/core/pod-resources.ts'
 import { parseQuantity, toMilli, toWhole } from '../api/meta/quantity.ts'
 import type { Container } from '../api/types.ts'
+import { cleanPath } from './container-path.ts'
 import { cpuPeriodUsDefault, cpuQuotaOf, cpuSharesOf, podGroupPath } from './control-groups.ts'
 import { ContainerConfigError, type EnvVariable, expand } from './environment.ts'
 import type { Image } from './images/image-service.ts'
@@ -58,6 +59,9 @@ export function containerSpecOf(input: ContainerSpecInput): ContainerSpec {
     refuseRoot(user, runAsUser !== undefined)
   const group = security?.runAsGroup ?? podSecurity?.runAsGroup
   const fsGroup = podSecurity?.fsGroup
+  const granted = withGrants(input)
+  const imageVolumes = new Set(image.config.volumes.filter((path) => path.startsWith('/')).map(cleanPath))
+  for (const { destination } of granted.mounts) imageVolumes.delete(destination)
   return {
     id: input.id,
     owner: {
@@ -88,11 +92,9 @@ export function containerSpecOf(input: ContainerSpecInput): ContainerSpec {
     hasStrictGroups: podSecurity?.supplementalGroupsPolicy === 'Strict',
     namespaces: sandbox.namespaces,
     sharesPidsWith: input.sharesPidsWith,
-    ...withGrants(input),
+    ...granted,
     hugePageLimits: hugePageLimitsOf(container, input.hugePages),
-    imageVolumes: image.config.volumes.filter(
-      (path) => path.startsWith('/') && !input.mounts.some(({ destination }) => destination === path),
-    ),
+    imageVolumes: [...imageVolumes],
     resources: containerResources(pod, container, input.nodeMemoryBytes, input.cpuPeriodUs),
     security: securityOf(pod, container),
     cgroupParent: podGroupPath(pod),
@@ -100,7 +102,7 @@ export function containerSpecOf(input: ContainerSpecInput): ContainerSpec {
     isStdinOnce: container.stdinOnce === true,
     hasTty: container.tty === true,
     stopSignal: container.lifecycle?.stopSignal || image.config.stopSignal,
-    terminationMessagePath: container.terminationMessagePath ?? '/dev/termination-log',
+    terminationMessagePath: cleanPath(container.terminationMessagePath || '/dev/termination-log'),
     fallsBackToLogs: container.terminationMessagePolicy === 'FallbackToLogsOnError',
   }
 }
@@ -112,15 +114,15 @@ function withGrants({
 }: ContainerSpecInput): Pick<ContainerSpec, 'mounts' | 'devices' | 'cdiDevices' | 'annotations'> {
   const granted = grants
     .flatMap((grant) => grant.mounts ?? [])
-    .filter(({ containerPath }) => !mounts.some(({ destination }) => destination === containerPath))
     .map(
-      ({ containerPath: destination = '', hostPath: source = '', readOnly }): ContainerMount => ({
+      ({ containerPath = '', hostPath: source = '', readOnly }): ContainerMount => ({
         type: 'bind',
-        destination,
+        destination: cleanPath(containerPath),
         source,
         isReadOnly: readOnly === true,
       }),
     )
+    .filter((mount) => !mounts.some(({ destination }) => destination === mount.destination))
   const devices = grants
     .flatMap((grant) => grant.devices ?? [])
     .map(({ hostPath = '', containerPath = hostPath, permissions = 'rw' }) => ({

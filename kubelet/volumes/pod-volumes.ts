@@ -10,6 +10,7 @@ import type { ApiClient } from '../../client/index.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { type Clock, parseTime } from '../../platform/clock.ts'
 import { NetworkError } from '../../platform/network.ts'
+import { cleanPath } from '../container-path.ts'
 import { ContainerConfigError, expand, type EnvVariable, type PodFacts } from '../environment.ts'
 import type { ImageService } from '../images/image-service.ts'
 import { allContainersOf } from '../pod-model.ts'
@@ -181,7 +182,7 @@ export class PodVolumes {
         )
       const subPath = subPathOf(mount, values)
       const view = this.#isHostPath(mount.name) ? this.#host.viewOf(path) : { source: path, inner: [] }
-      const destination = mount.mountPath.startsWith('/') ? mount.mountPath : `/${mount.mountPath}`
+      const destination = cleanPath(mount.mountPath)
       const common = {
         type: 'bind',
         isReadOnly: mount.readOnly === true || this.#isReadOnlyVolume(mount.name),
@@ -193,7 +194,7 @@ export class PodVolumes {
       if (subPath === '') {
         mounts.push({ ...common, source: view.source, destination })
         for (const { path: below, source } of view.inner)
-          mounts.push({ ...common, source, destination: `${destination.replace(/\/$/, '')}${below}` })
+          mounts.push({ ...common, source, destination: cleanPath(`${destination}${below}`) })
       } else {
         const source = await this.#mountSubPath(container, index, view.source, subPath)
         mounts.push({ ...common, source, destination })
@@ -211,7 +212,11 @@ export class PodVolumes {
         throw new ContainerConfigError(
           `volumeDevices refers to "${name}", which is not a PersistentVolumeClaim volume of the pod`,
         )
-      return { hostPath, containerPath: devicePath, permissions: this.#isReadOnlyVolume(name) ? 'r' : 'rwm' }
+      return {
+        hostPath,
+        containerPath: cleanPath(devicePath),
+        permissions: this.#isReadOnlyVolume(name) ? 'r' : 'rwm',
+      }
     })
   }
 
