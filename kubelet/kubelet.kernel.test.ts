@@ -26,6 +26,7 @@ import type { Method } from './rpc/method.ts'
 import { listenRpc, RpcClient } from './rpc/socket-rpc.ts'
 import { hasFeature, type OciRuntime } from './runtime/oci-runtime.ts'
 import { testCleanUp, testRuntime } from './runtime/runtime.conformance.ts'
+import { masked } from './streaming/stream-client.fixture.ts'
 import { containerOf } from './testing/pod-fixtures.ts'
 import { RealNode, script } from './testing/real-node.ts'
 
@@ -241,6 +242,23 @@ t.test('standard input reaches the container, and ends when it is closed', async
   t.match(await node.endOf('input'), { exitCode: 0 })
   const lines = (await node.logOf('input')).split('\n').map((line) => line.split(' ').slice(1).join(' '))
   t.same(lines.slice(0, 2), ['stdout F hello', 'stdout F over'])
+})
+
+t.test('exec and attach deliver the input of a client that closes at once, and then its end', async (t) => {
+  const main = containerOf('c', { command: ['wc', '-c'], stdin: true, stdinOnce: true })
+  await node.create('copy', { containers: [main] })
+  await node.untilPod('copy', 'to run', isPodReady)
+  // Channel 0 is stdin.
+  const sendAndClose = (size: number) => [masked(2, new Uint8Array(1 + size)), masked(8, new Uint8Array())]
+  const copy = encodeURIComponent('tee /tmp/f && wc -c </tmp/f >/proc/1/fd/1')
+  const streams = 'default/copy/c?stdin=true&stdout=true'
+  for (const size of [1000, 5 << 20]) {
+    await node.stream(`/exec/${streams}&command=sh&command=-c&command=${copy}`, sendAndClose(size))
+    await node.until(`${size} bytes`, async () => (await node.linesOf('copy')).includes(String(size)))
+  }
+  await node.stream(`/attach/${streams}`, sendAndClose(7))
+  t.match(await node.endOf('copy'), { exitCode: 0 })
+  t.same(await node.linesOf('copy'), ['1000', '5242880', '7'])
 })
 
 t.test('a container with a TTY can be resized and receives Ctrl-C', async (t) => {

@@ -33,5 +33,5 @@ void t.test('fragments are reassembled, a ping gets a pong, and a close frame en
 
 void t.test('an unmasked frame and an oversized message are refused', async (t) => {
   await t.rejects(receiving([formatFrame(2, Uint8Array.of(1), 'server')]).read(), /MASK must be set/)
-  await t.rejects(receiving([formatFrame(2, new Uint8Array(5 << 20), 'client')]).read(), /Max payload/)
+  await t.rejects(receiving([formatFrame(2, new Uint8Array(33 << 20), 'client')]).read(), /Max payload/)
 })

@@ -18,7 +18,8 @@ declare module 'ws' {
   }
 }
 
-const messageBytesMax = 4 * 1024 * 1024
+/** The limit of golang.org/x/net/websocket, which Kubernetes uses. */
+const messageBytesMax = 32 * 1024 * 1024
 const handshakeId = '258EAFA5-E914-47DA-95CA-C5AB0DC85B11'
 const opcodes = { text: 1, binary: 2, close: 8, pong: 10 } as const
 /** Status code 1000. */

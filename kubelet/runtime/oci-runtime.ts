@@ -209,8 +209,9 @@ export interface ExecSession {
   write(bytes: Uint8Array): Promise<void>
   endInput(): void
   resize(size: { readonly width: number; readonly height: number }): void
-  readonly exited: Promise<number>
-  /** The client has gone. The command gets SIGHUP, as when a terminal closes. */
+  /** Waits for the command to exit. @throws RuntimeError if it could not be started */
+  exitCode(): Promise<number>
+  /** The command gets SIGHUP, as when a terminal closes. */
   close(): void
 }
 

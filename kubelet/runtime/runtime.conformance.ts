@@ -49,6 +49,13 @@ function starting(node: RealNode): void {
     t.ok((await node.host.runtime.usage(await node.idOf('web', 'web')))?.memoryBytes, 'usage is reported')
   })
 
+  void t.test('exec of a missing program is an error, and no exit code', async (t) => {
+    for (const tty of [false, true]) {
+      const frames = await node.stream(`/exec/default/web/web?stdout=true&tty=${tty}&command=missing`)
+      t.match(frames, /"Failure".*executable file not found.*"InternalError"/)
+    }
+  })
+
   void t.test(
     'a privileged pod with limits runs and has the host devices, even if the kubelet lacks capabilities',
     async (t) => {
@@ -141,6 +148,21 @@ function configuration(node: RealNode): void {
     })
     t.match(await node.endOf('looks'), { exitCode: 0, reason: 'Completed' })
     t.same(await node.linesOf('looks'), ['blue blue 1234:2345', 'read-only', 'shared', '1', '1000', '4000'])
+  })
+
+  void t.test('a mount path with a trailing slash does not hide the volumes below it', async (t) => {
+    const volumeMounts = [
+      { name: 'settings', mountPath: '/app/conf' },
+      { name: 'app', mountPath: '/app/' },
+    ]
+    await node.create('slash', {
+      volumes: [
+        { name: 'settings', configMap: { name: 'settings' } },
+        { name: 'app', emptyDir: {} },
+      ],
+      containers: [containerOf('c', { ...script('cat /app/conf/colour'), volumeMounts })],
+    })
+    t.match(await node.endOf('slash'), { exitCode: 0 })
   })
 }
 

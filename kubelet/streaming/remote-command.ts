@@ -1,26 +1,55 @@
 /** Connects a process's streams to a client for exec and attach, independently of the protocol. */
 import { messageOf } from '../../platform/assert.ts'
 import type { ExecSession, OciRuntime } from '../runtime/oci-runtime.ts'
-import type { CommandStreams } from './command-streams.ts'
+import type { CommandStreams, WantedStreams } from './command-streams.ts'
 import type { LogSource } from './logs.ts'
 
-/** Serves an exec until the command exits or the client disconnects. */
-export async function serveExec(streams: CommandStreams, session: ExecSession): Promise<void> {
+/** A command that prints this much after its client has gone is taken to be endless. */
+const discardedBytesMax = 64 * 1024 * 1024
+
+/**
+ * Before v5 of the protocol, a client can end its input only by disconnecting. Without a terminal, a
+ * disconnect therefore means the end of the input, and not of the command.
+ */
+function isPiped({ stdin, tty }: WantedStreams): boolean {
+  return stdin && !tty
+}
+
+/** Serves an exec until the command exits. `signal` aborts when the kubelet stops. */
+export async function serveExec(
+  streams: CommandStreams,
+  session: ExecSession,
+  { wanted, signal }: { readonly wanted: WantedStreams; readonly signal: AbortSignal },
+): Promise<void> {
+  const hangUp = (): void => session.close()
+  let isClientGone = false
+  const onClientGone = (): void => {
+    isClientGone = true
+    if (!isPiped(wanted) || signal.aborted) hangUp()
+  }
+  signal.addEventListener('abort', hangUp)
   const input = pumpInput(streams, {
     write: (bytes) => session.write(bytes),
     end: async () => session.endInput(),
     resize: async (size) => session.resize(size),
-    gone: () => session.close(),
+    gone: async () => {
+      onClientGone()
+      session.endInput()
+    },
   })
   try {
-    for (let chunk = await session.read(); chunk !== undefined; chunk = await session.read())
-      await streams.send(chunk.stream, chunk.bytes)
-    await streams.finish({ kind: 'exited', code: await session.exited })
+    let discardedBytes = 0
+    for (let chunk = await session.read(); chunk !== undefined; chunk = await session.read()) {
+      if (isClientGone) discardedBytes += chunk.bytes.length
+      await streams.send(chunk.stream, chunk.bytes).catch(onClientGone)
+      if (discardedBytes > discardedBytesMax) hangUp()
+    }
+    await streams.finish({ kind: 'exited', code: await session.exitCode() })
   } catch (error) {
-    session.close()
     await streams.finish({ kind: 'failed', message: messageOf(error) }).catch(() => undefined)
   }
-  session.close()
+  signal.removeEventListener('abort', hangUp)
+  hangUp()
   await streams.close()
   await input
 }
@@ -28,9 +57,16 @@ export async function serveExec(streams: CommandStreams, session: ExecSession): 
 /** Attaches a client to a running container's new output and its stdin. */
 export async function serveAttach(
   streams: CommandStreams,
-  options: { runtime: OciRuntime; id: string; log: LogSource; hasStdin: boolean; isStdinOnce: boolean },
+  options: {
+    runtime: OciRuntime
+    id: string
+    log: LogSource
+    hasStdin: boolean
+    isStdinOnce: boolean
+    wanted: WantedStreams
+  },
 ): Promise<void> {
-  const { runtime, id, log, hasStdin, isStdinOnce } = options
+  const { runtime, id, log, hasStdin, isStdinOnce, wanted } = options
   const input = pumpInput(streams, {
     write: async (bytes) => {
       if (hasStdin) await runtime.writeInput(id, bytes)
@@ -41,7 +77,10 @@ export async function serveAttach(
       else log.cancel()
     },
     resize: (size) => runtime.resize(id, size),
-    gone: () => log.cancel(),
+    gone: async () => {
+      log.cancel()
+      if (isStdinOnce && isPiped(wanted)) await runtime.closeInput(id)
+    },
   })
   try {
     for (let chunk = await log.read(); chunk !== undefined; chunk = await log.read())
@@ -60,7 +99,7 @@ interface InputSink {
   write(bytes: Uint8Array): Promise<void>
   end(): Promise<void>
   resize(size: { width: number; height: number }): Promise<void>
-  gone(): void
+  gone(): Promise<void>
 }
 
 /** Forwards the client's input until it disconnects. Never rejects. */
@@ -74,5 +113,6 @@ async function pumpInput(streams: CommandStreams, sink: InputSink): Promise<void
   } catch {
     // A connection error is treated as a disconnect.
   }
-  sink.gone()
+  // The container may have been removed, and there is no client left to tell.
+  await sink.gone().catch(() => undefined)
 }

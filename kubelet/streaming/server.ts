@@ -223,7 +223,7 @@ class KubeletServer {
       query,
       clock: this.#context.platform.clock,
       signal: this.#tasks.signal,
-      serve: (streams) => serveExec(streams, session),
+      serve: (streams) => serveExec(streams, session, { wanted, signal: this.#tasks.signal }),
       abandon: () => session.close(),
     })
     if ('message' in upgrade) session.close()
@@ -235,11 +235,12 @@ class KubeletServer {
     if ('refusal' in found) return found.refusal
     const { runtime } = this.#context.host
     const { id } = found.record
+    const wanted = wantedStreams(query)
     if ('streamUrl' in runtime)
       return await relayStream({ ...this.#context.platform, runtime }, request, {
         kind: 'attach',
         id,
-        streams: wantedStreams(query),
+        streams: wanted,
       })
     const worker = this.#manager.find(path[0] ?? '', path[1] ?? '')
     const { containers = [], ephemeralContainers = [] } = worker?.pod.spec ?? {}
@@ -257,7 +258,7 @@ class KubeletServer {
       query,
       clock: this.#context.platform.clock,
       signal: this.#tasks.signal,
-      serve: (streams) => serveAttach(streams, { runtime, id, log, hasStdin, isStdinOnce }),
+      serve: (streams) => serveAttach(streams, { runtime, id, log, hasStdin, isStdinOnce, wanted }),
       abandon: () => log.cancel(),
     })
     if ('message' in upgrade) log.cancel()

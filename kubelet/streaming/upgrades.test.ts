@@ -5,6 +5,7 @@ import { createNodeClock } from '../../platform/node/clock.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
 import type { PodConnection } from '../network/pod-network.ts'
 import type { ExecSession } from '../runtime/oci-runtime.ts'
+import { wantedStreams } from './command-streams.ts'
 import { serveExec } from './remote-command.ts'
 import { SpdyParser, SpdyWriter } from './spdy.ts'
 import { masked, ScriptedConnection, synStream } from './stream-client.fixture.ts'
@@ -50,7 +51,7 @@ function session(code: number): ExecSession {
     },
     endInput: () => finish(),
     resize: () => {},
-    exited: Promise.resolve(code),
+    exitCode: async () => code,
     close: () => finish(),
   }
 }
@@ -61,11 +62,13 @@ function taken(response: HttpUpgrade | Refusal): HttpUpgrade {
 }
 
 function exec(headers: Readonly<Record<string, string>>, query: string, code = 0): HttpUpgrade | Refusal {
+  const { signal } = new AbortController()
+  const wanted = wantedStreams(new URLSearchParams(query))
   return upgradeCommand(requestWith(headers), {
     query: new URLSearchParams(query),
     clock,
-    signal: new AbortController().signal,
-    serve: (streams) => serveExec(streams, session(code)),
+    signal,
+    serve: (streams) => serveExec(streams, session(code), { wanted, signal }),
     abandon: () => {},
   })
 }

@@ -137,8 +137,8 @@ export class RealNode<Host extends NodeHost = NodeHost> {
       .map((line) => line.split(' ').slice(3).join(' '))
   }
 
-  /** Opens a WebSocket to the kubelet and returns the raw frames, or the body of an error response. */
-  async stream(path: string): Promise<string> {
+  /** Opens a WebSocket to the kubelet, sends `frames`, and returns the raw frames or an error's body. */
+  async stream(path: string, frames: readonly Uint8Array[] = []): Promise<string> {
     const client = this.platform.network.httpClient({ tls: this.#running?.tls, connectTimeoutMs: waitMsMax })
     const headers = {
       connection: 'Upgrade',
@@ -152,6 +152,7 @@ export class RealNode<Host extends NodeHost = NodeHost> {
       url: `https://127.0.0.1:${this.#running?.kubelet.port}${path}`,
       headers,
     })
+    if ('connection' in response) for (const frame of frames) await response.connection.write(frame)
     const source = 'connection' in response ? response.connection : response.body
     let text = ''
     for (let bytes = await source.read(); bytes !== undefined; bytes = await source.read())

@@ -177,7 +177,7 @@ export class FakeRuntime implements OciRuntime {
       write: async () => {},
       endInput: () => {},
       resize: () => {},
-      exited: Promise.resolve(exitCode),
+      exitCode: async () => exitCode,
       close: () => {},
     }
   }

@@ -3,7 +3,7 @@
  * With a TTY, script(1) provides the pty that runc requires, and stty(1) resizes it.
  */
 import { type ChildProcess, spawn } from 'node:child_process'
-import { readdirSync, readFileSync } from 'node:fs'
+import { readdirSync, readFileSync, rmSync } from 'node:fs'
 import { type Clock, withDeadline } from '../../../platform/clock.ts'
 import type { Processes } from '../../../platform/processes.ts'
 import { type ExecResult, execOutputMax, type ExecSession, RuntimeError } from '../oci-runtime.ts'
@@ -21,9 +21,10 @@ export interface ExecCommand extends Omit<MonitorOptions, 'lingerSeconds'> {
 type Chunk = { readonly stream: 'stdout' | 'stderr'; readonly bytes: Uint8Array }
 
 export function openExecSession(processes: Processes, options: ExecCommand): ExecSession {
-  const child = start(options, 2)
+  const logFile = `${options.pidFile}.log`
+  const child = start(options, 2, ['--log', logFile, '--log-format', 'json'])
   const chunks = new ChunkPump(child)
-  const exited = exitOf(child)
+  const exited = exitOf(child).then((code) => ({ code, failure: takeFailure(logFile) }))
   return {
     read: () => chunks.read(),
     // A command need not read its input, so an error is not the session's.
@@ -39,7 +40,11 @@ export function openExecSession(processes: Processes, options: ExecCommand): Exe
       const args = ['-F', terminal, 'cols', String(width), 'rows', String(height)]
       processes.run({ command: 'stty', args, timeoutMs: 2000, allowFailure: true }).catch(() => undefined)
     },
-    exited,
+    exitCode: async () => {
+      const { code, failure } = await exited
+      if (code === 0 || failure === undefined) return code
+      throw new RuntimeError('E_RUNTIME_EXEC', `error executing command in container: OCI runtime ${failure}`)
+    },
     close: () => abandon(child, options.hasTty ? 'SIGKILL' : 'SIGHUP'),
   }
 }
@@ -87,6 +92,18 @@ export async function runExec(
   }
 }
 
+/** Reads and removes the runtime's log. Its exit code cannot tell its own failure from the command's. */
+function takeFailure(logFile: string): string | undefined {
+  try {
+    const log = readFileSync(logFile, 'utf8')
+    rmSync(logFile)
+    const message = /"msg":("exec(?:[^"\\]|\\.)*")/.exec(log)?.[1]
+    return message === undefined ? undefined : String(JSON.parse(message))
+  } catch {
+    return undefined // the container has been removed, or the runtime keeps no log
+  }
+}
+
 function exitOf(child: ChildProcess): Promise<number> {
   return new Promise((resolve) => {
     child.once('error', () => resolve(127))
@@ -112,9 +129,9 @@ command -v script >/dev/null || {
 export SHELL=/bin/sh TERM=xterm
 exec script --quiet --flush --return --command "$1" /dev/null`
 
-function start(options: ExecCommand, lingerSeconds: number): ChildProcess {
+function start(options: ExecCommand, lingerSeconds: number, flags: readonly string[] = []): ChildProcess {
   const { runtime, runtimeRoot, id, command, hasTty, hasStdin } = options
-  const exec = [runtime, '--root', runtimeRoot, 'exec']
+  const exec = [runtime, '--root', runtimeRoot, ...flags, 'exec']
   if (!hasTty)
     return spawn(
       'env',
