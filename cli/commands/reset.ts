@@ -6,7 +6,7 @@ import { addWaitingFlags, operate, type OperationFlags } from './operation.ts'
 export const reset: Subcommand = {
   define: (command, choose) => {
     addWaitingFlags(command)
-      .argument('<file>', 'an archive from skedia backup; every change since then is discarded')
+      .argument('<file>', 'an archive from skedia backup; the state that it replaces is saved first')
       .action((file: string) =>
         choose((shell) =>
           operate(shell, command.opts<OperationFlags>(), {

@@ -15,6 +15,13 @@ import { readBackup, writeBackup } from './backup-file.ts'
 import { snapshotStopped } from './stopped-store.ts'
 import { archiveVolumes, volumeDirectories } from './volumes.ts'
 
+interface BackupOptions {
+  readonly isRunning: boolean
+  readonly hasVolumes?: boolean | undefined
+  /** Accepts a copy of volumes that kept changing. */
+  readonly mayBeTorn?: boolean
+}
+
 /** Twice what the store needs to accept writes. */
 const reserveBytes = 128 * 1024 * 1024
 
@@ -26,7 +33,7 @@ export async function takeBackup(
   platform: ClusterPlatform,
   found: FoundCluster,
   path: string,
-  { isRunning, hasVolumes }: { readonly isRunning: boolean; readonly hasVolumes?: boolean | undefined },
+  { isRunning, hasVolumes, mayBeTorn = false }: BackupOptions,
 ): Promise<string | undefined> {
   const { disk, files, crypto, clock } = platform
   const [part, directory] = [
@@ -55,7 +62,7 @@ export async function takeBackup(
       cluster: found.cluster,
       files: filesToBackUp(files, found),
       snapshot: fileSource(platform, snapshot.path),
-      volumes: hasVolumes ? await archiveVolumes(platform, found, part) : undefined,
+      volumes: hasVolumes ? await archiveVolumes(platform, found, { prefix: part, mayBeTorn }) : undefined,
     })
     await readBackup(platform, part)
     disk.rename(part, path)

@@ -27,7 +27,7 @@ export function volumeDirectories({ cluster, dir }: FoundCluster): ReadonlyMap<s
 export async function archiveVolumes(
   platform: ClusterPlatform,
   found: FoundCluster,
-  prefix: string,
+  { prefix, mayBeTorn }: { readonly prefix: string; readonly mayBeTorn: boolean },
 ): Promise<ReadonlyMap<string, ByteSource>> {
   const archives = new Map<string, ByteSource>()
   for (let count = 0, last: string | undefined; count < copiesMax; count += 1) {
@@ -50,6 +50,7 @@ export async function archiveVolumes(
     if (isQuiet && digests === last) return archives
     last = isQuiet ? digests : undefined
   }
+  if (mayBeTorn) return archives
   throw new Error(
     'a pod keeps writing to its volume; stop it first, for example with kubectl scale --replicas=0',
   )

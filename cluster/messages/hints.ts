@@ -3,7 +3,7 @@ import type { Fix } from './cli-error.ts'
 
 /** The commands whose `--name` and `--dir` select a cluster. */
 const clusterCommands = new Set(
-  'backup check cut dashboard down export heal image kill kubeconfig logs machine member node pause recover resume start status token top up upgrade why'.split(
+  'backup check cut dashboard down export heal image kill kubeconfig logs machine member node pause recover reset resume start status token top up upgrade why'.split(
     ' ',
   ),
 )

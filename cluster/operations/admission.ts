@@ -9,6 +9,7 @@ import { type Entry, newEntry } from './journal.ts'
 import type { ManagedCluster } from './managed-cluster.ts'
 import type { OperationRequest } from './protocol.ts'
 import { nodeIdOf } from '../definition/node-identity.ts'
+import { admitReset } from './reset/reset.ts'
 
 export interface ChangeRequest {
   readonly operation: Exclude<OperationRequest['operation'], 'recover'>
@@ -19,7 +20,7 @@ export interface ChangeRequest {
 /** A repeated command gets the entry of its unfinished change. @throws CliError */
 export async function admit(managed: ManagedCluster, request: ChangeRequest): Promise<Entry<Change>> {
   const { operation, isForced } = withMachines(managed, request)
-  if (operation === 'reset') return newEntry({ kind: operation, path: request.target })
+  if (operation === 'reset') return newEntry(await admitReset(managed, request.target))
   const target = nodeIdOf(managed.cluster, request.target)
   for (const { intent, ...progress } of managed.journal.entries()) {
     if (!isChange(intent) || intent.kind !== operation || !progress.isCommitted) continue

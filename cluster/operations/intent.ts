@@ -5,6 +5,10 @@ import type { ClusterSettings, MachineRecord } from '../definition/cluster-file.
 export interface Reset {
   readonly kind: 'reset'
   readonly path: string
+  /** Where the replaced state is saved. Release 0.4.0 saved none. */
+  readonly undoPath?: string
+  /** Describes the backup if it is another cluster's. */
+  readonly origin?: string | undefined
 }
 
 /** A change to a running cluster. `aside` is the directory for data that it retires. */

@@ -6,6 +6,7 @@ import { valueAt } from '../../api/meta/json.ts'
 import { sometimes } from '../../platform/coverage.ts'
 import { removedError } from '../machines/machine-list.ts'
 import { CliError } from '../messages/cli-error.ts'
+import { nameFlag, quoted } from '../messages/hints.ts'
 import { admit } from './admission.ts'
 import { changeOperation } from './changes/change.ts'
 import { type Change, titleOf } from './intent.ts'
@@ -113,7 +114,8 @@ function runChange(managed: ManagedCluster, attempt: Attempt, entry: Entry<Chang
     : runOperation({ ...attempt, lock }, entry, changeOperation(managed, intent))
 }
 
-function outcomeOf({ platform, paths }: ManagedCluster, change: Change): string {
+function outcomeOf(managed: ManagedCluster, change: Change): string {
+  const { platform, paths } = managed
   const kept =
     'aside' in change && platform.disk.exists(change.aside) ? `; its old data is in ${change.aside}` : ''
   switch (change.kind) {
@@ -130,7 +132,7 @@ function outcomeOf({ platform, paths }: ManagedCluster, change: Change): string 
     case 'machine remove':
       return `removed machine ${change.machine.address}, and revoked its kubeconfig and other client certificates`
     case 'reset':
-      return `reset the cluster to ${change.path}`
+      return `reset the cluster to ${change.path}${change.origin ? `, ${change.origin}` : ''} · undo it:  skedia reset ${quoted(change.undoPath ?? 'FILE')}${nameFlag(managed)}`
     case 'address change':
     case 'certificate renewal':
       return `finished the ${change.kind}`

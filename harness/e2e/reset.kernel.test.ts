@@ -60,6 +60,10 @@ void t.test('a reset brings back the objects and the data of a claim', options, 
   t.match(await cluster.skedia('reset', `${backup}.bad`), { stderr: /nothing has changed[^]*E_BACKUP/ })
   t.equal(await state(), changed)
 
+  const printed = await cluster.mustSkedia('reset', backup)
+  t.equal(await state(), clean)
+  await cluster.mustSkedia('reset', `${/skedia reset (\S+)/.exec(printed)?.[1]}`)
+  t.equal(await state(), changed, 'the printed command undoes it')
   await cluster.mustSkedia('reset', backup)
   t.equal(await state(), clean)
   t.notOk(existsSync(`${cluster.dir}/nodes/n1/volumes.old`))
@@ -90,4 +94,5 @@ void t.test('a backup refuses volumes that keep changing', options, async (t) =>
   await inPod('(while :; do echo x >> /data/log; done) >/dev/null 2>&1 &')
   t.match(await cluster.skedia('backup', `${backup}.2`, '--volumes'), { stderr: /a pod keeps writing/ })
   t.notOk(existsSync(`${backup}.2`))
+  t.match(await cluster.skedia('reset', backup), { code: 0 }, 'but they do not prevent a reset')
 })

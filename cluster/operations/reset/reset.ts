@@ -2,32 +2,65 @@
  * Performs the steps of `reset-plan.ts`.
  *
  *     data/reset.tar             a copy of the backup, because the user may remove the file
+ *     backups/before-reset-….tar the state that the reset replaces
  *     nodes/n1/volumes.next      the backup's volumes
  *     nodes/n1/volumes.old       the replaced ones, which terminating pods may still use
  */
 import { unreachable } from '../../../platform/assert.ts'
 import { uuid } from '../../../platform/random.ts'
 import { type ByteSource, readSnapshotKeys } from '../../../store/index.ts'
-import { type Backup, chunksOf, readBackup } from '../../backup/backup-file.ts'
+import { chunksOf, readBackup } from '../../backup/backup-file.ts'
+import { takeBackup } from '../../backup/backup.ts'
 import { withoutClaimUsers } from '../../backup/rewind-plan.ts'
 import { readObjects, rewind } from '../../backup/rewind.ts'
 import { extractVolumes, removeVolumes, volumeDirectories } from '../../backup/volumes.ts'
 import { openStoreOf } from '../../faults/probe-targets.ts'
 import { CliError } from '../../messages/cli-error.ts'
-import { quoted } from '../../messages/hints.ts'
-import { createPrivateFile, fileSource } from '../../store/member-data.ts'
+import { createPrivateFile, fileSource, fileTimestamp } from '../../store/member-data.ts'
 import type { Reset } from '../intent.ts'
 import type { ManagedCluster } from '../managed-cluster.ts'
 import { asCliError, type Operation } from '../runner.ts'
 import { planReset, type ResetFacts, type ResetStep } from './reset-plan.ts'
+import { foreignOriginOf, requireSuitable } from './suitability.ts'
 
-export function resetOperation(managed: ManagedCluster, { path }: Reset): Operation<ResetFacts, ResetStep> {
+/** A test suite may reset a cluster thousands of times. */
+const undoBackupsMax = 5
+
+/** @throws CliError E_BACKUP if the file is damaged or does not suit the cluster */
+export async function admitReset(managed: ManagedCluster, path: string): Promise<Reset> {
+  const { platform, paths } = managed
+  const pathAt = (wallMs: number): string => {
+    const candidate = `${paths.backups}/before-reset-${fileTimestamp(wallMs)}.tar`
+    return platform.files.exists(candidate) ? pathAt(wallMs + 1000) : candidate
+  }
+  try {
+    const backup = await readBackup(platform, path)
+    await requireSuitable(managed, backup, path)
+    return {
+      kind: 'reset',
+      path,
+      undoPath: pathAt(platform.clock.wallMs()),
+      origin: foreignOriginOf(managed, backup),
+    }
+  } catch (cause) {
+    const { code, message, found, fixes } = asCliError(cause, managed.dir)
+    throw new CliError({
+      code,
+      message,
+      found: `${found ? `${found}; ` : ''}nothing has changed`,
+      fixes,
+      cause,
+    })
+  }
+}
+
+export function resetOperation(managed: ManagedCluster, intent: Reset): Operation<ResetFacts, ResetStep> {
   const { supervisor, dir } = managed
   const observe = async () => ({ processes: await supervisor.observe(['controller-manager', 'scheduler']) })
   const perform = async (step: ResetStep): Promise<void> => {
     switch (step.kind) {
       case 'stage':
-        return stage(managed, path).catch((error: unknown) => Promise.reject(asCliError(error, dir)))
+        return stage(managed, intent).catch((error: unknown) => Promise.reject(asCliError(error, dir)))
       case 'stop':
         return void (await Promise.all(
           (await observe()).processes.map(({ view }) => supervisor.stopProcess(view.name)),
@@ -38,6 +71,7 @@ export function resetOperation(managed: ManagedCluster, { path }: Reset): Operat
       case 'restart':
         return supervisor.start(({ name }) => name === step.process)
       case 'clean-up':
+        pruneUndoBackups(managed, intent)
         return cleanUp(managed)
       default:
         return unreachable(step)
@@ -46,9 +80,8 @@ export function resetOperation(managed: ManagedCluster, { path }: Reset): Operat
   return { observe, plan: planReset, perform, undo: () => cleanUp(managed).then(() => 'nothing has changed') }
 }
 
-async function stage(managed: ManagedCluster, path: string): Promise<void> {
+async function stage(managed: ManagedCluster, { path, undoPath }: Reset): Promise<void> {
   const { platform } = managed
-  requireSuitable(managed, await readBackup(platform, path), path)
   await cleanUp(managed)
   await copy(managed, fileSource(platform, path), stagedPath(managed))
   const { volumes } = await readBackup(platform, stagedPath(managed))
@@ -59,24 +92,24 @@ async function stage(managed: ManagedCluster, path: string): Promise<void> {
     await extractVolumes(platform, managed, { archive, directory: `${directory}.next` })
     platform.files.remove(archive)
   }
+  if (undoPath === undefined) return
+  platform.files.makeDirectory(managed.paths.backups, { mode: 0o700 })
+  await takeBackup(platform, managed, undoPath, {
+    isRunning: true,
+    hasVolumes: Boolean(volumes?.size),
+    mayBeTorn: true,
+  })
 }
 
-/** @throws CliError */
-function requireSuitable(managed: ManagedCluster, { cluster: saved, volumes }: Backup, path: string): void {
-  const { kubernetesVersion, machine } = managed.cluster
-  const missing = [...(volumes?.keys() ?? [])].find((node) => !volumeDirectories(managed).has(node))
-  const found =
-    (machine && 'this cluster spans several machines') ??
-    (missing && `it has the volumes of ${missing}, and this cluster has no such node with real containers`) ??
-    (saved.kubernetesVersion > kubernetesVersion
-      ? `it is of Kubernetes ${saved.kubernetesVersion}`
-      : undefined)
-  if (found === undefined) return
-  const fixes = [
-    { command: 'skedia down' },
-    { command: `skedia up --restore ${quoted(path)}`, why: 'restore it instead' },
-  ]
-  throw new CliError({ code: 'E_BACKUP', message: `cannot reset to ${path}`, found, fixes })
+/** Also removes the temporary files of a backup that was interrupted. */
+function pruneUndoBackups({ platform: { files }, paths }: ManagedCluster, { path, undoPath }: Reset): void {
+  if (!files.exists(paths.backups)) return
+  const own = files
+    .list(paths.backups)
+    .filter((name) => /^before-reset-\d{8}T\d{6}Z\.tar($|\.\d+\.part)/.test(name))
+    .map((name) => `${paths.backups}/${name}`)
+  const kept = [path, undoPath, ...own.filter((one) => one.endsWith('Z.tar')).slice(-undoBackupsMax)]
+  for (const one of own) if (!kept.includes(one)) files.remove(one)
 }
 
 /** A container keeps the directory that it has mounted, so each pod with a claim must start again. */

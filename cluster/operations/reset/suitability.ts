@@ -1,0 +1,75 @@
+/** Decides whether the objects of a backup can work in a running cluster, whose keys and settings stay. */
+import { TaskGroup } from '../../../platform/tasks.ts'
+import { readSnapshotKeys } from '../../../store/index.ts'
+import type { Backup } from '../../backup/backup-file.ts'
+import { restoredOf } from '../../backup/rewind-plan.ts'
+import { volumeDirectories } from '../../backup/volumes.ts'
+import { CliError } from '../../messages/cli-error.ts'
+import { quoted } from '../../messages/hints.ts'
+import type { ManagedCluster } from '../managed-cluster.ts'
+
+/** Pod ranges may differ, because Nodes keep theirs and pods get new addresses. @throws CliError E_BACKUP */
+export async function requireSuitable(managed: ManagedCluster, backup: Backup, path: string): Promise<void> {
+  const { kubernetesVersion, machine, serviceCidr, network } = managed.cluster
+  const { cluster: saved, volumes } = backup
+  const missing = [...(volumes?.keys() ?? [])].find((node) => !volumeDirectories(managed).has(node))
+  const unreadable = await findUnreadable(managed, backup)
+  const obstacles = [
+    machine && 'this cluster spans several machines',
+    missing && `it has the volumes of ${missing}, and this cluster has no such node with real containers`,
+    saved.kubernetesVersion > kubernetesVersion && `it is of Kubernetes ${saved.kubernetesVersion}`,
+    saved.serviceCidr !== serviceCidr && `its Service range is ${saved.serviceCidr}, not ${serviceCidr}`,
+    saved.network?.ipv6 && !network?.ipv6 && 'it is dual-stack, and this cluster has only IPv4',
+    unreadable && `this cluster's encryption keys cannot decrypt ${unreadable}`,
+  ].filter(Boolean)
+  if (obstacles.length === 0) return
+  const origin = foreignOriginOf(managed, backup)
+  const restore = `skedia up --restore ${quoted(path)}${unreadable ? ' --config FILE' : ''}`
+  const keys = unreadable ? ', with the encryption configuration that it had' : ''
+  throw new CliError({
+    code: 'E_BACKUP',
+    message: `cannot reset to ${path}${origin ? `, ${origin}` : ''}`,
+    found: obstacles.join('; '),
+    fixes: origin
+      ? [{ command: `${restore} --name restored`, why: `start it as a separate cluster${keys}` }]
+      : [{ command: 'skedia down' }, { command: restore, why: `restore it instead${keys}` }],
+  })
+}
+
+/** The CA identifies a cluster, also after a restore. A snapshot of the library has none, and suits any. */
+export function foreignOriginOf(
+  { platform, paths }: ManagedCluster,
+  { files, cluster }: Backup,
+): string | undefined {
+  const key = files.get('pki/ca.key')
+  return key === undefined || Buffer.compare(key, platform.files.readBytes(`${paths.pki}/ca.key`)) === 0
+    ? undefined
+    : `a backup of another cluster (${cluster.name}, created ${cluster.createdAt})`
+}
+
+/** The first key that the apiservers could not decrypt. Two different keys often have the same name. */
+async function findUnreadable(
+  { platform, cluster }: ManagedCluster,
+  { snapshot }: Backup,
+): Promise<string | undefined> {
+  const encrypted = [...restoredOf(readSnapshotKeys(snapshot))].filter(([, value]) => isEncrypted(value))
+  const [file] = (cluster.extraArgs?.apiserver ?? []).flatMap((arg) =>
+    typeof arg !== 'string' && arg.flag === '--encryption-provider-config' ? arg.file : [],
+  )
+  if (file === undefined || encrypted.length === 0) return encrypted[0]?.[0]
+  const { createTransformer, parseEncryptionConfiguration } = await import('../../../apiserver/index.ts')
+  const transformer = createTransformer(platform, parseEncryptionConfiguration(platform.files.readText(file)))
+  const tasks = new TaskGroup((error) => platform.log.warn('a KMS plugin failed', { error }))
+  for (const plugin of transformer.plugins) tasks.run('KMS plugin', (signal) => plugin.run(signal))
+  try {
+    for (const [key, value] of encrypted)
+      if (isEncrypted((await transformer.fromStorage(key, value)).value)) return key
+    return undefined
+  } finally {
+    await tasks.close()
+  }
+}
+
+function isEncrypted(value: Uint8Array): boolean {
+  return Buffer.from(value.subarray(0, 8)).toString() === 'k8s:enc:'
+}
