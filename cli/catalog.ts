@@ -174,13 +174,13 @@ export const catalog: readonly SubcommandEntry[] = [
   {
     name: 'cut',
     group: 'Fault injection',
-    summary: 'partition a store member by dropping all its traffic',
+    summary: 'partition a leader or a process by dropping all its traffic',
     load: async () => (await import('./commands/cut.ts')).cut,
   },
   {
     name: 'heal',
     group: 'Fault injection',
-    summary: "remove a member's partitions and other injected faults",
+    summary: "remove a process's partitions and other injected faults",
     load: async () => (await import('./commands/heal.ts')).heal,
   },
   {

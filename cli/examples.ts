@@ -30,7 +30,7 @@ export const examples: readonly (readonly [line: string, meaning: string])[] = [
   ['skedia image ls', 'list the images available to the nodes'],
   ['skedia join 192.0.2.1 --token TOKEN --detach', 'join through any control-plane machine'],
   ['skedia kill leader', 'kill the leader, and measure the failover'],
-  ['skedia kill s1 --no-measure', 'let the other scheduler take the Lease'],
+  ['skedia kill scheduler', 'kill the leading scheduler, and measure when pods are scheduled again'],
   ['skedia kubeconfig --raw > admin.conf', 'copy the kubeconfig'],
   [
     'skedia kubelet --kubeconfig node.conf --root-dir /var/lib/skedia --client-ca-file ca.crt --tls-cert-file node.crt --tls-private-key-file node.key',

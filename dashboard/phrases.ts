@@ -35,7 +35,8 @@ export function quorumPhrase({ leader, toleratesLosing, problems }: Frame): Phra
   const error = problems?.find(({ severity }) => severity === 'error')
   if (error) return { tone: 'bad', text: error.message }
   if (toleratesLosing === 0) return { tone: 'warn', text: `Leader ${leader} · cannot lose a member` }
-  return { tone: 'good', text: `Leader ${leader} · can lose ${counted(toleratesLosing, 'member')}` }
+  const tone = problems?.some(({ code }) => /^(process|member)-/.test(code)) ? 'warn' : 'good'
+  return { tone, text: `Leader ${leader} · can lose ${counted(toleratesLosing, 'member')}` }
 }
 
 export function verdictPhrase({ verdict, traffic }: Frame): Phrase {

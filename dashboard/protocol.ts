@@ -197,8 +197,17 @@ export interface Details {
   readonly logs: readonly { readonly name: string; readonly text: string }[]
 }
 
-export const processActions = ['kill', 'start', 'restart', 'pause', 'resume'] as const
-export const memberActions = ['isolate', 'rejoin', 'slow-disk', 'heal-disk'] as const
+export const processActions = [
+  'kill',
+  'start',
+  'restart',
+  'pause',
+  'resume',
+  'isolate',
+  'rejoin',
+  'power-off',
+] as const
+export const memberActions = ['slow-disk', 'heal-disk'] as const
 export const linkActions = ['cut-link', 'heal-link'] as const
 export const clusterActions = ['heal-all', 'traffic-on', 'traffic-off'] as const
 

@@ -5,7 +5,7 @@ import type { ByteConnection, HttpClient, HttpClientResponse } from '../platform
 import type { StoreClient } from '../store/client/store-client.ts'
 import type { ProcessState } from './types.ts'
 
-export type ProcessAction = 'kill' | 'start' | 'pause' | 'resume'
+export type ProcessAction = 'kill' | 'start' | 'pause' | 'resume' | 'cut' | 'power-off'
 
 /** `url` is a path and query. Without `isAdmin`, the request is authenticated by its own headers. */
 export type ApiCall = Parameters<HttpClient['request']>[0] & { readonly isAdmin: boolean }

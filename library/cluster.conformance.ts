@@ -1,7 +1,7 @@
 /** The contract test that every isolation must pass. */
 import type { Test } from 'tap'
 import { clientFaultConformance } from './clients/clients.conformance.ts'
-import { type ClusterOptions, resources, startCluster } from './index.ts'
+import { type Cluster, type ClusterOptions, resources, startCluster } from './index.ts'
 
 export const configMap = (name: string) =>
   ({ apiVersion: 'v1', kind: 'ConfigMap', metadata: { name } }) as const
@@ -81,10 +81,34 @@ export async function clusterConformance(t: Test, options: ClusterOptions): Prom
   await write('healed')
   t.match(await maps.get('before'), configMap('before'))
 
+  await processFaultConformance(t, cluster)
   await t.rejects(faults.start('leader'), /the name that kill or pause returned/)
   await t.rejects(faults.kill('m9'), /cannot kill m9: expected "leader" or one of m1, m2, m3, /)
   await t.rejects(faults.partition([['m1', 'm2', 'm3'], 'rest']), /two or more groups/)
   await cluster.close()
   await t.rejects(cluster.status(), /closed/)
   await t.rejects(maps.list(), /closed/)
+}
+
+/** Needs the pod `n2` on the node of that name. */
+async function processFaultConformance(t: Test, cluster: Cluster): Promise<void> {
+  const { client, faults } = cluster
+  const former = [await faults.cut('scheduler'), await faults.kill('controller-manager')]
+  t.match(former, [/^s/, /^c/])
+  await cluster.waitFor(
+    'both standbys to lead',
+    async () =>
+      (await cluster.status()).filter(({ name, isLeading }) => isLeading && !former.includes(name)).length ===
+      2,
+  )
+  await t.rejects(faults.powerOff('a1'), /cannot power off a1/)
+  const runOf = async () => {
+    const [status] =
+      (await client.resource(resources.pods, 'default').get('n2')).status?.containerStatuses ?? []
+    return status?.state?.running && `${status.containerID} ${status.state.running.startedAt}`
+  }
+  const before = await runOf()
+  await faults.powerOff('n2')
+  await faults.heal()
+  await cluster.waitFor('the container to start again', async () => ((await runOf()) ?? before) !== before)
 }

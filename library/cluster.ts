@@ -1,5 +1,6 @@
 /** Implements `Cluster` on top of any backend: waiting, resolving fault targets, and idempotent closing. */
 import { readObjects } from '../cluster/backup/rewind.ts'
+import { isRole } from '../cluster/faults/fault-target.ts'
 import { messageOf } from '../platform/assert.ts'
 import type { Backend, ProcessAction } from './backend.ts'
 import { Attachments } from './clients/attachments.ts'
@@ -43,7 +44,7 @@ export function createCluster(base: Backend, settings: Settings): Cluster {
     }
     return waitFor(what, probe, options)
   }
-  const faults = createFaults(open, leader)
+  const faults = createFaults(open, leader, waitFor)
   const client = publicClient(backend.client)
   return {
     client,
@@ -118,25 +119,35 @@ function leaderOf(processes: readonly ProcessState[]): string | undefined {
   return processes.find(({ state, term }) => state === 'leader' && term === latestTerm)?.name
 }
 
-function createFaults(open: () => Backend, leader: Cluster['leader']): Faults {
+function createFaults(open: () => Backend, leader: Cluster['leader'], waitFor: Cluster['waitFor']): Faults {
   const names = async (): Promise<readonly string[]> => (await open().status()).map(({ name }) => name)
   const resolve = async (verb: string, target: string, known: readonly string[]): Promise<string> => {
     if (target === 'leader') return leader()
     if (known.includes(target)) return target
+    if (isRole(target) && verb !== 'partition')
+      return waitFor(`a leading ${target}`, async () => {
+        const leaders = (await open().status()).filter(
+          ({ name, isLeading }) => isLeading && name[0] === target[0],
+        )
+        return leaders.length === 1 && leaders[0]?.name
+      })
     throw new Error(`cannot ${verb} ${target}: expected "leader" or one of ${known.join(', ')}`)
   }
   const act = async (action: ProcessAction, target: string): Promise<string> => {
-    if (target === 'leader' && (action === 'start' || action === 'resume'))
+    const known = await names()
+    if (isRole(target) && !known.includes(target) && (action === 'start' || action === 'resume'))
       throw new Error(
-        `cannot ${action} the leader, which is already running: pass the name that kill or pause returned`,
+        `cannot ${action} the ${target}, which is already running: pass the name that kill or pause returned`,
       )
-    const name = await resolve(action, target, await names())
+    const name = await resolve(action, target, known)
     await open().act(action, name)
     return name
   }
   return {
     kill: (target) => act('kill', target),
     pause: (target) => act('pause', target),
+    cut: (target) => act('cut', target),
+    powerOff: async (node) => void (await act('power-off', node)),
     start: async (name) => void (await act('start', name)),
     resume: async (name) => void (await act('resume', name)),
     partition: async (groups) => {

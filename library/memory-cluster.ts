@@ -27,6 +27,7 @@ const kubeletPort = 10_250
 interface Program {
   readonly start: (process: SimProcess) => Promise<unknown>
   readonly onKilled?: () => void
+  readonly onPowerOff?: () => void
 }
 
 export class MemoryCluster {
@@ -39,6 +40,8 @@ export class MemoryCluster {
   readonly #programs = new Map<string, Program>()
   readonly #processes = new Map<string, SimProcess>()
   readonly #members = new WeakMap<SimProcess, StoreMember>()
+  readonly #candidates = new WeakMap<SimProcess, { isLeading(): boolean }>()
+  readonly #cut = new Set<string>()
   readonly #http: { readonly admin: HttpClient; readonly anonymous: HttpClient }
   readonly #from: Settings['from']
   #lastApiserver: Apiserver | undefined
@@ -64,6 +67,8 @@ export class MemoryCluster {
       anonymous: network.httpClient({ tls: { certificateAuthority }, connectTimeoutMs }),
     }
     const add = (name: string, start: Program['start']): void => void this.#programs.set(name, { start })
+    const addCandidate = (name: string, start: (process: SimProcess) => Promise<{ isLeading(): boolean }>) =>
+      add(name, async (process) => this.#candidates.set(process, await start(process)))
     const keyName = world.random.fork('token key').bytes(16).join()
     for (const name of this.#memberNames) this.#programs.set(name, this.#memberProgram(name))
     for (const name of apiservers) {
@@ -78,27 +83,18 @@ export class MemoryCluster {
       })
     }
     for (const name of ['c1', 'c2'])
-      add(name, ({ platform }) =>
+      addCandidate(name, ({ platform }) =>
         components.startSimControllers(
           { platform, name, apiservers, features },
           { controllers: settings.controllers },
         ),
       )
     for (const name of ['s1', 's2'])
-      add(name, ({ platform }) => components.startSimScheduler({ platform, name, apiservers, features }))
-    for (const name of numbered('n', settings.nodes)) {
-      const host = createFakeNodeHost(this.#newProcess(`${name}-hardware`).platform, {
-        podCidr: components.podCidrOf(name),
-        defaultAnnotations: settings.defaultAnnotations,
-      })
-      add(name, (process) =>
-        components.startSimKubelet(
-          { platform: process.platform, name, apiservers, features },
-          guardService(process, host),
-          kubeletPort,
-        ),
+      addCandidate(name, ({ platform }) =>
+        components.startSimScheduler({ platform, name, apiservers, features }),
       )
-    }
+    for (const name of numbered('n', settings.nodes))
+      this.#programs.set(name, this.#nodeProgram(name, settings))
   }
 
   /**
@@ -129,9 +125,11 @@ export class MemoryCluster {
     if (violation) throw new Error(`the cluster has failed, which is a bug in Skedia: ${violation.message}`)
   }
 
-  /** Uses the first apiserver that is neither down nor paused. */
+  /** Uses the first apiserver that is not down, paused or cut off. */
   async send({ isAdmin, url, ...call }: ApiCall): Promise<HttpClientResponse> {
-    const apiserver = this.#apiservers.find((name) => this.#processes.get(name)?.isPaused === false)
+    const apiserver = this.#apiservers.find(
+      (name) => this.#processes.get(name)?.isPaused === false && !this.#cut.has(name),
+    )
     if (apiserver === undefined) throw new Error('no apiserver is running')
     const http = isAdmin ? this.#http.admin : this.#http.anonymous
     return sendOver(http, { ...call, url: `${components.apiserverUrl(apiserver)}${url}` })
@@ -147,6 +145,8 @@ export class MemoryCluster {
     return [...this.#programs.keys()].map((name) => {
       const process = this.#processes.get(name)
       if (!process || process.isPaused) return { name, state: process ? 'paused' : 'down' }
+      if (this.#candidates.get(process)?.isLeading() && !this.#cut.has(name))
+        return { name, state: 'running', isLeading: true }
       if (!this.#memberNames.includes(name)) return { name, state: 'running' }
       const raft = this.#members.get(process)?.status()
       return { name, state: raft?.role ?? 'starting', term: raft?.term, commitIndex: raft?.commitIndex }
@@ -156,13 +156,20 @@ export class MemoryCluster {
   act(action: ProcessAction, name: string): void {
     const program = defined(this.#programs.get(name), name)
     const process = this.#processes.get(name)
-    if (process === undefined) {
+    if (action === 'power-off') {
+      if (!program.onPowerOff) throw new Error(`cannot power off ${name}: only a node has containers`)
+      this.act('kill', name)
+      program.onPowerOff()
+    } else if (process === undefined) {
       if (action === 'start') this.#spawn(name, program)
       else if (action !== 'kill') throw new Error(`cannot ${action} ${name}: it is down; start it first`)
     } else if (action === 'kill') {
       this.#processes.delete(name)
       this.#world.kill(process)
       program.onKilled?.()
+    } else if (action === 'cut') {
+      this.#cut.add(name)
+      this.partition([[name], ['test', ...this.#programs.keys()].filter((other) => other !== name)])
     } else if (action === 'pause') this.#world.pause(process)
     else this.#world.resume(process)
   }
@@ -175,6 +182,7 @@ export class MemoryCluster {
   }
 
   healLinks(): void {
+    this.#cut.clear()
     this.#world.network.links.healAll()
   }
 
@@ -186,6 +194,27 @@ export class MemoryCluster {
 
   #newProcess(name: string): SimProcess {
     return this.#world.startProcess({ name, machine: this.#world.machine(name) })
+  }
+
+  #nodeProgram(name: string, settings: Settings): Program {
+    const boot = () => {
+      const hardware = this.#newProcess(`${name}-hardware`)
+      const options = { podCidr: components.podCidrOf(name), defaultAnnotations: settings.defaultAnnotations }
+      return { hardware, host: createFakeNodeHost(hardware.platform, options) }
+    }
+    let node = boot()
+    return {
+      start: (process) =>
+        components.startSimKubelet(
+          { platform: process.platform, name, apiservers: this.#apiservers, features: featuresOf(settings) },
+          guardService(process, node.host),
+          kubeletPort,
+        ),
+      onPowerOff: () => {
+        this.#world.kill(node.hardware)
+        node = boot()
+      },
+    }
   }
 
   #memberProgram(name: string): Program {

@@ -138,7 +138,11 @@ function connect(platform: Platform, dir: string, stop: () => Promise<void>): Ba
     status: async () => statesOf(await control.status()),
     act: async (action, name) => void (await control.act(action, name)),
     partition: async (groups) => void (await control.impair({ kind: 'partition', groups })),
-    healLinks: async () => void (await control.clear()),
+    healLinks: async () => {
+      await control.clear()
+      const { members, processes } = await control.status()
+      for (const { name, cut } of [...members, ...processes]) if (cut) await control.act('heal', name)
+    },
     sleep: (durationMs) => sleep(clock, durationMs, closed.signal),
     close: async () => {
       closed.abort(new Error('the cluster is closed'))
@@ -154,6 +158,10 @@ function statesOf({ members, processes }: ClusterStatus): readonly ProcessState[
     ...members.map(({ name, role, term, commitIndex }) => {
       return { name, state: role, term: term ?? undefined, commitIndex: commitIndex ?? undefined }
     }),
-    ...processes.map(({ name, ready, state }) => ({ name, state: ready ? 'running' : state })),
+    ...processes.map(({ name, ready, state, leading }) => ({
+      name,
+      state: ready ? 'running' : state,
+      ...(leading && { isLeading: true }),
+    })),
   ]
 }

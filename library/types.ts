@@ -71,21 +71,28 @@ export interface ProcessState {
    * The Raft role of a store member, `running` for other processes, or a failure such as `down` or `paused`.
    */
   readonly state: string
+  /** Set for the scheduler and the controller-manager that lead. */
+  readonly isLeading?: boolean | undefined
   /** Set for store members that respond. */
   readonly term?: number | undefined
   readonly commitIndex?: number | undefined
 }
 
 /**
- * A target is `leader`, or the name of a process (`m1`, `a1`, `c1`, `s1`, `n1`) or of your own controller.
+ * A target is the name of a process (`m1`, `a1`, `c1`, `s1`, `n1`) or of your own controller. `leader`,
+ * `scheduler` and `controller-manager` stand for the store member or the replica that leads.
  */
 export interface Faults {
   /** SIGKILL; it stays down until `start` or `heal`. @returns the name of the process */
   kill(target: string): Promise<string>
+  /** Kills a node's kubelet together with its containers, until `start` or `heal`. */
+  powerOff(node: string): Promise<void>
   start(name: string): Promise<void>
   /** SIGSTOP, until `resume` or `heal`. @returns the name of the process */
   pause(target: string): Promise<string>
   resume(name: string): Promise<void>
+  /** Drops all traffic of one of the cluster's processes until `heal`. @returns the name of the process */
+  cut(target: string): Promise<string>
   /**
    * Drops traffic between store members of different groups until `heal`. Apiservers can still reach all
    * members. `rest` stands for the members that are in no other group.

@@ -57,6 +57,12 @@ export interface SpawnOptions {
   readonly descriptors?: readonly number[]
 }
 
+export interface FoundProcess {
+  readonly startTicks: number
+  /** As in ps(1): `R` if it runs or waits for a CPU, `T` if it is stopped. Absent in simulations. */
+  readonly state?: string
+}
+
 export interface Processes {
   readonly pid: number
   /** @throws ProcessError ENOENT, EACCES */
@@ -78,7 +84,7 @@ export interface Processes {
     readonly signal?: AbortSignal | undefined
   }): Promise<ProcessResult>
   /** A running process's start time, which detects pid reuse. Undefined if there is no such process. */
-  find(pid: number): { readonly startTicks: number } | undefined
+  find(pid: number): FoundProcess | undefined
   /** Signals a process that is not a child, or the process group `-pid`. False if it does not exist. */
   kill(pid: number, signal: string): boolean
 }

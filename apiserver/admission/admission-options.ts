@@ -55,6 +55,8 @@ export interface AdmissionOptions {
   readonly disabled?: readonly string[]
   /** Default: true. */
   readonly allowsPrivileged?: boolean | undefined
+  readonly notReadyTolerationSeconds?: number | undefined
+  readonly unreachableTolerationSeconds?: number | undefined
   readonly podSecurity?: PodSecurityConfig | undefined
 }
 

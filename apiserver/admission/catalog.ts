@@ -75,7 +75,7 @@ export function admissionPlugins(parts: AdmissionParts): readonly AdmissionPlugi
     ...(options.allowsPrivileged === false ? [denyPrivileged()] : []),
     podSecurity(parts, options.podSecurity),
     priority(parts),
-    defaultTolerationSeconds(),
+    defaultTolerationSeconds(options),
     defaultStorageClass(parts),
     storageObjectInUseProtection(),
     persistentVolumeClaimResize(parts),

@@ -1,32 +1,36 @@
 /**
- * DefaultTolerationSeconds adds five-minute tolerations for the not-ready and unreachable taints to pods that
- * lack them.
+ * DefaultTolerationSeconds adds tolerations, by default of five minutes, for the not-ready and unreachable
+ * taints to pods that lack them.
  * Source: k8s.io/kubernetes plugin/pkg/admission/defaulttolerationseconds.
  */
 import { asKind } from '../../api/meta/as-kind.ts'
 import type { KubeObject } from '../../api/kind.ts'
 import type { Toleration } from '../../api/types.ts'
+import type { AdmissionOptions } from './admission-options.ts'
 import { type AdmissionPlugin, isCore } from './plugin.ts'
 
-const tolerationSeconds = 300
-const keys = ['node.kubernetes.io/not-ready', 'node.kubernetes.io/unreachable'] as const
+const defaultSeconds = 300
 
-export function defaultTolerationSeconds(): AdmissionPlugin {
+export function defaultTolerationSeconds(options: AdmissionOptions = {}): AdmissionPlugin {
+  const defaults = Object.entries({
+    'node.kubernetes.io/not-ready': options.notReadyTolerationSeconds ?? defaultSeconds,
+    'node.kubernetes.io/unreachable': options.unreachableTolerationSeconds ?? defaultSeconds,
+  })
   return {
     name: 'DefaultTolerationSeconds',
     async mutate(attributes, object) {
       const isPod = isCore(attributes, 'pods') && attributes.subresource === ''
-      return isPod ? withTolerations(object) : object
+      return isPod ? withTolerations(object, defaults) : object
     },
   }
 }
 
-function withTolerations(object: KubeObject): KubeObject {
+function withTolerations(object: KubeObject, defaults: readonly (readonly [string, number])[]): KubeObject {
   const pod = asKind('Pod', object)
   const present = pod.spec?.tolerations ?? []
-  const missing = keys.filter((key) => !present.some((toleration) => covers(toleration, key)))
+  const missing = defaults.filter(([key]) => !present.some((toleration) => covers(toleration, key)))
   if (missing.length === 0) return object
-  const added = missing.map((key) => ({
+  const added = missing.map(([key, tolerationSeconds]) => ({
     key,
     operator: 'Exists',
     effect: 'NoExecute',

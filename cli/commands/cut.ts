@@ -1,4 +1,4 @@
-/** `skedia cut`: partitions a member; see `cluster/faults/silent-network.ts`. */
+/** `skedia cut`: partitions a process; see `fault-port.ts` and `link-port.ts` in `cluster/faults`. */
 import { faultCommand } from '../faults/fault-command.ts'
 
 export const cut = faultCommand({

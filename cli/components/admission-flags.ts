@@ -7,11 +7,14 @@ import {
 } from '../../apiserver/index.ts'
 import { pathRelativeTo, readFlagFile } from '../../cluster/definition/flag-file.ts'
 import type { Files } from '../../platform/files.ts'
+import { integer } from '../integer-flag.ts'
 import { parsed } from './access-flags.ts'
 import { invalidFlag } from './component-flags.ts'
 
 export interface AdmissionFlags {
   readonly admissionControlConfigFile?: string
+  readonly defaultNotReadyTolerationSeconds?: number
+  readonly defaultUnreachableTolerationSeconds?: number
   readonly disableAdmissionPlugins: readonly string[]
   readonly enableAdmissionPlugins: readonly string[]
 }
@@ -23,6 +26,16 @@ export function addAdmissionFlags(command: Command): Command {
       'additional plugins to enable: AlwaysPullImages, DenyServiceExternalIPs',
       plugins,
       [],
+    )
+    .option(
+      '--default-not-ready-toleration-seconds <n>',
+      'how long new pods stay on a node that is not ready (default: 300)',
+      integer(0),
+    )
+    .option(
+      '--default-unreachable-toleration-seconds <n>',
+      'how long new pods stay on an unreachable node (default: 300)',
+      integer(0),
     )
     .option('--disable-admission-plugins <name,…>', 'default plugins to disable', plugins, [])
     .option(

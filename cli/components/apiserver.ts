@@ -167,7 +167,12 @@ export async function readPolicies(given: ApiserverFlags) {
   const files = createNodeFiles()
   return {
     access: await readAccess(files, given, given.serviceAccountIssuer),
-    admission: { ...readAdmission(files, given), allowsPrivileged: given.allowPrivileged },
+    admission: {
+      ...readAdmission(files, given),
+      allowsPrivileged: given.allowPrivileged,
+      notReadyTolerationSeconds: given.defaultNotReadyTolerationSeconds,
+      unreachableTolerationSeconds: given.defaultUnreachableTolerationSeconds,
+    },
     encryption: readEncryption(given.encryptionProviderConfig),
     serving: await readServing(files, given),
   }

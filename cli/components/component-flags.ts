@@ -12,6 +12,7 @@ export interface ComponentFlags {
   readonly profiling?: boolean
   readonly metricsClients?: readonly string[]
   readonly profilingTokenFile?: string
+  readonly faultTokenFile?: string
   readonly tunnelSocket?: string
   readonly tunnelCidrs?: readonly string[]
   readonly logLevel: LogLevel
@@ -44,6 +45,7 @@ export function addComponentFlags(command: Command): Command {
       '--profiling-token-file <file>',
       'enable POST /profile on the health address for this bearer token',
     )
+    .option('--fault-token-file <file>', 'enable fault injection on the health address for this bearer token')
     .addOption(new Option('--tunnel-socket <path>', 'the socket of `skedia tunnel`').hideHelp())
     .addOption(
       new Option('--tunnel-cidrs <cidr,…>', 'destinations to reach through it')

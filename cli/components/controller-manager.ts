@@ -7,7 +7,7 @@ import type { Platform } from '../../platform/platform.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { type ApiAccessFlags, addApiAccessFlags, clientOf, readApiAccess } from './api-access.ts'
 import { addCloudFlags, type CloudFlags, cloudControllersFrom } from './cloud-flags.ts'
-import { addComponentFlags, type ComponentFlags, parseBoolean } from './component-flags.ts'
+import { addComponentFlags, type ComponentFlags, parseBoolean, parseDurationFlag } from './component-flags.ts'
 import { addFeatureFlags, type FeatureFlags, featuresOf } from './feature-flags.ts'
 import {
   addLeaderElectionFlags,
@@ -35,6 +35,8 @@ interface ControllerManagerFlags
   readonly clusterCidr?: string
   readonly nodeCidrMaskSizeIpv4?: number
   readonly nodeCidrMaskSizeIpv6?: number
+  readonly nodeMonitorPeriod?: number
+  readonly nodeMonitorGracePeriod?: number
   readonly useServiceAccountCredentials: boolean
 }
 
@@ -59,6 +61,16 @@ export const controllerManager: Subcommand = {
       .option(
         '--service-cluster-ip-range <cidr,…>',
         'Service address ranges, which --cluster-cidr must not overlap',
+      )
+      .option(
+        '--node-monitor-period <duration>',
+        'how often nodes are checked (default: 5s)',
+        parseDurationFlag,
+      )
+      .option(
+        '--node-monitor-grace-period <duration>',
+        'how long a node may be silent; kubelets report every 10s (default: 50s)',
+        parseDurationFlag,
       )
       .option('--cluster-cidr <cidr,…>', 'pod address ranges, one per IP family')
       .option(
@@ -125,6 +137,7 @@ async function start(
       : {
           serviceAccountPrivateKey: readFlagFile(files, '--service-account-private-key-file', key),
         }),
+    nodeMonitor: { periodMs: flags.nodeMonitorPeriod, graceMs: flags.nodeMonitorGracePeriod },
     clusterCidr: podRangesOf(flags),
     isOnlyReplica: !flags.leaderElect,
     nodeCidrMaskSizes: { IPv4: flags.nodeCidrMaskSizeIpv4, IPv6: flags.nodeCidrMaskSizeIpv6 },

@@ -17,6 +17,7 @@ import { createNodePlatform, installFatalHandlers } from '../../platform/node/pl
 import type { Component, Platform } from '../../platform/platform.ts'
 import type { ComponentFlags } from './component-flags.ts'
 import { readFlagFile } from '../../cluster/definition/flag-file.ts'
+import { createLinkPort } from '../../cluster/faults/link-port.ts'
 
 /** The state that a running component reports to the health endpoint. */
 export interface RunningComponent extends Component {
@@ -36,9 +37,8 @@ export interface ComponentRun<C extends RunningComponent> {
   readonly name: string
   readonly flags: ComponentFlags
   readonly start: (platform: Platform) => Promise<C>
-  /** Actions of the health endpoint. Called after `wrap`. */
+  /** Actions of the health endpoint. Called after `wrap`. Default: those of a link port. */
   readonly actions?: () => ReadonlyMap<string, HealthAction> | undefined
-  readonly actionToken?: string | undefined
   /** What the metrics address also serves. */
   readonly pages?: (platform: Platform) => Parameters<typeof listenMetrics>[2]
   /** Decorates the platform before the component receives it. */
@@ -52,10 +52,12 @@ const closeTimeoutMs = 8_000
 export async function runComponent<C extends RunningComponent>(run: ComponentRun<C>): Promise<number> {
   const base = await platformOf(run.name, run.flags)
   installFatalHandlers(base.fatal)
-  const platform = run.wrap ? run.wrap(base) : base
+  const links = run.flags.faultTokenFile && !run.actions ? createLinkPort(base) : undefined
+  const platform = run.wrap?.(base) ?? { ...base, network: (links ?? base).network }
   const stopped = stopRequest(run.shell)
   let component: C | undefined
-  const health = await openHealth(run, platform, () => component)
+  const health = await openHealth({ actions: () => links?.actions, ...run }, base, () => component)
+  exposeHealth(platform, run.name, () => component)
   const { metricsBindAddress } = run.flags
   let metrics: Listener | undefined
   try {
@@ -98,26 +100,50 @@ function stopRequest(shell: Shell): Promise<undefined> {
   })
 }
 
+function isReady(component: RunningComponent | undefined): boolean {
+  return component !== undefined && (component.isReady?.() ?? true)
+}
+
+function exposeHealth(
+  { metrics }: Platform,
+  process: string,
+  component: () => RunningComponent | undefined,
+): void {
+  const ready = metrics.gauge({
+    name: 'skedia_process_ready',
+    help: '1 if the process can do its job.',
+    labels: ['process'],
+  })
+  const problems = metrics.gauge({
+    name: 'skedia_process_problem',
+    help: '1 for each problem that the process reports.',
+    labels: ['process', 'code', 'severity'],
+  })
+  metrics.collect(() => {
+    ready.set(Number(isReady(component())), { process })
+    problems.clear()
+    for (const { code, severity } of component()?.problems?.() ?? [])
+      problems.set(1, { process, code, severity })
+  })
+}
+
 async function openHealth<C extends RunningComponent>(
   run: ComponentRun<C>,
   platform: Platform,
   component: () => C | undefined,
 ): Promise<Listener | undefined> {
-  const { healthzBindAddress: address, profilingTokenFile } = run.flags
+  const { healthzBindAddress: address, profilingTokenFile, faultTokenFile } = run.flags
   if (address === undefined) return undefined
   try {
     return await listenHealth(platform, address, {
       name: run.name,
       detailClients: run.flags.metricsClients,
-      isReady: () => {
-        const running = component()
-        return running !== undefined && (running.isReady?.() ?? true)
-      },
+      isReady: () => isReady(component()),
       isLeading: () => component()?.isLeading?.(),
       detail: () => component()?.detail?.(),
       problems: () => component()?.problems?.(),
       actions: run.actions?.() ?? new Map(),
-      actionToken: run.actionToken,
+      actionToken: faultTokenFile && readFlagFile(platform.files, '--fault-token-file', faultTokenFile),
       profilingToken:
         profilingTokenFile &&
         readFlagFile(platform.files, '--profiling-token-file', profilingTokenFile).trim(),

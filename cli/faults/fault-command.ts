@@ -1,8 +1,11 @@
 /** The implementation of `kill`, `pause` and `cut`: injects a fault and measures its effect on clients. */
 import type { Command } from 'commander'
 import { CliError, exitCodes } from '../../cluster/messages/cli-error.ts'
-import { processNamed } from '../../cluster/definition/cluster-file.ts'
-import type { FaultReport } from '../../cluster/faults/measured-fault.ts'
+import { isWorker, processNamed } from '../../cluster/definition/cluster-file.ts'
+import { nodeNameOf } from '../../cluster/definition/node-identity.ts'
+import { isRole, resolveTarget } from '../../cluster/faults/fault-target.ts'
+import type { WorkMeasurement } from '../../cluster/faults/measured-work.ts'
+import { type ProgressKind, progressKinds } from '../../cluster/faults/progress-record.ts'
 import { nameFlag } from '../../cluster/messages/hints.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
@@ -11,12 +14,15 @@ import type { Acted, Action } from '../../cluster/supervisor/supervisor.ts'
 import { type Clock, sleep } from '../../platform/clock.ts'
 import { addClusterFlags, type ClusterFlags, openCluster } from '../commands/cluster-flags.ts'
 import type { Subcommand } from '../subcommand.ts'
+import { failoverMsOf, type Outcome, timelineText } from './fault-text.ts'
 
 const electionWaitMs = 3_000
+const powerOff = { action: 'power-off', done: 'lost power, with its containers' } as const
 
 interface FaultFlags extends ClusterFlags {
   readonly json?: boolean
   readonly measure: boolean
+  readonly powerOff?: boolean
 }
 
 /** `undo` names the command that reverses `action`. */
@@ -28,12 +34,18 @@ export function faultCommand(options: {
   return {
     define: (command: Command, choose) => {
       addClusterFlags(command)
-        .argument('<target>', 'leader, or a process: m1, a1, c1, s1, n1, p1, f1')
+        .argument(
+          '<target>',
+          'leader, scheduler, controller-manager, or a process: m1, a1, c1, s1, n1, p1, f1',
+        )
         .option('--json', 'print the result as JSON')
         .option('--no-measure', 'inject the fault without measuring the failover')
-        .action((target: string) =>
-          choose((shell) => runFault(shell, { ...options, target, flags: command.opts<FaultFlags>() })),
-        )
+        .action((target: string) => {
+          const flags = command.opts<FaultFlags>()
+          choose((shell) => runFault(shell, { ...options, ...(flags.powerOff && powerOff), target, flags }))
+        })
+      if (options.action === 'kill')
+        command.option('--power-off', "of a node: also kill its proxy and its pods' containers")
     },
   }
 }
@@ -47,47 +59,103 @@ interface FaultRun {
 }
 
 async function runFault(shell: Shell, run: FaultRun): Promise<number> {
-  const { platform, found } = openCluster(shell, run.flags)
-  if (run.target !== 'leader') processNamed(found.cluster, run.target)
+  const opened = openCluster(shell, run.flags)
+  const { platform, found } = opened
+  if (!isRole(run.target)) processNamed(found.cluster, run.target)
   const control = requireControl(platform, found)
-  const inject = () => control.act(run.action, run.target)
   try {
     const before = await statusAfterElection(platform.clock, control)
-    const isFatal = endsQuorum(before, run.target)
-    if (!run.flags.measure || !isMeasured(run.target) || !before.quorum || isFatal) {
-      const acted = await inject()
-      if (isFatal && !run.flags.json)
-        shell.stdout.write(' ! quorum is lost: writes are blocked until a member returns\n')
+    const name = resolveTarget(before, run.action, run.target)
+    const isFatal = endsQuorum(before, name)
+    // The store's leader may change while the measurement starts.
+    const inject = async () => ({
+      acted: await control.act(run.action, run.target === 'leader' ? 'leader' : name),
+    })
+    const outcome: Outcome =
+      run.flags.measure && before.quorum && !isFatal
+        ? await measure(shell, opened, { run, name, before, inject })
+        : await inject()
+    const { acted, ...figures } = outcome
+    const failoverMs = failoverMsOf(outcome)
+    const undo = `bring it back:  skedia ${run.undo} ${acted.name}${nameFlag(found)}\n`
+    const print = (fields: object, text: string) =>
       shell.stdout.write(
-        run.flags.json
-          ? `${JSON.stringify({ v: 1, ...actedFields(acted) })}\n`
-          : actedText(run, acted, nameFlag(found)),
+        run.flags.json ? `${JSON.stringify({ v: 1, ...actedFields(acted), ...fields })}\n` : text,
+      )
+    if (failoverMs === undefined) {
+      const warning = isFatal ? ' ! quorum is lost: writes are blocked until a member returns\n' : ''
+      print(
+        {},
+        `${warning} ✓ ${acted.name}${acted.pid === null ? '' : ` (pid ${acted.pid})`} ${run.done} · ${undo}`,
       )
       return exitCodes.ok
     }
-    const { measureFault } = await import('../../cluster/faults/measured-fault.ts')
-    const report = await measureFault(platform, found, {
-      inject,
-      unmeasured: `skedia ${run.action} ${run.target} --no-measure${nameFlag(found)}`,
-    })
-    const status = await control.status()
-    if (run.flags.json) {
-      const { acted, ...figures } = report
-      const after = { leader: status.leader, quorum: status.quorum, toleratesLosing: status.toleratesLosing }
-      shell.stdout.write(`${JSON.stringify({ v: 1, ...actedFields(acted), ...figures, ...after })}\n`)
-    } else {
-      const leader = status.members.find((row) => row.name === status.leader)
-      shell.stdout.write(
-        reportText(run, report, leader ? `${leader.name} leads term ${leader.term}` : 'no leader'),
-      )
-      shell.stdout.write(
-        `   can lose ${status.toleratesLosing} more · bring it back:  skedia ${run.undo} ${report.acted.name}${nameFlag(found)}\n`,
-      )
-    }
-    return verdict(report)
+    const after = await control.status()
+    const { leader, quorum, toleratesLosing } = after
+    const tolerance = acted.kind === 'store' ? `can lose ${toleratesLosing} more · ` : ''
+    print(
+      { recovered: failoverMs !== null, ...figures, failoverMs, leader, quorum, toleratesLosing },
+      `${timelineText(outcome, run.done, after)}   ${tolerance}${undo}`,
+    )
+    return verdict(outcome)
   } finally {
     control.close()
   }
+}
+
+async function measure(
+  shell: Shell,
+  { platform, found }: ReturnType<typeof openCluster>,
+  fault: { run: FaultRun; name: string; before: ClusterStatus; inject: () => Promise<Outcome> },
+): Promise<Outcome> {
+  const { run, name, before } = fault
+  const { measureFault } = await import('../../cluster/faults/measured-fault.ts')
+  const unmeasured = `skedia ${run.action} ${run.target} --no-measure${nameFlag(found)}`
+  const inject = /^[maf]\d+$/.test(name)
+    ? () => measureFault(platform, found, { inject: async () => (await fault.inject()).acted, unmeasured })
+    : fault.inject
+  // A worker has no credentials for a measurement.
+  const kinds = isWorker(found.cluster) ? [] : workOf(before, name)
+  if (kinds.length === 0 || (kinds === 'pods' && run.action !== 'cut' && !run.flags.powerOff)) return inject()
+  const { measureMove, measureWork } = await import('../../cluster/faults/measured-work.ts')
+  const interrupt = new AbortController()
+  const interrupted = new CliError({
+    code: 'E_OPERATION',
+    message: 'the measurement was interrupted',
+    fixes: [{ command: 'skedia status' }],
+    exitCode: exitCodes.interrupted,
+  })
+  // The probe deletes its namespace first.
+  const undos = (['SIGINT', 'SIGTERM'] as const).map((signal) =>
+    shell.onSignal(signal, () => interrupt.abort(interrupted)),
+  )
+  const options: WorkMeasurement<Outcome> = {
+    inject,
+    signal: interrupt.signal,
+    onWarning: (text) => shell.stderr.write(` ! ${text}\n`),
+  }
+  const measuring =
+    kinds === 'pods'
+      ? measureMove(platform, found, nodeNameOf(found.cluster, name), options)
+      : measureWork(platform, found, kinds, options)
+  return measuring.finally(() => {
+    for (const undo of undos) undo()
+    interrupt.signal.throwIfAborted()
+  })
+}
+
+/** The work that another process can take over. A probe needs the API, and controllers to delete it. */
+function workOf({ processes }: ClusterStatus, name: string): readonly ProgressKind[] | 'pods' {
+  const working = processes.filter(({ ready }) => ready)
+  const isServed = (kind: string) => working.some((row) => row.kind === kind && row.leading !== false)
+  const target = working.find((row) => row.name === name && row.leading !== false)
+  const hasStandby = working.some((row) => row.kind === target?.kind && row !== target)
+  if (!hasStandby || !isServed('apiserver') || !isServed('controller-manager')) return []
+  if (target?.kind === 'apiserver')
+    return progressKinds.filter((kind) => kind !== 'bind' || isServed('scheduler'))
+  if (target?.kind === 'controller-manager') return ['scale']
+  if (target?.kind === 'scheduler') return ['bind']
+  return target?.kind === 'kubelet' ? 'pods' : []
 }
 
 /** A majority that runs without a leader is about to elect one. */
@@ -105,12 +173,7 @@ async function statusAfterElection(clock: Clock, control: ControlClient): Promis
 /** Without a quorum there is no failover to measure. */
 function endsQuorum(status: ClusterStatus, target: string): boolean {
   if (!status.quorum || status.toleratesLosing > 0) return false
-  return target === 'leader' || status.members.some((row) => row.name === target && row.healthy)
-}
-
-/** Only faults of members, apiservers and f1 are measured. */
-function isMeasured(target: string): boolean {
-  return target === 'leader' || /^[maf]\d+$/.test(target)
+  return status.members.some((row) => row.name === target && row.healthy)
 }
 
 function actedFields(acted: Acted) {
@@ -118,38 +181,14 @@ function actedFields(acted: Acted) {
   return { type: action, name, kind, pid, role, term }
 }
 
-function actedText(run: FaultRun, acted: Acted, flag: string): string {
-  const pid = acted.pid === null ? '' : ` (pid ${acted.pid})`
-  return ` ✓ ${acted.name}${pid} ${run.done} · bring it back:  skedia ${run.undo} ${acted.name}${flag}\n`
-}
-
-function reportText(run: FaultRun, report: FaultReport, leader: string): string {
-  const { acted } = report
-  const role = acted.role === null ? '' : ` (${acted.role}, term ${acted.term})`
-  const lines = [`  ${clock(0)}  ${acted.name}${role} ${run.done}`]
-  if (report.failoverMs !== null)
-    lines.push(`  ${clock(report.failoverMs)}  store writes resumed    ${leader}`)
-  if (report.apiFailoverMs !== null) lines.push(`  ${clock(report.apiFailoverMs)}  API writes resumed`)
-  const verdictText = report.recovered
-    ? `${report.failoverMs} ms · ${report.delayed} writes delayed · ${report.lost} lost · ${report.duplicated} duplicated`
-    : 'writes did not resume within 20 s'
-  const mark = report.recovered && report.lost === 0 && report.duplicated === 0 ? '✓' : '✗'
-  return `${lines.join('\n')}\n ${mark} failover ${verdictText}\n`
-}
-
-/** `00.382`: seconds since the fault. */
-function clock(ms: number): string {
-  return (ms / 1000).toFixed(3).padStart(6, '0')
-}
-
-function verdict(report: FaultReport): number {
-  if (report.lost > 0 || report.duplicated > 0) {
+function verdict({ acted, lost = 0, duplicated = 0, recovered = true }: Outcome): number {
+  if (lost > 0 || duplicated > 0) {
     throw new CliError({
       code: 'E_WRITE_LOST',
-      message: `the store violated its write guarantees after ${report.acted.action} ${report.acted.name}`,
-      found: `${report.lost} acknowledged writes lost, ${report.duplicated} applied twice`,
+      message: `the store violated its write guarantees after ${acted.action} ${acted.name}`,
+      found: `${lost} acknowledged writes lost, ${duplicated} applied twice`,
       fixes: [{ command: 'skedia logs', why: 'this is a bug; keep the logs for a report' }],
     })
   }
-  return report.recovered ? exitCodes.ok : exitCodes.noQuorum
+  return recovered ? exitCodes.ok : exitCodes.noQuorum
 }

@@ -22,7 +22,10 @@ export function recoveryCommand(options: { readonly action: Action; readonly don
   return {
     define: (command, choose) => {
       addClusterFlags(command)
-        .argument('<target>', 'leader, or a process: m1, a1, c1, s1, n1, p1, f1')
+        .argument(
+          '<target>',
+          'leader, scheduler, controller-manager, or a process: m1, a1, c1, s1, n1, p1, f1',
+        )
         .option(
           '--timeout <seconds>',
           'how long to wait until it is ready (default: 15, or longer on a slow machine)',

@@ -1,5 +1,5 @@
 /** The text output of `skedia status`. */
-import { actorsOf, type Impairment } from '../../cluster/faults/impairment.ts'
+import type { Impairment } from '../../cluster/faults/impairment.ts'
 import type { Problem } from '../../cluster/messages/problem.ts'
 import type { ClusterStatus, MemberRow, ProcessRow } from '../../cluster/supervisor/cluster-status.ts'
 import type { MachineRow } from '../../cluster/supervisor/remote-machines.ts'
@@ -73,7 +73,7 @@ function processesTable(processes: readonly ProcessRow[]): string {
   const cells = processes.map((row) => [
     row.name,
     row.kind,
-    row.state,
+    row.cut ? 'cut off' : row.state.replace(/^starting$/, 'not ready'),
     row.leading === null ? '' : row.leading ? 'yes' : 'no',
     `${row.restarts}`,
     row.upMs === null ? '–' : formatAge(row.upMs),
@@ -92,6 +92,8 @@ function impairmentText(impairment: Impairment): string {
       return `links are ${impairment.delayMs} ms slower: ${whose}`
     case 'slow-disk':
       return `the disk of ${whose} is ${impairment.delayMs} ms slower`
+    case 'hung-disk':
+      return `the disk of ${whose} hangs`
     case 'clock-jump':
       return `the clock of ${whose} is off by ${impairment.offsetMs} ms`
     case 'clock-drift':
@@ -100,7 +102,9 @@ function impairmentText(impairment: Impairment): string {
 }
 
 function footer(status: ClusterStatus, nameFlag: string): string {
-  const commands = status.impairments.map((one) => `skedia heal ${actorsOf(one)[0]}${nameFlag}`)
+  const targetOf = (one: Impairment) =>
+    'links' in one ? one.links.flat().find((name) => name !== 'supervisor') : one.member
+  const commands = status.impairments.map((one) => `skedia heal ${targetOf(one)}${nameFlag}`)
   return [...new Set(commands)]
     .map((line, index) => `   ${index === 0 ? 'fix    ' : '       '} ${line}\n`)
     .join('')

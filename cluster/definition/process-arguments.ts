@@ -79,6 +79,7 @@ function flagsOf(input: ArgumentsInput, spec: ProcessSpec): readonly string[] {
     ...(isNodeProxy ? ['--metrics-bind-address=127.0.0.1:10249'] : []),
     `--healthz-bind-address=${formatAddress({ host: isNodeProxy ? '0.0.0.0' : spec.host, port: portOf(spec, 'health') })}`,
     `--profiling-token-file=${input.paths.run}/fault-token`,
+    `--fault-token-file=${input.paths.run}/fault-token`,
     // Pods can reach this address, so only the supervisor's address may read metrics.
     ...(namespaceOf(input.cluster, spec)
       ? [`--metrics-clients=${input.cluster.network?.bridgeAddress}`]
@@ -140,7 +141,6 @@ function storeFlags({ cluster, paths }: ArgumentsInput, spec: ProcessSpec): read
     `--peer-cert-file=${pki}/${spec.name}-peer.crt`,
     `--peer-key-file=${pki}/${spec.name}-peer.key`,
     `--peer-trusted-ca-file=${pki}/peer-ca.crt`,
-    `--fault-token-file=${paths.run}/fault-token`,
   ]
 }
 
@@ -321,4 +321,17 @@ function apiserverUrls(cluster: ClusterFile, host: string): string {
   return processesOfKind(cluster, 'apiserver')
     .map((spec) => `https://${host}:${portOf(spec, 'secure')}`)
     .join(',')
+}
+
+/**
+ * By name: the `host:port` at which a process dials each of its servers. Without `spec`, the supervisor's.
+ */
+export function serversOf(cluster: ClusterFile, spec?: ProcessSpec): Readonly<Record<string, string>> {
+  if (spec?.kind === 'apiserver')
+    return Object.fromEntries(membersOf(cluster).map(({ name, client }) => [name, formatAddress(client)]))
+  const host = spec?.node === undefined ? '127.0.0.1' : hostSeenFrom(cluster)
+  return Object.fromEntries([
+    ...processesOfKind(cluster, 'apiserver').map((one) => [one.name, `${host}:${portOf(one, 'secure')}`]),
+    ...(spec ? [['supervisor', `${host}:${cluster.basePort}`]] : []),
+  ])
 }

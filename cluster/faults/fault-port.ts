@@ -36,6 +36,8 @@ export class FaultPort {
   readonly #clock: Clock
   /** By the address that was dialled. */
   readonly #links = new Map<string, SilentNetwork>()
+  /** The syncs that wait for a hung disk. */
+  readonly #hung: (() => void)[] = []
   #peers: ReadonlyMap<string, unknown> = new Map()
   #impairments: readonly Counted[] = []
   /** The member's monotonic clock read `shownMs` at `trueMs`, and has run at `rate` since. */
@@ -82,6 +84,8 @@ export class FaultPort {
     const drift = this.#impairments.findLast((each) => each.kind === 'clock-drift')
     this.#drift = { trueMs, shownMs: this.#shownAt(trueMs), rate: (drift?.ratePercent ?? 100) / 100 }
     for (const [address, link] of this.#links) this.#switch(address, link)
+    if (!this.#impairments.some(({ kind }) => kind === 'hung-disk'))
+      for (const finish of this.#hung.splice(0)) finish()
     return hits
   }
 
@@ -133,7 +137,11 @@ export class FaultPort {
           path,
           write: (bytes, position) => file.write(bytes, position),
           sync: (done, how) =>
-            file.sync((error) => line.run(this.#applyHits(delayOf), () => done(error)), how),
+            file.sync((error) => {
+              const finish = () => line.run(this.#applyHits(delayOf), () => done(error))
+              if (this.#applyHits(({ kind }) => kind === 'hung-disk' && 1) > 0) this.#hung.push(finish)
+              else finish()
+            }, how),
           read: (position, length) => file.read(position, length),
           truncate: (sizeBytes) => file.truncate(sizeBytes),
           sizeBytes: () => file.sizeBytes(),

@@ -6,11 +6,13 @@
 import type { Clock, Timer } from '../../platform/clock.ts'
 import { CliError } from '../messages/cli-error.ts'
 import type { FaultPortRequest } from './fault-port.ts'
-import { type ActiveImpairment, actorsOf, parseImpairment } from './impairment.ts'
+import { type ActiveImpairment, actorsOf, parseImpairment, shareOf } from './impairment.ts'
 
 interface BoardOptions {
   readonly clock: Clock
   readonly peers: FaultPortRequest['peers']
+  /** The processes other than members whose links can be cut. */
+  readonly others?: () => readonly string[]
   /** Resolves with the response body, or undefined on failure. Never rejects. */
   readonly send: (member: string, request: FaultPortRequest) => Promise<string | undefined>
 }
@@ -50,7 +52,7 @@ export class ImpairmentBoard {
    * @throws CliError
    */
   async impair(given: unknown): Promise<ActiveImpairment> {
-    const parsed = parseImpairment(given, Object.keys(this.#options.peers))
+    const parsed = parseImpairment(given, Object.keys(this.#options.peers), this.#options.others?.())
     if (this.#posted.size >= impairmentsMax)
       throw new CliError({
         code: 'E_USAGE',
@@ -99,7 +101,9 @@ export class ImpairmentBoard {
   async #send(member: string): Promise<void> {
     const { clock, peers, send } = this.#options
     this.#repeats.get(member)?.cancel()
-    const impairments = this.list().filter((impairment) => actorsOf(impairment).includes(member))
+    const impairments = this.list()
+      .filter((impairment) => actorsOf(impairment).includes(member))
+      .map((one) => shareOf(one, member))
     const response = await send(member, { peers, impairments })
     for (const [id, count] of Object.entries(JSON.parse(response ?? '{}'))) {
       const hits = this.#posted.get(Number(id))?.hits

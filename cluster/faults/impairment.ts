@@ -1,7 +1,7 @@
-/** Faults that a store member injects into itself. They need no root and end with its process. */
+/** Faults that a process injects into itself. They need no root and end with the process. */
 import { CliError } from '../messages/cli-error.ts'
 
-/** One direction between two members, by their names. Clients are not affected. */
+/** One direction between two members. A cut can also be between a process and one of its servers. */
 export type MemberLink = readonly [from: string, to: string]
 
 export type Impairment = (
@@ -9,6 +9,8 @@ export type Impairment = (
   | { readonly kind: 'delay'; readonly links: readonly MemberLink[]; readonly delayMs: number }
   /** Delays each fdatasync of the WAL. */
   | { readonly kind: 'slow-disk'; readonly member: string; readonly delayMs: number }
+  /** No fdatasync of the WAL returns. */
+  | { readonly kind: 'hung-disk'; readonly member: string }
   /** Offsets the wall clock. */
   | { readonly kind: 'clock-jump'; readonly member: string; readonly offsetMs: number }
   /** The monotonic clock and new timers run at this rate; 100 is true time. */
@@ -30,7 +32,11 @@ export type ActiveImpairment = Impairment & { readonly id: number }
 const dayMs = 86_400_000
 
 /** Takes an `Impairment` or a `Partition` of `members`. @throws CliError E_USAGE */
-export function parseImpairment(value: unknown, members: readonly string[]): Impairment {
+export function parseImpairment(
+  value: unknown,
+  members: readonly string[],
+  others: readonly string[] = [],
+): Impairment {
   const fields = new Map<string, unknown>(Object.entries(value ?? {}))
   const number = (name: string, min: number, max: number): number => {
     const found = fields.get(name)
@@ -39,7 +45,7 @@ export function parseImpairment(value: unknown, members: readonly string[]): Imp
       : refuse(`${name} must be a number from ${min} to ${max}`, found)
   }
   const member = (found: unknown = fields.get('member')): string =>
-    members.find((name) => name === found) ??
+    [...members, ...(fields.get('kind') === 'cut' ? others : [])].find((name) => name === found) ??
     refuse(`the store's members are ${members.join(', ') || 'not run by Skedia'}`, found)
   const lists = (name: string): readonly (readonly string[])[] =>
     listOf(name, fields.get(name)).map((list) => listOf(name, list).map((each) => member(each)))
@@ -54,18 +60,39 @@ export function parseImpairment(value: unknown, members: readonly string[]): Imp
       return { kind, links: lists('links').map(linkOf), delayMs: number('delayMs', 1, 10_000), forMs }
     case 'slow-disk':
       return { kind, member: member(), delayMs: number('delayMs', 1, 10_000), forMs }
+    case 'hung-disk':
+      return { kind, member: member(), forMs }
     case 'clock-jump':
       return { kind, member: member(), offsetMs: number('offsetMs', -3650 * dayMs, 3650 * dayMs), forMs }
     case 'clock-drift':
       return { kind, member: member(), ratePercent: number('ratePercent', 1, 1000), forMs }
     default:
-      return refuse('kind must be partition, cut, delay, slow-disk, clock-jump or clock-drift', kind)
+      return refuse(
+        'kind must be partition, cut, delay, slow-disk, hung-disk, clock-jump or clock-drift',
+        kind,
+      )
   }
 }
 
-/** The members that apply it. A link is impaired by its sender. */
+/** Members serve the apiservers, which serve all other processes. */
+function tierOf(name: string): number {
+  return /^([csnpf]\d+|fake|supervisor)$/.test(name) ? 2 : Number(/^a\d+$/.test(name))
+}
+
+/** A link is impaired by the side that dials, which between two members is the sender. */
+function actorOf([from, to]: MemberLink): string {
+  return tierOf(to) > tierOf(from) ? to : from
+}
+
+/** What `actor` applies of an impairment. */
+export function shareOf(impairment: ActiveImpairment, actor: string): ActiveImpairment {
+  if (!('links' in impairment)) return impairment
+  return { ...impairment, links: impairment.links.filter((link) => actorOf(link) === actor) }
+}
+
+/** The processes that apply it. */
 export function actorsOf(impairment: Impairment): readonly string[] {
-  return 'links' in impairment ? [...new Set(impairment.links.map(([from]) => from))] : [impairment.member]
+  return 'links' in impairment ? [...new Set(impairment.links.map(actorOf))] : [impairment.member]
 }
 
 export function touches(impairment: Impairment, member: string): boolean {
@@ -82,9 +109,9 @@ function listOf(name: string, value: unknown): readonly unknown[] {
 
 function linkOf(names: readonly string[]): MemberLink {
   const [from, to] = names
-  return names.length === 2 && from && to && from !== to
-    ? [from, to]
-    : refuse('a link is two different members', names)
+  if (names.length !== 2 || !from || !to || from === to) refuse('a link is two different members', names)
+  const isUsed = Math.abs(tierOf(from) - tierOf(to)) === 1 || tierOf(from) + tierOf(to) === 0
+  return isUsed ? [from, to] : refuse('these processes have no link', names)
 }
 
 function linksBetween(

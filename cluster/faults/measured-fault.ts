@@ -26,7 +26,7 @@ export interface FaultReport {
 }
 
 const warmUpTimeoutMs = 8_000
-const recoveryTimeoutMs = 20_000
+export const recoveryTimeoutMs = 20_000
 
 interface Track {
   readonly target: ProbeTarget
@@ -99,7 +99,7 @@ async function report(input: {
     // Acknowledgements in flight at the time of the fault do not count as recovery.
     failoverMs: hasRecovered ? rounded(figures) : null,
     apiFailoverMs: hasRecovered ? rounded(apiFigures) : null,
-    delayed: figures.delayed,
+    delayed: (acted.kind === 'store' ? figures : apiFigures).delayed,
     lost: sum(verdicts.map((verdict) => verdict.lost.length)),
     duplicated: sum(verdicts.map((verdict) => verdict.duplicated.length)),
     acknowledged: figures.acknowledged + apiFigures.acknowledged,

@@ -12,7 +12,8 @@ import { membersOf } from '../store/store-members.ts'
 import type { StoredWrite } from './write-record.ts'
 
 /** How long one write may take before it counts as failed. */
-const writeTimeoutMs = 15_000
+export const writeTimeoutMs = 15_000
+
 /** After this, the probe's few keys are left behind. */
 const cleanUpTimeoutMs = 3_000
 
@@ -81,7 +82,7 @@ export function apiTarget(platform: Platform, found: FoundCluster, run: string):
       url: `${url}${suffix}`,
       headers: { 'content-type': 'application/json', accept: 'application/json' },
       ...(body === undefined ? {} : { body: JSON.stringify(body) }),
-      timeoutMs: method === 'DELETE' ? cleanUpTimeoutMs : writeTimeoutMs,
+      timeoutMs: writeTimeoutMs,
       signal,
     })
     if (response.status >= 300)

@@ -2,20 +2,18 @@
  * The health check timeout. It follows the recent latency of all backends, because on a loaded machine all of
  * them are slow.
  */
+import { deadlinesMs } from '../../platform/liveness.ts'
 
-/** On an idle machine. */
-export const timeoutMsMin = 600
-export const timeoutMsMax = 10_000
 /** The timeout as a multiple of the latency estimate. */
 const latencyFactor = 8
 /** The weight of a faster sample. A slower sample replaces the estimate. */
-const decay = 0.1
+const decay = 0.25
 
 export class AdaptiveTimeout {
   #responseMs = 0
 
   get ms(): number {
-    return Math.min(timeoutMsMax, Math.max(timeoutMsMin, this.#responseMs * latencyFactor))
+    return Math.min(deadlinesMs.request, Math.max(deadlinesMs.ping, this.#responseMs * latencyFactor))
   }
 
   record(tookMs: number): void {

@@ -4,7 +4,7 @@ import { type Address, formatAddress } from '../../platform/network.ts'
 
 /**
  * `unready`: it reports that it is not ready. `silent`: its health check is overdue. `dead`: it refuses
- * connections or is frozen.
+ * connections or has lost them for another failure.
  */
 export type BackendState = 'unknown' | 'ready' | 'unready' | 'silent' | 'dead'
 
@@ -13,6 +13,15 @@ export class Backend {
   readonly name: string
   /** A close function for each open connection. */
   readonly connections = new Set<() => void>()
+  /** When it last sent anything to a client. All times are on the monotonic clock. */
+  lastDataMs = Number.NEGATIVE_INFINITY
+  lastReadyMs = Number.NEGATIVE_INFINITY
+  /** Set while every health check passes in time. */
+  readySinceMs: number | undefined
+  /** Set while none does. */
+  failingSinceMs: number | undefined
+  /** The newest connection has had no response yet. */
+  hasIgnoredConnection = false
   #state: BackendState = 'unknown'
   #reason = ''
   #isRemoved = false
@@ -45,7 +54,7 @@ export class Backend {
 
   /** Existing connections stay open. */
   markSilent(): void {
-    this.#mark(this.#state === 'dead' ? 'dead' : 'silent', this.#reason)
+    this.#mark(this.#state === 'dead' || this.#state === 'unready' ? this.#state : 'silent', this.#reason)
   }
 
   /** The port is closed, so the kernel has already closed its connections. */
@@ -54,8 +63,8 @@ export class Backend {
   }
 
   /** Closes its connections, so that clients reconnect to another backend. */
-  markFrozen(reason: string): void {
-    this.markGone(reason)
+  evict(): void {
+    if (this.#state === 'silent') this.markGone('it does not respond')
     this.drop()
   }
 

@@ -1,9 +1,9 @@
 import t from 'tap'
 import { sleep } from '../../platform/clock.ts'
+import { deadlinesMs } from '../../platform/liveness.ts'
 import type { Address, ByteConnection } from '../../platform/network.ts'
 import { type SimProcess, SimWorld, simIdentity } from '../../platform/sim/index.ts'
-import { AdaptiveTimeout, timeoutMsMin } from './adaptive-timeout.ts'
-import { frozenMsMin } from './backend-watch.ts'
+import { AdaptiveTimeout } from './adaptive-timeout.ts'
 import { type LoadBalancer, startLoadBalancer } from './load-balancer.ts'
 
 const tls = simIdentity('ca', 'kube-apiserver')
@@ -38,7 +38,7 @@ async function world() {
     sim.startProcess({ name: machine.name, machine }),
   )
   if (!a1 || !a2 || !front || !kubectl) throw new Error('no processes')
-  const healthy = { ready: true, silent: false, storeSilent: false, checks: 0 }
+  const healthy = { ready: true, silent: false, storeSilent: false, checks: 0, isBusy: false }
   const states = { a1: { ...healthy }, a2: { ...healthy } }
   const backends: Address[] = [
     { host: 'a1', port: 1 },
@@ -50,6 +50,7 @@ async function world() {
   void startLoadBalancer(front.platform, {
     listen: frontAddress,
     backends,
+    isBusy: ({ host }) => host === 'a1' && states.a1.isBusy,
     tls: simIdentity('ca', 'skedia-front'),
   }).then((one) => {
     running = one
@@ -77,20 +78,22 @@ void t.test('connections spread evenly over the ready apiservers', async (t) => 
   t.same(counts(), { 'a1:1': 2, 'a2:1': 2 })
 })
 
-void t.test('an unready backend gets no new connections but keeps its existing ones', async (t) => {
+void t.test('an unready backend loses its connections', async (t) => {
   const { sim, states, connect, counts } = await world()
   for (let i = 0; i < 2; i += 1) await connect()
   states.a1.ready = false
-  await sim.run(1_000)
+  await sim.run(2_500)
+  t.same(counts(), { 'a1:1': 0, 'a2:1': 1 })
   for (let i = 0; i < 3; i += 1) await connect()
-  t.same(counts(), { 'a1:1': 1, 'a2:1': 4 })
+  t.same(counts(), { 'a1:1': 0, 'a2:1': 4 })
 })
 
 void t.test('a slow backend gets no new connections but keeps its existing ones', async (t) => {
   const { sim, states, front, connect, counts } = await world()
   for (let i = 0; i < 4; i += 1) await connect()
   states.a1.silent = true
-  await sim.run(2_000)
+  states.a1.isBusy = true
+  await sim.run(6_000)
   t.match(front.describe(), [{ state: 'silent' }, { state: 'ready' }])
   await connect()
   t.same(counts(), { 'a1:1': 2, 'a2:1': 3 })
@@ -103,7 +106,7 @@ void t.test('a frozen backend loses its connections, so that clients fail over',
   const { sim, states, front, connect, counts } = await world()
   for (let i = 0; i < 4; i += 1) await connect()
   states.a1.silent = true
-  await sim.run(frozenMsMin + 2_000)
+  await sim.run(2_500)
   t.same(counts(), { 'a1:1': 0, 'a2:1': 2 })
   t.match(front.describe(), [{ state: 'dead' }, { state: 'ready' }])
   states.a1.silent = false
@@ -137,13 +140,13 @@ void t.test(
 void t.test('the timeout grows with latency and decays slowly', (t) => {
   const timeout = new AdaptiveTimeout()
   timeout.record(5)
-  t.equal(timeout.ms, timeoutMsMin)
+  t.equal(timeout.ms, deadlinesMs.ping)
   timeout.record(400)
   t.equal(timeout.ms, 3_200)
-  for (let i = 0; i < 5; i += 1) timeout.record(5)
+  for (let i = 0; i < 2; i += 1) timeout.record(5)
   t.ok(timeout.ms > 1_500)
   for (let i = 0; i < 50; i += 1) timeout.record(5)
-  t.equal(timeout.ms, timeoutMsMin)
+  t.equal(timeout.ms, deadlinesMs.ping)
   t.end()
 })
 
@@ -155,8 +158,12 @@ void t.test(
     states.a1.storeSilent = true
     states.a2.storeSilent = true
     await sim.run(5_000)
-    t.match(front.describe(), [{ state: 'unready' }, { state: 'unready' }])
+    t.match(front.describe(), [{ state: 'silent' }, { state: 'silent' }])
     for (let i = 0; i < 2; i += 1) await connect()
+    states.a1.storeSilent = false
+    await sim.run(500)
+    states.a2.storeSilent = false
+    await sim.run(5_000)
     t.same(counts(), { 'a1:1': 2, 'a2:1': 2 })
   },
 )
@@ -165,6 +172,6 @@ void t.test('after an idle period, a frozen backend does not delay the first con
   const { sim, states, connect, counts } = await world()
   await sim.run(20_000)
   states.a1.silent = true
-  await connect(timeoutMsMin / 2)
+  await connect(deadlinesMs.ping / 2)
   t.same(counts(), { 'a1:1': 0, 'a2:1': 1 })
 })

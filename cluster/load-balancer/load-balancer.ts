@@ -5,6 +5,7 @@
  */
 import { messageOf } from '../../platform/assert.ts'
 import { sleep } from '../../platform/clock.ts'
+import { deadlinesMs } from '../../platform/liveness.ts'
 import {
   type Address,
   type ByteConnection,
@@ -14,11 +15,11 @@ import {
   type TlsIdentity,
 } from '../../platform/network.ts'
 import type { Component, Platform } from '../../platform/platform.ts'
-import { stretchMs } from '../../platform/slowdown.ts'
+import { slowdownMax, stretchMs } from '../../platform/slowdown.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
 import { AdaptiveTimeout } from './adaptive-timeout.ts'
 import { Backend, BackendPool } from './backend-pool.ts'
-import { checkMs, frozenMsMax, watchBackend } from './backend-watch.ts'
+import { watchBackend } from './backend-watch.ts'
 
 export interface LoadBalancerConfig {
   readonly listen: Address
@@ -31,8 +32,8 @@ export interface LoadBalancerConfig {
   readonly backends: readonly Address[]
   /** Used only for health checks. */
   readonly tls: TlsIdentity
-  /** The health check interval for a ready backend. */
-  readonly checkMs?: number
+  /** Whether the process of a backend is known to be computing, or waiting for a CPU. */
+  readonly isBusy?: (backend: Address) => boolean
 }
 
 export interface LoadBalancer extends Component {
@@ -48,7 +49,6 @@ type LoadBalancerPlatform = Pick<Platform, 'clock' | 'network' | 'log' | 'metric
 
 /** How long a new connection waits for a backend to accept it. */
 export const dialWindowMs = 5_000
-const dialTimeoutMs = 1_000
 const retryMs = 25
 /**
  * Health checks go on for this long after the last connection, so that the next one need not wait for them.
@@ -63,7 +63,8 @@ export async function startLoadBalancer(
   const tasks = new TaskGroup((error, name) => platform.log.warn(`load balancer: ${name} failed`, { error }))
   const pool = new BackendPool(config.preferredHost)
   const timeout = new AdaptiveTimeout()
-  const health = platform.network.httpClient({ tls: config.tls, connectTimeoutMs: frozenMsMax })
+  const connectTimeoutMs = stretchMs(deadlinesMs.request, slowdownMax)
+  const newClient = () => platform.network.httpClient({ tls: config.tls, connectTimeoutMs })
   const connections = platform.metrics.counter({
     name: 'skedia_front_connections_total',
     help: 'Connections passed to each apiserver.',
@@ -83,14 +84,13 @@ export async function startLoadBalancer(
   )
   const add = (address: Address): Backend => {
     const backend = new Backend(address)
-    const hasAlternative = () => pool.backends.some((other) => other !== backend && other.state === 'ready')
     const watch = {
       backend,
-      client: health,
+      pool,
+      newClient,
       timeout,
-      hasAlternative,
       hasClients,
-      checkMs: config.checkMs ?? checkMs,
+      isBusy: () => config.isBusy?.(address) ?? false,
     }
     tasks.run(`watch of ${backend.name}`, (signal) => watchBackend(platform, watch, signal))
     return backend
@@ -118,7 +118,6 @@ export async function startLoadBalancer(
       await Promise.all([listener, ...others].map((one) => one.close()))
       for (const backend of pool.backends) backend.remove()
       await tasks.close()
-      health.close()
     },
   }
 }
@@ -143,8 +142,15 @@ async function pass(
   }
   backend.connections.add(close)
   signal.addEventListener('abort', close, { once: true })
+  let isNew = true
+  backend.hasIgnoredConnection = true
+  const onData = () => {
+    backend.lastDataMs = platform.clock.monotonicMs()
+    if (isNew) backend.hasIgnoredConnection = false
+    isNew = false
+  }
   try {
-    await Promise.all([copy(client, upstream, close), copy(upstream, client, close)])
+    await Promise.all([copy(client, upstream, close), copy(upstream, client, close, onData)])
   } finally {
     signal.removeEventListener('abort', close)
     backend.connections.delete(close)
@@ -165,7 +171,7 @@ async function dial(
       try {
         const upstream = await platform.network.dialBytes({
           address: backend.address,
-          timeoutMs: stretchMs(dialTimeoutMs, slowdown),
+          timeoutMs: stretchMs(deadlinesMs.ping, slowdown),
           signal,
         })
         return { backend, upstream }
@@ -184,9 +190,17 @@ async function dial(
 }
 
 /** Copies one direction until it ends. An error closes both. */
-export async function copy(from: ByteConnection, to: ByteConnection, onError: () => void): Promise<void> {
+export async function copy(
+  from: ByteConnection,
+  to: ByteConnection,
+  onError: () => void,
+  onData?: () => void,
+): Promise<void> {
   try {
-    for (let chunk = await from.read(); chunk !== undefined; chunk = await from.read()) await to.write(chunk)
+    for (let chunk = await from.read(); chunk !== undefined; chunk = await from.read()) {
+      onData?.()
+      await to.write(chunk)
+    }
     to.end()
   } catch {
     onError() // one side was reset or closed

@@ -73,6 +73,23 @@ export async function endPods(platform: CleanupPlatform, target: CleanupTarget):
   }
 }
 
+/** Kills the containers of one node. Those of a rootless cluster may have no cgroup. */
+export async function killContainers(
+  platform: CleanupPlatform,
+  target: Required<CleanupTarget>,
+): Promise<void> {
+  if (!target.cluster.runtime.rootless) return endPods(platform, target)
+  const { processes } = insideVirtualHost(platform, target.dir)
+  // It fails for a container that has already exited.
+  for (const id of listOr(platform, `${clusterPaths(target.dir).nodes}/${target.node}/containers`))
+    await processes.run({
+      command: 'runc',
+      args: ['--root', runtimeRoot, 'kill', id, 'KILL'],
+      timeoutMs: endTimeoutMs,
+      allowFailure: true,
+    })
+}
+
 /** Removes the nodes' shims, mounts, namespaces, rules, routes and cgroups, but not their files. */
 export async function removeNodes(platform: CleanupPlatform, target: CleanupTarget): Promise<void> {
   if (target.cluster.network === undefined) return

@@ -25,7 +25,7 @@ export async function executeCommand(supervisor: Supervisor, command: FaultComma
       return impairments.clear(
         impairments
           .list()
-          .filter((one) => one.kind === 'slow-disk' && one.member === target)
+          .filter((one) => (one.kind === 'slow-disk' || one.kind === 'hung-disk') && one.member === target)
           .map(({ id }) => id),
       )
     case 'cut-link':

@@ -111,6 +111,7 @@ function impairmentFaults(impairment: Impairment): readonly Fault[] {
   const kinds = {
     delay: 'slow-links',
     'slow-disk': 'slow-disk',
+    'hung-disk': 'slow-disk',
     'clock-jump': 'wrong-clock',
     'clock-drift': 'wrong-clock',
   } as const

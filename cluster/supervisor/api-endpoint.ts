@@ -18,6 +18,7 @@ const loopback = '127.0.0.1'
 export async function openApiEndpoint(
   platform: Platform,
   { cluster, dir }: FoundCluster,
+  pidOf: (name: string) => number | undefined,
 ): Promise<LoadBalancer> {
   const { basePort: port, machine, network } = cluster
   const hosts =
@@ -27,6 +28,13 @@ export async function openApiEndpoint(
       listen: { host: loopback, port },
       alsoListen: hosts.map((host) => ({ host, port })),
       backends: apiBackendsOf(cluster),
+      isBusy: (backend) => {
+        const spec = cluster.processes.find(
+          ({ host, ports }) => host === backend.host && ports['secure'] === backend.port,
+        )
+        const pid = spec && pidOf(spec.name)
+        return pid !== undefined && platform.processes.find(pid)?.state === 'R'
+      },
       preferredHost: loopback,
       tls: renewingIdentity(platform, dir, isWorker(cluster) ? supervisorIdentityName(cluster) : 'front'),
     })

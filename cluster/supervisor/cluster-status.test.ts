@@ -234,3 +234,23 @@ void t.test('members that are silent for lack of CPU are not blamed', async (t) 
   t.match(statusOf(members).problems, [{ code: 'no-quorum' }])
   t.same(statusOf(members.map((one) => ({ ...one, isStarved: true }))).problems, [])
 })
+
+void t.test('a process that answers but cannot work is named, and does not count', async (t) => {
+  const problems = [{ code: 'stalled', severity: 'warning', message: 'its disk hangs', fixes: [] }] as const
+  const hung = member('m3', { role: 'follower', leaderId: 'm2' })
+  const status = statusOf([
+    member('m1', { role: 'follower', leaderId: 'm2' }),
+    member('m2', { role: 'leader', leaderId: 'm2' }),
+    { ...hung, health: { ...hung.health, name: 'm3', ready: false, problems } },
+    {
+      view: { ...hung.view, name: 's1', kind: 'scheduler' },
+      health: { name: 's1', ready: false, leading: true },
+      isCut: false,
+    },
+  ])
+  t.match(status, { quorum: true, toleratesLosing: 0 })
+  const text = renderStatus(status, '')
+  t.match(text, '✗ the leading scheduler s1 is not ready, so new pods stay Pending')
+  t.match(text, '! m3: its disk hangs')
+  t.notMatch(text, '✓')
+})

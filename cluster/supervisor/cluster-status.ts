@@ -9,7 +9,7 @@ import type { ActiveImpairment } from '../faults/impairment.ts'
 import { machineOf } from '../machines/machine-list.ts'
 import { nameFlag, withClusterFlag } from '../messages/hints.ts'
 import type { Problem } from '../messages/problem.ts'
-import { memberStatusOf, type Observation } from './observation.ts'
+import { isWorking, memberStatusOf, type Observation } from './observation.ts'
 import { lossOf, votersAmong } from './quorum-diagnosis.ts'
 import type { MachineRow } from './remote-machines.ts'
 import { findProblems } from './status-problems.ts'
@@ -27,7 +27,7 @@ export interface MemberRow {
   readonly lag: number | null
   readonly fsyncP99Ms: number | null
   readonly upMs: number | null
-  /** It is the leader or follows the leader. */
+  /** It is ready, and is the leader or follows the leader. */
   readonly healthy: boolean
   /** Partitioned by `skedia cut`. */
   readonly cut: boolean
@@ -45,6 +45,8 @@ export interface ProcessRow {
   /** Null for components without leader election. */
   readonly leading: boolean | null
   readonly state: string
+  /** Partitioned by `skedia cut`. */
+  readonly cut: boolean
   readonly restarts: number
   readonly upMs: number | null
 }
@@ -210,7 +212,7 @@ function leaderAmong(members: readonly Observation[]): Observation | undefined {
 
 function follows(one: Observation, leader: MemberStatus | undefined): boolean {
   const status = memberStatusOf(one)
-  return status !== undefined && leader !== undefined && !one.isCut && status.leaderId === leader.id
+  return status !== undefined && leader !== undefined && isWorking(one) && status.leaderId === leader.id
 }
 
 function memberRow(one: Observation, leader: MemberStatus | undefined, nowMs: number): MemberRow {
@@ -240,9 +242,10 @@ function processRow(one: Observation, nowMs: number): ProcessRow {
     name: one.view.name,
     kind: one.view.kind,
     pid: one.view.pid ?? null,
-    ready: one.health?.ready ?? false,
-    leading: one.health?.leading ?? null,
-    state: one.health === undefined ? silentRole(one.view) : one.health.ready ? 'ready' : 'starting',
+    ready: isWorking(one),
+    cut: one.isCut,
+    leading: (one.health?.leading && !one.isCut) ?? null,
+    state: one.health === undefined ? silentRole(one.view) : isWorking(one) ? 'ready' : 'starting',
     restarts: one.view.restarts,
     upMs: upMs(one.view, nowMs),
   }

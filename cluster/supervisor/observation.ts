@@ -56,3 +56,8 @@ function isMemberStatus(value: unknown): value is MemberStatus {
     'term' in value
   )
 }
+
+/** Whether it can do its job. One that was just cut off may not know better yet. */
+export function isWorking({ health, isCut }: Observation): boolean {
+  return health?.ready === true && !isCut
+}

@@ -32,7 +32,11 @@ export async function openServices(
   }
   let control: ControlPort
   try {
-    const endpoint = await openApiEndpoint(platform, managed)
+    const endpoint = await openApiEndpoint(
+      { ...platform, network: supervisor.links.network },
+      managed,
+      (name) => supervisor.views().find((view) => view.name === name)?.pid,
+    )
     opened.push(endpoint)
     opened.push(await openMetricsRelay(withNodeAccess(platform, managed), supervisor))
     const machines =

@@ -2,7 +2,7 @@
 import type { Fix } from '../messages/cli-error.ts'
 import type { ActiveImpairment } from '../faults/impairment.ts'
 import type { Problem } from '../messages/problem.ts'
-import { memberStatusOf, type Observation } from './observation.ts'
+import { isWorking, memberStatusOf, type Observation } from './observation.ts'
 import { diagnoseQuorum, isHeldDown, lossOf } from './quorum-diagnosis.ts'
 
 interface Evidence {
@@ -34,7 +34,7 @@ export function findProblems(evidence: Evidence): readonly Problem[] {
     ...observations.flatMap(alarmProblems),
     // Without a quorum, missing leaders and unready processes are only consequences.
     ...(evidence.quorum ? controlPlaneProblems(observations) : []),
-    ...observations.flatMap((one) => one.health?.problems ?? []),
+    ...observations.flatMap(reportedProblems),
     ...evidence.members.flatMap((row) => memberProblem(row, evidence) ?? []),
     ...observations.flatMap((one) => processProblem(one, evidence.quorum) ?? []),
     ...evidence.impairments.flatMap((one) =>
@@ -43,6 +43,12 @@ export function findProblems(evidence: Evidence): readonly Problem[] {
         : [],
     ),
   ]
+}
+
+function reportedProblems({ health, view: { name } }: Observation): readonly Problem[] {
+  return (health?.problems ?? []).map((problem) =>
+    problem.message.includes(name) ? problem : { ...problem, message: `${name}: ${problem.message}` },
+  )
 }
 
 export function clockSkewProblems(name: string, offsetMs: number, fix: Fix): readonly Problem[] {
@@ -138,11 +144,15 @@ function controlPlaneProblems(observations: readonly Observation[]): readonly Pr
   ] as const
   return roles.flatMap(([kind, code, message]) => {
     const replicas = observations.filter(({ view }) => view.kind === kind)
-    const [first] = replicas
+    const stuck = replicas.find((one) => one.health?.leading && !isWorking(one))
+    const first = stuck ?? replicas.find(isHeldDown) ?? replicas[0]
     const isServed =
-      replicas.some(({ health }) => (kind === 'apiserver' ? health?.ready : health?.leading)) ||
+      replicas.some((one) => isWorking(one) && (kind === 'apiserver' || one.health?.leading)) ||
       replicas.some(isSlow)
-    return first && !isServed ? { code, severity: 'error', message, fixes: [stateOf(first).fix] } : []
+    const cause = stuck ? `the leading ${kind} ${stuck.view.name} ${stateOf(stuck).text}` : '$&'
+    return first && !isServed
+      ? { code, severity: 'error', message: message.replace(/^[^,]+/, cause), fixes: [stateOf(first).fix] }
+      : []
   })
 }
 
@@ -189,7 +199,7 @@ function replaceFix(name: string): Fix {
 }
 
 function processProblem(one: Observation, hasQuorum: boolean): Problem | undefined {
-  if (one.view.kind === 'store' || one.health?.ready || (one.health && !hasQuorum) || isSlow(one))
+  if (one.view.kind === 'store' || isWorking(one) || (one.health && !one.isCut && !hasQuorum) || isSlow(one))
     return undefined
   const { text, fix } = stateOf(one)
   return {

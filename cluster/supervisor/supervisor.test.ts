@@ -158,9 +158,14 @@ void t.test('links are cut by the member itself, with the token', async (t) => {
   )
 })
 
-void t.test('only members can be partitioned, and unknown targets are refused', async (t) => {
+void t.test('a process that is cut off is not ready, and unknown targets are refused', async (t) => {
   const { supervisor } = await running({ ...healthy, a1: 'ready' })
-  await t.rejects(supervisor.act('cut', 'a1'), { code: 'E_NO_PROCESS' })
+  await supervisor.act('cut', 'a1')
+  t.match(
+    (await supervisor.status()).processes.find(({ name }) => name === 'a1'),
+    { ready: false, cut: true },
+  )
+  await t.rejects(supervisor.act('power-off', 'a1'), { code: 'E_USAGE' })
   await t.rejects(supervisor.act('kill', 'm9'), { code: 'E_NO_PROCESS', found: /m1 m2 m3/ })
 })
 

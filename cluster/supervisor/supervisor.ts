@@ -18,6 +18,8 @@ import {
 } from '../definition/cluster-file.ts'
 import { endpointOf } from '../definition/configuration.ts'
 import { type EtcdEndpointView, openEtcdEngine } from '../store/etcd-engine.ts'
+import { isRole, resolveTarget } from '../faults/fault-target.ts'
+import { createLinkPort, type LinkPort } from '../faults/link-port.ts'
 import { touches } from '../faults/impairment.ts'
 import { ImpairmentBoard } from '../faults/impairment-board.ts'
 import { actOn, fetchHealth, healthTimeoutMs, healthUrl } from '../health/health-client.ts'
@@ -25,7 +27,8 @@ import { clusterFlag } from '../messages/hints.ts'
 import { hostProcessesOf } from '../host/host-processes.ts'
 import { machineOf, removedError } from '../machines/machine-list.ts'
 import type { Problem } from '../messages/problem.ts'
-import { commandLineOf, environmentOf } from '../definition/process-arguments.ts'
+import { commandLineOf, environmentOf, serversOf } from '../definition/process-arguments.ts'
+import { killContainers } from '../network/node-cleanup.ts'
 import { isChange } from '../operations/intent.ts'
 import { type Entry, Journal } from '../operations/journal.ts'
 import { holdsMembers } from '../operations/rebuild/rebuild-plan.ts'
@@ -41,9 +44,9 @@ import { cpuProblem } from './status-problems.ts'
 import { type CommandLine, type ProcessView, SupervisedProcess } from './supervised-process.ts'
 
 /** What can be done to a process. */
-export type Action = 'kill' | 'start' | 'pause' | 'resume' | 'cut' | 'heal'
+export type Action = 'kill' | 'start' | 'pause' | 'resume' | 'cut' | 'heal' | 'power-off'
 
-export const actions: readonly Action[] = ['kill', 'start', 'pause', 'resume', 'cut', 'heal']
+export const actions: readonly Action[] = ['kill', 'start', 'pause', 'resume', 'cut', 'heal', 'power-off']
 
 /** The result of an action. */
 export interface Acted {
@@ -90,6 +93,8 @@ const notesInRowMax = 3
 export class Supervisor {
   /** Injected link, disk and clock faults. */
   readonly impairments: ImpairmentBoard
+  /** The load balancer's links to the apiservers. */
+  readonly links: LinkPort
   /** The token of the metrics relay. */
   readonly metricsToken: string
   /** True while another supervisor owns the files in `run/`, during an upgrade. */
@@ -100,6 +105,8 @@ export class Supervisor {
   readonly #processes = new Map<string, SupervisedProcess>()
   readonly #problemSources: (() => readonly Problem[])[] = []
   readonly #cut = new Set<string>()
+  /** The nodes whose proxy starts again with their kubelet. */
+  readonly #poweredOff = new Set<string>()
   readonly #health: HttpClient
   /** Set if the store is an external etcd. */
   readonly #etcd: StoreClient | undefined
@@ -118,15 +125,19 @@ export class Supervisor {
     const { etcd } = options.cluster
     this.#etcd = etcd && openEtcdEngine(options.platform, etcd)
     for (const spec of options.cluster.processes) this.#processes.set(spec.name, this.#supervise(spec))
-    // Impairments apply only to the members on this machine.
+    this.links = createLinkPort(options.platform)
+    // Impairments apply only to the processes on this machine.
     const members = () => membersOf(this.#cluster).filter(({ name }) => this.#processes.has(name))
     this.impairments = new ImpairmentBoard({
       clock: options.platform.clock,
       get peers() {
         return Object.fromEntries(members().map(({ name, peerUrl }) => [name, new URL(peerUrl).host]))
       },
-      send: async (member, request) => {
-        const spec = this.#cluster.processes.find(({ name }) => name === member)
+      others: () => ['supervisor', ...this.#processes.keys()],
+      send: async (actor, given) => {
+        const spec = this.#cluster.processes.find(({ name }) => name === actor)
+        const request = spec?.kind === 'store' ? given : { ...given, peers: serversOf(this.#cluster, spec) }
+        if (actor === 'supervisor') this.links.actions.get('impair')?.(request)
         return spec ? this.#callFaultPort(spec, 'impair', request) : '{}'
       },
     })
@@ -242,10 +253,10 @@ export class Supervisor {
     })
   }
 
-  /** Applies `action` to `target`, a process name or `leader`. @throws CliError */
+  /** Applies `action` to `target`, a process name or a role. @throws CliError */
   async act(action: Action, target: string): Promise<Acted> {
-    const status = target === 'leader' || /^m\d/.test(target) ? await this.status() : undefined
-    const name = target === 'leader' ? this.#leaderOf(status, action) : target
+    const status = isRole(target) || /^m\d/.test(target) ? await this.status() : undefined
+    const name = status ? resolveTarget(status, action, target) : target
     const owner = this.remoteOwnerOf(name)
     if (owner && this.remote) return this.remote.forward<Acted>(owner, '/act', { action, target: name })
     const spec = processNamed(this.#cluster, name)
@@ -313,8 +324,11 @@ export class Supervisor {
       case 'kill':
         this.#cut.delete(spec.name)
         return process.kill()
+      case 'power-off':
+        return this.#powerOff(spec)
       case 'start':
         this.#requireStartable(spec)
+        if (this.#poweredOff.delete(spec.name)) await this.start(({ node }) => node === spec.name)
         if (process.view().isPaused) process.resume()
         return process.start()
       case 'pause':
@@ -325,6 +339,21 @@ export class Supervisor {
       case 'heal':
         return this.#switchLinks(action, spec)
     }
+  }
+
+  /** @throws CliError */
+  async #powerOff({ name, node }: ProcessSpec): Promise<void> {
+    if (node !== name)
+      throw new CliError({
+        code: 'E_USAGE',
+        message: `cannot power off ${name}`,
+        found: 'only a node (n1, n2, …) has containers',
+        fixes: [{ command: `skedia kill ${name}` }],
+      })
+    this.#poweredOff.add(node)
+    const own = this.#cluster.processes.filter((spec) => spec.node === node)
+    await Promise.all(own.map((spec) => this.#apply('kill', spec, this.#process(spec.name))))
+    await killContainers(this.#options.platform, { cluster: this.#cluster, dir: this.#options.dir, node })
   }
 
   /** Founders have no data before their first start. */
@@ -357,15 +386,9 @@ export class Supervisor {
   }
 
   async #switchLinks(action: 'cut' | 'heal', spec: ProcessSpec): Promise<void> {
-    if (spec.kind !== 'store') {
-      throw new CliError({
-        code: 'E_NO_PROCESS',
-        message: `cannot ${action} ${spec.name}`,
-        found: 'only store members (m1, m2, …) can be partitioned',
-        fixes: [{ command: `skedia pause ${spec.name}`, why: 'make it unresponsive instead' }],
-      })
-    }
-    this.#requireDone((await this.#callFaultPort(spec, action)) !== undefined, action, spec)
+    // A kubelet that is cut off still reaches its own pods.
+    const only = spec.kind === 'kubelet' ? Object.values(serversOf(this.#cluster, spec)) : undefined
+    this.#requireDone((await this.#callFaultPort(spec, action, { only })) !== undefined, action, spec)
     if (action === 'cut') {
       this.#cut.add(spec.name)
       return
@@ -391,34 +414,6 @@ export class Supervisor {
         { command: `skedia start ${spec.name}`, why: 'then try again' },
         { command: 'skedia status', why: 'show the state of each process' },
       ],
-    })
-  }
-
-  #leaderOf(status: ClusterStatus | undefined, action: Action): string {
-    if (this.#etcd !== undefined) {
-      throw new CliError({
-        code: 'E_NO_PROCESS',
-        message: `cannot ${action} the leader`,
-        found: `the store is an external etcd (leader: ${status?.leader ?? 'none'})`,
-        fixes: [{ command: 'skedia status', why: 'show its members' }],
-      })
-    }
-    if (action === 'heal') {
-      const first = [...this.#cut][0]
-      if (first !== undefined) return first
-    }
-    if (action === 'resume' || action === 'start') {
-      const first = this.views().find(
-        (view) => view.kind === 'store' && (action === 'resume' ? view.isPaused : view.phase === 'down'),
-      )
-      if (first !== undefined) return first.name
-    }
-    if (status?.leader) return status.leader
-    throw new CliError({
-      code: 'E_NO_LEADER',
-      message: `cannot ${action} the leader`,
-      found: `there is no leader: ${status?.members.map((row) => `${row.name} ${row.role}`).join(', ')}`,
-      fixes: [{ command: 'skedia status' }],
     })
   }
 
@@ -450,6 +445,7 @@ export class Supervisor {
 
   /** Reports only the first few exits of a crash loop. */
   #reportExit(name: string, reason: string, restartMs: number): void {
+    this.#cut.delete(name)
     if (this.#process(name).view().failuresInRow > notesInRowMax) return
     const flag = clusterFlag({ name: this.#cluster.name, dir: this.#options.dir })
     this.#options.onNote(

@@ -46,6 +46,8 @@ export interface ControllerManagerConfig {
   readonly rootCa: string
   /** The range from which pod CIDRs are allocated to nodes. If absent, none are allocated. */
   readonly clusterCidr?: string | undefined
+  /** How often nodes are checked, and how long one may be silent. Default: 5 s and 50 s. */
+  readonly nodeMonitor?: { readonly periodMs: number | undefined; readonly graceMs: number | undefined }
   /** The prefix length of a node's range. Default: 24 and 64. */
   readonly nodeCidrMaskSizes?: Readonly<Record<IpFamily, number | undefined>> | undefined
   readonly leaderElection?: Partial<LeaderElectionTimings> | undefined

@@ -69,7 +69,9 @@ export const nodeLifecycleController: Controller = {
         )
       },
     })
-    context.every('node-monitor', monitorPeriodMs, (signal) => syncContext(monitor, signal))
+    context.every('node-monitor', context.config.nodeMonitor?.periodMs || monitorPeriodMs, (signal) =>
+      syncContext(monitor, signal),
+    )
   },
 }
 
@@ -103,7 +105,11 @@ async function enqueueForNode(monitor: Monitor, node: Node, signal: AbortSignal)
       `Node ${name} event: Registered Node ${name} in Controller`,
     )
   }
-  if (!isUnresponsive(node, next, monotonicMs, context.platform.clock.slowdown())) return
+  const limits = {
+    slowdown: context.platform.clock.slowdown(),
+    chosenGraceMs: context.config.nodeMonitor?.graceMs,
+  }
+  if (!isUnresponsive(node, next, monotonicMs, limits)) return
   sometimes('node lifecycle: a node stops responding')
   const conditions = unknownConditions(node, context.now())
   if (conditions !== node.status?.conditions) {

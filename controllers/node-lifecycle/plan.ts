@@ -47,8 +47,18 @@ function readyCondition(node: Node): NodeCondition | undefined {
 }
 
 /** Whether the node's grace period has expired. */
-export function isUnresponsive(node: Node, health: NodeHealth, monotonicMs: number, slowdown = 1): boolean {
-  const limitMs = stretchMs(readyCondition(node) ? graceMs : startupGraceMs, slowdown)
+export function isUnresponsive(
+  node: Node,
+  health: NodeHealth,
+  monotonicMs: number,
+  {
+    slowdown = 1,
+    chosenGraceMs,
+  }: { readonly slowdown?: number; readonly chosenGraceMs?: number | undefined } = {},
+): boolean {
+  const limitMs = readyCondition(node)
+    ? (chosenGraceMs ?? stretchMs(graceMs, slowdown))
+    : stretchMs(startupGraceMs, slowdown)
   return monotonicMs - health.seenMs > limitMs
 }
 

@@ -29,15 +29,17 @@ export function choicesFor(frame: Frame, target: string): readonly Choice[] {
     is('paused') ? choice('p', 'Resume', 'resume') : choice('p', 'Pause', 'pause', isRunning),
     isRunning ? choice('r', 'Restart', 'restart') : choice('r', 'Start', 'start'),
   ]
-  if (!frame.members.some(({ name }) => name === target)) return common
+  const isolation = is('isolated')
+    ? choice('c', 'Reconnect', 'rejoin', isResponsive)
+    : choice('c', 'Isolate', 'isolate', isResponsive)
+  if (/^n\d+$/.test(target)) common.push(choice('o', 'Power off', 'power-off', isRunning))
+  if (!frame.members.some(({ name }) => name === target)) return [...common, isolation]
   return [
     ...common,
     is('slow-disk')
       ? choice('s', 'Restore disk', 'heal-disk', isResponsive)
       : choice('s', 'Slow disk', 'slow-disk', isResponsive),
-    is('isolated')
-      ? choice('c', 'Reconnect', 'rejoin', isResponsive)
-      : choice('c', 'Isolate', 'isolate', isResponsive),
+    isolation,
   ]
 }
 

@@ -28,6 +28,7 @@ const hitNouns: Readonly<Record<Impairment['kind'], string>> = {
   cut: 'frames lost',
   delay: 'frames delayed',
   'slow-disk': 'syncs delayed',
+  'hung-disk': 'syncs held',
   'clock-jump': 'clock reads',
   'clock-drift': 'clock reads',
 }

@@ -11,7 +11,7 @@ import {
   type SpawnOptions,
   systemDirectories,
 } from '../processes.ts'
-import { processStartTicks } from './process-table.ts'
+import { findProcess } from './process-table.ts'
 
 const outputBytesMax = 16 * 1024 * 1024
 
@@ -120,10 +120,7 @@ export function createNodeProcesses(): Processes {
     pid: process.pid,
     spawn: spawnChild,
     run,
-    find: (pid) => {
-      const startTicks = processStartTicks(pid)
-      return startTicks === undefined ? undefined : { startTicks }
-    },
+    find: (pid) => findProcess(pid),
     kill: (pid, signal) => {
       // An empty pid file parses as 0. To kill(2), 0 is the caller's process group and -1 is every process.
       if (pid === 0 || pid === -1) return false

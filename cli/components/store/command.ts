@@ -2,7 +2,6 @@
 
 import { CliError } from '../../../cluster/messages/cli-error.ts'
 import { FaultPort } from '../../../cluster/faults/fault-port.ts'
-import { readFlagFile } from '../../../cluster/definition/flag-file.ts'
 import type { Shell } from '../../../cluster/host/shell.ts'
 import {
   asServerTls,
@@ -11,7 +10,6 @@ import {
   type Network,
   type TlsIdentity,
 } from '../../../platform/network.ts'
-import { createNodeFiles } from '../../../platform/node/files.ts'
 import type { Platform } from '../../../platform/platform.ts'
 import {
   MemberRemoved,
@@ -36,15 +34,10 @@ export const store: Subcommand = {
 async function runStore(shell: Shell, flags: StoreFlags): Promise<number> {
   const settings = settingsOf(flags, shell.cwd)
   let faultPort: FaultPort | undefined
-  const token =
-    flags.faultTokenFile === undefined
-      ? undefined
-      : readFlagFile(createNodeFiles(), '--fault-token-file', flags.faultTokenFile)
   return runComponent({
     shell,
     name: flags.name,
     flags,
-    actionToken: token,
     actions: () => faultPort?.actions,
     wrap: (platform) => {
       const network = everyPeerUrl(platform.network, settings.listenPeers)
@@ -52,7 +45,7 @@ async function runStore(shell: Shell, flags: StoreFlags): Promise<number> {
       const append = (event: object) =>
         platform.files.write(`${path}`, `${JSON.stringify(event)}\n`, { append: true })
       const own = { ...platform, network, trace: path ? append : undefined }
-      if (token === undefined) return own
+      if (flags.faultTokenFile === undefined) return own
       faultPort = new FaultPort(flags.name, own)
       return faultPort.platform
     },

@@ -64,7 +64,6 @@ export interface StoreFlags extends ComponentFlags {
   readonly watchProgressNotifyInterval?: string
   /** The flag's name before etcd 3.6. */
   readonly experimentalWatchProgressNotifyInterval?: string
-  readonly faultTokenFile?: string
 }
 
 export function defineStoreFlags(command: Command): Command {
@@ -130,10 +129,6 @@ export function defineStoreFlags(command: Command): Command {
       'interval between watch progress notifications (default: 5s)',
     )
     .addOption(new Option('--experimental-watch-progress-notify-interval <time>', 'the same').hideHelp())
-    .option(
-      '--fault-token-file <file>',
-      'enable network, disk and clock fault injection on the health address for this bearer token',
-    )
   addIgnoredFlags(command)
   return addComponentFlags(command)
 }

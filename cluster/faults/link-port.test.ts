@@ -1,0 +1,53 @@
+import t from 'tap'
+import { SimWorld } from '../../platform/sim/index.ts'
+import { fetchText } from '../health/http-text.ts'
+import type { MemberLink } from './impairment.ts'
+import { createLinkPort } from './link-port.ts'
+
+async function connected() {
+  const world = new SimWorld(1n)
+  const start = (name: string) => {
+    const { platform } = world.startProcess({ name, machine: world.machine(name) })
+    return { ...platform, ...createLinkPort(platform) }
+  }
+  const [server, client] = [start('a1'), start('s1')]
+  const seen: string[] = []
+  const request = async () => ({ status: 200, headers: {}, body: `${seen.push('request')}` })
+  void server.network.listenHttp({ address: { host: 'a1', port: 1 }, tls: undefined, handler: { request } })
+  await world.run(10)
+  const http = client.network.httpClient({ connectTimeoutMs: 1000 })
+  return {
+    server,
+    client,
+    send: () =>
+      void fetchText(client, http, { url: 'http://a1:1/', timeoutMs: 5000 }).then(
+        () => seen.push('response'),
+        () => seen.push('timeout'),
+      ),
+    cut: (...links: readonly MemberLink[]) =>
+      client.actions.get('impair')?.({ peers: { a1: 'a1:1' }, impairments: [{ kind: 'cut', links }] }),
+    after: (timeMs: number) => world.run(timeMs).then(() => seen.splice(0)),
+  }
+}
+
+void t.test('each direction of a link stalls by itself, and delivers late when it heals', async (t) => {
+  const { send, cut, after } = await connected()
+  cut(['s1', 'a1'])
+  send()
+  t.same(await after(1000), [])
+  cut(['a1', 's1'])
+  t.same(await after(1000), ['request'])
+  cut()
+  t.same(await after(1000), ['response'])
+})
+
+for (const side of ['server', 'client'] as const)
+  void t.test(`requests time out while the ${side} is cut off`, async (t) => {
+    const { send, after, [side]: port } = await connected()
+    port.actions.get('cut')?.(undefined)
+    send()
+    t.same(await after(6000), ['timeout'])
+    port.actions.get('heal')?.(undefined)
+    send()
+    t.same(await after(1000), ['request', 'response'])
+  })
