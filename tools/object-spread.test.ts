@@ -3,15 +3,13 @@ import t from 'tap'
 import ts from 'typescript'
 import { sourcePaths } from './sources.ts'
 
-const notBundled = /\.(test\.ts|tsx)$|^harness\/planted\//
-
-t.test('the bundler rewrites object spread inside no string, template or regular expression', async (t) => {
-  const { leadingSpread }: { leadingSpread: RegExp } = await import(
+t.test('the build rewrites object spread inside no string, template or regular expression', async (t) => {
+  const { leadingSpread, notRewritten }: Record<'leadingSpread' | 'notRewritten', RegExp> = await import(
     `${process.cwd()}/tools/object-spread.mjs`
   )
   t.match('{\n  ...a, b }', new RegExp(leadingSpread))
   const affected: string[] = []
-  for (const path of sourcePaths().filter((one) => !notBundled.test(one))) {
+  for (const path of sourcePaths().filter((one) => !notRewritten.test(one))) {
     const text = readFileSync(path, 'utf8')
     if (text.search(leadingSpread) < 0) continue
     const visit = (node: ts.Node): void => {
