@@ -3,11 +3,12 @@
  * Node 20 has no such cache for ES modules, and only a script can be serialized after it has run. Each chunk is
  * therefore converted to a script when it is first loaded.
  *
- * The caches are written at exit, next to the bundle: whoever can write them can write the code too, and a rebuild or
- * reinstall removes them. Without write access there is no cache. A stale or damaged one is ignored.
+ * The caches are written at exit, next to the bundle, so a rebuild or reinstall removes them. Without write access
+ * there is no cache. They hold only compiled code, which is used if the chunk's text still has the same checksum.
  */
-import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
+import { dirname } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { deserialize, serialize } from 'node:v8'
 import { Script } from 'node:vm'
@@ -15,6 +16,10 @@ import { crc32 } from 'node:zlib'
 
 /** Runs differ, for example between a leader and a standby, so the first few all add to the cache. */
 const runsToLearn = 4
+/** Every command, Node version and set of V8 flags has its own cache. Beyond this, the oldest are removed. */
+const cachesBytesMax = 32 * 1024 * 1024
+/** The exit code after a mistyped command, which gets no cache. */
+const usageError = 64
 
 /** The entries of one user share their chunks. */
 const loaders = new Map()
@@ -28,11 +33,10 @@ export function loadBundle(directory, user, entry = 'main.js') {
 
 function openBundle(directory, user) {
   const require = createRequire(`${directory}/main.js`)
-  // V8 accepts only the code of its own version and flags, and `main.js` names every chunk by its hash.
+  // V8 accepts only the code of its own version and flags.
   const flags = process.execArgv.filter((arg) => /^--[\w-]+(=\d+)?$/.test(arg))
   const path = `${directory}/${crc32([user, process.version, process.arch, ...flags].join(' '))}.cache`
-  const build = crc32(readFileSync(`${directory}/main.js`))
-  const cache = readCache(path, build)
+  const cache = readCache(path)
   const loaded = new Map()
   let isComplete = cache.runs >= runsToLearn
 
@@ -40,18 +44,21 @@ function openBundle(directory, user) {
     if (!name.startsWith('./')) return require(name)
     if (loaded.has(name)) return loaded.get(name).exports
     const file = `${directory}/${name.slice(2)}`
-    const { source, code } = cache.chunks.get(name) ?? { source: toScript(readFileSync(file, 'utf8')) }
+    const bytes = readFileSync(file)
+    const checksum = crc32(bytes)
+    const cached = cache.chunks.get(name)
+    const code = cached?.checksum === checksum ? cached.code : undefined
     cache.chunks.delete(name)
     const url = pathToFileURL(file).href
-    const script = new Script(source, { filename: url, cachedData: code })
+    const script = new Script(toScript(bytes.toString()), { filename: url, cachedData: code })
     if (script.cachedDataRejected !== false) isComplete = false
     const loadLater = async (other) => (other.startsWith('./') ? load(other) : import(other))
     const exports = script.runInThisContext()(load, loadLater, { url })
-    loaded.set(name, { source, script, exports, isRejected: script.cachedDataRejected === true })
+    loaded.set(name, { checksum, script, exports, isRejected: script.cachedDataRejected === true })
     return exports
   }
 
-  process.once('exit', () => isComplete || writeCache(path, build, loaded))
+  process.once('exit', (code) => isComplete || code === usageError || writeCache(path, loaded))
   return load
 }
 
@@ -74,10 +81,10 @@ export function toScript(module) {
 }
 
 /** V8 does not verify what it deserializes, so the file begins with a checksum. */
-function readCache(path, build) {
+function readCache(path) {
   try {
     const bytes = readFileSync(path)
-    if (bytes.readUInt32LE(0) === crc32(bytes.subarray(4), build)) return deserialize(bytes.subarray(4))
+    if (bytes.readUInt32LE(0) === crc32(bytes.subarray(4))) return deserialize(bytes.subarray(4))
   } catch {
     // There is none yet.
   }
@@ -85,22 +92,36 @@ function readCache(path, build) {
 }
 
 /** Adds to what another process has written meanwhile. Of two versions of a chunk, the larger has more functions. */
-function writeCache(path, build, loaded) {
+function writeCache(path, loaded) {
   const part = `${path}.${process.pid}.cache`
   try {
-    writeFileSync(part, '')
-    const { runs, chunks } = readCache(path, build)
-    for (const [name, { source, script, isRejected }] of loaded) {
+    writeFileSync(part, '', { mode: 0o644, flag: 'wx' })
+    const { runs, chunks } = readCache(path)
+    for (const [name, { checksum, script, isRejected }] of loaded) {
       const code = script.createCachedData()
-      if (isRejected || code.length > (chunks.get(name)?.code.length ?? 0)) chunks.set(name, { source, code })
+      const known = chunks.get(name)
+      if (isRejected || known?.checksum !== checksum || code.length > known.code.length)
+        chunks.set(name, { checksum, code })
     }
     const body = serialize({ runs: runs + 1, chunks })
-    const checksum = Buffer.alloc(4)
-    checksum.writeUInt32LE(crc32(body, build))
-    writeFileSync(part, Buffer.concat([checksum, body]))
+    const header = Buffer.alloc(4)
+    header.writeUInt32LE(crc32(body))
+    writeFileSync(part, Buffer.concat([header, body]))
     renameSync(part, path)
+    removeOldest(dirname(path))
   } catch (error) {
     // The installation is read-only, or the disk is full.
     if (error.code === 'ENOSPC' || error.code === 'EDQUOT') rmSync(part, { force: true })
+  }
+}
+
+function removeOldest(directory) {
+  const caches = readdirSync(directory)
+    .filter((name) => name.endsWith('.cache'))
+    .map((name) => ({ path: `${directory}/${name}`, stats: statSync(`${directory}/${name}`) }))
+  let totalBytes = 0
+  for (const { path, stats } of caches.sort((a, b) => b.stats.mtimeMs - a.stats.mtimeMs)) {
+    totalBytes += stats.size
+    if (totalBytes > cachesBytesMax) rmSync(path, { force: true })
   }
 }

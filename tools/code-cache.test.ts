@@ -1,8 +1,8 @@
-import { execFileSync } from 'node:child_process'
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { spawnSync } from 'node:child_process'
+import { readdirSync, readFileSync, statSync, utimesSync, writeFileSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
 import { Script } from 'node:vm'
-import t from 'tap'
+import t, { type Test } from 'tap'
 
 const loader = pathToFileURL('bin/code-cache.js').href
 
@@ -31,24 +31,47 @@ t.test(
   },
 )
 
-t.test('a cache is used, unless it is damaged or from another build', async (t) => {
-  const main = (text: string) =>
-    `import { a as b } from "./chunk.js";\nconst text = "${text}" + b;\nexport {\n  text\n};\n`
-  const chunk = (text: string) => `const x = "${text}";\nexport {\n  x as a\n};\n`
-  const directory = t.testdir({ 'main.js': main('one '), 'chunk.js': chunk('cached') })
-  const program = `import { loadBundle } from '${loader}'
-    process.stdout.write(loadBundle(${JSON.stringify(directory)}, 'test').text)`
-  const run = () =>
-    execFileSync(process.execPath, ['--input-type=module', '-e', program], { encoding: 'utf8' })
-  t.equal(run(), 'one cached')
-  // A real chunk would get another name too, and so change main.js.
-  writeFileSync(`${directory}/chunk.js`, chunk('read'))
-  t.equal(run(), 'one cached')
+const chunk = (text: string) => `const x = "${text}";\nexport {\n  x as a\n};\n`
 
-  const cache = `${directory}/${readdirSync(directory).find((name) => name.endsWith('.cache'))}`
-  writeFileSync(cache, readFileSync(cache).fill(0, 300, 310))
-  t.equal(run(), 'one read')
+function bundleIn(t: Test) {
+  const main = 'import { a as text } from "./chunk.js";\nexport {\n  text\n};\n'
+  const directory = t.testdir({ 'main.js': main, 'chunk.js': chunk('one') })
+  const run = (statement = '') => {
+    const program = `import { loadBundle } from '${loader}'
+      process.stdout.write(loadBundle(${JSON.stringify(directory)}, 'test').text); ${statement}`
+    return spawnSync(process.execPath, ['--input-type=module', '-e', program], { encoding: 'utf8' }).stdout
+  }
+  const caches = () =>
+    readdirSync(directory)
+      .filter((name) => name.endsWith('.cache'))
+      .map((name) => `${directory}/${name}`)
+  return { directory, run, caches }
+}
 
-  writeFileSync(`${directory}/main.js`, main('two '))
-  t.equal(run(), 'two read')
+t.test('a cache is used, unless it is damaged or its chunk was edited', async (t) => {
+  const { directory, run, caches } = bundleIn(t)
+  for (let count = 0; count < 4; count += 1) t.equal(run(), 'one')
+  const [cache = ''] = caches()
+  const learned = readFileSync(cache)
+  run()
+  t.ok(readFileSync(cache).equals(learned), 'it is rewritten unless V8 accepts all of it')
+
+  // V8 itself compares only the length of the source.
+  writeFileSync(`${directory}/chunk.js`, chunk('two'))
+  t.same([run(), run()], ['two', 'two'])
+  writeFileSync(cache, readFileSync(cache).fill(0xff, 300, 310))
+  t.equal(run(), 'two')
+})
+
+t.test('caches are writable only by their owner, and their size is limited', async (t) => {
+  const { directory, run, caches } = bundleIn(t)
+  run('process.exit(64)')
+  t.same(caches(), [], 'a mistyped command leaves none')
+  writeFileSync(`${directory}/old.cache`, new Uint8Array(32 << 20), { mode: 0o600 })
+  utimesSync(`${directory}/old.cache`, 0, 0)
+  run('process.umask(0)')
+  t.same(
+    caches().map((path) => statSync(path).mode & 0o777),
+    [0o644],
+  )
 })
