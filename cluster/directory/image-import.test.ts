@@ -28,7 +28,7 @@ void t.test(
     await writeLayout(platform, `${dir}/layout`, [
       { name: 'localhost/app:dev', architecture: 'amd64', layers: [], config: {} },
     ])
-    const save = `#!/bin/sh\n[ "$1 $5" = "save app:dev" ] && exec tar -C "\${0%/*}/layout" -cf "$3" .\necho "no such image" >&2; exit 1\n`
+    const save = `#!/bin/sh\n[ "$*" = "save -- app:dev" ] && [ -p /dev/stdout ] && exec tar -C "\${0%/*}/layout" -cf - .\necho "no such image" >&2; exit 1\n`
     platform.files.write(`${dir}/podman`, save, { mode: 0o755 })
     const programs = [`${dir}/docker`, `${dir}/podman`]
     t.match(await importImage(platform, fakeShell(), { cluster, dir }, { name: 'app:dev', programs }), [

@@ -1,7 +1,6 @@
 /** Imports images into a cluster with `docker save` or `podman save`. */
 import { openImageStore } from '../../kubelet/images/index.ts'
 import type { Platform } from '../../platform/platform.ts'
-import { ProcessError } from '../../platform/processes.ts'
 import { CliError, describeError } from '../messages/cli-error.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
 import { loadClusterImages, ociArchitecture } from './image-directory.ts'
@@ -9,6 +8,11 @@ import type { FoundCluster } from './location.ts'
 import type { Shell } from '../host/shell.ts'
 
 const saveTimeoutMs = 30 * 60_000
+/**
+ * Docker's snap may not write below a hidden directory such as ~/.local, even through an inherited file
+ * descriptor. A pipeline has the exit code of its last command, so that of the first is printed.
+ */
+const saveThroughPipe = '{ "$0" save -- "$1"; echo "exit $?" >&2; } | cat >"$2"'
 
 /** Uses the first of `programs` that has the image. @throws CliError with each program's error */
 export async function importImage(
@@ -22,15 +26,17 @@ export async function importImage(
   const failures: string[] = []
   for (const command of programs) {
     try {
-      await platform.processes.run({
-        command,
-        args: ['save', '-o', path, '--', name],
+      const { stderr } = await platform.processes.run({
+        command: 'sh',
+        args: ['-c', saveThroughPipe, command, name, path],
         timeoutMs: saveTimeoutMs,
       })
+      const [, message = '', code] = /^(.*)exit (\d+)\n$/s.exec(stderr) ?? []
+      if (code === '127') throw new Error(`${command} is not installed`)
+      if (code !== '0') throw new Error(`${command} save failed: ${message.trim()}`)
       return await loadClusterImages(platform, shell, found, { path, name })
     } catch (error) {
-      const isMissing = error instanceof ProcessError && error.code === 'ENOENT'
-      failures.push(isMissing ? `${command} is not installed` : describeError(error))
+      failures.push(describeError(error))
     } finally {
       platform.files.remove(path)
     }

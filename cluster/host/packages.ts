@@ -1,25 +1,25 @@
 /** The distribution packages that provide the prerequisites of real containers. */
 
-const managers = ['apt-get install', 'dnf install', 'pacman -S'] as const
+const managers = ['apt-get install', 'dnf install', 'pacman -S', 'apk add'] as const
 
 /** One column per package manager. */
 const packages = {
-  busybox: ['busybox-static', 'busybox', 'busybox'],
-  cni: ['containernetworking-plugins', 'containernetworking-plugins', 'cni-plugins'],
-  conntrack: ['conntrack', 'conntrack-tools', 'conntrack-tools'],
-  ip: ['iproute2', 'iproute', 'iproute2'],
-  iptables: ['iptables', 'iptables-nft', 'iptables'],
-  mount: ['mount', 'util-linux', 'util-linux'],
-  newuidmap: ['uidmap', 'shadow-utils', 'shadow'],
-  nft: ['nftables', 'nftables', 'nftables'],
-  nsenter: ['util-linux', 'util-linux', 'util-linux'],
-  perl: ['perl-base', 'perl-interpreter', 'perl'],
-  runc: ['runc', 'runc', 'runc'],
-  script: ['bsdutils', '/usr/bin/script', 'util-linux'],
-  slirp4netns: ['slirp4netns', 'slirp4netns', 'slirp4netns'],
-  tar: ['tar', 'tar', 'tar'],
-  unshare: ['util-linux', 'util-linux', 'util-linux'],
-  zstd: ['zstd', 'zstd', 'zstd'],
+  busybox: ['busybox-static', 'busybox', 'busybox', 'busybox-static'],
+  cni: ['containernetworking-plugins', 'containernetworking-plugins', 'cni-plugins', 'cni-plugins'],
+  conntrack: ['conntrack', 'conntrack-tools', 'conntrack-tools', 'conntrack-tools'],
+  ip: ['iproute2', 'iproute', 'iproute2', 'iproute2'],
+  iptables: ['iptables', 'iptables-nft', 'iptables', 'iptables'],
+  mount: ['mount', 'util-linux', 'util-linux', 'util-linux'],
+  newuidmap: ['uidmap', 'shadow-utils', 'shadow', 'shadow-subids'],
+  nft: ['nftables', 'nftables', 'nftables', 'nftables'],
+  nsenter: ['util-linux', 'util-linux', 'util-linux', 'util-linux'],
+  perl: ['perl-base', 'perl-interpreter', 'perl', 'perl'],
+  runc: ['runc', 'runc', 'runc', 'runc'],
+  script: ['bsdutils', '/usr/bin/script', 'util-linux', 'util-linux'],
+  slirp4netns: ['slirp4netns', 'slirp4netns', 'slirp4netns', 'slirp4netns'],
+  tar: ['tar', 'tar', 'tar', 'tar'],
+  unshare: ['util-linux', 'util-linux', 'util-linux', 'util-linux'],
+  zstd: ['zstd', 'zstd', 'zstd', 'zstd'],
 } as const
 
 /** A program, or `cni` for the CNI plugins. */

@@ -74,3 +74,12 @@ void t.test('NetworkPolicy is reported as not enforced until br_netfilter is loa
 void t.test('a dynamically linked program is not static', async (t) => {
   t.notOk(isStaticExecutable(real.files, process.execPath))
 })
+
+void t.test("BusyBox's tar does not count, and Alpine's package is suggested", async (t) => {
+  const bin = t.testdir({ apk: '', busybox: '', tar: t.fixture('symlink', 'busybox') })
+  const machine = { ...machineWith(), files: real.files }
+  t.match(await chooseRuntime(fakeShell({ env: { PATH: bin } }), machine, fresh), {
+    kind: 'fake',
+    fixes: [/^apk add .*\btar\b/],
+  })
+})

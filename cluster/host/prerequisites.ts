@@ -1,4 +1,5 @@
 /** Decides whether pods are real containers, as root or rootless, or simulated. */
+import { canonicalPath } from '../../platform/canonical-path.ts'
 import type { Files } from '../../platform/files.ts'
 import { systemDirectories } from '../../platform/processes.ts'
 import { CliError } from '../messages/cli-error.ts'
@@ -187,7 +188,10 @@ async function rootlessObstacles(shell: Shell, platform: NetworkPlatform): Promi
 
 function isInstalled(shell: Shell, files: Files, name: Prerequisite): boolean {
   if (name === 'cni') return pluginDirs.some((directory) => files.exists(`${directory}/bridge`))
-  return name === 'busybox' ? findStaticBusybox(shell, files) !== undefined : hasProgram(shell, files, name)
+  if (name === 'busybox') return findStaticBusybox(shell, files) !== undefined
+  // BusyBox's versions of tar, ip and others, as on Alpine, lack options that the kubelet uses.
+  const [path] = pathsOf(shell, files, name)
+  return path !== undefined && !canonicalPath(files, path).endsWith('/busybox')
 }
 
 function install(shell: Shell, files: Files, names: readonly Prerequisite[]): string | undefined {

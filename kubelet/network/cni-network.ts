@@ -295,7 +295,8 @@ class CniNetwork implements PodNetwork {
 
   #configuration(plugin: string, request: SandboxRequest, previous: CniResult | undefined): unknown {
     const common = {
-      cniVersion: '1.0.0',
+      // Ubuntu 22.04 has plugins 0.9, which predate version 1.0.0. Newer plugins accept both.
+      cniVersion: '0.4.0',
       name: 'skedia',
       type: plugin,
       ...(previous === undefined ? {} : { prevResult: previous }),
