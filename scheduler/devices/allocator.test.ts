@@ -24,11 +24,16 @@ const request = (name: string, more: object = {}) => ({
 const where = (expression: string) => ({ selectors: [{ cel: { expression } }] })
 
 /** The chosen devices, or undefined. */
-function chosen(
+function chosen(...args: Parameters<typeof resultOf>): string | undefined {
+  const result = resultOf(...args)
+  return typeof result === 'string' ? undefined : result.map(({ offer }) => offer.spec.name).join()
+}
+
+function resultOf(
   slices: readonly ResourceSliceSpec[],
   devices: DeviceClaim,
   taken: readonly Partial<DeviceRequestAllocationResult>[] = [],
-): string | undefined {
+) {
   const inventory = new Inventory(slices.map((spec, index) => ({ metadata: { name: `s${index}` }, spec })))
   const node = trusted<Parameters<typeof allocate>[1]>({ metadata: { name: 'n1' } })
   const ledger = new Ledger()
@@ -37,12 +42,11 @@ function chosen(
       { request: 'r', driver, pool: 'p', device, ...more },
       inventory.offersFor(node).find(({ spec }) => spec.name === device),
     )
-  const result = allocate([{ name: 'c', devices }], node, {
+  return allocate([{ name: 'c', devices }], node, {
     inventory,
     ledger,
     classOf: () => trusted({ spec: {} }),
   })
-  return typeof result === 'string' ? undefined : result.map(({ offer }) => offer.spec.name).join()
 }
 
 const onBus = (name: string, bus: number): Device => ({ name, attributes: { bus: { int: bus } } })
@@ -114,4 +118,32 @@ t.test('a shareable device is allocated until its capacity is used up', async (t
   const wanting = (speed: string) => ({ requests: [request('r', { capacity: { requests: { speed } } })] })
   t.equal(chosen(slices, wanting('4'), taken), 'nic')
   t.equal(chosen(slices, wanting('5'), taken), undefined)
+})
+
+t.test("a request for all devices waits while one of the node's pools is incomplete", async (t) => {
+  const half = slice({ pool: { name: 'q', generation: 1, resourceSliceCount: 2 }, devices: [{ name: 'd' }] })
+  const all = { requests: [request('r', { allocationMode: 'All' })] }
+  t.match(resultOf([...three, half], all), /pool gpu.example.com\/q is/)
+  t.equal(chosen([...three, { ...half, nodeName: 'n2' }], all), 'a,b,c')
+  t.equal(chosen([...three, half], { requests: [request('r')] }), 'a')
+})
+
+t.test('a selector that fails on a device matters only if the search reaches that device', async (t) => {
+  const slices = [slice({ devices: [onBus('a', 0), { name: 'plain' }, onBus('c', 0)] })]
+  const claim = (more = {}) => ({
+    requests: [request('r', { ...where(`device.attributes["${driver}"].bus == 0`), ...more })],
+  })
+  t.equal(chosen(slices, claim()), 'a')
+  t.equal(chosen(slices, claim({ count: 2 }), [{ device: 'plain' }]), 'a,c')
+  for (const more of [{ count: 2 }, { count: 4 }, { allocationMode: 'All' }])
+    t.throws(() => chosen(slices, claim(more)), /CEL runtime error/)
+})
+
+t.test('more requests than devices fail without trying every order', async (t) => {
+  const requests = Array.from({ length: 9 }, (_, index) => request(`r${index}`))
+  const bus = (id: number, length: number) =>
+    Array.from({ length }, (_, index) => onBus(`d${id}-${index}`, id))
+  t.match(resultOf([slice({ devices: bus(0, 8) })], { requests }), /^no combination/)
+  const constraints = [{ matchAttribute: `${driver}/bus` }]
+  t.match(chosen([slice({ devices: [...bus(0, 8), ...bus(1, 9)] })], { requests, constraints }), /^d1-0,/)
 })

@@ -12,6 +12,7 @@ import { qualify } from '../../api/resource/names.ts'
 import type { DeviceClaim, DeviceClass, DeviceRequest, ExactDeviceRequest, Node } from '../../api/types.ts'
 import type { Inventory, Offer } from './inventory.ts'
 import { consumptionOf, Ledger } from './ledger.ts'
+import { canAssignDistinct } from './matching.ts'
 
 /** In place of upstream's timeout, so that a simulation can replay the outcome. */
 const stepsMax = 200_000
@@ -42,6 +43,8 @@ interface Candidate {
   readonly offer: Offer
   /** Undefined unless the device allows several allocations. */
   readonly share: Readonly<Record<string, string | number>> | undefined
+  /** Set if a selector failed on the device. That is an error only if the search gets as far as this one. */
+  readonly failure?: Error
 }
 
 export interface Choice extends Candidate {
@@ -67,7 +70,14 @@ export function allocate(
   node: Node,
   supply: DeviceSupply,
 ): readonly Choice[] | string {
-  const search = new Search(claims, supply.inventory.offersFor(node), supply)
+  const requests = claims.flatMap((claim) =>
+    (claim.devices.requests ?? []).map((request) => alternativesOf(claim, request)),
+  )
+  const forAll = requests.flat().find(({ request }) => request.allocationMode === 'All')
+  const pool = forAll && supply.inventory.unusablePoolFor(node)
+  if (pool)
+    return `request ${forAll.name} of claim ${forAll.claim.name} needs all devices, and pool ${pool} is incomplete or invalid`
+  const search = new Search(requests, supply.inventory.offersFor(node), supply)
   return search.satisfy(0) ? search.choices : search.explain()
 }
 
@@ -79,11 +89,10 @@ class Search {
   readonly #ledger: Ledger
   readonly #matching = new Map<Alternative, readonly Candidate[]>()
   #steps = 0
+  #hasBacktracked = false
 
-  constructor(claims: readonly WantedClaim[], offers: readonly Offer[], supply: DeviceSupply) {
-    this.#requests = claims.flatMap((claim) =>
-      (claim.devices.requests ?? []).map((request) => alternativesOf(claim, request)),
-    )
+  constructor(requests: readonly (readonly Alternative[])[], offers: readonly Offer[], supply: DeviceSupply) {
+    this.#requests = requests
     this.#offers = offers
     this.#supply = supply
     this.#ledger = new Ledger(supply.ledger)
@@ -93,6 +102,7 @@ class Search {
   satisfy(index: number): boolean {
     const alternatives = this.#requests[index]
     if (alternatives === undefined) return true
+    if (this.#isHopeless(index)) return false
     return alternatives.some((alternative) => {
       const count = this.#countOf(alternative)
       const before = this.choices.filter((choice) => choice.alternative.claim === alternative.claim).length
@@ -111,6 +121,25 @@ class Search {
     return `no combination of free devices satisfies all requests and constraints, with at most ${claimDevicesMax} for a claim`
   }
 
+  /**
+   * Whether the requests from `index` on need more distinct devices than they have. The search would find
+   * that out only after trying every order. Most searches never go back, and are checked only once.
+   */
+  #isHopeless(index: number): boolean {
+    if (index > 0 && !this.#hasBacktracked) return false
+    const needs = this.#requests.slice(index).flatMap((alternatives) => {
+      const choices = alternatives.flatMap((alternative) =>
+        this.#usable(alternative).map((candidate) => ({ ...candidate, alternative })),
+      )
+      this.#steps += choices.length
+      if (choices.some(({ share, alternative }) => share || alternative.request.adminAccess)) return []
+      const offers = choices.filter((choice) => this.#isConsistent(choice)).map(({ offer }) => offer)
+      const length = Math.min(claimDevicesMax, ...alternatives.map((one) => this.#countOf(one)))
+      return Array.from({ length }, () => offers)
+    })
+    return !canAssignDistinct(needs)
+  }
+
   /** Tries the combinations of `count` candidates, in order, until `rest` succeeds with one. */
   #choose(
     alternative: Alternative,
@@ -122,12 +151,14 @@ class Search {
     for (const [index, candidate] of candidates.entries()) {
       this.#steps += 1
       if (candidates.length - index < count || this.#steps > stepsMax) return false
+      if (candidate.failure) throw candidate.failure
       const choice = { ...candidate, alternative }
       const charges = this.#chargesOf(choice)
       if (!this.#ledger.fits(charges) || !this.#isConsistent(choice)) continue
       this.#ledger.add(charges)
       this.choices.push(choice)
       if (this.#choose(alternative, candidates.slice(index + 1), count - 1, rest)) return true
+      this.#hasBacktracked = true
       this.choices.pop()
       this.#ledger.add(charges, -1n)
     }
@@ -167,8 +198,13 @@ class Search {
       ...(classOf(request.deviceClassName)?.spec.selectors ?? []),
       ...(request.selectors ?? []),
     ]
-    const found = this.#offers.flatMap((offer) => {
-      if (!selectors.every(({ cel }) => inventory.matches(offer, cel?.expression ?? 'true'))) return []
+    const found = this.#offers.flatMap((offer): Candidate[] => {
+      try {
+        if (!selectors.every(({ cel }) => inventory.matches(offer, cel?.expression ?? 'true'))) return []
+      } catch (failure) {
+        if (request.allocationMode === 'All' || !(failure instanceof Error)) throw failure
+        return [{ offer, share: undefined, failure }]
+      }
       const consumed = consumptionOf(offer, request)
       return consumed ? [{ offer, share: offer.spec.allowMultipleAllocations ? consumed : undefined }] : []
     })
@@ -185,6 +221,7 @@ class Search {
   }
 
   #shortageOf(alternative: Alternative): string | undefined {
+    for (const { failure } of this.#usable(alternative)) if (failure) throw failure
     const [matching, free, count] = [
       this.#matchesOf(alternative),
       this.#usable(alternative).length,

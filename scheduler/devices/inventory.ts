@@ -21,6 +21,8 @@ export interface Offer extends DeviceName {
 export class Inventory {
   readonly #byId = new Map<string, Offer>()
   readonly #byNode = new Map<string | undefined, Offer[]>()
+  /** The slices of pools that are incomplete or name a device twice. */
+  readonly #unusable: ResourceSliceSpec[] = []
   readonly #selectors = new Map<
     string,
     { readonly program: Program; readonly verdicts: Map<Offer, boolean> }
@@ -34,7 +36,12 @@ export class Inventory {
       const key = `${spec.driver}/${spec.pool.name}`
       pools.set(key, [...(pools.get(key) ?? []), spec])
     }
-    for (const offer of [...pools.values()].flatMap(offersOf)) {
+    const offers = [...pools.values()].map(newestOf).flatMap((pool) => {
+      const own = offersOf(pool)
+      if (own === undefined) this.#unusable.push(...pool)
+      return own ?? []
+    })
+    for (const offer of offers) {
       const { nodeName } = offer.placement
       const others = this.#byNode.get(nodeName) ?? []
       others.push(offer)
@@ -49,13 +56,19 @@ export class Inventory {
 
   /** The node's own devices first, and those that need no waiting before those that do. */
   offersFor(node: Node): readonly Offer[] {
-    const remote = (this.#byNode.get(undefined) ?? []).filter(
-      ({ placement: { nodeSelector } }) => !nodeSelector || matchesNodeSelector(nodeSelector, node),
-    )
+    const remote = (this.#byNode.get(undefined) ?? []).filter(({ placement }) => reaches(placement, node))
     const waits = ({ spec }: Offer): number => Number(spec.bindingConditions !== undefined)
     return [...(this.#byNode.get(node.metadata.name ?? '') ?? []), ...remote].sort(
       (a, b) => waits(a) - waits(b),
     )
+  }
+
+  /** The name of a pool whose devices for this node are not all known, if there is one. */
+  unusablePoolFor(node: Node): string | undefined {
+    const found = this.#unusable.find((slice) =>
+      (slice.perDeviceNodeSelection ? (slice.devices ?? []) : [slice]).some((one) => reaches(one, node)),
+    )
+    return found && `${found.driver}/${found.pool.name}`
   }
 
   /** @throws Error if the expression fails, for example on an attribute that the device lacks */
@@ -85,11 +98,19 @@ export class Inventory {
 
 const selectorsMax = 256
 
-/** None for a pool that is incomplete or names a device twice. */
-function offersOf(pool: readonly ResourceSliceSpec[]): readonly Offer[] {
+function reaches({ nodeName, nodeSelector }: Offer['placement'], node: Node): boolean {
+  if (nodeName !== undefined) return nodeName === node.metadata.name
+  return !nodeSelector || matchesNodeSelector(nodeSelector, node)
+}
+
+function newestOf(pool: readonly ResourceSliceSpec[]): readonly ResourceSliceSpec[] {
   const generation = Math.max(...pool.map((slice) => slice.pool.generation))
-  const slices = pool.filter((slice) => slice.pool.generation === generation)
-  if (slices.some((slice) => slice.pool.resourceSliceCount !== slices.length)) return []
+  return pool.filter((slice) => slice.pool.generation === generation)
+}
+
+/** Undefined for a pool that is incomplete or names a device twice. */
+function offersOf(slices: readonly ResourceSliceSpec[]): readonly Offer[] | undefined {
+  if (slices.some((slice) => slice.pool.resourceSliceCount !== slices.length)) return undefined
   const counterSets = slices.flatMap(({ sharedCounters = [] }) => sharedCounters)
   const offers = slices.flatMap((slice) =>
     (slice.devices ?? []).map((spec) => {
@@ -103,5 +124,5 @@ function offersOf(pool: readonly ResourceSliceSpec[]): readonly Offer[] {
       }
     }),
   )
-  return new Set(offers.map(({ id }) => id)).size === offers.length ? offers : []
+  return new Set(offers.map(({ id }) => id)).size === offers.length ? offers : undefined
 }
