@@ -49,14 +49,23 @@ export function evictionMs(
 /** The NoExecute taints of the nodes that have some, each with the time of its first sight. */
 type TaintsByNode = Map<string, readonly Taint[]>
 
+interface State {
+  readonly tainted: TaintsByNode
+  /** The uids of the pods that are going to be evicted. */
+  readonly pending: Set<string>
+}
+
+const controllerName = 'taint-eviction-controller'
+
 export const taintEvictionController: Controller = {
-  name: 'taint-eviction-controller',
+  name: controllerName,
   start: (context) => {
     addNodeNameIndex(context)
     const pods = context.informer(podResource)
     const tainted: TaintsByNode = new Map()
+    const pending = new Set<string>()
     const queue = context.reconciler('taint-eviction', {
-      reconcile: (key, signal) => reconcile(context, tainted, key, signal),
+      reconcile: (key, signal) => reconcile(context, { tainted, pending }, key, signal),
     })
     const enqueueForNode = (node: Node) => {
       const name = keyOf(node)
@@ -75,7 +84,11 @@ export const taintEvictionController: Controller = {
     const enqueueForPod = (pod: Pod) => {
       if (tainted.has(pod.spec?.nodeName ?? '')) queue.add(keyOf(pod))
     }
-    pods.onChange({ add: enqueueForPod, update: (_, pod) => enqueueForPod(pod) })
+    pods.onChange({
+      add: enqueueForPod,
+      update: (_, pod) => enqueueForPod(pod),
+      delete: (pod) => pending.delete(pod.metadata.uid),
+    })
   },
 }
 
@@ -90,7 +103,7 @@ function datedTaints(node: Node, known: readonly Taint[], now: string): readonly
 
 async function reconcile(
   context: ControllerContext,
-  tainted: TaintsByNode,
+  { tainted, pending }: State,
   key: string,
   signal: AbortSignal,
 ): Promise<ReconcileResult | undefined> {
@@ -98,13 +111,20 @@ async function reconcile(
   const pod = context.informer(podResource).get(namespace, name)
   if (!pod || isPodTerminating(pod)) return undefined
   const atMs = evictionMs(pod, tainted.get(pod.spec?.nodeName ?? '') ?? [], context.nowMs())
-  if (atMs === undefined) return undefined
+  if (atMs === undefined) {
+    if (pending.delete(pod.metadata.uid))
+      context
+        .recorder(controllerName)
+        .event(pod, 'Normal', 'TaintManagerEviction', `Cancelling deletion of Pod ${key}`)
+    return undefined
+  }
+  pending.add(pod.metadata.uid)
   sometimes('taint eviction: a toleration delays an eviction', atMs > context.nowMs())
   if (atMs > context.nowMs()) return { requeueAfterMs: atMs - context.nowMs() }
   await evictPod(
     context,
     pod,
-    { manager: 'TaintManager', component: 'taint-eviction-controller', label: 'Taint manager' },
+    { manager: 'TaintManager', component: controllerName, label: 'Taint manager' },
     signal,
   )
   return undefined

@@ -15,7 +15,13 @@ const notes = `## Missing features
 
 | | what happens |
 | --- | --- |
-| an Ingress controller | none comes with the cluster, as upstream |`
+| an Ingress controller | none comes with the cluster, as upstream |
+
+## Deliberate differences
+
+| | Kubernetes | Skedia |
+| --- | --- | --- |
+| A terminating namespace still has pods | It reports that all content is removed, and \`ContentDeletionFailed\` once the grace period is over | \`NamespaceContentRemaining\` is true and counts the pods |`
 
 function conformanceSection(): string {
   const lists = readPublished({

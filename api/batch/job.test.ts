@@ -25,3 +25,21 @@ t.test('a Job that has not started allows changes to scheduling directives only'
   t.same(problems(job(elsewhere), job({}, undefined, '2026-01-01T00:00:00Z')), ['spec.template'])
   t.end()
 })
+
+t.test(
+  "a Job that takes its labels from its template gets the template's generated labels too",
+  async (t) => {
+    const labelsOf = (labels?: Record<string, string>) => {
+      const spec = { template: { ...template, metadata: { labels: { a: 'b' } } } }
+      const job: Job = {
+        apiVersion: 'batch/v1',
+        kind: 'Job',
+        metadata: { name: 'j', uid: 'u', labels },
+        spec,
+      }
+      return jobs.prepareForCreate(jobs.setDefaults(job), defaultFeatures).metadata.labels
+    }
+    t.has(labelsOf(), { a: 'b', 'job-name': 'j', 'batch.kubernetes.io/controller-uid': 'u' })
+    t.same(labelsOf({ a: 'b' }), { a: 'b' })
+  },
+)

@@ -49,7 +49,11 @@ function withGeneratedSelector(job: Job, spec: JobSpec): JobSpec {
 }
 
 function prepareForCreate(job: Job): Job {
-  return { ...job, status: {}, spec: withGeneratedSelector(job, job.spec ?? { template: {} }) }
+  const spec = withGeneratedSelector(job, job.spec ?? { template: {} })
+  // As in Kubernetes, labels that were defaulted are the template's own map, and so get what is added to it.
+  const isShared = job.metadata.labels && job.metadata.labels === job.spec?.template?.metadata?.labels
+  const metadata = isShared ? { ...job.metadata, labels: spec.template.metadata?.labels } : job.metadata
+  return { ...job, metadata, status: {}, spec }
 }
 
 function validate(job: Job, features: Features): readonly FieldError[] {

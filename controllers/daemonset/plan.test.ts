@@ -217,3 +217,10 @@ t.test('with surge, broken pods are all replaced at once', async (t) => {
   })
   t.same(plan.create, ['n3', 'n4', 'n1'])
 })
+
+t.test('a node does not count as updated while its old pod remains beside the new one', async (t) => {
+  const model = new Model(setOf({ maxSurge: 1, maxUnavailable: 0 }), [nodeOf('n1')])
+  const of = (hash: string) => ({ nodeName: 'n1', labels: { 'controller-revision-hash': hash } })
+  model.pods = [podOf({ name: 'old', ...of('h0') }), podOf({ name: 'new', phase: 'Pending', ...of('h1') })]
+  t.has(model.plan().status, { updatedNumberScheduled: 0, numberAvailable: 1 })
+})

@@ -184,7 +184,9 @@ function statusOf(observed: ObservedDaemonSet, views: readonly NodeView[]): Daem
   const wanted = views.filter(({ fit }) => fit.shouldRun)
   const nodesWithPod = (list: readonly NodeView[]) =>
     list.filter(({ pods, hasTerminating }) => pods.length > 0 || hasTerminating)
-  const has = (test: (pod: Pod) => boolean) => wanted.filter(({ pods }) => pods.some(test)).length
+  // One pod stands for each node. During a surge it is the old one, so that the rollout is not yet complete.
+  const counted = wanted.flatMap(({ pods }) => pods.find((pod) => !isUpdated(pod, hash)) ?? pods[0] ?? [])
+  const has = (test: (pod: Pod) => boolean) => counted.filter(test).length
   const available = has((pod) => isAvailable(observed, pod))
   return {
     ...set.status,

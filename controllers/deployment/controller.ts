@@ -130,7 +130,12 @@ async function execute(performing: Performing, plan: DeploymentPlan): Promise<vo
     } catch (error) {
       failure = error
       if (action.type !== 'create-replica-set') throw error
-      status = withCreateError(context, deployment, action.replicaSet, error)
+      const message = `Failed to create new replica set "${action.replicaSet.metadata.name}": ${messageOf(error)}`
+      if (!isNamespaceTerminating(error))
+        context
+          .recorder('deployment-controller')
+          .event(deployment, 'Warning', 'ReplicaSetCreateError', message)
+      status = withCreateError(context, deployment, message)
       break
     }
   }
@@ -227,12 +232,10 @@ async function createSet(
 function withCreateError(
   context: ControllerContext,
   deployment: Deployment,
-  set: ReplicaSet,
-  error: unknown,
+  message: string,
 ): DeploymentStatus {
   const status = deployment.status ?? {}
   if (!hasProgressDeadline(deployment)) return status
-  const message = `Failed to create new replica set "${set.metadata.name}": ${messageOf(error)}`
   const nowMs = context.nowMs()
   return withCondition(status, {
     type: 'Progressing',

@@ -1,10 +1,12 @@
 import t from 'tap'
 import { configMaps } from '../../api/core/config-map.ts'
 import { commonKinds } from '../../api/catalog.ts'
+import { nodes } from '../../api/core/node.ts'
 import type { ConfigMap, OwnerReference } from '../../api/types.ts'
 import { seededRandom } from '../../platform/random.ts'
 import { ClusterWorld } from '../testing/cluster-world.ts'
-import { widgets } from '../testing/objects.ts'
+import { untilEvent } from '../testing/events.ts'
+import { nodeOf, widgets } from '../testing/objects.ts'
 import { collectedKinds } from './controller.ts'
 
 // A wall-clock limit for the whole file, allowing for a busy machine.
@@ -207,4 +209,39 @@ t.test('every stored collection is watched once, and Events never', (t) => {
   t.notOk(paths.includes('events'))
   t.ok(paths.includes('pods') && paths.includes('replicasets'))
   t.end()
+})
+
+t.test(
+  'a reference with the uid of a known object, but another namespace or name, is dangling',
+  async (t) => {
+    const world = await ClusterWorld.start(1n, { controllers })
+    put(world, 'owner')
+    put(world, 'valid', [reference('owner')])
+    await world.base.world.run(5000)
+    const ownerReferences = [reference('owner')]
+    const metadata = { name: 'elsewhere', namespace: 'kube-system', ownerReferences }
+    world.cluster.set(kind, { apiVersion: 'v1', kind: 'ConfigMap', metadata })
+    world.cluster.set(nodes, { ...nodeOf('n9'), metadata: { name: 'n9', ownerReferences } })
+    put(world, 'misnamed', [reference('other', { uid: 'uid-owner' })])
+    for (const namespace of ['kube-system', ''])
+      await untilEvent(
+        world,
+        `Warning OwnerRefInvalidNamespace: ownerRef [v1/ConfigMap, namespace: ${namespace}, `,
+      )
+    await world.until(() => names(world).length === 2, 'two deletions')
+    t.same(names(world), ['owner', 'valid'])
+    t.ok(world.cluster.get(nodes, undefined, 'n9'), 'a cluster-scoped dependent is kept')
+  },
+)
+
+t.test('a wrong reference that is seen first does not harm the valid dependents', async (t) => {
+  const world = await ClusterWorld.start(1n, { controllers })
+  await world.base.world.run(5000)
+  put(world, 'misnamed', [reference('other', { uid: 'uid-owner' })])
+  put(world, 'valid', [reference('owner')])
+  put(world, 'owner')
+  await world.base.world.run(5000)
+  t.same(names(world), ['owner', 'valid'])
+  remove(world, 'owner', 'Background')
+  await world.until(() => names(world).length === 0, 'the dependent to be collected')
 })

@@ -35,6 +35,7 @@ import {
   type GraphEffects,
   type GraphNode,
   type Identity,
+  isSameIdentity,
   OwnerGraph,
   orphanFinalizer,
   ownerIdentity,
@@ -156,9 +157,12 @@ async function collect(
   const kind = kindOf(collector, node.identity, uid)
   // The kind is unknown, so the object's existence cannot be checked.
   if (!kind) return
-  const live = await readLive(collector, kind, node.identity, signal)
+  const { identity } = node
+  const live = await readLive(collector, kind, identity, signal)
   if (!live) {
-    removeNode(collector, uid)
+    // Meanwhile the object may have been observed, under another name than a wrong reference gave it.
+    const current = graph.get(uid)
+    if (current && isSameIdentity(current.identity, identity)) removeNode(collector, uid)
     return
   }
   if (node.isVirtual) return afterCacheMiss
@@ -190,11 +194,11 @@ async function enqueueOwner(collector: Collector, { reference, live, signal }: E
     return 'unknown'
   }
   const scoped = kind.namespaced ? identity : { ...identity, namespace: undefined }
-  if (collector.absent.has(scoped)) return 'dangling'
-  const owner = await readLive(collector, kind, scoped, signal)
+  const owner = collector.absent.has(scoped) ? undefined : await readLive(collector, kind, scoped, signal)
   if (!owner) {
     collector.absent.add(scoped)
-    if (collector.graph.get(reference.uid)?.isVirtual === false) reportInvalid(collector, reference, live)
+    if (kind.namespaced && collector.graph.get(reference.uid)?.isVirtual === false)
+      reportInvalid(collector, reference, live)
     return 'dangling'
   }
   const isTerminating = owner.metadata.deletionTimestamp !== undefined

@@ -25,3 +25,15 @@ t.test(
     t.same(graph.put(dependent).toDelete, ['dependent'])
   },
 )
+
+t.test("an owner that is absent from one dependent's namespace is looked for in the next", async (t) => {
+  const graph = new OwnerGraph()
+  const type = { apiVersion: 'v1', kind: 'ConfigMap' }
+  const ownerReferences = [{ ...type, name: 'owner', uid: 'owner' }]
+  for (const uid of ['a', 'b'])
+    graph.put({ ...type, metadata: { name: uid, namespace: uid, uid, ownerReferences } })
+  t.same(graph.remove('owner').toDelete, ['a', 'b', 'owner'])
+  t.match(graph.get('owner'), { identity: { namespace: 'b' }, dependents: new Set(['b']) })
+  graph.remove('owner')
+  t.equal(graph.get('owner'), undefined)
+})

@@ -7,6 +7,7 @@
  * shows that it does not exist. The graph alone never justifies a deletion (see `decide.ts`).
  * Source: Kubernetes pkg/controller/garbagecollector/graph_builder.go.
  */
+import { deepEqual } from '../../api/meta/json.ts'
 import type { Identified } from '../../api/persisted.ts'
 import type { OwnerReference } from '../../api/types.ts'
 import type { ApiObject } from '../../client/index.ts'
@@ -74,9 +75,10 @@ export class OwnerGraph {
     const toOrphan: string[] = []
     const { uid, ownerReferences = [], finalizers = [], deletionTimestamp } = object.metadata
     const node = this.#nodes.get(uid) ?? this.#insert(identityOf(object))
-    if (node.isVirtual && !isSameIdentity(node.identity, identityOf(object))) {
-      // The references did not match the real object's identity, so its dependents must be checked again.
-      toDelete.push(...node.dependents)
+    // Dependents whose reference does not match the real object must be checked again.
+    if (node.isVirtual) {
+      const wrong = this.#claimsOn(node).filter(({ claimed }) => !canName(claimed, identityOf(object)))
+      toDelete.push(...wrong.map(({ dependent }) => dependent))
     }
     node.identity = identityOf(object)
     node.isVirtual = false
@@ -100,7 +102,26 @@ export class OwnerGraph {
     this.#nodes.delete(uid)
     const waiting = this.#waitingOwners(node)
     for (const owner of node.owners) this.#unlink(owner.uid, uid)
-    return { toDelete: [...node.dependents, ...waiting], toOrphan: [] }
+    const toDelete = [...node.dependents, ...waiting]
+    // A virtual node has the identity that one dependent gave it. Another one may have named the real owner.
+    const others = node.isVirtual
+      ? this.#claimsOn(node).filter(({ claimed }) => !isSameIdentity(claimed, node.identity))
+      : []
+    if (others[0]) {
+      const { dependents } = this.#insert(others[0].claimed)
+      for (const { dependent } of others) dependents.add(dependent)
+      toDelete.push(uid)
+    }
+    return { toDelete, toOrphan: [] }
+  }
+
+  /** The identity that each dependent's reference gives the owner. */
+  #claimsOn({ identity, dependents }: MutableNode): readonly { dependent: string; claimed: Identity }[] {
+    return [...dependents].flatMap((dependent) => {
+      const node = this.#nodes.get(dependent)
+      const reference = node?.owners.find(({ uid }) => uid === identity.uid)
+      return reference ? [{ dependent, claimed: ownerIdentity(reference, node?.identity.namespace) }] : []
+    })
   }
 
   #insert(identity: Identity): MutableNode {
@@ -118,27 +139,34 @@ export class OwnerGraph {
 
   /**
    * Updates the owner links. Returns the owners to enqueue: virtual ones, and waiting ones that are now
-   * unblocked.
+   * unblocked. It includes the object itself if an owner is waiting or does not match its reference.
    */
   #setOwners(uid: string, node: MutableNode, owners: readonly OwnerReference[]): readonly string[] {
     const before = new Map(node.owners.map((owner) => [owner.uid, owner]))
     const after = new Map(owners.map((owner) => [owner.uid, owner]))
-    const syncContext: string[] = []
+    const toCheck: string[] = []
     for (const [ownerUid, owner] of before) {
       const next = after.get(ownerUid)
       const isUnblocked = owner.blockOwnerDeletion === true && next?.blockOwnerDeletion !== true
-      if (isUnblocked && this.#nodes.get(ownerUid)?.isWaiting) syncContext.push(ownerUid)
+      if (isUnblocked && this.#nodes.get(ownerUid)?.isWaiting) toCheck.push(ownerUid)
       if (!next) this.#unlink(ownerUid, uid)
     }
     for (const [ownerUid, owner] of after) {
       const known = this.#nodes.get(ownerUid)
-      const ownerNode = known ?? this.#insert(ownerIdentity(owner, node.identity.namespace))
+      const claimed = ownerIdentity(owner, node.identity.namespace)
+      const ownerNode = known ?? this.#insert(claimed)
       ownerNode.dependents.add(uid)
-      if (!known) syncContext.push(ownerUid)
-      else if (known.isWaiting) syncContext.push(uid)
+      if (!known) toCheck.push(ownerUid)
+      else if (known.isWaiting) toCheck.push(uid)
+      else if (
+        !known.isVirtual &&
+        !canName(claimed, known.identity) &&
+        !deepEqual(owner, before.get(ownerUid))
+      )
+        toCheck.push(uid)
     }
     node.owners = owners
-    return syncContext
+    return toCheck
   }
 
   #unlink(ownerUid: string, uid: string): void {
@@ -157,7 +185,12 @@ export function identityOf(object: Identified<ApiObject>): Identity {
   return { apiVersion: object.apiVersion, kind: object.kind, namespace: namespace || undefined, name, uid }
 }
 
-function isSameIdentity(a: Identity, b: Identity): boolean {
+/** A dependent in any namespace can name a cluster-scoped owner. */
+function canName(claimed: Identity, owner: Identity): boolean {
+  return isSameIdentity(claimed, { ...owner, namespace: owner.namespace ?? claimed.namespace })
+}
+
+export function isSameIdentity(a: Identity, b: Identity): boolean {
   return (
     a.apiVersion === b.apiVersion && a.kind === b.kind && a.namespace === b.namespace && a.name === b.name
   )

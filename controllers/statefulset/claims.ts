@@ -17,7 +17,8 @@ import type { Named, Pod, StatefulSet } from '../../api/persisted.ts'
 import type { OwnerReference, PersistentVolumeClaim } from '../../api/types.ts'
 import { keyOf, type WorkQueue } from '../../client/index.ts'
 import type { ControllerContext } from '../framework/controller.ts'
-import { createOnce, ignoreNotFound } from '../framework/errors.ts'
+import { ignoreNotFound } from '../framework/errors.ts'
+import { reported } from './events.ts'
 import { claimName, firstOrdinal, ordinalOf, podName, wantedReplicas } from './identity.ts'
 
 const claimIndex = 'claim'
@@ -106,7 +107,9 @@ export async function ensureClaims(
     const { name } = wanted.metadata
     const known = context.informer(persistentVolumeClaims).get(namespace, name)
     if (known === undefined) {
-      await createOnce(claims.create(wanted, { signal }))
+      await reported(context, { set, verb: 'Create', pod: podName(set, ordinal), claim: name }, () =>
+        claims.create(wanted, { signal }),
+      )
       continue
     }
     const isOwnedByPod = known.metadata.ownerReferences?.some(({ kind }) => kind === pods.kind) === true

@@ -5,13 +5,11 @@
  */
 import { controllerRevisions } from '../../api/apps/controller-revision.ts'
 import { statefulSets } from '../../api/apps/stateful-set.ts'
+import { isPodTerminating } from '../../api/core/pod-conditions.ts'
 import { pods as podResource } from '../../api/core/pod.ts'
 import { labelSelectorFrom } from '../../api/meta/selector.ts'
-import { isAlreadyExists } from '../../api/meta/status.ts'
-import type { StatefulSet } from '../../api/persisted.ts'
+import type { Pod, StatefulSet } from '../../api/persisted.ts'
 import { keyOf, splitKey } from '../../client/index.ts'
-import { messageOf } from '../../platform/assert.ts'
-import { sometimes } from '../../platform/coverage.ts'
 import { addOwnerIndexes, adoptAndRelease, candidatesFor, controllerIndex } from '../framework/adoption.ts'
 import {
   afterCreate,
@@ -19,7 +17,6 @@ import {
   type ControllerContext,
   type ReconcileResult,
 } from '../framework/controller.ts'
-import { ignoreNotFound } from '../framework/errors.ts'
 import { handleOwned } from '../framework/owned.ts'
 import { untilAvailableMs } from '../framework/pod-control.ts'
 import {
@@ -33,10 +30,9 @@ import {
 import { templateOf } from '../framework/template-patch.ts'
 import { isSameStatus } from '../framework/status.ts'
 import { ensureClaims, reconcileClaimOwners, requeueOnClaimChange } from './claims.ts'
-import { ordinalOf, type Revision, statefulPod } from './identity.ts'
+import { reported } from './events.ts'
+import { ordinalOf, relabelled, type Revision, statefulPod } from './identity.ts'
 import { planStatefulSet, type StatefulSetPlan } from './plan.ts'
-
-const component = 'statefulset-controller'
 
 export const statefulSetController: Controller = {
   name: 'statefulset-controller',
@@ -83,12 +79,16 @@ async function reconcile(
     signal,
   })
   const plan = planStatefulSet({ set, pods, ...revisions, nowMs: context.nowMs() })
-  await reconcileClaimOwners(context, { set, pods }, signal)
-  await execute(context, { set, plan, signal })
-  if (!isSameStatus(plan.status, set.status)) {
-    await context.client
-      .resource(statefulSets, namespace)
-      .updateStatus({ ...set, status: plan.status }, { signal })
+  try {
+    await reconcileClaimOwners(context, { set, pods }, signal)
+    await execute(context, { set, pods, plan, signal })
+  } finally {
+    // The status describes the pods that exist, so it is due even if a write was refused.
+    if (!isSameStatus(plan.status, set.status)) {
+      await context.client
+        .resource(statefulSets, namespace)
+        .updateStatus({ ...set, status: plan.status }, { signal })
+    }
   }
   const { readyReplicas: ready, availableReplicas: available } = plan.status
   const requeueAfterMs = untilAvailableMs(set.spec?.minReadySeconds, { ready, available })
@@ -137,39 +137,30 @@ async function syncRevisions(
 
 async function execute(
   context: ControllerContext,
-  { set, plan, signal }: { set: StatefulSet; plan: StatefulSetPlan; signal: AbortSignal },
+  {
+    set,
+    pods,
+    plan,
+    signal,
+  }: { set: StatefulSet; pods: readonly Pod[]; plan: StatefulSetPlan; signal: AbortSignal },
 ): Promise<void> {
-  const recorder = context.recorder(component)
-  const { namespace, name } = set.metadata
-  const resource = context.client.resource(podResource, namespace)
+  const resource = context.client.resource(podResource, set.metadata.namespace)
   for (const { ordinal, revision } of plan.create) {
-    await ensureClaims(context, set, ordinal, signal)
     const pod = statefulPod(set, ordinal, revision)
-    const podName = pod.metadata.name
-    try {
+    await reported(context, { set, verb: 'Create', pod: pod.metadata.name }, async () => {
+      await ensureClaims(context, set, ordinal, signal)
       await resource.create(pod, { signal })
-      recorder.event(
-        set,
-        'Normal',
-        'SuccessfulCreate',
-        `create Pod ${podName} in StatefulSet ${name} successful`,
-      )
-    } catch (error) {
-      sometimes('statefulset: a stale cache repeats a creation', isAlreadyExists(error))
-      if (isAlreadyExists(error)) continue
-      const message = `create Pod ${podName} in StatefulSet ${name} failed error: ${messageOf(error)}`
-      recorder.event(set, 'Warning', 'FailedCreate', message)
-      throw error
-    }
+    })
   }
-  for (const pod of plan.delete) {
-    const { name: podName, uid } = pod.metadata
-    await ignoreNotFound(resource.delete(podName, { preconditions: { uid }, signal }))
-    recorder.event(
-      set,
-      'Normal',
-      'SuccessfulDelete',
-      `delete Pod ${podName} in StatefulSet ${name} successful`,
+  for (const { name, uid } of plan.delete.map(({ metadata }) => metadata))
+    await reported(context, { set, verb: 'Delete', pod: name }, () =>
+      resource.delete(name, { preconditions: { uid }, signal }),
+    )
+  for (const pod of pods) {
+    const next = relabelled(set, ordinalOf(set, pod) ?? 0, pod)
+    if (!next || isPodTerminating(pod) || plan.delete.includes(pod)) continue
+    await reported(context, { set, verb: 'Update', pod: pod.metadata.name }, () =>
+      resource.update(next, { signal }),
     )
   }
 }

@@ -48,7 +48,7 @@ export interface Revision {
 export function statefulPod(set: StatefulSet, ordinal: number, revision: Revision): Named<Unsaved<Pod>> {
   const name = podName(set, ordinal)
   const pod = podFromTemplate(revision.template, set, statefulSets)
-  const { generateName: _, ...metadata } = pod.metadata
+  const { metadata } = pod
   return {
     ...pod,
     metadata: {
@@ -56,13 +56,23 @@ export function statefulPod(set: StatefulSet, ordinal: number, revision: Revisio
       name,
       labels: {
         ...metadata.labels,
-        [podNameLabel]: name,
-        [podIndexLabel]: String(ordinal),
+        ...identityLabels(set, ordinal),
         [revisionHashLabel]: revision.name,
       },
     },
     spec: withIdentity(set, ordinal, pod.spec ?? { containers: [] }),
   }
+}
+
+function identityLabels(set: StatefulSet, ordinal: number): Readonly<Record<string, string>> {
+  return { [podNameLabel]: podName(set, ordinal), [podIndexLabel]: String(ordinal) }
+}
+
+/** The pod with its labels restored; undefined if it still has the label with its name. */
+export function relabelled(set: StatefulSet, ordinal: number, pod: Pod): Pod | undefined {
+  const { name, labels } = pod.metadata
+  if (labels?.[podNameLabel] === name) return undefined
+  return { ...pod, metadata: { ...pod.metadata, labels: { ...labels, ...identityLabels(set, ordinal) } } }
 }
 
 function withIdentity(set: StatefulSet, ordinal: number, spec: PodSpec): PodSpec {

@@ -173,6 +173,7 @@ function statusOf({ observed, byOrdinal }: View): StatefulSetStatus {
     availableReplicas === replicas &&
     replicas === wantedReplicas(set)
   return {
+    collisionCount: 0,
     ...set.status,
     observedGeneration: set.metadata.generation,
     replicas,
