@@ -5,6 +5,9 @@
  */
 const { runInThisContext } = require('node:vm')
 
+if (!runInThisContext('process').features.require_module)
+  throw new Error(`require('skedia') needs Node 20.19+, 22.13+ or 24+, and this is Node ${process.versions.node}`)
+
 const nativeRequire = runInThisContext('process').getBuiltinModule('node:module').createRequire(__filename)
 
 module.exports = (entry) => nativeRequire(`../dist/bundle/cached-${entry}.js`)

@@ -12,9 +12,10 @@ import { dirname } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 
 const [major, minor] = process.versions.node.split('.').map(Number)
-if (major < 20 || (major === 20 && minor < 19)) {
+// The command also runs on some versions that the library and the build do not support.
+if (major < 20 || (major === 20 && minor < 19) || major === 21 || (major === 22 && minor < 2)) {
   process.stderr.write(
-    `✗ skedia needs Node 20.19 or newer — this is Node ${process.versions.node}\n` +
+    `✗ skedia needs Node 20.19+, 22.13+ or 24+ — this is Node ${process.versions.node}\n` +
       '  fix    install Node 22 or 24 from https://nodejs.org, or: npx -p node@22 skedia …\n' +
       '  code   E_NODE_VERSION    docs/errors.md#e_node_version\n',
   )
@@ -64,7 +65,7 @@ const shell = {
 if (!existsSync(built)) {
   process.stderr.write(
     `✗ skedia is not built — ${built} is missing\n` +
-      '  fix    npm run build\n' +
+      `  fix    ${existsSync(`${root}/tools`) ? 'npm run build' : 'run "npm run build && npm pack" in the clone, and install that tarball'}\n` +
       '  code   E_NOT_BUILT    docs/errors.md#e_not_built\n',
   )
   process.exit(70)

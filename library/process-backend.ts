@@ -14,6 +14,7 @@ import type { ClusterStatus } from '../cluster/supervisor/cluster-status.ts'
 import { requireControl } from '../cluster/supervisor/control-client.ts'
 import { defined } from '../platform/assert.ts'
 import { sleep } from '../platform/clock.ts'
+import { packageLoaderOptions } from '../platform/node/package-loaders.ts'
 import { createNodePlatform } from '../platform/node/platform.ts'
 import type { Platform } from '../platform/platform.ts'
 import type { ChildProcess } from '../platform/processes.ts'
@@ -88,7 +89,14 @@ function skedia(...args: readonly string[]): { readonly command: string; readonl
   // The servers must not inherit the test runner's loaders, debugger or coverage settings.
   return {
     command: 'env',
-    args: ['-u', 'NODE_OPTIONS', '-u', 'NODE_V8_COVERAGE', process.execPath, entry, ...args],
+    args: [
+      '-u',
+      'NODE_V8_COVERAGE',
+      `NODE_OPTIONS=${packageLoaderOptions()}`,
+      process.execPath,
+      entry,
+      ...args,
+    ],
   }
 }
 

@@ -59,8 +59,8 @@ function fail(message) {
 
 function checkNodeVersion() {
   const [major, minor] = process.versions.node.split('.').map(Number)
-  if (major < 20 || (major === 20 && minor < 19)) {
-    fail(`Skedia needs Node 20.19 or newer, found ${process.versions.node}\n  fix    install a newer Node (https://nodejs.org) and run this again`)
+  if (major < 24 && !(major === 20 && minor >= 19) && !(major === 22 && minor >= 13)) {
+    fail(`Skedia needs Node 20.19+, 22.13+ or 24+, found ${process.versions.node}\n  fix    install a newer Node (https://nodejs.org) and run this again`)
   }
 }
 
@@ -89,8 +89,10 @@ function installDependencies() {
   if (lstatSync(join(root, 'node_modules'), { throwIfNoEntry: false })?.isSymbolicLink()) {
     fail(`${outdated} does not match package-lock.json, and node_modules is a symlink\n  fix    run npm ci in the checkout that owns it`)
   }
-  process.stdout.write('setup: installing the locked npm dependencies (npm ci)\n')
-  if (run('npm', ['ci', '--no-audit', '--no-fund', '--loglevel=error']) !== 0) fail('npm ci failed; its output is above')
+  // The output of `npm pack` is the tarball's name, and its flags reach this npm through the environment.
+  process.stderr.write('setup: installing the locked npm dependencies (npm ci)\n')
+  const flags = ['--ignore-scripts', '--include=dev', '--no-dry-run', '--loglevel=error']
+  if (run('npm', ['ci', ...flags], { stdio: ['ignore', 2, 2] }) !== 0) fail('npm ci failed; its output is above')
 }
 
 function isInstalled({ program }) {

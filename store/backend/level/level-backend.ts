@@ -12,8 +12,9 @@
  * After a failed flush, LevelDB permanently rejects writes. Free space is therefore checked before writing,
  * and below the reserve, groups wait in memory while reads continue.
  */
-import { readdirSync, readFileSync, rmSync, statfsSync } from 'node:fs'
+import { fsync, readdirSync, readFileSync, rmSync, statfsSync } from 'node:fs'
 import { mkdir, open, readdir } from 'node:fs/promises'
+import { promisify } from 'node:util'
 import { Level } from 'level'
 import { messageOf } from '../../../platform/assert.ts'
 import type { Clock, Timer } from '../../../platform/clock.ts'
@@ -156,7 +157,8 @@ function abandonUnfinishedCreation(path: string): void {
 
 async function syncDirectory(path: string): Promise<void> {
   const file = await open(path)
-  await file.sync().finally(() => file.close())
+  // Yarn's Plug'n'Play replaces file handles with ones that lack `sync`.
+  await promisify(fsync)(file.fd).finally(() => file.close())
 }
 
 /** @throws BackendError for a corrupt table, on which LevelDB itself would abort or return wrong data */
