@@ -149,6 +149,19 @@ export const scopes: readonly Scope[] = [
     shows: ['compare-fence', 'unique-token', 'cancel', 'admit-unknown', 'keep-fence'],
   },
   {
+    name: 'terms',
+    bounds: '3 terms, 2 writes, 4 changes of the Lease',
+    model: {
+      module: 'Terms',
+      constants: { TermsMax: 3, WritesMax: 2, RevisionMax: 5 },
+      invariants: ['NoDeposedWrite', 'SuccessorKnowsAll', 'OneOutsideCaller'],
+    },
+    shows: [
+      ...['check-term', 'compare-lease', 'fail-closed', 'need-promise', 'bind-record', 'drain-first'],
+      ...['withdraw-first', 'fresh-caches', 'defer-calls', 'inherit-overlap'],
+    ],
+  },
+  {
     name: 'checkpoints',
     bounds: '4 entries, 2 snapshots, any number of power cuts',
     model: {

@@ -31,7 +31,9 @@ const modelValues = ['None', ...Array.from({ length: 9 }, (_, index) => `m${inde
 
 /** Leaves `Model.tla`, `Model.cfg` and `tlc.log` in `directory`. @throws Error if TLC itself fails */
 export async function runTlc(jar: string, model: Model, directory: string): Promise<TlcResult> {
-  mkdirSync(directory, { recursive: true })
+  // TLC looks up a statistics host at each start, unless this file in its home directory opts out.
+  mkdirSync(`${directory}/.tlaplus`, { recursive: true })
+  writeFileSync(`${directory}/.tlaplus/esc.txt`, 'NO_STATISTICS\n')
   cpSync(sources, directory, { recursive: true })
   writeFileSync(`${directory}/Model.tla`, moduleOf(model))
   writeFileSync(`${directory}/Model.cfg`, configurationOf(model))
@@ -39,7 +41,7 @@ export async function runTlc(jar: string, model: Model, directory: string): Prom
   const args = [
     // Most runs are too short for the optimizing compiler. Some operators recurse over a whole trace.
     ...['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC', '-Xss64m', '-Duser.language=en', '-cp', jar],
-    ...['tlc2.TLC', '-deadlock', '-workers', '1', '-metadir', 'states'],
+    ...['-Duser.home=.', 'tlc2.TLC', '-deadlock', '-workers', '1', '-metadir', 'states'],
     ...(simulation ? ['-simulate', `num=${simulation.behaviours}`, '-depth', `${simulation.depth}`] : []),
     'Model',
   ]
