@@ -70,11 +70,12 @@ export class DeadlineExceeded extends Error {
 
 /**
  * Runs `work` with a signal that aborts with `DeadlineExceeded` after `timeoutMs`, or with the
- * parent's reason when `parent` aborts. The timer is cancelled when `work` settles.
+ * parent's reason when `parent` aborts. The timer is cancelled when `work` settles. `work` also gets a
+ * function that aborts the signal sooner.
  */
 export async function withDeadline<T>(
   options: { clock: Clock; timeoutMs: number; attempted: string; parent?: AbortSignal | undefined },
-  work: (signal: AbortSignal) => Promise<T>,
+  work: (signal: AbortSignal, abort: (reason: Error) => void) => Promise<T>,
 ): Promise<T> {
   const controller = new AbortController()
   const onParentAbort = () => controller.abort(options.parent?.reason)
@@ -84,7 +85,7 @@ export async function withDeadline<T>(
     controller.abort(new DeadlineExceeded(options.attempted, options.timeoutMs)),
   )
   try {
-    return await work(controller.signal)
+    return await work(controller.signal, (reason) => controller.abort(reason))
   } finally {
     timer.cancel()
     options.parent?.removeEventListener('abort', onParentAbort)

@@ -6,16 +6,16 @@
  * limit doubles with each timeout, or a slow peer would be kept busy with handshakes that nobody waits for.
  */
 import { type Clock, DeadlineExceeded } from './clock.ts'
+import { backoffMs, deadlinesMs } from './liveness.ts'
 import { NetworkError } from './network.ts'
 import { stretchMs } from './slowdown.ts'
 
-const connectMs = 1000
-const handshakeMsMin = 2000
 export const handshakeMsMax = 16_000
+const handshake = { baseMs: 2 * deadlinesMs.ping, maxMs: handshakeMsMax }
 
 export class DialTimeouts {
   readonly #clock: Clock
-  #handshakeMs = handshakeMsMin
+  #timeouts = 0
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -25,8 +25,8 @@ export class DialTimeouts {
   next(): { readonly timeoutMs: number; readonly handshakeTimeoutMs: number } {
     const slowdown = this.#clock.slowdown()
     return {
-      timeoutMs: stretchMs(connectMs, slowdown),
-      handshakeTimeoutMs: stretchMs(this.#handshakeMs, slowdown),
+      timeoutMs: stretchMs(deadlinesMs.ping, slowdown),
+      handshakeTimeoutMs: stretchMs(backoffMs(handshake, this.#timeouts), slowdown),
     }
   }
 
@@ -34,6 +34,6 @@ export class DialTimeouts {
   ended(error: unknown): void {
     const isTimeout =
       error instanceof DeadlineExceeded || (error instanceof NetworkError && error.code === 'ETIMEDOUT')
-    this.#handshakeMs = isTimeout ? Math.min(2 * this.#handshakeMs, handshakeMsMax) : handshakeMsMin
+    this.#timeouts = isTimeout ? this.#timeouts + 1 : 0
   }
 }

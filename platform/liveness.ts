@@ -69,7 +69,7 @@ export class Backoff {
 }
 
 export interface MonitoredPeer {
-  /** The silence before a ping; usually one of `silencesMs`. Undefined suspends the detector until `expect`. */
+  /** The silence before a ping; see `silencesMs`. Undefined suspends the detector until `expect`. */
   silenceMs(): number | undefined
   slowdown(): number
   ping(): void

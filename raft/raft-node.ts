@@ -4,6 +4,7 @@
  */
 import type { Address } from '../platform/network.ts'
 import type { ChangeRefusal, ConfChange } from './conf-change.ts'
+import type { DiskState } from './driver/disk-state.ts'
 import type { ConfState, LogIndex, MemberId, Term } from './types.ts'
 
 export interface RaftMember {
@@ -126,6 +127,11 @@ export interface RaftNode {
   readonly standing: Pick<RaftStatus, 'term' | 'leaderId' | 'confState'>
   /** How much this member's timeouts are stretched for slow machines or a slow network; see `timing.ts`. */
   readonly slowdown: number
+  /**
+   * `stalled`: a write of the log has been pending for longer than any healthy disk needs. `overtaken`: the
+   * cluster also goes on without this member, which applies nothing until that write ends.
+   */
+  readonly disk: DiskState
   /** Appends a command if this member is the leader. The node handles batching and group commit. */
   propose(data: Uint8Array): ProposeResult
   /**

@@ -112,10 +112,22 @@ export class SimDisk {
   /** Name changes not yet durable, oldest first. */
   #journal: { directory: string; change: (names: Names) => void }[] = []
   readonly #locks = new Map<string, EventOwner>()
+  #hangs = 0
+  /** The syncs that wait for the end of a hang. */
+  readonly #held: (() => void)[] = []
 
   constructor(loop: EventLoop, random: Random) {
     this.#loop = loop
     this.#random = random
+  }
+
+  /** No new sync returns until the returned function is called. */
+  hang(): () => void {
+    this.#hangs += 1
+    return () => {
+      this.#hangs -= 1
+      if (this.#hangs === 0) for (const resume of this.#held.splice(0)) resume()
+    }
   }
 
   /** Cuts the power: un-synced bytes and names are lost at random. Every process on it must be dead. */
@@ -272,7 +284,9 @@ export class SimDisk {
     this.#requestCount += 1
     const [leastUs, mostUs] = this.faults.syncUs
     const delayUs = leastUs + this.#random.int(Math.max(1, mostUs - leastUs))
-    this.#loop.schedule({ delayUs, label: 'disk sync', owner, run })
+    const start = (): void => void this.#loop.schedule({ delayUs, label: 'disk sync', owner, run })
+    if (this.#hangs > 0) this.#held.push(start)
+    else start()
   }
 
   /** `run`, whose errors go to `done`. */

@@ -38,6 +38,7 @@ import type { MemberId } from '../types.ts'
 import type { Wal } from '../wal/wal.ts'
 import { ActivityRecorder } from './activity.ts'
 import { Checkpoints } from './checkpoints.ts'
+import { diskStateOf } from './disk-state.ts'
 import { PeerRpc, isDriverMessage } from './peer-rpc.ts'
 import type { ForwardRoute } from './forwarding.ts'
 import { HeldMessages } from './held-messages.ts'
@@ -275,6 +276,10 @@ export class Driver implements RaftNode {
 
   get slowdown(): number {
     return this.#core.slowdown
+  }
+
+  get disk(): RaftNode['disk'] {
+    return diskStateOf(this.#core.status(), this.#nowMs(), this.#core.slowdown)
   }
 
   status(): RaftStatus {

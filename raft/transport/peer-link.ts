@@ -7,6 +7,7 @@
 import type { Clock } from '../../platform/clock.ts'
 import { sleep, withDeadline } from '../../platform/clock.ts'
 import { DialTimeouts } from '../../platform/dial-timeouts.ts'
+import { backoffMs } from '../../platform/liveness.ts'
 import type { Log } from '../../platform/log.ts'
 import type { Address, FrameConnection, Network, TlsIdentity } from '../../platform/network.ts'
 import { formatAddress, NetworkError } from '../../platform/network.ts'
@@ -21,8 +22,8 @@ import { decodeHelloResponse, encodeHello, HandshakeRefused, checkHello } from '
 
 /** Frames are dropped while the send buffer exceeds this size. */
 const bufferedBytesMax = tunable('peer buffer bytes', 16 * 1024 * 1024, [1000])
-const pauseMinMs = 10
-const pauseMaxMs = 100
+/** A member that returns must hear from its leader before its first election timeout. */
+const redial = { baseMs: 10, maxMs: 100 }
 
 /** Minimum interval between round-trip samples. */
 const roundTripEveryMs = 1_000
@@ -154,7 +155,7 @@ export class PeerLink {
     const { clock, random, onLost, onGone, onRemoved } = this.#options
     const { id } = this.#peer
     const timeouts = new DialTimeouts(clock)
-    let pauseMs = pauseMinMs
+    let retries = 0
     while (!signal.aborted) {
       const wasConnected = this.#problems.size === 0
       try {
@@ -162,22 +163,23 @@ export class PeerLink {
         const connection = await dialPeer({ ...this.#options, peer: this.peer }, call)
         timeouts.ended(undefined)
         this.#noteConnected()
-        pauseMs = pauseMinMs
+        retries = 0
         await this.#serve(connection, signal)
         onLost(id)
       } catch (error) {
         if (signal.aborted) return
         timeouts.ended(error)
         if (error instanceof HandshakeRefused) {
-          pauseMs = pauseMaxMs
+          retries = Number.POSITIVE_INFINITY
           if (error.isRemoved) onRemoved(error.message)
         }
         if (wasConnected && error instanceof NetworkError && error.code === 'ECONNREFUSED') onGone(id)
         this.#noteProblem(error instanceof Error ? error.message : String(error))
         this.#turn += 1
       }
-      await sleep(clock, jitter(random, stretchMs(pauseMs, clock.slowdown()), 0.5), signal).catch(() => {}) // aborted: the loop ends
-      pauseMs = Math.min(pauseMs * 2, pauseMaxMs)
+      const pauseMs = stretchMs(backoffMs(redial, retries), clock.slowdown())
+      await sleep(clock, jitter(random, pauseMs, 0.5), signal).catch(() => {}) // aborted: the loop ends
+      retries += 1
     }
   }
 

@@ -6,6 +6,7 @@
 import { messageOf } from '../../platform/assert.ts'
 import { type Clock, DeadlineExceeded, type Timer } from '../../platform/clock.ts'
 import { DialTimeouts } from '../../platform/dial-timeouts.ts'
+import { Backoff, backoffs, deadlinesMs, FailureDetector, silencesMs } from '../../platform/liveness.ts'
 import {
   type Address,
   type FrameConnection,
@@ -14,7 +15,7 @@ import {
   type TlsIdentity,
 } from '../../platform/network.ts'
 import { RoundTrip } from '../../platform/round-trip.ts'
-import { stretchMs, toSlowdown } from '../../platform/slowdown.ts'
+import { toSlowdown } from '../../platform/slowdown.ts'
 import {
   responseFrameBytesMax,
   decodeMessages,
@@ -39,6 +40,10 @@ export interface EndpointEvents {
     hint: LeaderHint,
     memberEndpoints: readonly MemberEndpoint[],
   ) => void
+  /** Called when the member has answered a ping, which updates its `revision`. */
+  readonly onRevision: (endpoint: Endpoint) => void
+  /** What depends on the connection, and so how soon its failure must be noticed. */
+  readonly use: () => keyof typeof silencesMs
   readonly onMessage: (endpoint: Endpoint, message: Message) => void
 }
 
@@ -47,26 +52,15 @@ export interface EndpointOptions {
   readonly tls: Partial<TlsIdentity> | undefined
 }
 
-const redialMinMs = 50
-const redialMaxMs = 1_000
-/** The interval at which `check` must be called, and the silence before a ping while requests are sent. */
-export const checkEveryMs = 500
-/** The silence before a ping if only watches depend on the connection. */
-const watchedSilenceMs = 1_500
-/** Pings are sent at least this often. Their responses keep the slowdown current. */
-const pingEveryMs = 5_000
-/** The connection is considered dead if no message follows a ping within this time. */
-const pingTimeoutMs = 1_000
 /** Requests never have this id. */
 const pingId = 0
-
-/** What depends on a connection, and so how soon its failure must be noticed. */
-export type EndpointUse = 'requests' | 'watches' | 'nothing'
 
 type EndpointPlatform = { readonly clock: Clock; readonly network: Network }
 
 export class Endpoint {
   readonly name: string
+  /** The revision that the member last reported. Releases before 0.5.0 report none. */
+  revision: number | undefined
   readonly #platform: EndpointPlatform
   readonly #options: EndpointOptions
   readonly #events: EndpointEvents
@@ -74,17 +68,15 @@ export class Endpoint {
   #connection: FrameConnection | undefined
   #hello: ReceivedHello | undefined
   #lastError = 'not connected yet'
-  #redialMs = redialMinMs
+  readonly #redial = new Backoff(backoffs.reconnect)
+  readonly #detector: FailureDetector
   readonly #dialTimeouts: DialTimeouts
   readonly #roundTrip = new RoundTrip()
   /** As the member reported it in its last response to a ping. */
   #memberSlowdown = 1
-  #lastContactMs = 0
-  #lastSentMs = 0
-  #lastCheckMs = 0
   #lastPingMs = 0
-  /** When the last ping was sent, unless a message has arrived since. */
-  #waitingSinceMs: number | undefined
+  /** Whether anything was sent after the last message arrived. */
+  #isAwaited = false
   /** Limits the handshake, or delays the next dial. */
   #timer: Timer | undefined
   #isTurnOpen = false
@@ -96,6 +88,12 @@ export class Endpoint {
     this.#options = options
     this.#events = events
     this.#dialTimeouts = new DialTimeouts(platform.clock)
+    this.#detector = new FailureDetector(platform.clock, {
+      silenceMs: () => this.#hello && silencesMs[this.#isAwaited ? 'requests' : events.use()],
+      slowdown: () => this.slowdown,
+      ping: () => this.#ping(),
+      onSuspect: (silentMs) => this.#down(`no response for ${Math.round(silentMs)} ms`),
+    })
   }
 
   /** The member's id, known after the handshake. */
@@ -123,7 +121,7 @@ export class Endpoint {
 
   /** How much longer than usual this member may take to respond; see `platform/slowdown.ts`. */
   get slowdown(): number {
-    const network = this.#roundTrip.slowdownFor(pingTimeoutMs)
+    const network = this.#roundTrip.slowdownFor(deadlinesMs.ping)
     return Math.max(this.#platform.clock.slowdown(), this.#memberSlowdown, network)
   }
 
@@ -133,6 +131,7 @@ export class Endpoint {
 
   close(): void {
     this.#abort.abort(new Error('the client is closed'))
+    this.#detector.stop()
     this.#timer?.cancel()
     this.#hello = undefined
     this.#connection?.close()
@@ -152,7 +151,8 @@ export class Endpoint {
     if (this.#waiting.length === 0) return
     const messages = this.#waiting
     this.#waiting = []
-    this.#lastSentMs = this.#platform.clock.monotonicMs()
+    this.#isAwaited = true
+    this.#detector.expect()
     this.#connection?.send(encodeMessages(messages))
   }
 
@@ -193,45 +193,27 @@ export class Endpoint {
     )
   }
 
-  /** Pings the member if it has been silent for too long, and closes the connection if that did not help. */
-  check(use: EndpointUse): void {
-    const nowMs = this.#platform.clock.monotonicMs()
-    const { slowdown } = this
-    const wasPaused = nowMs - this.#lastCheckMs > stretchMs(1.5 * checkEveryMs, slowdown)
-    this.#lastCheckMs = nowMs
-    if (!this.#hello) return
-    const silentMs = nowMs - this.#lastContactMs
-    if (this.#waitingSinceMs === undefined) {
-      const isExpected = use === 'requests' || this.#lastSentMs > this.#lastContactMs
-      const silentMsMax = isExpected ? checkEveryMs : use === 'watches' ? watchedSilenceMs : pingEveryMs
-      const isDue = silentMs >= stretchMs(silentMsMax, slowdown) || nowMs - this.#lastPingMs >= pingEveryMs
-      if (isDue) this.#ping()
-    } else if (wasPaused) {
-      // The response may be waiting unread.
-      this.#waitingSinceMs = nowMs
-    } else if (nowMs - this.#waitingSinceMs >= stretchMs(pingTimeoutMs, slowdown)) {
-      this.#down(`no response for ${Math.round(silentMs)} ms`)
-    }
-  }
-
   #ping(): void {
     this.#lastPingMs = this.#platform.clock.monotonicMs()
-    this.#waitingSinceMs = this.#lastPingMs
     this.send(['ping', pingId])
   }
 
   /** Releases before 0.4.0 report no slowdown. */
-  #pingAnswered(slowdown: unknown): void {
-    this.#roundTrip.record(this.#lastContactMs - this.#lastPingMs)
+  #pingAnswered([, , slowdown, revision]: Message): void {
+    this.#roundTrip.record(this.#platform.clock.monotonicMs() - this.#lastPingMs)
     this.#memberSlowdown = typeof slowdown === 'number' && slowdown > 1 ? toSlowdown(slowdown) : 1
+    this.revision = typeof revision === 'number' ? revision : undefined
+    this.#events.onRevision(this)
   }
 
   #frame(connection: FrameConnection, frame: Uint8Array): void {
     if (this.#connection !== connection) return
-    this.#lastContactMs = this.#platform.clock.monotonicMs()
-    this.#waitingSinceMs = undefined
+    this.#isAwaited = false
+    this.#detector.heard()
     try {
       for (const message of decodeMessages(frame)) this.#message(message)
+      // A busy connection needs pings too, to keep the member's slowdown and revision current.
+      if (this.#platform.clock.monotonicMs() - this.#lastPingMs >= silencesMs.nothing) this.#ping()
     } catch (error) {
       this.#down(`malformed response: ${messageOf(error)}`)
     }
@@ -243,7 +225,7 @@ export class Endpoint {
         this.#hello = parseHello(message)
         this.#timer?.cancel()
         this.#dialTimeouts.ended(undefined)
-        this.#redialMs = redialMinMs
+        this.#redial.reset()
         this.#ping()
         this.#events.onUp(this)
         return
@@ -251,7 +233,7 @@ export class Endpoint {
         this.#events.onLeader(this, parseLeader(message), parseMemberEndpoints(message))
         return
       default:
-        if (message[0] === 'done' && message[1] === pingId) this.#pingAnswered(message[2])
+        if (message[0] === 'done' && message[1] === pingId) this.#pingAnswered(message)
         else this.#events.onMessage(this, message)
     }
   }
@@ -263,11 +245,12 @@ export class Endpoint {
     this.#hello = undefined
     this.#waiting = []
     this.#memberSlowdown = 1
+    this.revision = undefined
     this.#lastError = reason
+    this.#detector.stop()
     this.#timer?.cancel()
     if (this.#abort.signal.aborted) return
-    this.#timer = this.#platform.clock.setTimer(this.#redialMs, () => this.#dial())
-    this.#redialMs = Math.min(this.#redialMs * 2, redialMaxMs)
+    this.#timer = this.#platform.clock.setTimer(this.#redial.nextMs(), () => this.#dial())
     if (wasUp) this.#events.onDown(this, reason)
   }
 }

@@ -42,6 +42,7 @@ export function withKeyPrefix(store: StoreClient, { from, to }: KeyPrefixes): St
     compact: (revision, options) => store.compact(revision, options),
     status: (options) => store.status(options),
     slowdown: () => store.slowdown?.() ?? 1,
+    isConnected: () => store.isConnected?.() ?? true,
     hasLeader: () => store.hasLeader?.() ?? false,
     close: () => store.close(),
   }

@@ -4,6 +4,7 @@
  */
 import { defined } from '../../platform/assert.ts'
 import type { Clock, Timer } from '../../platform/clock.ts'
+import { deadlinesMs, type silencesMs } from '../../platform/liveness.ts'
 import { type Address, formatAddress, type Network, type TlsIdentity } from '../../platform/network.ts'
 import { stretchMs } from '../../platform/slowdown.ts'
 import { TrafficGauge } from '../../platform/traffic-gauge.ts'
@@ -14,7 +15,8 @@ import { parseBytes, parseCount, parseFlag, parseList, parseOptionalBytes, parse
 import { encodeTxn, isSortedOrFiltered, rangeCells } from '../txn/txn-codec.ts'
 import { checkRequestSize, checkTxn, isReadOnly } from '../txn/validate.ts'
 import { Calls } from './calls.ts'
-import { checkEveryMs, Endpoint } from './endpoint.ts'
+import { Endpoint } from './endpoint.ts'
+import { LaggingMembers } from './lagging-members.ts'
 import {
   type CallOptions,
   type KeyValue,
@@ -38,7 +40,6 @@ export interface StoreClientOptions {
   readonly tls: Partial<TlsIdentity> | undefined
 }
 
-const defaultTimeoutMs = 5_000
 const statusTimeoutMs = 2_000
 /** Maximum number of discovered endpoints, in addition to the configured ones. */
 const discoveredMax = 16
@@ -74,7 +75,7 @@ class NativeClient implements StoreClient {
   #missedSinceMs: number | undefined
   #turn = 0
   #attachTimer: Timer | undefined
-  #checkTimer: Timer
+  readonly #lagging = new LaggingMembers()
   /** Counts responses and batches of events. */
   readonly #traffic = new TrafficGauge()
   #isClosed = false
@@ -94,19 +95,32 @@ class NativeClient implements StoreClient {
         this.#updateLeader(endpoint, hint)
         this.#updateMembers(hint.term, memberEndpoints)
       },
+      onRevision: (endpoint: Endpoint) => this.#checkLag(endpoint),
+      use: () => this.#use(),
       onMessage: (endpoint: Endpoint, message: Message) => this.#message(endpoint, message),
     }
     this.#newEndpoint = (address) => new Endpoint(platform, { address, tls: options.tls }, events)
     this.#endpoints = options.endpoints.map(this.#newEndpoint)
     for (const endpoint of this.#endpoints) endpoint.start()
-    this.#checkTimer = this.#clock.setTimer(checkEveryMs, () => this.#checkEndpoints())
   }
 
-  #checkEndpoints(): void {
-    this.#checkTimer = this.#clock.setTimer(checkEveryMs, () => this.#checkEndpoints())
-    const isBusy = this.#calls.size > 0 || this.#traffic.isBusy(this.#clock.monotonicMs())
-    const idleUse = this.#streams.size > 0 ? 'watches' : 'nothing'
-    for (const endpoint of this.#endpoints) endpoint.check(isBusy ? 'requests' : idleUse)
+  #use(): keyof typeof silencesMs {
+    if (this.#calls.size > 0 || this.#traffic.isBusy(this.#clock.monotonicMs())) return 'requests'
+    return this.#streams.size > 0 ? 'watches' : 'nothing'
+  }
+
+  #checkLag(endpoint: Endpoint): void {
+    this.#lagging.update(endpoint, this.#endpoints, this.#clock.monotonicMs())
+    if (!this.#lagging.has(endpoint)) return
+    for (const stream of this.#streams) {
+      if (stream.at !== endpoint) continue
+      endpoint.send(['unwatch', stream.id])
+      stream.detach()
+    }
+  }
+
+  isConnected(): boolean {
+    return this.#endpoints.some((endpoint) => endpoint.isUp)
   }
 
   hasLeader(): boolean {
@@ -127,12 +141,12 @@ class NativeClient implements StoreClient {
     const nowMs = this.#clock.monotonicMs()
     this.#missedSinceMs ??= nowMs
     if (nowMs - this.#missedSinceMs < forwardAfterMs) return undefined
-    return this.#endpoints.find((endpoint) => endpoint.canForward)
+    return this.#endpoints.find((endpoint) => endpoint.canForward && !this.#lagging.has(endpoint))
   }
 
   #anyEndpoint(avoid: Endpoint | undefined): Endpoint | undefined {
     const up = this.#endpoints.filter((endpoint) => endpoint.isUp)
-    const others = up.filter((endpoint) => endpoint !== avoid)
+    const others = up.filter((endpoint) => endpoint !== avoid && !this.#lagging.has(endpoint))
     const choice = others.length > 0 ? others : up
     this.#turn += 1
     return choice[this.#turn % Math.max(1, choice.length)]
@@ -286,7 +300,7 @@ class NativeClient implements StoreClient {
     options: CallOptions | undefined,
     message: (id: number) => Message,
   ): Promise<Message> {
-    const timeoutMs = options?.timeoutMs ?? stretchMs(defaultTimeoutMs, this.slowdown())
+    const timeoutMs = options?.timeoutMs ?? stretchMs(deadlinesMs.call, this.slowdown())
     return this.#calls.call({ kind, attempted, timeoutMs, signal: options?.signal, message })
   }
 
@@ -380,7 +394,6 @@ class NativeClient implements StoreClient {
     if (this.#isClosed) return Promise.resolve()
     this.#isClosed = true
     this.#attachTimer?.cancel()
-    this.#checkTimer.cancel()
     for (const stream of [...this.#streams]) stream.cancel()
     this.#calls.close()
     for (const endpoint of this.#endpoints) endpoint.close()

@@ -272,6 +272,8 @@ export interface StoreClient {
   slowdown?(): number
   /** Whether it is connected to a member that leads. Only a client that is told of changes can say. */
   hasLeader?(): boolean
+  /** Whether any member responds. Only a client that stays connected to all of them can say. */
+  isConnected?(): boolean
   /**
    * Returns the lease id as 16 hex digits. Attached keys are deleted after `ttlSeconds` unless it is renewed.
    */

@@ -45,6 +45,8 @@ export interface StoreMember extends Component {
   /** Where clients connect. */
   readonly address: Address
   status(): MemberStatus
+  /** Why the member makes no progress although it runs, if it does not. */
+  stall(): string | undefined
   /** The gRPC handler for etcd's API. */
   readonly etcd: GrpcHandler
   /** Internals exposed for tests and the harness's checkers. */
@@ -169,6 +171,7 @@ async function serve(
     clusterId,
     address: ports.address,
     status: () => service.status(),
+    stall: () => (raft.disk === 'working' ? undefined : `the disk of ${config.dataDir} does not respond`),
     etcd: etcd.handle,
     inspect: { raft, machine, service },
     transferLeadership: (to) =>

@@ -12,6 +12,7 @@ export interface ServerFacts {
   readonly leases: number
   readonly keys: number
   readonly isDiskFull: boolean
+  readonly isDiskStalled: boolean
   /** As defined in `members/rules.ts`. */
   readonly healthyVoters: number
 }
@@ -48,6 +49,7 @@ export function createServerMetrics(metrics: Metrics): (facts: ServerFacts) => v
   const slow = gauge('etcd_debugging_mvcc_slow_watcher_total', 'Total number of unsynced slow watchers.')
   const leases = gauge('skedia_store_leases', 'The number of active leases.')
   const full = gauge('skedia_store_disk_full', 'Whether writes are rejected because the disk is full.')
+  const stalled = gauge('skedia_store_disk_stalled', 'Whether a write of the WAL does not finish.')
   const healthy = gauge(
     'skedia_store_healthy_voters',
     'Voters connected to this member for at least 5 s, including itself. The leader uses this to validate membership changes.',
@@ -66,6 +68,7 @@ export function createServerMetrics(metrics: Metrics): (facts: ServerFacts) => v
     quota.set(status.quotaBytes ?? 0)
     revision.set(status.revision)
     compact.set(status.compactRevision)
+    stalled.set(Number(facts.isDiskStalled))
     keys.set(facts.keys)
     watchers.set(facts.watchers)
     slow.set(facts.watchersBehind)

@@ -17,7 +17,7 @@ const idleEntriesMax = 3
 const stallMs = 1_750
 
 export function startPeriodicTasks(
-  { clock, metrics }: Pick<Platform, 'clock' | 'metrics'>,
+  { clock, metrics, log }: Pick<Platform, 'clock' | 'metrics' | 'log'>,
   service: StoreService,
   maintenance: MemberMaintenance,
 ): Timer {
@@ -34,18 +34,27 @@ export function startPeriodicTasks(
     // A pause must not be forgotten because a message was handled before the overdue tick.
     dueMs = delayMs === 0 ? Math.min(dueMs, clock.monotonicMs()) : clock.monotonicMs() + delayMs
   }
+  let wasDiskWorking = true
+  const logDisk = (): void => {
+    if (wasDiskWorking === (replica.raft.disk === 'working')) return
+    wasDiskWorking = !wasDiskWorking
+    if (wasDiskWorking) log.info('the disk responds again')
+    else log.warn('a write of the WAL does not finish; this member applies nothing until it does')
+  }
   const tick = (): void => {
     const nowMs = clock.monotonicMs()
     const hasStalled = nowMs - dueMs > stretchMs(stallMs, clock.slowdown())
     const { index } = replica.machine.state
     const isIdle =
       index - lastIndex <= idleEntriesMax &&
+      replica.raft.status().lastIndex === index &&
       maintenance.isSettled &&
       !service.leases.expiresWithin(distantExpiryMs)
     lastIndex = index
     tickAfter(isIdle ? idleTickMs : tickMs)
     maintenance.tick()
-    replica.tick(nowMs)
+    replica.tick(nowMs, hasStalled)
+    if (!hasStalled) logDisk()
     // After a pause, let renewals waiting in the sockets be read before expiring leases.
     if (!hasStalled) service.leases.tick(nowMs)
     service.watches.tick(nowMs, hasStalled)
@@ -80,6 +89,7 @@ function factsOf(service: StoreService): ServerFacts {
     leases: machine.state.leases.size,
     keys: machine.state.mvcc.liveKeys,
     isDiskFull: machine.backend.status().isFull,
+    isDiskStalled: service.replica.raft.disk !== 'working',
     healthyVoters: healthyVoters(service.members.view()),
   }
 }

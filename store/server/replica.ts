@@ -203,6 +203,11 @@ export class Replica {
     return this.raft.standing.leaderId !== undefined
   }
 
+  /** Whether the cluster goes on without this member, so that its clients are better off elsewhere. */
+  get isOvertaken(): boolean {
+    return this.raft.disk === 'overtaken'
+  }
+
   get term(): number {
     return this.raft.standing.term
   }
@@ -285,8 +290,9 @@ export class Replica {
   }
 
   /** Fails requests that have timed out. Call a few times a second. */
-  tick(nowMs: number): void {
-    const cutoffMs = nowMs - stretchMs(this.limits.requestTimeoutMs, this.raft.slowdown)
+  tick(nowMs: number, wasPaused: boolean): void {
+    const timeoutMs = this.isOvertaken && !wasPaused ? 0 : this.limits.requestTimeoutMs
+    const cutoffMs = nowMs - stretchMs(timeoutMs, this.raft.slowdown)
     this.proposals.expire(cutoffMs)
     this.#reads.expire(cutoffMs)
   }

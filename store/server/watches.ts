@@ -63,7 +63,8 @@ export class Watches {
     else if (nowMs - this.#leaderlessSinceMs >= stretchMs(leaderlessMs, this.#replica.raft.slowdown)) {
       this.hub.endAll(new StoreError('no-leader', 'this member has lost its leader'))
     }
-    if (this.#replica.isCorrupt) this.hub.endAll(new StoreError('closed', 'this member is not serving'))
+    if (this.#replica.isCorrupt || (this.#replica.isOvertaken && !hasStalled))
+      this.hub.endAll(new StoreError('closed', 'this member is not serving'))
     if (nowMs - this.#progressSentMs >= progressEveryMs) {
       this.#progressSentMs = nowMs
       this.hub.sendProgress()

@@ -4,6 +4,7 @@
  */
 import type { Clock } from '../../../platform/clock.ts'
 import { GrpcError, grpcCodes } from '../../../platform/grpc.ts'
+import { backoffMs, backoffs, deadlinesMs } from '../../../platform/liveness.ts'
 import type { Random } from '../../../platform/random.ts'
 import { defined } from '../../../platform/assert.ts'
 import { stretchMs } from '../../../platform/slowdown.ts'
@@ -27,17 +28,16 @@ interface SentWrite {
   readonly giveUp: () => void
 }
 
-const defaultTimeoutMs = 5_000
 /** A read with no response after this long is retried on another member. */
 const readAttemptMs = 2_000
-const pauseMsMin = 5
-const pauseMsMax = 250
 /** How long to wait for a write after a leader change. It may have been lost with the old leader. */
 const graceMs = 100
 /** Maximum number of pending calls. */
 const callsMax = 100_000
 
 export class EtcdCalls {
+  /** Called after the endpoint in use has failed. */
+  onMove: () => void = () => {}
   readonly #clock: Clock
   readonly #random: Random
   readonly #endpoints: readonly EtcdEndpoint[]
@@ -67,7 +67,9 @@ export class EtcdCalls {
 
   /** Switches to the next endpoint after `endpoint` has failed. */
   moveFrom(endpoint: EtcdEndpoint): void {
-    if (endpoint === this.endpoint) this.#current = (this.#current + 1) % this.#endpoints.length
+    if (endpoint !== this.endpoint) return
+    this.#current = (this.#current + 1) % this.#endpoints.length
+    this.onMove()
   }
 
   /**
@@ -87,7 +89,7 @@ export class EtcdCalls {
 
   /** Returns the jittered backoff before attempt number `tries`. */
   pauseMs(tries: number): number {
-    return Math.min(pauseMsMax, pauseMsMin * 2 ** tries) * (0.5 + this.#random.float() / 2)
+    return backoffMs(backoffs.urgent, tries) * (0.5 + this.#random.float() / 2)
   }
 
   /** @returns the encoded response. @throws StoreError, or the signal's reason */
@@ -106,7 +108,7 @@ export class EtcdCalls {
 
   async #callUntilDone(
     call: EtcdCall,
-    { signal, timeoutMs = stretchMs(defaultTimeoutMs, this.#clock.slowdown()) }: CallOptions,
+    { signal, timeoutMs = stretchMs(deadlinesMs.call, this.#clock.slowdown()) }: CallOptions,
   ): Promise<Uint8Array> {
     const deadlineMs = this.#clock.monotonicMs() + timeoutMs
     let last: StoreError | undefined

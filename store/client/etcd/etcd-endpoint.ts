@@ -4,7 +4,7 @@
  * and nothing arrives, because a partition or a paused process produces no error.
  */
 import { messageOf } from '../../../platform/assert.ts'
-import { type Clock, DeadlineExceeded, type Timer, withDeadline } from '../../../platform/clock.ts'
+import { type Clock, DeadlineExceeded, withDeadline } from '../../../platform/clock.ts'
 import {
   type GrpcChannel,
   type GrpcClientStream,
@@ -12,6 +12,7 @@ import {
   grpcCodes,
   type GrpcStatus,
 } from '../../../platform/grpc.ts'
+import { deadlinesMs, FailureDetector, silencesMs } from '../../../platform/liveness.ts'
 import { type Address, formatAddress, type Network, type TlsIdentity } from '../../../platform/network.ts'
 import { Empty } from '../../etcd-protocol/header.ts'
 import { StatusResponse } from '../../etcd-protocol/maintenance.ts'
@@ -31,11 +32,8 @@ export interface EtcdEndpointOptions {
   readonly onTerm: (term: number) => void
 }
 
-const connectTimeoutMs = 1_000
-const statusTimeoutMs = 1_500
-/** Idle time before a status probe while calls are pending. The next value applies if only streams are. */
-const callSilenceMs = 300
-const streamSilenceMs = 1_000
+/** The first status request also has to connect. */
+const identifyTimeoutMs = 1.5 * deadlinesMs.ping
 /** Watch responses can be large: etcd limits them to 1,000 revisions, not by size. */
 const messageBytesMax = 512 * 1024 * 1024
 
@@ -48,11 +46,9 @@ export class EtcdEndpoint {
   #channel: GrpcChannel | undefined
   #identity: Promise<EndpointStatus> | undefined
   #version: string | undefined
-  #inFlight = 0
   /** Number of pending unary calls. */
   #calls = 0
-  #lastContactMs = 0
-  #timer: Timer | undefined
+  readonly #detector: FailureDetector
   #isClosed = false
 
   constructor(platform: { readonly clock: Clock; readonly network: Network }, options: EtcdEndpointOptions) {
@@ -60,6 +56,16 @@ export class EtcdEndpoint {
     this.#clock = platform.clock
     this.#network = platform.network
     this.#options = options
+    this.#detector = new FailureDetector(platform.clock, {
+      silenceMs: () => {
+        if (this.#calls > 0) return silencesMs.requests
+        return this.#streams.size > 0 ? silencesMs.watches : undefined
+      },
+      slowdown: () => platform.clock.slowdown(),
+      // A ping that fails is noticed as silence.
+      ping: () => void this.status(this.#stretchMs(deadlinesMs.call)).catch(() => {}),
+      onSuspect: (silentMs) => this.#reset(`${this.name} has not responded for ${Math.round(silentMs)} ms`),
+    })
   }
 
   /** The member's version; undefined until it is reported on this connection. */
@@ -79,20 +85,19 @@ export class EtcdEndpoint {
   ): Promise<Uint8Array> {
     const deadlineMs = this.#clock.monotonicMs() + options.timeoutMs
     this.#calls += 1
-    this.#begin()
     try {
       if (this.#version === undefined) await this.#identifyWithin(options)
       const timeoutMs = deadlineMs - this.#clock.monotonicMs()
       if (timeoutMs <= 0) throw notSent(`no connection to ${this.name} within ${options.timeoutMs} ms`)
+      this.#detector.expect()
       const response = await this.#open().unary(path, message, { ...options, timeoutMs })
-      this.#recordContact()
+      this.#detector.heard()
       return response
     } catch (error) {
       if (error instanceof GrpcError) this.#failed(error)
       throw error
     } finally {
       this.#calls -= 1
-      this.#end()
     }
   }
 
@@ -106,14 +111,13 @@ export class EtcdEndpoint {
     const stream = this.#open().stream(path, { metadata })
     const finish = (status: GrpcStatus) => {
       if (!this.#streams.delete(finish)) return
-      this.#end()
       this.#failed(new GrpcError({ ...status, maybeDelivered: true }))
       handlers.onEnd(status)
     }
-    this.#begin()
     this.#streams.add(finish)
+    this.#detector.expect()
     stream.onMessage = (message) => {
-      this.#recordContact()
+      this.#detector.heard()
       if (this.#streams.has(finish)) handlers.onMessage(message)
     }
     stream.onEnd = finish
@@ -121,7 +125,6 @@ export class EtcdEndpoint {
       send: (message) => stream.send(message),
       cancel: () => {
         if (!this.#streams.delete(finish)) return
-        this.#end()
         stream.cancel()
       },
     }
@@ -152,7 +155,7 @@ export class EtcdEndpoint {
   }
 
   async #fetchIdentity(): Promise<EndpointStatus> {
-    const status = await this.status(this.#stretchMs(statusTimeoutMs))
+    const status = await this.status(this.#stretchMs(identifyTimeoutMs))
     const clusterId = status.header?.clusterId ?? noId
     if (!this.#options.accepts(clusterId)) {
       throw notSent(
@@ -166,7 +169,7 @@ export class EtcdEndpoint {
   /** Fetches the member's current status. @throws GrpcError */
   async status(timeoutMs: number): Promise<EndpointStatus> {
     const response = await this.#open().unary(paths.status, Empty.encode({}), { timeoutMs })
-    this.#recordContact()
+    this.#detector.heard()
     const status = StatusResponse.decode(response)
     this.#options.onTerm(status.raftTerm)
     return status
@@ -174,8 +177,6 @@ export class EtcdEndpoint {
 
   close(): void {
     this.#isClosed = true
-    this.#timer?.cancel()
-    this.#timer = undefined
     this.#reset('the client is closed')
   }
 
@@ -185,7 +186,7 @@ export class EtcdEndpoint {
     this.#channel ??= this.#network.grpcChannel({
       address: this.#options.address,
       tls: this.#options.tls,
-      connectTimeoutMs: this.#stretchMs(connectTimeoutMs),
+      connectTimeoutMs: this.#stretchMs(deadlinesMs.ping),
       messageBytesMax,
     })
     return this.#channel
@@ -195,14 +196,10 @@ export class EtcdEndpoint {
     return stretchMs(timeoutMs, this.#clock.slowdown())
   }
 
-  #recordContact(): void {
-    this.#lastContactMs = this.#clock.monotonicMs()
-  }
-
   /** Forgets the identity after a lost connection, because reconnecting may reach a different process. */
   #failed(error: GrpcError): void {
     if (error.code === grpcCodes.unavailable && !error.message.startsWith('etcdserver:')) this.#forget()
-    else this.#recordContact()
+    else this.#detector.heard()
   }
 
   #forget(): void {
@@ -210,46 +207,9 @@ export class EtcdEndpoint {
     this.#version = undefined
   }
 
-  #begin(): void {
-    this.#inFlight += 1
-    if (this.#inFlight > 1 && this.#calls !== 1) return
-    if (this.#inFlight === 1) this.#recordContact()
-    this.#timer?.cancel()
-    this.#listen()
-  }
-
-  #end(): void {
-    this.#inFlight -= 1
-    if (this.#inFlight > 0) return
-    this.#timer?.cancel()
-    this.#timer = undefined
-  }
-
-  /** Probes an idle member and resets the connection if it does not respond. */
-  #listen(): void {
-    if (this.#isClosed) return
-    const silenceMs = this.#stretchMs(this.#calls > 0 ? callSilenceMs : streamSilenceMs)
-    const leftMs = this.#lastContactMs + silenceMs - this.#clock.monotonicMs()
-    // Wait at least 1 ms, so that a rounding remainder cannot cause a busy loop.
-    this.#timer = this.#clock.setTimer(leftMs > 0 ? Math.max(1, leftMs) : silenceMs, () => {
-      const channel = this.#channel
-      if (this.#clock.monotonicMs() - this.#lastContactMs < silenceMs || channel === undefined) {
-        this.#listen()
-        return
-      }
-      this.status(this.#stretchMs(statusTimeoutMs)).then(
-        () => this.#timer && this.#listen(),
-        () => {
-          if (this.#channel === channel)
-            this.#reset(`${this.name} has not responded for at least ${statusTimeoutMs} ms`)
-          if (this.#timer) this.#listen()
-        },
-      )
-    })
-  }
-
   /** Fails all pending calls and streams. The next call reconnects. */
   #reset(reason: string): void {
+    this.#detector.stop()
     this.#forget()
     this.#channel?.close()
     this.#channel = undefined

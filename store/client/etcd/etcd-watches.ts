@@ -32,6 +32,13 @@ export class EtcdWatches {
   constructor(clock: Clock, calls: EtcdCalls) {
     this.#clock = clock
     this.#calls = calls
+    // An etcd member whose disk hangs fails calls, but keeps its watches open and silent (etcd 16276).
+    calls.onMove = () => {
+      const stream = this.#stream
+      if (stream === undefined || stream.endpoint === calls.endpoint) return
+      stream.close()
+      this.#streamEnded(stream)
+    }
   }
 
   open(request: WatchRequest): Watch {

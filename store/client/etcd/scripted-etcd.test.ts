@@ -151,7 +151,7 @@ void t.test('no request is sent to a member of another cluster', async (t) => {
     else call.reply(RangeResponse.encode({ header: { revision: 5 }, count: 0 }))
   }
   const error = await refusal(etcd, client.range({ key: bytes('a') }, { timeoutMs: 1_000 }))
-  t.match(error.message, /another cluster|ECONNREFUSED/)
+  t.match(error.message, /another cluster|cannot connect to m.:2379: refused/)
   t.same([...new Set(etcd.calls.map((line) => line.slice(0, 2)))], [first])
   await client.close()
 })

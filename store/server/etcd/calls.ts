@@ -144,7 +144,8 @@ export function unary(context: EtcdContext, run: (message: Uint8Array, reply: Re
     call.onMessage = (message) => {
       if (hasRequest) return
       hasRequest = true
-      if (requiresLeader(call) && !context.service.replica.hasLeader) {
+      const { replica } = context.service
+      if (requiresLeader(call) && (!replica.hasLeader || replica.isOvertaken)) {
         call.finish(noLeader)
         return
       }

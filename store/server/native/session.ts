@@ -182,7 +182,7 @@ export class Session {
       case 'progress':
         return this.#progress(id)
       case 'ping':
-        return this.#send(['done', id, service.replica.raft.slowdown], 8)
+        return this.#send(['done', id, service.replica.raft.slowdown, service.watches.hub.revision], 16)
       default:
         throw new StoreError('invalid-argument', `unknown request type ${JSON.stringify(requestType)}`)
     }
