@@ -118,6 +118,8 @@ export interface Apiserver extends Component {
   readonly addresses: readonly Address[]
   /** Whether `/readyz` passes. */
   isReady(): boolean
+  /** Why it cannot serve although it runs, if it cannot. */
+  stall(): string | undefined
   /** True while requests arrive faster than they are served. */
   isOverloaded(): boolean
 }

@@ -48,6 +48,8 @@ export interface Parts {
   readonly rbac: RbacAuthorizer
   readonly authorizer: Authorizer
   readonly readiness: Readiness
+  /** What the identity Leases of the running apiservers last said. */
+  readonly peers: { canAllFence: boolean }
   readonly health: HealthRecord
 }
 

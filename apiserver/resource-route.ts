@@ -6,6 +6,7 @@ import type { Kind, Verb } from '../api/kind.ts'
 import type { HttpResponse } from '../platform/network.ts'
 import { serveComponentStatuses } from './component-statuses.ts'
 import { recordDeprecatedUse } from './endpoints/server-metrics.ts'
+import { withPresence } from './leadership/presence.ts'
 import type { Exchange } from './pipeline/exchange.ts'
 import type { RequestInfo } from './pipeline/request-info.ts'
 import type { Parts } from './parts.ts'
@@ -108,7 +109,7 @@ async function serveVerb(parts: Parts, request: ResourceExchange, verb: Verb): P
     case 'list':
       return await listVerb(parts, request)
     case 'watch':
-      return await watchVerb(parts, request)
+      return withPresence(parts, request, await watchVerb(parts, request))
     case 'create':
       return await (request.kind.isAction ? actionOf(request.kind) : createVerb)(parts, request)
     case 'update':

@@ -9,6 +9,7 @@ import { defaultFeatures } from '../api/features.ts'
 import { createZPages } from '../api/z-pages.ts'
 import { messageOf } from '../platform/assert.ts'
 import { sleep } from '../platform/clock.ts'
+import { Backoff, backoffs } from '../platform/liveness.ts'
 import type { HttpClient, HttpHandler, Listener, TlsIdentity } from '../platform/network.ts'
 import type { Platform } from '../platform/platform.ts'
 import { TaskGroup } from '../platform/tasks.ts'
@@ -38,6 +39,7 @@ import { HealthRecord } from './endpoints/health-record.ts'
 import { type Documents, serveNonResource } from './endpoints/non-resource.ts'
 import { exposeServer } from './endpoints/server-metrics.ts'
 import { KindRegistry } from './kind-registry.ts'
+import { confirmTerm, withFencedPaths } from './leadership/fenced-requests.ts'
 import { Descriptions } from './openapi/descriptions.ts'
 import { OpenApi } from './openapi/openapi.ts'
 import type { Parts } from './parts.ts'
@@ -70,9 +72,6 @@ const gzipAboveBytes = 128 * 1024
 const compactionIntervalMsDefault = 5 * 60_000
 /** As upstream. A busy kubelet can take many seconds to complete a TLS handshake. */
 const kubeletConnectTimeoutMs = 30_000
-/** Retry quickly at first, since replicas that start together can conflict briefly. */
-const bootstrapRetryMsMin = 30
-const bootstrapRetryMsMax = 1_000
 
 /**
  * Starts one replica. On failure, nothing is left running.
@@ -86,7 +85,8 @@ export async function startApiserver(platform: Platform, config: ApiserverConfig
     // Fails if an external signer is out of reach.
     await parts.tokens.signer.lifetimeSecondsMax()
     const auditor = config.audit && auditorOf(parts.platform, config.audit)
-    const listeners = await listenAll(parts, handlerOf(parts, auditor))
+    const handler = withFencedPaths(handlerOf(parts, auditor), () => parts.peers.canAllFence)
+    const listeners = await listenAll(parts, handler)
     startTasks(parts)
     return componentOf(parts, listeners, auditor)
   } catch (error) {
@@ -115,7 +115,10 @@ export function routeOf(parts: Parts): Route {
   }
   return (exchange) => {
     const remote = parts.aggregator.find(exchange.info.path)
-    if (remote) return parts.aggregator.serve(exchange, remote)
+    if (remote)
+      return confirmTerm(parts.storage.terms, exchange.http).then(() =>
+        parts.aggregator.serve(exchange, remote),
+      )
     return exchange.info.isResource
       ? serveResource(parts, exchange)
       : serveNonResource(parts, documents, exchange)
@@ -243,6 +246,7 @@ export function buildParts(platform: Platform, config: ApiserverConfig, tasks: T
     authorizer,
     pacer: new Pacer(clock),
     readiness: { isBootstrapped: false, isShuttingDown: false },
+    peers: { canAllFence: true },
     health: new HealthRecord(metrics.another()),
   }
 }
@@ -301,7 +305,7 @@ function startTasks(parts: Parts): void {
 
 async function bootstrapUntilDone(parts: Parts, signal: AbortSignal): Promise<void> {
   const { clock, log } = parts.platform
-  let retryMs = bootstrapRetryMsMin
+  const backoff = new Backoff(backoffs.reconnect)
   while (!signal.aborted) {
     try {
       await bootstrap(parts)
@@ -310,8 +314,7 @@ async function bootstrapUntilDone(parts: Parts, signal: AbortSignal): Promise<vo
       return
     } catch (error) {
       log.info('bootstrap failed, retrying', { error: messageOf(error) })
-      await sleep(clock, retryMs, signal)
-      retryMs = Math.min(retryMs * 2, bootstrapRetryMsMax)
+      await sleep(clock, backoff.nextMs(), signal)
     }
   }
 }
@@ -332,6 +335,10 @@ function componentOf(parts: Parts, listeners: readonly Listener[], auditor: Audi
   return {
     addresses: listeners.map((listener) => listener.address),
     isReady: () => parts.readiness.isBootstrapped && !parts.readiness.isShuttingDown,
+    stall: () =>
+      parts.readiness.isBootstrapped && parts.store.isConnected?.() === false
+        ? 'no store member responds to it'
+        : undefined,
     isOverloaded: () => parts.pacer.isOverloaded,
     close: () => {
       closing ??= close()

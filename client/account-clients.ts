@@ -10,14 +10,15 @@ import { serviceAccounts } from '../api/core/service-account.ts'
 import { fieldOf } from '../api/meta/json.ts'
 import { internalError, isAlreadyExists, isNotFound } from '../api/meta/status.ts'
 import type { Clock } from '../platform/clock.ts'
+import { deadlinesMs } from '../platform/liveness.ts'
 import { untilAborted } from '../platform/signals.ts'
-import type { ApiClient, ClientPlatform } from './api-client.ts'
+import type { ApiClient, CallOptions, ClientPlatform, Fence } from './api-client.ts'
 import { createApiClient } from './create-client.ts'
+import type { ServerPool } from './server-pool.ts'
 
 const tokenSeconds = 3_600
 const renewAfterShare = 0.8
 const inFlightMax = 32
-const connectTimeoutMs = 3_000
 
 export interface AccountClients {
   /** The client for a ServiceAccount, which is created if it does not exist. */
@@ -29,6 +30,8 @@ export interface AccountClients {
 export interface AccountClientsOptions {
   /** A client that may create ServiceAccounts and tokens. */
   readonly root: ApiClient
+  /** That of `root`, so that the failure of an apiserver is detected once for all accounts. */
+  readonly pool?: ServerPool
   readonly namespace: string
   readonly servers: readonly string[]
   /** The servers' CA certificate in PEM. Undefined for plain HTTP. */
@@ -43,7 +46,7 @@ export function createAccountClients(
   const { root, namespace, servers, certificateAuthority, userAgent } = options
   const http = platform.network.httpClient({
     tls: certificateAuthority === undefined ? undefined : { certificateAuthority },
-    connectTimeoutMs,
+    connectTimeoutMs: deadlinesMs.handshake,
     prefersHttp2: true,
   })
   const clients = new Map<string, ApiClient>()
@@ -52,14 +55,18 @@ export function createAccountClients(
       const known = clients.get(account)
       if (known) return known
       const token = new AccountToken(platform.clock, root, { namespace, name: account })
-      const client = createApiClient(platform, {
-        servers,
-        http,
-        inFlightMax,
-        userAgent: `${userAgent}/${account}`,
-        bearerToken: (signal) => token.get(signal),
-        onUnauthorized: () => token.forget(),
-      })
+      const client = createApiClient(
+        platform,
+        {
+          servers,
+          http,
+          inFlightMax,
+          userAgent: `${userAgent}/${account}`,
+          bearerToken: (signal, fence) => token.get(signal, fence),
+          onUnauthorized: () => token.forget(),
+        },
+        options.pool,
+      )
       clients.set(account, client)
       return client
     },
@@ -90,9 +97,9 @@ class AccountToken {
   }
 
   /** @throws ApiError, NetworkError */
-  get(signal: AbortSignal | undefined): string | Promise<string> {
+  get(signal: AbortSignal | undefined, fence: Fence | undefined): string | Promise<string> {
     if (this.#known && this.#clock.monotonicMs() < this.#known.renewAtMs) return this.#known.text
-    return this.#wait(signal)
+    return this.#wait(signal, fence)
   }
 
   forget(): void {
@@ -100,10 +107,14 @@ class AccountToken {
   }
 
   /** Callers share one request. It ends with the last of them, so that a former leader writes nothing. */
-  async #wait(signal: AbortSignal | undefined): Promise<string> {
+  async #wait(signal: AbortSignal | undefined, fence: Fence | undefined): Promise<string> {
     signal?.throwIfAborted()
     const abort = new AbortController()
-    const pending = (this.#pending ??= { text: this.#fetch(abort.signal), abort, waiterCount: 0 })
+    const pending = (this.#pending ??= {
+      text: this.#fetch({ signal: abort.signal, fence }),
+      abort,
+      waiterCount: 0,
+    })
     pending.waiterCount += 1
     try {
       return await untilAborted(pending.text, signal)
@@ -116,14 +127,14 @@ class AccountToken {
     }
   }
 
-  async #fetch(signal: AbortSignal): Promise<string> {
+  async #fetch(options: CallOptions): Promise<string> {
     const requestedMs = this.#clock.monotonicMs()
-    const text = await this.#request(signal)
+    const text = await this.#request(options)
     this.#known = { text, renewAtMs: requestedMs + tokenSeconds * 1000 * renewAfterShare }
     return text
   }
 
-  async #request(signal: AbortSignal): Promise<string> {
+  async #request(options: CallOptions): Promise<string> {
     const { namespace, name } = this.#account
     const accounts = this.#root.resource(serviceAccounts, namespace)
     const body = {
@@ -132,19 +143,19 @@ class AccountToken {
       spec: { audiences: [], expirationSeconds: tokenSeconds },
     }
     try {
-      return tokenOf(await accounts.createSubresource(name, 'token', body, { signal }))
+      return tokenOf(await accounts.createSubresource(name, 'token', body, options))
     } catch (error) {
       if (!isNotFound(error)) throw error
     }
     try {
       await accounts.create(
         { apiVersion: 'v1', kind: 'ServiceAccount', metadata: { name, namespace } },
-        { signal },
+        options,
       )
     } catch (error) {
       if (!isAlreadyExists(error)) throw error
     }
-    return tokenOf(await accounts.createSubresource(name, 'token', body, { signal }))
+    return tokenOf(await accounts.createSubresource(name, 'token', body, options))
   }
 }
 

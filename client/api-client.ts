@@ -11,6 +11,7 @@
  *
  * Source: Kubernetes API concepts (verbs, list, watch); client-go `rest.Request`.
  */
+import type { TermId } from '../api/coordination/leader-term.ts'
 import type { Resource } from '../api/kind.ts'
 import type { Persisted } from '../api/persisted.ts'
 import type { ObjectMeta } from '../api/types.ts'
@@ -25,10 +26,21 @@ export interface ApiObject {
   readonly metadata: ObjectMeta
 }
 
+/** Ties requests to a leader's term; see `leadership/`. */
+export interface Fence {
+  /** Read for each attempt. Undefined while the apiservers cannot fence. */
+  readonly term: TermId | undefined
+  /** `unsupported`: the apiserver has refused the request because it cannot fence. */
+  report(outcome: 'delivered' | 'undelivered' | 'unsupported'): void
+}
+
 /** `timeoutMs` limits each attempt (default 10 s, and more on a machine that is short of CPU). */
 export interface CallOptions {
   readonly signal?: AbortSignal | undefined
   readonly timeoutMs?: number | undefined
+  readonly fence?: Fence | undefined
+  /** Receives the headers of each response, whatever its status. */
+  readonly onHeaders?: ((headers: Readonly<Record<string, string>>) => void) | undefined
 }
 
 export interface GetOptions extends CallOptions {
@@ -62,7 +74,12 @@ export interface SelectorOptions {
   readonly fieldSelector?: string | undefined
 }
 
-export interface ListOptions extends CallOptions, SelectorOptions {
+export interface CollectionOptions extends SelectorOptions {
+  /** Lets the server omit everything but each object's metadata. */
+  readonly isMetadataOnly?: boolean | undefined
+}
+
+export interface ListOptions extends CallOptions, CollectionOptions {
   /** Absent: consistent. "0": whatever the server's cache has. */
   readonly resourceVersion?: string | undefined
   readonly resourceVersionMatch?: 'Exact' | 'NotOlderThan' | undefined
@@ -70,7 +87,7 @@ export interface ListOptions extends CallOptions, SelectorOptions {
   readonly continue?: string | undefined
 }
 
-export interface WatchOptions extends SelectorOptions {
+export interface WatchOptions extends CollectionOptions, Pick<CallOptions, 'fence'> {
   readonly resourceVersion?: string | undefined
   readonly resourceVersionMatch?: 'NotOlderThan' | undefined
   readonly allowWatchBookmarks?: boolean | undefined
@@ -161,7 +178,7 @@ export interface ApiClientConfig {
   /** A shared connection pool, used instead of `tls`. Its creator closes it. */
   readonly http?: HttpClient | undefined
   /** Called for every request, so tokens can rotate. If it throws, the request fails. */
-  readonly bearerToken?: ((signal?: AbortSignal) => string | Promise<string>) | undefined
+  readonly bearerToken?: ((signal?: AbortSignal, fence?: Fence) => string | Promise<string>) | undefined
   /** Called on a 401, to invalidate a cached token. The request is not retried. */
   readonly onUnauthorized?: (() => void) | undefined
   readonly userAgent: string
@@ -169,7 +186,9 @@ export interface ApiClientConfig {
   readonly inFlightMax?: number | undefined
   /** A further limit, shared with other clients. It also counts Events, and refuses Normal ones when full. */
   readonly sharedInFlight?: Semaphore | undefined
-  /** A server with open watches is probed after this long without data. Default: 5 s. */
+  /** Leaves a silent or unready server within two seconds, with the requests in flight there. */
+  readonly isEager?: boolean | undefined
+  /** A server with open watches is probed after this long without data. Default: 5 s, or 1 s if eager. */
   readonly probeAfterMs?: number | undefined
   /** Does not apply to watches, Leases and Events. Default: unlimited. */
   readonly rateLimit?: { readonly perSecond: number; readonly burst: number } | undefined

@@ -24,8 +24,7 @@ export {
   type WatchStream,
   type WriteOptions,
 } from './api-client.ts'
-export { createApiClient } from './create-client.ts'
-export { Backoff, type BackoffOptions } from './backoff.ts'
+export { createApiClient, type PooledApiClient } from './create-client.ts'
 export { type AccessAttributes, DelegatedAuth } from './delegated-auth.ts'
 export {
   createEventRecorder,
@@ -42,7 +41,7 @@ export {
   objectKey,
   splitKey,
 } from './informer.ts'
-export { createInformers, type Informers, type InformerScope } from './informers.ts'
+export { createInformers, type Informers, type InformerScope, type Syncing } from './informers.ts'
 export {
   formatKubeconfig,
   type FormatKubeconfigOptions,
@@ -54,10 +53,11 @@ export {
 export {
   type LeaderElection,
   type LeaderElectionOptions,
-  type LeaderElectionTimings,
-  leaderElectionTimings,
+  type LeaderElectionSettings,
   runLeaderElection,
-} from './leader-election.ts'
+} from './leadership/leader-election.ts'
+export { type LeaderElectionTimings, leaderElectionTimings } from './leadership/lease-timing.ts'
+export { soleTerm, type Term } from './leadership/term.ts'
 export { listAll, pageLimit } from './pages.ts'
 export { type ReflectorTarget, runReflector } from './reflector.ts'
 export { type RateLimit, TokenBucket } from './token-bucket.ts'

@@ -7,13 +7,14 @@
 import type { Resource } from '../api/kind.ts'
 import type { Persisted } from '../api/persisted.ts'
 import { messageOf } from '../platform/assert.ts'
+import { StallRecord } from '../platform/liveness.ts'
 import type { TaskGroup } from '../platform/tasks.ts'
-import type { ApiClient, ApiObject, ClientPlatform, SelectorOptions } from './api-client.ts'
+import type { ApiClient, ApiObject, ClientPlatform, CollectionOptions } from './api-client.ts'
 import { Cache, type Informer } from './informer.ts'
 import { type ReflectorTarget, runReflector } from './reflector.ts'
 import { trusted } from '../api/meta/json.ts'
 
-export interface InformerScope extends SelectorOptions {
+export interface InformerScope extends CollectionOptions {
   readonly namespace?: string | undefined
   /** For a kind that an older apiserver neither serves nor grants access to. The cache is then empty. */
   readonly isOptional?: boolean
@@ -27,10 +28,19 @@ export interface Informers {
   for<T extends ApiObject>(resource: Resource<T>, scope?: InformerScope): Informer<Persisted<T>>
   /** Starts all informers, including those created later. */
   start(): void
-  /** Resolves when all existing informers have synced. @throws the signal's reason */
-  waitForSync(signal?: AbortSignal): Promise<void>
-  /** Names of the informers that have not synced yet. */
-  missing(): readonly string[]
+  /** Resolves when `only`, or else all informers, have synced. @throws the signal's reason */
+  waitForSync(signal?: AbortSignal, only?: ReadonlySet<Syncing>): Promise<void>
+  /** Describes one of `only`, or else of all informers, whose lists or watches keep failing. */
+  stall(only?: ReadonlySet<Syncing>): string | undefined
+}
+
+export type Syncing = Pick<Informer<unknown>, 'hasSynced'>
+
+interface Entry {
+  readonly name: string
+  readonly run: () => void
+  readonly cache: Syncing
+  readonly progress: StallRecord
 }
 
 /** Creates informers whose reflectors run in `tasks` until it closes. */
@@ -39,11 +49,8 @@ export function createInformers(
   client: ApiClient,
   tasks: TaskGroup,
 ): Informers {
-  const started: {
-    readonly name: string
-    readonly run: () => void
-    readonly cache: { hasSynced(): boolean }
-  }[] = []
+  const started: Entry[] = []
+  const among = (only?: ReadonlySet<Syncing>) => started.filter(({ cache }) => only?.has(cache) ?? true)
   const byName = new Map<string, unknown>()
   const waiters = new Set<() => void>()
   let isStarted = false
@@ -60,7 +67,8 @@ export function createInformers(
           stack: error instanceof Error ? error.stack : undefined,
         }),
     })
-    const { namespace, labelSelector, fieldSelector } = scope
+    const { namespace, isOptional, ...selectors } = scope
+    const progress = new StallRecord(platform.clock)
     const run = () =>
       tasks.run(`reflector ${name}`, (signal) =>
         runReflector<Persisted<T>>(
@@ -68,15 +76,16 @@ export function createInformers(
           {
             name,
             client: client.resource(resource, namespace),
-            selectors: { labelSelector, fieldSelector },
-            isOptional: scope.isOptional,
+            selectors,
+            isOptional,
+            progress,
             target: trimming(cache),
             resourceVersionOf: (object) => object.metadata.resourceVersion,
           },
           signal,
         ),
       )
-    started.push({ name, run, cache })
+    started.push({ name, run, cache, progress })
     if (isStarted) run()
     return cache
   }
@@ -95,10 +104,14 @@ export function createInformers(
       isStarted = true
       for (const { run } of started) run()
     },
-    missing: () => started.filter(({ cache }) => !cache.hasSynced()).map(({ name }) => name),
-    waitForSync: (signal) =>
-      waitUntil(() => started.every(({ cache }) => cache.hasSynced()), waiters, signal),
+    stall: (only) => among(only).map(stallOf).find(Boolean),
+    waitForSync: (signal, only) =>
+      waitUntil(() => among(only).every(({ cache }) => cache.hasSynced()), waiters, signal),
   }
+}
+
+function stallOf({ name, progress: { reason } }: Entry): string | undefined {
+  return reason && `cannot list or watch ${name}: ${reason}`
 }
 
 function trimming<T extends ApiObject>(cache: ReflectorTarget<T>): ReflectorTarget<T> {
@@ -142,6 +155,11 @@ function waitUntil(isReady: () => boolean, waiters: Set<() => void>, signal?: Ab
 
 function scopeName(resource: Pick<Resource, 'group' | 'version' | 'resource'>, scope: InformerScope): string {
   const { namespace = '', labelSelector = '', fieldSelector = '' } = scope
-  const selectors = [namespace, labelSelector, fieldSelector].join('|')
+  const selectors = [
+    namespace,
+    labelSelector,
+    fieldSelector,
+    ...(scope.isMetadataOnly ? ['metadata'] : []),
+  ].join('|')
   return `${resource.group}/${resource.version}/${resource.resource}${selectors === '||' ? '' : `?${selectors}`}`
 }

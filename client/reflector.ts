@@ -16,8 +16,8 @@ import { ApiError, isGone } from '../api/meta/status.ts'
 import { messageOf } from '../platform/assert.ts'
 import { sleep } from '../platform/clock.ts'
 import { sometimes } from '../platform/coverage.ts'
-import type { ClientPlatform, ResourceClient, SelectorOptions, WatchEvent } from './api-client.ts'
-import { Backoff } from './backoff.ts'
+import { Backoff, backoffs, StallRecord } from '../platform/liveness.ts'
+import type { ClientPlatform, ResourceClient, CollectionOptions, WatchEvent } from './api-client.ts'
 import { listAll } from './pages.ts'
 
 /** Receives a reflector's lists and events, synchronously and in order. */
@@ -29,14 +29,15 @@ export interface ReflectorTarget<T> {
 export interface ReflectorOptions<T> {
   readonly name: string
   readonly client: Pick<ResourceClient<unknown, T>, 'list' | 'watch'>
-  readonly selectors: SelectorOptions
+  readonly selectors: CollectionOptions
   readonly target: ReflectorTarget<T>
   /** See `InformerScope`. */
   readonly isOptional?: boolean | undefined
+  /** Receives the outcome of each list and watch. */
+  readonly progress?: StallRecord
   readonly resourceVersionOf: (object: T) => string
 }
 
-const backoffOptions = { baseMs: 100, maxMs: 3000, jitterFactor: 1 } as const
 /** As in client-go, watches last a random 5 to 10 minutes, so that clients do not reconnect together. */
 const watchSecondsMin = 300
 /** A shorter watch counts as a failure and triggers backoff. */
@@ -50,7 +51,8 @@ export async function runReflector<T>(
   signal: AbortSignal,
 ): Promise<void> {
   const random = platform.random.fork(`reflector/${options.name}`)
-  const backoff = new Backoff(random, backoffOptions)
+  const backoff = new Backoff(backoffs.costly, random)
+  const { progress = new StallRecord(platform.clock) } = options
   let resourceVersion: string | undefined
   const watchOnce = async (from: string) => {
     const startMs = platform.clock.monotonicMs()
@@ -61,6 +63,7 @@ export async function runReflector<T>(
       timeoutSeconds: watchSecondsMin + random.int(watchSecondsMin),
       signal,
     })
+    progress.succeeded()
     try {
       for (let event = await stream.read(); event !== undefined; event = await stream.read()) {
         backoff.reset()
@@ -84,12 +87,8 @@ export async function runReflector<T>(
       await watchOnce(resourceVersion)
     } catch (error) {
       if (signal.aborted) return
-      if (
-        resourceVersion === undefined &&
-        options.isOptional &&
-        error instanceof ApiError &&
-        [403, 404].includes(error.code)
-      ) {
+      if (resourceVersion === undefined && options.isOptional && isUnserved(error)) {
+        progress.succeeded()
         platform.log.debug('the resource is not available', {
           resource: options.name,
           error: messageOf(error),
@@ -102,11 +101,19 @@ export async function runReflector<T>(
       }
       sometimes('reflector: an expired watch causes a relist', isGone(error))
       if (isGone(error)) resourceVersion = undefined
-      const report = error instanceof ApiError && !isGone(error) && error.code < 500 ? 'warn' : 'debug'
+      progress.failed(messageOf(error))
+      const isRefused = error instanceof ApiError && !isGone(error) && error.code < 500
+      const report = isRefused || progress.reason ? 'warn' : 'debug'
       platform.log[report]('watch interrupted', { resource: options.name, error: messageOf(error) })
-      const retryAfterMs =
-        error instanceof ApiError ? (error.status.details?.retryAfterSeconds ?? 0) * 1000 : 0
-      await sleep(platform.clock, retryAfterMs + backoff.nextMs(), signal).catch(() => {})
+      await sleep(platform.clock, retryAfterMs(error) + backoff.nextMs(), signal).catch(() => {})
     }
   }
+}
+
+function isUnserved(error: unknown): error is ApiError {
+  return error instanceof ApiError && (error.code === 403 || error.code === 404)
+}
+
+function retryAfterMs(error: unknown): number {
+  return error instanceof ApiError ? (error.status.details?.retryAfterSeconds ?? 0) * 1000 : 0
 }

@@ -4,6 +4,8 @@ import type { Persisted } from '../api/persisted.ts'
 import { defined } from '../platform/assert.ts'
 import type {
   ApiObject,
+  CallOptions,
+  CollectionOptions,
   DeleteCallOptions,
   ListOptions,
   ListResult,
@@ -25,6 +27,7 @@ const patchTypes = {
   apply: 'application/apply-patch+yaml',
 } as const
 
+const partialKind = 'PartialObjectMetadata'
 const watchTimeoutSecondsDefault = 30
 
 /** `/api/v1`, `/apis/apps/v1`. */
@@ -60,6 +63,15 @@ function selectorQuery(options: SelectorOptions): Query {
   return { labelSelector: options.labelSelector, fieldSelector: options.fieldSelector }
 }
 
+function callOf({ signal, timeoutMs, fence, onHeaders }: CallOptions = {}): CallOptions {
+  return { signal, timeoutMs, fence, onHeaders }
+}
+
+/** An aggregated apiserver may offer only whole objects. */
+function acceptOf({ isMetadataOnly }: CollectionOptions, kind: string): string | undefined {
+  return isMetadataOnly ? `application/json;as=${kind};g=meta.k8s.io;v=v1,application/json` : undefined
+}
+
 function writeQuery(options: WriteOptions | undefined): Query {
   return {
     fieldManager: options?.fieldManager,
@@ -79,9 +91,9 @@ function deleteBody(options: DeleteCallOptions): unknown {
   }
 }
 
-/** Adds the apiVersion and kind that list items omit. */
+/** Adds the apiVersion and kind that list items and partial objects omit. */
 function withType<T extends ApiObject>(resource: Resource<unknown>, object: T): T {
-  if (object.kind && object.apiVersion) return object
+  if (object.kind && object.apiVersion && object.kind !== partialKind) return object
   const apiVersion = resource.group === '' ? resource.version : `${resource.group}/${resource.version}`
   return { ...object, apiVersion, kind: resource.kind }
 }
@@ -110,8 +122,8 @@ async function listPage<T extends ApiObject>(
   }>(transport, {
     method: 'GET',
     path: `${resourcePath(resource, { namespace })}${query}`,
-    signal: options.signal,
-    timeoutMs: options.timeoutMs,
+    accept: acceptOf(options, `${partialKind}List`),
+    ...callOf(options),
   })
   return {
     resourceVersion: response.metadata?.resourceVersion ?? '',
@@ -142,12 +154,14 @@ async function openWatch<T extends ApiObject>(
   if (options.signal?.aborted) throw options.signal.reason
   options.signal?.addEventListener('abort', onAbort, { once: true })
   const stream = await transport
-    .stream({ method: 'GET', path, signal: options.signal }, (error) => controller.abort(error))
+    .stream({ method: 'GET', path, accept: acceptOf(options, partialKind), ...callOf(options) }, (error) =>
+      controller.abort(error),
+    )
     .catch((error: unknown) => {
       options.signal?.removeEventListener('abort', onAbort)
       throw error
     })
-  return watchStream<Persisted<T>>({
+  const events = watchStream<Persisted<T>>({
     stream: {
       body: stream.body,
       close: () => {
@@ -160,6 +174,12 @@ async function openWatch<T extends ApiObject>(
     deadlineMs: timeoutSeconds * 1000 + watchGraceMs,
     attempted: `watch ${path}`,
   })
+  if (!options.isMetadataOnly) return events
+  const read: typeof events.read = async () => {
+    const event = await events.read()
+    return event && 'object' in event ? { ...event, object: withType(resource, event.object) } : event
+  }
+  return { ...events, read }
 }
 
 /** The client of one resource. See `ResourceClient`. */
@@ -176,8 +196,7 @@ export function resourceClient<T extends ApiObject>(
       method,
       path: `${target}${formatQuery(writeQuery(options))}`,
       body,
-      signal: options?.signal,
-      timeoutMs: options?.timeoutMs,
+      ...callOf(options),
     })
   const put = (object: T, subresource: string | undefined, options?: WriteOptions) =>
     send(
@@ -191,8 +210,7 @@ export function resourceClient<T extends ApiObject>(
       await request<Persisted<T>>(transport, {
         method: 'GET',
         path: `${path(name)}${formatQuery({ resourceVersion: options?.resourceVersion })}`,
-        signal: options?.signal,
-        timeoutMs: options?.timeoutMs,
+        ...callOf(options),
       }),
     list: (options = {}) => listPage(transport, resource, namespace, options),
     watch: (options) => openWatch(transport, resource, namespace, options),
@@ -206,8 +224,7 @@ export function resourceClient<T extends ApiObject>(
         method: 'DELETE',
         path: path(name),
         body: deleteBody(options),
-        signal: options.signal,
-        timeoutMs: options.timeoutMs,
+        ...callOf(options),
       })
     },
     deleteCollection: async (options = {}) => {
@@ -215,8 +232,7 @@ export function resourceClient<T extends ApiObject>(
         method: 'DELETE',
         path: `${resourcePath(resource, { namespace })}${formatQuery(selectorQuery(options))}`,
         body: deleteBody(options),
-        signal: options.signal,
-        timeoutMs: options.timeoutMs,
+        ...callOf(options),
       })
     },
     getSubresource: (name, subresource, options) =>
@@ -240,8 +256,7 @@ async function sendPatch<T>(
     path: `${target}${query}`,
     body: patch,
     contentType: patchTypes[options.type],
-    signal: options.signal,
-    timeoutMs: options.timeoutMs,
+    ...callOf(options),
   })
 }
 

@@ -1,42 +1,62 @@
 /**
- * Chooses an apiserver and detects unresponsive ones.
+ * Chooses an apiserver, and detects one that has stopped working.
  *
- * A partition causes no error on an idle connection. So a server with open watches that has sent nothing for
- * `silenceMs` is probed with `/livez`, much as client-go uses HTTP/2 pings. If the probe gets no response,
- * all its streams fail and the next server is preferred. Behind a load balancer the probe may reach a
- * different apiserver than the watch; there the watch's `timeoutSeconds` is the bound.
+ * A freeze or a partition causes no error on a connection. So a silent server on which something waits is
+ * probed, much as client-go sends HTTP/2 pings. If the probe times out, its watches fail and the next server
+ * is preferred. Behind a load balancer the probe may reach a different apiserver than the watch; there the
+ * watch's `timeoutSeconds` is the bound.
+ *
+ * An *eager* pool with several servers probes readiness, and much sooner. It leaves a server that is unready
+ * or late only for one that has just responded promptly, so a cluster that is slow everywhere moves nobody.
+ * It also abandons the requests in flight there, which suits only callers that retry.
  */
-import type { Clock, Timer } from '../platform/clock.ts'
+import { messageOf } from '../platform/assert.ts'
+import { sometimes } from '../platform/coverage.ts'
+import { deadlinesMs, FailureDetector, StallRecord, silencesMs } from '../platform/liveness.ts'
 import { NetworkError } from '../platform/network.ts'
+import type { Platform } from '../platform/platform.ts'
+import { RoundTrip } from '../platform/round-trip.ts'
 
-const silenceMsDefault = 5000
+type Fail = (error: NetworkError) => void
 
-/** The servers of one client, the preferred one, and the streams that are open to each. */
+interface Server {
+  readonly url: string
+  readonly requests: Set<Fail>
+  readonly streams: Set<Fail>
+  readonly detector: FailureDetector
+  /** The probe in flight. It resolves with whether the server is healthy. */
+  probe: Promise<boolean> | undefined
+  isSuspected: boolean
+}
+
+export interface ServerPoolOptions extends Pick<Platform, 'clock' | 'log'> {
+  readonly servers: readonly string[]
+  readonly first: number
+  /** Resolves with the HTTP status. Rejects if the server does not respond at all. */
+  readonly probe: (url: string) => Promise<number>
+  readonly isEager?: boolean | undefined
+  readonly silenceMs?: number | undefined
+}
+
+/** The servers of one process, the preferred one, and what waits for each. */
 export class ServerPool {
   readonly servers: readonly string[]
-  readonly #clock: Clock
-  readonly #silenceMs: number
-  readonly #probe: (server: string) => Promise<void>
-  readonly #streams = new Map<string, Set<(error: NetworkError) => void>>()
-  readonly #lastActivityMs = new Map<string, number>()
-  readonly #timers = new Map<string, Timer>()
+  readonly #options: ServerPoolOptions
+  readonly #isEager: boolean
+  readonly #byUrl: ReadonlyMap<string, Server>
+  readonly #roundTrip = new RoundTrip()
+  readonly #contact: StallRecord
   #preferred: number
   #isClosed = false
 
-  /** `probe` rejects if the server does not respond at all. */
-  constructor(options: {
-    servers: readonly string[]
-    first: number
-    clock: Clock
-    probe: (server: string) => Promise<void>
-    silenceMs?: number | undefined
-  }) {
+  constructor(options: ServerPoolOptions) {
     if (options.servers.length === 0) throw new Error('an API client needs at least one server address')
     this.servers = options.servers.map((server) => server.replace(/\/+$/, ''))
+    this.#options = options
+    this.#isEager = options.isEager === true && this.servers.length > 1
     this.#preferred = options.first % this.servers.length
-    this.#clock = options.clock
-    this.#probe = options.probe
-    this.#silenceMs = options.silenceMs ?? silenceMsDefault
+    this.#contact = new StallRecord(options.clock)
+    this.#byUrl = new Map(this.servers.map((url) => [url, this.#newServer(url)]))
   }
 
   /** The server to try next. */
@@ -44,75 +64,127 @@ export class ServerPool {
     return this.servers[this.#preferred] ?? ''
   }
 
-  /** Records that data arrived from `server`. */
-  noteActivity(server: string): void {
-    this.#lastActivityMs.set(server, this.#clock.monotonicMs())
+  /** The last failure, if no server has responded for a while. */
+  get outage(): string | undefined {
+    const { reason } = this.#contact
+    return reason && `no apiserver responds: ${reason}`
+  }
+
+  /** Records that a response or watch data arrived from `url`. A server error is no sign of health. */
+  noteActivity(url: string, isHealthy = true): void {
+    this.#contact.succeeded()
+    const server = this.#byUrl.get(url)
+    if (server === undefined || !isHealthy) return
+    server.isSuspected = false
+    server.detector.heard()
   }
 
   /** Records a connection failure: fails the server's streams and moves on to the next server. */
-  failed(server: string, error: NetworkError): void {
-    if (server === this.current()) this.#preferred = (this.#preferred + 1) % this.servers.length
-    const streams = this.#streams.get(server)
-    this.#streams.delete(server)
-    for (const fail of streams ?? []) fail(error)
+  failed(url: string, error: NetworkError): void {
+    this.#contact.failed(error.message)
+    if (url === this.current()) this.#preferred = (this.#preferred + 1) % this.servers.length
+    failAll(this.#byUrl.get(url)?.streams, error)
   }
 
-  /** Registers an open stream. `fail` is called at most once. Returns a function that unregisters it. */
-  addStream(server: string, fail: (error: NetworkError) => void): () => void {
-    const streams = this.#streams.get(server) ?? new Set()
-    this.#streams.set(server, streams)
-    streams.add(fail)
-    this.noteActivity(server)
-    this.#watchSilence(server)
-    return () => {
-      streams.delete(fail)
-      if (streams.size === 0 && this.#streams.get(server) === streams) this.#streams.delete(server)
-    }
+  /** Registers a request or stream. `fail` is called at most once. Returns a function that unregisters it. */
+  add(url: string, kind: 'requests' | 'streams', fail: Fail): () => void {
+    const server = this.#byUrl.get(url)
+    server?.[kind].add(fail)
+    server?.detector.expect()
+    return () => void server?.[kind].delete(fail)
   }
 
   close(): void {
     this.#isClosed = true
-    for (const timer of this.#timers.values()) timer.cancel()
-    this.#timers.clear()
-    for (const server of [...this.#streams.keys()]) {
-      this.failed(
-        server,
-        new NetworkError({ code: 'ECANCELED', message: 'the API client was closed', maybeDelivered: true }),
-      )
+    const message = 'the API client was closed'
+    for (const { detector, streams } of this.#byUrl.values()) {
+      detector.stop()
+      failAll(streams, new NetworkError({ code: 'ECANCELED', message, maybeDelivered: true }))
     }
   }
 
-  #watchSilence(server: string): void {
-    if (this.#timers.has(server) || this.#isClosed) return
-    const quietMs = this.#clock.monotonicMs() - (this.#lastActivityMs.get(server) ?? 0)
-    const timer = this.#clock.setTimer(Math.max(this.#silenceMs - quietMs, 1), () => {
-      this.#timers.delete(server)
-      this.#checkSilence(server)
-    })
-    this.#timers.set(server, timer)
-  }
-
-  #checkSilence(server: string): void {
-    if (this.#isClosed || !this.#streams.has(server)) return
-    const quietMs = this.#clock.monotonicMs() - (this.#lastActivityMs.get(server) ?? 0)
-    if (quietMs < this.#silenceMs) {
-      this.#watchSilence(server)
-      return
-    }
-    this.#probe(server).then(
-      () => {
-        this.noteActivity(server)
-        if (this.#streams.has(server)) this.#watchSilence(server)
+  #newServer(url: string): Server {
+    const { clock, silenceMs = this.#isEager ? silencesMs.watches : silencesMs.nothing } = this.#options
+    const detector = new FailureDetector(clock, {
+      silenceMs: () => {
+        if (this.#isClosed) return undefined
+        if (this.#isEager && server.requests.size > 0) return silencesMs.requests
+        return server.streams.size > 0 ? silenceMs : undefined
       },
-      (error: unknown) => this.failed(server, asNetworkError(error, `probe ${server}`)),
-    )
+      // A frozen server answers no probe, so only a slow one raises the estimate.
+      slowdown: () =>
+        Math.max(clock.slowdown(), this.#roundTrip.slowdownFor(2 * deadlinesMs.ping, 'longest')),
+      ping: () =>
+        void this.#probe(server).then((isHealthy) => isHealthy || this.#suspect(server, 'is not ready')),
+      onSuspect: (silentMs) => {
+        const reason = `has been silent for ${Math.round(silentMs)} ms`
+        if (server.probe) this.#contact.failed(`${url} ${reason}`)
+        this.#suspect(server, reason)
+      },
+    })
+    const server: Server = {
+      url,
+      requests: new Set(),
+      streams: new Set(),
+      detector,
+      probe: undefined,
+      isSuspected: false,
+    }
+    return server
   }
+
+  #probe(server: Server): Promise<boolean> {
+    const { clock, probe } = this.#options
+    const startMs = clock.monotonicMs()
+    server.probe ??= probe(`${server.url}/${this.#isEager ? 'readyz' : 'livez'}`).then(
+      (status) => {
+        server.probe = undefined
+        this.#contact.succeeded()
+        if (this.#isEager && status >= 500) return false
+        this.#roundTrip.record(clock.monotonicMs() - startMs)
+        this.noteActivity(server.url)
+        return true
+      },
+      (error: unknown) => {
+        server.probe = undefined
+        this.failed(server.url, asNetworkError(error, `probe of ${server.url}`))
+        return false
+      },
+    )
+    return server.probe
+  }
+
+  #suspect(server: Server, reason: string): void {
+    if (!this.#isEager || this.#isClosed || server.requests.size + server.streams.size === 0) return
+    const { clock, log } = this.#options
+    const startMs = clock.monotonicMs()
+    server.isSuspected = true
+    for (const other of this.#byUrl.values()) {
+      if (other === server || other.probe) continue
+      void this.#probe(other).then((isHealthy) => {
+        const isPrompt = clock.monotonicMs() - startMs < deadlinesMs.ping / 2
+        if (!isHealthy || !isPrompt || !server.isSuspected) return
+        sometimes('client: an apiserver is left for one that works')
+        const message = `the apiserver at ${server.url} ${reason}`
+        log.warn(message, { next: other.url })
+        server.isSuspected = false
+        this.#preferred = this.servers.indexOf(other.url)
+        const error = new NetworkError({ code: 'ETIMEDOUT', message, maybeDelivered: true })
+        failAll(server.streams, error)
+        failAll(server.requests, error)
+      })
+    }
+  }
+}
+
+function failAll(waiting: Set<Fail> | undefined, error: NetworkError): void {
+  for (const fail of [...(waiting ?? [])]) if (waiting?.delete(fail)) fail(error)
 }
 
 /** Converts to a NetworkError. After a timeout or an unknown error, the request may have been delivered. */
 export function asNetworkError(error: unknown, attempted: string): NetworkError {
   if (error instanceof NetworkError) return error
-  const message = error instanceof Error ? error.message : String(error)
+  const message = messageOf(error)
   const isDeadline = error instanceof Error && 'code' in error && error.code === 'E_DEADLINE_EXCEEDED'
   return new NetworkError({
     code: isDeadline ? 'ETIMEDOUT' : 'ECONNRESET',

@@ -9,29 +9,38 @@
  *
  * Source: client-go `rest/with_retry.go`; Kubernetes API conventions (Status).
  */
+import { fencedPath, fencingHeader } from '../api/coordination/leader-term.ts'
 import { parseJsonText, stringifyJson } from '../api/meta/json-text.ts'
 import { fieldOf } from '../api/meta/json.ts'
 import type { Status } from '../api/types.ts'
-import { type ApiError, internalError, isStatus, statusToError, tooManyRequests } from '../api/meta/status.ts'
+import {
+  ApiError,
+  internalError,
+  isStatus,
+  serviceUnavailable,
+  statusToError,
+  tooManyRequests,
+} from '../api/meta/status.ts'
 import { type Clock, sleep, withDeadline } from '../platform/clock.ts'
 import { sometimes } from '../platform/coverage.ts'
-import type { ByteSource, HttpClient, HttpClientResponse, NetworkError } from '../platform/network.ts'
+import { backoffMs, backoffs, deadlinesMs } from '../platform/liveness.ts'
+import {
+  type ByteSource,
+  type HttpClient,
+  type HttpClientResponse,
+  NetworkError,
+} from '../platform/network.ts'
 import type { Random } from '../platform/random.ts'
 import { readAllText } from '../platform/read-all.ts'
 import { Semaphore } from '../platform/semaphore.ts'
 import { stretched, stretchMs } from '../platform/slowdown.ts'
-import type { ApiClientConfig, ClientPlatform, RawRequest, RawResponse } from './api-client.ts'
+import type { ApiClientConfig, CallOptions, ClientPlatform, RawRequest, RawResponse } from './api-client.ts'
 import { asNetworkError, ServerPool } from './server-pool.ts'
 import { TokenBucket } from './token-bucket.ts'
 
-/** Applies to each attempt. */
-const requestTimeoutMsDefault = 10_000
-/** A body beyond this is refused (a page of 500 large objects fits). */
+/** A body beyond this is refused; see `pages.ts`. */
 export const responseBytesMax = 256 * 1024 * 1024
 
-const connectTimeoutMs = 3000
-const probeTimeoutMs = 4000
-const retryPauseMs = 50
 /** client-go's limit. */
 const tooManyRequestsRetriesMax = 10
 
@@ -40,14 +49,12 @@ const leasePath = /^\/apis\/coordination\.k8s\.io\/v1\/namespaces\/[^/]+\/leases
 /** The event recorder writes one Event at a time, and decides itself what to do after a 429. */
 const eventPath = /^\/api\/v1\/namespaces\/[^/]+\/events(?:$|[/?])/
 
-export interface TransportRequest {
+export interface TransportRequest extends CallOptions {
   readonly method: string
   readonly path: string
   readonly body?: unknown
   readonly contentType?: string | undefined
   readonly accept?: string | undefined
-  readonly signal?: AbortSignal | undefined
-  readonly timeoutMs?: number | undefined
 }
 
 export interface TransportStream {
@@ -58,10 +65,11 @@ export interface TransportStream {
 
 export class Transport {
   readonly platform: ClientPlatform
+  readonly pool: ServerPool
   /** For the timeouts that the caller has not chosen. */
   readonly #stretched: Clock
   readonly #http: HttpClient
-  readonly #pool: ServerPool
+  readonly #ownsPool: boolean
   readonly #config: ApiClientConfig
   readonly #bucket: TokenBucket | undefined
   readonly #inFlight: Semaphore
@@ -70,12 +78,17 @@ export class Transport {
   readonly #count
   readonly #seconds
 
-  constructor(platform: ClientPlatform, config: ApiClientConfig) {
+  constructor(platform: ClientPlatform, config: ApiClientConfig, pool?: ServerPool) {
     this.platform = platform
     this.#config = config
     this.#stretched = stretched(platform.clock)
     this.#http =
-      config.http ?? platform.network.httpClient({ tls: config.tls, connectTimeoutMs, prefersHttp2: true })
+      config.http ??
+      platform.network.httpClient({
+        tls: config.tls,
+        connectTimeoutMs: deadlinesMs.handshake,
+        prefersHttp2: true,
+      })
     this.#bucket = config.rateLimit && new TokenBucket(platform.clock, config.rateLimit)
     this.#inFlight = new Semaphore(config.inFlightMax ?? Infinity)
     this.#jitter = platform.random.fork('api-client/retry')
@@ -90,13 +103,18 @@ export class Transport {
       labels: ['verb', 'host'],
       buckets: [0.005, 0.025, 0.1, 0.25, 0.5, 1, 2, 4, 8, 15, 30, 60],
     })
-    this.#pool = new ServerPool({
-      servers: config.servers,
-      first: platform.random.fork('api-client/server').int(Math.max(config.servers.length, 1)),
-      clock: this.#stretched,
-      silenceMs: config.probeAfterMs,
-      probe: (server) => this.#probe(server),
-    })
+    this.#ownsPool = pool === undefined
+    this.pool =
+      pool ??
+      new ServerPool({
+        servers: config.servers,
+        first: platform.random.fork('api-client/server').int(Math.max(config.servers.length, 1)),
+        clock: platform.clock,
+        log: platform.log,
+        isEager: config.isEager,
+        silenceMs: config.probeAfterMs,
+        probe: (url) => this.#probe(url),
+      })
   }
 
   /** Sends a request and parses the JSON response. @throws ApiError, NetworkError, the signal's reason */
@@ -118,7 +136,7 @@ export class Transport {
 
   async #json(request: TransportRequest, retriesMax: number): Promise<unknown> {
     const attempted = `${request.method} ${request.path}`
-    const timeoutMs = request.timeoutMs ?? stretchMs(requestTimeoutMsDefault, this.platform.clock.slowdown())
+    const timeoutMs = request.timeoutMs ?? stretchMs(deadlinesMs.request, this.platform.clock.slowdown())
     const sent = { ...request, path: withTimeout(request.path, timeoutMs) }
     for (let retries = 0; ; retries += 1) {
       const { status, retryAfter, text } = await this.#attempts(sent, async (response, signal) => ({
@@ -156,7 +174,7 @@ export class Transport {
     })
     if ('error' in opened) throw opened.error
     const { response, server } = opened
-    const forget = this.#pool.addStream(server, (error) => {
+    const forget = this.pool.add(server, 'streams', (error) => {
       response.body.cancel()
       onFail(error)
     })
@@ -164,7 +182,7 @@ export class Transport {
       body: {
         read: async () => {
           const chunk = await response.body.read()
-          if (chunk) this.#pool.noteActivity(server)
+          if (chunk) this.pool.noteActivity(server)
           return chunk
         },
         cancel: () => response.body.cancel(),
@@ -178,7 +196,7 @@ export class Transport {
 
   close(): void {
     this.#closed.abort(asNetworkError(new Error('closed'), 'the API client'))
-    this.#pool.close()
+    if (this.#ownsPool) this.pool.close()
     if (this.#config.http === undefined) this.#http.close()
   }
 
@@ -187,24 +205,27 @@ export class Transport {
     request: TransportRequest,
     use: (response: HttpClientResponse, signal: AbortSignal, server: string) => Promise<R>,
   ): Promise<R> {
-    const attemptsMax = this.#pool.servers.length + 1
-    const token = this.#config.bearerToken && (await this.#config.bearerToken(request.signal))
+    const attemptsMax = this.pool.servers.length + 1
+    const token = this.#config.bearerToken && (await this.#config.bearerToken(request.signal, request.fence))
     for (let attempt = 1; ; attempt += 1) {
       if (this.#closed.signal.aborted) throw this.#closed.signal.reason
       if (request.signal?.aborted) throw request.signal.reason
-      const server = this.#pool.current()
+      const server = this.pool.current()
       try {
         return await this.#attempt(server, { ...request, token }, use)
       } catch (error) {
         if (request.signal?.aborted) throw request.signal.reason
+        // These say nothing against the connection.
+        if (error instanceof ApiError || isTooLarge(error)) throw error
         const networkError = asNetworkError(error, `${request.method} ${server}${request.path}`)
         this.#count.add(1, { code: '<error>', method: request.method, host: server })
-        this.#pool.failed(server, networkError)
+        this.pool.failed(server, networkError)
+        if (!networkError.maybeDelivered && request.method !== 'GET') request.fence?.report('undelivered')
         const mayRepeat = request.method === 'GET' || !networkError.maybeDelivered
         sometimes('client: a write that may have been delivered is not repeated', !mayRepeat)
         if (!mayRepeat || attempt >= attemptsMax) throw networkError
         sometimes('client: a request fails over to the next server')
-        await this.#pause(retryPauseMs * attempt, request.signal)
+        await this.#pause(backoffMs(backoffs.reconnect, attempt - 1), request.signal)
       }
     }
   }
@@ -215,24 +236,48 @@ export class Transport {
     use: (response: HttpClientResponse, signal: AbortSignal, server: string) => Promise<R>,
   ): Promise<R> {
     const attempted = `${request.method} ${server}${request.path}`
-    const timeoutMs = request.timeoutMs ?? requestTimeoutMsDefault
+    const timeoutMs = request.timeoutMs ?? deadlinesMs.request
     const clock = request.timeoutMs === undefined ? this.#stretched : this.platform.clock
-    return withDeadline({ clock, timeoutMs, attempted, parent: request.signal }, async (signal) => {
-      const startMs = this.platform.clock.monotonicMs()
-      const response = await this.#http.request({
-        method: request.method,
-        url: `${server}${request.path}`,
-        headers: this.#headers(request, request.token),
-        ...bodyOf(request.body),
-        signal,
-      })
-      this.#pool.noteActivity(server)
-      if (response.status === 401) this.#config.onUnauthorized?.()
-      const seconds = (this.platform.clock.monotonicMs() - startMs) / 1000
-      this.#seconds.observe(seconds, { verb: request.method, host: server })
-      this.#count.add(1, { code: String(response.status), method: request.method, host: server })
-      return use(response, signal, server)
+    return withDeadline({ clock, timeoutMs, attempted, parent: request.signal }, async (signal, abort) => {
+      const forget = this.pool.add(server, 'requests', abort)
+      try {
+        return await use(await this.#send(server, request, signal), signal, server)
+      } finally {
+        forget()
+      }
     })
+  }
+
+  async #send(
+    server: string,
+    request: TransportRequest & { readonly token: string | undefined },
+    signal: AbortSignal,
+  ): Promise<HttpClientResponse> {
+    const { method, path, fence } = request
+    // Of a leader's reads, only the watch of its Lease names the term: the apiserver reports when it breaks.
+    const term =
+      method !== 'GET' || (leasePath.test(path) && path.includes('watch=true')) ? fence?.term : undefined
+    const startMs = this.platform.clock.monotonicMs()
+    const response = await this.#http.request({
+      method,
+      url: `${server}${term ? fencedPath(term, path) : path}`,
+      headers: this.#headers(request, request.token),
+      ...bodyOf(request.body),
+      signal,
+    })
+    const { status, headers } = response
+    this.pool.noteActivity(server, status < 500)
+    if (status === 401) this.#config.onUnauthorized?.()
+    request.onHeaders?.(headers)
+    const seconds = (this.platform.clock.monotonicMs() - startMs) / 1000
+    this.#seconds.observe(seconds, { verb: method, host: server })
+    this.#count.add(1, { code: String(status), method, host: server })
+    const isUnsupported = term && (status === 403 || status === 404) && headers[fencingHeader] === undefined
+    if (method !== 'GET') fence?.report(isUnsupported ? 'unsupported' : 'delivered')
+    if (!isUnsupported) return response
+    response.body.cancel()
+    // The caller must not conclude that its object is gone.
+    throw serviceUnavailable(`the apiserver at ${server} cannot fence a leader's writes; nothing was written`)
   }
 
   #headers(request: TransportRequest, token?: string): Record<string, string> {
@@ -245,21 +290,20 @@ export class Transport {
     return headers
   }
 
-  /** Any response shows that the server is alive. */
-  async #probe(server: string): Promise<void> {
-    await withDeadline(
-      { clock: this.#stretched, timeoutMs: probeTimeoutMs, attempted: `GET ${server}/livez` },
-      async (signal) => {
-        const response = await this.#http.request({
-          method: 'GET',
-          url: `${server}/livez`,
-          headers: this.#headers({ method: 'GET', path: '/livez', accept: '*/*' }),
-          signal,
-        })
-        await readAllText(response.body, { sizeBytesMax: responseBytesMax, signal })
-      },
-    )
+  #probe(url: string): Promise<number> {
+    const timeoutMs = deadlinesMs.handshake + deadlinesMs.ping
+    return withDeadline({ clock: this.#stretched, timeoutMs, attempted: `GET ${url}` }, async (signal) => {
+      const headers = { accept: '*/*', 'user-agent': this.#config.userAgent }
+      const response = await this.#http.request({ method: 'GET', url, headers, signal })
+      await readAllText(response.body, { sizeBytesMax: responseBytesMax, signal })
+      return response.status
+    })
   }
+}
+
+/** Whether a response has exceeded `responseBytesMax`. */
+export function isTooLarge(error: unknown): boolean {
+  return error instanceof NetworkError && error.code === 'EMSGSIZE'
 }
 
 /**

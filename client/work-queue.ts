@@ -10,6 +10,7 @@
  */
 import type { Clock, Timer } from '../platform/clock.ts'
 import { sometimes } from '../platform/coverage.ts'
+import { backoffMs } from '../platform/liveness.ts'
 import { type Counter, type Gauge, type Histogram, type Metrics, silentMetrics } from '../platform/metrics.ts'
 
 export interface WorkQueueOptions {
@@ -143,7 +144,7 @@ export class WorkQueue<K extends string = string> {
     const failures = this.#failures.get(key) ?? 0
     this.#failures.set(key, failures + 1)
     this.#instruments.retries.add(1, this.#labels)
-    this.addAfter(key, Math.min(this.#baseDelayMs * 2 ** Math.min(failures, 40), this.#maxDelayMs))
+    this.addAfter(key, backoffMs({ baseMs: this.#baseDelayMs, maxMs: this.#maxDelayMs }, failures))
   }
 
   /** Calls of `addRateLimited` since the last `forget`. */

@@ -11,7 +11,7 @@ import { parseTime } from '../api/meta/time.ts'
 import type { ConfigMap, Pod, Secret, ServiceAccount } from '../api/persisted.ts'
 import type { Controller, ControllerContext } from './framework/controller.ts'
 import { ignoreNotFound } from './framework/errors.ts'
-import { accountNameAnnotation, accountUidAnnotation, tokenSecretType } from './service-account-token.ts'
+import { accountNameAnnotation, accountUidAnnotation, tokenSecrets } from './service-account-token.ts'
 
 const dayMs = 86_400_000
 export const unusedMs = 365 * dayMs
@@ -57,7 +57,7 @@ export function planToken({ secret, account, pods, nowMs }: ObservedToken): 'kee
 export const legacyTokenCleanerController: Controller = {
   name: 'legacy-serviceaccount-token-cleaner-controller',
   start: (context) => {
-    context.informer(secrets)
+    context.informer(secrets, tokenSecrets)
     context.informer(serviceAccounts)
     context.informer(podResource)
     tracking(context)
@@ -79,8 +79,7 @@ function isTracked(map: ConfigMap | undefined, nowMs: number): boolean {
 async function clean(context: ControllerContext, signal: AbortSignal): Promise<void> {
   const nowMs = context.nowMs()
   if (!isTracked(tracking(context).get(trackingMap.namespace, trackingMap.name), nowMs)) return
-  for (const secret of context.informer(secrets).list()) {
-    if (secret.type !== tokenSecretType) continue
+  for (const secret of context.informer(secrets, tokenSecrets).list()) {
     const { name, namespace, uid, resourceVersion, annotations } = secret.metadata
     const account = context
       .informer(serviceAccounts)

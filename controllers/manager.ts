@@ -7,18 +7,21 @@
  * cannot act on stale state.
  */
 import { defaultFeatures } from '../api/features.ts'
-import { runLeaderElection } from '../client/index.ts'
+import { runLeaderElection, soleTerm, type Term } from '../client/index.ts'
 import { messageOf } from '../platform/assert.ts'
 import type { Component } from '../platform/platform.ts'
 import { TaskGroup } from '../platform/tasks.ts'
 import { resolveAlias } from './aliases.ts'
 import { controllers } from './catalog.ts'
-import { createContext } from './framework/context.ts'
+import { createContext, type RunningContext } from './framework/context.ts'
 import type { Controller, ControllerManagerConfig, ControllerPlatform } from './framework/controller.ts'
 import { poolsOf } from './node-ipam.ts'
 
 /** The Lease in kube-system. */
 export const leaseName = 'kube-controller-manager'
+
+/** With this share of its controllers stalled, as when pods cannot be listed, a leader gives up the Lease. */
+const stalledShareMax = 1 / 3
 
 export interface ControllerManagerStatus {
   readonly leading: boolean
@@ -31,6 +34,8 @@ export interface ControllerManagerStatus {
 
 export interface ControllerManager extends Component {
   isLeading(): boolean
+  /** Why some or all controllers cannot work although the process runs, if they cannot. */
+  stall(): string | undefined
   status(): ControllerManagerStatus
 }
 
@@ -57,51 +62,73 @@ export async function startControllerManager(
   config: ControllerManagerConfig,
 ): Promise<ControllerManager> {
   const { features = defaultFeatures, cloudControllers = [] } = config
-  const chosen = chooseControllers([...controllers, ...cloudControllers], config.controllers).filter(
+  const outside = cloudControllers.map((controller) => ({ ...controller, callsOutside: true }))
+  const chosen = chooseControllers([...controllers, ...outside], config.controllers).filter(
     ({ gate }) => gate === undefined || features.gates[gate],
   )
   poolsOf(config) // validate the cluster CIDR at startup instead of on election
-  let isRunning = false
-  const lead = async (signal: AbortSignal): Promise<void> => {
-    await runTerm(platform, config, { chosen, signal, onRunning: () => (isRunning = true) })
-    isRunning = false
+  let running: RunningContext | undefined
+  const lead = async (term: Term): Promise<void> => {
+    await runTerm(platform, config, { chosen, term, onContext: (context) => (running = context) })
+    running = undefined
   }
-  const { client, identity, leaderElection: timings } = config
+  const { client, identity, leaderElection: settings } = config
   const tasks = new TaskGroup((error) => platform.fatal(error))
+  // A new term restarts the controllers that do work, and cures nothing if the stored data is at fault.
+  const obstacle = (): string | undefined => {
+    const stalls = [...(running?.stalls().values() ?? [])]
+    return stalls.length >= chosen.length * stalledShareMax ? stalls[0] : undefined
+  }
   const election = config.isOnlyReplica
-    ? { isLeading: () => !tasks.isClosed, holder: () => identity, close: () => tasks.close() }
-    : runLeaderElection(platform, { client, leaseName, identity, timings, onStartedLeading: lead })
-  if (config.isOnlyReplica) tasks.run('controllers', lead)
+    ? {
+        isLeading: () => !tasks.isClosed,
+        holder: () => identity,
+        stall: () => undefined,
+        close: () => tasks.close(),
+      }
+    : runLeaderElection(platform, { client, leaseName, identity, settings, obstacle, onStartedLeading: lead })
+  if (config.isOnlyReplica) tasks.run('controllers', (signal) => lead(soleTerm(signal)))
   return {
     isLeading: () => election.isLeading(),
+    stall: () => election.stall() ?? describeStalls(running?.stalls()),
     status: () => ({
       leading: election.isLeading(),
       leader: election.holder(),
-      running: isRunning,
+      running: running?.hasStarted() ?? false,
       controllers: chosen.map(({ name }) => name),
     }),
     close: () => election.close(),
   }
 }
 
-/** Runs one leadership term. Resolves when `signal` has aborted and all tasks have ended. */
+function describeStalls(stalls: ReadonlyMap<string, string> | undefined): string | undefined {
+  const [first, ...more] = stalls ?? []
+  return first && `${first[0]}${more.length > 0 ? ` and ${more.length} more` : ''} ${first[1]}`
+}
+
+/** Runs one leadership term. Resolves when its signal has aborted and all tasks have ended. */
 async function runTerm(
   platform: ControllerPlatform,
   config: ControllerManagerConfig,
-  term: { chosen: readonly Controller[]; signal: AbortSignal; onRunning: () => void },
+  {
+    chosen,
+    term,
+    onContext,
+  }: { chosen: readonly Controller[]; term: Term; onContext: (context: RunningContext) => void },
 ): Promise<void> {
   const tasks = new TaskGroup((error, name) => {
     platform.log.error('a controller task failed', { task: name, error: messageOf(error) })
     platform.fatal(error)
   })
-  const running = createContext(platform, config, tasks)
+  const running = createContext(platform, config, tasks, term)
+  onContext(running)
   const ended = new Promise<void>((resolve) => {
     if (term.signal.aborted) resolve()
     term.signal.addEventListener('abort', () => resolve(), { once: true })
   })
   try {
-    for (const controller of term.chosen) controller.start(running.contextOf(controller.name))
-    const started = running.start().then(term.onRunning)
+    for (const controller of chosen) controller.start(running.contextOf(controller))
+    const started = running.start().then(() => term.started())
     // A term can end before its caches have synced, in which case startup rejects with the abort reason.
     started.catch((error: unknown) => {
       if (!tasks.isClosed) platform.fatal(error instanceof Error ? error : new Error(String(error)))

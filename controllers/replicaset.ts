@@ -236,7 +236,7 @@ async function act<O extends ApiObject>(
 ): Promise<unknown> {
   const action = planReplicaSet(observed)
   const recorder = context.recorder(kind.component)
-  const control = { client: context.client, recorder, expectations }
+  const control = { client: context.client, recorder, expectations, random: context.platform.random }
   switch (action.type) {
     case 'create': {
       const pod = podFromTemplate(observed.replicaSet.spec?.template, owner, kind.resource)

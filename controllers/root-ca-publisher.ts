@@ -42,6 +42,8 @@ export function planRootCa(
   }
 }
 
+const published = { fieldSelector: `metadata.name=${rootCaName}` }
+
 export const rootCaPublisher: Controller = {
   name: 'root-ca-certificate-publisher-controller',
   start: (context) => {
@@ -52,10 +54,10 @@ export const rootCaPublisher: Controller = {
       add: (namespace) => queue.add(keyOf(namespace)),
       update: (_, namespace) => queue.add(keyOf(namespace)),
     })
-    const syncContext = ({ metadata }: ConfigMap) => {
-      if (metadata.name === rootCaName) queue.add(metadata.namespace ?? '')
-    }
-    context.informer(configMaps).onChange({ update: (_, map) => syncContext(map), delete: syncContext })
+    const syncContext = ({ metadata }: ConfigMap) => queue.add(metadata.namespace ?? '')
+    context
+      .informer(configMaps, published)
+      .onChange({ update: (_, map) => syncContext(map), delete: syncContext })
   },
 }
 
@@ -65,7 +67,7 @@ async function reconcile(
   signal: AbortSignal,
 ): Promise<ReconcileResult | undefined> {
   if (!isActiveNamespace(context.informer(namespaces).get(undefined, namespace))) return undefined
-  const existing = context.informer(configMaps).get(namespace, rootCaName)
+  const existing = context.informer(configMaps, published).get(namespace, rootCaName)
   const wanted = planRootCa(namespace, context.config.rootCa, existing)
   if (!wanted) return undefined
   const maps = context.client.resource(configMaps, namespace)

@@ -17,6 +17,7 @@ import {
 import { ignoreNotFound } from './framework/errors.ts'
 
 export const tokenSecretType = 'kubernetes.io/service-account-token'
+export const tokenSecrets = { fieldSelector: `type=${tokenSecretType}` }
 export const accountNameAnnotation = 'kubernetes.io/service-account.name'
 export const accountUidAnnotation = 'kubernetes.io/service-account.uid'
 
@@ -74,10 +75,8 @@ export const serviceAccountTokenController: Controller = {
     const queue = context.reconciler('serviceaccount-token', {
       reconcile: (key, signal) => reconcile(context, serviceAccountPrivateKey, key, signal),
     })
-    const all = context.informer(secrets)
-    const syncContext = (secret: Secret) => {
-      if (secret.type === tokenSecretType) queue.add(keyOf(secret))
-    }
+    const all = context.informer(secrets, tokenSecrets)
+    const syncContext = (secret: Secret) => queue.add(keyOf(secret))
     all.onChange({ add: syncContext, update: (_, secret) => syncContext(secret) })
     context.informer(serviceAccounts).onChange({
       add: ({ metadata }) => all.list(metadata.namespace).forEach(syncContext),
@@ -93,7 +92,7 @@ async function reconcile(
   signal: AbortSignal,
 ): Promise<ReconcileResult | void> {
   const { namespace, name } = splitKey(key)
-  const secret = context.informer(secrets).get(namespace, name)
+  const secret = context.informer(secrets, tokenSecrets).get(namespace, name)
   if (!secret) return
   const accountName = secret.metadata.annotations?.[accountNameAnnotation] ?? ''
   const cached = context.informer(serviceAccounts).get(namespace, accountName)

@@ -17,6 +17,8 @@ const takeOverRetryMs = 200
 const fencePeriodMs = 2_000
 
 export interface ClusterView {
+  /** Describes a cache whose lists or watches keep failing. */
+  stall(): string | undefined
   /**
    * Must precede `withCore` in each term as leader. Fences abandoned allocations until `signal` aborts.
    * @throws the signal's reason
@@ -62,6 +64,7 @@ export function watchCluster(
     }
   }
   return {
+    stall: () => informers.stall(),
     async takeOver(signal) {
       if (devices === undefined) return
       for (; ; await sleep(platform.clock, takeOverRetryMs, signal)) {

@@ -1,12 +1,18 @@
 /**
- * The scheduler component. Every replica keeps its informers running, and only the Lease holder runs a
- * `SchedulerCore`.
+ * The scheduler component. The Lease holder runs a `SchedulerCore`. Each term fills new caches, so that
+ * they include every binding of the term before.
  */
 import type { Features } from '../api/features.ts'
-import { type ApiClient, type LeaderElectionTimings, runLeaderElection } from '../client/index.ts'
+import {
+  type ApiClient,
+  type LeaderElectionSettings,
+  runLeaderElection,
+  soleTerm,
+  type Term,
+} from '../client/index.ts'
 import type { Component } from '../platform/platform.ts'
 import { TaskGroup } from '../platform/tasks.ts'
-import { watchCluster } from './cluster-view.ts'
+import { type ClusterView, watchCluster } from './cluster-view.ts'
 import { defaultSettings } from './configuration/plugin-selection.ts'
 import type { SchedulerSettings } from './configuration/settings.ts'
 import { PodEvents } from './pod-events.ts'
@@ -22,7 +28,7 @@ export interface SchedulerConfig {
   /** Pods that name none of its profiles are left alone. Default: `defaultSettings()`. */
   readonly settings?: SchedulerSettings
   /** Default: enabled, by the Lease `kube-system/kube-scheduler`, 15 s / 10 s / 2 s. */
-  readonly leaderElection?: Partial<LeaderElectionTimings> & {
+  readonly leaderElection?: LeaderElectionSettings & {
     readonly isEnabled?: boolean
     readonly leaseName?: string | undefined
     readonly leaseNamespace?: string | undefined
@@ -31,6 +37,8 @@ export interface SchedulerConfig {
 
 export interface Scheduler extends Component {
   isLeading(): boolean
+  /** Why it cannot schedule although it runs, if it cannot. */
+  stall(): string | undefined
 }
 
 /** Starts leader election. If the API server is unreachable, it keeps retrying. */
@@ -46,32 +54,43 @@ export async function startScheduler(
     ...timings
   } = config.leaderElection ?? {}
   const tasks = new TaskGroup((error) => platform.fatal(error))
-  // One per term, so that a former leader does not keep writing its queued events.
-  let events: PodEvents | undefined
-  const api = createSchedulerApi(client, (pod, event) => events?.record(pod, event))
-  const view = watchCluster(client, tasks, { platform, api, settings, features: config.features })
-  const lead = async (signal: AbortSignal): Promise<void> => {
-    await view.takeOver(signal)
-    await view.withCore(signal, (core) => {
-      const own = new PodEvents(platform, client, settings)
-      events = own
-      platform.log.info('scheduling', { identity, nodes: core.cache.nodesTotal, ...core.queue.lengths })
-      return core.run(signal).finally(() => own.close())
-    })
+  let view: ClusterView | undefined
+  const lead = async (term: Term): Promise<void> => {
+    const { signal } = term
+    const fenced = term.fenced(client)
+    const watches = new TaskGroup((error) => platform.fatal(error))
+    const events = new PodEvents(platform, fenced, settings)
+    const api = createSchedulerApi(fenced, (pod, event) => events.record(pod, event))
+    view = watchCluster(fenced, watches, { platform, api, settings, features: config.features })
+    try {
+      await view.takeOver(signal)
+      await view.withCore(signal, (core) => {
+        term.started()
+        platform.log.info('scheduling', { identity, nodes: core.cache.nodesTotal, ...core.queue.lengths })
+        return core.run(signal).finally(() => events.close())
+      })
+    } finally {
+      view = undefined
+      await Promise.all([events.close(), watches.close()])
+    }
   }
+  // An extender that binds pods does so with its own client, which is not fenced.
+  const hasOutsideWriter = settings.extenders.some(({ bindVerb }) => bindVerb !== undefined)
   const election = isEnabled
     ? runLeaderElection(platform, {
         client,
         leaseName,
         namespace: leaseNamespace,
         identity,
-        timings,
+        settings: hasOutsideWriter ? { ...timings, takesOverEarly: false } : timings,
+        obstacle: () => view?.stall(),
         onStartedLeading: lead,
       })
     : undefined
-  if (election === undefined) tasks.run('schedule', lead)
+  if (election === undefined) tasks.run('schedule', (signal) => lead(soleTerm(signal)))
   return {
     isLeading: () => election?.isLeading() ?? !tasks.isClosed,
+    stall: () => election?.stall() ?? view?.stall(),
     async close() {
       await election?.close()
       await tasks.close()

@@ -3,6 +3,7 @@
  * persisted. Mutating plugins return a modified object, and validating plugins can reject it. The order
  * follows upstream's `kubeapiserver/options/plugins.go`.
  */
+import type { TermId } from '../../api/coordination/leader-term.ts'
 import type { CostListener, Kind, KubeObject, Resource } from '../../api/kind.ts'
 import type { JsonObject } from '../../api/meta/json.ts'
 import type { User } from '../authn/user.ts'
@@ -31,6 +32,8 @@ export interface Attributes<T = KubeObject> {
   readonly deleteOptions?: JsonObject
   /** Receives the cost of the CEL expressions evaluated for this request. */
   readonly onCost?: CostListener | undefined
+  /** A plugin that writes must make that conditional on the leader's term too. */
+  readonly term?: TermId | undefined
   /** Plugins append messages here to send them as `Warning` headers. */
   readonly warnings?: string[]
   /** Audit annotations. Undefined if the request is not audited. */

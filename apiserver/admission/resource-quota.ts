@@ -119,7 +119,9 @@ async function spend(lookup: Lookup, attributes: Attributes, spending: Spending)
   for (let race = 0; race < conflictsMax; race += 1) {
     const next = stored && charged(attributes, stored, charge)
     if (!stored || !next) return
-    const result = await lookup.storage.put(key, encodeForStore(next), stored.revision)
+    const result = await lookup.storage.put(key, encodeForStore(next), stored.revision, {
+      term: attributes.term,
+    })
     if (result.outcome === 'written') return
     sometimes('admission: a quota charge loses a race')
     stored = result.found

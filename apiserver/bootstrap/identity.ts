@@ -25,6 +25,7 @@ import { deleteIfPresent, ensureObject } from './writer.ts'
 const namespace = 'kube-system'
 const identityLabel = 'apiserver.kubernetes.io/identity'
 const addressAnnotation = 'apiserver.skedia.dev/advertise-address'
+const fencingAnnotation = 'apiserver.skedia.dev/fences-leaders'
 const renewMs = 10_000
 /** An unresponsive store must not block shutdown. */
 const shutdownTimeoutMs = 1_000
@@ -37,7 +38,8 @@ export async function runIdentity(parts: Parts, signal: AbortSignal): Promise<vo
   while (!signal.aborted) {
     try {
       await renew(parts)
-      const { addresses, revision } = await liveReplicas(parts)
+      const { addresses, revision, canAllFence } = await liveReplicas(parts)
+      parts.peers.canAllFence = canAllFence
       warmCaches({ revision, replicaCount: addresses.length })
       await reconcileEndpoints(parts, addresses)
       await restoreSystemObjects(parts)
@@ -86,7 +88,10 @@ async function renew(parts: Parts): Promise<void> {
       name: leaseName(parts),
       namespace,
       labels: { [identityLabel]: 'kube-apiserver', 'kubernetes.io/hostname': parts.config.name },
-      annotations: { [addressAnnotation]: `${advertiseAddress.host}:${advertiseAddress.port}` },
+      annotations: {
+        [addressAnnotation]: `${advertiseAddress.host}:${advertiseAddress.port}`,
+        [fencingAnnotation]: 'true',
+      },
     },
     spec: {
       holderIdentity: leaseName(parts),
@@ -105,12 +110,23 @@ async function renew(parts: Parts): Promise<void> {
   }))
 }
 
-async function liveReplicas(
-  parts: Parts,
-): Promise<{ readonly addresses: readonly Address[]; readonly revision: number }> {
+async function liveReplicas(parts: Parts): Promise<{
+  readonly addresses: readonly Address[]
+  readonly revision: number
+  readonly canAllFence: boolean
+}> {
   const { objects, revision } = await parts.storage.list({ prefix: collectionPrefix(leases, namespace) })
   const found = objects.map((stored) => stored.object())
-  return { addresses: liveAddresses(found, parts.platform.clock.wallMs()), revision }
+  const nowMs = parts.platform.clock.wallMs()
+  const canAllFence = found
+    .filter((lease) => lease.metadata.labels?.[identityLabel] === 'kube-apiserver' && isLive(lease, nowMs))
+    .every(({ metadata }) => metadata.annotations?.[fencingAnnotation] === 'true')
+  return { addresses: liveAddresses(found, nowMs), revision, canAllFence }
+}
+
+function isLive(lease: KubeObject, nowMs: number): boolean {
+  const renewedMs = parseTime(String(fieldOf(lease['spec'], 'renewTime') ?? ''))
+  return renewedMs !== undefined && nowMs - renewedMs <= livenessMs
 }
 
 async function reconcileEndpoints(parts: Parts, addresses: readonly Address[]): Promise<void> {
@@ -129,8 +145,7 @@ async function reconcileEndpoints(parts: Parts, addresses: readonly Address[]): 
 export function liveAddresses(leaseObjects: readonly KubeObject[], nowMs: number): readonly Address[] {
   const found = leaseObjects.flatMap((lease) => {
     const text = lease.metadata.annotations?.[addressAnnotation]
-    const renewed = parseTime(String(fieldOf(lease['spec'], 'renewTime') ?? ''))
-    if (text === undefined || renewed === undefined || nowMs - renewed > livenessMs) return []
+    if (text === undefined || !isLive(lease, nowMs)) return []
     const colon = text.lastIndexOf(':')
     return [{ host: text.slice(0, colon), port: Number(text.slice(colon + 1)) }]
   })

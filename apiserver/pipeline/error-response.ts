@@ -1,6 +1,8 @@
 /** Maps any error to a metav1.Status with Kubernetes' code, reason and headers. */
+import { leases } from '../../api/coordination/lease.ts'
 import {
   ApiError,
+  conflict,
   internalError,
   serviceUnavailable,
   timeout,
@@ -11,6 +13,7 @@ import { DeadlineExceeded } from '../../platform/clock.ts'
 import { TaskGroupClosed } from '../../platform/tasks.ts'
 import type { HttpResponse } from '../../platform/network.ts'
 import { StoreError } from '../../store/client/store-client.ts'
+import { TermEnded } from '../leadership/term-guard.ts'
 import { OutcomeUnknown } from '../storage/object-storage.ts'
 import { CelOverloaded } from './cel-history.ts'
 
@@ -21,6 +24,8 @@ export function toApiError(error: unknown): { readonly error: ApiError; readonly
   if (error instanceof ApiError) return { error, isBug: false }
   if (error instanceof StoreError) return { error: fromStoreError(error), isBug: error.code === 'corrupt' }
   if (error instanceof OutcomeUnknown) return { error: timeout(error.message), isBug: false }
+  if (error instanceof TermEnded)
+    return { error: conflict(leases, error.leaseName, error.message), isBug: false }
   if (error instanceof DeadlineExceeded) return { error: timeout(error.message), isBug: false }
   if (error instanceof CelOverloaded)
     return { error: tooManyRequests(retrySeconds, error.message), isBug: false }

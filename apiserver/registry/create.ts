@@ -141,12 +141,15 @@ async function writeNew(
   const value = encodeForStore(await toStorage(scope.kind, object))
   const lease = await leaseOf(parts, scope)
   try {
-    const result = await parts.storage.put(key, value, 0, lease)
+    const result = await parts.storage.put(key, value, 0, { lease, term: scope.term })
     return result.outcome === 'written' ? result.object : undefined
   } catch (error) {
     if (!(error instanceof StoreError) || error.code !== 'lease-not-found') throw error
     parts.leases.forget(scope.kind.ttlSeconds ?? 0)
-    const result = await parts.storage.put(key, value, 0, await leaseOf(parts, scope))
+    const result = await parts.storage.put(key, value, 0, {
+      lease: await leaseOf(parts, scope),
+      term: scope.term,
+    })
     return result.outcome === 'written' ? result.object : undefined
   }
 }

@@ -17,6 +17,7 @@ import { conflict, notFound } from '../../api/meta/status.ts'
 import type { Persisted } from '../../api/persisted.ts'
 import { formatTime, parseTime } from '../../platform/clock.ts'
 import { sometimes } from '../../platform/coverage.ts'
+import { TermEnded } from '../leadership/term-guard.ts'
 import { objectKey } from '../storage/keys.ts'
 import { encodeForStore, type StoredObject } from '../storage/stored-object.ts'
 import { readStored, toStorage } from './conversion.ts'
@@ -231,13 +232,16 @@ async function executePlan(
 ): Promise<DeleteOutcome | LostRace> {
   if (plan.action === 'remove') return await remove(parts, scope, key, stored)
   const value = encodeForStore(await toStorage(scope.kind, plan.object))
-  const result = await parts.storage.put(key, value, stored.revision)
+  const result = await parts.storage.put(key, value, stored.revision, { term: scope.term })
   if (result.outcome === 'stale') return { found: result.found }
   const object = await readStored(scope.kind, result.object)
   if (plan.action === 'mark') return { object, isGone: false }
   // The deletion is now decided, so its preconditions and admission are not checked again.
   for (let current = result.object, race = 1; race < conflictsMax; race += 1) {
-    const removal = await remove(parts, scope, key, current)
+    const removal = await remove(parts, scope, key, current).catch((error: unknown) => {
+      if (error instanceof TermEnded) return { object, isGone: false }
+      throw error
+    })
     if ('isGone' in removal) return removal
     const { found } = removal
     const latest = found && (await readStored(scope.kind, found))
@@ -254,7 +258,7 @@ async function remove(
   key: string,
   stored: StoredObject,
 ): Promise<DeleteOutcome | LostRace> {
-  const result = await parts.storage.delete(key, stored.revision)
+  const result = await parts.storage.delete(key, stored.revision, scope.term)
   if (result.outcome === 'stale') return { found: result.found }
   const object = await readStored(scope.kind, stored.at(result.revision))
   await parts.hooks.get(hookKey(scope.kind))?.afterDelete?.(object)

@@ -1,4 +1,5 @@
 /** The request context and result types shared by all registry writes. */
+import type { TermId } from '../../api/coordination/leader-term.ts'
 import type { CostListener, Kind, KubeObject } from '../../api/kind.ts'
 import type { Attributes } from '../admission/plugin.ts'
 import type { User } from '../authn/user.ts'
@@ -12,6 +13,8 @@ export interface WriteScope {
   readonly namespace: string
   readonly subresource: string
   readonly user: User
+  /** Set if a leader has made the request conditional on its term. */
+  readonly term?: TermId | undefined
   readonly verb?: string
   readonly dryRun: boolean
   readonly fieldManager: string
@@ -43,6 +46,7 @@ export function attributesOf(
     subresource,
     namespace,
     user,
+    term,
     verb,
     dryRun,
     fieldManager,
@@ -57,6 +61,7 @@ export function attributesOf(
     subresource,
     namespace,
     user,
+    term,
     verb,
     dryRun,
     fieldManager,

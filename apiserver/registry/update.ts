@@ -262,14 +262,17 @@ async function swap(
     // After a lost response, an object that was gone all along would count as deleted by this request.
     const retry = await retryIfStale(parts, attempt)
     if (retry) return retry
-    const result = await parts.storage.delete(attempt.key, attempt.stored.revision)
+    const result = await parts.storage.delete(attempt.key, attempt.stored.revision, scope.term)
     if (result.outcome === 'stale') return { outcome: undefined, found: result.found }
     await parts.hooks.get(hookKey(scope.kind))?.afterDelete?.(next)
     return { outcome: { object: next, created: false } }
   }
   const value = encodeForStore(await toStorage(scope.kind, next))
   const lease = await leaseOf(parts, scope)
-  const result = await parts.storage.put(attempt.key, value, attempt.stored.revision, lease)
+  const result = await parts.storage.put(attempt.key, value, attempt.stored.revision, {
+    lease,
+    term: scope.term,
+  })
   if (result.outcome === 'stale') return { outcome: undefined, found: result.found }
   return { outcome: await writtenOutcome(scope.kind, result.object, false) }
 }

@@ -42,6 +42,9 @@ export function measuredStore(store: StoreClient, clock: Clock, metrics: Metrics
       const { operation, key } = txnOperation(request)
       return measured(operation, key, () => store.txn(request, options))
     },
+    slowdown: () => store.slowdown?.() ?? 1,
+    hasLeader: () => store.hasLeader?.() ?? false,
+    isConnected: () => store.isConnected?.() ?? true,
     watch: (request) => store.watch(request),
     leaseGrant: (ttlSeconds, options) => store.leaseGrant(ttlSeconds, options),
     leaseRevoke: (lease, options) => store.leaseRevoke(lease, options),

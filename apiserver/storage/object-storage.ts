@@ -6,27 +6,26 @@
  * ensures that a put applies at most once, and shows whether an earlier attempt succeeded. A delete has no
  * fence, because a store that is out of space refuses puts.
  */
+import type { TermId } from '../../api/coordination/leader-term.ts'
 import { type Clock, sleep } from '../../platform/clock.ts'
 import { sometimes } from '../../platform/coverage.ts'
+import { backoffMs, backoffs, deadlinesMs } from '../../platform/liveness.ts'
 import { stretchMs } from '../../platform/slowdown.ts'
 import {
   type KeyValue,
   prefixEnd,
   type StoreClient,
   StoreError,
+  type TxnRequest,
   type TxnResponse,
 } from '../../store/client/store-client.ts'
+import { TermGuard } from '../leadership/term-guard.ts'
 import { keyBytes } from './keys.ts'
 import { type CurrentObjects, readCurrentObjects } from './current-objects.ts'
 import { fromStore, StoredObject } from './stored-object.ts'
 import type { ValueTransformer } from './value-transformer.ts'
 import { type Fence, WriteFences } from './write-fences.ts'
 
-/** The deadline for one write, including retries. */
-const writeTimeoutMs = 10_000
-const attemptTimeoutMs = 5_000
-const pauseMsMin = 5
-const pauseMsMax = 200
 const fencesMax = 30
 
 /** The write may or may not have been applied. */
@@ -52,11 +51,17 @@ export type DeleteResult =
   | { readonly outcome: 'deleted'; readonly revision: number }
   | { readonly outcome: 'stale'; readonly found: StoredObject | undefined }
 
-interface Write {
+export interface WriteConditions {
+  /** A store lease, with which the key expires. */
+  readonly lease?: string | undefined
+  /** The write applies only while this term lasts. */
+  readonly term?: TermId | undefined
+}
+
+interface Write extends WriteConditions {
   readonly key: string
   readonly value: Uint8Array
   readonly expectedRevision: number
-  readonly lease: string | undefined
 }
 
 export interface ListPage {
@@ -67,6 +72,7 @@ export interface ListPage {
 }
 
 export class ObjectStorage {
+  readonly terms = new TermGuard((key) => this.get(key))
   readonly #store: StoreClient
   readonly #clock: Clock
   readonly #fences: WriteFences
@@ -116,10 +122,15 @@ export class ObjectStorage {
 
   /**
    * Writes `value` if the key is at `expectedRevision`. Pass 0 to create the key.
-   * @throws StoreError; OutcomeUnknown
+   * @throws StoreError; OutcomeUnknown; TermEnded
    */
-  async put(key: string, value: Uint8Array, expectedRevision: number, lease?: string): Promise<WriteResult> {
-    const write = { key, value, expectedRevision, lease }
+  async put(
+    key: string,
+    value: Uint8Array,
+    expectedRevision: number,
+    { lease, term }: WriteConditions = {},
+  ): Promise<WriteResult> {
+    const write = { key, value, expectedRevision, lease, term }
     for (let tries = 0; tries < fencesMax; tries += 1) {
       const result = await this.#fences.with((fence) => this.#put(write, fence))
       sometimes('storage: a write is repeated because its fence has moved', result === undefined)
@@ -132,19 +143,17 @@ export class ObjectStorage {
   }
 
   /** @returns undefined if only the fence prevented the write, as it does after a restart */
-  async #put({ key, value, expectedRevision, lease }: Write, fence: Fence): Promise<WriteResult | undefined> {
+  async #put(
+    { key, value, expectedRevision, lease, term }: Write,
+    fence: Fence,
+  ): Promise<WriteResult | undefined> {
     const bytes = keyBytes(key)
     const sent = this.#transformer ? await this.#transformer.toStorage(key, value) : value
-    const { response, hadUnknown } = await this.#attempt(`write of ${key}`, (timeoutMs) =>
-      this.#store.txn(
-        {
-          compare: [{ key: bytes, operator: '=', target: 'mod', value: expectedRevision }, fence.compare],
-          success: [{ type: 'put', key: bytes, value: sent, ...(lease ? { lease } : {}) }, fence.put],
-          failure: [{ type: 'range', key: bytes, limit: 1 }, fence.read],
-        },
-        { timeoutMs },
-      ),
-    )
+    const { response, hadUnknown } = await this.#attempt(`write of ${key}`, term, {
+      compare: [{ key: bytes, operator: '=', target: 'mod', value: expectedRevision }, fence.compare],
+      success: [{ type: 'put', key: bytes, value: sent, ...(lease ? { lease } : {}) }, fence.put],
+      failure: [{ type: 'range', key: bytes, limit: 1 }, fence.read],
+    })
     if (response.succeeded)
       return { outcome: 'written', object: new StoredObject(key, response.revision, value) }
     const [found, foundFence] = [rangeResult(response, 0), rangeResult(response, 1)]
@@ -170,12 +179,11 @@ export class ObjectStorage {
    */
   async #cancel(key: string, fence: Fence): Promise<number | undefined> {
     const attempted = `write of ${key}`
-    const { response } = await this.#attempt(attempted, (timeoutMs) =>
-      this.#store.txn(
-        { compare: [fence.compare], success: [fence.cancel], failure: [fence.read] },
-        { timeoutMs },
-      ),
-    ).catch((error: unknown) => {
+    const { response } = await this.#attempt(attempted, undefined, {
+      compare: [fence.compare],
+      success: [fence.cancel],
+      failure: [fence.read],
+    }).catch((error: unknown) => {
       throw new OutcomeUnknown(attempted, error)
     })
     if (response.succeeded) return undefined
@@ -184,19 +192,14 @@ export class ObjectStorage {
     throw new OutcomeUnknown(attempted)
   }
 
-  /** Deletes the key if it is at `expectedRevision`. @throws StoreError; OutcomeUnknown */
-  async delete(key: string, expectedRevision: number): Promise<DeleteResult> {
+  /** Deletes the key if it is at `expectedRevision`. @throws StoreError; OutcomeUnknown; TermEnded */
+  async delete(key: string, expectedRevision: number, term?: TermId): Promise<DeleteResult> {
     const bytes = keyBytes(key)
-    const { response, hadUnknown } = await this.#attempt(`deletion of ${key}`, (timeoutMs) =>
-      this.#store.txn(
-        {
-          compare: [{ key: bytes, operator: '=', target: 'mod', value: expectedRevision }],
-          success: [{ type: 'delete', key: bytes }],
-          failure: [{ type: 'range', key: bytes, limit: 1 }],
-        },
-        { timeoutMs },
-      ),
-    )
+    const { response, hadUnknown } = await this.#attempt(`deletion of ${key}`, term, {
+      compare: [{ key: bytes, operator: '=', target: 'mod', value: expectedRevision }],
+      success: [{ type: 'delete', key: bytes }],
+      failure: [{ type: 'range', key: bytes, limit: 1 }],
+    })
     if (response.succeeded) return { outcome: 'deleted', revision: response.revision }
     const found = rangeResult(response, 0)
     const isGone = !found || found.createRevision > expectedRevision
@@ -212,29 +215,29 @@ export class ObjectStorage {
   /** Sends a guarded transaction until its outcome is known. */
   async #attempt(
     attempted: string,
-    send: (timeoutMs: number) => Promise<TxnResponse>,
+    term: TermId | undefined,
+    request: TxnRequest,
   ): Promise<{ response: TxnResponse; hadUnknown: boolean }> {
     const startMs = this.#clock.monotonicMs()
     let lost: StoreError | undefined
-    let pauseMs = pauseMsMin
-    for (;;) {
+    for (let retries = 0; ; retries += 1) {
       const slowdown = Math.max(this.#clock.slowdown(), this.#store.slowdown?.() ?? 1)
-      const leftMs = startMs + stretchMs(writeTimeoutMs, slowdown) - this.#clock.monotonicMs()
+      const leftMs = startMs + stretchMs(deadlinesMs.request, slowdown) - this.#clock.monotonicMs()
       if (leftMs <= 0) throw new OutcomeUnknown(attempted, lost)
       try {
-        const response = await send(Math.min(stretchMs(attemptTimeoutMs, slowdown), leftMs))
+        const timeoutMs = Math.min(stretchMs(deadlinesMs.call, slowdown), leftMs)
+        const send = (txn: TxnRequest): Promise<TxnResponse> => this.#store.txn(txn, { timeoutMs })
+        const response = await (term ? this.terms.transact(term, request, send) : send(request))
         this.#fences.observe(response.revision)
         return { response, hadUnknown: lost !== undefined }
       } catch (error) {
-        if (!(error instanceof StoreError)) throw error
-        if (error.code !== 'unknown-outcome') {
+        if (!(error instanceof StoreError) || error.code !== 'unknown-outcome') {
           sometimes('storage: a refusal follows a lost response', lost !== undefined)
           if (lost) throw new OutcomeUnknown(attempted, error)
           throw error
         }
         lost = error
-        await sleep(this.#clock, pauseMs)
-        pauseMs = Math.min(pauseMs * 2, pauseMsMax)
+        await sleep(this.#clock, backoffMs(backoffs.urgent, retries))
       }
     }
   }

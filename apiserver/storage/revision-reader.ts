@@ -3,7 +3,7 @@
  * because the read in flight could miss a write committed just before they arrived.
  */
 import { sometimes } from '../../platform/coverage.ts'
-import type { StoreClient } from '../../store/client/store-client.ts'
+import { type StoreClient, StoreError } from '../../store/client/store-client.ts'
 import { keyBytes } from './keys.ts'
 
 const healthKey = keyBytes('/registry/health')
@@ -38,6 +38,7 @@ export class RevisionReader {
   async probe(nowMs: number): Promise<void> {
     if (this.#store.hasLeader?.() && nowMs - this.#probedMs < probeEveryMs) return
     this.#probedMs = Number.NEGATIVE_INFINITY
+    if (this.#store.isConnected?.() === false) throw new StoreError('unavailable', 'no member responds')
     await this.current()
     this.#probedMs = nowMs
   }

@@ -258,7 +258,7 @@ function maintenance(test: Declare): void {
     let now = 0
     const leases = new EventLeases({ monotonicMs: () => now }, store)
     const first = await leases.leaseFor(3600)
-    t.equal((await storage.put(key, bytes('event'), 0, first)).outcome, 'written')
+    t.equal((await storage.put(key, bytes('event'), 0, { lease: first })).outcome, 'written')
     t.equal(await leases.leaseFor(3600), first)
     t.not(await leases.leaseFor(60), first)
     now = 181_000

@@ -6,6 +6,7 @@
 import { methodNotSupported, pageNotFound } from '../../api/meta/status.ts'
 import { storagePath } from '../../api/storage/csi-calls.ts'
 import type { HttpResponse } from '../../platform/network.ts'
+import { confirmTerm } from '../leadership/fenced-requests.ts'
 import type { Parts } from '../parts.ts'
 import type { ResourceExchange } from '../verbs/resource-exchange.ts'
 import { serveProxy } from './proxy.ts'
@@ -15,6 +16,7 @@ export async function serveNodeStorage(parts: Parts, request: ResourceExchange):
   const { info, kind } = request
   if (info.rest.length > 0) throw pageNotFound()
   if (info.verb !== 'create') throw methodNotSupported(kind, info.verb)
+  await confirmTerm(parts.storage.terms, request.http)
   const http = { ...request.http, url: `/api/v1/nodes/${encodeURIComponent(info.name)}/proxy/${storagePath}` }
   return await serveProxy(parts, { ...request, http, info: { ...info, rest: [storagePath] } })
 }

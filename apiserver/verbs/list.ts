@@ -25,6 +25,11 @@ import type { StoredObject } from '../storage/stored-object.ts'
 import type { ListPayload } from './encode-list.ts'
 import { type ListOptions, parseRevision, type Selection } from './list-options.ts'
 
+/** A page ends early once it has this size, which the API allows. 500 of the largest objects are 750 MB. */
+const pageBytesMax = 16 * 1024 * 1024
+/** A page begins with a read of this many objects, whose size tells how many more will fit. */
+const sampleCount = 16
+
 export interface ListRequest {
   readonly kind: Kind
   readonly selection: Selection
@@ -60,12 +65,20 @@ async function listFromCache(cacher: Cacher, request: ListRequest): Promise<List
   if (!selection.isEverything) await prepare(kind, all)
   const objects = selection.isEverything ? all : all.filter(selection.matches)
   const limit = options.resourceVersion === '0' ? 0 : options.limit
-  if (limit === 0 || objects.length <= limit) return payload(objects, revision)
-  const page = objects.slice(0, limit)
+  const page = limit === 0 ? objects : firstPage(objects, limit)
+  if (page.length === objects.length) return payload(objects, revision)
   return payload(page, revision, {
     token: { revision, start: startAfter(kind, page) },
-    remaining: selection.isEverything ? objects.length - limit : undefined,
+    remaining: selection.isEverything ? objects.length - page.length : undefined,
   })
+}
+
+function firstPage(objects: readonly StoredObject[], limit: number): readonly StoredObject[] {
+  let sizeBytes = 0
+  const last = objects.findIndex(
+    ({ value }, at) => at + 1 === limit || (sizeBytes += value.length) >= pageBytesMax,
+  )
+  return last === -1 ? objects : objects.slice(0, last + 1)
 }
 
 async function continueList(sources: ReadSources, request: ListRequest): Promise<ListPayload> {
@@ -102,6 +115,8 @@ async function listFromStore(
   const prefix = kindPrefix(kind)
   const base = selection.prefix.slice(prefix.length)
   const picked: StoredObject[] = []
+  let pickedBytes = 0
+  let fittingCount = options.limit > 0 ? sampleCount : Infinity
   let start = from.start
   let revision = from.revision
   for (;;) {
@@ -111,7 +126,7 @@ async function listFromStore(
     const page = await listPage(sources, {
       prefix: selection.prefix,
       start: start.startsWith(base) ? start.slice(base.length) : start,
-      limit: pageMax,
+      limit: Math.min(pageMax, fittingCount),
       revision,
     })
     revision ??= page.revision
@@ -119,16 +134,19 @@ async function listFromStore(
     for (const [at, stored] of page.objects.entries()) {
       if (!selection.matches(stored)) continue
       picked.push(stored)
-      if (options.limit === 0 || picked.length < options.limit) continue
+      pickedBytes += stored.value.length
+      if (options.limit === 0 || (picked.length < options.limit && pickedBytes < pageBytesMax)) continue
       if (!page.more && at === page.objects.length - 1) break
       return payload(picked, revision, {
         token: { revision, start: startAfter(kind, picked) },
-        remaining: selection.isEverything ? page.count - page.objects.length : undefined,
+        remaining: selection.isEverything ? page.count - at - 1 : undefined,
       })
     }
     if (!page.more || page.objects.length === 0) return payload(picked, revision)
     sometimes('list: a filtered list needs another page from the store')
     start = startAfter(kind, page.objects)
+    const readBytes = page.objects.reduce((sum, { value }) => sum + value.length, 0)
+    fittingCount = Math.ceil((pageBytesMax * page.objects.length) / readBytes)
   }
 }
 

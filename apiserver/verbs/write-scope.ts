@@ -4,6 +4,7 @@ import { badRequest, forbidden } from '../../api/meta/status.ts'
 import type { KubeObject } from '../../api/kind.ts'
 import type { HttpResponse } from '../../platform/network.ts'
 import { forbiddenText } from '../authz/authorizer.ts'
+import { termOf } from '../leadership/fenced-requests.ts'
 import { readBody } from '../pipeline/read-body.ts'
 import type { Parts } from '../parts.ts'
 import type { WriteOutcome, WriteScope } from '../registry/scope.ts'
@@ -30,6 +31,7 @@ export function writeCall(request: ResourceExchange, subresource: string): Write
       namespace,
       subresource,
       user,
+      term: termOf(http),
       verb: info.verb,
       dryRun,
       fieldManager,

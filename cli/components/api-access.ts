@@ -4,12 +4,12 @@
  */
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import {
-  type ApiClient,
   type ApiClientConfig,
   createApiClient,
   type KubeconfigContext,
   KubeconfigError,
   parseKubeconfig,
+  type PooledApiClient,
   type RateLimit,
 } from '../../client/index.ts'
 import { CliError } from '../../cluster/messages/cli-error.ts'
@@ -74,7 +74,7 @@ export async function apiClientFrom(
   platform: Platform,
   flags: ApiAccessFlags,
   userAgent: string,
-): Promise<ApiClient> {
+): Promise<PooledApiClient> {
   return clientOf(platform, await readApiAccess(flags), userAgent)
 }
 
@@ -83,14 +83,15 @@ export function clientOf(
   platform: Platform,
   { servers, context, rateLimit }: ApiAccess,
   userAgent: string,
-  tuning?: Pick<ApiClientConfig, 'http' | 'inFlightMax' | 'sharedInFlight' | 'probeAfterMs'>,
-): ApiClient {
+  tuning?: Pick<ApiClientConfig, 'http' | 'inFlightMax' | 'sharedInFlight' | 'probeAfterMs' | 'isEager'>,
+): PooledApiClient {
   return createApiClient(platform, {
     servers,
     tls: context.tls,
     userAgent,
     rateLimit,
     inFlightMax,
+    isEager: true,
     ...tuning,
     ...(context.token === undefined ? {} : { bearerToken: () => context.token ?? '' }),
   })

@@ -212,6 +212,7 @@ async function runApiserver(shell: Shell, given: ApiserverFlags): Promise<number
             )
       return {
         isReady: () => running.isReady(),
+        stall: () => running.stall(),
         problems: () => (running.isOverloaded() ? [overloadProblem(nameOf(flags))] : []),
         detail: () => ({ store: describeStore(flags) }),
         close: async () => {

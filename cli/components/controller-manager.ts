@@ -1,4 +1,5 @@
 /** `skedia controller-manager`: one controller manager, with kube-controller-manager's flags. */
+import type { Command } from 'commander'
 import { parseIpBlock, sizeOfBlock } from '../../api/meta/ip-address.ts'
 import { createAccountClients } from '../../client/index.ts'
 import { readFlagFile } from '../../cluster/definition/flag-file.ts'
@@ -95,7 +96,7 @@ export const controllerManager: Subcommand = {
       const flags = command.opts<ControllerManagerFlags>()
       const name = flags.identity ?? 'controller-manager'
       choose((shell) =>
-        runComponent({ shell, name, flags, start: (platform) => start(platform, flags, shell.args) }),
+        runComponent({ shell, name, flags, start: (platform) => start(platform, command, shell.args) }),
       )
     })
   },
@@ -103,15 +104,17 @@ export const controllerManager: Subcommand = {
 
 async function start(
   platform: Platform,
-  flags: ControllerManagerFlags,
+  command: Command,
   args: readonly string[],
 ): Promise<RunningComponent> {
+  const flags = command.opts<ControllerManagerFlags>()
   const { files } = platform
   const access = await readApiAccess(flags)
   const client = clientOf(platform, access, userAgent)
   const accounts = flags.useServiceAccountCredentials
     ? createAccountClients(platform, {
         root: client,
+        pool: client.pool,
         namespace: 'kube-system',
         servers: access.servers,
         certificateAuthority: access.context.tls?.certificateAuthority,
@@ -142,11 +145,12 @@ async function start(
     isOnlyReplica: !flags.leaderElect,
     nodeCidrMaskSizes: { IPv4: flags.nodeCidrMaskSizeIpv4, IPv6: flags.nodeCidrMaskSizeIpv6 },
     ...signingFrom(flags),
-    leaderElection: leaderElectionTimingsOf(flags),
+    leaderElection: leaderElectionTimingsOf(command),
     cloudControllers: cloudControllersFrom(platform, flags),
   })
   return {
     isLeading: () => manager.isLeading(),
+    stall: () => client.pool.outage ?? manager.stall(),
     detail: () => manager.status(),
     close: async () => {
       await manager.close()

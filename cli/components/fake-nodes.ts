@@ -8,6 +8,7 @@
 import { createInformers } from '../../client/index.ts'
 import { createFakeNodeHost, type KubeletConfig, startKubelet } from '../../kubelet/index.ts'
 import { sleep } from '../../platform/clock.ts'
+import { deadlinesMs } from '../../platform/liveness.ts'
 import type { HttpClient, TlsIdentity } from '../../platform/network.ts'
 import type { Component, Platform } from '../../platform/platform.ts'
 import { Semaphore } from '../../platform/semaphore.ts'
@@ -21,7 +22,6 @@ const startsMax = 32
 const requestsMax = 128
 /** Each has two watches, and an apiserver allows a connection 1,000 streams. */
 const nodesPerConnection = 100
-const connectTimeoutMs = 3000
 
 interface Credentials {
   readonly access: ApiAccess
@@ -44,12 +44,12 @@ export async function startFakeNodes(
   const [starting, sharedInFlight] = [new Semaphore(startsMax), new Semaphore(requestsMax)]
   const connect = async (index: number): Promise<Pick<KubeletConfig, 'client' | 'serverTls'>> => {
     const { access, serverTls } = shared ?? (await read(nameOf(index)))
-    const options = { tls: access.context.tls, connectTimeoutMs, prefersHttp2: true }
+    const options = { tls: access.context.tls, connectTimeoutMs: deadlinesMs.handshake, prefersHttp2: true }
     const at = shared ? Math.floor(index / nodesPerConnection) : index
     const connection = (connections[at] ??= platform.network.httpClient(options))
     const http = shared ? impersonating(connection, nameOf(index)) : connection
     // The Lease renewal every 10 s already shows whether the apiserver is alive.
-    const tuning = { http, inFlightMax: 1, sharedInFlight, probeAfterMs: 15_000 }
+    const tuning = { http, inFlightMax: 1, sharedInFlight, probeAfterMs: 15_000, isEager: false }
     return { client: clientOf(platformOf(platform, index), access, 'skedia-kubelet', tuning), serverTls }
   }
   const tasks = new TaskGroup((error) => platform.fatal(error))

@@ -5,7 +5,7 @@
  */
 import { certificateSigningRequests } from '../../api/certificates/certificate-signing-request.ts'
 import { ApiError } from '../../api/meta/status.ts'
-import type { ApiClient } from '../../client/index.ts'
+import type { ApiClient, PooledApiClient } from '../../client/index.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { sleep } from '../../platform/clock.ts'
 import { type HttpClient, NetworkError } from '../../platform/network.ts'
@@ -72,7 +72,7 @@ export function openRotatingClient(
   platform: Platform,
   flags: CredentialFlags,
   initial: ApiAccess,
-): { readonly client: ApiClient; close(): Promise<void> } {
+): { readonly client: PooledApiClient; close(): Promise<void> } {
   const { clock, log, metrics, network } = platform
   let { tls } = withStoredCertificate(platform, flags, initial).context
   const connect = (): HttpClient => network.httpClient({ tls, connectTimeoutMs: retryMs, prefersHttp2: true })

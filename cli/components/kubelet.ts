@@ -1,5 +1,5 @@
 /** `skedia kubelet` runs one node. With `--fake-nodes N`, one process runs N simulated nodes. */
-import type { ApiClient } from '../../client/index.ts'
+import type { PooledApiClient } from '../../client/index.ts'
 import { readFlagFile } from '../../cluster/definition/flag-file.ts'
 import { readRegistryCas } from '../../cluster/definition/node-settings.ts'
 import { readIdentity } from '../../cluster/pki/identities.ts'
@@ -24,7 +24,7 @@ import { dnsPort } from './dns-flags.ts'
 import { startFakeNodes } from './fake-nodes.ts'
 import { featuresOf } from './feature-flags.ts'
 import { addKubeletFlags, type KubeletFlags, resolveKubeletFlags } from './kubelet-flags.ts'
-import { runComponent, startError } from './run-component.ts'
+import { runComponent, type RunningComponent, startError } from './run-component.ts'
 
 /** The defaults of upstream's kubeAPIQPS and kubeAPIBurst. */
 const rateLimit = { perSecond: 50, burst: 100 } as const
@@ -54,7 +54,7 @@ function runKubelet(shell: Shell, flags: KubeletFlags): Promise<number> {
   })
 }
 
-async function startOne(platform: Platform, flags: KubeletFlags, shell: Shell): Promise<Component> {
+async function startOne(platform: Platform, flags: KubeletFlags, shell: Shell): Promise<RunningComponent> {
   const { ignoredFields, resolvConf } = flags
   if (ignoredFields.length > 0)
     platform.log.warn('ignoring unsupported fields of --config', { fields: ignoredFields.join(', ') })
@@ -74,6 +74,7 @@ async function startOne(platform: Platform, flags: KubeletFlags, shell: Shell): 
   )
   const standby = await standbyDns(platform, flags)
   return {
+    stall: () => client.pool.outage,
     close: async () => {
       await standby?.close()
       await running.close()
@@ -104,7 +105,7 @@ function readCredentialProviders(platform: Platform, flags: KubeletFlags): Crede
 async function openClient(
   platform: Platform,
   flags: KubeletFlags,
-): Promise<{ readonly client: ApiClient; readonly close: () => Promise<void> }> {
+): Promise<{ readonly client: PooledApiClient; readonly close: () => Promise<void> }> {
   // The X.509 library is slow to load, and the nodes of a managed cluster do not need it.
   const load = () => import('./kubelet-credentials.ts')
   if (flags.bootstrapKubeconfig !== undefined)

@@ -1,5 +1,6 @@
 /** The leader election flags of kube-controller-manager and kube-scheduler. */
 import type { Command } from 'commander'
+import type { LeaderElectionTimings } from '../../client/index.ts'
 import { parseBoolean, parseDurationFlag } from './component-flags.ts'
 
 export interface LeaderElectionFlags {
@@ -34,10 +35,17 @@ export function addLeaderElectionFlags(command: Command): Command {
     )
 }
 
-export function leaderElectionTimingsOf(flags: LeaderElectionFlags) {
+/** Only the timings that were given. With any of them, a Lease is held for its full duration. */
+export function leaderElectionTimingsOf(
+  command: Command,
+  file: Partial<LeaderElectionTimings> = {},
+): Partial<LeaderElectionTimings> {
+  const flags = command.opts<LeaderElectionFlags>()
+  const given = <K extends keyof LeaderElectionFlags>(flag: K): LeaderElectionFlags[K] | undefined =>
+    command.getOptionValueSource(flag) === 'default' ? undefined : flags[flag]
   return {
-    leaseDurationMs: flags.leaderElectLeaseDuration,
-    renewDeadlineMs: flags.leaderElectRenewDeadline,
-    retryPeriodMs: flags.leaderElectRetryPeriod,
+    leaseDurationMs: given('leaderElectLeaseDuration') ?? file.leaseDurationMs,
+    renewDeadlineMs: given('leaderElectRenewDeadline') ?? file.renewDeadlineMs,
+    retryPeriodMs: given('leaderElectRetryPeriod') ?? file.retryPeriodMs,
   }
 }

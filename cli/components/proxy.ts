@@ -119,6 +119,7 @@ async function start(platform: Platform, flags: ProxyFlags): Promise<RunningComp
         })
   informers.start()
   return {
+    stall: () => client.pool.outage,
     detail: () => running.health(),
     close: async () => {
       if (dns) await dns.close()

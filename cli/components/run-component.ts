@@ -22,6 +22,8 @@ import { createLinkPort } from '../../cluster/faults/link-port.ts'
 /** The state that a running component reports to the health endpoint. */
 export interface RunningComponent extends Component {
   isReady?(): boolean
+  /** Why the component makes no progress although it runs. It is unready while there is a reason. */
+  stall?(): string | undefined
   isLeading?(): boolean
   /** Resolves with the reason if the component shuts down by itself. */
   readonly ended?: Promise<Error>
@@ -101,7 +103,7 @@ function stopRequest(shell: Shell): Promise<undefined> {
 }
 
 function isReady(component: RunningComponent | undefined): boolean {
-  return component !== undefined && (component.isReady?.() ?? true)
+  return component !== undefined && (component.isReady?.() ?? true) && component.stall?.() === undefined
 }
 
 function exposeHealth(
@@ -122,7 +124,7 @@ function exposeHealth(
   metrics.collect(() => {
     ready.set(Number(isReady(component())), { process })
     problems.clear()
-    for (const { code, severity } of component()?.problems?.() ?? [])
+    for (const { code, severity } of problemsOf(process, component()) ?? [])
       problems.set(1, { process, code, severity })
   })
 }
@@ -141,7 +143,7 @@ async function openHealth<C extends RunningComponent>(
       isReady: () => isReady(component()),
       isLeading: () => component()?.isLeading?.(),
       detail: () => component()?.detail?.(),
-      problems: () => component()?.problems?.(),
+      problems: () => problemsOf(run.name, component()),
       actions: run.actions?.() ?? new Map(),
       actionToken: faultTokenFile && readFlagFile(platform.files, '--fault-token-file', faultTokenFile),
       profilingToken:
@@ -151,6 +153,14 @@ async function openHealth<C extends RunningComponent>(
   } catch (error) {
     throw startError(run.name, error)
   }
+}
+
+function problemsOf(name: string, component: RunningComponent | undefined): readonly Problem[] | undefined {
+  const [stall, others] = [component?.stall?.(), component?.problems?.()]
+  if (stall === undefined) return others
+  const message = `${name} runs but makes no progress: ${stall}`
+  const fixes = [{ command: `skedia logs ${name}`, why: 'see what it has tried' }]
+  return [{ code: 'process-stalled', severity: 'warning', message, fixes }, ...(others ?? [])]
 }
 
 async function closeInTime(platform: Platform, component: Component): Promise<void> {

@@ -13,7 +13,11 @@ import type { Subcommand } from '../subcommand.ts'
 import { type ApiAccessFlags, addApiAccessFlags, clientOf, readApiAccess } from './api-access.ts'
 import { addComponentFlags, type ComponentFlags } from './component-flags.ts'
 import { addFeatureFlags, type FeatureFlags, featuresOf } from './feature-flags.ts'
-import { addLeaderElectionFlags, type LeaderElectionFlags } from './leader-election-flags.ts'
+import {
+  addLeaderElectionFlags,
+  type LeaderElectionFlags,
+  leaderElectionTimingsOf,
+} from './leader-election-flags.ts'
 import { defaultLeaderIdentity } from './replica-names.ts'
 import { runComponent } from './run-component.ts'
 import { addSecureServingFlags, openSecurePort, type SecureServingFlags } from './secure-serving.ts'
@@ -91,6 +95,7 @@ async function runScheduler(shell: Shell, command: Command): Promise<number> {
       })
       return {
         isLeading: () => running.isLeading(),
+        stall: () => client.pool.outage ?? running.stall(),
         close: async () => {
           await running.close()
           await server?.close()
@@ -115,8 +120,6 @@ function leaderElectionOf(
     isEnabled: resolve('leaderElect', file?.isEnabled),
     leaseName: resolve('leaderElectResourceName', file?.leaseName),
     leaseNamespace: resolve('leaderElectResourceNamespace', file?.leaseNamespace),
-    leaseDurationMs: resolve('leaderElectLeaseDuration', file?.leaseDurationMs),
-    renewDeadlineMs: resolve('leaderElectRenewDeadline', file?.renewDeadlineMs),
-    retryPeriodMs: resolve('leaderElectRetryPeriod', file?.retryPeriodMs),
+    ...leaderElectionTimingsOf(command, file),
   }
 }

@@ -73,7 +73,7 @@ async function respond(
   request: HttpRequest,
 ): Promise<HttpResponse> {
   const url = new URL(request.url, 'http://fake')
-  if (url.pathname === '/livez') return { status: 200, headers: {}, body: 'ok' }
+  if (['/livez', '/readyz'].includes(url.pathname)) return { status: 200, headers: {}, body: 'ok' }
   const withoutTimeout = request.url.replace(/[?&]timeout=\w+$/, '')
   const served = request.method === 'GET' ? cluster.serve(withoutTimeout) : undefined
   if (served !== undefined) return json(200, served)

@@ -1,7 +1,12 @@
 /** Starts the components above the store in a simulation. Each runs on a host with the same name. */
 import type { Features } from '../../api/features.ts'
 import { type Apiserver, type ApiserverConfig, startApiserver } from '../../apiserver/index.ts'
-import { type ApiClient, createAccountClients, createApiClient } from '../../client/index.ts'
+import {
+  type ApiClient,
+  createAccountClients,
+  createApiClient,
+  type PooledApiClient,
+} from '../../client/index.ts'
 import { type ControllerManagerConfig, startControllerManager } from '../../controllers/index.ts'
 import { createFakeNodeHost, type NodeHost, startKubelet } from '../../kubelet/index.ts'
 import type { TlsIdentity } from '../../platform/network.ts'
@@ -15,12 +20,16 @@ export interface Placement {
   readonly name: string
   readonly apiservers: readonly string[]
   readonly features?: Features
+  /** See `ApiClientConfig`. Default: only for components. */
+  readonly isEager?: boolean
+  /** Default: short Leases. */
+  readonly leaderElection?: ControllerManagerConfig['leaderElection']
   /** Wraps or replaces each API client. `account` is set for the client of a controller. */
   readonly wrap?: (client: ApiClient, account?: string) => ApiClient
 }
 
 /** Short Leases, so that leadership changes within a run of a few seconds. */
-const leaderElection = { leaseDurationMs: 3000, renewDeadlineMs: 2000, retryPeriodMs: 500 }
+const shortLeases = { leaseDurationMs: 3000, renewDeadlineMs: 2000, retryPeriodMs: 500, takesOverEarly: true }
 const clusterCa = 'cluster-ca'
 const apiPort = 6443
 
@@ -35,11 +44,20 @@ export function apiserverUrl(name: string): string {
 }
 
 export function simApiClient(
-  { platform, apiservers, wrap = (client) => client }: Omit<Placement, 'name'>,
+  placement: Omit<Placement, 'name'>,
   tls: TlsIdentity,
   userAgent: string,
 ): ApiClient {
-  return wrap(createApiClient(platform, { servers: apiservers.map(apiserverUrl), tls, userAgent }))
+  const client = connect(placement, tls, userAgent)
+  return placement.wrap?.(client) ?? client
+}
+
+function connect(
+  { platform, apiservers, isEager }: Omit<Placement, 'name'>,
+  tls: TlsIdentity,
+  userAgent: string,
+): PooledApiClient {
+  return createApiClient(platform, { servers: apiservers.map(apiserverUrl), tls, userAgent, isEager })
 }
 
 /** `keyName` is the secret that signs ServiceAccount tokens. */
@@ -71,9 +89,15 @@ export function startSimControllers(
 ): ReturnType<typeof startControllerManager> {
   const { platform, name: identity, apiservers, wrap = (each) => each } = placement
   const userAgent = 'kube-controller-manager'
-  const client = simApiClient(placement, simIdentity(clusterCa, `system:${userAgent}`), userAgent)
+  const root = connect(
+    { isEager: true, ...placement },
+    simIdentity(clusterCa, `system:${userAgent}`),
+    userAgent,
+  )
+  const client = wrap(root)
   const accounts = createAccountClients(platform, {
     root: client,
+    pool: root.pool,
     namespace: 'kube-system',
     servers: apiservers.map(apiserverUrl),
     certificateAuthority: clusterCa,
@@ -86,18 +110,22 @@ export function startSimControllers(
     client,
     clientOf,
     rootCa: clusterCa,
-    leaderElection,
+    leaderElection: placement.leaderElection ?? shortLeases,
     ...config,
   })
 }
 
 export function startSimScheduler(placement: Placement): ReturnType<typeof startScheduler> {
-  const client = simApiClient(placement, simIdentity(clusterCa, 'system:kube-scheduler'), 'kube-scheduler')
+  const client = simApiClient(
+    { isEager: true, ...placement },
+    simIdentity(clusterCa, 'system:kube-scheduler'),
+    'kube-scheduler',
+  )
   return startScheduler(placement.platform, {
     identity: placement.name,
     features: placement.features,
     client,
-    leaderElection,
+    leaderElection: placement.leaderElection ?? shortLeases,
   })
 }
 
@@ -113,7 +141,7 @@ export function startSimKubelet(placement: Placement, host: NodeHost, port?: num
   const config = {
     nodeName,
     features: placement.features,
-    client: simApiClient(placement, identity, 'kubelet'),
+    client: simApiClient({ isEager: true, ...placement }, identity, 'kubelet'),
     rootDir: '/var/lib/kubelet',
     address: `10.0.1.${nodeName.slice(1)}`,
     port,

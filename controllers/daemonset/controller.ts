@@ -195,7 +195,7 @@ async function execute(
     const message = `Found failed daemon pod ${set.metadata.namespace}/${pod.metadata.name} on node ${nodeName}, will try to kill it`
     recorder.event(set, 'Warning', 'FailedDaemonPod', message)
   }
-  const control = { client: context.client, recorder, expectations }
+  const control = { client: context.client, recorder, expectations, random: context.platform.random }
   const deleteError = await deletePods(control, { owner: set, key, pods: plan.delete, signal })
   const pods = plan.create.map((nodeName) => daemonPod(set, { nodeName, hash }))
   throwIfFailed(deleteError ?? (await createPods(control, { owner: set, key, pods, signal })))

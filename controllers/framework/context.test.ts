@@ -1,5 +1,5 @@
 import t from 'tap'
-import { createApiClient } from '../../client/index.ts'
+import { createApiClient, soleTerm } from '../../client/index.ts'
 import { sleep } from '../../platform/clock.ts'
 import { simIdentity, SimWorld } from '../../platform/sim/index.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
@@ -11,14 +11,19 @@ function setUp() {
   const tls = simIdentity('ca', 'c1')
   const client = createApiClient(platform, { servers: ['https://a1:6443'], tls, userAgent: 'test' })
   const tasks = new TaskGroup((error) => t.fail(error.message))
-  const running = createContext(platform, { identity: 'c1', client, rootCa: 'ca' }, tasks)
+  const running = createContext(
+    platform,
+    { identity: 'c1', client, rootCa: 'ca' },
+    tasks,
+    soleTerm(tasks.signal),
+  )
   return { world, platform, tasks, running }
 }
 
 t.test('a periodic task that is interrupted by the end of a term logs no error', async (t) => {
   const { world, platform, tasks, running } = setUp()
   let runs = 0
-  running.contextOf('ttl-controller').every('slow', 1000, (signal) => {
+  running.contextOf({ name: 'ttl-controller' }).every('slow', 1000, (signal) => {
     runs += 1
     return sleep(platform.clock, 60_000, signal)
   })
@@ -31,7 +36,7 @@ t.test('a periodic task that is interrupted by the end of a term logs no error',
 t.test('a key that keeps changing is paced, and does not delay other keys', async (t) => {
   const { world, platform, tasks, running } = setUp()
   const timesMs: Record<string, number[]> = { busy: [], quiet: [] }
-  const queue = running.contextOf('ttl-controller').reconciler('loop', {
+  const queue = running.contextOf({ name: 'ttl-controller' }).reconciler('loop', {
     workers: 1,
     reconcile: async (key) => {
       timesMs[key]?.push(world.nowMs)

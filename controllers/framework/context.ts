@@ -1,13 +1,22 @@
 /** Builds the controllers' context for one leadership term, and runs its queues and loops. */
 import { defaultFeatures } from '../../api/features.ts'
 import { ApiError, isAlreadyExists, isConflict, isNotFound } from '../../api/meta/status.ts'
-import { createEventRecorder, createInformers, type EventRecorder, WorkQueue } from '../../client/index.ts'
+import {
+  createEventRecorder,
+  createInformers,
+  type EventRecorder,
+  type Informers,
+  type Syncing,
+  type Term,
+  WorkQueue,
+} from '../../client/index.ts'
 import { messageOf } from '../../platform/assert.ts'
-import { formatTime, sleep, type Timer } from '../../platform/clock.ts'
+import { formatTime, sleep } from '../../platform/clock.ts'
 import { NetworkError } from '../../platform/network.ts'
 import type { TaskGroup } from '../../platform/tasks.ts'
 import { accountOf } from '../accounts.ts'
 import type {
+  Controller,
   ControllerContext,
   ControllerManagerConfig,
   ControllerPlatform,
@@ -18,14 +27,26 @@ import { Pacer } from './pacer.ts'
 const workersDefault = 5
 /** The maximum retry delay for a failing key. */
 const retryDelayMsMax = 60_000
-const syncWarningMs = 10_000
 
 export interface RunningContext {
-  contextOf(controller: string): ControllerContext
-  /** Starts informers, waits for them, then starts queues and loops. @throws the signal's reason */
+  contextOf(controller: Omit<Controller, 'start'>): ControllerContext
+  /**
+   * Starts the informers, and each controller once its own caches have synced. Resolves when all have.
+   * @throws the signal's reason
+   */
   start(): Promise<void>
+  hasStarted(): boolean
+  /** By controller, the failure of a cache that it depends on. */
+  stalls(): ReadonlyMap<string, string>
   /** Closes the event recorders. The caller closes the task group. */
   close(): Promise<void>
+}
+
+/** What one controller has asked for during its setup. */
+interface Setup extends Omit<Controller, 'start'> {
+  readonly caches: Set<Syncing>
+  readonly starters: (() => void)[]
+  isRunning: boolean
 }
 
 /** A context whose background work runs in `tasks`. */
@@ -33,18 +54,91 @@ export function createContext(
   platform: ControllerPlatform,
   config: ControllerManagerConfig,
   tasks: TaskGroup,
+  term: Term,
 ): RunningContext {
+  const { clock } = platform
   const informers = createInformers(platform, config.client, tasks)
   const recorders = new Map<string, EventRecorder>()
-  const starters: (() => void)[] = []
-  const shared: Omit<ControllerContext, 'client' | 'recorder'> = {
-    platform,
-    config,
-    features: config.features ?? defaultFeatures,
-    signal: tasks.signal,
-    informer: (resource, scope) => informers.for(resource, scope),
+  const setups: Setup[] = []
+  let hasStarted = false
+  const startWhenReady = async (setup: Setup, signal: AbortSignal): Promise<void> => {
+    const overlapMs = term.exclusiveFromMs - clock.monotonicMs()
+    if (setup.callsOutside && overlapMs > 0) await sleep(clock, overlapMs, signal)
+    await informers.waitForSync(signal, setup.caches)
+    setup.isRunning = true
+    for (const start of setup.starters) start()
+  }
+  return {
+    contextOf: (controller) => {
+      const setup: Setup = { ...controller, caches: new Set(), starters: [], isRunning: false }
+      setups.push(setup)
+      const account = accountOf(controller.name)
+      const client = term.fenced(
+        (account === undefined ? undefined : config.clientOf?.(account)) ?? config.client,
+      )
+      return {
+        ...loopsOf(platform, tasks, setup),
+        ...cachesOf(informers, setup),
+        platform,
+        config,
+        client,
+        features: config.features ?? defaultFeatures,
+        signal: tasks.signal,
+        recorder: (component) => {
+          const recorder = recorders.get(component) ?? createEventRecorder(platform, client, { component })
+          recorders.set(component, recorder)
+          if (tasks.isClosed) recorder.close().catch(platform.fatal)
+          return recorder
+        },
+        nowMs: () => clock.wallMs(),
+        now: () => formatTime(clock.wallMs()),
+      }
+    },
+    start: async () => {
+      informers.start()
+      for (const setup of setups) tasks.run(setup.name, (signal) => startWhenReady(setup, signal))
+      await informers.waitForSync(tasks.signal)
+      hasStarted = true
+    },
+    hasStarted: () => hasStarted,
+    stalls: () => (informers.stall() ? stallsOf(informers, setups) : new Map()),
+    close: async () => {
+      await Promise.all([...recorders.values()].map((recorder) => recorder.close()))
+    },
+  }
+}
+
+function stallsOf(informers: Informers, setups: readonly Setup[]): ReadonlyMap<string, string> {
+  const stalls = new Map<string, string>()
+  for (const { name, caches } of setups) {
+    const stall = informers.stall(caches)
+    if (stall !== undefined) stalls.set(name, stall)
+  }
+  return stalls
+}
+
+function cachesOf(informers: Informers, setup: Setup): Pick<ControllerContext, 'informer' | 'lateInformer'> {
+  return {
+    informer: (resource, scope) => {
+      const informer = informers.for(resource, scope)
+      if (!setup.isRunning) setup.caches.add(informer)
+      // An empty cache would look as if every object had been deleted.
+      else if (!informer.hasSynced())
+        throw new Error(`${setup.name} reads ${resource.resource} without having waited for them`)
+      return informer
+    },
+    lateInformer: (resource) => informers.for(resource),
+  }
+}
+
+function loopsOf(
+  platform: ControllerPlatform,
+  tasks: TaskGroup,
+  { starters }: Setup,
+): Pick<ControllerContext, 'reconciler' | 'every'> {
+  const { clock, metrics } = platform
+  return {
     reconciler: (name, reconciler) => {
-      const { clock, metrics } = platform
       const queue = new WorkQueue({ clock, name, metrics, maxDelayMs: retryDelayMsMax })
       tasks.signal.addEventListener('abort', () => queue.close(), { once: true })
       starters.push(() => startWorkers({ platform, tasks, name, queue, reconciler }))
@@ -57,56 +151,12 @@ export function createContext(
             await task(signal).catch((error: unknown) => {
               if (!signal.aborted) report(platform, name, '', error)
             })
-            await sleep(platform.clock, periodMs, signal).catch(() => {})
+            await sleep(clock, periodMs, signal).catch(() => {})
           }
         }),
       )
     },
-    nowMs: () => platform.clock.wallMs(),
-    now: () => formatTime(platform.clock.wallMs()),
   }
-  return {
-    contextOf: (controller) => {
-      const account = accountOf(controller)
-      const client = (account === undefined ? undefined : config.clientOf?.(account)) ?? config.client
-      return {
-        ...shared,
-        client,
-        recorder: (component) => {
-          const recorder = recorders.get(component) ?? createEventRecorder(platform, client, { component })
-          recorders.set(component, recorder)
-          if (tasks.isClosed) recorder.close().catch(platform.fatal)
-          return recorder
-        },
-      }
-    },
-    start: async () => {
-      informers.start()
-      const syncWarning = warnUnsynced(platform, () => informers.missing())
-      try {
-        await informers.waitForSync(tasks.signal)
-      } finally {
-        syncWarning.cancel()
-      }
-      for (const start of starters) start()
-    },
-    close: async () => {
-      await Promise.all([...recorders.values()].map((recorder) => recorder.close()))
-    },
-  }
-}
-
-/** Logs the unsynced caches every ten seconds. */
-function warnUnsynced(platform: ControllerPlatform, missing: () => readonly string[]): Timer {
-  let timer: Timer
-  const arm = () => {
-    timer = platform.clock.setTimer(syncWarningMs, () => {
-      platform.log.warn('waiting for caches', { missing: missing() })
-      arm()
-    })
-  }
-  arm()
-  return { cancel: () => timer.cancel() }
 }
 
 function startWorkers(options: {

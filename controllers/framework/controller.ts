@@ -1,6 +1,6 @@
 /**
  * The interface between the manager and a controller: a name and a setup function. Setup runs before the
- * informers start, workers begin once the caches have synced, and everything stops when leadership is lost.
+ * informers start, workers begin once its own caches have synced, and all stops when leadership is lost.
  */
 import type { Features } from '../../api/features.ts'
 import type { Gate } from '../../api/gates.ts'
@@ -10,7 +10,7 @@ import type {
   EventRecorder,
   Informer,
   InformerScope,
-  LeaderElectionTimings,
+  LeaderElectionSettings,
   WorkQueue,
 } from '../../client/index.ts'
 import type { Resource } from '../../api/kind.ts'
@@ -50,7 +50,7 @@ export interface ControllerManagerConfig {
   readonly nodeMonitor?: { readonly periodMs: number | undefined; readonly graceMs: number | undefined }
   /** The prefix length of a node's range. Default: 24 and 64. */
   readonly nodeCidrMaskSizes?: Readonly<Record<IpFamily, number | undefined>> | undefined
-  readonly leaderElection?: Partial<LeaderElectionTimings> | undefined
+  readonly leaderElection?: LeaderElectionSettings | undefined
   /** Runs the controllers without a Lease (`--leader-elect=false`). */
   readonly isOnlyReplica?: boolean
   /** Cloud provider controllers to run in addition to the catalog. */
@@ -89,7 +89,13 @@ export interface ControllerContext {
   readonly features: Features
   /** Aborts when leadership ends. */
   readonly signal: AbortSignal
+  /**
+   * Call this during setup for each cache that the controller reads, so that its workers wait for it.
+   * @throws if the workers run, and the cache has not synced
+   */
   informer<T extends ApiObject>(resource: Resource<T>, scope?: InformerScope): Informer<Persisted<T>>
+  /** For a kind that is not known during setup. The caller must check `hasSynced`. */
+  lateInformer<T extends ApiObject>(resource: Resource<T>): Informer<Persisted<T>>
   recorder(component: string): EventRecorder
   /**
    * Creates a work queue whose workers start once the caches have synced. Failed keys are retried with
@@ -109,5 +115,7 @@ export interface Controller {
   readonly name: string
   /** The controller runs only if this feature gate is on. */
   readonly gate?: Gate
+  /** It calls storage drivers or a cloud, which cannot be fenced, so it starts only in an exclusive term. */
+  readonly callsOutside?: boolean
   readonly start: (context: ControllerContext) => void
 }

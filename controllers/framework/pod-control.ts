@@ -4,14 +4,16 @@
  */
 import type { Resource } from '../../api/kind.ts'
 import { pods as podResource } from '../../api/core/pod.ts'
+import { generateName } from '../../api/meta/names.ts'
 import { ownerReferenceFor } from '../../api/meta/owner.ts'
-import { ApiError, isNamespaceTerminating, isNotFound } from '../../api/meta/status.ts'
+import { ApiError, isAlreadyExists, isNamespaceTerminating, isNotFound } from '../../api/meta/status.ts'
 import type { Persisted, Pod, Unsaved } from '../../api/persisted.ts'
 import type { PodTemplateSpec } from '../../api/types.ts'
 import type { ApiClient, ApiObject, EventRecorder } from '../../client/index.ts'
 import { defined, messageOf } from '../../platform/assert.ts'
 import { sometimes } from '../../platform/coverage.ts'
 import { NetworkError } from '../../platform/network.ts'
+import type { Random } from '../../platform/random.ts'
 import type { Expectations } from './expectations.ts'
 import { inBatches, slowStart } from './slow-start.ts'
 
@@ -58,6 +60,7 @@ export interface PodControl {
   readonly client: ApiClient
   readonly recorder: EventRecorder
   readonly expectations: Expectations
+  readonly random: Random
 }
 
 export interface CreatePodsOptions {
@@ -70,7 +73,7 @@ export interface CreatePodsOptions {
 
 /** Creates pods in slow-start batches. Returns the first error, after adjusting the expectations. */
 export async function createPods(control: PodControl, options: CreatePodsOptions): Promise<unknown> {
-  const { client, recorder, expectations } = control
+  const { client, recorder, expectations, random } = control
   const { owner, key, pods, signal } = options
   if (pods.length === 0) return undefined
   expectations.expectCreations(key, pods.length)
@@ -78,14 +81,15 @@ export async function createPods(control: PodControl, options: CreatePodsOptions
   const result = await slowStart(pods.length, async (index) => {
     const pod = pods[index]
     if (!pod) return
+    const name = pod.metadata.name ?? generateName(pod.metadata.generateName ?? '', random)
     try {
-      const created = await resource.create(pod, { signal })
-      recorder.event(owner, 'Normal', 'SuccessfulCreate', `Created pod: ${created.metadata.name}`)
+      await createNamed(() => resource.create({ ...pod, metadata: { ...pod.metadata, name } }, { signal }))
+      recorder.event(owner, 'Normal', 'SuccessfulCreate', `Created pod: ${name}`)
     } catch (error) {
       sometimes('controllers: the response to a pod creation is lost', isUncertain(error))
       if (isUncertain(error)) expectations.creationUncertain(key)
       else expectations.creationFailed(key)
-      if (!isNamespaceTerminating(error)) {
+      if (!isNamespaceTerminating(error) && !isAlreadyExists(error)) {
         recorder.event(owner, 'Warning', 'FailedCreate', `Error creating: ${messageOf(error)}`)
       }
       throw error
@@ -93,6 +97,21 @@ export async function createPods(control: PodControl, options: CreatePodsOptions
   })
   for (let index = 0; index < result.skipped; index += 1) expectations.creationFailed(key)
   return result.errors.find((error) => !isNamespaceTerminating(error))
+}
+
+/**
+ * The controller draws the name, so that a create whose response was lost can be repeated without a
+ * duplicate. If the repetition fails too, the outcome stays uncertain, and the informer settles it.
+ */
+async function createNamed(create: () => Promise<unknown>): Promise<void> {
+  try {
+    await create()
+  } catch (error) {
+    if (!(error instanceof NetworkError && error.maybeDelivered)) throw error
+    await create().catch((second: unknown) => {
+      if (!isAlreadyExists(second)) throw error
+    })
+  }
 }
 
 export interface DeletePodsOptions {

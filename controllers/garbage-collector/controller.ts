@@ -50,6 +50,8 @@ interface Collector {
   readonly found: FoundKinds
 }
 
+/** The other kinds share the informers of their controllers, or are small. */
+const bulkyKinds = new Set(['Secret', 'ConfigMap', 'CustomResourceDefinition'])
 const workers = 20
 const discoveryMs = 5_000
 
@@ -100,7 +102,7 @@ export const garbageCollectorController: Controller = {
       }),
     }
     for (const kind of collectedKinds(commonKinds)) {
-      context.informer(kind).onChange({
+      context.informer(kind, { isMetadataOnly: bulkyKinds.has(kind.kind) }).onChange({
         add: put,
         update: (_, object) => put(object),
         delete: (object) => remove(object.metadata.uid),

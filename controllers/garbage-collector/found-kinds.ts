@@ -85,7 +85,7 @@ export class FoundKinds {
     const options = {
       name,
       client: client.resource(resource),
-      selectors: {},
+      selectors: { isMetadataOnly: true },
       target: targetOf(this.#sink),
       resourceVersionOf: ({ metadata }: Persisted<ApiObject>) => metadata.resourceVersion,
     }

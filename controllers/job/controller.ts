@@ -189,7 +189,7 @@ async function execute(
   }
   if (plan.event) recorder.event(job, plan.event.type, plan.event.reason, plan.event.message)
   for (const pod of [...plan.release, ...plan.discard]) await release(state, pod, signal)
-  const control = { client: context.client, recorder, expectations }
+  const control = { client: context.client, recorder, expectations, random: context.platform.random }
   const gone = [...plan.discard, ...plan.end]
   const deleteError = await deletePods(control, { owner: job, key, pods: gone, signal })
   const pods = plan.create.map(({ index, annotations }) => newJobPod(job, index, annotations))

@@ -158,7 +158,7 @@ async function resourceOf(
 }
 
 function follow(state: State, subject: QuotaSubject, resource: Resource): Watched {
-  const informer = state.context.informer(resource)
+  const informer = state.context.lateInformer(resource)
   const changed = (before: Persisted<KubeObject>, after: Persisted<KubeObject> | undefined) => {
     for (const quota of state.context.informer(resourceQuotas).list(before.metadata.namespace)) {
       const record = state.records.get(keyOf(quota))

@@ -49,6 +49,7 @@ interface State {
 
 export const attachDetachController: Controller = {
   name: 'persistentvolume-attach-detach-controller',
+  callsOutside: true,
   start: (context) => {
     const pods = context.informer(podResource)
     const claims = context.informer(persistentVolumeClaims)

@@ -47,6 +47,7 @@ interface Queues {
 
 export const persistentVolumeBinder: Controller = {
   name: 'persistentvolume-binder-controller',
+  callsOutside: true,
   start: (context) => {
     const claims = context.informer(persistentVolumeClaims)
     const volumes = context.informer(persistentVolumes)

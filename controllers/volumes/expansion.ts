@@ -33,6 +33,7 @@ const pendingIndex = 'pending-change'
 
 export const volumeExpander: Controller = {
   name: 'persistentvolume-expander-controller',
+  callsOutside: true,
   start: (context) => {
     const claims = context.informer(persistentVolumeClaims)
     claims.addIndex(pendingIndex, (claim) => (needsExpansion(claim) || needsModification(claim) ? [''] : []))

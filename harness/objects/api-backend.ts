@@ -113,8 +113,9 @@ function resourceClientOf(
     get: (name, options = {}) => trusted(backend.get(collection, name, options)),
     getSubresource: (name, subresource, options) =>
       backend.get(collection, name, { ...options, subresource }),
-    list: (options = {}) => backend.list(collection, options),
-    watch: (options) => backend.watch(collection, options),
+    // The audit compares whole objects.
+    list: (options = {}) => backend.list(collection, { ...options, isMetadataOnly: false }),
+    watch: (options) => backend.watch(collection, { ...options, isMetadataOnly: false }),
     create: put('create', ''),
     update: put('update', ''),
     updateStatus: put('update', 'status'),

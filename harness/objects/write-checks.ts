@@ -2,6 +2,8 @@
  * Compares writes with the model in `write-model.ts`. A write is atomic: its response and its effect must be
  * the model's for one state that the object had while the request was in flight.
  */
+import { termRecordOf } from '../../api/coordination/leader-term.ts'
+import { leases } from '../../api/coordination/lease.ts'
 import { namespaces } from '../../api/core/namespace.ts'
 import { pods } from '../../api/core/pod.ts'
 import { resourceQuotas } from '../../api/core/resource-quota.ts'
@@ -75,6 +77,13 @@ export function successProblem(objects: ObjectLog, write: Write, window: Window,
 export function refusalProblem(objects: ObjectLog, write: Write, window: Window, error: ApiError): Problem {
   const { kind, namespace, name } = write
   const { floor, ceiling } = window
+  const term = write.options.fence?.term
+  if (term && error.code === 409 && error.status.details?.kind === leases.resource) {
+    const hasEnded = objects
+      .states(leases, objectKey(term.namespace, term.leaseName), floor, ceiling)
+      .some((lease) => termRecordOf(lease)?.id !== term.id)
+    return hasEnded ? undefined : `was refused during its own term: ${error.message}`
+  }
   const isAboutNamespace =
     kind.namespaced && error.code === 404 && error.status.details?.kind === 'namespaces'
   if (isAboutNamespace || isNamespaceTerminating(error)) {

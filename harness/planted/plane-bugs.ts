@@ -53,9 +53,9 @@ export const planeBugs: readonly Patch[] = [
   },
   {
     name: 'a-leader-ignores-its-lease-expiry',
-    file: 'client/leader-election.ts',
+    file: 'client/leadership/leader-election.ts',
     find: 'this.#heldUntilMs - clock.monotonicMs()',
-    replace: 'this.#heldUntilMs + 9 * this.#timings.renewDeadlineMs - clock.monotonicMs()',
+    replace: 'this.#heldUntilMs + 9 * this.#timing.configured.renewDeadlineMs - clock.monotonicMs()',
   },
   {
     name: 'a-statefulset-deletes-by-force',

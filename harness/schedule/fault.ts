@@ -49,6 +49,8 @@ export type FaultEffect =
   | { readonly kind: 'reset' }
   /** ENOSPC, EIO from fdatasync, or a restart with a flipped bit in the middle of the WAL. */
   | { readonly kind: 'full-disk' | 'disk-error' | 'bit-flip' }
+  /** No sync returns until the fault ends. */
+  | { readonly kind: 'hung-disk' }
   /** The wall clock jumps, and jumps back at the end. */
   | { readonly kind: 'clock-jump'; readonly offsetMs: number }
   /** Clocks and timers run at this rate; 100 is true time. */

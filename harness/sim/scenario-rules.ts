@@ -60,6 +60,7 @@ const effects: Readonly<Record<FaultKind, Readonly<Record<string, Rule>>>> = {
   drop: { percent },
   duplicate: { percent },
   'full-disk': {},
+  'hung-disk': {},
   isolate: { direction: oneOf(['both', 'inbound', 'outbound']) },
   kill: {},
   'late-timers': { delayMs: time },

@@ -3,7 +3,7 @@
  * an error that includes the field's path.
  */
 import { parseYaml } from '../../api/meta/yaml.ts'
-import { type LeaderElectionTimings, leaderElectionTimings, type RateLimit } from '../../client/index.ts'
+import { type LeaderElectionTimings, type RateLimit } from '../../client/index.ts'
 import type { Files } from '../../platform/files.ts'
 import { type ExtensionPoint, extensionPoints } from '../framework/extension-points.ts'
 import { readExtenders } from './extender-settings.ts'
@@ -20,7 +20,7 @@ import {
 
 export interface SchedulerConfiguration {
   readonly settings: SchedulerSettings
-  readonly leaderElection: LeaderElectionTimings & {
+  readonly leaderElection: Partial<LeaderElectionTimings> & {
     readonly isEnabled: boolean
     readonly leaseName: string | undefined
     readonly leaseNamespace: string | undefined
@@ -100,9 +100,9 @@ function readLeaderElection(root: Section<'leaderElection'>): SchedulerConfigura
     isEnabled: election.flag('leaderElect') ?? true,
     leaseName: election.text('resourceName'),
     leaseNamespace: election.text('resourceNamespace'),
-    leaseDurationMs: election.durationMs('leaseDuration') ?? leaderElectionTimings.leaseDurationMs,
-    renewDeadlineMs: election.durationMs('renewDeadline') ?? leaderElectionTimings.renewDeadlineMs,
-    retryPeriodMs: election.durationMs('retryPeriod') ?? leaderElectionTimings.retryPeriodMs,
+    leaseDurationMs: election.durationMs('leaseDuration'),
+    renewDeadlineMs: election.durationMs('renewDeadline'),
+    retryPeriodMs: election.durationMs('retryPeriod'),
   }
 }
 

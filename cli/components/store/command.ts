@@ -152,6 +152,7 @@ function describe(name: string, member: StoreMember) {
     close: () => member.close(),
     ended: member.removed.then((error) => removedError(name, error)),
     isLeading: () => member.status().role === 'leader',
+    stall: () => member.stall(),
     detail: () => detailOf(member),
   }
 }

@@ -55,7 +55,7 @@ export const criticalFiles: readonly string[] = [
   'apiserver/verbs/list.ts',
   'apiserver/verbs/watch.ts',
   'client/informer.ts',
-  'client/leader-election.ts',
+  'client/leadership/leader-election.ts',
   'client/pages.ts',
   'client/reflector.ts',
   'client/transport.ts',

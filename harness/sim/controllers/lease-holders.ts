@@ -1,14 +1,20 @@
 /**
  * Checks that each Lease has at most one leader, and that while one process leads, the other candidates write
  * nothing but that Lease. Leadership is read from each process's metric, and writes are observed as they are
- * sent. Leader election cannot fence a paused process, so one is exempt briefly after it resumes.
+ * sent. Nothing stops an unfenced process that was paused, so it is exempt briefly after it resumes.
+ *
+ * A holder that promises to fence its writes may be replaced without knowing it. Its rules have no exemption:
+ * it sends no unfenced write, and none of its writes is applied outside its term.
  */
+import { parseFencedPath, termRecordOf } from '../../../api/coordination/leader-term.ts'
+import { leases } from '../../../api/coordination/lease.ts'
+import type { Lease } from '../../../api/types.ts'
 import type { Metrics } from '../../../platform/metrics.ts'
 import type { HttpClient } from '../../../platform/network.ts'
 import type { Platform } from '../../../platform/platform.ts'
 import type { SimProcess } from '../../../platform/sim/index.ts'
-import type { Term } from '../../objects/api-backend.ts'
-import type { ObjectLog } from '../../objects/object-log.ts'
+import type { Term, Write } from '../../objects/api-backend.ts'
+import type { ObjectChange, ObjectLog } from '../../objects/object-log.ts'
 import type { Simulation } from '../simulation.ts'
 
 const wakeUpMs = 50
@@ -27,10 +33,13 @@ export class LeaseHolders {
   readonly #simulation: Simulation
   readonly #objects: ObjectLog
   readonly #candidates = new Map<SimProcess, Candidate>()
+  /** The processes whose last write of their Lease had that promise. */
+  readonly #promisers = new Set<string>()
 
   constructor(simulation: Simulation, objects: ObjectLog) {
     this.#simulation = simulation
     this.#objects = objects
+    objects.onChange((change) => this.#checkChange(change))
     simulation.roles.set('lease-holders', () => this.leaders().map(({ name }) => name))
   }
 
@@ -67,7 +76,8 @@ export class LeaseHolders {
   }
 
   /** Takes a write that is about to be sent. */
-  noteWrite(process: SimProcess, method: string, path: string): void {
+  noteWrite(process: SimProcess, method: string, sentPath: string): void {
+    const { path = sentPath, term } = parseFencedPath(sentPath) ?? {}
     const lease = this.#candidates.get(process)?.lease
     if (
       lease === undefined ||
@@ -75,10 +85,32 @@ export class LeaseHolders {
       path === `${leasesPath}/${lease}`
     )
       return
+    if (!term && this.#promisers.has(process.name))
+      this.#simulation.violate('fencing', `${process.name} sends ${method} ${path} without its term`)
     this.#checkAlone(process, `sends ${method} ${path}`)
     if (path.includes('/events')) return
     this.#simulation.fire('api-write', process.name)
     this.onWrite(lease, `${process.name} sent ${method} ${path}`)
+  }
+
+  #leaseOf(name: string | undefined): Lease | undefined {
+    return this.#objects.get(leases, `kube-system/${name}`)
+  }
+
+  #checkChange({ kind, key, causes }: ObjectChange): void {
+    const lease = kind.kind === leases.kind ? this.#objects.get(leases, key) : undefined
+    const holder = lease?.spec?.holderIdentity ?? ''
+    if (termRecordOf(lease)?.renewsWithinMs) this.#promisers.add(holder)
+    else this.#promisers.delete(holder)
+    const isDeposed = ({ options }: Write): boolean => {
+      const term = options.fence?.term
+      return term !== undefined && termRecordOf(this.#leaseOf(term.leaseName))?.id !== term.id
+    }
+    if (causes.length > 0 && causes.every(isDeposed))
+      this.#simulation.violate(
+        'fencing',
+        `${causes[0]?.origin.process} changed ${kind.kind} ${key} after its term`,
+      )
   }
 
   #tap(process: SimProcess, client: HttpClient): HttpClient {
@@ -96,7 +128,9 @@ export class LeaseHolders {
     const rival = this.leaders().find(
       (other) => other !== process && this.#candidates.get(other)?.lease === lease,
     )
-    if (rival && isAwake(rival) && isAwake(process))
+    const isFencedOut = ({ name }: SimProcess): boolean =>
+      this.#promisers.has(name) && this.#leaseOf(lease)?.spec?.holderIdentity !== name
+    if (rival && ![rival, process].some(isFencedOut) && isAwake(rival) && isAwake(process))
       this.#simulation.violate('one lease holder', `${process.name} ${deed} while ${rival.name} leads`)
   }
 }

@@ -84,6 +84,8 @@ function begin(fault: FaultEffect, aim: Aim): Undo {
       return resetConnections(aim)
     case 'slow-disk':
       return overrides.set(machine.disk.faults, 'syncUs', [fault.delayMs * 500, fault.delayMs * 1500])
+    case 'hung-disk':
+      return machine.disk.hang()
     case 'full-disk':
       return fillDisk(aim)
     case 'disk-error':

@@ -1,9 +1,9 @@
 import t from 'tap'
-import { leases } from '../api/coordination/lease.ts'
-import type { SimProcess } from '../platform/sim/index.ts'
-import { seededRandom } from '../platform/random.ts'
+import { leases } from '../../api/coordination/lease.ts'
+import type { SimProcess } from '../../platform/sim/index.ts'
+import { seededRandom } from '../../platform/random.ts'
 import { type LeaderElection, runLeaderElection } from './leader-election.ts'
-import { testWorld, type TestWorld } from './testing/world.ts'
+import { testWorld, type TestWorld } from '../testing/world.ts'
 
 t.setTimeout(240_000)
 
@@ -25,7 +25,7 @@ function candidate(world: TestWorld, name: string): Candidate {
       client,
       leaseName: 'test',
       identity: name,
-      onStartedLeading: (signal) => {
+      onStartedLeading: ({ signal }) => {
         self.isActing = true
         signal.addEventListener('abort', () => {
           self.isActing = false

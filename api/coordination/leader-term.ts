@@ -1,0 +1,77 @@
+/**
+ * What leaders, standbys and apiservers exchange to fence a leader's writes: an annotation of its Lease, a
+ * prefix of its request paths, and a response header. See docs/decisions/fenced-leaders.md.
+ */
+import { isObject } from '../meta/json.ts'
+import type { Lease } from '../types.ts'
+
+const termAnnotation = 'leader.skedia.dev/term'
+
+/**
+ * Set on responses about Leases and to fenced requests. It is `all` if every running apiserver can fence, and
+ * otherwise `self`.
+ */
+export const fencingHeader = 'skedia-fencing'
+
+/** One period in which a process holds a Lease. */
+export interface TermId {
+  readonly namespace: string
+  readonly leaseName: string
+  /** Never used twice. */
+  readonly id: string
+}
+
+/** What a holder states with each write of its Lease. */
+export interface TermRecord {
+  readonly id: string
+  /**
+   * When the next renewal is overdue. Its presence is the promise that all of the holder's writes are fenced,
+   * so that a standby may replace it at any time.
+   */
+  readonly renewsWithinMs?: number | undefined
+  /** The holder replaced another early, whose duration has not passed yet. */
+  readonly isOverlapping?: boolean | undefined
+  /** Added by an apiserver when the holder's connection has closed. */
+  readonly isDisconnected?: boolean | undefined
+}
+
+export function withTermRecord<L extends Lease>(lease: L, record: TermRecord): L {
+  const { holderIdentity, renewTime } = lease.spec ?? {}
+  const text = JSON.stringify({ ...record, holderIdentity, renewTime })
+  const annotations = { ...lease.metadata.annotations, [termAnnotation]: text }
+  return { ...lease, metadata: { ...lease.metadata, annotations } }
+}
+
+/** Other programs keep annotations that they do not know, so a record counts only for its own renewal. */
+export function termRecordOf(lease: Lease | undefined): TermRecord | undefined {
+  const record = parse(lease?.metadata.annotations?.[termAnnotation])
+  if (!isObject(record) || typeof record.id !== 'string') return undefined
+  const { holderIdentity, renewTime } = lease?.spec ?? {}
+  if (record.holderIdentity !== holderIdentity || record.renewTime !== renewTime) return undefined
+  return {
+    id: record.id,
+    renewsWithinMs: typeof record.renewsWithinMs === 'number' ? record.renewsWithinMs : undefined,
+    isOverlapping: record.isOverlapping === true,
+    isDisconnected: record.isDisconnected === true,
+  }
+}
+
+function parse(text = 'null'): unknown {
+  try {
+    return JSON.parse(text)
+  } catch {
+    return undefined // edited by hand
+  }
+}
+
+/** An apiserver that cannot fence would ignore a header, but it refuses a path that it does not know. */
+export function fencedPath({ namespace, leaseName, id }: TermId, path: string): string {
+  return `/fenced/${namespace}/${leaseName}/${id}${path}`
+}
+
+/** The inverse of `fencedPath`. Undefined for any other path. */
+export function parseFencedPath(text: string): { readonly term: TermId; readonly path: string } | undefined {
+  const [, namespace, leaseName, id, path] =
+    /^\/fenced\/([\w.-]+)\/([\w.-]+)\/([\w.-]+)(\/.*)$/.exec(text) ?? []
+  return namespace && leaseName && id && path ? { term: { namespace, leaseName, id }, path } : undefined
+}

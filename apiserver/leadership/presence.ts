@@ -1,0 +1,60 @@
+/**
+ * Tells the standbys when a leader's connection closes. A leader watches its own Lease under its term. If
+ * that watch is broken off, this apiserver notes it in the Lease, which reaches standbys on every apiserver.
+ * A leader that still runs refutes the note with a renewal.
+ */
+import { type TermId, termRecordOf, withTermRecord } from '../../api/coordination/leader-term.ts'
+import { leases } from '../../api/coordination/lease.ts'
+import { messageOf } from '../../platform/assert.ts'
+import type { HttpResponse } from '../../platform/network.ts'
+import type { User } from '../authn/user.ts'
+import type { Parts } from '../parts.ts'
+import type { Exchange } from '../pipeline/exchange.ts'
+import { objectKey } from '../storage/keys.ts'
+import { encodeForStore } from '../storage/stored-object.ts'
+import { termOf } from './fenced-requests.ts'
+
+/** Takes the response to any watch, and changes only that of a leader. */
+export function withPresence(
+  parts: Parts,
+  { http, user, signal }: Exchange,
+  response: HttpResponse,
+): HttpResponse {
+  const term = termOf(http)
+  const { body } = response
+  if (term === undefined || typeof body !== 'object' || !('read' in body)) return response
+  const report = (): void =>
+    parts.tasks.run('leader presence', () =>
+      noteDisconnection(parts, user, term).catch((error: unknown) =>
+        parts.platform.log.warn('cannot note that a leader has disconnected', {
+          lease: term.leaseName,
+          error: messageOf(error),
+        }),
+      ),
+    )
+  signal.addEventListener('abort', report, { once: true })
+  const read = async (): Promise<Uint8Array | undefined> => {
+    const chunk = await body.read()
+    if (chunk === undefined) signal.removeEventListener('abort', report)
+    return chunk
+  }
+  return { ...response, body: { read, cancel: () => body.cancel() } }
+}
+
+async function noteDisconnection({ authorizer, storage }: Parts, user: User, term: TermId): Promise<void> {
+  const { namespace, leaseName: name } = term
+  const { group, version, resource } = leases
+  const target = { isResource: true, group, version, resource, subresource: '', namespace, name, path: '' }
+  if (!(await authorizer.authorize({ user, verb: 'update', ...target })).allowed) return
+  const stored = await storage.get(objectKey(leases, namespace, name))
+  if (stored === undefined) return
+  const lease = stored.objectOf(leases)
+  const record = termRecordOf(lease)
+  if (record?.id !== term.id || record.renewsWithinMs === undefined || record.isDisconnected) return
+  // If a renewal wins this race, the standbys notice the next one that is missed.
+  await storage.put(
+    stored.key,
+    encodeForStore(withTermRecord(lease, { ...record, isDisconnected: true })),
+    stored.revision,
+  )
+}

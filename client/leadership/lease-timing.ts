@@ -1,0 +1,94 @@
+/**
+ * The times of one candidate. A leader whose machine or apiserver is slow writes a longer
+ * `leaseDurationSeconds`, which candidates honour as client-go's do, and stretches its own times to match. A
+ * candidate on a slow machine waits longer too.
+ */
+import type { Lease } from '../../api/types.ts'
+import type { Clock } from '../../platform/clock.ts'
+import { deadlinesMs } from '../../platform/liveness.ts'
+import { RoundTrip } from '../../platform/round-trip.ts'
+
+export interface LeaderElectionTimings {
+  /** A lease unchanged for this long may be taken. */
+  readonly leaseDurationMs: number
+  /** A leader that could not renew for this long stops. Below `leaseDurationMs`. */
+  readonly renewDeadlineMs: number
+  /** Between attempts. */
+  readonly retryPeriodMs: number
+}
+
+export const leaderElectionTimings: LeaderElectionTimings = {
+  leaseDurationMs: 15_000,
+  renewDeadlineMs: 10_000,
+  retryPeriodMs: 2000,
+}
+
+export const acquireJitterFactor = 1.2
+/** The share of its recent lateness that a leader still expects after each renewal. */
+const latenessDecay = 0.7
+
+export class LeaseTiming {
+  readonly configured: LeaderElectionTimings
+  readonly #clock: Clock
+  readonly #roundTrip = new RoundTrip()
+  #latenessMs = 0
+
+  /** @throws if the timings contradict each other */
+  constructor(clock: Clock, given: Partial<LeaderElectionTimings> = {}) {
+    const {
+      leaseDurationMs = leaderElectionTimings.leaseDurationMs,
+      renewDeadlineMs = leaderElectionTimings.renewDeadlineMs,
+      retryPeriodMs = leaderElectionTimings.retryPeriodMs,
+    } = given
+    if (!(leaseDurationMs > renewDeadlineMs && renewDeadlineMs > retryPeriodMs * acquireJitterFactor)) {
+      const found = `${leaseDurationMs}/${renewDeadlineMs}/${retryPeriodMs} ms`
+      throw new Error(
+        `leader election: lease duration > renew deadline > 1.2 * retry period, but found ${found}`,
+      )
+    }
+    this.configured = { leaseDurationMs, renewDeadlineMs, retryPeriodMs }
+    this.#clock = clock
+  }
+
+  /**
+   * A candidate is mostly idle, so its own slowdown can be far below that of the apiserver beside it. Once
+   * the machine is known to be slow, one slow renewal is therefore taken for a trend, and not for a fault.
+   */
+  slowdown(): number {
+    const local = this.#clock.slowdown()
+    const sample = local > 1 ? 'longest' : 'shortest'
+    return Math.max(local, this.#roundTrip.slowdownFor(this.configured.retryPeriodMs, sample))
+  }
+
+  recordWrite(durationMs: number): void {
+    this.#roundTrip.record(durationMs)
+  }
+
+  /** Records how long after it was due a renewal has succeeded. */
+  recordLateness(lateMs: number): void {
+    this.#latenessMs = Math.max(lateMs, this.#latenessMs * latenessDecay)
+  }
+
+  /** The duration of a Lease, but at least the configured one. */
+  durationMs(lease: Lease | undefined): number {
+    return Math.max(this.configured.leaseDurationMs, (lease?.spec?.leaseDurationSeconds ?? 0) * 1000)
+  }
+
+  /** Grows with the Lease, so that a slow machine has fewer requests to serve. */
+  retryPeriodMs(lease: Lease | undefined): number {
+    const { retryPeriodMs, leaseDurationMs } = this.configured
+    return (
+      retryPeriodMs * Math.max(1, Math.floor(this.durationMs(lease) / (toSeconds(leaseDurationMs) * 1000)))
+    )
+  }
+
+  /** How long the renewal after `lease` can take to appear, judging by the recent ones. */
+  renewsWithinMs(lease: Lease): number {
+    const marginMs = 2 * this.#latenessMs + (this.slowdown() - 1) * deadlinesMs.stall
+    return Math.min(Math.ceil(this.retryPeriodMs(lease) + marginMs), this.durationMs(lease))
+  }
+}
+
+export function toSeconds(durationMs: number): number {
+  return Math.max(Math.ceil(durationMs / 1000), 1)
+}
