@@ -64,6 +64,13 @@ export const layers: readonly LayerEntry[] = [
     load: async () => (await import('../plane/layer.ts')).planeLayer,
   },
   {
+    name: 'progress',
+    summary: 'the work of the whole control plane during one long failure',
+    share: 1,
+    testSeeds: 1,
+    load: async () => (await import('../progress/layer.ts')).progressLayer,
+  },
+  {
     name: 'operations',
     summary: 'supervisors that repair, restore and upgrade a cluster on simulated machines',
     share: 3,

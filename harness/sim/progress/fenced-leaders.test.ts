@@ -1,0 +1,213 @@
+/** Real candidates on real apiservers. The rules are those of `harness/spec/tla/Terms.tla`. */
+import t from 'tap'
+import { termRecordOf } from '../../../api/coordination/leader-term.ts'
+import { leases } from '../../../api/coordination/lease.ts'
+import { configMaps } from '../../../api/core/config-map.ts'
+import { ServerWorld } from '../../../apiserver/server.fixture.ts'
+import {
+  createApiClient,
+  type LeaderElectionOptions,
+  runLeaderElection,
+  type Term,
+} from '../../../client/index.ts'
+import { adminIdentity, apiserverUrl, userIdentity } from '../../../cluster/simulated/components.ts'
+import { defined } from '../../../platform/assert.ts'
+import { formatMicroTime } from '../../../platform/clock.ts'
+import { deferred } from '../../../platform/deferred.ts'
+import { type HttpClient, NetworkError } from '../../../platform/network.ts'
+import { SimWorld, simIdentity, simTokenKey } from '../../../platform/sim/index.ts'
+
+t.setTimeout(600_000)
+
+type Call = Parameters<HttpClient['request']>[0]
+const mapOf = (name: string) => ({ apiVersion: 'v1', kind: 'ConfigMap', metadata: { name } })
+
+/** c1 leads through a1, and c2 stands by on a2. */
+async function setUp(first: Partial<LeaderElectionOptions> = {}) {
+  const world = new SimWorld(1n)
+  const servers = new ServerWorld({ world, identity: simIdentity, tokenKey: simTokenKey })
+  await servers.start('a1')
+  await servers.start('a2')
+  const connect = (name: string, server: string, tls = adminIdentity) => {
+    const process = world.startProcess({ name, machine: world.machine(name) })
+    const inner = process.platform.network.httpClient({ tls, connectTimeoutMs: 1000 })
+    const link = { rewrite: (call: Call) => call }
+    const http = { ...inner, request: async (call: Call) => await inner.request(link.rewrite(call)) }
+    const client = createApiClient(process.platform, {
+      servers: [apiserverUrl(server)],
+      http,
+      userAgent: name,
+    })
+    return { process, client, link }
+  }
+  const candidate = (identity: string, server: string, options: Partial<LeaderElectionOptions> = {}) => {
+    const { process, client, link } = connect(identity, server)
+    const terms: Term[] = []
+    const onStartedLeading = (term: Term) => {
+      terms.push(term)
+      term.started()
+    }
+    const election = runLeaderElection(process.platform, {
+      client,
+      leaseName: 'test',
+      identity,
+      onStartedLeading,
+      ...options,
+    })
+    const term = () => defined(terms[0], 'a term')
+    return {
+      process,
+      client,
+      link,
+      election,
+      terms,
+      term,
+      maps: () => term().fenced(client).resource(configMaps, 'default'),
+    }
+  }
+  const untilLeads = async ({ election }: ReturnType<typeof candidate>) => {
+    const startMs = world.nowMs
+    if (!(await world.runUntil(() => election.isLeading(), 60_000))) throw new Error('it never led')
+    return world.nowMs - startMs
+  }
+  const c1 = candidate('c1', 'a1', first)
+  await untilLeads(c1)
+  const c2 = candidate('c2', 'a2')
+  await world.run(500)
+  const user = connect('user', 'a2')
+  const allLeases = user.client.resource(leases, 'kube-system')
+  const record = async () => termRecordOf(await servers.settle(allLeases.get('test')))
+  return { world, servers, c1, c2, user, allLeases, connect, candidate, untilLeads, record }
+}
+
+t.test('an idle leader writes only its renewals, and is replaced at once when it is killed', async (t) => {
+  const { world, c1, c2, candidate, untilLeads } = await setUp()
+  let writes = 0
+  for (const { link } of [c1, c2])
+    link.rewrite = (call) => {
+      if (call.method !== 'GET') writes += 1
+      return call
+    }
+  await world.run(20_000)
+  t.equal(writes, 10)
+  world.kill(c1.process)
+  t.ok((await untilLeads(c2)) < 300)
+  const waitMs = (one: typeof c1) => one.term().exclusiveFromMs - one.process.platform.clock.monotonicMs()
+  t.ok(waitMs(c2) > 14_000, 'outside calls wait for the whole Lease')
+  world.kill(c2.process)
+  const restarted = candidate('c2', 'a2')
+  await untilLeads(restarted)
+  t.ok(waitMs(restarted) > 14_000, 'also after a restart')
+})
+
+t.test('a frozen leader is replaced within 3 s, and none of its writes applies afterwards', async (t) => {
+  const { world, servers, c1, c2, untilLeads } = await setUp()
+  const kept = await servers.settle(c1.maps().create(mapOf('kept')))
+  const send = servers.store.txn.bind(servers.store)
+  const release = deferred<void>()
+  servers.store.txn = async (request) => {
+    if (request.compare.some(({ key }) => Buffer.from(key).includes('/late'))) await release.promise
+    return await send(request)
+  }
+  const late = c1.maps().create(mapOf('late'))
+  await world.run(50)
+  world.pause(c1.process)
+  t.ok((await untilLeads(c2)) < 3000)
+  release.resolve()
+  world.resume(c1.process)
+  const writes = {
+    'a create that had passed every check': () => late,
+    update: () => c1.maps().update({ ...kept, data: { a: 'b' } }),
+    patch: () => c1.maps().patch('kept', { data: { a: 'b' } }, { type: 'merge' }),
+    delete: () => c1.maps().delete('kept'),
+    deletecollection: () => c1.maps().deleteCollection(),
+  }
+  for (const [name, write] of Object.entries(writes))
+    await t.rejects(servers.settle<unknown>(write()), { code: 409, message: /has ended/ }, name)
+  t.same((await servers.settle(c2.maps().list())).items, [kept])
+  t.ok(c1.term().signal.aborted)
+})
+
+t.test('a connection that is merely reset, or a slow store, moves no Lease', async (t) => {
+  const { world, servers, c1, c2 } = await setUp()
+  world.network.resetBetween('c1', 'a1')
+  await world.run(5000)
+  const gate = deferred<void>()
+  const [txn, range] = [servers.store.txn.bind(servers.store), servers.store.range.bind(servers.store)]
+  servers.store.txn = (request) => gate.promise.then(() => txn(request))
+  servers.store.range = (request) => gate.promise.then(() => range(request))
+  await world.run(6000)
+  gate.resolve()
+  await world.run(5000)
+  t.same([c1.terms.length, c2.terms.length], [1, 0])
+  t.ok(await servers.settle(c1.maps().create(mapOf('after-renewals'))))
+})
+
+t.test('a leader with an explicit timing gets its full duration', async (t) => {
+  const { world, c1, c2, untilLeads } = await setUp({ settings: { leaseDurationMs: 15_000 } })
+  world.kill(c1.process)
+  t.ok((await untilLeads(c2)) > 14_000)
+})
+
+t.test('a holder that knows no terms ends the term, and gets its full duration', async (t) => {
+  const { world, servers, c1, c2, allLeases, untilLeads } = await setUp()
+  const maps = c1.term().fenced(c2.client).resource(configMaps, 'default')
+  world.pause(c1.process)
+  // An older release under the same identity, which keeps the annotation.
+  const spec = { renewTime: formatMicroTime(c2.process.platform.clock.wallMs()) }
+  await servers.settle(allLeases.patch('test', { spec }, { type: 'merge' }))
+  await t.rejects(servers.settle(maps.create(mapOf('late'))), { code: 409 })
+  t.ok((await untilLeads(c2)) > 14_000)
+})
+
+t.test('no holder promises to fence while an apiserver that cannot is running', async (t) => {
+  const { world, servers, c1, user, allLeases, record } = await setUp()
+  const metadata = { name: 'apiserver-old', labels: { 'apiserver.kubernetes.io/identity': 'kube-apiserver' } }
+  const spec = { renewTime: formatMicroTime(user.process.platform.clock.wallMs()) }
+  await servers.settle(
+    allLeases.create({ apiVersion: 'coordination.k8s.io/v1', kind: 'Lease', metadata, spec }),
+  )
+  await world.run(15_000)
+  t.notOk((await record())?.renewsWithinMs)
+  await world.run(33_000)
+  t.notOk((await record())?.renewsWithinMs, 'its unfenced writes get time to end')
+  await world.run(15_000)
+  t.ok((await record())?.renewsWithinMs)
+  t.equal(c1.terms.length, 1)
+})
+
+t.test(
+  'an unannounced apiserver that cannot fence applies nothing until the promise is withdrawn',
+  async (t) => {
+    const { world, servers, c1, record } = await setUp()
+    c1.link.rewrite = (call) => ({ ...call, url: call.url.replace('/fenced/', '/unknown/') })
+    await t.rejects(servers.settle(c1.maps().create(mapOf('a'))), { code: 503, message: /cannot fence/ })
+    await world.run(100)
+    t.notOk((await record())?.renewsWithinMs)
+    t.ok(await servers.settle(c1.maps().create(mapOf('a'))))
+  },
+)
+
+t.test('a leader that renews its Lease but cannot send its writes gives it up', async (t) => {
+  const { world, servers, c1, c2 } = await setUp()
+  c1.link.rewrite = (call) => {
+    if (!call.url.includes('configmaps')) return call
+    throw new NetworkError({ code: 'EMFILE', message: 'too many open files', maybeDelivered: false })
+  }
+  const startMs = world.nowMs
+  while (!c2.election.isLeading() && world.nowMs < startMs + 5000)
+    await servers.settle(
+      c1
+        .maps()
+        .create(mapOf('a'))
+        .catch(() => {}),
+    )
+  t.ok(c2.election.isLeading())
+  t.equal(c1.election.stall(), 'its writes cannot be sent')
+})
+
+t.test('a term grants no permission', async (t) => {
+  const { servers, c1, connect } = await setUp()
+  const guest = c1.term().fenced(connect('guest', 'a1', userIdentity('guest')).client)
+  await t.rejects(servers.settle(guest.resource(configMaps, 'default').create(mapOf('a'))), { code: 403 })
+})
