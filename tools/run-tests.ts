@@ -6,6 +6,7 @@ import { spawnSync } from 'node:child_process'
 import { setMaxListeners } from 'node:events'
 import { availableParallelism } from 'node:os'
 import { messageOf } from '../platform/assert.ts'
+import { batched } from './runner/batching.ts'
 import { runCommand } from './runner/command.ts'
 import { stageFor } from './runner/imports.ts'
 import type { Job } from './runner/jobs.ts'
@@ -13,14 +14,13 @@ import { type Plan, readPlan } from './runner/plan.ts'
 import { runPool } from './runner/pool.ts'
 import { notesOf, withoutPasses } from './runner/tap-output.ts'
 import { failUnexpectedSkips, formatCounts, isEmptyRun, noTests, type Verdict } from './runner/verdict.ts'
+import { watchTests } from './runner/watch.ts'
 
 interface Result extends Verdict {
   readonly job: Job
   readonly seconds: number
 }
 
-/** A unit test file that passes faster than this is not listed. */
-const quietSeconds = 10
 const failureLinesMax = 200
 /** tap times out this long before the job is killed, so that it can report what it was waiting for. */
 const tapMarginSeconds = 20
@@ -38,6 +38,7 @@ async function execute(
   if (skipReason !== undefined)
     return { verdict: { ...noTests, skipped: [skipReason] }, output: '', seconds: 0 }
   const env = {
+    ...job.env,
     // Under `sudo npm test`, test clusters must not be shared with the user.
     SUDO_UID: '',
     SKEDIA_TEST_TIMES: String(plan.times),
@@ -50,16 +51,17 @@ async function execute(
   return { ...outcome, verdict: { ...verdict, failure: outcome.failure ?? verdict.failure } }
 }
 
-async function runJob(job: Job, plan: Plan, signal: AbortSignal): Promise<Result> {
+/** `progress` counts the job as finished. */
+async function runJob(job: Job, plan: Plan, signal: AbortSignal, progress: () => string): Promise<Result> {
   const { output, seconds, verdict: reported } = await execute(job, plan, signal)
   const verdict = plan.isStrict ? failUnexpectedSkips(reported) : reported
-  const line = `${seconds.toFixed(1).padStart(6)} s  ${job.name}`
+  const line = `${progress()} ${seconds.toFixed(1).padStart(6)} s  ${job.name}`
   if (verdict.failure !== undefined) {
     console.log(`✗ ${line}: ${verdict.failure}${output === '' ? '' : `; full output in ${logPathOf(job)}`}`)
     console.log(withoutPasses(output).split('\n').slice(0, failureLinesMax).join('\n'))
     return { ...verdict, job, seconds, failed: Math.max(1, verdict.failed) }
   }
-  if (!isEmptyRun([verdict]) && (job.step !== 'unit' || seconds >= quietSeconds)) {
+  if (!isEmptyRun([verdict])) {
     console.log(`✓ ${line}`)
     for (const note of notesOf(output)) console.log(`            ${note}`)
   }
@@ -103,6 +105,13 @@ function buildFor(jobs: readonly Job[]): boolean {
   return spawnSync(process.execPath, ['tools/setup.mjs', `--${stage}`], { stdio: 'inherit' }).status === 0
 }
 
+/** Source maps give a failure its TypeScript line, but slow down every stack trace. */
+function processesFor({ jobs, grep }: Plan): readonly Job[] {
+  if (jobs.length === 1 && jobs[0]?.step === 'unit')
+    return jobs.map((job) => ({ ...job, args: ['--enable-source-maps', ...job.args] }))
+  return grep === undefined ? batched(jobs) : jobs
+}
+
 async function main(): Promise<number> {
   let plan: Plan
   try {
@@ -111,11 +120,17 @@ async function main(): Promise<number> {
     console.error(messageOf(error))
     return 64
   }
+  if (plan.isWatching) return watchTests(process.argv.slice(2).filter((arg) => arg !== '--watch'))
   if (!buildFor(plan.jobs)) return 1
   const signal = abortOnInterrupt()
   const results: Result[] = []
-  await runPool(plan.jobs, availableParallelism(), async (job) => {
-    results.push(await runJob(job, plan, signal))
+  const jobs = processesFor(plan)
+  let finished = 0
+  const progress = (): string => `${(finished += 1)}/${jobs.length}`.padStart(7)
+  if (jobs.length > 1)
+    console.log(`running ${plan.jobs.length} test files and checks in ${jobs.length} processes`)
+  await runPool(jobs, availableParallelism(), async (job) => {
+    results.push(await runJob(job, plan, signal, progress))
   })
   printSummary(results)
   return isEmptyRun(results) || results.some(({ failed }) => failed > 0) ? 1 : 0

@@ -34,7 +34,7 @@ void t.test(
   'no acknowledged write is lost or applied twice in three leader kills in a row',
   { timeout: testTimeoutMs },
   async (t) => {
-    await cluster.create('--nodes', '0')
+    await cluster.create('--nodes', '0', '--runtime', 'fake')
     const store = storeClient()
     const acknowledged = new Set<number>()
     const state = { isDone: false, hasEnded: false, next: 0 }
@@ -100,3 +100,10 @@ void t.test(
     })
   },
 )
+
+void t.test('the history of concurrent clients is linearizable while the leader is killed', async (t) => {
+  const flags = ['--faults', 'kill', '--time', '5s', '--clients', '3', '--seed', '1', '--json']
+  const { code, stdout, stderr } = await cluster.skedia('check', ...flags, '--runs', `${cluster.dir}/runs`)
+  t.equal(code, 0, `${stdout}${stderr}`)
+  t.match(parsed(stdout), { faults: [{ fault: { kind: 'kill', target: 'leader' } }] })
+})

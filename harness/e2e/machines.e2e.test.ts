@@ -1,4 +1,5 @@
 /** Three control-plane machines and a worker survive the loss of the first machine. */
+import { spawnSync } from 'node:child_process'
 import t from 'tap'
 import { readdirSync } from 'node:fs'
 import { services } from '../../api/core/service.ts'
@@ -23,7 +24,8 @@ void t.test(
   'a cluster of four machines outlives the one that created it',
   { timeout: 2 * testTimeoutMs },
   async (t) => {
-    if (process.getuid?.() !== 0) return skip(t, 'needs root')
+    if (spawnSync('unshare', ['--net', '--mount', 'true']).status !== 0)
+      return skip(t, 'needs root and network namespaces')
     const [first, second, third, worker] = [
       await lan.addMachine(),
       await lan.addMachine(),

@@ -1,7 +1,9 @@
 /** `skedia check --target api` against real processes. */
 import { readFileSync, writeFileSync } from 'node:fs'
 import t from 'tap'
+import { skip } from '../../platform/testing/skip.ts'
 import { E2eCluster, parsed, testTimeoutMs } from '../e2e/cluster.ts'
+import { hasKubectl } from '../e2e/user.ts'
 import { steps } from '../history/history.ts'
 
 const cluster = new E2eCluster('api-check', 24_300)
@@ -62,6 +64,7 @@ void t.test(
     )
     const hits = faults.slice(0, 6).map(({ fault, targets }) => `${fault.kind} ${targets[0]?.[0]}`)
     t.same(hits, ['kill a', 'kill c', 'kill s', 'pause a', 'pause c', 'pause s'])
+    if (!hasKubectl()) return skip(t, 'needs kubectl')
     await cluster.waitFor('the namespaces of the check to be deleted', 120_000, async () => {
       const { stdout: listed } = await cluster.run('kubectl', ['get', 'namespaces', '-o', 'name'])
       return listed.includes('default') && !listed.includes('skedia-check-')

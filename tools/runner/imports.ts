@@ -19,6 +19,13 @@ export function dependenciesOf(paths: readonly string[]): ReadonlySet<string> {
   return found
 }
 
+/** A changed file that is no source, such as test data, affects the sources in the directories above it. */
+export function isAffected(test: string, changed: readonly string[]): boolean {
+  const used = dependenciesOf([test])
+  const isBeside = (data: string): boolean => [...used].some((path) => data.startsWith(`${dirname(path)}/`))
+  return changed.some((path) => used.has(path) || (!/\.(ts|md)$/.test(path) && isBeside(path)))
+}
+
 /** How far the build must go before these files can run. */
 export function stageFor(paths: readonly string[]): Stage {
   const stages = new Set([...dependenciesOf(paths)].map((path) => moduleAt(path).stage))

@@ -1,9 +1,9 @@
-/** The jobs of `npm test`, `npm run check` and `npm run nightly`. */
+/** The jobs of `npm test`, `npm run test:full`, `npm run check` and `npm run nightly`. */
 import { spawnSync } from 'node:child_process'
 import { existsSync, readFileSync } from 'node:fs'
-import { dirname } from 'node:path'
 import { layers } from '../../harness/sim/layers/catalog.ts'
 import { moduleNames, sourcePaths } from '../sources.ts'
+import { isAffected } from './imports.ts'
 import type { PoolJob } from './pool.ts'
 import { readTap } from './tap-output.ts'
 import { noTests, type Verdict } from './verdict.ts'
@@ -14,6 +14,7 @@ export interface Job extends PoolJob {
   readonly name: string
   /** Arguments for `node`. */
   readonly args: readonly string[]
+  readonly env?: Readonly<Record<string, string>>
   readonly timeoutSeconds: number
   /** Parses the output. Without it, only the exit code counts. */
   readonly read?: (output: string) => Verdict
@@ -21,29 +22,55 @@ export interface Job extends PoolJob {
   readonly skipReason?: string | undefined
 }
 
-/** `times` multiplies the number of simulation seeds and property test runs. */
-export function testJobs(times: number): readonly Job[] {
-  // These share ports and addresses. They mostly wait, so unit tests run in parallel with them.
-  const onThisMachine = { cores: 1, lane: 'machine', timeoutSeconds: 400 }
-  const missing = missingForKernelTests()
-  const skipReason = missing.length === 0 ? undefined : `needs ${missing.join(', ')}`
+/** Unit tests that search for ten CPU seconds or more, or that need another program. */
+const slowTests = new Set([
+  'cluster/pki/certificate-store.test.ts',
+  'dashboard/page.test.ts',
+  'harness/corpus/corpus.test.ts',
+  'harness/sim/controllers/model-faults.test.ts',
+  'harness/sim/search.test.ts',
+  'harness/sim/slow-cluster.test.ts',
+  'harness/upstream/oldest.test.ts',
+  'library/controller-test/search.test.ts',
+  'library/memory.test.ts',
+  'store/client/etcd/etcd-client.test.ts',
+  'store/crash-install.test.ts',
+  'store/server/membership-faults.test.ts',
+])
+/** The real cluster of `npm test`. */
+const failoverTest = 'harness/e2e/leader-kills.e2e.test.ts'
+/** Tests of real processes share ports and addresses, so they run one at a time, beside other jobs. */
+const machineLane = { cores: 1, lane: 'machine', timeoutSeconds: 400 }
+/** These start no cluster, and use no fixed port or address. */
+const portlessTests = /^(kubelet\/(images|runtime\/oci)|harness\/power-cuts)\//
+
+/** `npm test`, which needs only Node. `times` multiplies the number of seeds and property test runs. */
+export function quickJobs(times: number): readonly Job[] {
   return [
-    ...staticChecks(),
-    ...simulations(times),
-    ...testFiles('kernel', { ...onThisMachine, skipReason }),
-    ...testFiles('e2e', onThisMachine),
-    ...unitTests(times),
+    ...testFiles('e2e', machineLane).filter(({ name }) => name === failoverTest),
+    ...unitTests(times).filter(({ step }) => step === 'unit'),
+    ...simulations(times).filter(({ step }) => step === 'sim'),
   ]
 }
 
-/** Unit tests that together exercise the main path of each component in a few seconds. */
-const smokeTests = /^(raft\/interaction|store\/txn\/|apiserver\/server\.|cli\/main\.|tools\/)/
+/** What `npm run test:full` adds. */
+export function remainingJobs(times: number): readonly Job[] {
+  const missing = missingForKernelTests()
+  const skipReason = missing.length === 0 ? undefined : `needs ${missing.join(', ')}`
+  const real = [...testFiles('kernel', { ...machineLane, skipReason }), ...testFiles('e2e', machineLane)]
+    .filter(({ name }) => name !== failoverTest)
+    .map((job) => (portlessTests.test(job.name) ? { ...job, lane: 'portless' } : job))
+  const slow = [...unitTests(times), ...simulations(times)].filter(({ step }) => step === 'slow')
+  return [...staticChecks(), ...real, ...slow]
+}
 
-/** Static checks, smoke tests, and the unit tests in every directory that has unpushed changes. */
+/** Static checks, and the unit tests of `npm test` that depend on a file with unpushed changes. */
 export function checkJobs(times: number): readonly Job[] {
-  const changed = new Set(changedPaths().map((path) => dirname(path)))
-  const selected = unitTests(times).filter(({ name }) => smokeTests.test(name) || changed.has(dirname(name)))
-  return [...staticChecks(), ...selected]
+  const changed = changedPaths()
+  return [
+    ...staticChecks(),
+    ...unitTests(times).filter(({ step, name }) => step === 'unit' && isAffected(name, changed)),
+  ]
 }
 
 function changedPaths(): readonly string[] {
@@ -59,7 +86,7 @@ const independentTests = /^(library|harness\/(checkers|planted|power-cuts|report
 /** These take about half an hour each. They start early, so that no core is idle at the end. */
 const longTests = /\/(controller-test|planted)\.nightly\./
 
-/** What `npm test` leaves out. The machine lane takes longest, and other jobs fill the remaining cores. */
+/** The machine lane takes longest, and other jobs fill the remaining cores. */
 export function nightlyJobs(times: number): readonly Job[] {
   const files = testFiles('nightly', { cores: 1, timeoutSeconds: 7200 })
   const quiet = files.filter(({ name }) => quietTests.test(name))
@@ -100,21 +127,36 @@ function readModuleCount(output: string): Verdict {
 }
 
 function unitTests(times: number): readonly Job[] {
-  return testFiles('unit', { cores: 1, timeoutSeconds: 300 * times })
+  return testFiles('unit', { cores: 1, timeoutSeconds: 300 * times }).map((job) =>
+    slowTests.has(job.name) ? { ...job, step: 'slow' } : job,
+  )
 }
 
-/** A fixed number of seeds of each layer. */
+/** A fixed number of seeds of each layer. `npm test` runs the first quarter. */
 function simulations(times: number): readonly Job[] {
-  return layers.map(({ name, testSeeds }) =>
-    simulation(`sim-${name}`, 600 * times, '--layer', name, '--seeds', String(testSeeds * times)),
-  )
+  return layers.flatMap(({ name, testSeeds }) => {
+    const seeds = (first: number, last: number): Job =>
+      simulation(
+        `sim-${name}-${first}-${last}`,
+        600 * times,
+        '--layer',
+        name,
+        '--base',
+        String(first),
+        '--seeds',
+        String(last - first + 1),
+      )
+    const all = testSeeds * times
+    const quick = Math.ceil(all / 4)
+    return [seeds(1, quick), ...(quick < all ? [{ ...seeds(quick + 1, all), step: 'slow' }] : [])]
+  })
 }
 
 /** Searches all layers with seeds that differ each hour. Fails if a coverage counter stays at zero. */
 function simulationSearch(): Job {
   const base = new Date().toISOString().slice(0, 13).replaceAll(/[-T]/g, '')
-  const flags = ['--time', '1h', '--jobs', '1', '--base', `${base}00000`, '--require-coverage']
-  return { ...simulation('sim-search', 7200, ...flags), cores: 1 }
+  const flags = ['--time', '1h', '--base', `${base}00000`, '--require-coverage']
+  return simulation('sim-search', 7200, ...flags)
 }
 
 function simulation(name: string, timeoutSeconds: number, ...flags: readonly string[]): Job {
@@ -123,7 +165,14 @@ function simulation(name: string, timeoutSeconds: number, ...flags: readonly str
     const failure = passed > 0 ? undefined : 'no seed passed'
     return { passed, failed: flags.includes('--time') ? 0 : seeds - passed, skipped: [], failure }
   }
-  return { step: 'sim', name, args: ['dist/harness/sim/main.js', ...flags], cores: 2, timeoutSeconds, read }
+  return {
+    step: 'sim',
+    name,
+    args: ['dist/harness/sim/main.js', '--jobs', '1', ...flags],
+    cores: 1,
+    timeoutSeconds,
+    read,
+  }
 }
 
 /** One job per test file. The kind is part of the file name and defaults to `unit`. */

@@ -1,6 +1,6 @@
 /** Turns the test runner's command line into a list of jobs. */
 import { parseArgs } from 'node:util'
-import { checkJobs, type Job, nightlyJobs, testJobs } from './jobs.ts'
+import { checkJobs, type Job, nightlyJobs, quickJobs, remainingJobs } from './jobs.ts'
 
 export interface Plan {
   readonly jobs: readonly Job[]
@@ -9,6 +9,7 @@ export interface Plan {
   /** A regular expression that selects top-level tests by name. */
   readonly grep: string | undefined
   readonly isStrict: boolean
+  readonly isWatching: boolean
 }
 
 /** @throws if the arguments are invalid or select nothing */
@@ -18,18 +19,27 @@ export function readPlan(args: string[], env: NodeJS.ProcessEnv): Plan {
     allowPositionals: true,
     options: {
       check: { type: 'boolean' },
+      full: { type: 'boolean' },
       grep: { type: 'string' },
       nightly: { type: 'boolean' },
       only: { type: 'string' },
+      remainder: { type: 'boolean' },
       strict: { type: 'boolean' },
       times: { type: 'string' },
+      watch: { type: 'boolean' },
     },
   })
   const times = Number(values.times ?? (values.nightly ? 10 : 1))
   if (!Number.isInteger(times) || times < 1)
     throw new Error(`--times must be a positive integer, got "${values.times}"`)
-  const isQuickCheck = values.check && positionals.length === 0
-  const all = values.nightly ? nightlyJobs(times) : isQuickCheck ? checkJobs(times) : testJobs(times)
+  const candidates = (): readonly Job[] => {
+    if (values.nightly) return nightlyJobs(times)
+    if (values.remainder) return remainingJobs(times)
+    if (values.check && positionals.length === 0) return checkJobs(times)
+    const isChosen = positionals.length > 0 || values.only !== undefined
+    return [...(values.full || isChosen ? remainingJobs(times) : []), ...quickJobs(times)]
+  }
+  const all = candidates()
   const steps = [...new Set(all.map((job) => job.step))]
   const only = values.only?.split(',') ?? steps
   const unknown = only.filter((step) => !steps.includes(step))
@@ -38,5 +48,11 @@ export function readPlan(args: string[], env: NodeJS.ProcessEnv): Plan {
   const isNamed = (job: Job): boolean => positionals.some((part) => job.name.includes(part))
   const jobs = all.filter((job) => only.includes(job.step) && (positionals.length === 0 || isNamed(job)))
   if (jobs.length === 0) throw new Error(`no test file's path contains ${positionals.join(' or ')}`)
-  return { jobs, times, grep: values.grep, isStrict: values.strict ?? env['CI'] === 'true' }
+  return {
+    jobs,
+    times,
+    grep: values.grep,
+    isStrict: values.strict ?? env['CI'] === 'true',
+    isWatching: values.watch === true,
+  }
 }

@@ -1,7 +1,11 @@
 import { spawnSync } from 'node:child_process'
+import { relative } from 'node:path'
 import t from 'tap'
+import { layers } from '../../harness/sim/layers/catalog.ts'
 import { sourcePaths } from '../sources.ts'
+import { batched } from './batching.ts'
 import { runCommand } from './command.ts'
+import { isAffected, stageFor } from './imports.ts'
 import { readPlan } from './plan.ts'
 import { runPool } from './pool.ts'
 import { notesOf, readTap, withoutPasses } from './tap-output.ts'
@@ -113,4 +117,66 @@ t.test('the nightly run has every nightly file once, and only those that need qu
     jobs.some(({ name }) => name === 'raft/log.test.ts'),
     'a property test',
   )
+})
+
+t.test('npm test and its remainder together run every test file and seed once', async (t) => {
+  const jobs = [[], ['--remainder']].flatMap((args) => batched(readPlan(args, {}).jobs))
+  const names = jobs.flatMap(({ name, env }) => env?.['SKEDIA_TEST_FILES']?.split(' ') ?? name).sort()
+  t.same(
+    names.filter((name) => name.endsWith('.ts')),
+    sourcePaths().filter((path) => /(?<!\.nightly)\.test\.ts$/.test(path)),
+  )
+  t.same(
+    readPlan(['--full'], {})
+      .jobs.map(({ name }) => name)
+      .sort(),
+    names,
+  )
+  const seeds = jobs.map(({ args }) => Number(/--seeds (\d+)/.exec(args.join(' '))?.[1] ?? 0))
+  t.equal(
+    seeds.reduce((a, b) => a + b),
+    layers.reduce((sum, { testSeeds }) => sum + testSeeds, 0),
+  )
+})
+
+t.test('a test is selected by what it imports, and by the data beside that', async (t) => {
+  const test = 'harness/upstream/upstream.test.ts'
+  const changes = ['api/core/pod.ts', 'harness/upstream/outcomes/core.tsv', 'proxy/index.ts', 'api/README.md']
+  t.same(
+    changes.map((path) => isAffected(test, [path])),
+    [true, true, false, false],
+  )
+  const tests = [
+    'raft/log.test.ts',
+    'harness/e2e/leader-kills.e2e.test.ts',
+    'harness/e2e/package.e2e.test.ts',
+  ]
+  t.same(
+    tests.map((path) => stageFor([path])),
+    ['modules', 'bundle', 'package'],
+  )
+})
+
+t.test('a batch fails if any of its files fails in any way', async (t) => {
+  const bodies = {
+    passes: "t.teardown(() => {}); t.test('a', async (t) => t.ok(1))",
+    fails: "t.test('a', async (t) => t.ok(0))",
+    empty: '',
+    hangs: "t.test('a', () => new Promise(() => {}))",
+    rejects: "t.test('a', async (t) => { t.ok(1); Promise.reject(new Error('late')) })",
+    exits: "await t.test('a', async (t) => t.ok(1)); process.exit(0)",
+  }
+  const files = Object.entries({ ...bodies, last: bodies.passes }).map(([name, body]) => [
+    `${name}.js`,
+    `import t from 'tap'; ${body}`,
+  ])
+  const directory = relative('dist', t.testdir(Object.fromEntries(files)))
+  for (const name of Object.keys(bodies)) {
+    const env = { SKEDIA_TEST_FILES: `${directory}/${name}.ts ${directory}/last.ts` }
+    const { status, stdout } = spawnSync(process.execPath, ['dist/tools/runner/batch.js'], {
+      encoding: 'utf8',
+      env,
+    })
+    t.equal(status === 0 && readTap(stdout).failure === undefined, name === 'passes', name)
+  }
 })

@@ -51,11 +51,12 @@ export function notesOf(output: string): readonly string[] {
 
 /** Removes the lines of passing tests. */
 export function withoutPasses(output: string): string {
-  const isNoise = (line: string): boolean => /^\s*(ok \d+\b(?!.*# SKIP)|\d+\.\.\d+$|$)/.test(line)
-  const isHeading = (line = ''): boolean => line.startsWith('# Subtest')
-  return output
-    .split('\n')
-    .filter((line) => !isNoise(line))
-    .filter((line, index, lines) => !(isHeading(line) && isHeading(lines[index + 1])))
-    .join('\n')
+  const kept: string[] = []
+  for (const line of output.split('\n')) {
+    const indent = /^( *)ok \d+\b(?!.*# SKIP)/.exec(line)?.[1]
+    if (indent === undefined) {
+      if (!/^\s*(\d+\.\.\d+|# cpu: .*)?$/.test(line)) kept.push(line)
+    } else if (kept.at(-1)?.startsWith(`${indent}# Subtest`)) kept.pop()
+  }
+  return kept.join('\n')
 }

@@ -8,7 +8,7 @@ export interface LayerEntry {
   readonly summary: string
   /** Its weight when `--time` is divided among layers. */
   readonly share: number
-  /** The number of seeds in `npm test`. */
+  /** The number of seeds in `npm run test:full`. `npm test` runs a quarter of them. */
   readonly testSeeds: number
   readonly load: () => Promise<Layer>
 }

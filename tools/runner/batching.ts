@@ -1,0 +1,42 @@
+/** Combines unit test files into jobs that share a process. `batch.ts` runs each of them. */
+import { readFileSync } from 'node:fs'
+import type { Job } from './jobs.ts'
+
+/** Batches do not depend on the machine or on timing, so that a failure can be repeated. */
+const filesMax = 40
+/** These files end their process, or measure it. */
+const needsOwnProcess = /\bskipFile\(|'node:v8'|\bmemoryUsage\(/
+/** The other cores run other tests, so the collector's helper threads would only add overhead. */
+const v8Flags = ['--single-threaded-gc', '--min-semi-space-size=32', '--max-semi-space-size=32']
+
+/** Each batch has files of one module, and takes the place of the first of them. */
+export function batched(jobs: readonly Job[]): readonly Job[] {
+  const groups: Job[][] = []
+  const open = new Map<string, Job[]>()
+  for (const job of jobs) {
+    const key = job.step === 'unit' && canShare(job) ? job.name.slice(0, job.name.indexOf('/')) : job.name
+    const group = open.get(key) ?? []
+    if (group.push(job) === 1) groups.push(group)
+    if (group.length < filesMax) open.set(key, group)
+    else open.delete(key)
+  }
+  return groups.flatMap(([first, ...more]) =>
+    first && canShare(first) ? batchOf(first, more) : (first ?? []),
+  )
+}
+
+function canShare({ name, step }: Job): boolean {
+  const isUnitTest = name.endsWith('.test.ts') && (step === 'unit' || step === 'slow')
+  return isUnitTest && !needsOwnProcess.test(readFileSync(name, 'utf8'))
+}
+
+function batchOf(first: Job, more: readonly Job[]): Job {
+  return {
+    ...first,
+    name: more.length === 0 ? first.name : `${first.name}+${more.length}`,
+    // tap derives the path of `t.testdir()` from the arguments, so they must be short and distinct.
+    args: [...v8Flags, 'dist/tools/runner/batch.js', first.name],
+    env: { SKEDIA_TEST_FILES: [first, ...more].map(({ name }) => name).join(' ') },
+    timeoutSeconds: 3 * first.timeoutSeconds,
+  }
+}
