@@ -6,7 +6,14 @@
  * written for Skedia 0.3.0, which had no choice of release, keep working: it keeps the features that 0.3.0
  * had, stores the fields of disabled features, and only warns about what 0.3.0 accepted.
  */
-import { type Gate, gatesOf030, isSwitchable, missingGates, switchableGates } from './gates.ts'
+import {
+  type Gate,
+  gatesOf030,
+  ignoredGates,
+  implementedGates,
+  isSwitchable,
+  switchableGates,
+} from './gates.ts'
 import { gateStates, kindIntroductions, kubernetesVersions } from './generated/releases.ts'
 import type { GroupVersionKind } from './meta/schema.ts'
 
@@ -85,7 +92,8 @@ function refusalOf(name: string, isOn: boolean, version: KubernetesVersion): str
   if (state === 'absent') return `Kubernetes ${version} has no such gate`
   if (state === (isOn ? 'never' : 'always')) return `it is locked to ${!isOn} in Kubernetes ${version}`
   if (isSwitchable(name)) return undefined
-  const isOnInSkedia = isOnByDefault(name, version) && !missingGates.some((gate) => gate === name)
+  if (isOnByDefault(name, version) && ignoredGates.some((gate) => gate === name)) return undefined
+  const isOnInSkedia = isOnByDefault(name, version) && implementedGates.some((gate) => gate === name)
   if (isOn === isOnInSkedia) return undefined
   return isOn ? 'Skedia does not implement it' : 'it is always on in Skedia'
 }

@@ -1,6 +1,6 @@
 /**
- * What Skedia does about each of Kubernetes' feature gates. A gate that is in neither list keeps its default:
- * Skedia has the feature if it is on, and lacks it if it is off.
+ * What Skedia does about each of Kubernetes' feature gates. Every gate that is on in some release is in
+ * exactly one of the four lists below. Skedia lacks the feature of a gate that is in none.
  */
 import type { gateStates } from './generated/releases.ts'
 
@@ -69,6 +69,106 @@ export type Gate = (typeof switchableGates)[number]
 export function isSwitchable(name: string): name is Gate {
   return switchableGates.some((gate) => gate === name)
 }
+
+/** Skedia implements these features, and cannot turn them off. */
+export const implementedGates: readonly UpstreamGate[] = [
+  'AggregatedDiscoveryRemoveBetaType',
+  'AllowServiceExternalIPs',
+  'AnonymousAuthConfigurableEndpoints',
+  'AnyVolumeDataSource',
+  'APIResponseCompression',
+  'APIServerIdentity',
+  'AuthorizeNodeWithSelectors',
+  'AuthorizeWithSelectors',
+  'ConsistentListFromCache',
+  'CRDValidationRatcheting',
+  'CustomResourceFieldSelectors',
+  'DisableNodeKubeProxyVersion',
+  'DRAResourceClaimDeviceStatus',
+  'ExecProbeTimeout',
+  'ExtendWebSocketsToKubelet',
+  'InPlacePodVerticalScaling',
+  'JobBackoffLimitPerIndex',
+  'JobManagedBy',
+  'JobPodReplacementPolicy',
+  'JobSuccessPolicy',
+  'KubeletCgroupDriverFromCRI',
+  'KubeletFineGrainedAuthz',
+  'LogarithmicScaleDown',
+  'MatchLabelKeysInPodAffinity',
+  'MatchLabelKeysInPodTopologySpread',
+  'MultiCIDRServiceAllocator',
+  'NFTablesProxyMode',
+  'NodeInclusionPolicyInPodTopologySpread',
+  'OrderedNamespaceDeletion',
+  'PodDeletionCost',
+  'PodLifecycleSleepAction',
+  'PodLifecycleSleepActionAllowZero',
+  'PodReadyToStartContainersCondition',
+  'PodSchedulingReadiness',
+  'PortForwardWebsockets',
+  'ProcMountType',
+  'RecoverVolumeExpansionFailure',
+  'RecursiveReadOnlyMounts',
+  'RelaxedDNSSearchValidation',
+  'RelaxedEnvironmentVariableValidation',
+  'RemoteRequestHeaderUID',
+  'ResilientWatchCacheInitialization',
+  'RetryGenerateName',
+  'SchedulerAsyncPreemption',
+  'SchedulerPopFromBackoffQ',
+  'SchedulerQueueingHints',
+  'SeparateTaintEvictionController',
+  'ServiceAccountNodeAudienceRestriction',
+  'ServiceAccountTokenJTI',
+  'ServiceAccountTokenNodeBinding',
+  'ServiceAccountTokenNodeBindingValidation',
+  'ServiceAccountTokenPodNodeInfo',
+  'ServiceCIDRStatusFieldWiping',
+  'SidecarContainers',
+  'StatefulSetSemanticRevisionComparison',
+  'StorageVersionHash',
+  'StructuredAuthenticationConfiguration',
+  'SupplementalGroupsPolicy',
+  'TranslateStreamCloseWebsocketRequests',
+  'UserNamespacesSupport',
+]
+
+/**
+ * Skedia does not implement these, and most concern only the internals of Kubernetes' programs. Earlier
+ * releases accepted their default, so a setting is not refused.
+ */
+export const ignoredGates: readonly UpstreamGate[] = [
+  'AllowParsingUserUIDFromCertAuth',
+  'BtreeWatchCache',
+  'ChangeContainerStatusOnKubeletRestart',
+  'ContextualLogging',
+  'DeclarativeValidation',
+  'DeclarativeValidationBeta',
+  'DetectCacheInconsistency',
+  'DisableAllocatorDualWrite',
+  'DisableCPUQuotaWithExclusiveCPUs',
+  'DRASchedulerFilterTimeout',
+  'KubeletSeparateDiskGC',
+  'ListFromCacheSnapshot',
+  'LoggingBetaOptions',
+  'OpenAPIEnums',
+  'OpportunisticBatching',
+  'PLEGOnDemandRelist',
+  'PreventStaticPodAPIReferences',
+  'ReloadKubeletServerCertificateFile',
+  'RotateKubeletServerCertificate',
+  'StaleControllerConsistencyDaemonSet',
+  'StaleControllerConsistencyJob',
+  'StaleControllerConsistencyReplicaSet',
+  'StaleControllerConsistencyStatefulSet',
+  'StorageNamespaceIndex',
+  'StreamingCollectionEncodingToJSON',
+  'StreamingCollectionEncodingToProtobuf',
+  'StructuredAuthenticationConfigurationJWKSMetrics',
+  'UnauthenticatedHTTP2DOSMitigation',
+  'WatchCacheInitializationPostStartHook',
+]
 
 /** Gates that are on by default in some release, although Skedia lacks the feature. */
 export const missingGates: readonly UpstreamGate[] = [

@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { catalog } from '../api/catalog.ts'
 import { isOnByDefault, kubernetesVersions, latestVersion } from '../api/features.ts'
 import { gaps } from '../api/gaps.ts'
-import { missingGates, switchableGates } from '../api/gates.ts'
+import { ignoredGates, implementedGates, missingGates, switchableGates } from '../api/gates.ts'
 import type { Kind } from '../api/kind.ts'
 import { subresourcesOf } from '../api/meta/kind-definition.ts'
 import { controllerCatalog } from '../controllers/index.ts'
@@ -96,7 +96,11 @@ ${table(['group and version', 'resource', 'namespaced', 'verbs', 'subresources']
 
 ${table(['gate', ...kubernetesVersions], switchableGates.map(gateRow))}
 
+These features are implemented, and cannot be turned off: ${implementedGates.join(', ')}.
+
 Skedia lacks these features, although some release has them on: ${missingGates.join(', ')}.
+
+It does not implement these either, but accepts their gates. Most concern only the internals of Kubernetes' programs: ${ignoredGates.join(', ')}.
 
 ## Accepted without effect
 
