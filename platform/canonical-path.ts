@@ -8,7 +8,7 @@ const symlinksMax = 40
  * Resolves symbolic links, `.` and `..` in an absolute path, like `realpath -m`: the path need not exist.
  * @throws FilesError ELOOP
  */
-export function canonicalPath(files: Files, path: string): string {
+export function canonicalPath(files: Pick<Files, 'stat' | 'readLink'>, path: string): string {
   const pending = path.split('/')
   let resolved = ''
   let symlinkCount = 0
@@ -40,7 +40,7 @@ export function kindAt(files: Files, path: string): FileKind {
   }
 }
 
-function isSymlink(files: Files, path: string): boolean {
+function isSymlink(files: Pick<Files, 'stat'>, path: string): boolean {
   try {
     return files.stat(path)?.type === 'symlink'
   } catch {

@@ -78,6 +78,8 @@ export interface Processes {
     readonly args: readonly string[]
     readonly input?: string | Uint8Array
     readonly env?: Readonly<Record<string, string>>
+    /** Adds `env` to this process's environment, which it otherwise replaces. */
+    readonly inheritsEnv?: boolean
     readonly cwd?: string
     readonly timeoutMs: number
     readonly allowFailure?: boolean

@@ -2,6 +2,7 @@ import t from 'tap'
 import { serviceAccounts } from '../../api/core/service-account.ts'
 import { trusted } from '../../api/meta/json.ts'
 import { TestApi } from '../../client/testing/test-api.ts'
+import { createNodePlatform } from '../../platform/node/platform.ts'
 import { SimWorld } from '../../platform/sim/index.ts'
 import { parseCredentialProviders } from './credential-provider-config.ts'
 import { CredentialProviders } from './credential-providers.ts'
@@ -111,3 +112,23 @@ t.test(
       })
   },
 )
+
+t.test("a provider has the kubelet's environment and its configured variables", async (t) => {
+  const platform = createNodePlatform({ component: 'test', logLevel: 'error' })
+  const directory = t.testdir()
+  const auth = { '*.test': { username: '$OWN', password: '$HOME' } }
+  const response = { apiVersion, kind: 'CredentialProviderResponse', cacheKeyType: 'Registry', auth }
+  platform.files.write(
+    `${directory}/login`,
+    `#!/bin/sh\ncat >/dev/null\ncat <<END\n${JSON.stringify(response)}\nEND\n`,
+    { mode: 0o755 },
+  )
+  const config = parseCredentialProviders(configOf({ env: [{ name: 'OWN', value: 'me' }] }))
+  const logins = await new CredentialProviders(platform, config, directory).loginsFor({
+    client: trusted({}),
+    pod: trusted({ metadata: { name: 'p' } }),
+    image: 'a.test/x',
+    signal: new AbortController().signal,
+  })
+  t.same(logins[0]?.credentials, { username: 'me', password: process.env['HOME'] ?? '' })
+})

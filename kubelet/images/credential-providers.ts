@@ -113,7 +113,15 @@ export class CredentialProviders {
       serviceAccountAnnotations: account?.annotations,
     })
     const command = `${this.#directory}/${name}`
-    const { stdout } = await this.#platform.processes.run({ command, args, env, input, timeoutMs, signal })
+    const { stdout } = await this.#platform.processes.run({
+      command,
+      args,
+      env,
+      inheritsEnv: true,
+      input,
+      timeoutMs,
+      signal,
+    })
     const response = parseSilently(stdout)
     if (
       fieldOf(response, 'apiVersion') !== apiVersion ||

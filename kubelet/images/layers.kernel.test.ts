@@ -82,3 +82,29 @@ t.test('another failure beside a device node still fails the layer', async (t) =
   const layer = await layerOf(t.testdir(), [device, { name: 'link', type: 'link', linkname: 'missing' }])
   await t.rejects(unpackLayer(inUserNamespace, layer), /Cannot hard link/)
 })
+
+t.test('a warning beside a device node does not fail the layer', async (t) => {
+  const layer = await layerOf(t.testdir(), [device, { name: 'file', pax: { 'LIBARCHIVE.unknown': '1' } }])
+  await t.resolves(unpackLayer(inUserNamespace, layer))
+})
+
+t.test('a whiteout may be a hard link to a file that the layer lacks', async (t) => {
+  const layer = await layerOf(t.testdir(), [{ name: 'etc/.wh.gone', type: 'link', linkname: '.wh..wh.aufs' }])
+  await unpackLayer(platform, layer)
+  t.equal(files.stat(`${layer.directory}/etc/gone`)?.special, 'character device')
+})
+
+t.test("an entry below the layer's own symbolic link goes to its target, inside the layer", async (t) => {
+  const root = t.testdir({ outside: {} })
+  const links = { 'var/run': '../run', './a[1],&': '/opt/&,', up: '../outside' }
+  const entries = Object.entries(links).flatMap(([name, linkname]): Entry[] => [
+    { name, type: 'symlink', linkname },
+    { name: `${name}/x` },
+  ])
+  const layer = await layerOf(root, entries)
+  t.same(await unpackLayer(platform, layer), ['opt', 'opt/&,', 'outside', 'run', 'var'])
+  for (const target of ['run', 'opt/&,', 'outside'])
+    t.equal(files.readText(`${layer.directory}/${target}/x`), 'content')
+  t.equal(files.readLink(`${layer.directory}/var/run`), '../run')
+  t.same(files.list(`${root}/outside`), [])
+})

@@ -6,9 +6,11 @@
  * Source: OCI image-spec layer.md "Whiteouts"; kernel Documentation/filesystems/overlayfs.rst.
  */
 import { type Pack, pack } from 'tar-stream'
+import { canonicalPath } from '../../platform/canonical-path.ts'
 import type { Files } from '../../platform/files.ts'
 import { ProcessError, type Processes } from '../../platform/processes.ts'
 import { isInUserNamespace } from '../../platform/user-namespace.ts'
+import { cleanPath } from '../container-path.ts'
 import { impliedBy } from './implied-directories.ts'
 
 const unpackTimeoutMs = 600_000
@@ -22,70 +24,109 @@ export async function unpackLayer(
     readonly signal?: AbortSignal | undefined
   },
 ): Promise<readonly string[]> {
+  const { files } = platform
   const { archive, directory, signal } = options
-  const names = `${directory}.names`
-  const run = (path: string): Promise<unknown> =>
-    platform.processes.run({
-      command: 'sh',
-      args: [
+  const [index, padded] = [`${directory}.names`, `${directory}.tar`]
+  const readNames = (): readonly string[] => (files.exists(index) ? files.readText(index).split('\n') : [])
+  const extract = (...flags: readonly string[]): Promise<unknown> =>
+    platform.processes
+      .run({
+        command: 'sh',
         // The umask decides the mode of the directories that the archive only implies.
-        '-c',
-        'umask 022 && chmod 755 "$0" && exec tar "$@"',
-        directory,
-        '--extract',
-        '--file',
-        path,
-        '--directory',
-        directory,
-        '--numeric-owner',
-        '--same-owner',
-        '--same-permissions',
-        '--delay-directory-restore',
-        '--xattrs',
-        '--xattrs-include=security.capability',
-        '--verbose',
-        '--quoting-style=literal',
-        `--index-file=${names}`,
-      ],
-      timeoutMs: unpackTimeoutMs,
-      signal,
-    })
-  const extract = (path: string): Promise<unknown> =>
-    run(path).catch((error: unknown) => {
-      if (!isInUserNamespace(platform.files) || !isAboutDevicesOnly(error)) throw error
-    })
+        args: [
+          '-c',
+          'umask 022 && chmod 755 "$0" && exec tar "$@"',
+          directory,
+          ...extractFlags,
+          `--directory=${directory}`,
+          `--index-file=${index}`,
+          ...flags,
+        ],
+        timeoutMs: unpackTimeoutMs,
+        signal,
+      })
+      .catch((error: unknown) => {
+        if (!isHarmless(error, isInUserNamespace(files))) throw error
+      })
   try {
-    await extract(archive)
-  } catch (error) {
-    if (signal?.aborted) throw error
-    // Some image builders omit the padding after the last file. Go's tar reader accepts that; GNU tar does
-    // not.
-    const padded = `${directory}.tar`
-    try {
+    await extract(`--file=${archive}`).catch(async (error: unknown) => {
+      if (signal?.aborted) throw error
+      // containerd accepts two things that GNU tar does not: an archive without padding after its last file,
+      // and entries below the archive's own symbolic links.
+      const transforms = linkTransforms(files, directory, readNames())
       await writePadded(platform, { archive, padded, signal })
-      platform.files.remove(directory)
-      platform.files.makeDirectory(directory)
-      await extract(padded)
-    } finally {
-      platform.files.remove(padded)
-    }
+      files.remove(directory)
+      files.makeDirectory(directory)
+      await extract(`--file=${padded}`, ...transforms)
+    })
+    const names = readNames()
+    await convertWhiteouts(platform, directory, names)
+    return impliedBy(names)
+  } finally {
+    for (const path of [index, padded]) files.remove(path)
   }
-  const implied = impliedBy(platform.files.readText(names).split('\n'))
-  platform.files.remove(names)
-  await convertWhiteouts(platform, directory)
-  return implied
 }
 
+const extractFlags = [
+  '--extract',
+  '--numeric-owner',
+  '--same-owner',
+  '--same-permissions',
+  '--delay-directory-restore',
+  '--xattrs',
+  '--xattrs-include=security.capability',
+  '--warning=none',
+  '--verbose',
+  '--show-transformed-names',
+  '--quoting-style=literal',
+]
+
 /**
- * A user namespace cannot create device nodes. tar unpacks everything else, and the runtime mounts its own
- * /dev anyway. containerd skips them too.
+ * tar unpacks everything else after these failures. Of a whiteout, only the name matters. A user namespace
+ * cannot create device nodes, but the runtime mounts its own /dev anyway; containerd skips them too.
  */
-function isAboutDevicesOnly(error: unknown): boolean {
+function isHarmless(error: unknown, skipsDevices: boolean): boolean {
   if (!(error instanceof ProcessError) || error.code !== 'EXIT') return false
-  const complaints = error.result?.stderr.trim().split('\n') ?? []
-  const isHarmless =
-    /: Cannot mknod: Operation not permitted$|^tar: (Exiting with failure status|Removing leading)/
-  return complaints.length > 1 && complaints.every((line) => isHarmless.test(line))
+  const lines = error.result?.stderr.trim().split('\n') ?? []
+  const complaints = lines.filter(
+    (line) => !/^tar: (Exiting with failure status|Removing leading)/.test(line),
+  )
+  const isSkipped = (line: string): boolean =>
+    /^tar: (.*\/)?\.wh\.[^/]*: Cannot hard link/.test(line) ||
+    (skipsDevices && line.endsWith(': Cannot mknod: Operation not permitted'))
+  return complaints.length > 0 && complaints.every(isSkipped)
+}
+
+/** Follows links as if the layer were the root, so that none leads out of it. Both paths are relative. */
+function resolveIn(files: Files, directory: string, path: string): string {
+  const inside = {
+    stat: (name: string) => files.stat(`${directory}${name}`),
+    readLink: (name: string) => files.readLink(`${directory}${name}`),
+  }
+  return canonicalPath(inside, `/${path}`).slice(1)
+}
+
+/** Splits `a/b` into `a/` and `b`. */
+function splitName(path: string): readonly [parent: string, name: string] {
+  const start = path.lastIndexOf('/') + 1
+  return [path.slice(0, start), path.slice(start)]
+}
+
+/** Flags that make tar put the entries below a symbolic link into its target. The deepest link is first. */
+function linkTransforms(files: Files, directory: string, names: readonly string[]): readonly string[] {
+  const parents = new Set(names.map((name) => splitName(cleanPath(name))[0].slice(1, -1)))
+  for (const path of parents) parents.add(splitName(path)[0].slice(0, -1))
+  return [...parents]
+    .sort()
+    .reverse()
+    .flatMap((path) => {
+      const [parent, name] = splitName(path)
+      if (files.stat(`${directory}/${resolveIn(files, directory, parent)}/${name}`)?.type !== 'symlink')
+        return []
+      const from = path.replace(/[\\.*[^$,]/g, '\\$&')
+      const to = resolveIn(files, directory, path).replace(/[\\&,]/g, '\\$&')
+      return String.raw`--transform=s,^\(\.\?/\)*${from}/,./${to}/,S`
+    })
 }
 
 const zstdMagic = [0x28, 0xb5, 0x2f, 0xfd] as const
@@ -123,20 +164,18 @@ const opaque = '.wh..wh..opq'
 async function convertWhiteouts(
   platform: { processes: Processes; files: Files },
   directory: string,
+  names: readonly string[],
 ): Promise<void> {
-  const { stdout } = await platform.processes.run({
-    command: 'find',
-    args: [directory, '-name', `${prefix}*`, '-printf', '%P\\0'],
-    timeoutMs: unpackTimeoutMs,
-  })
-  const found = stdout.split('\0').filter((path) => path !== '')
+  // aufs kept its own files below directories such as `.wh..wh.plnk`.
+  const found = names
+    .map((name) => splitName(cleanPath(name)))
+    .filter(([parent, name]) => name.startsWith(prefix) && !parent.includes(`/${prefix}`))
   if (found.length === 0) return
   const xattr = `${isInUserNamespace(platform.files) ? 'user' : 'trusted'}.overlay.opaque`
   const archive = pack()
-  for (const path of found) {
-    const parent = path.slice(0, path.lastIndexOf('/') + 1)
-    const name = path.slice(parent.length)
-    platform.files.remove(`${directory}/${path}`)
+  for (const [written, name] of found) {
+    const parent = `${resolveIn(platform.files, directory, written)}/`
+    platform.files.remove(`${directory}/${parent}${name}`)
     const hidden = name === opaque ? `./${parent}` : `./${parent}${name.slice(prefix.length)}`
     // A whiteout hides only what lower layers have. This layer's own entry of that name stays.
     const own = platform.files.stat(`${directory}/${hidden}`)

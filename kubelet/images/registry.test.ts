@@ -3,7 +3,7 @@ import { assert } from '../../platform/assert.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import type { HttpRequest, HttpResponse } from '../../platform/network.ts'
 import { SimWorld } from '../../platform/sim/index.ts'
-import { ImageError } from './image-service.ts'
+import { ImageError, type RegistryCredentials } from './image-service.ts'
 import { digestOf } from './blob.ts'
 import { mediaTypes } from './manifest.ts'
 import { parseReference } from './reference.ts'
@@ -57,7 +57,7 @@ async function registryWith(respond: Responder, mirrors: Readonly<Record<string,
     handler: {
       request: async (request) => {
         requests.push(request.url)
-        const found = content[request.url]
+        const found = content[request.url.replace(/\?ns=.*/, '')]
         return (
           respond(request.url, request) ??
           (found
@@ -77,8 +77,9 @@ async function registryWith(respond: Responder, mirrors: Readonly<Record<string,
     mirrors,
     certificateAuthority: undefined,
   })
-  const fetch = async (name: string): Promise<FetchedImage> => {
+  const fetch = async (name: string, credentials?: RegistryCredentials): Promise<FetchedImage> => {
     const options: Parameters<Registry['fetch']>[1] = {
+      credentials,
       signal: new AbortController().signal,
       storeLayer: (_, download) => download('/tmp/layer'),
     }
@@ -259,4 +260,31 @@ t.test('only local registries use plain HTTP, and skedia.local has no endpoint',
       'the image is not on this node, and skedia.local images cannot be pulled: add it with "skedia image load <archive>"',
     ),
   )
+})
+
+t.test(
+  'a token request follows a redirect, has a User-Agent and a UTF-8 password, and reads JSON',
+  async (t) => {
+    const { fetch } = await registryWith((path, { headers }): HttpResponse | undefined => {
+      if (path.startsWith('/token')) return { status: 302, headers: { location: '/moved' } }
+      if (path === '/moved') {
+        t.has(headers, {
+          'user-agent': 'skedia',
+          authorization: `Basic ${Buffer.from('u:ß€').toString('base64')}`,
+        })
+        return { status: 200, headers: {}, body: String.raw`{"token":"abc\u003d"}` }
+      }
+      if (headers.authorization === 'Bearer abc=') return undefined
+      return { status: 401, headers: { 'www-authenticate': 'Bearer realm="http://127.0.0.1:5000/token"' } }
+    })
+    await t.resolves(fetch('127.0.0.1:5000/web:1', { username: 'u', password: 'ß€' }))
+  },
+)
+
+t.test('a mirror is told which registry is meant', async (t) => {
+  const { fetch, requests } = await registryWith(asUsual, { '*': ['http://127.0.0.1:5000'] })
+  await fetch('registry.test/web:1')
+  t.same(new Set(requests.splice(0).map((url) => url.split('?')[1])), new Set(['ns=registry.test']))
+  await fetch('127.0.0.1:5000/web:1')
+  t.notMatch(requests.join(), '?')
 })

@@ -6,12 +6,14 @@
  * host's is tried after it.
  * Source: OCI distribution-spec "Pull"; Docker token authentication.
  */
+import { isObject } from '../../api/meta/json.ts'
 import { messageOf } from '../../platform/assert.ts'
 import type { Clock } from '../../platform/clock.ts'
 import { sleep, withDeadline } from '../../platform/clock.ts'
 import type { Crypto } from '../../platform/crypto.ts'
 import type { HttpClient, HttpClientResponse } from '../../platform/network.ts'
 import { readAll } from '../../platform/read-all.ts'
+import { toBase64 } from '../streaming/base64.ts'
 import { ImageError, type RegistryCredentials } from './image-service.ts'
 import { digestOf, type LayerArchive } from './blob.ts'
 import { credentialsInConfig } from './credentials.ts'
@@ -288,7 +290,10 @@ class Session {
     const { clock } = this.#options
     const retryUntilMs = clock.monotonicMs() + retryBudgetMs
     const mirrored = this.#endpoint.endsWith('/v2') ? this.#endpoint : `${this.#endpoint}/v2`
-    const start = `${mirrored}/${this.#reference.repository}/${path}`
+    const { registry, repository } = this.#reference
+    // As in containerd, `ns` tells a mirror of several registries which one is meant.
+    const isMirror = !endpointsOf(this.#reference, { ...this.#options, mirrors: {} }).includes(this.#endpoint)
+    const start = `${mirrored}/${repository}/${path}${isMirror ? `?ns=${encodeURIComponent(registry)}` : ''}`
     let url = start
     const challenged = new Set<string>()
     let redirects = 0
@@ -312,7 +317,7 @@ class Session {
       const challenge = headers['www-authenticate']
       const waitMs = this.#waitMs(headers['retry-after'], busyTries)
       const canRetry = busyTries < busyTriesMax && clock.monotonicMs() + waitMs < retryUntilMs
-      if (status >= 300 && status < 400 && headers.location !== undefined && redirects < redirectsMax) {
+      if (isRedirect(status) && headers.location !== undefined && redirects < redirectsMax) {
         redirects += 1
         url = this.#followed(new URL(headers.location, url).href)
       } else if (status === 401 && challenge !== undefined && !challenged.has(origin)) {
@@ -358,7 +363,9 @@ class Session {
     credentials: RegistryCredentials | undefined,
     { signal, canRetry }: { readonly signal: AbortSignal; readonly canRetry: boolean },
   ): Promise<string | { readonly retryAfter: string | undefined }> {
-    const basic = credentials && `Basic ${btoa(`${credentials.username}:${credentials.password}`)}`
+    const basic =
+      credentials &&
+      `Basic ${toBase64(new TextEncoder().encode(`${credentials.username}:${credentials.password}`))}`
     if (/^basic/i.test(challenge)) {
       if (basic === undefined)
         throw new ImageError(
@@ -383,14 +390,9 @@ class Session {
     const service = parameters.get('service')
     if (service) url.searchParams.set('service', service)
     url.searchParams.set('scope', parameters.get('scope') ?? `repository:${this.#reference.repository}:pull`)
-    const response = await this.#options.client.request({
-      method: 'GET',
-      url: url.toString(),
-      headers: basic === undefined ? {} : { authorization: basic },
-      signal,
-    })
+    const response = await this.#requestToken(url, basic, signal)
     const body = new TextDecoder().decode(await readDocument(response, 65_536))
-    const [, token] = /"(?:access_)?token"\s*:\s*"([^"]+)"/.exec(body) ?? []
+    const token = tokenIn(body)
     if (isTransient(response.status)) {
       if (canRetry) return { retryAfter: response.headers['retry-after'] }
       throw new ImageError('ErrImagePull', statusText(response.status, `the token service ${realm}`, body))
@@ -403,6 +405,38 @@ class Session {
     }
     return `Bearer ${token}`
   }
+
+  /** Follows redirects. The credentials go only to the host that the registry named. */
+  async #requestToken(
+    realm: URL,
+    basic: string | undefined,
+    signal: AbortSignal,
+  ): Promise<HttpClientResponse> {
+    for (let [url, redirects] = [realm, 0]; ; redirects += 1) {
+      const isTrusted = [realm.origin, `https://${realm.host}`].includes(url.origin)
+      const headers = { 'user-agent': 'skedia', ...(basic && isTrusted && { authorization: basic }) }
+      const response = await this.#options.client.request({ method: 'GET', url: url.href, headers, signal })
+      const { location } = response.headers
+      if (!isRedirect(response.status) || location === undefined || redirects === redirectsMax)
+        return response
+      response.body.cancel()
+      url = new URL(this.#followed(new URL(location, url).href))
+    }
+  }
+}
+
+function tokenIn(body: string): string | undefined {
+  try {
+    const parsed: unknown = JSON.parse(body)
+    const token = isObject(parsed) && (parsed['token'] || parsed['access_token'])
+    return typeof token === 'string' ? token : undefined
+  } catch {
+    return undefined // an error page, whose status the caller reports
+  }
+}
+
+function isRedirect(status: number): boolean {
+  return status >= 300 && status < 400
 }
 
 function isTransient(status: number): boolean {

@@ -85,7 +85,7 @@ function collect(source: NodeJS.ReadableStream | null): () => string {
 async function run(options: RunOptions): Promise<ProcessResult> {
   const child = spawn(options.command, [...options.args], {
     stdio: ['pipe', 'pipe', 'pipe'],
-    env: { ...environmentOf(options.env), LC_ALL: 'C' },
+    env: { ...(options.inheritsEnv && environmentOf()), ...environmentOf(options.env), LC_ALL: 'C' },
     ...(options.cwd === undefined ? {} : { cwd: options.cwd }),
   })
   const stdout = collect(child.stdout)
