@@ -155,6 +155,7 @@ t.test('a DRA driver prepares a shared claim for each pod, and releases it after
   }
   t.match(await lister.call(podResourcesMethods.get, { name: 'gpu-a', namespace: 'default' }), { pod: used })
   t.match((await lister.call(podResourcesMethods.list, {})).pods?.at(-1), used)
+  t.match((await lister.call(podResourcesMethods.alphaList, {})).pods?.at(-1), { name: 'gpu-a' })
   await node.create('gpu-b', using('echo $GPU; test -c /dev/gpu0 && echo device'))
   await node.endOf('gpu-b')
   t.same(await node.linesOf('gpu-b'), ['a=1', 'device'])

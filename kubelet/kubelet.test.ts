@@ -458,3 +458,13 @@ t.test('a node can shorten the back-off of crashing containers', async (t) => {
   t.equal(await restartsOn(), 3)
   t.ok((await restartsOn(2000)) > 15)
 })
+
+t.test('a deleted Node is registered again within ten seconds', async (t) => {
+  const node = await nodeWith()
+  await node.run(1000)
+  const all = node.api.client.resource(nodes)
+  await all.delete('n1')
+  await node.run(10_000)
+  t.equal((await all.list()).items.length, 1)
+  await node.stop()
+})

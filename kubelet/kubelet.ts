@@ -152,10 +152,10 @@ class RunningKubelet implements Kubelet {
     own.onChange({
       add: (node) => this.#onNode(undefined, node),
       update: (old, node) => this.#onNode(old, node),
-      delete: () =>
-        platform.log.warn(
-          'the Node was deleted; it is registered again within five minutes unless the kubelet stops',
-        ),
+      delete: () => {
+        platform.log.warn('the Node was deleted; it is registered again unless the kubelet stops')
+        this.#agent.onNodeDeleted()
+      },
     })
     const allocatable = allocatableOf(config, capacityOf(config, parts.facts))
     this.#context = this.#contextOf(allocatable)

@@ -138,6 +138,7 @@ class Planning {
       return
     }
     if (mustRestartAll(this.#pod, this.#observed)) {
+      if (this.#finishStarting()) return
       this.#stopAll('RestartingAllContainers', { kind: 'start-over' })
       return
     }
@@ -197,6 +198,17 @@ class Planning {
     if (alive.length === 0 && isIdle(this.#observed)) this.#actions.push(action)
   }
 
+  /**
+   * Kubernetes starts all main containers before it sees that one has exited, so each of them takes part in a
+   * restart. True while one is being started for the first time.
+   */
+  #finishStarting(): boolean {
+    const all = mainContainersOf(this.#pod)
+    if (!all.some(({ name }) => presentRecord(this.#observed, name))) return false
+    if (all.some(({ name }) => this.#observed.work.get(name)?.operation === 'starting')) return true
+    return this.#runMainContainers(all.filter(({ name }) => !latestRecord(this.#observed, name)))
+  }
+
   /** True once the main containers may start. */
   #runInitContainers(): boolean {
     const hasStartedMain = mainContainersOf(this.#pod).some((container) =>
@@ -221,11 +233,11 @@ class Planning {
 
   /**
    * Images are pulled concurrently, but containers start in order, so a postStart hook delays the later ones.
-   * A container in backoff does not delay the others.
+   * A container in backoff does not delay the others. True while any is being pulled or started.
    */
-  #runMainContainers(): void {
+  #runMainContainers(containers = mainContainersOf(this.#pod)): boolean {
     let isHeldBack = false
-    for (const container of mainContainersOf(this.#pod)) {
+    for (const container of containers) {
       const before = this.#actions.length
       this.#runContainer(container, 'main')
       const [action] = this.#actions.slice(before)
@@ -237,6 +249,7 @@ class Planning {
         action?.kind === 'pull-image' ||
         action?.kind === 'start-container'
     }
+    return isHeldBack
   }
 
   #runContainer(container: Container, type: ContainerKind): void {

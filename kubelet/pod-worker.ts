@@ -480,6 +480,7 @@ export class PodWorker {
     const { metrics, platform } = this.#context
     if (status.phase === 'Running' && known?.phase !== 'Running')
       metrics.podStartSeconds.observe((platform.clock.monotonicMs() - this.#firstSeenAtMs) / 1000)
+    metrics.countTerminations(this.#status, status)
     this.#status = status
     this.#publish(status)
   }

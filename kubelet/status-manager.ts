@@ -229,7 +229,10 @@ export function withStatus(pod: Pod, status: PodStatus): Pod {
     .filter((condition) => !own.has(condition.type))
     .map((condition) => {
       const { type, lastTransitionTime } = condition
-      return isUnscheduled(condition) ? { type, status: 'True', lastTransitionTime } : condition
+      if (type !== 'PodScheduled') return condition
+      const { observedGeneration } = status
+      const scheduled = isUnscheduled(condition) ? { type, status: 'True', lastTransitionTime } : condition
+      return observedGeneration === undefined ? scheduled : { ...scheduled, observedGeneration }
     })
   // After a restart, a pod's checkpoint can predate its start time, its address and the reason why it
   // failed. The sandbox of a finished pod is gone by then.

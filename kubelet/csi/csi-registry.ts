@@ -61,6 +61,7 @@ export class CsiRegistry {
   #isSyncing = false
   #isDirty = false
   #isWritten = false
+  #lastFailure = ''
 
   constructor(options: CsiRegistryOptions) {
     this.#options = options
@@ -103,7 +104,9 @@ export class CsiRegistry {
         }
       } catch (error) {
         if (signal.aborted) return
-        platform.log.debug('CSI driver registration failed; retrying', { error: messageOf(error) })
+        const level = messageOf(error) === this.#lastFailure ? 'debug' : 'warn'
+        this.#lastFailure = messageOf(error)
+        platform.log[level]('failed to register a CSI or DRA driver; retrying', { error: this.#lastFailure })
         this.#timer = platform.clock.setTimer(retryMs, () => this.#requestSync())
       } finally {
         this.#isSyncing = false

@@ -48,6 +48,7 @@ const prepared = {
   poolName: text(2),
   deviceName: text(3),
   cdiDeviceIds: repeated(text(4)),
+  shareId: text(5),
 }
 
 export type PreparedDevice = MessageOf<typeof prepared>

@@ -22,6 +22,7 @@ const claimedDevice = {
   driver: text(2),
   poolName: text(3),
   deviceName: text(4),
+  shareId: text(5),
 }
 const podResources = {
   name: text(1),
@@ -35,6 +36,8 @@ const podResources = {
 
 export const podResourcesMethods = {
   list: method(service, 'List', {}, { pods: many(1, podResources) }),
+  /** Its messages are a subset of v1's, and clients skip the fields that they do not know. */
+  alphaList: method('v1alpha1.PodResourcesLister', 'List', {}, { pods: many(1, podResources) }),
   get: method(service, 'Get', { name: text(1), namespace: text(2) }, { pod: one(1, podResources) }),
   allocatable: method(service, 'GetAllocatableResources', {}, { devices: many(1, resourceDevices) }),
 }
@@ -70,13 +73,13 @@ function respond(
   call: GrpcServerCall,
   request: Uint8Array,
 ): void {
-  const { list, get, allocatable } = podResourcesMethods
+  const { list, alphaList, get, allocatable } = podResourcesMethods
   const { gates } = context.features
   const pods = manager.pods.filter(
     ({ metadata }) =>
       !gates.KubeletPodResourcesListUseActivePods || manager.worker(metadata.uid)?.isFinished === false,
   )
-  if (call.path === list.path)
+  if (call.path === list.path || call.path === alphaList.path)
     return call.reply(encodeMessage(list.response, { pods: pods.map((pod) => resourcesOf(context, pod)) }))
   if (call.path === allocatable.path)
     return call.reply(encodeMessage(allocatable.response, { devices: context.devices?.allocatable() }))

@@ -97,6 +97,11 @@ export class NodeAgent {
     this.#statusChanged.abort()
   }
 
+  /** The next status is written even if it is unchanged. That fails, and the retry registers the Node. */
+  onNodeDeleted(): void {
+    this.#reported = []
+  }
+
   /** Runs until the task group closes. */
   start(): void {
     const { tasks, platform } = this.#options

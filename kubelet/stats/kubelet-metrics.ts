@@ -2,17 +2,25 @@
  * The kubelet's operation metrics, under upstream's names. Each kubelet has its own registry, because one
  * process can run many simulated nodes.
  */
+import type { PodStatus } from '../../api/types.ts'
 import type { Clock } from '../../platform/clock.ts'
 import type { Counter, Histogram, Metrics } from '../../platform/metrics.ts'
 import type { KubeletPlatform } from '../platform.ts'
 
 const buckets = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 120, 300, 600] as const
 
+const containerTypes = [
+  ['init_container', 'initContainerStatuses'],
+  ['container', 'containerStatuses'],
+  ['ephemeral_container', 'ephemeralContainerStatuses'],
+] as const
+
 export class KubeletMetrics {
   readonly registry: Metrics
   readonly podStartSeconds: Histogram
   readonly evictions: Counter
   readonly #clock: Clock
+  readonly #terminations: Counter
   readonly #runtimeOperations: Counter
   readonly #runtimeErrors: Counter
   readonly #runtimeSeconds: Histogram
@@ -34,6 +42,11 @@ export class KubeletMetrics {
       [],
     )
     this.evictions = counter('kubelet_evictions', 'Node-pressure evictions.', ['eviction_signal'])
+    this.#terminations = counter('kubelet_terminated_containers_total', 'Container terminations.', [
+      'container_type',
+      'exit_code',
+      'reason',
+    ])
     this.#runtimeOperations = counter('kubelet_runtime_operations_total', 'Runtime operations.')
     this.#runtimeErrors = counter('kubelet_runtime_operations_errors_total', 'Failed runtime operations.')
     this.#runtimeSeconds = histogram('kubelet_runtime_operations_duration_seconds', 'Runtime latency.')
@@ -44,6 +57,20 @@ export class KubeletMetrics {
       "Time to set up or tear down a pod's volumes.",
       ['operation_name', 'status'],
     )
+  }
+
+  /** A container that restarts may show its termination only as its last state. */
+  countTerminations(before: PodStatus | undefined, after: PodStatus): void {
+    for (const [type, field] of containerTypes) {
+      const endsIn = (status: PodStatus | undefined) =>
+        (status?.[field] ?? []).flatMap(
+          ({ state, lastState }) => state?.terminated ?? lastState?.terminated ?? [],
+        )
+      for (const { containerID, exitCode, reason = '' } of endsIn(after)) {
+        if (endsIn(before).some((known) => known.containerID === containerID)) continue
+        this.#terminations.add(1, { container_type: type, exit_code: String(exitCode), reason })
+      }
+    }
   }
 
   runtime<T>(operation: string, work: () => Promise<T>): Promise<T> {

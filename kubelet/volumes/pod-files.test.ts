@@ -81,3 +81,13 @@ t.test('dnsConfig adds and overrides', async (t) => {
   )
   t.match(conf({ dnsConfig }), 'options ndots:2 edns0')
 })
+
+t.test("the root domain in the node's search list is dropped, because older musl fails on it", async (t) => {
+  const text = resolvConf({
+    pod: podOf({ dnsPolicy: 'Default' }),
+    clusterDns: [],
+    clusterDomain: 'c',
+    nodeText: 'search . corp.\n',
+  })
+  t.equal(text, 'search corp\n')
+})

@@ -140,7 +140,11 @@ function parse(text: string): {
 } {
   const lines = text.split('\n').map((line) => line.trim().split(/\s+/))
   const rest = (word: string) => lines.filter(([first]) => first === word).flatMap(([, ...values]) => values)
-  return { servers: rest('nameserver'), searches: rest('search'), settings: rest('options') }
+  // systemd-resolved writes `search .`, with which older musl resolves nothing.
+  const searches = rest('search')
+    .map((domain) => domain.replace(/\.$/, ''))
+    .filter(Boolean)
+  return { servers: rest('nameserver'), searches, settings: rest('options') }
 }
 
 function unique(items: readonly string[]): readonly string[] {

@@ -20,7 +20,7 @@ const registry = { name: 'registry.test', address: '198.51.100.1' }
 /** Of every response, and of the TLS handshake. */
 const latencyMs = 300
 
-writeFileSync('resolv.conf', 'nameserver 127.0.0.53\n')
+writeFileSync('resolv.conf', 'nameserver 127.0.0.53\nsearch .\n')
 execFileSync('sh', [
   '-ec',
   `ip link set lo up

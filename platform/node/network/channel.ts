@@ -1,18 +1,29 @@
 /** The gRPC client over real sockets. */
-import { connect as connectTcp, isIP, type Socket } from 'node:net'
+import { connect as connectTcp, isIP, Socket } from 'node:net'
 import { connect as connectTls } from 'node:tls'
 import type { GrpcChannel } from '../../grpc.ts'
 import { createGrpcChannel } from '../../http2/grpc-channel.ts'
 import { type Address, formatAddress, NetworkError, socketPathOf, type TlsIdentity } from '../../network.ts'
 import { codeOf } from './bytes.ts'
+import { shortPathOf } from './socket-path.ts'
 import { clientContext } from './tls-rules.ts'
 import { forwardEvents, transportOver } from './transport.ts'
 
 const defaultKeepAliveMs = 10_000
 
+function connectUnix(socketPath: string): Socket {
+  try {
+    const { path, release } = shortPathOf(socketPath)
+    return connectTcp({ path }).once('close', release)
+  } catch (error) {
+    if (!(error instanceof Error)) throw error
+    return new Socket().destroy(error)
+  }
+}
+
 function connect(address: Address, tls: Partial<TlsIdentity> | undefined): Socket {
   const path = socketPathOf(address)
-  if (path !== undefined) return connectTcp({ path })
+  if (path !== undefined) return connectUnix(path)
   if (tls === undefined) return connectTcp({ ...address, noDelay: true })
   return connectTls({
     ...address,

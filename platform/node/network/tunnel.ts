@@ -6,16 +6,16 @@
  * `udp <host> <port>\n`, each line is one datagram in base64. File permissions are the only access control.
  */
 import { createSocket } from 'node:dgram'
-import { closeSync, openSync, rmSync } from 'node:fs'
+import { rmSync } from 'node:fs'
 import type { Agent } from 'node:http'
 import { Agent as TlsAgent } from 'node:https'
 import { BlockList, createConnection, createServer, isIP, type Socket } from 'node:net'
-import { basename, dirname } from 'node:path'
 import { createInterface } from 'node:readline'
 import { type Address, type DatagramPort, formatAddress, type Network, NetworkError } from '../../network.ts'
 import type { Component } from '../../platform.ts'
 import { closeServer, codeOf, listen, trackSockets, wrapSocket } from './bytes.ts'
 import { createHttpClient } from './http-client.ts'
+import { shortPathOf } from './socket-path.ts'
 
 export interface Tunnel {
   readonly socketPath: string
@@ -187,10 +187,4 @@ function onFirstLine(socket: Socket, handler: (line: string) => void): void {
     socket.unshift(chunk.subarray(end + 1))
     handler(chunk.toString('latin1', 0, end))
   })
-}
-
-/** A socket address holds at most 107 bytes, and a cluster's directory can be longer. */
-function shortPathOf(socketPath: string): { readonly path: string; readonly release: () => void } {
-  const directory = openSync(dirname(socketPath), 'r')
-  return { path: `/proc/self/fd/${directory}/${basename(socketPath)}`, release: () => closeSync(directory) }
 }
