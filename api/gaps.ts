@@ -40,6 +40,11 @@ export const gaps: readonly Gap[] = [
     inKind('CSIDriver', 'spec.seLinuxMount'),
     'volumes are mounted without an SELinux context; use mountOptions',
   ),
+  fieldGap(
+    'deviceclasses: extendedResourceName',
+    inKind('DeviceClass', 'spec.extendedResourceName'),
+    'a pod that requests this resource gets no device of the class; use a ResourceClaimTemplate',
+  ),
   ...volumeGaps,
 ]
 

@@ -75,6 +75,26 @@ void t.test('RestartAllContainers runs the init containers again, and keeps the 
   )
 })
 
+void t.test(
+  'RestartAllContainers by a container that exits at once also restarts the later ones',
+  async (t) => {
+    const containers = [
+      { name: 'source', image, ...ruleOn42('RestartAllContainers') },
+      ...['a', 'b'].map((name) => ({ name, image })),
+    ]
+    const script = { 'exit-code.source': '42', 'exit-after.source': '0s', 'exit-after': 'never' }
+    await create('early', { restartPolicy: 'Never', containers }, script)
+    const status = await statusOnce('early', (one) =>
+      one.containerStatuses?.some(({ restartCount }) => restartCount > 0),
+    )
+    t.same(
+      status.containerStatuses?.filter(({ lastState }) => !lastState?.terminated),
+      [],
+    )
+    await pods.delete('early')
+  },
+)
+
 void t.test('pod-level resources are resized in place, and the status names the generation', async (t) => {
   await create('resized', { resources: { limits: { memory: '200Mi' } }, containers: [{ name: 'c', image }] })
   await statusOnce(
@@ -85,6 +105,10 @@ void t.test('pod-level resources are resized in place, and the status names the 
   await pods.patch('resized', { spec: { resources: smaller } }, { type: 'merge', subresource: 'resize' })
   const status = await statusOnce('resized', ({ observedGeneration }) => observedGeneration === 2)
   t.match(status, { resources: smaller, containerStatuses: [{ restartCount: 0 }] })
+  t.match(
+    status.conditions?.find(({ type }) => type === 'PodScheduled'),
+    { observedGeneration: 2 },
+  )
 })
 
 void t.test('the replacement of a force-deleted pod is admitted while that one still stops', async (t) => {
@@ -180,4 +204,28 @@ void t.test('a VolumeAttributesClass is deleted only after the last claim that n
   t.ok((await classes.get('fast')).metadata.deletionTimestamp)
   await cluster.client.resource(resources.persistentVolumeClaims, 'default').delete('data')
   await cluster.waitFor('the class to go', async () => (await classes.list()).items.length === 0)
+})
+
+void t.test('an invalid hostnameOverride is refused even if no release is named', async (t) => {
+  const lenient = await startCluster({ isolation: 'sim', members: 1 })
+  t.teardown(() => lenient.close())
+  for (const more of [{ hostnameOverride: 'A_b' }, { hostnameOverride: 'a', setHostnameAsFQDN: true }]) {
+    const spec = { ...more, containers: [{ name: 'c', image }] }
+    await t.rejects(
+      lenient.apply({ apiVersion: 'v1', kind: 'Pod', metadata: { name: 'a' }, spec }),
+      /hostnameOverride/,
+    )
+  }
+})
+
+void t.test('a DeviceClass may name an extended resource', async (t) => {
+  const apply = (extendedResourceName: string) =>
+    cluster.apply({
+      apiVersion: 'resource.k8s.io/v1',
+      kind: 'DeviceClass',
+      metadata: { name: 'gpu' },
+      spec: { extendedResourceName },
+    })
+  await t.rejects(apply('cpu'), /must be a valid extended resource name/)
+  await t.resolves(apply('nvidia.com/gpu'))
 })

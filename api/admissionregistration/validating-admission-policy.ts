@@ -1,4 +1,5 @@
 /** ValidatingAdmissionPolicy (admissionregistration.k8s.io/v1): validates requests with CEL expressions. */
+import type { Features } from '../features.ts'
 import { allMetadata, type Column } from '../kind.ts'
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
 import { checkEach, collect, type Problems } from '../meta/field-checks.ts'
@@ -10,26 +11,31 @@ import { compileCondition, expressionProblems } from './expressions.ts'
 import { compileAnnotation, compileMessage, type VariableTypes } from './policy-program.ts'
 import { paramKindColumn, setPolicyDefaults, validatePolicy } from './policy-validation.ts'
 
-const reasons = ['Forbidden', 'Invalid', 'RequestEntityTooLarge', 'Unauthorized']
+const reasons = ['Forbidden', 'Invalid', 'RequestEntityTooLarge']
 
-function validateValidation(validation: Validation, at: string, types: VariableTypes): FieldError[] {
+function validateValidation(
+  validation: Validation,
+  at: string,
+  types: VariableTypes,
+  { isLenient, minor }: Features,
+): FieldError[] {
   const { message = '', messageExpression = '', reason } = validation
   const expression = validation.expression ?? ''
   const problems = expressionProblems(expression, `${at}.expression`, () =>
     compileCondition(expression, types),
   )
   if (message !== '' && message.trim() === '') {
-    problems.push(invalidValue(`${at}.message`, message, 'message must be non-empty if specified'))
+    problems.push(invalidValue(`${at}.message`, message, 'must be non-empty if specified'))
   } else if (message.trim().includes('\n')) {
-    problems.push(invalidValue(`${at}.message`, message, 'message must not contain line breaks'))
-  } else if (message === '' && expression.trim().includes('\n')) {
-    problems.push(required(`${at}.message`, 'message must be specified if expression contains line breaks'))
+    problems.push(invalidValue(`${at}.message`, message, 'must not contain line breaks'))
   }
   if (messageExpression !== '') {
     const check = () => compileMessage(messageExpression, types)
     problems.push(...expressionProblems(messageExpression, `${at}.messageExpression`, check))
   }
-  if (reason !== undefined && !reasons.includes(reason))
+  // The API's documentation lists this reason, and Skedia 0.3.0 accepted it.
+  const isTolerated = reason === 'Unauthorized' && isLenient && minor < 34
+  if (reason !== undefined && !reasons.includes(reason) && !isTolerated)
     problems.push(notSupported(`${at}.reason`, reason, reasons))
   return problems
 }
@@ -49,7 +55,7 @@ function validateAnnotations(spec: ValidatingAdmissionPolicySpec, types: Variabl
   })
 }
 
-function validate({ spec = {} }: ValidatingAdmissionPolicy): Problems {
+function validate({ spec = {} }: ValidatingAdmissionPolicy, features: Features): Problems {
   return collect(
     !spec.validations?.length &&
       !spec.auditAnnotations?.length &&
@@ -57,7 +63,7 @@ function validate({ spec = {} }: ValidatingAdmissionPolicy): Problems {
     validatePolicy(spec, (types) =>
       collect(
         checkEach('spec.validations', spec.validations, (at, validation) =>
-          validateValidation(validation, at, types),
+          validateValidation(validation, at, types, features),
         ),
         validateAnnotations(spec, types),
       ),

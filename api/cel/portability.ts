@@ -34,6 +34,10 @@ function callProblem(call: Expression, evaluate: (constant: Expression) => unkno
   const { name, args } = call
   if (unavailable.test(name)) return `undeclared reference to '${name}' (in container '')`
   const pattern = args[call.node === 'call' ? 1 : 0]
+  const text = args[0]?.node === 'literal' ? args[0].value : undefined
+  // The evaluator also reads a date without a time.
+  if (name === 'timestamp' && typeof text === 'string' && !text.includes('T'))
+    return 'invalid timestamp argument'
   try {
     if (conversions.has(name) && args[0]?.node === 'literal') evaluate(call)
     if (patternFunctions.has(name) && pattern?.node === 'literal' && typeof pattern.value === 'string')

@@ -116,7 +116,7 @@ function fileKeyProblems(at: string, { key, path, volumeName }: FileKeySelector,
   )
 }
 
-function hostnameProblems(
+export function hostnameProblems(
   at: string,
   { hostnameOverride: name, hostNetwork, setHostnameAsFQDN }: PodSpec,
 ): Problems {

@@ -18,6 +18,7 @@ import {
 } from './pod-annotations.ts'
 import { podColumns } from './pod-columns.ts'
 import { imageVolumeProblems } from './pod-feature-validation.ts'
+import { hostnameProblems } from './pod-feature-validation.ts'
 import { withPodResourceDefaults } from './pod-level-resources.ts'
 import { qosClass } from './pod-resources.ts'
 import { withKeptStatusFields } from './pod-status-update.ts'
@@ -91,10 +92,12 @@ function validate(pod: Pod, features: Features): readonly FieldError[] {
   )
 }
 
-function validateCreate(pod: Pod): Problems {
+function validateCreate(pod: Pod, { gates }: Features): Problems {
   const { spec } = pod
   return collect(
     profileMismatchProblems(pod),
+    // A lenient cluster validates a second time without the gate, but its kubelets do use the name.
+    spec && !gates.HostnameOverride && hostnameProblems('spec.hostnameOverride', spec),
     forbidFields('spec', spec, ['ephemeralContainers'], 'cannot be set on create'),
     spec?.schedulingGates &&
       forbidFields('spec', spec, ['nodeName'], 'cannot be set until all schedulingGates have been cleared'),

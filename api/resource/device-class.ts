@@ -1,23 +1,32 @@
 /** DeviceClass (resource.k8s.io/v1): selectors and configuration that requests for a sort of device share. */
+import { isExtended } from '../core/resource-validation.ts'
 import { ageColumn, nameColumn } from '../meta/columns.ts'
-import { checkCount, checkEach, collect, forbidFields, type Problems } from '../meta/field-checks.ts'
+import { checkCount, checkEach, collect, type Problems } from '../meta/field-checks.ts'
+import { invalidValue } from '../meta/field-error.ts'
 import { withDefaults } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
+import { qualifiedNameProblems } from '../meta/names.ts'
 import type { DeviceClass } from '../types.ts'
 import { claimDevicesMax, configProblems } from './claim-spec.ts'
 import { selectorProblems } from './device-selector.ts'
 
+function isExtendedResource(name: string): boolean {
+  return (
+    isExtended(name) &&
+    !name.startsWith('requests.') &&
+    qualifiedNameProblems(`requests.${name}`).length === 0
+  )
+}
+
 function validate({ spec }: DeviceClass): Problems {
+  const name = spec.extendedResourceName
   return collect(
     selectorProblems('spec.selectors', spec.selectors),
     checkCount('spec.config', spec.config, claimDevicesMax),
     checkEach('spec.config', spec.config, configProblems),
-    forbidFields(
-      'spec',
-      spec,
-      ['extendedResourceName'],
-      'Skedia does not implement the feature DRAExtendedResource; use a ResourceClaimTemplate',
-    ),
+    name !== undefined &&
+      !isExtendedResource(name) &&
+      invalidValue('spec.extendedResourceName', name, 'must be a valid extended resource name'),
   )
 }
 

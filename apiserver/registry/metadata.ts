@@ -9,7 +9,7 @@ import { canonicalJson, deepEqual, withFields } from '../../api/meta/json.ts'
 import { badRequest, conflict, invalid } from '../../api/meta/status.ts'
 import type { Identified, Persisted } from '../../api/persisted.ts'
 import type { ObjectMeta } from '../../api/types.ts'
-import { formatTime, parseTime } from '../../platform/clock.ts'
+import { formatTime } from '../../platform/clock.ts'
 import { uuid } from '../../platform/random.ts'
 import type { RegistryParts } from './registry-parts.ts'
 import type { WriteScope } from './scope.ts'
@@ -128,13 +128,10 @@ export function keepSystemFields(
   })
 }
 
-/** A client can omit server-managed timestamps but cannot change them. */
-function changedTimes(given: ObjectMeta, previous: ObjectMeta): readonly FieldError[] {
-  return (['creationTimestamp', 'deletionTimestamp'] as const).flatMap((field) => {
-    const [after, before] = [given[field], previous[field]]
-    if (!after || parseTime(after) === parseTime(before ?? '')) return []
-    return [invalidValue(`metadata.${field}`, after, 'field is immutable')]
-  })
+/** Only a delete sets `deletionTimestamp`. Once a timestamp is set, what a client sends is ignored. */
+function changedTimes({ deletionTimestamp }: ObjectMeta, previous: ObjectMeta): readonly FieldError[] {
+  if (!deletionTimestamp || previous.deletionTimestamp) return []
+  return [invalidValue('metadata.deletionTimestamp', deletionTimestamp, 'field is immutable')]
 }
 
 /** Increments the generation on a change outside metadata and status, or in metadata that the kind tracks. */

@@ -88,7 +88,10 @@ void t.test('clients cannot set server-managed timestamps', async (t) => {
       .status
   t.equal(await put({ creationTimestamp: json['metadata']?.['creationTimestamp'] }), 200)
   t.equal(await put({}), 200)
-  t.equal(await put({ creationTimestamp: '2001-01-01T00:00:00Z' }), 422)
+  t.equal(await put({ creationTimestamp: '2001-01-01T00:00:00Z' }), 200)
+  t.has((await world.call('GET', `${core}/configmaps/a`)).json['metadata'], {
+    creationTimestamp: json['metadata']?.['creationTimestamp'],
+  })
   t.equal(await put({ deletionTimestamp: '2001-01-01T00:00:00Z' }), 422)
   await world.close()
 })

@@ -87,7 +87,6 @@ export const deliberate: Readonly<Record<string, (mismatch: Mismatch) => boolean
     step.verb === 'reviews' && kind === 'Pod' && /^\d\.OLD\.metadata\.(generation|deletion\w+)$/.test(path),
   'knows the fields that only earlier releases have': ({ path, upstream }) =>
     (path + upstream).includes('.workloadRef'),
-  'refuses DRAExtendedResource by name': ({ skedia }) => skedia.includes('feature DRAExtendedResource'),
   'sets no legacy AppArmor annotations': ({ path, upstream }) =>
     (path + upstream).includes('container.apparmor.'),
   "rounds a RuntimeClass's overhead like a pod's": ({ path }) => /^\S*\.podFixed\./.test(path),
