@@ -1,7 +1,7 @@
 /** The jobs of `npm test`, `npm run test:full`, `npm run check` and `npm run nightly`. */
 import { spawnSync } from 'node:child_process'
 import { existsSync, readFileSync } from 'node:fs'
-import { layers } from '../../harness/sim/layers/catalog.ts'
+import { type LayerEntry, layers } from '../../harness/sim/layers/catalog.ts'
 import { moduleNames, sourcePaths } from '../sources.ts'
 import { isAffected } from './imports.ts'
 import type { PoolJob } from './pool.ts'
@@ -48,8 +48,8 @@ const portlessTests = /^(kubelet\/(images|runtime\/oci)|harness\/power-cuts)\//
 export function quickJobs(times: number): readonly Job[] {
   return [
     ...testFiles('e2e', machineLane).filter(({ name }) => name === failoverTest),
+    ...quickSimulations(times),
     ...unitTests(times).filter(({ step }) => step === 'unit'),
-    ...simulations(times).filter(({ step }) => step === 'sim'),
   ]
 }
 
@@ -60,8 +60,8 @@ export function remainingJobs(times: number): readonly Job[] {
   const real = [...testFiles('kernel', { ...machineLane, skipReason }), ...testFiles('e2e', machineLane)]
     .filter(({ name }) => name !== failoverTest)
     .map((job) => (portlessTests.test(job.name) ? { ...job, lane: 'portless' } : job))
-  const slow = [...unitTests(times), ...simulations(times)].filter(({ step }) => step === 'slow')
-  return [...staticChecks(), ...real, ...slow]
+  const slow = unitTests(times).filter(({ step }) => step === 'slow')
+  return [...staticChecks(), ...real, ...slow, ...remainingSimulations(times)]
 }
 
 /** Static checks, and the unit tests of `npm test` that depend on a file with unpushed changes. */
@@ -132,23 +132,31 @@ function unitTests(times: number): readonly Job[] {
   )
 }
 
-/** A fixed number of seeds of each layer. `npm test` runs the first quarter. */
-function simulations(times: number): readonly Job[] {
-  return layers.flatMap(({ name, testSeeds }) => {
-    const seeds = (first: number, last: number): Job =>
-      simulation(
-        `sim-${name}-${first}-${last}`,
-        600 * times,
-        '--layer',
-        name,
-        '--base',
-        String(first),
-        '--seeds',
-        String(last - first + 1),
-      )
-    const all = testSeeds * times
-    const quick = Math.ceil(all / 4)
-    return [seeds(1, quick), ...(quick < all ? [{ ...seeds(quick + 1, all), step: 'slow' }] : [])]
+/** How many of a layer's seeds `npm test` runs. Layers with few test seeds have expensive ones. */
+function quickSeedsOf({ testSeeds }: LayerEntry): number {
+  return testSeeds < 30 ? 1 : 5
+}
+
+/** Layers share a process, because a first seed costs several times as much as a later one. */
+function quickSimulations(times: number): readonly Job[] {
+  return [...new Set(layers.map(quickSeedsOf))].map((count) => {
+    // The last seed is repeated in a second process, so the cheapest layer comes last.
+    const names = layers
+      .filter((layer) => quickSeedsOf(layer) === count)
+      .map(({ name }) => name)
+      .reverse()
+      .join()
+    return simulation(`sim-${names}`, 600 * times, '--layer', names, '--seeds', String(count * times))
+  })
+}
+
+/** Each layer has a job with at least one seed, which checks that the layer is deterministic. */
+function remainingSimulations(times: number): readonly Job[] {
+  return layers.map((layer) => {
+    const last = layer.testSeeds * times
+    const first = Math.min(quickSeedsOf(layer) * times + 1, last)
+    const flags = ['--layer', layer.name, '--base', String(first), '--seeds', String(last - first + 1)]
+    return { ...simulation(`sim-${layer.name}`, 600 * times, ...flags), step: 'slow' }
   })
 }
 

@@ -119,7 +119,7 @@ t.test('the nightly run has every nightly file once, and only those that need qu
   )
 })
 
-t.test('npm test and its remainder together run every test file and seed once', async (t) => {
+t.test('npm test and its remainder together run every test file and seed', async (t) => {
   const jobs = [[], ['--remainder']].flatMap((args) => batched(readPlan(args, {}).jobs))
   const names = jobs.flatMap(({ name, env }) => env?.['SKEDIA_TEST_FILES']?.split(' ') ?? name).sort()
   t.same(
@@ -132,9 +132,20 @@ t.test('npm test and its remainder together run every test file and seed once', 
       .sort(),
     names,
   )
-  const seeds = jobs.map(({ args }) => Number(/--seeds (\d+)/.exec(args.join(' '))?.[1] ?? 0))
+  const seeds = jobs
+    .filter(({ name }) => name.startsWith('sim-'))
+    .flatMap(({ args }) => {
+      const flag = (name: string) => (args.includes(name) ? args[args.indexOf(name) + 1] : undefined)
+      const numbers = Array.from(
+        { length: Number(flag('--seeds')) },
+        (_, index) => Number(flag('--base') ?? 1) + index,
+      )
+      return flag('--layer')
+        ?.split(',')
+        .flatMap((layer) => numbers.map((seed) => `${layer} ${seed}`))
+    })
   t.equal(
-    seeds.reduce((a, b) => a + b),
+    new Set(seeds).size,
     layers.reduce((sum, { testSeeds }) => sum + testSeeds, 0),
   )
 })

@@ -8,7 +8,7 @@ export interface LayerEntry {
   readonly summary: string
   /** Its weight when `--time` is divided among layers. */
   readonly share: number
-  /** The number of seeds in `npm run test:full`. `npm test` runs a quarter of them. */
+  /** The number of seeds in `npm run test:full`. `npm test` runs the first few. */
   readonly testSeeds: number
   readonly load: () => Promise<Layer>
 }
