@@ -1,5 +1,6 @@
 /** What users do by mistake either heals or is explained. */
 import t from 'tap'
+import { controllerRevisions } from '../api/apps/controller-revision.ts'
 import type { OwnerReference } from '../api/types.ts'
 import { resources, startCluster } from './index.ts'
 
@@ -52,3 +53,28 @@ void t.test("the kubernetes Service and the namespace of the nodes' Leases come 
   const { spec } = await cluster.waitFor('a new Service', async () => (await services.list()).items[0])
   t.equal(spec?.clusterIP, service.spec?.clusterIP)
 })
+
+void t.test(
+  'the largest object that is accepted can be deleted, although that makes it larger',
+  async (t) => {
+    const revisions = cluster.client.resource(controllerRevisions, 'default')
+    const create = (size: number) =>
+      revisions.create({
+        apiVersion: 'apps/v1',
+        kind: 'ControllerRevision',
+        metadata: { name: `size-${size}`, finalizers: ['example.com/hold'] },
+        revision: 1,
+        data: { text: 'x'.repeat(size) },
+      })
+    let [accepted, refused] = [1536 * 1024 - 8192, 1536 * 1024]
+    while (refused - accepted > 16) {
+      const size = (accepted + refused) / 2
+      if (await create(size).catch((error: unknown) => void t.match(error, { code: 413 }))) accepted = size
+      else refused = size
+    }
+    const name = `size-${accepted}`
+    await revisions.delete(name)
+    await revisions.patch(name, { metadata: { finalizers: null } }, { type: 'merge' })
+    await t.rejects(revisions.get(name), { code: 404 })
+  },
+)

@@ -141,7 +141,7 @@ async function writeNew(
   const value = encodeForStore(await toStorage(scope.kind, object))
   const lease = await leaseOf(parts, scope)
   try {
-    const result = await parts.storage.put(key, value, 0, { lease, term: scope.term })
+    const result = await parts.storage.put(key, value, 0, { lease, term: scope.term, needsMargin: true })
     return result.outcome === 'written' ? result.object : undefined
   } catch (error) {
     if (!(error instanceof StoreError) || error.code !== 'lease-not-found') throw error
@@ -149,6 +149,7 @@ async function writeNew(
     const result = await parts.storage.put(key, value, 0, {
       lease: await leaseOf(parts, scope),
       term: scope.term,
+      needsMargin: true,
     })
     return result.outcome === 'written' ? result.object : undefined
   }

@@ -272,6 +272,7 @@ async function swap(
   const result = await parts.storage.put(attempt.key, value, attempt.stored.revision, {
     lease,
     term: scope.term,
+    needsMargin: value.length > attempt.stored.value.length && !next.metadata.deletionTimestamp,
   })
   if (result.outcome === 'stale') return { outcome: undefined, found: result.found }
   return { outcome: await writtenOutcome(scope.kind, result.object, false) }

@@ -27,6 +27,9 @@ import type { ValueTransformer } from './value-transformer.ts'
 import { type Fence, WriteFences } from './write-fences.ts'
 
 const fencesMax = 30
+const marginBytes = 1024
+/** A smaller value is far below any usable size limit. */
+const largeValueBytes = 256 * 1024
 
 /** The write may or may not have been applied. */
 export class OutcomeUnknown extends Error {
@@ -56,6 +59,8 @@ export interface WriteConditions {
   readonly lease?: string | undefined
   /** The write applies only while this term lasts. */
   readonly term?: TermId | undefined
+  /** The write must leave space below the store's size limit for the fields that a deletion adds. */
+  readonly needsMargin?: boolean
 }
 
 interface Write extends WriteConditions {
@@ -128,9 +133,9 @@ export class ObjectStorage {
     key: string,
     value: Uint8Array,
     expectedRevision: number,
-    { lease, term }: WriteConditions = {},
+    { lease, term, needsMargin }: WriteConditions = {},
   ): Promise<WriteResult> {
-    const write = { key, value, expectedRevision, lease, term }
+    const write = { key, value, expectedRevision, lease, term, needsMargin }
     for (let tries = 0; tries < fencesMax; tries += 1) {
       const result = await this.#fences.with((fence) => this.#put(write, fence))
       sometimes('storage: a write is repeated because its fence has moved', result === undefined)
@@ -144,13 +149,17 @@ export class ObjectStorage {
 
   /** @returns undefined if only the fence prevented the write, as it does after a restart */
   async #put(
-    { key, value, expectedRevision, lease, term }: Write,
+    { key, value, expectedRevision, lease, term, needsMargin }: Write,
     fence: Fence,
   ): Promise<WriteResult | undefined> {
     const bytes = keyBytes(key)
     const sent = this.#transformer ? await this.#transformer.toStorage(key, value) : value
     const { response, hadUnknown } = await this.#attempt(`write of ${key}`, term, {
-      compare: [{ key: bytes, operator: '=', target: 'mod', value: expectedRevision }, fence.compare],
+      compare: [
+        { key: bytes, operator: '=', target: 'mod', value: expectedRevision },
+        fence.compare,
+        ...(needsMargin && sent.length > largeValueBytes ? [marginOf(key)] : []),
+      ],
       success: [{ type: 'put', key: bytes, value: sent, ...(lease ? { lease } : {}) }, fence.put],
       failure: [{ type: 'range', key: bytes, limit: 1 }, fence.read],
     })
@@ -246,4 +255,14 @@ export class ObjectStorage {
 function rangeResult(response: TxnResponse, index: number): KeyValue | undefined {
   const result = response.results[index]
   return result?.type === 'range' ? result.kvs[0] : undefined
+}
+
+/** Only the store knows its limit, so the request is padded with a comparison that always holds. */
+function marginOf(key: string) {
+  return {
+    key: keyBytes(`${key}/${'%'.repeat(marginBytes)}`),
+    operator: '=',
+    target: 'mod',
+    value: 0,
+  } as const
 }
