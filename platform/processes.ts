@@ -15,6 +15,8 @@ export interface ChildProcess {
   readonly exited: Promise<ProcessExit>
   /** Sends a signal (`SIGTERM`, `SIGKILL`, `SIGSTOP`, `SIGCONT`…); false when it has already ended. */
   kill(signal: string): boolean
+  /** Writes to its standard input, unless it has stopped reading. Absent if there is no pipe. */
+  send?(text: string): void
   /** Receives each line of standard output and standard error, in arrival order. */
   onLine: (line: string, stream: 'stdout' | 'stderr') => void
 }

@@ -8,6 +8,15 @@ import { connectControl, notRunning } from '../../cluster/supervisor/control-cli
 import { renderStatus } from '../output/status-text.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { addClusterFlags, type ClusterFlags, openCluster } from './cluster-flags.ts'
+import type { FoundCluster } from '../../cluster/directory/location.ts'
+import type { Shell } from '../../cluster/host/shell.ts'
+import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
+import { readControlFile } from '../../cluster/supervisor/control-file.ts'
+import { findChildren, watchdogName } from '../../cluster/supervisor/orphans.ts'
+import { sleep } from '../../platform/clock.ts'
+import { backoffs, deadlinesMs } from '../../platform/liveness.ts'
+import type { Platform } from '../../platform/platform.ts'
+import { stretchMs } from '../../platform/slowdown.ts'
 
 export const status: Subcommand = {
   define: (command, choose) => {
@@ -18,8 +27,8 @@ export const status: Subcommand = {
         choose(async (shell) => {
           const flags = command.opts<ClusterFlags & { output: string; json?: boolean }>()
           const { platform, found } = openCluster(shell, flags)
-          const control = connectControl(platform, found)
-          if (control === undefined) {
+          const reported = await readStatus(shell, platform, found)
+          if (reported === undefined) {
             const { message, found: seen, fixes } = notRunning(found)
             throw new CliError({
               code: 'E_NOT_RUNNING',
@@ -30,8 +39,7 @@ export const status: Subcommand = {
             })
           }
           // Under sudo the supervisor's kubeconfig is root's, and the user has a copy.
-          const current = { ...(await control.status()), kubeconfig: clusterPaths(found.dir).kubeconfig }
-          control.close()
+          const current = { ...reported, kubeconfig: clusterPaths(found.dir).kubeconfig }
           const limitations = limitationsOf(platform, found)
           const isJson = flags.json || flags.output === 'json'
           shell.stdout.write(
@@ -43,4 +51,30 @@ export const status: Subcommand = {
         }),
       )
   },
+}
+
+/** Undefined if the cluster is not running. Waits for a watchdog that is replacing the supervisor. */
+async function readStatus(
+  shell: Shell,
+  platform: Platform,
+  found: FoundCluster,
+): Promise<ClusterStatus | undefined> {
+  const { clock } = platform
+  const paths = clusterPaths(found.dir)
+  const control = connectControl(platform, found)
+  try {
+    if (control) return await control.status()
+  } catch (error) {
+    if (control?.isAlive()) throw error
+  } finally {
+    control?.close()
+  }
+  const isVacant = () =>
+    findChildren(platform, paths.children, ({ name }) => name === watchdogName).length > 0 &&
+    !readControlFile(platform, paths.control)
+  if (isVacant()) shell.stderr.write(' ! the supervisor has exited; waiting for its watchdog to replace it\n')
+  const deadlineMs = clock.monotonicMs() + stretchMs(deadlinesMs.request, clock.slowdown())
+  while (isVacant() && clock.monotonicMs() < deadlineMs) await sleep(clock, backoffs.reconnect.baseMs)
+  const successor = connectControl(platform, found)
+  return successor?.status().finally(() => successor.close())
 }

@@ -57,7 +57,7 @@ export async function spawnSupervisor(
   }
   const child = await platform.processes.spawn({
     command: shell.nodePath,
-    args: [shell.entry, ...args, '--json'],
+    args: [shell.entry, ...args, '--background', '--json'],
     dieWithParent: false,
     output: { file: log },
   })

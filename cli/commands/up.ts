@@ -16,6 +16,7 @@ import { addNodeSettingsFlags, type NodeSettings } from '../../cluster/definitio
 import type { Shell } from '../../cluster/host/shell.ts'
 import type { StoreServers } from '../../cluster/store/store-connection.ts'
 import { bringUp, type BringUpOptions, type RunningCluster } from '../../cluster/supervisor/bring-up.ts'
+import { awaitSupervisorExit, keepWatchdog } from '../../cluster/supervisor/watchdog.ts'
 import type { UpOptions } from '../../cluster/definition/up-options.ts'
 import { createClusterPlatform } from '../../cluster/host/cluster-platform.ts'
 import { version } from '../../cluster/version.ts'
@@ -63,6 +64,8 @@ interface UpFlags
   readonly restore?: string
   readonly advertiseAddress?: string
   readonly takeOver?: boolean
+  readonly background?: boolean
+  readonly watchdog?: boolean
   readonly json?: boolean
   readonly plain?: boolean
   readonly color?: boolean
@@ -160,6 +163,8 @@ function addOperationsFlags(command: Command): void {
     )
     .option('--restore <file>', 'start from a file made by skedia backup; existing data is moved aside')
     .addOption(new Option('--no-detach', 'overrides the configuration file').hideHelp())
+    .addOption(new Option('--background', 'used by --detach').hideHelp())
+    .addOption(new Option('--watchdog', 'used by a detached supervisor').hideHelp())
     .addOption(new Option('--take-over', 'used by skedia upgrade').hideHelp())
     .addOption(new Option('--step-timeout <seconds>', 'used by skedia upgrade').argParser(Number).hideHelp())
 }
@@ -229,6 +234,9 @@ async function runInForeground(
     shell.stderr.write(`skedia up: ${error.stack ?? error.message}\n`)
     shell.exit(exitCodes.bug)
   })
+  const own = { platform, shell, dir, onNote }
+  const start = await starterOf(flags, own)
+  if (start === undefined) return exitCodes.ok
   const stopping = new AbortController()
   const stopRequested = new Promise<void>((resolve) =>
     stopping.signal.addEventListener('abort', () => resolve(), { once: true }),
@@ -245,26 +253,25 @@ async function runInForeground(
   if (flags.ephemeral) watchParent(() => stopping.abort(interrupted()))
 
   if (form !== 'json') write(`skedia ${version} · node ${shell.nodeVersion} · ${shell.platform}\n\n`)
-  const start = flags.takeOver ? (await import('../../cluster/supervisor/take-over.ts')).takeOver : bringUp
   const running = await start({
     backup: flags.backup,
-    shell,
-    platform,
-    dir,
+    ...own,
+    hasWatchdog: flags.background,
     loadConsistencyCheck: async () => (await import('../../harness/index.ts')).RegisterCheck,
     requested: requestedOf(shell, flags),
     runtime: flags.runtime,
     timeoutMs: flags.timeout * 1000,
     stepTimeoutMs: flags.stepTimeout && flags.stepTimeout * 1000,
     onStep: (step) => write(renderStep(form, step)),
-    onNote,
     onStop: () => stopping.abort(interrupted()),
     signal: stopping.signal,
   })
   started.cluster = running
+  const watchdog = flags.background ? await keepWatchdog(own, running.supervisor) : undefined
   const access = { shell, files: platform.files, flags, onNote, signal: stopping.signal }
   const code = announce(shell, running, form, await grantAccess(access, running))
   await stopRequested
+  await watchdog?.close()
   if (form !== 'json') write('\nstopping processes, then pods (press Ctrl-C again to kill them)\n')
   const startMs = platform.clock.monotonicMs()
   await running.stop()
@@ -275,6 +282,19 @@ async function runInForeground(
       : ` stopped in ${stopMs} ms · ${flags.ephemeral ? 'removing' : 'all data kept in'} ${dir}\n`,
   )
   return code
+}
+
+/** A watchdog waits here until it is needed. Undefined if it never is. */
+async function starterOf(
+  { takeOver, watchdog }: UpFlags,
+  own: Parameters<typeof awaitSupervisorExit>[0],
+): Promise<typeof bringUp | undefined> {
+  if (!takeOver && !watchdog) return bringUp
+  // Now, because the installed files may have changed by the time that the supervisor dies.
+  const successor = await import('../../cluster/supervisor/take-over.ts')
+  if (takeOver) return successor.takeOver
+  const predecessor = await awaitSupervisorExit(own)
+  return predecessor && ((options) => successor.succeed(options, predecessor))
 }
 
 function requestedOf(shell: Shell, flags: UpFlags): UpOptions {

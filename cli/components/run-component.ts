@@ -1,7 +1,7 @@
 /**
  * Runs one component in the foreground: creates its platform, opens the health endpoint, starts it, and shuts
  * it down on SIGTERM or SIGINT. A supervised component also exits when its supervisor does, which it detects
- * by standard input closing.
+ * by standard input closing, unless a watchdog adopts it.
  */
 
 import { CliError, type ErrorCode, exitCodes } from '../../cluster/messages/cli-error.ts'
@@ -18,6 +18,7 @@ import type { Component, Platform } from '../../platform/platform.ts'
 import type { ComponentFlags } from './component-flags.ts'
 import { readFlagFile } from '../../cluster/definition/flag-file.ts'
 import { createLinkPort } from '../../cluster/faults/link-port.ts'
+import { untilAbandoned } from '../../cluster/supervisor/adoption.ts'
 
 /** The state that a running component reports to the health endpoint. */
 export interface RunningComponent extends Component {
@@ -56,7 +57,7 @@ export async function runComponent<C extends RunningComponent>(run: ComponentRun
   installFatalHandlers(base.fatal)
   const links = run.flags.faultTokenFile && !run.actions ? createLinkPort(base) : undefined
   const platform = run.wrap?.(base) ?? { ...base, network: (links ?? base).network }
-  const stopped = stopRequest(run.shell)
+  const stopped = stopRequest(run.shell, base)
   let component: C | undefined
   const health = await openHealth({ actions: () => links?.actions, ...run }, base, () => component)
   exposeHealth(platform, run.name, () => component)
@@ -92,13 +93,15 @@ async function platformOf(component: string, flags: ComponentFlags): Promise<Pla
   return { ...platform, network: withTunnel(platform.network, { socketPath, cidrs }) }
 }
 
-function stopRequest(shell: Shell): Promise<undefined> {
+function stopRequest(shell: Shell, platform: Platform): Promise<undefined> {
   return new Promise((resolve) => {
     const stop = () => resolve(undefined)
     shell.onSignal('SIGTERM', stop)
     shell.onSignal('SIGINT', stop)
     // Only under a supervisor does the end of standard input mean that the parent has exited.
-    if (shell.env['SKEDIA_SUPERVISED'] === '1') watchParent(() => shell.exit(exitCodes.ok))
+    if (shell.env['SKEDIA_SUPERVISED'] !== '1') return
+    const [dir, exit] = [shell.env['SKEDIA_ADOPTABLE'], () => shell.exit(exitCodes.ok)]
+    watchParent(dir ? () => void untilAbandoned(platform, dir).finally(exit) : exit)
   })
 }
 

@@ -10,6 +10,7 @@ import { runInUserNamespace } from '../rootless/user-namespace.ts'
 import type { Shell } from '../host/shell.ts'
 import { findClientCopy } from '../sudo/client-copy.ts'
 import { connectControl } from '../supervisor/control-client.ts'
+import { readControlFile } from '../supervisor/control-file.ts'
 import { killOrphans } from '../supervisor/orphans.ts'
 
 /** How long the processes, and then the pods, may take to stop before the supervisor is killed. */
@@ -37,6 +38,8 @@ export async function stopCluster(platform: Platform, found: FoundCluster, isPur
         await sleep(clock, pollMs)
       }
     }
+    // A frozen supervisor could not stop the cluster, and its watchdog would replace it.
+    if (processes.find(pid)?.state === 'T') processes.kill(pid, 'SIGCONT')
     // Its port is out of reach from another network namespace, for example.
     await control.stop().catch((error: unknown) => {
       if (!processes.kill(pid, 'SIGTERM') && control.isAlive()) throw error
@@ -51,6 +54,9 @@ export async function stopCluster(platform: Platform, found: FoundCluster, isPur
     control.close()
   }
   if (isClientCopy) return
+  // The watchdog has replaced a supervisor that had to be killed.
+  if (control && readControlFile(platform, clusterPaths(found.dir).control))
+    return stopCluster(platform, found, isPurge)
   await killOrphans(platform, clusterPaths(found.dir).children)
   await (isPurge ? endPods : stopPods)(platform, found)
 }

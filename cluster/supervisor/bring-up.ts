@@ -44,6 +44,8 @@ export interface BringUpOptions extends PreflightOptions, Omit<ControlPortOption
   readonly timeoutMs: number
   /** For each step of an upgrade. Default: a limit that suits the step. */
   readonly stepTimeoutMs?: number | undefined
+  /** A watchdog will adopt the processes if this supervisor dies. */
+  readonly hasWatchdog?: boolean | undefined
   readonly onStep: (step: Step) => void
 }
 
@@ -170,7 +172,7 @@ export function supervisorOf(
     nodePath: shell.nodePath,
     entry: shell.entry,
     faultToken: platform.files.readText(`${clusterPaths(dir).run}/fault-token`),
-    env: childEnvironment(shell),
+    env: { ...childEnvironment(shell), SKEDIA_ADOPTABLE: options.hasWatchdog ? dir : '' },
     kubeletEnv,
     onNote,
   })

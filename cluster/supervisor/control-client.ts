@@ -2,6 +2,7 @@
 import { trusted } from '../../api/meta/json.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { DeadlineExceeded } from '../../platform/clock.ts'
+import { deadlinesMs } from '../../platform/liveness.ts'
 import type { ByteSource } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { stretched } from '../../platform/slowdown.ts'
@@ -54,12 +55,15 @@ export function connectControl(
   const client = platform.network.httpClient({ connectTimeoutMs: timeoutMs })
   const isAlive = () => readControlFile(platform, path)?.pid === control.pid
   const call = <T>(method: string, route: string, body?: unknown): Promise<T> =>
-    fetchText({ clock }, client, {
-      method,
-      ...addressed(control, route),
-      ...(body === undefined ? {} : { body: JSON.stringify(body) }),
-      timeoutMs: route === 'operate' ? operationTimeoutMs : timeoutMs,
-    }).then(
+    unlessFrozen(platform, control.pid, (signal) =>
+      fetchText({ clock }, client, {
+        signal,
+        method,
+        ...addressed(control, route),
+        ...(body === undefined ? {} : { body: JSON.stringify(body) }),
+        timeoutMs: route === 'operate' ? operationTimeoutMs : timeoutMs,
+      }),
+    ).then(
       (response) => parseResponse<T>(response),
       (cause: unknown) => Promise.reject(noResponse(found, { cause, route, isAlive: isAlive() })),
     )
@@ -118,6 +122,29 @@ export function notRunning(found: FoundCluster): CliError {
   })
 }
 
+/** A stopped process is known not to respond, however slow the machine is. A watchdog acts sooner. */
+function unlessFrozen<T>(
+  { clock, processes }: ControlPlatform,
+  pid: number,
+  call: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  const frozen = new AbortController()
+  const check = (): void => {
+    timer = clock.setTimer(deadlinesMs.call, check)
+    if (processes.find(pid)?.state !== 'T') return
+    frozen.abort(
+      new CliError({
+        code: 'E_TIMEOUT',
+        message: 'the supervisor does not respond, so the API address does not either',
+        found: `process ${pid} is stopped`,
+        fixes: [{ command: `kill -CONT ${pid}`, why: 'let it continue' }],
+      }),
+    )
+  }
+  let timer = clock.setTimer(deadlinesMs.call, check)
+  return call(frozen.signal).finally(() => timer.cancel())
+}
+
 function addressed(
   { port, token }: ControlFile,
   path: string,
@@ -132,6 +159,7 @@ function noResponse(
   found: FoundCluster,
   { cause, route, isAlive }: { readonly cause: unknown; readonly route: string; readonly isAlive: boolean },
 ): CliError {
+  if (cause instanceof CliError) return cause
   const outcome = route === 'operate' ? '; the next start finishes or undoes the operation' : ''
   const isTimeout = cause instanceof DeadlineExceeded
   return new CliError({

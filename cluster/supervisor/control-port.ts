@@ -6,12 +6,14 @@ import { clusterPaths, isWorker } from '../definition/cluster-file.ts'
 import type { ConsistencyCheckClass } from '../observer/consistency-check.ts'
 import { ManagedCluster } from '../operations/managed-cluster.ts'
 import type { Shell } from '../host/shell.ts'
-import { dashboardLink, newToken, writeControlFile } from './control-file.ts'
+import { type ControlFile, dashboardLink, newToken, writeControlFile } from './control-file.ts'
 import { listenControl } from './control-server.ts'
 
 export interface ControlPortOptions {
   readonly platform: Platform
   readonly shell: Shell
+  /** That of a predecessor, so that its clients and dashboard links keep working. */
+  readonly formerControl?: ControlFile | undefined
   /** A client of the control port requested a stop. */
   readonly onStop: () => void
   /** Called when the dashboard is first opened. */
@@ -28,7 +30,7 @@ export interface ControlPort {
 }
 
 export async function openControlPort(
-  { platform, shell, onStop, loadConsistencyCheck }: ControlPortOptions,
+  { platform, shell, onStop, loadConsistencyCheck, formerControl }: ControlPortOptions,
   running: ManagedCluster,
 ): Promise<ControlPort> {
   const { network, crypto, files, processes } = platform
@@ -59,8 +61,8 @@ export async function openControlPort(
     await loaded?.close()
   }
 
-  const token = newToken(platform)
-  const listener = await listenControl({
+  const token = formerControl?.token ?? newToken(platform)
+  const options = {
     network,
     crypto,
     token,
@@ -68,7 +70,9 @@ export async function openControlPort(
     managed: running,
     dashboard,
     onStop,
-  })
+  }
+  // Another program may have taken the former port.
+  const listener = await listenControl(options, formerControl?.port).catch(() => listenControl(options))
   const path = clusterPaths(running.dir).control
   const control = { pid, startTicks, port: listener.address.port, token }
   writeControlFile(files, path, control)

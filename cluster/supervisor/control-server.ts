@@ -37,9 +37,9 @@ interface ControlOptions {
 }
 
 /** Serves until the listener is closed. */
-export async function listenControl(options: ControlOptions): Promise<Listener> {
+export async function listenControl(options: ControlOptions, port = 0): Promise<Listener> {
   const listener = await options.network.listenHttp({
-    address: { host: '127.0.0.1', port: 0 },
+    address: { host: '127.0.0.1', port },
     tls: undefined,
     handler: { request: (request) => guarded(options, request) },
   })

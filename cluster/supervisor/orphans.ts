@@ -17,6 +17,8 @@ export interface RecordedChild {
   readonly startTicks: number
 }
 
+export const watchdogName = 'watchdog'
+
 const pollMs = 5
 const waitMaxMs = 5_000
 
@@ -36,14 +38,31 @@ export function recordChildren(
   return recorded
 }
 
+/** The recorded children that still run. */
+export function findChildren(
+  { files, processes }: { readonly files: Files; readonly processes: Processes },
+  path: string,
+  isSelected: (child: RecordedChild) => boolean,
+): readonly RecordedChild[] {
+  return readRecorded(files, path).filter(
+    (child) => isSelected(child) && processes.find(child.pid)?.startTicks === child.startTicks,
+  )
+}
+
 /** Kills the recorded children, waits until they exit, and returns their names. */
 export async function killOrphans(
   platform: { readonly files: Files; readonly processes: Processes; readonly clock: Clock },
   path: string,
+  isSelected: (child: RecordedChild) => boolean = () => true,
 ): Promise<readonly string[]> {
   const isAlive = (child: RecordedChild) =>
     platform.processes.find(child.pid)?.startTicks === child.startTicks
-  const alive = readRecorded(platform.files, path).filter(isAlive)
+  // The caller may be the watchdog.
+  const alive = findChildren(
+    platform,
+    path,
+    (child) => child.pid !== platform.processes.pid && isSelected(child),
+  )
   for (const child of alive) platform.processes.kill(child.pid, 'SIGKILL')
   const startMs = platform.clock.monotonicMs()
   while (alive.some(isAlive)) {

@@ -12,6 +12,7 @@
  */
 import { messageOf } from '../../platform/assert.ts'
 import type { Clock, Timer } from '../../platform/clock.ts'
+import { backoffMs } from '../../platform/liveness.ts'
 import type { ChildProcess, Processes, ProcessExit } from '../../platform/processes.ts'
 import { stretched } from '../../platform/slowdown.ts'
 
@@ -117,6 +118,25 @@ export class SupervisedProcess {
     return this.#starting
   }
 
+  /** Continues from the view of an earlier supervisor. `child` is its process, if that still runs. */
+  async adopt(view: ProcessView, child: ChildProcess | undefined): Promise<void> {
+    this.#phase = view.phase
+    this.#restarts = view.restarts
+    if (child === undefined)
+      return view.phase === 'running' || view.phase === 'waiting' ? this.start() : undefined
+    this.#child = child
+    this.#args = view.args
+    this.#isPaused = view.isPaused
+    this.#startedMs = view.startedMs
+    this.#wallStartsMs.latest = this.#options.clock.wallMs()
+    void child.exited.then((exit) => this.#onExit(child, exit))
+  }
+
+  /** Writes to its standard input, if it runs. */
+  send(text: string): void {
+    this.#child?.send?.(text)
+  }
+
   /** SIGKILL, and down until `start`. Resolves when the process has ended. */
   async kill(): Promise<void> {
     await this.#end('down', 'SIGKILL')
@@ -172,7 +192,7 @@ export class SupervisedProcess {
       this.#options.onChange()
       return
     }
-    this.#scheduleRestart(exit.signal ?? `exit ${exit.code}`, ranMs)
+    this.#scheduleRestart(exit.signal ?? `exit ${exit.code ?? 'code unknown'}`, ranMs)
   }
 
   #scheduleRestart(reason: string, ranMs: number): void {
@@ -181,7 +201,7 @@ export class SupervisedProcess {
     if (this.#failuresInRow === 1) this.#wallStartsMs.firstFailed = this.#wallStartsMs.latest
     this.#lastExit = reason
     this.#phase = 'waiting'
-    const delayMs = Math.min(backoffFirstMs * 2 ** (this.#failuresInRow - 1), backoffMaxMs)
+    const delayMs = backoffMs({ baseMs: backoffFirstMs, maxMs: backoffMaxMs }, this.#failuresInRow - 1)
     this.#timer = this.#options.clock.setTimer(delayMs, () => {
       if (this.#phase !== 'waiting') return
       this.#restarts += 1

@@ -4,6 +4,7 @@
  */
 import type { HttpClient } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
+import type { ChildProcess } from '../../platform/processes.ts'
 import { slowdownMax, stretchMs } from '../../platform/slowdown.ts'
 import type { StoreClient } from '../../store/client/index.ts'
 import { CliError } from '../messages/cli-error.ts'
@@ -20,7 +21,7 @@ import { endpointOf } from '../definition/configuration.ts'
 import { type EtcdEndpointView, openEtcdEngine } from '../store/etcd-engine.ts'
 import { isRole, resolveTarget } from '../faults/fault-target.ts'
 import { createLinkPort, type LinkPort } from '../faults/link-port.ts'
-import { touches } from '../faults/impairment.ts'
+import { type Impairment, touches } from '../faults/impairment.ts'
 import { ImpairmentBoard } from '../faults/impairment-board.ts'
 import { actOn, fetchHealth, healthTimeoutMs, healthUrl } from '../health/health-client.ts'
 import { clusterFlag } from '../messages/hints.ts'
@@ -76,6 +77,17 @@ export interface SupervisorOptions {
   readonly onNote: (note: string) => void
 }
 
+/** What a successor needs in order to continue. */
+export interface SupervisorState {
+  readonly views: readonly ProcessView[]
+  /** The wall time at which the views' monotonic clock was zero. */
+  readonly epochMs: number
+  readonly cut: readonly string[]
+  readonly poweredOff: readonly string[]
+  readonly impairments: readonly Impairment[]
+  readonly kubeletEnv: SupervisorOptions['kubeletEnv']
+}
+
 /** Each group stops before the groups that it depends on. */
 const stopOrder: readonly (readonly ProcessKind[])[] = [
   ['kubelet', 'proxy'],
@@ -101,6 +113,8 @@ export class Supervisor {
   isStandby = false
   /** Set if the cluster spans several machines. */
   remote: RemoteMachines | undefined
+  /** Set if the cluster is detached. */
+  watchdog: { view(): ProcessView; inform(): void } | undefined
   readonly #options: SupervisorOptions
   readonly #processes = new Map<string, SupervisedProcess>()
   readonly #problemSources: (() => readonly Problem[])[] = []
@@ -162,6 +176,31 @@ export class Supervisor {
     for (const spec of cluster.processes)
       if (!this.#processes.has(spec.name)) this.#processes.set(spec.name, this.#supervise(spec))
     this.#record()
+  }
+
+  state(): SupervisorState {
+    const { platform, kubeletEnv } = this.#options
+    return {
+      views: this.views(),
+      epochMs: platform.clock.wallMs() - platform.clock.monotonicMs(),
+      cut: [...this.#cut],
+      poweredOff: [...this.#poweredOff],
+      impairments: this.impairments.list(),
+      kubeletEnv,
+    }
+  }
+
+  /** Continues the work of a supervisor that has died, with those of its `children` that still run. */
+  async adopt(state: SupervisorState, children: ReadonlyMap<string, ChildProcess>): Promise<void> {
+    const shiftMs = state.epochMs - this.state().epochMs
+    for (const view of state.views)
+      await this.#processes
+        .get(view.name)
+        ?.adopt({ ...view, startedMs: view.startedMs && view.startedMs + shiftMs }, children.get(view.name))
+    for (const name of state.cut) if (children.has(name)) this.#cut.add(name)
+    for (const name of state.poweredOff) this.#poweredOff.add(name)
+    // One that names a removed member is refused.
+    await Promise.allSettled(state.impairments.map((one) => this.impairments.impair(one)))
   }
 
   /** Stops one process gracefully. A leader transfers leadership first. */
@@ -453,27 +492,35 @@ export class Supervisor {
     )
   }
 
-  /** Records the processes in `run/`. Changes in one event loop turn are coalesced. */
+  /** Changes in one event loop turn are coalesced. */
   #record(): void {
     if (this.#isRecording || this.isStandby) return
     this.#isRecording = true
     this.#options.platform.clock.setTimer(0, () => {
       this.#isRecording = false
-      const running = this.views().flatMap(({ name, pid }) => (pid === undefined ? [] : [{ name, pid }]))
-      try {
-        const { children } = clusterPaths(this.#options.dir)
-        this.#recorded = recordChildren(this.#options.platform, children, running, this.#recorded)
-        const { clock, files } = this.#options.platform
-        const shown = hostProcessesOf(
-          { dir: this.#options.dir, cluster: this.#cluster, metricsToken: this.metricsToken },
-          this.views(),
-          clock.wallMs() - clock.monotonicMs(),
-        )
-        files.write(clusterPaths(this.#options.dir).hostProcesses, JSON.stringify(shown), { mode: 0o600 })
-      } catch (error) {
-        // A full disk must not stop the cluster. The next change retries.
-        this.#options.platform.log.warn('cannot record the running processes', { error })
-      }
+      this.record()
     })
+  }
+
+  /** Records the processes in `run/`. The watchdog comes first, so that it is also killed first. */
+  record(): void {
+    const { platform, dir } = this.#options
+    const { views, epochMs } = this.state()
+    const running = [this.watchdog?.view() ?? [], views]
+      .flat()
+      .flatMap(({ name, pid }) => (pid === undefined ? [] : [{ name, pid }]))
+    this.watchdog?.inform()
+    try {
+      this.#recorded = recordChildren(platform, clusterPaths(dir).children, running, this.#recorded)
+      const shown = hostProcessesOf(
+        { dir, cluster: this.#cluster, metricsToken: this.metricsToken },
+        views,
+        epochMs,
+      )
+      platform.files.write(clusterPaths(dir).hostProcesses, JSON.stringify(shown), { mode: 0o600 })
+    } catch (error) {
+      // A full disk must not stop the cluster. The next change retries.
+      platform.log.warn('cannot record the running processes', { error })
+    }
   }
 }

@@ -1,5 +1,7 @@
-/** Starts a supervisor in place of a running one. The counterpart of `bring-up.ts` for `skedia upgrade`. */
+/** Starts a supervisor in place of another: a running one for `skedia upgrade`, or one that has died. */
 import { sleep } from '../../platform/clock.ts'
+import { backoffs } from '../../platform/liveness.ts'
+import { adoptProcess } from '../../platform/node/process-table.ts'
 import type { ClusterFile } from '../definition/cluster-file.ts'
 import { raisedSettings } from '../definition/settings.ts'
 import { lockDirectory } from '../directory/directory.ts'
@@ -15,13 +17,20 @@ import { runOperation } from '../operations/runner.ts'
 import { openStoreLock } from '../operations/store-lock.ts'
 import { restartReleased, storedCluster, upgraded, upgradeOperation } from '../operations/upgrade/upgrade.ts'
 import { version } from '../version.ts'
-import { type BringUpOptions, type RunningCluster, StepCounter, summarize, supervisorOf } from './bring-up.ts'
+import {
+  bringUp,
+  type BringUpOptions,
+  type RunningCluster,
+  StepCounter,
+  summarize,
+  supervisorOf,
+} from './bring-up.ts'
 import { requireControl } from './control-client.ts'
 import { resumeInBackground, startMaintenance } from './maintenance.ts'
+import { findChildren, killOrphans, type RecordedChild } from './orphans.ts'
 import { awaitServing } from './readiness.ts'
 import { openServices, type Services } from './services.ts'
-
-const retryMs = 250
+import type { Predecessor } from './watchdog.ts'
 
 /** @throws CliError; the old supervisor then still runs the cluster */
 export async function takeOver(options: BringUpOptions): Promise<RunningCluster> {
@@ -41,12 +50,58 @@ export async function takeOver(options: BringUpOptions): Promise<RunningCluster>
     await Promise.all([supervisor.stopNow(), network.close()])
     throw error
   }
-  const services = await assumeServices(options, managed, { intent, network })
+  const services = await assumeServices(options, managed, {
+    network,
+    prepare: async () => {
+      supervisor.isStandby = false
+      await managed.update(() => upgraded(storedCluster(managed), intent))
+      await supervisor.start(({ name }) => name !== managed.cluster.membership?.joining)
+    },
+  })
   resumeInBackground(managed)
   startMaintenance(managed)
   steps.done('supervisor', `runs ${version}`)
   const readiness = await awaitServing({ ...options, supervisor })
   return { ...services, ...(await summarize(managed, readiness, startMs)) }
+}
+
+/** Adopts the processes of a supervisor that has died. @throws CliError if another has replaced it */
+export async function succeed(given: BringUpOptions, predecessor: Predecessor): Promise<RunningCluster> {
+  const options = { ...given, formerControl: predecessor.control }
+  const { platform, shell, dir, onNote } = options
+  const startMs = platform.clock.monotonicMs()
+  // An operation is designed to continue from a start with no process running.
+  if (new Journal(platform, dir).entries().length > 0) {
+    onNote('the supervisor died during an operation, so its watchdog restarts the cluster')
+    return bringUp(options)
+  }
+  const { cluster } = findCluster(shell, platform.files, { dir })
+  const lock = lockDirectory(platform, { dir, name: cluster.name })
+  const network = await startClusterNetwork({ ...options, isStandby: true }, cluster)
+  const managed = new ManagedCluster(options, supervisorOf(options, cluster, network))
+  const { supervisor, paths } = managed
+  // The relay to a registry proxy has a new port.
+  const hasSameProxy = JSON.stringify(network.kubeletEnv) === JSON.stringify(predecessor.kubeletEnv)
+  const isKept = (child: RecordedChild) =>
+    predecessor.views.some(
+      ({ pid, phase, kind }) =>
+        pid === child.pid && phase === 'running' && (kind !== 'kubelet' || hasSameProxy),
+    )
+  await killOrphans(platform, paths.children, (child) => !isKept(child))
+  const children = findChildren(platform, paths.children, isKept)
+  supervisor.isStandby = true
+  await supervisor.adopt(
+    predecessor,
+    new Map(children.map(({ name, pid }) => [name, adoptProcess(pid, backoffs.urgent.maxMs)])),
+  )
+  const services = await assumeServices(options, managed, { network, lock })
+  supervisor.isStandby = false
+  onNote(
+    `the supervisor (pid ${predecessor.control.pid}) died, and its watchdog adopted ${children.length} processes`,
+  )
+  resumeInBackground(managed)
+  startMaintenance(managed)
+  return { ...services, ...(await summarize(managed, { missing: [], timedOut: false }, startMs)) }
 }
 
 /** Returns the settings after the upgrade. @throws CliError */
@@ -108,18 +163,19 @@ async function handOver(
 async function assumeServices(
   options: BringUpOptions,
   managed: ManagedCluster,
-  standby: { readonly intent: Upgrade; readonly network: RunningNetwork },
+  standby: {
+    readonly network: RunningNetwork
+    readonly lock?: { release(): void }
+    readonly prepare?: () => Promise<void>
+  },
 ): Promise<Services> {
   const { platform, dir, signal } = options
-  let { network } = standby
-  let lock: { release(): void } | undefined
+  let { network, lock } = standby
   let reported: string | undefined
   for (;;) {
     try {
       lock ??= lockDirectory(platform, { dir, name: managed.cluster.name })
-      managed.supervisor.isStandby = false
-      await managed.update(() => upgraded(storedCluster(managed), standby.intent))
-      await managed.supervisor.start(({ name }) => name !== managed.cluster.membership?.joining)
+      await standby.prepare?.()
       if (managed.cluster.runtime.rootless && network === standby.network)
         network = await startClusterNetwork(options, managed.cluster)
       return await openServices(options, managed, async () => {
@@ -133,7 +189,7 @@ async function assumeServices(
       if (note !== reported) options.onNote(`the new supervisor keeps trying: ${note}`)
       reported = note
     }
-    await sleep(platform.clock, retryMs, signal)
+    await sleep(platform.clock, backoffs.urgent.maxMs, signal)
   }
 }
 

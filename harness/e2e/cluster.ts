@@ -147,13 +147,16 @@ export class E2eCluster {
     this.platform.files.remove(this.dir)
   }
 
-  /** Signals every process of the cluster, the supervisor first. */
+  /** By name: the supervisor first, then its watchdog and the other processes. */
+  pids(): ReadonlyMap<string, number> {
+    const read = (name: string) => readFileSync(`${this.dir}/run/${name}.json`, 'utf8')
+    const children: readonly { name: string; pid: number }[] = parsed(read('processes'))
+    const supervisor = { name: 'supervisor', pid: parsed<{ pid: number }>(read('supervisor')).pid }
+    return new Map([supervisor, ...children].map(({ name, pid }) => [name, pid]))
+  }
+
   killEverything(signal = 'SIGKILL'): void {
-    const supervisor: { pid: number } = parsed(readFileSync(`${this.dir}/run/supervisor.json`, 'utf8'))
-    const children: readonly { pid: number }[] = parsed(
-      readFileSync(`${this.dir}/run/processes.json`, 'utf8'),
-    )
-    for (const { pid } of [supervisor, ...children]) this.platform.processes.kill(pid, signal)
+    for (const pid of this.pids().values()) this.platform.processes.kill(pid, signal)
   }
 
   /**

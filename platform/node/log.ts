@@ -1,6 +1,8 @@
 /** Implements `Log` with pino, as JSON lines on standard output. */
+import { fstatSync } from 'node:fs'
 import { type Logger, pino } from 'pino'
 import type { Log } from '../log.ts'
+import { fileDestination } from './log-destination.ts'
 
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error' | 'silent'
 
@@ -14,10 +16,14 @@ function wrap(logger: Logger): Log {
   }
 }
 
-/** Writes synchronously, so that no line is lost if the process is killed. */
+/** A pipe or terminal is written synchronously, so that no line is lost if the process is killed. */
 export function createNodeLog(options: { readonly component: string; readonly level: LogLevel }): Log {
-  const destination = pino.destination({ dest: 1, sync: true })
-  return wrap(
+  const destination = fstatSync(1).isFile()
+    ? fileDestination(1, (lines) =>
+        log.warn('the log could not be written for a while', { lostLines: lines }),
+      )
+    : pino.destination({ dest: 1, sync: true })
+  const log: Log = wrap(
     pino(
       {
         level: options.level,
@@ -29,4 +35,5 @@ export function createNodeLog(options: { readonly component: string; readonly le
       destination,
     ),
   )
+  return log
 }

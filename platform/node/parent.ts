@@ -1,7 +1,9 @@
 /** The child's side of `dieWithParent`: standard input closes when the parent exits for any reason. */
 
-/** Calls `onGone` once, when the process that spawned this one has ended. */
-export function watchParent(onGone: () => void): void {
+/**
+ * Calls `onGone` once, when the process that spawned this one has ended. `onLine` gets what that one sends.
+ */
+export function watchParent(onGone: () => void, onLine?: (line: string) => void): void {
   let isGone = false
   const once = () => {
     if (isGone) return
@@ -12,5 +14,11 @@ export function watchParent(onGone: () => void): void {
   process.stdin.on('close', once)
   process.stdin.on('error', once)
   process.stdin.resume()
-  process.stdin.unref?.()
+  if (onLine === undefined) return void process.stdin.unref?.()
+  let rest = ''
+  process.stdin.setEncoding('utf8').on('data', (text: string) => {
+    const lines = (rest + text).split('\n')
+    rest = lines.pop() ?? ''
+    for (const line of lines) onLine(line)
+  })
 }

@@ -1,7 +1,7 @@
 /** Reads the process table: from `/proc` on Linux (proc(5)), and through ps(1) elsewhere. */
 import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
-import type { FoundProcess } from '../processes.ts'
+import type { ChildProcess, FoundProcess, ProcessExit } from '../processes.ts'
 
 /**
  * The start time in an unspecified unit, for comparison only. Undefined for a missing process or a zombie.
@@ -35,4 +35,34 @@ function findByPs(pid: number): FoundProcess | undefined {
   return state === '' || state.startsWith('Z')
     ? undefined
     : { startTicks: Date.parse(`${date.join(' ')} UTC`) / 1000, state: state.slice(0, 1) }
+}
+
+/** A handle for a process that is not a child, and whose exit must therefore be polled. */
+export function adoptProcess(pid: number, pollMs: number): ChildProcess {
+  let hasExited = false
+  const kill = (signal: string | 0): boolean => {
+    try {
+      return !hasExited && process.kill(pid, signal)
+    } catch {
+      return false // ESRCH
+    }
+  }
+  const exited = new Promise<ProcessExit>((resolve) => {
+    const timer = setInterval(() => {
+      if (kill(0) && !isZombie(pid)) return
+      hasExited = true
+      clearInterval(timer)
+      resolve({ code: undefined, signal: undefined })
+    }, pollMs)
+  })
+  return { pid, exited, kill, onLine: () => {} }
+}
+
+/** The first process of a container often reaps no orphans. */
+function isZombie(pid: number): boolean {
+  try {
+    return /\) Z [^)]*$/.test(readFileSync(`/proc/${pid}/stat`, 'utf8'))
+  } catch {
+    return false // not Linux, or out of file descriptors
+  }
 }

@@ -20,6 +20,7 @@ import type { Progress } from '../journal.ts'
 import type { ManagedCluster } from '../managed-cluster.ts'
 import type { Operation } from '../runner.ts'
 import { inUpgradeOrder, planUpgrade, type UpgradeFacts, type UpgradeStep } from './upgrade-plan.ts'
+import { killOrphans, watchdogName } from '../../supervisor/orphans.ts'
 
 interface Handover {
   readonly managed: ManagedCluster
@@ -121,6 +122,8 @@ async function perform({ managed, old, onMoved }: Handover, step: UpgradeStep): 
       writePidFile(managed)
       // After SIGTERM, the old supervisor would stop the pods.
       if (old.isAlive()) await endProcess(platform, old.supervisorPid, 'SIGKILL')
+      // Its watchdog holds back only while the upgrade is in the journal.
+      await killOrphans(platform, managed.paths.children, ({ name }) => name === watchdogName)
       return
     default:
       return unreachable(step)

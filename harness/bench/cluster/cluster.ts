@@ -46,7 +46,7 @@ export async function benchCluster(options: ClusterBenchOptions): Promise<void> 
     const { readyMs } = await cluster.create(...shape, `--timeout=${startSecondsMax}`)
     process.stdout.write('Skedia\n')
     report('start to Ready', `${(readyMs / 1000).toFixed(1)} s`)
-    const pids = await pidsOf(cluster)
+    const pids = cluster.pids()
     await measure(new Workload(cluster), pids, options)
     if (options.faults) await injectFaults(cluster)
     if (upstream === undefined) return
@@ -142,13 +142,6 @@ async function injectFaults(cluster: E2eCluster): Promise<void> {
 async function reportHealth(workload: Workload, sinceMs: number): Promise<void> {
   report('nodes Ready throughout', `${await workload.nodesReadySince(sinceMs)}`)
   report('leader Lease changes', `${(await workload.leaderLeases()).transitions}`)
-}
-
-export async function pidsOf(cluster: E2eCluster): Promise<Pids> {
-  const { members, processes } = await cluster.status()
-  const supervisor: { pid: number } = parsed(readFileSync(`${cluster.dir}/run/supervisor.json`, 'utf8'))
-  const rows = [...members, ...processes, { name: 'supervisor', pid: supervisor.pid }]
-  return new Map(rows.flatMap(({ name, pid }) => (pid === null ? [] : [[name, pid] as const])))
 }
 
 /** The result gives each process's CPU time since this call, in units of `unitUs`. */

@@ -12,7 +12,6 @@ import { E2eCluster, parsed } from '../../e2e/cluster.ts'
 import { cpuMicroseconds } from '../../processes/children.ts'
 import { type Contender, contender } from '../apiserver/contender.ts'
 import { PodClient } from '../apiserver/pod-client.ts'
-import { pidsOf } from '../cluster/cluster.ts'
 import { median } from '../statistics.ts'
 import { closedLoop } from '../store/closed-loop.ts'
 
@@ -72,7 +71,7 @@ async function measureSkedia(options: LifecycleBenchOptions): Promise<Round> {
     await cluster.purge()
     const flags = ['--runtime=fake', `--base-port=${options.port + 20}`]
     const up = await timed(() => cluster.up(...flags))
-    const idle = await idlePercent([...(await pidsOf(cluster)).values()], options)
+    const idle = await idlePercent([...cluster.pids().values()], options)
     await cluster.mustSkedia('down')
     const restart = await timed(() => cluster.up())
     await cluster.purge()

@@ -1,0 +1,20 @@
+/** The side of a component whose detached supervisor has died; see `watchdog.ts`. */
+import { silencesMs } from '../../platform/liveness.ts'
+import { adoptProcess } from '../../platform/node/process-table.ts'
+import type { Platform } from '../../platform/platform.ts'
+import { clusterPaths } from '../definition/cluster-file.ts'
+import { readControlFile } from './control-file.ts'
+import { findChildren, watchdogName } from './orphans.ts'
+
+/** Resolves when no supervisor of the cluster in `dir` knows this process, and no watchdog is about to. */
+export async function untilAbandoned(platform: Platform, dir: string): Promise<void> {
+  const { children, control } = clusterPaths(dir)
+  const own = platform.processes.pid
+  for (;;) {
+    // In this order, because a successor writes the control file first.
+    const listed = findChildren(platform, children, ({ name, pid }) => pid === own || name === watchdogName)
+    const guardian = readControlFile(platform, control) ?? listed.find(({ pid }) => pid !== own)
+    if (guardian === undefined || !listed.some(({ pid }) => pid === own)) return
+    await adoptProcess(guardian.pid, silencesMs.watches).exited
+  }
+}

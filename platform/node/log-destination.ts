@@ -1,0 +1,43 @@
+/**
+ * Appends log lines to a file without ever blocking or failing the process, so that a full or hung disk under
+ * its log costs only the log. SIGKILL loses the lines that wait for the write in flight.
+ */
+import { write, writeSync } from 'node:fs'
+
+const waitingLengthMax = 1024 * 1024
+
+/** `onLoss` is called with the number of lost lines once the file can be written again. */
+export function fileDestination(
+  descriptor: number,
+  onLoss: (lines: number) => void,
+): { write(line: string): void } {
+  let [waiting, lostLines, isWriting] = ['', 0, false]
+  const flushAtExit = (): void => {
+    try {
+      writeSync(descriptor, waiting)
+    } catch {
+      // There is nowhere left to report it.
+    }
+  }
+  const flush = (): void => {
+    const text = waiting
+    waiting = ''
+    isWriting = text !== ''
+    if (!isWriting) return void process.off('exit', flushAtExit)
+    write(descriptor, text, (error) => {
+      const earlier = lostLines
+      lostLines = error ? earlier + text.split('\n').length - 1 : 0
+      flush()
+      if (!error && earlier > 0) onLoss(earlier)
+    })
+  }
+  return {
+    write: (line) => {
+      if (waiting.length > waitingLengthMax) lostLines += 1
+      else waiting += line
+      if (isWriting) return
+      process.on('exit', flushAtExit)
+      flush()
+    },
+  }
+}
