@@ -9,6 +9,7 @@ import type { Platform } from '../../platform/platform.ts'
 import type { ClusterFile } from '../definition/cluster-file.ts'
 import { endpointOf } from '../definition/configuration.ts'
 import { fetchText } from '../health/http-text.ts'
+import { deadlinesMs } from '../../platform/liveness.ts'
 
 /** The release that stored these kinds without effect. */
 const ignoringRelease = '0.1.0'
@@ -37,7 +38,7 @@ export async function upgradeNotice(
   adminTls: TlsIdentity,
 ): Promise<string | undefined> {
   if (before?.skediaVersion !== ignoringRelease) return undefined
-  const client = platform.network.httpClient({ tls: adminTls, connectTimeoutMs: 1_000 })
+  const client = platform.network.httpClient({ tls: adminTls, connectTimeoutMs: deadlinesMs.request })
   const request = (path: string) => ({ method: 'GET', url: `${endpointOf(cluster)}${path}`, timeoutMs })
   try {
     const responses = await Promise.all(
