@@ -7,6 +7,7 @@ import { type FoundCluster, findCluster } from '../../cluster/directory/location
 import { hasProgram } from '../../cluster/host/prerequisites.ts'
 import { busyPorts } from '../../cluster/host/ports.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
+import { version } from '../../cluster/version.ts'
 import {
   apiFamilies,
   type CheckPlan,
@@ -82,8 +83,15 @@ function runningCluster(shell: Shell, platform: Platform, flags: TargetFlags): C
 function runningApi(platform: Platform, found: FoundCluster, flags: TargetFlags): CheckTarget {
   const storeOnly = faultFamilies.filter((family) => !apiFamilies.some((each) => each === family))
   const obstacles = Object.fromEntries(storeOnly.map((family) => [family, 'it affects only store members']))
+  const isOlder = found.cluster.skediaVersion !== version && 'the cluster runs another release'
+  const hasNoSpare = processesOfKind(found.cluster, 'store').length < 3 && 'it needs three store members'
+  const chosen = chooseFamilies(flags, Infinity, {
+    ...obstacles,
+    partition: isOlder,
+    'slow-disk': isOlder || hasNoSpare,
+  })
   return {
-    families: chooseFamilies(flags, Infinity, obstacles),
+    families: apiFamilies.filter((family) => chosen.includes(family)),
     flagsText: `${nameFlag(found)} --target api`,
     open: async () => {
       // Loaded on demand, because they need all kinds of the API.

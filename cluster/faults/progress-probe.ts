@@ -101,11 +101,17 @@ export class ProgressProbe {
     this.#clients.clear()
   }
 
-  /** Returns when the namespace is gone, which needs a controller-manager. @throws Error if it remains */
-  async close(): Promise<void> {
+  /** Ends the loops, and leaves the namespace. */
+  async stop(): Promise<void> {
     const closing = this.#tasks.close()
     this.reconnect()
     await closing
+    this.reconnect()
+  }
+
+  /** Returns when the namespace is gone, which needs a controller-manager. @throws Error if it remains */
+  async close(): Promise<void> {
+    await this.stop()
     const attempted = `delete the namespace ${this.namespace}`
     await withDeadline({ clock: this.#clock, timeoutMs: writeTimeoutMs, attempted }, async (signal) => {
       const send = (request: string) => this.#send(0, request, undefined, signal)

@@ -4,6 +4,7 @@ import { Command, InvalidArgumentError, Option } from 'commander'
 import { withPorts } from '../processes/children.ts'
 import { type ApiserverBenchOptions, benchApiserver, benchFormats } from './apiserver/apiserver.ts'
 import { benchCluster, type ClusterBenchOptions } from './cluster/cluster.ts'
+import { benchFailures, type FailureBenchOptions } from './failures.ts'
 import { benchLifecycle, type LifecycleBenchOptions } from './lifecycle/lifecycle.ts'
 import { benchNode, type NodeBenchOptions } from './node/node.ts'
 import { profile, profileScenarios, profileTools } from './profile/profile.ts'
@@ -72,6 +73,15 @@ program
   .option('--faults', 'afterwards, kill the store leader and an apiserver (Skedia only)')
   .option('--port <p>', 'first of 140 ports', parseNumber, 22_200)
   .action((flags: ClusterBenchOptions) => withPorts(flags.port, 140, () => benchCluster(flags)))
+
+program
+  .command('failures')
+  .description('the longest gap in writes, watches, scaling and scheduling after each single failure')
+  .option('--rounds <n>', 'faults per row', parseNumber, 10)
+  .option('--only <regex>', 'the rows whose title matches', '.')
+  .option('--upstream <dir>', 'also measure the kube-scheduler and kube-controller-manager there')
+  .option('--port <p>', 'first of 140 ports', parseNumber, 22_200)
+  .action((flags: FailureBenchOptions) => withPorts(flags.port, 140, () => benchFailures(flags)))
 
 program
   .command('node')

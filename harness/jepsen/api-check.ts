@@ -2,9 +2,11 @@
  * Checks a running cluster through the Kubernetes API, with the users, audit and convergence conditions of
  * the simulation. It writes only in namespaces of its own, and deletes them at the end.
  */
+import { leases } from '../../api/coordination/lease.ts'
 import { namespaces } from '../../api/core/namespace.ts'
 import { ApiError } from '../../api/meta/status.ts'
 import type { ApiClient } from '../../client/index.ts'
+import { ProgressProbe } from '../../cluster/faults/progress-probe.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { type Clock, sleep, withDeadline } from '../../platform/clock.ts'
 import type { Platform } from '../../platform/platform.ts'
@@ -30,7 +32,7 @@ import type { CheckPlan } from './run-check.ts'
 import type { ApiSubject } from './running-api.ts'
 import { StoreWitness } from './store-witness.ts'
 
-type CheckPlatform = Pick<Platform, 'clock' | 'random' | 'log'>
+type CheckPlatform = Pick<Platform, 'clock' | 'random' | 'log' | 'network'>
 
 const applications = [deploymentsWorkload, replicaSetsWorkload, statefulSetsWorkload, ownershipWorkload]
 const components = [...new Set(applications.flatMap(({ controllers }) => controllers))]
@@ -57,6 +59,7 @@ class ApiCheck {
   readonly #audit: Audit
   readonly #users: Users
   readonly #history: ApiHistory
+  readonly #probe: ProgressProbe
   readonly #tasks = new TaskGroup((error) => this.#doubts.push(messageOf(error)))
   readonly #violations: Violation[] = []
   readonly #doubts: string[] = []
@@ -76,6 +79,7 @@ class ApiCheck {
     this.#plan = plan
     this.#prefix = prefix
     this.#witness = witness
+    this.#probe = new ProgressProbe(platform, subject.progressTarget)
     this.#history = new ApiHistory(clock)
     this.#audit = new Audit({
       objects,
@@ -132,6 +136,8 @@ class ApiCheck {
     const { timeMs, seed, signal, onProgress } = this.#plan
     const users = this.#users
     await this.#within(setUpMsMax, 'create the namespaces', users.setUp())
+    await this.#probe.start()
+    const leaseMs = await this.#leaderLeaseMs()
     const startMs = clock.monotonicMs()
     const acting: Promise<void>[] = []
     const act = (actions?: readonly Action[]): void => {
@@ -152,7 +158,13 @@ class ApiCheck {
     const families = apiFamilies.filter((family) => this.#plan.families.includes(family))
     const { control } = this.#subject
     const faults = { clock, signal, families, onInjection, control, endMs: startMs + timeMs }
-    const striking = injectApiFaults({ ...faults, random: seededRandom(BigInt(seed)) }).finally(() => {
+    const striking = injectApiFaults({
+      ...faults,
+      leaseMs,
+      probe: this.#probe,
+      onViolation: (checker, message) => this.#violate(checker, message),
+      random: seededRandom(BigInt(seed)),
+    }).finally(() => {
       isStriking = false
     })
     // On a slow machine the faults outlast the planned actions, and must not hit an idle cluster.
@@ -162,6 +174,8 @@ class ApiCheck {
       act(requestsOf({ ...this.#plan, timeMs: 1000, seed: seed + extra }))
     }
     this.#doubts.push(...(await striking))
+    await this.#probe.stop()
+    if (this.#probe.lostWrites > 0) this.#violate('API writes', 'a write of the progress probe was lost')
     await this.#within(
       timeMs + convergeMsMax,
       'finish the requests',
@@ -174,6 +188,12 @@ class ApiCheck {
     if (problem)
       this.#doubts.push(`the cluster did not converge within ${convergeMsMax / 1000} s: ${problem}`)
     await this.#waitForLog()
+  }
+
+  async #leaderLeaseMs(): Promise<number> {
+    const { items = [] } = (await this.#subject.clients.at(-1)?.resource(leases, 'kube-system').list()) ?? {}
+    const held = items.filter(({ metadata }) => /^kube-(scheduler|controller-manager)$/.test(metadata.name))
+    return 1000 * Math.max(0, ...held.map(({ spec }) => spec?.leaseDurationSeconds ?? 0))
   }
 
   /** Ends the audit, for which the log must contain everything that any response has shown. */
@@ -209,6 +229,7 @@ class ApiCheck {
   }
 
   async #cleanUp(): Promise<void> {
+    await this.#probe.close().catch((error: unknown) => this.#plan.onWarning(messageOf(error)))
     const client = this.#subject.clients.at(-1)?.resource(namespaces)
     try {
       for (const { metadata } of (await client?.list())?.items ?? [])

@@ -3,6 +3,7 @@ import { type ApiClient, createApiClient } from '../../client/index.ts'
 import { CliError } from '../../cluster/messages/cli-error.ts'
 import { clusterPaths, portOf, processesOfKind } from '../../cluster/definition/cluster-file.ts'
 import { openStoreOf } from '../../cluster/faults/probe-targets.ts'
+import { type ProgressTarget, progressTargetOf } from '../../cluster/faults/progress-probe.ts'
 import { nameFlag } from '../../cluster/messages/hints.ts'
 import type { FoundCluster } from '../../cluster/directory/location.ts'
 import { clusterIdentity } from '../../cluster/pki/identities.ts'
@@ -18,7 +19,8 @@ export interface ApiSubject {
   /** One for the first apiserver, one for the last, and one that fails over between all. */
   readonly clients: readonly ApiClient[]
   readonly store: StoreClient
-  readonly control: Pick<ControlClient, 'act' | 'status'>
+  readonly control: Pick<ControlClient, 'act' | 'status' | 'impair' | 'clear'>
+  readonly progressTarget: ProgressTarget
   /** A message for each process that exited unexpectedly. */
   crashes(): Promise<readonly string[]>
   logLines(): readonly string[]
@@ -57,6 +59,7 @@ export async function openRunningApi(platform: Platform, found: FoundCluster): P
     clients,
     store,
     control,
+    progressTarget: progressTargetOf(platform, found),
     crashes: async () =>
       (control.isAlive() ? await rowsOf() : [])
         .filter(({ restarts }, index) => restarts !== before[index]?.restarts)

@@ -1,6 +1,5 @@
 /** A StatefulSet with one etcd member on each of three nodes, while a node fails and returns. */
 import t from 'tap'
-import { type E2eCluster, parsed } from '../cluster.ts'
 import { manifest, Scenario, scenarioTimeout } from './scenario.ts'
 
 const outOfService = 'node.kubernetes.io/out-of-service=nodeshutdown:NoExecute'
@@ -18,9 +17,7 @@ void t.test('a StatefulSet survives a node failure', scenarioTimeout, async (t) 
   await put('before')
 
   const node = await scenario.kubectl('get pod etcd-2 -o jsonpath={.spec.nodeName}')
-  const processes = [node, node.replace('n', 'p')]
-  for (const name of processes) await cluster.mustSkedia('kill', name, '--no-measure')
-  t.equal(await killContainers(cluster, node), 1, 'the node ran one member')
+  await cluster.mustSkedia('kill', node, '--power-off', '--no-measure')
   await scenario.wait(`node/${node}`, 'condition=Ready=Unknown')
   await scenario.until(/^etcd-[01] etcd-[01]$/, () =>
     scenario.kubectl('get endpoints etcd -o jsonpath={..addresses[*].targetRef.name}'),
@@ -35,7 +32,7 @@ void t.test('a StatefulSet survives a node failure', scenarioTimeout, async (t) 
     "the new pod waits for its volume's node",
   )
 
-  for (const name of processes) await cluster.mustSkedia('start', name)
+  await cluster.mustSkedia('start', node)
   await scenario.kubectl(`taint node ${node} ${outOfService}-`)
   await scenario.wait('pod/etcd-2', 'condition=Ready')
   await scenario.until(/^before\s+during$/, () =>
@@ -47,16 +44,3 @@ void t.test('a StatefulSet survives a node failure', scenarioTimeout, async (t) 
     'it started from its own volume',
   )
 })
-
-/** Killing the kubelet alone would leave its containers running. Returns their number. */
-async function killContainers(cluster: E2eCluster, node: string): Promise<number> {
-  const all: readonly { id: string; status: string; bundle: string }[] = parsed(
-    (await cluster.run('runc', ['list', '--format=json'])).stdout,
-  )
-  const own = all.filter(
-    ({ status, bundle }) => status === 'running' && bundle.startsWith(`${cluster.dir}/nodes/${node}/`),
-  )
-  for (const { id } of own)
-    await cluster.platform.processes.run({ command: 'runc', args: ['kill', id, 'KILL'], timeoutMs: 30_000 })
-  return own.length
-}

@@ -1,6 +1,6 @@
 /** The loss of the supervisor itself. */
 import t from 'tap'
-import { E2eCluster, testTimeoutMs } from './cluster.ts'
+import { E2eCluster, testTimeoutMs } from '../cluster.ts'
 
 const cluster = new E2eCluster('supervisor', 15_600)
 const { processes } = cluster.platform

@@ -1,0 +1,220 @@
+/** The cost of each single failure: the longest gap in any of the four kinds of progress. */
+import { existsSync, readFileSync } from 'node:fs'
+import { setTimeout as delay } from 'node:timers/promises'
+import { ProgressProbe } from '../../cluster/faults/progress-probe.ts'
+import { describeGap, progressKinds } from '../../cluster/faults/progress-record.ts'
+import { clusterIdentity } from '../../cluster/pki/identities.ts'
+import { defined } from '../../platform/assert.ts'
+import { E2eCluster } from '../e2e/cluster.ts'
+import { type Cell, FailureMatrix, titleOf } from '../e2e/failures/matrix.ts'
+import { Lan, type Machine } from '../e2e/machines.ts'
+import { progressBoundMs, type ProgressVerdict, watchProgress } from '../jepsen/progress-oracle.ts'
+import { end, start, until } from '../processes/children.ts'
+import { median } from './statistics.ts'
+
+export interface FailureBenchOptions {
+  readonly rounds: number
+  /** A regular expression for the titles of rows. */
+  readonly only: string
+  /** The directory of kube-scheduler and kube-controller-manager. */
+  readonly upstream?: string
+  readonly port: number
+}
+
+const leaders = ['scheduler', 'controller-manager'] as const
+const limits = { holdMs: 2000, boundMs: 2 * progressBoundMs }
+const machineTitle = 'machine with all three leaders: lost'
+
+/** Clients leave a process that has failed, so the rounds alternate between the replicas. */
+const rows: readonly (Cell & { readonly replicas?: readonly string[] })[] = [
+  ...(['kill', 'freeze', 'cut'] as const).flatMap((fault) => [
+    { target: 'store leader', replicas: ['leader'], fault },
+    { target: 'apiserver', replicas: ['a1', 'a2'], fault },
+    ...leaders.map((target) => ({ target, fault })),
+  ]),
+  { target: 'store leader', replicas: ['leader'], fault: 'hung syncs' },
+  { target: 'store follower', replicas: ['follower', 'other follower'], fault: 'hung syncs' },
+  { target: 'supervisor', fault: 'kill' },
+  { target: 'supervisor', fault: 'freeze' },
+]
+
+export async function benchFailures(options: FailureBenchOptions): Promise<void> {
+  const { upstream, port } = options
+  const missing = upstream && leaders.find((kind) => !existsSync(`${upstream}/kube-${kind}`))
+  if (missing) throw new Error(`${upstream} does not contain kube-${missing}`)
+  const cluster = new E2eCluster(`bench-${port}`, port + 20)
+  // The cluster is detached, so it would outlive an interrupted benchmark.
+  let cleanUp = () => cluster.purge()
+  for (const signal of ['SIGINT', 'SIGTERM'])
+    process.on(signal, () => void cleanUp().finally(() => process.exit(1)))
+  print(`median of ${options.rounds}, in seconds`, ['longest', ...progressKinds, 'worst'])
+  await benchProcesses(cluster, options).finally(cleanUp)
+  if (!machineTitle.match(options.only)) return
+  if (process.getuid?.() !== 0) return print(machineTitle, ['needs root'])
+  const lan = new Lan()
+  cleanUp = () => lan.close()
+  const machines = [await lan.addMachine(), await lan.addMachine(), await lan.addMachine()] as const
+  const [first, ...others] = machines
+  try {
+    await first.up('--advertise-address', first.address)
+    for (const machine of others) await machine.join(first, 'control-plane')
+    await measure(machineTitle, options, () => loseMachine(machines))
+  } finally {
+    await cleanUp()
+  }
+}
+
+async function benchProcesses(cluster: E2eCluster, options: FailureBenchOptions): Promise<void> {
+  await cluster.create('--runtime=fake')
+  const matrix = new FailureMatrix(cluster)
+  try {
+    await matrix.probe.start()
+    await matrix.untilWhole()
+    await measure('no fault', options, () => observe(cluster, matrix.probe))
+    for (const { replicas = [], ...cell } of rows)
+      await measure(titleOf(cell), options, (round) =>
+        matrix.run({ ...cell, target: replicas[round % replicas.length] ?? cell.target }, limits),
+      )
+    for (const kind of options.upstream ? leaders : []) await benchUpstream(cluster, matrix, kind, options)
+  } finally {
+    await matrix.close()
+  }
+}
+
+/** Two replicas of Kubernetes' own program, with its default timings, take the place of Skedia's. */
+async function benchUpstream(
+  cluster: E2eCluster,
+  matrix: FailureMatrix,
+  kind: string,
+  options: FailureBenchOptions,
+): Promise<void> {
+  const faults = (
+    [
+      [`kube-${kind}: kill`, 'SIGKILL'],
+      [`kube-${kind}: freeze`, 'SIGSTOP'],
+    ] as const
+  ).filter(([title]) => title.match(options.only))
+  if (faults.length === 0) return
+  const own = [1, 2].map((number) => `${kind[0]}${number}`)
+  const args = [
+    `--kubeconfig=${cluster.kubeconfig}`,
+    '--secure-port=0',
+    '--kube-api-qps=1000',
+    '--kube-api-burst=1000',
+  ]
+  let count = 0
+  const startReplica = async () => {
+    count += 1
+    const [name, directory] = [`${kind}-${count}`, `${cluster.dir}/upstream`]
+    const child = start({ path: `${options.upstream}/kube-${kind}`, args, name, directory })
+    await until(`kube-${kind} is a candidate`, () =>
+      /attempting to acquire/i.test(readFileSync(`${directory}/${name}.log`, 'utf8')),
+    )
+    return child
+  }
+  for (const name of own) await matrix.control.act('kill', name)
+  let leader = await startReplica()
+  for (const [title, signal] of faults)
+    await measure(title, options, async () => {
+      await matrix.untilWorking()
+      const standby = await startReplica()
+      leader.kill(signal)
+      const verdict = await observe(cluster, matrix.probe)
+      await end(leader)
+      leader = standby
+      return verdict
+    })
+  await end(leader)
+  for (const name of own) await matrix.control.act('start', name)
+}
+
+/** Moves the other two leaders to the machine of the store's, and disconnects it. */
+async function loseMachine(machines: readonly [Machine, ...Machine[]]): Promise<ProgressVerdict> {
+  const [first] = machines
+  const untilWhole = () =>
+    first.waitFor('all machines', limits.boundMs, async () => {
+      const { leader, toleratesLosing, processes } = await first.status()
+      return toleratesLosing === 1 && processes.every(({ ready }) => ready) && Number(leader?.slice(1))
+    })
+  const number = await untilWhole()
+  const lost = defined(machines[number - 1], "the leader's machine")
+  const actOnRivals = async (command: string, ...flags: readonly string[]) => {
+    for (const [index, machine] of machines.entries())
+      for (const letter of machine === lost ? '' : 'cs')
+        await machine.mustSkedia(command, `${letter}${index + 1}`, ...flags)
+  }
+  const leadsAll = async () => {
+    const { leader, processes } = await lost.status()
+    return (
+      leader === `m${number}` &&
+      processes.filter(({ name, leading }) => leading && name.endsWith(`${number}`)).length === 2
+    )
+  }
+  await actOnRivals('kill', '--no-measure')
+  await lost.waitFor('its replicas to lead', limits.boundMs, leadsAll)
+  await actOnRivals('start')
+  await untilWhole()
+  const survivor = defined(
+    machines.find((machine) => machine !== lost),
+    'another machine',
+  )
+  const { platform, endpoint: url, dir } = survivor
+  const probe = new ProgressProbe(platform, {
+    url,
+    tls: clusterIdentity(platform.files, dir, 'admin'),
+    connections: 1,
+  })
+  try {
+    await probe.start()
+    const stalled = await probe.awaitProgress(platform.clock.monotonicMs(), limits.boundMs)
+    if (stalled.length > 0) throw new Error(`without a fault: ${stalled.map(describeGap).join(', ')}`)
+    await settle()
+    if (!(await leadsAll())) throw new Error('a leader has moved without a fault')
+    lost.setConnected(false)
+    return await observe(survivor, probe)
+  } finally {
+    lost.setConnected(true)
+    await probe.close()
+  }
+}
+
+function observe(cluster: E2eCluster, probe: ProgressProbe): Promise<ProgressVerdict> {
+  const { clock } = cluster.platform
+  return watchProgress({
+    ...limits,
+    clock,
+    probe,
+    sinceMs: clock.monotonicMs(),
+    status: () => cluster.status(),
+  })
+}
+
+/** Lets restarted processes finish their start, and puts the fault at a random point between two pings. */
+function settle(): Promise<void> {
+  return delay(limits.holdMs + (performance.now() % 1) * 1000)
+}
+
+async function measure(
+  title: string,
+  { rounds, only }: FailureBenchOptions,
+  run: (round: number) => Promise<ProgressVerdict>,
+): Promise<void> {
+  if (!title.match(only)) return
+  const results: (readonly number[])[] = []
+  for (let round = 0; round < rounds; round += 1) {
+    await settle()
+    results.push((await run(round)).gaps.map(({ gapMs }) => gapMs))
+  }
+  const longest = results.map((gaps) => Math.max(...gaps))
+  const byKind = progressKinds.map((_, at) => median(results.flatMap((gaps) => gaps[at] ?? [])))
+  print(
+    title,
+    [median(longest), ...byKind, Math.max(...longest)].map((ms) =>
+      ms > limits.boundMs ? 'no end' : (ms / 1000).toFixed(2),
+    ),
+  )
+}
+
+function print(title: string, cells: readonly string[]): void {
+  process.stdout.write(`${title.padEnd(38)}${cells.map((cell) => cell.padStart(9)).join('')}\n`)
+}

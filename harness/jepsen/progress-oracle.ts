@@ -1,0 +1,65 @@
+/**
+ * Two oracles for a real cluster during a fault that leaves a quorum and one replica of each component: its
+ * work goes on, and `skedia status` does not print ✓ while it does not.
+ */
+import type { ProgressProbe } from '../../cluster/faults/progress-probe.ts'
+import { describeGap, type Gap } from '../../cluster/faults/progress-record.ts'
+import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
+import { type Clock, sleep } from '../../platform/clock.ts'
+import { deadlinesMs, silencesMs } from '../../platform/liveness.ts'
+import { stretchMs } from '../../platform/slowdown.ts'
+
+/** The longest gap that is no violation on any machine. It leaves room for a Lease to expire. */
+export const progressBoundMs = 3 * deadlinesMs.request
+
+export interface ProgressWatch {
+  readonly clock: Clock
+  readonly probe: Pick<ProgressProbe, 'gaps'>
+  readonly status: () => Promise<Pick<ClusterStatus, 'quorum' | 'problems'>>
+  /** When the fault began. */
+  readonly sinceMs: number
+  /** How long it lasts at least. */
+  readonly holdMs: number
+  readonly boundMs: number
+  readonly signal?: AbortSignal
+}
+
+export interface ProgressVerdict {
+  readonly gaps: readonly Gap[]
+  readonly violations: readonly { readonly checker: 'progress' | 'status'; readonly message: string }[]
+}
+
+/** Returns after `holdMs` once all work goes on, or as soon as a gap exceeds the bound. */
+export async function watchProgress({
+  clock,
+  probe,
+  status,
+  sinceMs,
+  holdMs,
+  boundMs,
+  signal,
+}: ProgressWatch): Promise<ProgressVerdict> {
+  let [slowdown, confirmFromMs] = [1, Number.POSITIVE_INFINITY]
+  for (; ; await sleep(clock, silencesMs.requests)) {
+    slowdown = Math.max(slowdown, clock.slowdown())
+    const gaps = probe.gaps(sinceMs)
+    const late = gaps.filter(({ gapMs }) => gapMs > stretchMs(boundMs, slowdown))
+    if (late.length > 0) {
+      const message = late.map(describeGap).join(', ')
+      const askedMs = clock.monotonicMs()
+      // A status that fails prints no ✓.
+      const isTicked = await status().then(
+        ({ quorum, problems }) => quorum && problems.length === 0,
+        () => false,
+      )
+      const isUnreported =
+        isTicked && probe.gaps(askedMs - boundMs).some(({ resumedMs }) => resumedMs === undefined)
+      const unreported = { checker: 'status', message: `skedia status printed ✓ despite ${message}` } as const
+      return { gaps, violations: [{ checker: 'progress', message }, ...(isUnreported ? [unreported] : [])] }
+    }
+    // A stall can begin at any time, so work must still succeed at the end.
+    if (clock.monotonicMs() >= sinceMs + holdMs) confirmFromMs = Math.min(confirmFromMs, clock.monotonicMs())
+    if (signal?.aborted || probe.gaps(confirmFromMs).every(({ resumedMs }) => resumedMs !== undefined))
+      return { gaps, violations: [] }
+  }
+}
