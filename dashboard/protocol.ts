@@ -93,7 +93,7 @@ export interface Process {
   readonly name: string
   readonly kind: string
   readonly pid: number | null
-  /** `ready`, `starting`, `down`, `paused`, `silent` or `restarting (…)`. */
+  /** `ready`, `starting`, `stalled`, `cut off`, `down`, `paused`, `silent` or `restarting (…)`. */
   readonly state: string
 }
 

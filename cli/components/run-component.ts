@@ -19,6 +19,7 @@ import type { ComponentFlags } from './component-flags.ts'
 import { readFlagFile } from '../../cluster/definition/flag-file.ts'
 import { createLinkPort } from '../../cluster/faults/link-port.ts'
 import { untilAbandoned } from '../../cluster/supervisor/adoption.ts'
+import { descriptorProblems } from '../../cluster/health/descriptors.ts'
 
 /** The state that a running component reports to the health endpoint. */
 export interface RunningComponent extends Component {
@@ -110,10 +111,11 @@ function isReady(component: RunningComponent | undefined): boolean {
 }
 
 function exposeHealth(
-  { metrics }: Platform,
+  platform: Platform,
   process: string,
   component: () => RunningComponent | undefined,
 ): void {
+  const { metrics } = platform
   const ready = metrics.gauge({
     name: 'skedia_process_ready',
     help: '1 if the process can do its job.',
@@ -127,7 +129,7 @@ function exposeHealth(
   metrics.collect(() => {
     ready.set(Number(isReady(component())), { process })
     problems.clear()
-    for (const { code, severity } of problemsOf(process, component()) ?? [])
+    for (const { code, severity } of problemsOf(platform, process, component()))
       problems.set(1, { process, code, severity })
   })
 }
@@ -146,7 +148,7 @@ async function openHealth<C extends RunningComponent>(
       isReady: () => isReady(component()),
       isLeading: () => component()?.isLeading?.(),
       detail: () => component()?.detail?.(),
-      problems: () => problemsOf(run.name, component()),
+      problems: () => problemsOf(platform, run.name, component()),
       actions: run.actions?.() ?? new Map(),
       actionToken: faultTokenFile && readFlagFile(platform.files, '--fault-token-file', faultTokenFile),
       profilingToken:
@@ -158,12 +160,17 @@ async function openHealth<C extends RunningComponent>(
   }
 }
 
-function problemsOf(name: string, component: RunningComponent | undefined): readonly Problem[] | undefined {
-  const [stall, others] = [component?.stall?.(), component?.problems?.()]
+function problemsOf(
+  platform: Platform,
+  name: string,
+  component: RunningComponent | undefined,
+): readonly Problem[] {
+  const stall = component?.stall?.()
+  const others = [...(component?.problems?.() ?? []), ...descriptorProblems(platform, name)]
   if (stall === undefined) return others
   const message = `${name} runs but makes no progress: ${stall}`
   const fixes = [{ command: `skedia logs ${name}`, why: 'see what it has tried' }]
-  return [{ code: 'process-stalled', severity: 'warning', message, fixes }, ...(others ?? [])]
+  return [{ code: 'process-stalled', severity: 'warning', message, fixes }, ...others]
 }
 
 async function closeInTime(platform: Platform, component: Component): Promise<void> {

@@ -64,7 +64,7 @@ async function runFault(shell: Shell, run: FaultRun): Promise<number> {
   if (!isRole(run.target)) processNamed(found.cluster, run.target)
   const control = requireControl(platform, found)
   try {
-    const before = await statusAfterElection(platform.clock, control)
+    const before = await statusAfterElection(platform.clock, control, run.target)
     const name = resolveTarget(before, run.action, run.target)
     const isFatal = endsQuorum(before, name)
     // The store's leader may change while the measurement starts.
@@ -158,14 +158,20 @@ function workOf({ processes }: ClusterStatus, name: string): readonly ProgressKi
   return target?.kind === 'kubelet' ? 'pods' : []
 }
 
-/** A majority that runs without a leader is about to elect one. */
-async function statusAfterElection(clock: Clock, control: ControlClient): Promise<ClusterStatus> {
+/** A majority that runs without a leader is about to elect one, and a deposed replica to notice that. */
+async function statusAfterElection(
+  clock: Clock,
+  control: ControlClient,
+  target: string,
+): Promise<ClusterStatus> {
   const deadlineMs = clock.monotonicMs() + electionWaitMs
   for (;;) {
     const status = await control.status()
     const running = status.members.filter(({ pid, role, cut }) => pid !== null && role !== 'paused' && !cut)
     const isElecting = !status.quorum && 2 * running.length > status.members.length
-    if (!isElecting || clock.monotonicMs() > deadlineMs) return status
+    const replicas = status.processes.filter(({ kind, ready }) => kind === target && ready)
+    const isChanging = replicas.length > 0 && replicas.filter(({ leading }) => leading).length !== 1
+    if (!(isElecting || isChanging) || clock.monotonicMs() > deadlineMs) return status
     await sleep(clock, 50)
   }
 }

@@ -73,7 +73,7 @@ function processesTable(processes: readonly ProcessRow[]): string {
   const cells = processes.map((row) => [
     row.name,
     row.kind,
-    row.cut ? 'cut off' : row.state.replace(/^starting$/, 'not ready'),
+    row.state,
     row.leading === null ? '' : row.leading ? 'yes' : 'no',
     `${row.restarts}`,
     row.upMs === null ? '–' : formatAge(row.upMs),

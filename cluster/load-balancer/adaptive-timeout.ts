@@ -5,7 +5,7 @@
 import { deadlinesMs } from '../../platform/liveness.ts'
 
 /** The timeout as a multiple of the latency estimate. */
-const latencyFactor = 8
+const latencyFactor = 4
 /** The weight of a faster sample. A slower sample replaces the estimate. */
 const decay = 0.25
 

@@ -141,7 +141,7 @@ void t.test('the timeout grows with latency and decays slowly', (t) => {
   const timeout = new AdaptiveTimeout()
   timeout.record(5)
   t.equal(timeout.ms, deadlinesMs.ping)
-  timeout.record(400)
+  timeout.record(800)
   t.equal(timeout.ms, 3_200)
   for (let i = 0; i < 2; i += 1) timeout.record(5)
   t.ok(timeout.ms > 1_500)

@@ -9,7 +9,7 @@ import type { ActiveImpairment } from '../faults/impairment.ts'
 import { machineOf } from '../machines/machine-list.ts'
 import { nameFlag, withClusterFlag } from '../messages/hints.ts'
 import type { Problem } from '../messages/problem.ts'
-import { isWorking, memberStatusOf, type Observation } from './observation.ts'
+import { isStalled, isWorking, memberStatusOf, type Observation } from './observation.ts'
 import { lossOf, votersAmong } from './quorum-diagnosis.ts'
 import type { MachineRow } from './remote-machines.ts'
 import { findProblems } from './status-problems.ts'
@@ -245,10 +245,16 @@ function processRow(one: Observation, nowMs: number): ProcessRow {
     ready: isWorking(one),
     cut: one.isCut,
     leading: (one.health?.leading && !one.isCut) ?? null,
-    state: one.health === undefined ? silentRole(one.view) : isWorking(one) ? 'ready' : 'starting',
+    state: stateOf(one),
     restarts: one.view.restarts,
     upMs: upMs(one.view, nowMs),
   }
+}
+
+function stateOf(one: Observation): string {
+  if (one.health === undefined) return silentRole(one.view)
+  if (one.isCut) return 'cut off'
+  return one.health.ready ? 'ready' : isStalled(one) ? 'stalled' : 'starting'
 }
 
 function upMs(view: ProcessView, nowMs: number): number | null {

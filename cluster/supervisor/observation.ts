@@ -61,3 +61,7 @@ function isMemberStatus(value: unknown): value is MemberStatus {
 export function isWorking({ health, isCut }: Observation): boolean {
   return health?.ready === true && !isCut
 }
+
+export function isStalled({ health }: Observation): boolean {
+  return health?.problems?.some(({ code }) => code === 'process-stalled') ?? false
+}

@@ -2,7 +2,7 @@
 import type { Fix } from '../messages/cli-error.ts'
 import type { ActiveImpairment } from '../faults/impairment.ts'
 import type { Problem } from '../messages/problem.ts'
-import { isWorking, memberStatusOf, type Observation } from './observation.ts'
+import { isStalled, isWorking, memberStatusOf, type Observation } from './observation.ts'
 import { diagnoseQuorum, isHeldDown, lossOf } from './quorum-diagnosis.ts'
 
 interface Evidence {
@@ -34,7 +34,7 @@ export function findProblems(evidence: Evidence): readonly Problem[] {
     ...observations.flatMap(alarmProblems),
     // Without a quorum, missing leaders and unready processes are only consequences.
     ...(evidence.quorum ? controlPlaneProblems(observations) : []),
-    ...observations.flatMap(reportedProblems),
+    ...observations.flatMap((one) => reportedProblems(one, evidence.quorum)),
     ...evidence.members.flatMap((row) => memberProblem(row, evidence) ?? []),
     ...observations.flatMap((one) => processProblem(one, evidence.quorum) ?? []),
     ...evidence.impairments.flatMap((one) =>
@@ -45,10 +45,16 @@ export function findProblems(evidence: Evidence): readonly Problem[] {
   ]
 }
 
-function reportedProblems({ health, view: { name } }: Observation): readonly Problem[] {
-  return (health?.problems ?? []).map((problem) =>
-    problem.message.includes(name) ? problem : { ...problem, message: `${name}: ${problem.message}` },
-  )
+function reportedProblems(
+  { health, isCut, view: { name, kind } }: Observation,
+  hasQuorum: boolean,
+): readonly Problem[] {
+  const hasKnownCause = isCut || (!hasQuorum && kind !== 'store')
+  return (health?.problems ?? [])
+    .filter(({ code }) => code !== 'process-stalled' || !hasKnownCause)
+    .map((problem) =>
+      problem.message.includes(name) ? problem : { ...problem, message: `${name}: ${problem.message}` },
+    )
 }
 
 export function clockSkewProblems(name: string, offsetMs: number, fix: Fix): readonly Problem[] {
@@ -199,7 +205,12 @@ function replaceFix(name: string): Fix {
 }
 
 function processProblem(one: Observation, hasQuorum: boolean): Problem | undefined {
-  if (one.view.kind === 'store' || isWorking(one) || (one.health && !one.isCut && !hasQuorum) || isSlow(one))
+  if (
+    one.view.kind === 'store' ||
+    isWorking(one) ||
+    (one.health && !one.isCut && (!hasQuorum || isStalled(one))) ||
+    isSlow(one)
+  )
     return undefined
   const { text, fix } = stateOf(one)
   return {

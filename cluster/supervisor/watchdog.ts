@@ -12,6 +12,7 @@ import { watchParent } from '../../platform/node/parent.ts'
 import type { Component, Platform } from '../../platform/platform.ts'
 import { stretched } from '../../platform/slowdown.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
+import { canOpenFiles } from '../health/descriptors.ts'
 import type { Shell } from '../host/shell.ts'
 import { Journal } from '../operations/journal.ts'
 import { type ControlFile, readControlFile } from './control-file.ts'
@@ -68,14 +69,6 @@ export async function keepWatchdog(
       timer.cancel()
       return watchdog.kill()
     },
-  }
-}
-
-function canOpenFiles({ files }: Platform): boolean {
-  try {
-    return files.readText('/dev/null') === ''
-  } catch {
-    return false
   }
 }
 

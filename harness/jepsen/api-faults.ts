@@ -120,7 +120,7 @@ async function inject(
     if (heldSyncs > 0) evidence.unshift('its syncs hung')
   }
   const durationMs = Math.round(clock.monotonicMs() - startMs)
-  const fault = { ...effectOf(family, durationMs), target: name, atMs: Math.round(startMs), durationMs }
+  const fault = { ...effectOf(family), target: name, atMs: Math.round(startMs), durationMs }
   return {
     fault,
     targets: [name],
@@ -136,7 +136,10 @@ async function untilWhole({ clock, control, probe, signal }: ApiFaultOptions, ki
     const status = await control.status()
     const missing = [...new Set([...faultedKinds, kind])].filter((each) => {
       const rows = replicasOf(status, each)
-      return rows.some(({ ready }) => !ready) || rows.every(({ leading }) => leading === false)
+      return (
+        rows.some(({ ready }) => !ready) ||
+        (rows[0]?.leading !== null && rows.filter(({ leading }) => leading).length !== 1)
+      )
     })
     if (missing.length > 0 && clock.monotonicMs() > endMs) throw new Error(`not ready: ${missing.join(', ')}`)
     if (missing.length > 0) continue
@@ -166,7 +169,7 @@ async function begin(
   return () => control.act(undo, name).then(() => 0)
 }
 
-function effectOf(family: Family, delayMs: number): FaultEffect {
+function effectOf(family: Family): FaultEffect {
   if (family === 'partition') return { kind: 'isolate', direction: 'both' }
-  return family === 'slow-disk' ? { kind: family, delayMs } : { kind: family }
+  return { kind: family === 'slow-disk' ? 'hung-disk' : family }
 }

@@ -98,3 +98,24 @@ for (const cell of [...cells, ...longCells]) {
     },
   )
 }
+
+void t.test(
+  'status names a process that is out of descriptors, and its advice helps',
+  { timeout: testTimeoutMs },
+  async (t) => {
+    const find = async () =>
+      (await matrix.control.status()).problems.find(({ code }) => code === 'descriptors-exhausted')
+    const during = async () => {
+      const problem = await find()
+      t.match(problem, { message: /^a1 / })
+      for (const { command } of problem?.fixes ?? [])
+        await cluster.run(process.execPath, ['bin/skedia.js', ...command.split(' ').slice(1)])
+      t.equal(await find(), undefined)
+    }
+    t.same(
+      (await matrix.run({ target: 'a1', fault: 'no descriptors' }, { holdMs: 0, boundMs, during }))
+        .violations,
+      [],
+    )
+  },
+)

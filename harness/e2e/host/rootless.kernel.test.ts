@@ -83,6 +83,19 @@ await t.test('pods stop gracefully, and a claim keeps its data across a restart'
   t.equal(await until('kubectl exec client -- cat /data/stopped /data/d/f'), 'kept\n')
 })
 
+await t.test(
+  "containers survive the supervisor's death, but not their node's loss of power",
+  limits,
+  async (t) => {
+    await until('kubectl exec server -- touch /mark')
+    await sh(`kill -KILL ${JSON.parse(await sh('cat .local/state/skedia/*/run/supervisor.json')).pid}`)
+    t.equal(await until('kubectl exec server -- ls /mark'), '/mark\n')
+    await until('skedia status')
+    await sh(`skedia kill n2 --power-off --no-measure; skedia start n2`)
+    t.notMatch(await until('kubectl exec server -- ls /'), 'mark')
+  },
+)
+
 await t.test('purge leaves no process and no file', limits, async (t) => {
   await sh('skedia down --purge')
   t.equal(await sh('ls .local/state/skedia'), '')
