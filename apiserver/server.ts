@@ -50,6 +50,7 @@ import { exposeLevels, observeFlows } from './pipeline/fairness/flow-metrics.ts'
 import { Pacer } from './pipeline/fairness/pacer.ts'
 import { followFlowConfig } from './pipeline/fairness/stored-flows.ts'
 import { createHandler } from './pipeline/handler.ts'
+import { withIsolationCheck } from './pipeline/isolation.ts'
 import { withOffloading } from './side-route.ts'
 import { createHooks } from './registry/hook-catalog.ts'
 import { runCompactor } from './storage/compactor.ts'
@@ -151,7 +152,7 @@ function handlerOf(parts: Parts, auditor: Auditor | undefined): HttpHandler {
     bodies: new BodyBudget(),
     requestTimeoutMs: timeoutMsOf(config),
     isInstalled: (info) => isInstalled(parts, info),
-    route: config.side ? withOffloading(parts, config.side, here) : here,
+    route: withIsolationCheck(parts, config.side ? withOffloading(parts, config.side, here) : here),
     routeUpgrade: (exchange) => {
       const remote = parts.aggregator.find(exchange.info.path)
       return remote ? parts.aggregator.serveUpgrade(exchange, remote) : serveUpgrade(parts, exchange)

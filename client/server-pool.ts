@@ -15,7 +15,11 @@ import { sometimes } from '../platform/coverage.ts'
 import { deadlinesMs, FailureDetector, StallRecord, silencesMs } from '../platform/liveness.ts'
 import { NetworkError } from '../platform/network.ts'
 import type { Platform } from '../platform/platform.ts'
-import { RoundTrip } from '../platform/round-trip.ts'
+import { toSlowdown } from '../platform/slowdown.ts'
+
+/** A probe may take this many times as long as the slowest recent one. */
+const probeTolerance = 3
+const halfLifeMs = 5000
 
 type Fail = (error: NetworkError) => void
 
@@ -44,7 +48,8 @@ export class ServerPool {
   readonly #options: ServerPoolOptions
   readonly #isEager: boolean
   readonly #byUrl: ReadonlyMap<string, Server>
-  readonly #roundTrip = new RoundTrip()
+  /** A frozen server answers no probe, so only a slow one raises this. */
+  #slowestProbe = { durationMs: 0, atMs: 0 }
   readonly #contact: StallRecord
   #preferred: number
   #isClosed = false
@@ -111,11 +116,12 @@ export class ServerPool {
         if (this.#isEager && server.requests.size > 0) return silencesMs.requests
         return server.streams.size > 0 ? silenceMs : undefined
       },
-      // A frozen server answers no probe, so only a slow one raises the estimate.
       slowdown: () =>
-        Math.max(clock.slowdown(), this.#roundTrip.slowdownFor(2 * deadlinesMs.ping, 'longest')),
+        Math.max(clock.slowdown(), toSlowdown((probeTolerance * this.#recentProbeMs()) / deadlinesMs.ping)),
       ping: () =>
-        void this.#probe(server).then((isHealthy) => isHealthy || this.#suspect(server, 'is not ready')),
+        void this.#probe(server).then(
+          (isHealthy) => isHealthy || this.#suspect(server, 'has failed its readiness probe'),
+        ),
       onSuspect: (silentMs) => {
         const reason = `has been silent for ${Math.round(silentMs)} ms`
         if (server.probe) this.#contact.failed(`${url} ${reason}`)
@@ -133,6 +139,11 @@ export class ServerPool {
     return server
   }
 
+  #recentProbeMs(): number {
+    const { durationMs, atMs } = this.#slowestProbe
+    return durationMs * 0.5 ** ((this.#options.clock.monotonicMs() - atMs) / halfLifeMs)
+  }
+
   #probe(server: Server): Promise<boolean> {
     const { clock, probe } = this.#options
     const startMs = clock.monotonicMs()
@@ -141,7 +152,8 @@ export class ServerPool {
         server.probe = undefined
         this.#contact.succeeded()
         if (this.#isEager && status >= 500) return false
-        this.#roundTrip.record(clock.monotonicMs() - startMs)
+        const atMs = clock.monotonicMs()
+        this.#slowestProbe = { durationMs: Math.max(atMs - startMs, this.#recentProbeMs()), atMs }
         this.noteActivity(server.url)
         return true
       },

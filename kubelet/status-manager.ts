@@ -16,6 +16,7 @@ import type { ApiClient } from '../client/index.ts'
 import { messageOf } from '../platform/assert.ts'
 import { type Clock, sleep, type Timer } from '../platform/clock.ts'
 import { sometimes } from '../platform/coverage.ts'
+import { Backoff, backoffs } from '../platform/liveness.ts'
 import type { Log } from '../platform/log.ts'
 import { Semaphore } from '../platform/semaphore.ts'
 import { TaskGroup } from '../platform/tasks.ts'
@@ -34,8 +35,7 @@ interface Entry {
   hold: Timer | undefined
 }
 
-const retryMinMs = 200
-const retryMaxMs = 5000
+const refusedRetryMs = 30_000
 const conflictsMax = 5
 
 export class StatusManager {
@@ -122,11 +122,11 @@ export class StatusManager {
   }
 
   async #work(uid: string, entry: Entry, signal: AbortSignal): Promise<void> {
-    let retryMs = retryMinMs
+    const backoff = new Backoff(backoffs.costly)
     while (this.#entries.get(uid) === entry && needsWork(entry)) {
       try {
         await this.#writing.run(() => this.#send(uid, entry, signal), signal)
-        retryMs = retryMinMs
+        backoff.reset()
       } catch (error) {
         if (signal.aborted) return
         if (isNotFound(error)) return
@@ -142,8 +142,7 @@ export class StatusManager {
             pod: entry.pod.metadata.name,
             error: messageOf(error),
           })
-        await sleep(this.#clock, isPermanent ? retryMaxMs * 6 : retryMs, signal)
-        retryMs = Math.min(retryMs * 2, retryMaxMs)
+        await sleep(this.#clock, isPermanent ? refusedRetryMs : backoff.nextMs(), signal)
       }
     }
   }

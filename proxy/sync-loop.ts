@@ -3,6 +3,7 @@
  * Failures are retried with backoff.
  */
 import { type Clock, sleep } from '../platform/clock.ts'
+import { backoffMs } from '../platform/liveness.ts'
 
 export interface SyncLoopOptions {
   readonly clock: Clock
@@ -59,7 +60,7 @@ export class SyncLoop {
         signal.throwIfAborted()
         failures += 1
         this.#dirtySinceMs = since ?? startedMs
-        const retryMs = Math.min(retryMaxMs, retryBaseMs * 2 ** Math.min(failures - 1, 16))
+        const retryMs = backoffMs({ baseMs: retryBaseMs, maxMs: retryMaxMs }, failures - 1)
         onFailure(error, failures, retryMs)
         await sleep(clock, retryMs, signal)
       }

@@ -385,9 +385,14 @@ export class Cacher {
       for (const watcher of this.#watchers.on(nodeName)) watcher.push(event)
   }
 
+  /** Their clients resume from the last event that they received. */
+  endWatches(): void {
+    for (const watcher of this.#watchers.all()) watcher.close('reset')
+  }
+
   #reset(): void {
     this.#ring = undefined
-    for (const watcher of this.#watchers.all()) watcher.close('reset')
+    this.endWatches()
     this.#wakeWaiting()
   }
 

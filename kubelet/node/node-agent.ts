@@ -13,6 +13,7 @@ import type { ApiClient } from '../../client/index.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { formatMicroTime, sleep } from '../../platform/clock.ts'
 import { sometimes } from '../../platform/coverage.ts'
+import { Backoff, backoffs } from '../../platform/liveness.ts'
 import { jitter, type Random } from '../../platform/random.ts'
 import { withAnySignal } from '../../platform/signals.ts'
 import type { TaskGroup } from '../../platform/tasks.ts'
@@ -35,8 +36,6 @@ const renewMs = 10_000
 const renewJitter = 0.04
 const statusMs = 10_000
 const reportMs = 300_000
-const retryMinMs = 100
-const retryMaxMs = 5000
 
 export interface NodeAgentOptions {
   readonly platform: KubeletPlatform
@@ -87,7 +86,7 @@ export class NodeAgent {
       } catch (error) {
         if (signal.aborted) throw error
         platform.log.debug('failed to get the node; retrying', { error: messageOf(error) })
-        await sleep(platform.clock, retryMaxMs / 5, signal)
+        await sleep(platform.clock, backoffs.reconnect.maxMs, signal)
       }
     }
   }
@@ -125,21 +124,21 @@ export class NodeAgent {
 
   async #repeat(what: string, signal: AbortSignal, work: () => Promise<void>): Promise<void> {
     const { clock, log } = this.#options.platform
-    let retryMs = retryMinMs
+    const backoff = new Backoff(backoffs.costly)
     let reported = ''
     while (!signal.aborted) {
       try {
         await work()
-        retryMs = retryMinMs
+        backoff.reset()
       } catch (error) {
         if (signal.aborted) return
         // A refusal needs a person's attention, unlike an outage or a conflict.
         const isRefused = error instanceof ApiError && [400, 401, 403, 413, 422].includes(error.code)
-        const isNews = isRefused && retryMs === retryMaxMs && reported !== messageOf(error)
+        const retryMs = backoff.nextMs()
+        const isNews = isRefused && retryMs === backoffs.costly.maxMs && reported !== messageOf(error)
         if (isNews) reported = messageOf(error)
         log[isNews ? 'warn' : 'debug'](`failed to update the ${what}; retrying`, { error: messageOf(error) })
         await sleep(clock, jitter(this.#random, retryMs, 0.4), signal)
-        retryMs = Math.min(retryMs * 2, retryMaxMs)
       }
     }
   }

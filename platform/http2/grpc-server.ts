@@ -227,7 +227,8 @@ export function serveHttp2(options: {
   readonly onClose: () => void
 }): Http2Connection {
   const context: CallContext = { ...options, prefixOf: createPrefixer() }
-  return new Http2Connection({
+  const shutDown = (): void => connection.shutDown()
+  const connection: Http2Connection = new Http2Connection({
     limits: options.limits,
     transport: options.transport,
     onClose: options.onClose,
@@ -238,7 +239,7 @@ export function serveHttp2(options: {
         const method = fieldOf(fields, ':method')
         if (path === undefined || method === undefined) return refuse(stream, 400, 'bad request\n')
         if (fieldOf(fields, 'content-type')?.startsWith('application/grpc') !== true) {
-          const exchange = new HttpExchange(stream, fields, context)
+          const exchange = new HttpExchange(stream, fields, context, shutDown)
           exchange.start(isEnd)
           return exchange
         }
@@ -250,4 +251,5 @@ export function serveHttp2(options: {
       },
     },
   })
+  return connection
 }

@@ -28,6 +28,7 @@ export class HttpExchange implements StreamHandler {
   readonly #request: HttpRequest
   readonly #handler: HttpHandler
   readonly #onError: (error: unknown) => void
+  readonly #shutDown: () => void
   readonly #controller = new AbortController()
   readonly #body: PullSource
   #responseBody: ByteSource | undefined
@@ -43,7 +44,9 @@ export class HttpExchange implements StreamHandler {
       readonly http: HttpHandler
       readonly onError: (error: unknown) => void
     },
+    shutDown: () => void,
   ) {
+    this.#shutDown = shutDown
     stream.isAutoConsumed = false
     this.#stream = stream
     this.#handler = context.http
@@ -102,6 +105,8 @@ export class HttpExchange implements StreamHandler {
       this.#onError(error)
       response = { status: 500, headers: {}, body: 'internal error\n' }
     }
+    // HTTP/2 has no such header. Like Go's server, this one answers it with GOAWAY.
+    if (response.headers['connection'] === 'close') this.#shutDown()
     const { body } = response
     if (this.#request.method === 'HEAD') {
       if (typeof body === 'object' && 'cancel' in body) body.cancel()

@@ -1,0 +1,36 @@
+/**
+ * An apiserver that reaches no store member gives up its clients. Their watches would stay silent, and
+ * client-go keeps a connection for as long as it answers pings. So the watches end, and each refusal closes
+ * its connection. A Service or another load balancer can then choose a different apiserver.
+ */
+import { serviceUnavailable } from '../../api/meta/status.ts'
+import { sleep } from '../../platform/clock.ts'
+import { deadlinesMs, StallRecord } from '../../platform/liveness.ts'
+import type { Parts } from '../parts.ts'
+import { errorResponse } from './error-response.ts'
+import type { Route } from './exchange.ts'
+
+/** A restart of the whole store is usually over before this takes effect. */
+export function withIsolationCheck(
+  { platform, store, cachers, tasks, readiness }: Parts,
+  route: Route,
+): Route {
+  const contact = new StallRecord(platform.clock)
+  let isIsolated = false
+  tasks.run('isolation', async (signal) => {
+    while (!signal.aborted) {
+      await sleep(platform.clock, deadlinesMs.ping, signal)
+      if (readiness.isBootstrapped && store.isConnected?.() === false) contact.failed('no member responds')
+      else contact.succeeded()
+      if (contact.reason && !isIsolated) platform.log.warn('no store member responds; sending clients away')
+      isIsolated = contact.reason !== undefined
+      if (isIsolated) for (const cacher of cachers.started().values()) cacher.endWatches()
+    }
+  })
+  return (exchange) => {
+    if (!isIsolated || !exchange.info.isResource || store.isConnected?.()) return route(exchange)
+    const message =
+      'the store has no quorum, or this apiserver cannot reach it; nothing was written, try again'
+    return Promise.resolve(errorResponse(serviceUnavailable(message), { connection: 'close' }))
+  }
+}
